@@ -188,9 +188,9 @@ mod tests {
     use super::*;
 
     /// Returns the scripted results in reverse order, then stays pending.
-    struct Prepared(Vec<io::Result<DuplexStream>>);
+    struct ScriptedListener(Vec<io::Result<DuplexStream>>);
 
-    impl Listener for Prepared {
+    impl Listener for ScriptedListener {
         type Stream = DuplexStream;
 
         async fn accept(&mut self) -> io::Result<(DuplexStream, SocketAddr)> {
@@ -205,7 +205,7 @@ mod tests {
     async fn the_limit_is_reached_until_a_connection_ends() {
         let intake = IntakeStatus::default();
         let mut limit = ConnectionLimit::new(1, intake.clone());
-        let mut listener = Prepared(vec![Ok(duplex(1).0), Ok(duplex(1).0)]);
+        let mut listener = ScriptedListener(vec![Ok(duplex(1).0), Ok(duplex(1).0)]);
         let (_, _, first) = limit.accept(&mut listener).await;
         assert_eq!(intake.take(), Intake::Open);
         let mut next = pin!(limit.accept(&mut listener));
@@ -222,7 +222,7 @@ mod tests {
         let intake = IntakeStatus::default();
         let mut limit = ConnectionLimit::new(9, intake.clone());
         let out_of_descriptors = io::Error::from_raw_os_error(24);
-        let mut listener = Prepared(vec![Err(out_of_descriptors)]);
+        let mut listener = ScriptedListener(vec![Err(out_of_descriptors)]);
         let mut next = pin!(limit.accept(&mut listener));
         assert!(poll!(&mut next).is_pending());
         assert_eq!(intake.take(), Intake::Full);

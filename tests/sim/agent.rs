@@ -17,48 +17,48 @@ use vigilmon_common::session::assignment::{Reject, RejectWhy};
 use vigilmon_common::time::Time;
 use vigilmon_proto::convert::session::{agent_message_to_wire, batch_to_wire};
 
-use crate::faults::{FOR_EVER, Kind, Link};
+use crate::faults::{FOREVER, Kind, Link};
 use crate::link::{self, Receiver, Sender};
 use crate::mutants::Defect;
-use crate::oracle::{Check, Load, Saw};
-use crate::rng::Dice;
+use crate::oracle::{Check, Load, Observed};
+use crate::rng::Rng;
 use crate::session::{self, Upstream};
 use crate::simulation::Sim;
 use crate::world::{BEGIN, millis, secs};
 
 /// The longest graceful shutdown, as in the product's runner.
-pub(crate) const STOP_WITHIN: Duration = secs(5);
+pub(crate) const SHUTDOWN_TIMEOUT: Duration = secs(5);
 /// How long shutdown waits for running checks.
-const CHECKS_END_WITHIN: Duration = secs(3);
+const CHECK_DRAIN_TIMEOUT: Duration = secs(3);
 
 struct Agent {
     sim: Arc<Sim>,
     number: usize,
     region: usize,
-    dice: Dice,
+    rng: Rng,
     /// The agent's wall clock at the start of the simulation.
     clock: Time,
     scheduler: Scheduler,
     session: AgentEnd,
     effects: VecDeque<Effect>,
     link: Option<(Sender<Upstream>, Receiver<Input>)>,
-    underway: Vec<Underway>,
+    running: Vec<RunningCheck>,
     is_blind: bool,
     is_stopping: bool,
     load: Load,
 }
 
-struct Underway {
+struct RunningCheck {
     run: DueRun,
     ticket: Ticket,
     started: Duration,
     ends: Duration,
-    saw: Saw,
+    observed: Observed,
 }
 
 /// Runs an agent, and starts it again after each kill or shutdown.
 pub(crate) async fn supervise(sim: Arc<Sim>, agent: usize) {
-    let mut rng = Dice(sim.world.seed.rotate_left(16) ^ agent as u64);
+    let mut rng = Rng(sim.world.seed.rotate_left(16) ^ agent as u64);
     let (killed, stopped) = (Kind::AgentKilled { agent }, Kind::AgentStopped { agent });
     let faults = sim.world.faults.iter();
     for end in faults.filter(|fault| fault.kind == killed || fault.kind == stopped) {
@@ -84,7 +84,7 @@ pub(crate) async fn supervise(sim: Arc<Sim>, agent: usize) {
 }
 
 impl Agent {
-    fn new(sim: &Arc<Sim>, number: usize, rng: &mut Dice) -> Self {
+    fn new(sim: &Arc<Sim>, number: usize, rng: &mut Rng) -> Self {
         let region = sim.world.agents[number];
         // Clock skew shifts the schedule. These offsets are whole intervals, so regions stay evenly
         // staggered.
@@ -106,13 +106,13 @@ impl Agent {
             sim: sim.clone(),
             number,
             region,
-            dice: Dice(rng.number()),
+            rng: Rng(rng.number()),
             clock,
             scheduler: Scheduler::new(limits),
             session: AgentEnd::new(settings, clock + sim.now()),
             effects: VecDeque::new(),
             link: None,
-            underway: Vec::new(),
+            running: Vec::new(),
             is_blind: false,
             is_stopping: false,
             load: Load::default(),
@@ -129,9 +129,9 @@ impl Agent {
         {
             if fault.kind == (Kind::AgentFrozen { agent }) {
                 self.work_until(fault.at).await;
-                self.underway
+                self.running
                     .iter_mut()
-                    .for_each(|check| check.saw = Saw::Nothing);
+                    .for_each(|check| check.observed = Observed::Nothing);
                 sim.sleep_until(fault.until).await;
             } else if fault.kind
                 == (Kind::Link {
@@ -143,7 +143,7 @@ impl Agent {
                 self.disconnect();
             }
         }
-        self.work_until(FOR_EVER).await;
+        self.work_until(FOREVER).await;
     }
 
     /// Follows the product's runner: starts no more checks, and waits for running checks and acknowledgements.
@@ -153,14 +153,14 @@ impl Agent {
         self.sim.count("graceful shutdowns");
         self.is_stopping = true;
         self.session.stop(self.wall());
-        while !self.underway.is_empty() && self.sim.now() < began + CHECKS_END_WITHIN {
-            self.step(began + CHECKS_END_WITHIN).await;
+        while !self.running.is_empty() && self.sim.now() < began + CHECK_DRAIN_TIMEOUT {
+            self.step(began + CHECK_DRAIN_TIMEOUT).await;
         }
         while self.session.is_connected()
             && self.session.unacked() > 0
-            && self.sim.now() < began + STOP_WITHIN
+            && self.sim.now() < began + SHUTDOWN_TIMEOUT
         {
-            self.step(began + STOP_WITHIN).await;
+            self.step(began + SHUTDOWN_TIMEOUT).await;
         }
     }
 
@@ -173,7 +173,7 @@ impl Agent {
     /// Handles the next message or timer, and returns by `end`. Cancel-safe.
     async fn step(&mut self, end: Duration) {
         let session = self.session.next_wake().map(|at| at.since(self.clock));
-        let checks = self.underway.iter().map(|check| check.ends);
+        let checks = self.running.iter().map(|check| check.ends);
         let wake = checks
             .chain(session)
             .chain(self.scheduler.next_wake().filter(|_| !self.is_stopping))
@@ -288,7 +288,7 @@ impl Agent {
 
     fn disconnect(&mut self) {
         self.link = None;
-        let jitter = self.dice.span(secs(1)).as_secs_f64();
+        let jitter = self.rng.span(secs(1)).as_secs_f64();
         let refused = self.sim.record().agents[self.number].revoked_at.is_some();
         self.session(Input::Disconnected { refused, jitter });
     }
@@ -315,55 +315,57 @@ impl Agent {
         for effect in effects {
             if let schedule::Effect::Start(run, ticket) = effect {
                 let overlapping = self
-                    .underway
+                    .running
                     .iter()
                     .filter(|other| other.run.monitor == run.monitor);
                 self.load.started(&self.sim, &run, overlapping.count());
-                let (observed, duration) = self.look(&run);
-                self.underway.push(Underway {
+                let (observed, duration) = self.simulate_check(&run);
+                self.running.push(RunningCheck {
                     run,
                     ticket,
                     started,
                     ends: started + duration,
-                    saw: observed,
+                    observed,
                 });
             }
         }
     }
 
     /// The outcome and duration of a check that starts now in this region.
-    fn look(&mut self, run: &DueRun) -> (Saw, Duration) {
+    fn simulate_check(&mut self, run: &DueRun) -> (Observed, Duration) {
         let (sim, own_region) = (&self.sim, self.region);
         let target = sim.world.host(sim.world.monitor(run.monitor));
-        let latency = self.dice.span(millis(150));
+        let latency = self.rng.span(millis(150));
         if sim.world.declines(own_region, run.check.kind.host()) {
-            return (Saw::Denied, latency);
+            return (Observed::Denied, latency);
         }
-        let mut result = (Saw::Up, latency);
+        let mut result = (Observed::Up, latency);
         for fault in sim.active() {
             result = match fault.kind {
                 Kind::Blind { region } if region == own_region && sim.world.has_references => {
-                    return (Saw::Blind, run.timeout + secs(2));
+                    return (Observed::Blind, run.timeout + secs(2));
                 }
-                Kind::Blind { region } if region == own_region => return (Saw::Down, run.timeout),
-                Kind::Broken { region } if region == own_region => (Saw::Down, latency),
-                Kind::LostAnswers { region, percent }
-                    if region == own_region && self.dice.percent(percent) =>
+                Kind::Blind { region } if region == own_region => {
+                    return (Observed::Down, run.timeout);
+                }
+                Kind::Broken { region } if region == own_region => (Observed::Down, latency),
+                Kind::LostResponses { region, percent }
+                    if region == own_region && self.rng.percent(percent) =>
                 {
-                    (Saw::Down, run.timeout)
+                    (Observed::Down, run.timeout)
                 }
                 Kind::Outage {
                     host,
                     region,
                     silent,
                 } if host == target && region.is_none_or(|it| it == own_region) => {
-                    (Saw::Down, if silent { run.timeout } else { latency })
+                    (Observed::Down, if silent { run.timeout } else { latency })
                 }
                 Kind::Flapping { host, period }
                     if host == target
                         && (sim.now() - fault.at).div_duration_f64(period).fract() < 0.5 =>
                 {
-                    (Saw::Down, latency)
+                    (Observed::Down, latency)
                 }
                 _ => continue,
             };
@@ -373,14 +375,14 @@ impl Agent {
 
     fn finish_checks(&mut self) {
         let now = self.sim.now();
-        while let Some(index) = self.underway.iter().position(|check| check.ends <= now) {
-            let Underway {
+        while let Some(index) = self.running.iter().position(|check| check.ends <= now) {
+            let RunningCheck {
                 run,
                 mut ticket,
                 started,
-                saw: observed,
+                observed,
                 ..
-            } = self.underway.remove(index);
+            } = self.running.remove(index);
             let (agent, monitor) = (self.number, self.sim.world.monitor(run.monitor));
             self.sim.trace(format_args!(
                 "m{monitor} a{agent} saw {observed:?} at {started:?}"
@@ -388,15 +390,21 @@ impl Agent {
             self.sim.record().monitors[monitor].checks[agent]
                 .push(Check::new(&run, started, now, observed));
             self.sim.changed.notify_waiters();
-            self.is_blind |= observed == Saw::Blind;
+            self.is_blind |= observed == Observed::Blind;
             let outcome = match observed {
-                Saw::Up => Outcome::Up,
-                Saw::Blind if !self.sim.has(Defect::ReferencesIgnored) => {
+                Observed::Up => Outcome::Up,
+                Observed::Blind if !self.sim.has(Defect::ReferencesIgnored) => {
                     Outcome::Inconclusive(Reason::new(ReasonCode::AgentBlind, ""))
                 }
-                Saw::Down | Saw::Blind => Outcome::Down(Reason::new(ReasonCode::Timeout, "")),
-                Saw::Nothing => Outcome::Inconclusive(Reason::new(ReasonCode::AgentOverload, "")),
-                Saw::Denied => Outcome::Inconclusive(Reason::new(ReasonCode::AddressDenied, "")),
+                Observed::Down | Observed::Blind => {
+                    Outcome::Down(Reason::new(ReasonCode::Timeout, ""))
+                }
+                Observed::Nothing => {
+                    Outcome::Inconclusive(Reason::new(ReasonCode::AgentOverload, ""))
+                }
+                Observed::Denied => {
+                    Outcome::Inconclusive(Reason::new(ReasonCode::AddressDenied, ""))
+                }
             };
             ticket.record(&outcome);
             self.session(Input::Produced(CheckResult {

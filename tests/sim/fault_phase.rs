@@ -9,10 +9,10 @@ use vigilmon_engine::engine::{Actor, PingRequest};
 use vigilmon_store::memory::MemoryHistory;
 
 use crate::coordinator::{Coordinator, configured_stores};
-use crate::faults::{Fault, Kind, Moment};
+use crate::faults::{Fault, KillPoint, Kind};
 use crate::mutants::Defect;
 use crate::oracle::watch_deadlines;
-use crate::rng::Dice;
+use crate::rng::Rng;
 use crate::simulation::Sim;
 use crate::world::{JOB_EVERY, secs};
 use crate::{agent, maintenance};
@@ -39,7 +39,7 @@ pub(crate) async fn run(sim: &Arc<Sim>) -> vigilmon_store::Stores {
             continue;
         };
         sim.sleep_until(fault.at).await;
-        if moment != Moment::Now {
+        if moment != KillPoint::Now {
             *coordinator.state.dies_at.lock().unwrap() = Some(moment);
             // There may be no incident.
             let _ = timeout(secs(90), coordinator.state.killed.cancelled()).await;
@@ -51,7 +51,7 @@ pub(crate) async fn run(sim: &Arc<Sim>) -> vigilmon_store::Stores {
         sleep(secs(1).max(fault.until - fault.at)).await;
         coordinator = Coordinator::start(sim, &stores).await;
     }
-    sim.sleep_until(world.trouble).await;
+    sim.sleep_until(world.fault_phase).await;
     maintenance::remove_all(sim).await;
     stores
 }
@@ -88,7 +88,7 @@ pub(crate) async fn operate(sim: Arc<Sim>, fault: Fault) -> Option<()> {
             } else {
                 url.rsplit('/').next()?.parse().unwrap()
             };
-            let (engine, mut rng) = (engine()?, Dice(seed));
+            let (engine, mut rng) = (engine()?, Rng(seed));
             let mut draft = sim.world.draft(monitor, path, &mut rng);
             // Most parents stay, unless they were removed.
             let parents = sim.world.graph.parents[monitor].iter();

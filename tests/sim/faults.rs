@@ -7,10 +7,10 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::time::Duration;
 
-use crate::rng::Dice;
+use crate::rng::Rng;
 use crate::world::{RECEIVERS, REPLACEMENTS_MAX, World, secs};
 
-pub(crate) const FOR_EVER: Duration = secs(1_000_000);
+pub(crate) const FOREVER: Duration = secs(1_000_000);
 
 #[derive(Clone, Copy)]
 pub(crate) struct Fault {
@@ -32,7 +32,7 @@ pub(crate) enum Kind {
         host: usize,
         period: Duration,
     },
-    LostAnswers {
+    LostResponses {
         region: usize,
         percent: usize,
     },
@@ -65,7 +65,7 @@ pub(crate) enum Kind {
     AgentRevoked {
         agent: usize,
     },
-    CoordinatorKilled(Moment),
+    CoordinatorKilled(KillPoint),
     /// Steps the coordinator's clock. Agents read their wall clock only at startup, often with
     /// skew.
     ClockSet {
@@ -113,7 +113,7 @@ pub(crate) enum Link {
 
 /// When the coordinator is killed: immediately, or at the next commit of an incident.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Moment {
+pub(crate) enum KillPoint {
     Now,
     BeforeCommit,
     AfterCommit,
@@ -123,41 +123,41 @@ pub(crate) enum Moment {
 pub(crate) enum Receiver {
     Fails,
     LimitsRate,
-    TakesAndDies,
+    AcceptsThenResets,
 }
 
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:9.3} {:?}", self.at.as_secs_f64(), self.kind)?;
         match self.until {
-            FOR_EVER => write!(f, " forever"),
+            FOREVER => write!(f, " forever"),
             until if until > self.at => write!(f, " for {:.1?}", until - self.at),
             _ => Ok(()),
         }
     }
 }
 
-const SORTS: usize = 22;
+const SCENARIOS: usize = 22;
 
-pub(crate) fn plan(world: &World, rng: &mut Dice) -> Vec<Fault> {
+pub(crate) fn plan(world: &World, rng: &mut Rng) -> Vec<Fault> {
     let mut faults = Vec::new();
-    for scenario in 0..SORTS {
+    for scenario in 0..SCENARIOS {
         for _ in 0..rng.pick(&[0, 0, 0, 0, 1, 1, 3]) {
             add(scenario, world, rng, &mut faults);
         }
     }
-    faults.retain(|fault| fault.at < world.trouble);
+    faults.retain(|fault| fault.at < world.fault_phase);
     faults.sort_by_key(|fault| fault.at);
     faults
 }
 
 /// Adds graceful restarts and rollouts, which overlap with the other faults of the world.
-pub(crate) fn add_rollouts(world: &mut World, rng: &mut Dice) {
+pub(crate) fn add_rollouts(world: &mut World, rng: &mut Rng) {
     let mut faults = std::mem::take(&mut world.faults);
     // Most begin close to another fault.
     let times: Vec<Duration> = faults.iter().map(|fault| fault.at).collect();
-    let fault_phase = world.trouble;
-    let pick_time = |rng: &mut Dice| match !times.is_empty() && rng.percent(70) {
+    let fault_phase = world.fault_phase;
+    let pick_time = |rng: &mut Rng| match !times.is_empty() && rng.percent(70) {
         true => (rng.pick(&times) + rng.span(secs(40))).saturating_sub(secs(20)),
         false => rng.span(fault_phase),
     };
@@ -192,7 +192,7 @@ pub(crate) fn add_rollouts(world: &mut World, rng: &mut Dice) {
             for kind in rng.pick(&[[added, stopped], [stopped, added]]) {
                 faults.push(Fault {
                     at,
-                    until: FOR_EVER,
+                    until: FOREVER,
                     kind,
                 });
                 let longest = secs(rng.pick(&[1, 10, 30]));
@@ -205,19 +205,19 @@ pub(crate) fn add_rollouts(world: &mut World, rng: &mut Dice) {
     world.faults = faults;
 }
 
-fn add(scenario: usize, world: &World, rng: &mut Dice, faults: &mut Vec<Fault>) {
+fn add(scenario: usize, world: &World, rng: &mut Rng, faults: &mut Vec<Fault>) {
     let mut strike = |at: Duration, lasts: Duration, kind| {
-        let until = if lasts == FOR_EVER {
+        let until = if lasts == FOREVER {
             lasts
         } else {
-            world.trouble.min(at + lasts)
+            world.fault_phase.min(at + lasts)
         };
         faults.push(Fault { at, until, kind });
     };
     // Half of the faults are clustered in the same minute.
     let at = match rng.percent(50) {
-        true => world.trouble / 2 + rng.span(secs(60)),
-        false => rng.span(world.trouble),
+        true => world.fault_phase / 2 + rng.span(secs(60)),
+        false => rng.span(world.fault_phase),
     };
     let longest = secs(rng.pick(&[5, 20, 90, 400, 900]));
     let (lasts, once) = (rng.span(longest), Duration::ZERO);
@@ -246,7 +246,7 @@ fn add(scenario: usize, world: &World, rng: &mut Dice, faults: &mut Vec<Fault>) 
         4 => strike(
             at,
             lasts * 4,
-            Kind::LostAnswers {
+            Kind::LostResponses {
                 region,
                 percent: rng.pick(&[5, 30]),
             },
@@ -264,12 +264,16 @@ fn add(scenario: usize, world: &World, rng: &mut Dice, faults: &mut Vec<Fault>) 
         }
         9 => match rng.below(8) {
             0 => strike(at, once, Kind::AgentRevoked { agent }),
-            1 => strike(at, FOR_EVER, Kind::AgentKilled { agent }),
+            1 => strike(at, FOREVER, Kind::AgentKilled { agent }),
             2 | 3 => strike(at, lasts, Kind::AgentFrozen { agent }),
             _ => strike(at, lasts, Kind::AgentKilled { agent }),
         },
         10 => {
-            let moment = rng.pick(&[Moment::Now, Moment::BeforeCommit, Moment::AfterCommit]);
+            let moment = rng.pick(&[
+                KillPoint::Now,
+                KillPoint::BeforeCommit,
+                KillPoint::AfterCommit,
+            ]);
             strike(at, lasts / 3, Kind::CoordinatorKilled(moment));
         }
         11 => strike(
@@ -283,7 +287,7 @@ fn add(scenario: usize, world: &World, rng: &mut Dice, faults: &mut Vec<Fault>) 
             let how = rng.pick(&[
                 Receiver::Fails,
                 Receiver::LimitsRate,
-                Receiver::TakesAndDies,
+                Receiver::AcceptsThenResets,
             ]);
             strike(
                 at,
@@ -317,12 +321,12 @@ fn add(scenario: usize, world: &World, rng: &mut Dice, faults: &mut Vec<Fault>) 
         // The remaining scenarios are too rare to arise by chance. A region that was never up, and
         // lost responses elsewhere after a restart:
         16 if rng.percent(30) => {
-            strike(Duration::ZERO, world.trouble, outage(Some(region)));
+            strike(Duration::ZERO, world.fault_phase, outage(Some(region)));
             strike(
                 at,
                 secs(2),
                 rng.pick(&[
-                    Kind::CoordinatorKilled(Moment::Now),
+                    Kind::CoordinatorKilled(KillPoint::Now),
                     Kind::AgentKilled { agent },
                 ]),
             );
@@ -330,7 +334,7 @@ fn add(scenario: usize, world: &World, rng: &mut Dice, faults: &mut Vec<Fault>) 
                 strike(
                     at,
                     secs(90),
-                    Kind::LostAnswers {
+                    Kind::LostResponses {
                         region,
                         percent: 25,
                     },
@@ -345,7 +349,7 @@ fn add(scenario: usize, world: &World, rng: &mut Dice, faults: &mut Vec<Fault>) 
             strike(
                 at + secs(140),
                 secs(2),
-                Kind::CoordinatorKilled(Moment::Now),
+                Kind::CoordinatorKilled(KillPoint::Now),
             );
         }
         // An agent reconnects over a slow link while an outage ends:
@@ -391,7 +395,7 @@ fn add(scenario: usize, world: &World, rng: &mut Dice, faults: &mut Vec<Fault>) 
         // A region fails alone, and its agent dies:
         21 if rng.percent(10) => {
             strike(at / 2, secs(400), outage(Some(region)));
-            strike(at / 2 + secs(350), FOR_EVER, Kind::AgentKilled { agent });
+            strike(at / 2 + secs(350), FOREVER, Kind::AgentKilled { agent });
         }
         _ => {}
     }

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::rng::Dice;
+use crate::rng::Rng;
 
 /// Only this many nodes have dependents, which keeps every chain within the product's limit.
 const ANCESTORS_MAX: usize = 6;
@@ -30,7 +30,7 @@ impl Graph {
     }
 
     /// An acyclic graph with at least one edge, if there are two nodes.
-    pub(crate) fn generate(nodes: usize, rng: &mut Dice) -> Self {
+    pub(crate) fn generate(nodes: usize, rng: &mut Rng) -> Self {
         let mut order: Vec<usize> = (0..nodes).collect();
         for index in 1..nodes {
             order.swap(index, rng.below(index + 1));

@@ -130,12 +130,12 @@ fn main() -> ExitCode {
     let passed = if flags.trace {
         show(first, true)
     } else if flags.regressions {
-        are_clean(REGRESSIONS, 0)
+        all_seeds_pass(REGRESSIONS, 0)
     } else if flags.seeds.or(flags.first_seed).is_some() {
-        are_clean(&seeds, REPEATED)
+        all_seeds_pass(&seeds, REPEATED)
     } else {
         seeds.extend(REGRESSIONS.iter().filter(|&&seed| seed >= count));
-        catch_all_mutants(&seeds) & are_clean(&seeds, REPEATED)
+        catch_all_mutants(&seeds) & all_seeds_pass(&seeds, REPEATED)
     };
     if passed {
         ExitCode::SUCCESS
@@ -150,7 +150,7 @@ fn run(seed: u64, mutant: Option<Mutant>) -> Report {
 }
 
 /// The first `repeated` seeds run twice, to verify that they are deterministic.
-fn are_clean(seeds: &[u64], repeated: usize) -> bool {
+fn all_seeds_pass(seeds: &[u64], repeated: usize) -> bool {
     if let [seed] = seeds {
         println!("{}", World::new(*seed));
     }
@@ -158,7 +158,7 @@ fn are_clean(seeds: &[u64], repeated: usize) -> bool {
     let reports = in_parallel(seeds, |&seed| {
         let report = run(seed, None);
         if let Some(violation) = &report.violation {
-            println!("seed {seed} failed: {}", violation.promise);
+            println!("seed {seed} failed: {}", violation.invariant);
         }
         report
     });
@@ -210,14 +210,14 @@ fn are_clean(seeds: &[u64], repeated: usize) -> bool {
 /// Prints a world with only the faults that its failure needs. Returns whether the seed passed.
 fn show(seed: u64, with_trace: bool) -> bool {
     let mut world = World::new(seed);
-    let invariant = run(seed, None).violation.map(|it| it.promise);
+    let invariant = run(seed, None).violation.map(|it| it.invariant);
     let mut may_shrink = invariant.is_some();
     while std::mem::take(&mut may_shrink) {
         for index in (0..world.faults.len()).rev() {
             let fault = world.faults.remove(index);
             if simulation::run(&world, None, false)
                 .violation
-                .map(|it| it.promise)
+                .map(|it| it.invariant)
                 == invariant
             {
                 may_shrink = true;
@@ -231,7 +231,7 @@ fn show(seed: u64, with_trace: bool) -> bool {
         println!(
             "{:11.3} VIOLATION: {} ({})",
             violation.at.as_secs_f64(),
-            violation.promise,
+            violation.invariant,
             violation.about
         );
         println!("  to print every event, run: tests/run sim --first-seed {seed} --trace\n");
@@ -247,7 +247,7 @@ fn catch_all_mutants(seeds: &[u64]) -> bool {
         let caught = later.iter().chain(earlier).find_map(|&seed| {
             let violation = run(seed, Some(mutant))
                 .violation
-                .filter(|it| it.promise.contains(invariant))?;
+                .filter(|it| it.invariant.contains(invariant))?;
             run(seed, None)
                 .violation
                 .is_none()
@@ -255,7 +255,7 @@ fn catch_all_mutants(seeds: &[u64]) -> bool {
         });
         match &caught {
             Some((seed, violation)) => {
-                println!("mutant: {name}\n  seed {seed}: {}", violation.promise)
+                println!("mutant: {name}\n  seed {seed}: {}", violation.invariant)
             }
             None => println!("mutant: {name}\n  SURVIVED"),
         }

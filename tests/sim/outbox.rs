@@ -18,7 +18,7 @@ use vigilmon_store::{Change, StateStore};
 use crate::coordinator::{Coordinator, channel, receiver};
 use crate::faults::{Kind, Receiver};
 use crate::mutants::Defect;
-use crate::rng::Dice;
+use crate::rng::Rng;
 use crate::simulation::Sim;
 use crate::world::{MAIL, millis, secs};
 
@@ -63,7 +63,7 @@ pub(crate) async fn run(
     let Coordinator {
         sim, engine, state, ..
     } = &*coordinator;
-    let mut rng = Dice(sim.world.seed);
+    let mut rng = Rng(sim.world.seed);
     let mut steps = ClockSteps::new(engine.clock().clone());
     let mut delivery = Delivery::new(Limits::default());
     delivery.set_takes_digests(channel(MAIL), true);
@@ -155,6 +155,6 @@ fn send(sim: &Sim, rows: &[Row]) -> Answer {
             429,
             Some(RETRY_AFTER).filter(|_| !sim.has(Defect::RetryAfterIgnored)),
         ),
-        Some(Receiver::TakesAndDies) => Answer::Failed(Failure::transient("connection reset")),
+        Some(Receiver::AcceptsThenResets) => Answer::Failed(Failure::transient("connection reset")),
     }
 }

@@ -18,9 +18,9 @@ use vigilmon_common::monitor::MonitorSpec;
 use vigilmon_common::time::Time;
 use vigilmon_store::{ResultQuery, Stores};
 
-use crate::faults::{FOR_EVER, Fault, Kind};
-use crate::oracle::{Record, Saw, audit_uptime, required, window};
-use crate::rng::Dice;
+use crate::faults::{FOREVER, Fault, Kind};
+use crate::oracle::{Observed, Record, audit_uptime, required, window};
+use crate::rng::Rng;
 use crate::simulation::Sim;
 use crate::world::{JOB_EVERY, JOB_GRACE, World, secs};
 
@@ -28,9 +28,9 @@ use crate::world::{JOB_EVERY, JOB_GRACE, World, secs};
 const SETTLING: Duration = secs(90);
 const HOUR: Duration = secs(3600);
 
-struct Healing<'a> {
+struct Recovery<'a> {
     sim: &'a Arc<Sim>,
-    dice: Dice,
+    rng: Rng,
     /// The running agents of each region.
     agents: Vec<Vec<usize>>,
     /// The monitors that are neither paused nor removed.
@@ -39,15 +39,15 @@ struct Healing<'a> {
 
 pub(crate) async fn run(sim: &Arc<Sim>, stores: &Stores) {
     sleep(SETTLING).await;
-    sim.record().outages_were_told(sim);
-    let mut recovery = Healing::new(sim);
+    sim.record().check_outages_detected(sim);
+    let mut recovery = Recovery::new(sim);
     recovery.agents_have_their_monitors();
     recovery.incidents_end().await;
     recovery.outages().await;
     if World::has_dependencies(sim.world.seed) {
         recovery.dependent_outage().await;
     }
-    match recovery.dice.below(4) {
+    match recovery.rng.below(4) {
         0 => recovery.blind_region().await,
         1 => recovery.stopped_job().await,
         _ => recovery.broken_region().await,
@@ -85,11 +85,11 @@ fn recovery_bound(spec: &MonitorSpec) -> Duration {
 }
 
 /// The same with only scheduled checks, because the confirmation budgets may be exhausted.
-fn by_slots(spec: &MonitorSpec) -> Duration {
+fn scheduled_recovery_bound(spec: &MonitorSpec) -> Duration {
     spec.interval * spec.successes.get().into() + spec.timeout
 }
 
-impl<'a> Healing<'a> {
+impl<'a> Recovery<'a> {
     fn new(sim: &'a Arc<Sim>) -> Self {
         let (world, record) = (&sim.world, sim.record());
         let lives = |&agent: &usize| {
@@ -105,7 +105,7 @@ impl<'a> Healing<'a> {
             .filter(|(_, monitor)| monitor.is_active);
         Self {
             sim,
-            dice: Dice(!world.seed),
+            rng: Rng(!world.seed),
             agents: (0..world.regions.len())
                 .map(|region| world.agents_in(region).filter(lives).collect())
                 .collect(),
@@ -135,22 +135,22 @@ impl<'a> Healing<'a> {
         );
     }
 
-    fn strike(&self, kind: Kind) {
+    fn inject(&self, kind: Kind) {
         self.sim.trace(format_args!("begins: {kind:?}"));
         self.sim.faults.lock().unwrap().push(Fault {
             at: self.sim.now(),
-            until: FOR_EVER,
+            until: FOREVER,
             kind,
         });
     }
 
-    fn mend(&self) {
+    fn end_last_fault(&self) {
         self.sim.trace(format_args!("mended"));
         self.sim.faults.lock().unwrap().last_mut().unwrap().until = self.sim.now();
     }
 
     /// The regions of a monitor that have a running agent and can check it.
-    fn watching(&self, spec: &MonitorSpec) -> Vec<usize> {
+    fn checking_regions(&self, spec: &MonitorSpec) -> Vec<usize> {
         let mut regions = self.sim.world.regions_of(spec);
         regions.retain(|&region| !self.agents[region].is_empty());
         regions.retain(|&region| !self.sim.world.declines(region, spec.kind.host()));
@@ -165,7 +165,7 @@ impl<'a> Healing<'a> {
 
     /// Whether a monitor has no incident, and enough regions to open one.
     fn can_alert(&self, monitor: usize, spec: &MonitorSpec) -> bool {
-        self.watching(spec).len() >= required(&self.for_quorum(spec))
+        self.checking_regions(spec).len() >= required(&self.for_quorum(spec))
             && self.sim.record().monitors[monitor].open.is_none()
     }
 
@@ -196,27 +196,27 @@ impl<'a> Healing<'a> {
         }
     }
 
-    fn recovery_by_slots(&self) -> Duration {
+    fn slowest_scheduled_recovery(&self) -> Duration {
         self.monitors
             .iter()
-            .map(|(_, spec)| by_slots(spec))
+            .map(|(_, spec)| scheduled_recovery_bound(spec))
             .max()
             .unwrap_or_default()
     }
 
     async fn incidents_end(&self) {
         let sim = self.sim;
-        let slowest = self.recovery_by_slots();
+        let slowest = self.slowest_scheduled_recovery();
         let settled = sim.now() + slowest;
         self.regions_are_trusted(slowest + secs(302) * 2).await;
         let began = sim.now();
         for (monitor, spec) in &self.monitors {
             let spec = &self.for_quorum(spec);
-            let (watching, needed) = (self.watching(spec), required(spec));
+            let (watching, needed) = (self.checking_regions(spec), required(spec));
             let Some(open) = sim.record().monitors[*monitor].open.clone() else {
                 continue;
             };
-            let mut bound = by_slots(spec) + sim.world.flap_hold;
+            let mut bound = scheduled_recovery_bound(spec) + sim.world.flap_hold;
             let mut named = open
                 .named
                 .iter()
@@ -249,7 +249,7 @@ impl<'a> Healing<'a> {
             "all regions",
             |record| {
                 let mut regions = record.regions.iter().zip(&self.agents);
-                regions.all(|(region, agents)| !region.is_told || agents.is_empty())
+                regions.all(|(region, agents)| !region.is_reported || agents.is_empty())
             },
         )
         .await;
@@ -281,14 +281,18 @@ impl<'a> Healing<'a> {
         let Some((monitor, spec)) = self.monitor_to_time() else {
             return;
         };
-        let (host, watching, name) = (sim.world.host(monitor), self.watching(&spec), &spec.name);
+        let (host, watching, name) = (
+            sim.world.host(monitor),
+            self.checking_regions(&spec),
+            &spec.name,
+        );
         let downtime = || sim.record().monitors[monitor].downtime;
         let (before, mut truly_down, outages) =
-            (downtime(), Duration::ZERO, self.dice.pick(&[1, 1, 2, 4]));
+            (downtime(), Duration::ZERO, self.rng.pick(&[1, 1, 2, 4]));
         let mut recovered_at = sim.now();
         for _ in 0..outages {
-            sleep(secs(6) + self.dice.span(spec.interval)).await;
-            if spec.failures.get() <= 3 && self.dice.percent(30) {
+            sleep(secs(6) + self.rng.span(spec.interval)).await;
+            if spec.failures.get() <= 3 && self.rng.percent(30) {
                 self.one_failed_check(monitor, &spec, watching[0]).await;
             }
             sim.count("outages timed");
@@ -296,8 +300,8 @@ impl<'a> Healing<'a> {
                 sim.count("outages timed with a declining region");
             }
             let began = sim.now();
-            let silent = self.dice.percent(50);
-            self.strike(Kind::Outage {
+            let silent = self.rng.percent(50);
+            self.inject(Kind::Outage {
                 host,
                 region: None,
                 silent,
@@ -307,11 +311,11 @@ impl<'a> Healing<'a> {
                 bound,
                 "an outage is told as soon as `monitor show` says",
                 name,
-                |record| record.monitors[monitor].is_down() && record.has_hook_heard(monitor),
+                |record| record.monitors[monitor].is_down() && record.is_hook_notified(monitor),
             )
             .await;
-            sleep(secs(6) + self.dice.span(secs(30))).await;
-            self.mend();
+            sleep(secs(6) + self.rng.span(secs(30))).await;
+            self.end_last_fault();
             recovered_at = sim.now();
             truly_down += recovered_at - began;
             self.within(
@@ -349,7 +353,7 @@ impl<'a> Healing<'a> {
     /// failure.
     async fn one_failed_check(&mut self, monitor: usize, spec: &MonitorSpec, region: usize) {
         let began = self.sim.now();
-        self.strike(Kind::Outage {
+        self.inject(Kind::Outage {
             host: self.sim.world.host(monitor),
             region: Some(region),
             silent: false,
@@ -363,20 +367,20 @@ impl<'a> Healing<'a> {
                     .checks
                     .iter()
                     .filter_map(|checks| checks.last());
-                newest.any(|check| check.saw == Saw::Down && check.started >= began)
+                newest.any(|check| check.observed == Observed::Down && check.started >= began)
             },
         )
         .await;
-        self.mend();
-        sleep(secs(2) + self.dice.span(spec.timeout)).await;
+        self.end_last_fault();
+        sleep(secs(2) + self.rng.span(spec.timeout)).await;
     }
 
     async fn blind_region(&mut self) {
-        let region = self.dice.below(self.agents.len());
+        let region = self.rng.below(self.agents.len());
         let in_region = self
             .monitors
             .iter()
-            .filter(|(_, spec)| self.watching(spec).contains(&region));
+            .filter(|(_, spec)| self.checking_regions(spec).contains(&region));
         let Some(noticed) = in_region
             .map(|(_, spec)| spec.interval + spec.timeout)
             .max()
@@ -384,27 +388,27 @@ impl<'a> Healing<'a> {
             return;
         };
         if self.sim.world.has_references {
-            self.strike(Kind::Blind { region });
+            self.inject(Kind::Blind { region });
             self.within(
                 noticed + secs(70),
                 "a blind region is told",
                 region,
-                |record| record.regions[region].is_told,
+                |record| record.regions[region].is_reported,
             )
             .await;
-            self.mend();
+            self.end_last_fault();
             self.regions_are_trusted(secs(10)).await;
         }
     }
 
     async fn broken_region(&mut self) {
         let world = &self.sim.world;
-        let region = self.dice.below(self.agents.len());
+        let region = self.rng.below(self.agents.len());
         // These fail within one minute, and all regions can refute them.
         let quick = self.monitors.iter().filter(|(_, spec)| {
             spec.interval <= secs(30)
                 && spec.failures.get() == 1
-                && self.watching(spec).len() == world.regions.len()
+                && self.checking_regions(spec).len() == world.regions.len()
         });
         let hosts: BTreeSet<usize> = quick
             .clone()
@@ -414,7 +418,7 @@ impl<'a> Healing<'a> {
             && quick.count() >= (self.monitors.len() * 3 / 10 + 1).max(5)
             && hosts.len() >= 3
         {
-            self.strike(Kind::Broken { region });
+            self.inject(Kind::Broken { region });
             self.within(
                 secs(65),
                 "a broken region is quarantined",
@@ -425,7 +429,7 @@ impl<'a> Healing<'a> {
             // Long enough for regional incidents.
             let since = self.sim.record().regions[region].quarantined_at;
             sleep(secs(330)).await;
-            self.mend();
+            self.end_last_fault();
             sleep(secs(299)).await;
             let lasts = self.sim.record().regions[region].quarantined_at == since;
             self.sim.require(
@@ -433,14 +437,14 @@ impl<'a> Healing<'a> {
                 "a quarantine outlasts its cause by five minutes",
                 region,
             );
-            self.regions_are_trusted(secs(3) + self.recovery_by_slots())
+            self.regions_are_trusted(secs(3) + self.slowest_scheduled_recovery())
                 .await;
         }
     }
 
     async fn stopped_job(&self) {
         if !self.sim.world.jobs.is_empty() {
-            self.strike(Kind::JobStops { job: 0 });
+            self.inject(Kind::JobStops { job: 0 });
             self.within(
                 JOB_EVERY + JOB_GRACE + secs(3),
                 "a job that stops is told",
@@ -448,7 +452,7 @@ impl<'a> Healing<'a> {
                 |record| record.jobs[0].is_down,
             )
             .await;
-            self.mend();
+            self.end_last_fault();
             self.within(
                 JOB_EVERY + secs(1),
                 "a ping ends the incident of its job",

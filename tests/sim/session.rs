@@ -43,10 +43,10 @@ struct Session<'a> {
     outbound: Sender<agent::Input>,
     /// The transit times of recent keepalives. The coordinator cannot detect a delay that they all
     /// share.
-    pulse_delays: VecDeque<Duration>,
+    keepalive_delays: VecDeque<Duration>,
     /// The transit time of the last message.
     delay: Duration,
-    heard_of: BTreeSet<MonitorId>,
+    reported_monitors: BTreeSet<MonitorId>,
 }
 
 /// Here and below, `None` ends the session.
@@ -108,9 +108,9 @@ pub(crate) async fn serve(
         region: hello.region,
         effects,
         outbound,
-        pulse_delays: [sim.now() - sent].into(),
+        keepalive_delays: [sim.now() - sent].into(),
         delay,
-        heard_of: BTreeSet::new(),
+        reported_monitors: BTreeSet::new(),
     };
     session.run(&mut inbound, &mut from_engine).await;
     if sim.has(Defect::ReconnectUnnoticed)
@@ -124,7 +124,7 @@ pub(crate) async fn serve(
             .lock()
             .unwrap()
             .insert(agent, from_engine);
-    } else if sim.has(Defect::DepartureNoticedLate) && sim.now() > sim.world.trouble {
+    } else if sim.has(Defect::DepartureNoticedLate) && sim.now() > sim.world.fault_phase {
         sim.record().disconnected(sim, agent, session_id);
         tokio::time::sleep(secs(60)).await;
         engine.disconnect(id, session_id).await;
@@ -152,7 +152,7 @@ impl Session<'_> {
                 let wait = self.end.next_wake()?.since(self.sim.wall());
                 tokio::select! {
                     biased;
-                    said = from_engine.recv() => inputs.push_back(self.of_engine(said?)),
+                    said = from_engine.recv() => inputs.push_back(self.engine_input(said?)),
                     message = inbound.receive() => received = Some(message?),
                     () = tokio::time::sleep(wait) => {}
                 }
@@ -176,7 +176,7 @@ impl Session<'_> {
         }
     }
 
-    fn of_engine(&self, command: ToAgent) -> Input {
+    fn engine_input(&self, command: ToAgent) -> Input {
         match command {
             ToAgent::CheckNow(request)
                 if request.count > 10 && self.sim.has(Defect::LongRechecksDropped) =>
@@ -184,7 +184,9 @@ impl Session<'_> {
                 Input::Tick
             }
             ToAgent::CheckNow(request) => {
-                self.sim.record().asked(self.sim, self.agent, &request);
+                self.sim
+                    .record()
+                    .check_requested(self.sim, self.agent, &request);
                 Input::CheckNow(request)
             }
             ToAgent::Delta(delta) => Input::Delta(delta),
@@ -196,7 +198,7 @@ impl Session<'_> {
     async fn perform(&mut self, effect: Effect, inputs: &mut VecDeque<Input>) -> Option<()> {
         let (sim, agent, engine) = (self.sim, self.agent, &self.coordinator.engine);
         let hidden_delay = self
-            .pulse_delays
+            .keepalive_delays
             .iter()
             .copied()
             .fold(self.delay, Duration::min);
@@ -230,7 +232,7 @@ impl Session<'_> {
                 sim.record()
                     .summarised(agent, sim.now() - self.delay, hidden_delay);
                 for entry in &mut entries {
-                    self.heard_of.insert(entry.monitor);
+                    self.reported_monitors.insert(entry.monitor);
                     if sim.has(Defect::SummaryInventsAnUp)
                         && entry.outcome.is_down()
                         && entry.other_age.is_none()
@@ -241,8 +243,8 @@ impl Session<'_> {
                 engine.summary(self.id, entries).await.ok()?;
             }
             Effect::Health(health) => {
-                self.pulse_delays.truncate(7);
-                self.pulse_delays.push_front(self.delay);
+                self.keepalive_delays.truncate(7);
+                self.keepalive_delays.push_front(self.delay);
                 engine.agent_said(self.id, Some(health), None);
             }
             Effect::WantSnapshot => {
@@ -268,7 +270,7 @@ impl Session<'_> {
     fn with_invented_ups(&mut self, mut results: Vec<CheckResult>) -> Vec<CheckResult> {
         if self.sim.has(Defect::NewAgentInventsAnUp)
             && let Some(first) = results.first()
-            && self.heard_of.insert(first.monitor)
+            && self.reported_monitors.insert(first.monitor)
             && self.sim.record().monitors[self.sim.world.monitor(first.monitor)]
                 .open
                 .is_none()

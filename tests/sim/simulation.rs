@@ -47,7 +47,7 @@ pub(crate) type Counts = BTreeMap<&'static str, u64>;
 #[derive(Clone)]
 pub(crate) struct Violation {
     pub(crate) at: Duration,
-    pub(crate) promise: &'static str,
+    pub(crate) invariant: &'static str,
     pub(crate) about: String,
 }
 
@@ -165,7 +165,7 @@ impl Sim {
         if !holds {
             self.violation.get_or_init(|| Violation {
                 at: self.now(),
-                promise: invariant,
+                invariant,
                 about: about.to_string(),
             });
             self.violated.notify_one();

@@ -9,7 +9,7 @@ use vigilmon_store::{
     Change, CommitNo, Entry, Health, PendingRecord, State, StateStore, StoreError,
 };
 
-use crate::faults::Moment;
+use crate::faults::KillPoint;
 use crate::mutants::Defect;
 use crate::simulation::Sim;
 use crate::world::{millis, secs};
@@ -17,7 +17,7 @@ use crate::world::{millis, secs};
 pub(crate) struct WatchedState {
     sim: Arc<Sim>,
     disk: Arc<dyn StateStore>,
-    pub(crate) dies_at: Mutex<Option<Moment>>,
+    pub(crate) dies_at: Mutex<Option<KillPoint>>,
     pub(crate) killed: CancellationToken,
 }
 
@@ -64,12 +64,12 @@ impl StateStore for WatchedState {
             });
             return self.disk.commit(Vec::new()).await;
         }
-        self.survive(dies_at == Some(Moment::BeforeCommit))?;
+        self.survive(dies_at == Some(KillPoint::BeforeCommit))?;
         sim.record().committed(sim, &changes);
         sim.changed.notify_waiters();
         let commit = self.disk.commit(changes).await?;
         tokio::time::sleep(millis(1 + commit.0 % 7)).await;
-        self.survive(dies_at == Some(Moment::AfterCommit))?;
+        self.survive(dies_at == Some(KillPoint::AfterCommit))?;
         Ok(commit)
     }
 

@@ -14,7 +14,7 @@ use vigilmon_common::time::Time;
 
 use crate::faults::{self, Fault};
 use crate::graph::Graph;
-use crate::rng::Dice;
+use crate::rng::Rng;
 
 /// The correct wall clock time at the start.
 pub(crate) const BEGIN: Time = Time::from_secs(1_800_000_000);
@@ -62,7 +62,7 @@ pub(crate) struct World {
     pub(crate) owners: usize,
     pub(crate) flap_hold: Duration,
     /// The duration of the fault phase.
-    pub(crate) trouble: Duration,
+    pub(crate) fault_phase: Duration,
     pub(crate) faults: Vec<Fault>,
 }
 
@@ -123,7 +123,7 @@ impl World {
     }
 
     pub(crate) fn new(seed: u64) -> Self {
-        let rng = &mut Dice(seed);
+        let rng = &mut Rng(seed);
         let regions = 0..rng.pick(&[1, 2, 3, 3, 3, 3, 4, 5, 6, 7]);
         let monitors = rng.pick(&[1, 1, 2, 2, 3, 4, 7, 10]);
         // Five monitors are below 30 % only in large worlds, which are slow and therefore rare.
@@ -155,11 +155,11 @@ impl World {
             hook_only: BTreeSet::new(),
             owners: rng.pick(&[1, 1, 2]),
             flap_hold: secs(rng.pick(&[0, 90, 90, 180, 180, 1200])),
-            trouble: secs(rng.pick(&[420, 600, 900, 1800])),
+            fault_phase: secs(rng.pick(&[420, 600, 900, 1800])),
             faults: Vec::new(),
         };
         if Self::is_crowded(seed) {
-            (world.hosts, world.trouble) = (1, secs(420));
+            (world.hosts, world.fault_phase) = (1, secs(420));
         }
         // Monitors on the same host always fail together.
         if has_dependencies && rng.percent(80) {
@@ -195,7 +195,7 @@ impl World {
         world
     }
 
-    fn add_dependencies(&mut self, rng: &mut Dice) {
+    fn add_dependencies(&mut self, rng: &mut Rng) {
         self.graph = Graph::generate(self.nodes(), rng);
         for monitor in 0..self.monitors.len() {
             self.monitors[monitor].spec.depends_on = self.parent_ids(monitor);
@@ -241,8 +241,8 @@ impl World {
 
     /// Random settings for a monitor. Only `path` changes the check hash, and the failure and
     /// success thresholds never change.
-    pub(crate) fn draft(&self, monitor: usize, path: u64, rng: &mut Dice) -> MonitorDraft {
-        let mut stable_rng = Dice(self.seed.rotate_left(8) ^ monitor as u64);
+    pub(crate) fn draft(&self, monitor: usize, path: u64, rng: &mut Rng) -> MonitorDraft {
+        let mut stable_rng = Rng(self.seed.rotate_left(8) ^ monitor as u64);
         let mut regions: Vec<String> = self.regions.iter().map(Region::to_string).collect();
         if regions.len() > 1 && rng.percent(15) {
             regions.remove(rng.below(regions.len()));
@@ -361,7 +361,7 @@ impl fmt::Display for World {
         for &node in &self.hook_only {
             writeln!(f, "  {} notifies only the hook", self.name(node))?;
         }
-        writeln!(f, "  faults during {:?}:", self.trouble)?;
+        writeln!(f, "  faults during {:?}:", self.fault_phase)?;
         self.faults
             .iter()
             .try_for_each(|fault| writeln!(f, "  {fault}"))

@@ -42,7 +42,7 @@ mod tests {
     use vigilmon_model::difference::difference;
     use vigilmon_model::monitor::Known;
 
-    fn said(before: &HeartbeatDraft, after: &HeartbeatDraft) -> Vec<String> {
+    fn diff_lines(before: &HeartbeatDraft, after: &HeartbeatDraft) -> Vec<String> {
         let of = |draft: &HeartbeatDraft| {
             let spec = draft.check(&Known::default()).unwrap();
             fields(&spec, &|id| id.to_string())
@@ -70,7 +70,7 @@ mod tests {
             ..every(90_000)
         };
         assert_eq!(
-            said(&every(3600), &after),
+            diff_lines(&every(3600), &after),
             [
                 "every 1h -> 25h",
                 "max_run  -> 2h",
@@ -78,7 +78,7 @@ mod tests {
                 "labels  -> team=web",
             ]
         );
-        assert_eq!(said(&after, &after), [""; 0]);
+        assert_eq!(diff_lines(&after, &after), [""; 0]);
     }
 
     #[test]
@@ -89,7 +89,7 @@ mod tests {
             ..every(1)
         };
         assert_eq!(
-            said(&every(90_000), &cron),
+            diff_lines(&every(90_000), &cron),
             [
                 "every 25h -> ",
                 "cron  -> 0 2 * * *",

@@ -108,7 +108,7 @@ mod tests {
     }
 
     /// The slug algorithm from when names were ASCII only. Existing ping URLs must not change.
-    fn former(name: &str) -> String {
+    fn legacy_slug(name: &str) -> String {
         let lower = name.to_ascii_lowercase();
         let parts = lower.split(|c: char| !c.is_ascii_alphanumeric());
         parts
@@ -120,7 +120,7 @@ mod tests {
     proptest! {
         #[test]
         fn slugs_of_ascii_names_are_backward_compatible(name in "[A-Za-z0-9][A-Za-z0-9 ._-]{0,99}") {
-            prop_assert_eq!(slug(&name), former(&name));
+            prop_assert_eq!(slug(&name), legacy_slug(&name));
         }
 
         #[test]

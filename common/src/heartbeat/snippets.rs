@@ -12,7 +12,7 @@ use vigilmon_model::identity::h;
 use vigilmon_model::name::Class;
 
 use super::{HeartbeatSpec, Schedule};
-use times::Times;
+use times::JobSchedule;
 
 mod times;
 
@@ -25,7 +25,7 @@ const GITHUB_MINUTES: u64 = 360;
 /// `--retry-connrefused`, curl would not retry a closed port.
 const CURL: &str = "curl -fsS -m 10 --retry 5 --retry-connrefused -o /dev/null";
 /// Added to the maximum run time for a tool's timeout, because the start ping can retry for 90 s.
-const AROUND_RUN: Duration = Duration::from_secs(120);
+const PING_TIME_MARGIN: Duration = Duration::from_secs(120);
 const LIMIT: &str = "The maximum run time plus 2 minutes";
 
 /// Example code for one tool.
@@ -42,8 +42,8 @@ pub struct Snippet {
 /// All snippets for a heartbeat that is pinged at `url`.
 #[must_use]
 pub fn all(url: &str, spec: &HeartbeatSpec) -> Vec<Snippet> {
-    let times = Times::of(spec);
-    let known = known(url, spec, &times);
+    let times = JobSchedule::of(spec);
+    let known = placeholders(url, spec, &times);
     let mut snippets = Vec::new();
     let mut add = |tool, title, templates: &[&str]| {
         let text = fill(&templates.concat(), &known);
@@ -115,16 +115,16 @@ const APSCHEDULER_IMPORTS: &str = "from apscheduler.schedulers.blocking import B
 const CELERY_IMPORTS: &str = "from celery import Celery\nfrom celery.schedules import crontab\n";
 
 /// The name of a `<<placeholder>>` in a template, and its value.
-type Known = (&'static str, String);
+type Placeholder = (&'static str, String);
 
-fn known(url: &str, spec: &HeartbeatSpec, times: &Times) -> Vec<Known> {
+fn placeholders(url: &str, spec: &HeartbeatSpec, times: &JobSchedule) -> Vec<Placeholder> {
     let (curl, [lower, upper, title]) = if spec.post_only {
         (format!("{CURL} -d \"\""), ["post", "POST", "Post"])
     } else {
         (CURL.to_owned(), ["get", "GET", "Get"])
     };
     let minutes = spec.max_run.map_or(GITHUB_MINUTES, |run| {
-        (run + AROUND_RUN)
+        (run + PING_TIME_MARGIN)
             .as_secs()
             .div_ceil(60)
             .clamp(1, GITHUB_MINUTES)
@@ -162,9 +162,9 @@ fn known(url: &str, spec: &HeartbeatSpec, times: &Times) -> Vec<Known> {
 }
 
 /// The tool's timeout setting, which covers the run and its pings.
-fn limit(tool: &str, max_run: Option<Duration>) -> Known {
+fn limit(tool: &str, max_run: Option<Duration>) -> Placeholder {
     let text = max_run
-        .map(|run| (run + AROUND_RUN).as_secs())
+        .map(|run| (run + PING_TIME_MARGIN).as_secs())
         .map(|seconds| match tool {
             "systemd" => format!("\n# {LIMIT} for the pings.\nTimeoutStartSec={seconds}"),
             "kubernetes" => format!(
@@ -177,7 +177,7 @@ fn limit(tool: &str, max_run: Option<Duration>) -> Known {
     ("limit", text.unwrap_or_default())
 }
 
-fn fill(template: &str, placeholders: &[Known]) -> String {
+fn fill(template: &str, placeholders: &[Placeholder]) -> String {
     placeholders
         .iter()
         .fold(template.to_owned(), |text, (key, value)| {

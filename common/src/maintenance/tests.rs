@@ -7,7 +7,7 @@ use vigilmon_model::monitor::Severity;
 use vigilmon_model::name::Name;
 
 use super::*;
-use crate::silence::tests::made;
+use crate::silence::tests::silence_from_flags;
 use crate::uptime::DAY;
 
 const MONITOR: MonitorId = MonitorId::from_bytes([1; 16]);
@@ -122,7 +122,7 @@ pub(crate) fn window(number: u8, flags: &str, now: Time) -> Silence {
     Silence {
         id: SilenceId::from_bytes([number; 16]),
         maintenance: Some(name("upgrade")),
-        ..made(flags, now).unwrap()
+        ..silence_from_flags(flags, now).unwrap()
     }
 }
 

@@ -312,7 +312,7 @@ mod tests {
     }
 
     /// The text as it is sent, with each break shown as `|`.
-    fn broken(text: &str) -> String {
+    fn with_visible_breaks(text: &str) -> String {
         fit(text, 999, |_, _| None).replace(BREAK, "|")
     }
 
@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mention_is_broken_and_a_mail_address_is_not() {
+    fn mentions_and_links_are_neutralized_but_email_addresses_are_not() {
         for (text, sent) in [
             ("@all", "@|all"),
             ("ask @ada.l, @channel", "ask @|ada.l, @|channel"),
@@ -343,7 +343,7 @@ mod tests {
                 "ops@example.com, 3 @ 5, a < b",
             ),
         ] {
-            assert_eq!(broken(text), sent);
+            assert_eq!(with_visible_breaks(text), sent);
         }
     }
 

@@ -244,7 +244,7 @@ mod tests {
     use crate::notify::testkit::{channel_id, route, routing, then};
 
     /// The fields of a monitor that affect routing.
-    struct One {
+    struct TestMonitor {
         id: MonitorId,
         name: Name,
         severity: Severity,
@@ -253,7 +253,7 @@ mod tests {
         paused: bool,
     }
 
-    impl One {
+    impl TestMonitor {
         fn watched(&self) -> Watched<'_> {
             Watched {
                 id: self.id,
@@ -268,10 +268,10 @@ mod tests {
     }
 
     /// The critical monitor `m-n` with a `team` label.
-    fn one(n: u16, team: &str) -> One {
+    fn one(n: u16, team: &str) -> TestMonitor {
         let mut id = [0; 16];
         id[..2].copy_from_slice(&n.to_be_bytes());
-        One {
+        TestMonitor {
             id: MonitorId::from_bytes(id),
             name: Name::parse(&format!("m-{n}")).unwrap(),
             severity: Severity::Critical,
@@ -285,7 +285,7 @@ mod tests {
         unheard.names.iter().map(Name::as_str).collect()
     }
 
-    fn is_unheard(monitor: &One, routing: &Routing) -> bool {
+    fn lacks_route(monitor: &TestMonitor, routing: &Routing) -> bool {
         !unheard([monitor.watched()], routing).names.is_empty()
     }
 
@@ -297,7 +297,7 @@ mod tests {
     #[test]
     fn the_first_route_leaves_unmatched_monitors_unrouted() {
         let all = [one(1, "web"), one(2, "core"), one(3, "core")];
-        let watched = || all.iter().map(One::watched);
+        let watched = || all.iter().map(TestMonitor::watched);
         let before = routing(&[1], Vec::new());
         let after = routing(&[1], vec![of_team(route(1, &[1]), "web")]);
         let reported = silenced((watched(), &before), (watched(), &after));
@@ -332,7 +332,7 @@ mod tests {
     #[test]
     fn only_a_project_that_has_or_had_a_channel_is_warned() {
         let all = [one(1, "web")];
-        let watched = || all.iter().map(One::watched);
+        let watched = || all.iter().map(TestMonitor::watched);
         let (none, some) = (routing(&[], Vec::new()), routing(&[1], Vec::new()));
         let reported = silenced((watched().take(0), &none), (watched(), &none));
         assert_eq!(reported, Unheard::default());
@@ -350,7 +350,7 @@ mod tests {
     fn labels_are_normalized_in_the_cache_key() {
         let typed = [one(1, "Bu\u{308}ro"), one(2, "core")];
         let routing = routing(&[1], vec![of_team(route(1, &[1]), "B\u{fc}ro")]);
-        let found = unheard(typed.iter().map(One::watched), &routing);
+        let found = unheard(typed.iter().map(TestMonitor::watched), &routing);
         assert_eq!(names(&found), ["m-2"]);
     }
 
@@ -371,18 +371,21 @@ mod tests {
         ] {
             let events: Vec<String> = events.iter().map(|e| (*e).to_owned()).collect();
             let routing = with(&|route| route.events.clone_from(&events));
-            assert_eq!(is_unheard(&m, &routing), unheard, "{events:?}");
+            assert_eq!(lacks_route(&m, &routing), unheard, "{events:?}");
         }
-        assert!(is_unheard(
+        assert!(lacks_route(
             &m,
             &with(&|r| r.severity = vec![Severity::Warning])
         ));
-        assert!(is_unheard(&m, &with(&|r| r.scopes = vec![Scope::Regional])));
-        assert!(is_unheard(
+        assert!(lacks_route(
+            &m,
+            &with(&|r| r.scopes = vec![Scope::Regional])
+        ));
+        assert!(lacks_route(
             &m,
             &with(&|r| r.monitors = vec![one(2, "").name])
         ));
-        assert!(!is_unheard(
+        assert!(!lacks_route(
             &m,
             &with(&|r| r.monitors = vec![one(1, "").name])
         ));
@@ -397,12 +400,12 @@ mod tests {
             routing
         };
         let later = off(routing(&[1, 2], vec![then(route(1, &[1]), &[(300, &[2])])]));
-        assert!(!is_unheard(&m, &later));
+        assert!(!lacks_route(&m, &later));
         let other = routing(&[1], vec![of_team(route(1, &[1]), "core")]);
-        assert!(is_unheard(&m, &other));
+        assert!(lacks_route(&m, &other));
         m.notify = vec![channel_id(1)];
-        assert!(!is_unheard(&m, &other));
-        assert!(is_unheard(&m, &off(other)));
+        assert!(!lacks_route(&m, &other));
+        assert!(lacks_route(&m, &off(other)));
     }
 
     #[test]
@@ -411,10 +414,10 @@ mod tests {
         let mut routing = routing(&[1, 2], vec![route(1, &[1])]);
         let first = routing.channels.get_mut(&channel_id(1)).unwrap();
         first.disabled = Some("410".to_owned());
-        assert!(is_unheard(&m, &routing));
+        assert!(lacks_route(&m, &routing));
         let first = routing.channels.get_mut(&channel_id(1)).unwrap();
         first.fallback = Some(channel_id(2));
-        assert!(!is_unheard(&m, &routing));
+        assert!(!lacks_route(&m, &routing));
         for channel in routing.channels.values_mut() {
             channel.disabled = Some("410".to_owned());
         }
@@ -426,7 +429,7 @@ mod tests {
         let mut m = one(1, "web");
         let routing = routing(&[1], vec![of_team(route(1, &[1]), "core")]);
         m.paused = true;
-        assert!(!is_unheard(&m, &routing));
+        assert!(!lacks_route(&m, &routing));
         let resumed = one(1, "web");
         let reported = silenced(([m.watched()], &routing), ([resumed.watched()], &routing));
         assert_eq!(names(&reported), ["m-1"]);
@@ -434,7 +437,7 @@ mod tests {
 
     #[test]
     fn equivalent_monitors_are_matched_once() {
-        let all: Vec<One> = (0..10_000)
+        let all: Vec<TestMonitor> = (0..10_000)
             .map(|n| {
                 let mut one = one(n, &format!("t-{}", n % 100));
                 one.labels.insert("host".to_owned(), format!("h-{n}"));

@@ -232,7 +232,7 @@ mod tests {
         }
     }
 
-    fn told(warning: &Warning, notify: &[u8], routing: &Routing) -> Vec<u8> {
+    fn notified_channels(warning: &Warning, notify: &[u8], routing: &Routing) -> Vec<u8> {
         let notify: Vec<_> = notify.iter().copied().map(channel_id).collect();
         let rows = plan(warning, &notify, routing, &mut || 1);
         let event = warning.about.event_type();
@@ -240,7 +240,7 @@ mod tests {
         rows.iter().map(|row| row.channel.as_bytes()[0]).collect()
     }
 
-    fn asking(n: u8, to: &[u8], events: &[&str]) -> Route {
+    fn route_with_events(n: u8, to: &[u8], events: &[&str]) -> Route {
         let mut route = route(n, to);
         route.events = events
             .iter()
@@ -252,47 +252,65 @@ mod tests {
     #[test]
     fn a_route_matches_its_listed_warnings_or_all_by_default() {
         let routes = vec![
-            asking(1, &[1], &[]),
-            asking(2, &[2], &[event::OPENED, event::RESOLVED]),
-            asking(3, &[3], &[event::DEGRADED]),
-            asking(4, &[4], &[event::CERTIFICATE_EXPIRING, event::OPENED]),
-            asking(5, &[5], &[event::SYSTEM]),
+            route_with_events(1, &[1], &[]),
+            route_with_events(2, &[2], &[event::OPENED, event::RESOLVED]),
+            route_with_events(3, &[3], &[event::DEGRADED]),
+            route_with_events(4, &[4], &[event::CERTIFICATE_EXPIRING, event::OPENED]),
+            route_with_events(5, &[5], &[event::SYSTEM]),
         ];
         let routing = routing(&[1, 2, 3, 4, 5, 6], routes);
-        assert_eq!(told(&warning(SLOW, &[]), &[], &routing), [1, 3]);
-        assert_eq!(told(&warning(EXPIRING, &[]), &[6], &routing), [1, 4, 6]);
+        assert_eq!(
+            notified_channels(&warning(SLOW, &[]), &[], &routing),
+            [1, 3]
+        );
+        assert_eq!(
+            notified_channels(&warning(EXPIRING, &[]), &[6], &routing),
+            [1, 4, 6]
+        );
         let mut critical = route(1, &[1]);
         critical.severity = vec![Severity::Critical];
         let routing = crate::notify::testkit::routing(&[1], vec![critical]);
-        assert!(told(&warning(SLOW, &[]), &[], &routing).is_empty());
+        assert!(notified_channels(&warning(SLOW, &[]), &[], &routing).is_empty());
     }
 
     #[test]
     fn domain_warnings_are_routed_by_default_and_by_their_own_event() {
         let routes = vec![
-            asking(1, &[1], &[]),
-            asking(2, &[2], &[event::CERTIFICATE_EXPIRING]),
-            asking(3, &[3], &[event::DOMAIN_EXPIRING]),
+            route_with_events(1, &[1], &[]),
+            route_with_events(2, &[2], &[event::CERTIFICATE_EXPIRING]),
+            route_with_events(3, &[3], &[event::DOMAIN_EXPIRING]),
         ];
         let about = WarningAbout::DomainExpiring {
             expires_at: START,
             threshold: Duration::from_hours(24),
         };
         let routing = routing(&[1, 2, 3], routes);
-        assert_eq!(told(&warning(about, &[]), &[], &routing), [1, 3]);
+        assert_eq!(
+            notified_channels(&warning(about, &[]), &[], &routing),
+            [1, 3]
+        );
     }
 
     #[test]
     fn only_notified_channels_receive_the_end_of_a_warning() {
-        let routing = routing(&[1, 2, 3], vec![asking(1, &[1], &[])]);
-        assert_eq!(told(&warning(OVER, &[2, 9]), &[3], &routing), [2]);
-        assert_eq!(told(&warning(SLOW, &[2]), &[], &routing), [1, 2]);
+        let routing = routing(&[1, 2, 3], vec![route_with_events(1, &[1], &[])]);
+        assert_eq!(
+            notified_channels(&warning(OVER, &[2, 9]), &[3], &routing),
+            [2]
+        );
+        assert_eq!(
+            notified_channels(&warning(SLOW, &[2]), &[], &routing),
+            [1, 2]
+        );
     }
 
     #[test]
     fn without_routes_every_channel_is_notified() {
         let routing = routing(&[1, 2], Vec::new());
-        assert_eq!(told(&warning(SLOW, &[]), &[], &routing), [1, 2]);
+        assert_eq!(
+            notified_channels(&warning(SLOW, &[]), &[], &routing),
+            [1, 2]
+        );
     }
 
     #[test]

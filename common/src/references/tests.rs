@@ -1,6 +1,6 @@
 use super::*;
 use crate::notify::route::RouteDraft;
-use crate::silence::tests::made;
+use crate::silence::tests::silence_from_flags;
 
 const NOW: Time = Time::from_secs(1_800_000_000);
 
@@ -71,7 +71,7 @@ fn routes_and_silences_follow_edits_and_never_widen() {
             ..RouteDraft::default()
         };
         let route = draft.check(&AnyName).unwrap();
-        let mut silence = made("for=1h", NOW).unwrap();
+        let mut silence = silence_from_flags("for=1h", NOW).unwrap();
         silence.monitors = names(before);
 
         let updates = follow(vec![&route], std::slice::from_ref(&silence), &edit);
@@ -96,7 +96,7 @@ fn a_silence_ends_with_its_last_channel() {
     let silences =
         [vec![], vec![channel(1), channel(2)], vec![channel(1)]].map(|channels| Silence {
             channels,
-            ..made("for=1h", NOW).unwrap()
+            ..silence_from_flags("for=1h", NOW).unwrap()
         });
     let updates = follow(Vec::new(), &silences, &Edit::RemoveChannel(channel(1)));
     let [narrowed, ended] = &updates.silences[..] else {

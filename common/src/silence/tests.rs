@@ -24,7 +24,7 @@ fn time(text: &str) -> Time {
 }
 
 /// Creates a silence from flags such as `at=22:00;for=2h`.
-pub(crate) fn made(flags: &str, now: Time) -> Result<Silence, String> {
+pub(crate) fn silence_from_flags(flags: &str, now: Time) -> Result<Silence, String> {
     let flags: BTreeMap<_, _> = flags
         .split(';')
         .filter_map(|flag| flag.split_once('='))
@@ -51,7 +51,7 @@ pub(crate) fn made(flags: &str, now: Time) -> Result<Silence, String> {
 
 /// The start (UTC) and length of the next two windows.
 fn windows(flags: &str) -> String {
-    let silence = made(flags, time(NOW)).unwrap();
+    let silence = silence_from_flags(flags, time(NOW)).unwrap();
     let shown = |one: Window| {
         format!(
             "{} {}",
@@ -165,7 +165,7 @@ fn all_validation_errors_are_reported_together() {
             &["`soon`", "combined with --at", "combined with --for"],
         ),
     ] {
-        let error = made(flags, time(NOW)).unwrap_err();
+        let error = silence_from_flags(flags, time(NOW)).unwrap_err();
         assert!(
             parts.iter().all(|part| error.contains(part)),
             "{flags}: {error}"
@@ -176,9 +176,13 @@ fn all_validation_errors_are_reported_together() {
 #[test]
 fn an_ended_silence_keeps_its_past_windows() {
     let (now, ended) = (time(NOW), time("2027-01-16T01:00:00Z"));
-    let mut silence = made("at=22:00;until=07:00;every=daily", now).unwrap();
+    let mut silence = silence_from_flags("at=22:00;until=07:00;every=daily", now).unwrap();
     silence.ended_at = Some(ended);
     assert_eq!(silence.holds_until(now), Some(ended));
     assert!(silence.has_begun(ended) && silence.is_over(ended));
-    assert!(!made("at=02:00;for=1h", now).unwrap().has_begun(ended));
+    assert!(
+        !silence_from_flags("at=02:00;for=1h", now)
+            .unwrap()
+            .has_begun(ended)
+    );
 }

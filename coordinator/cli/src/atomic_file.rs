@@ -6,13 +6,13 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 /// A file that is being written. The target is unchanged unless [`AtomicFile::finish`] is called.
-pub(crate) struct WholeFile {
+pub(crate) struct AtomicFile {
     file: File,
-    beside: PathBuf,
+    temporary: PathBuf,
     target: PathBuf,
 }
 
-impl WholeFile {
+impl AtomicFile {
     pub(crate) fn create(target: &Path, mode: u32) -> io::Result<Self> {
         let mut name = target.file_name().unwrap_or_default().to_owned();
         name.push(".new");
@@ -27,7 +27,7 @@ impl WholeFile {
             .open(&temporary)?;
         Ok(Self {
             file,
-            beside: temporary,
+            temporary,
             target: target.to_owned(),
         })
     }
@@ -35,11 +35,11 @@ impl WholeFile {
     /// Syncs the file to disk and renames it to the target.
     pub(crate) fn finish(self) -> io::Result<()> {
         self.file.sync_all()?;
-        fs::rename(&self.beside, &self.target)
+        fs::rename(&self.temporary, &self.target)
     }
 }
 
-impl Write for WholeFile {
+impl Write for AtomicFile {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.file.write(bytes)
     }
@@ -49,10 +49,10 @@ impl Write for WholeFile {
     }
 }
 
-impl Drop for WholeFile {
+impl Drop for AtomicFile {
     fn drop(&mut self) {
         // After `finish`, the temporary file no longer exists.
-        let _ = fs::remove_file(&self.beside);
+        let _ = fs::remove_file(&self.temporary);
     }
 }
 
@@ -67,12 +67,12 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a.yaml");
         fs::write(&path, "before").unwrap();
-        let mut broken = WholeFile::create(&path, 0o600).unwrap();
+        let mut broken = AtomicFile::create(&path, 0o600).unwrap();
         broken.write_all(b"ha").unwrap();
         drop(broken);
         assert_eq!(fs::read_to_string(&path).unwrap(), "before");
 
-        let mut complete = WholeFile::create(&path, 0o600).unwrap();
+        let mut complete = AtomicFile::create(&path, 0o600).unwrap();
         complete.write_all(b"after").unwrap();
         complete.finish().unwrap();
         assert_eq!(fs::read_to_string(&path).unwrap(), "after");

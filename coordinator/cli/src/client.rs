@@ -18,11 +18,11 @@ use crate::failure::{Failure, exit};
 mod provider;
 mod rpc;
 
-const CONNECT_PATIENCE: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The HTTP/2 keepalive interval.
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(20);
 /// Long enough for a 60-second check in every region.
-const CALL_PATIENCE: Duration = Duration::from_secs(90);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Adds the bearer token to every request.
 #[derive(Clone)]
@@ -131,10 +131,10 @@ impl Client {
         let channel = Endpoint::from_shared(endpoint.clone())
             .and_then(|endpoint| endpoint.tls_config(tls))
             .map_err(|error| bad(cause(&error)))?
-            .connect_timeout(CONNECT_PATIENCE)
-            .timeout(CALL_PATIENCE)
+            .connect_timeout(CONNECT_TIMEOUT)
+            .timeout(REQUEST_TIMEOUT)
             .http2_keep_alive_interval(KEEPALIVE_EVERY)
-            .keep_alive_timeout(CONNECT_PATIENCE)
+            .keep_alive_timeout(CONNECT_TIMEOUT)
             .connect()
             .await
             .map_err(|error| match refused_name(&error) {

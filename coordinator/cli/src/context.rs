@@ -12,7 +12,7 @@ use vigilmon_runtime::{environment, files, tls};
 use crate::failure::{Failure, exit};
 
 /// The context files to try without `--context`, in this order.
-const HERE: &str = "./vigilmon-data/context.toml";
+const IN_WORKING_DIR: &str = "./vigilmon-data/context.toml";
 const IN_HOME: &str = ".config/vigilmon/context.toml";
 /// The context of a server that was installed as a package or runs in a container.
 pub(crate) const SYSTEM: &str = "/var/lib/vigilmon/context.toml";
@@ -125,7 +125,7 @@ impl ContextFlags {
         let file = match &path {
             Some(path) => read(path)?,
             None if self.is_complete() => File::default(),
-            None => return Err(self.nowhere()),
+            None => return Err(self.no_context_error()),
         };
         let missing = |what: &str| {
             let hint = format!("use --{what}, or set `{what}` in the context file");
@@ -156,7 +156,7 @@ impl ContextFlags {
             ca: ca.map(|path| read_pem(&path)).transpose()?,
             token: match &self.token {
                 // `docker --env-file` keeps the quotes around a variable's value.
-                Some(input) => unwrapped(secret("--token", input)?),
+                Some(input) => unquoted(secret("--token", input)?),
                 None => file.token.ok_or_else(|| missing("token"))?,
             },
             project,
@@ -194,16 +194,18 @@ impl ContextFlags {
             };
         }
         let home = environment::var_os("HOME").map(|home| Path::new(&home).join(IN_HOME));
-        let mut own = [Some(PathBuf::from(HERE)), home].into_iter().flatten();
+        let mut own = [Some(PathBuf::from(IN_WORKING_DIR)), home]
+            .into_iter()
+            .flatten();
         // With an endpoint and a token, the target can be another server, with another CA.
         let system = Some(PathBuf::from(SYSTEM))
             .filter(|path| !self.is_complete() && (path.exists() || is_inaccessible(path)));
         Ok(own.find(|path| path.exists()).or(system))
     }
 
-    fn nowhere(&self) -> Failure {
+    fn no_context_error(&self) -> Failure {
         let message = format!(
-            "no context file found (tried --context, $VIGILMON_CONTEXT, {HERE}, ~/{IN_HOME} \
+            "no context file found (tried --context, $VIGILMON_CONTEXT, {IN_WORKING_DIR}, ~/{IN_HOME} \
              and {SYSTEM})"
         );
         let is_installed = Path::new(SYSTEM).parent().is_some_and(Path::is_dir);
@@ -269,7 +271,7 @@ fn unreadable(path: &Path, error: &std::io::Error) -> Failure {
     Failure::new(exit::FAILED, message, hint)
 }
 
-fn unwrapped(input: String) -> String {
+fn unquoted(input: String) -> String {
     text::value(&input).map(str::to_owned).unwrap_or(input)
 }
 
@@ -361,6 +363,6 @@ mod tests {
     fn the_system_context_does_not_suggest_a_second_installation() {
         let hint = |path: &str| Failure::unreachable("", "", start_hint(Path::new(path))).hint;
         assert!(hint(SYSTEM).contains("systemctl") && !hint(SYSTEM).contains("vigilmon up"));
-        assert!(hint(HERE).contains("vigilmon up"));
+        assert!(hint(IN_WORKING_DIR).contains("vigilmon up"));
     }
 }

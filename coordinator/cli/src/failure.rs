@@ -91,7 +91,7 @@ impl From<Status> for Failure {
             .unwrap_or_default();
         let fields = details.bad_request().map(|bad| &bad.field_violations);
         let (mut messages, remedies): (Vec<_>, Vec<_>) =
-            fields.into_iter().flatten().map(apart).unzip();
+            fields.into_iter().flatten().map(split_violation).unzip();
         if messages.is_empty() {
             messages.push(status.message().to_owned());
         }
@@ -115,7 +115,7 @@ impl From<Status> for Failure {
 }
 
 /// Splits a violation into its message and its remedy, which the description repeats at its end.
-fn apart(field: &FieldViolation) -> (String, String) {
+fn split_violation(field: &FieldViolation) -> (String, String) {
     let remedy = field.localized_message.as_ref();
     let remedy = remedy
         .map(|remedy| remedy.message.as_str())

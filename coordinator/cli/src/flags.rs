@@ -302,7 +302,7 @@ impl<M: FromFlags> Flags<M> {
         specified.find_map(|(_, flag)| chooses(flag.id()).then_some(flag))
     }
 
-    pub(crate) fn is_about_a_kind(&self) -> bool {
+    pub(crate) fn has_type_specific_flag(&self) -> bool {
         let mut specified = flags::<M>().filter(|(_, flag)| self.specified_as(flag).is_some());
         specified.any(|(_, flag)| kinds::<M>().any(|kind| kind.key(flag.id()).is_some()))
     }
@@ -351,7 +351,7 @@ impl<M: FromFlags> Flags<M> {
                 // The flag applies to all types, or no type is selected.
                 (_, None) | (None, Some(_)) => Ok(key),
             };
-            match parsed.errors.note(key) {
+            match parsed.errors.record(key) {
                 Some(key) if self.has(flag.id()) => self.read_one(key, flag, empty, &mut parsed),
                 Some(key) => {
                     let change = self.list_change(key, flag, &mut parsed.errors);
@@ -392,7 +392,7 @@ impl<M: FromFlags> Flags<M> {
             ValueType::Basic(field) => parsed.set(field, basic(name, &text())),
             ValueType::Word(words, field) => parsed.set(field, word(name, words, &text())),
             ValueType::Words(words, field) => {
-                parsed.set(field, each(&all(), |text| word(name, words, text)));
+                parsed.set(field, parse_all(&all(), |text| word(name, words, text)));
             }
             ValueType::Duration(field) => match self.one::<Option<Duration>>(id) {
                 Some(span) => parsed.set(field, Ok(convert::duration(span))),
@@ -414,9 +414,11 @@ impl<M: FromFlags> Flags<M> {
             }
             ValueType::Labels(field) => parsed.set(field, label_map(&all())),
             ValueType::RequestHeaders(field) | ValueType::AnswerHeaders(field) => {
-                parsed.set(field, each(&all(), |text| header(name, text)));
+                parsed.set(field, parse_all(&all(), |text| header(name, text)));
             }
-            ValueType::Steps(field) => parsed.set(field, each(&all(), |text| step(name, text))),
+            ValueType::Steps(field) => {
+                parsed.set(field, parse_all(&all(), |text| step(name, text)))
+            }
             // These have no flag. Each key of a map has its own.
             ValueType::Name | ValueType::Map(_) | ValueType::Kind(..) => {}
         }
@@ -447,19 +449,19 @@ impl<M: FromFlags> ParsedFlags<M> {
     /// Sets a field. Its path is added to the mask even if parsing failed.
     fn set<T>(&mut self, field: &Field<M, T>, read: Result<T, Failure>) {
         self.mask.push(format!("{}{}", M::WITHIN, field.path));
-        if let Some(value) = self.errors.note(read) {
+        if let Some(value) = self.errors.record(read) {
             (field.set)(&mut self.message, value);
         }
     }
 }
 
 /// Converts a parse error to a failure that identifies the flag.
-fn unreadable(flag: &str, code: u8) -> impl Fn(Unreadable) -> Failure {
+fn invalid_flag(flag: &str, code: u8) -> impl Fn(Unreadable) -> Failure {
     move |error| Failure::new(code, format!("{flag}: {}", error.message), error.remedy)
 }
 
 fn word(flag: &str, words: &Words, text: &str) -> Result<i32, Failure> {
-    value::word(words, text).map_err(unreadable(flag, exit::FAILED))
+    value::word(words, text).map_err(invalid_flag(flag, exit::FAILED))
 }
 
 /// Rejects an empty value instead of assuming UTC, because it suggests an unset variable.
@@ -485,8 +487,8 @@ pub(crate) fn labels(values: &[String]) -> Result<HashMap<String, String>, Failu
 
 /// Like [`labels`], but skips empty strings.
 fn label_map(values: &[String]) -> Result<HashMap<String, String>, Failure> {
-    let pairs: Vec<(String, String)> = each(values, |text| {
-        value::label(text).map_err(unreadable("--label", exit::USAGE))
+    let pairs: Vec<(String, String)> = parse_all(values, |text| {
+        value::label(text).map_err(invalid_flag("--label", exit::USAGE))
     })?;
     let mut labels = HashMap::new();
     for (key, value) in pairs {
@@ -501,18 +503,20 @@ fn label_map(values: &[String]) -> Result<HashMap<String, String>, Failure> {
 }
 
 /// Parses all non-empty values, and collects all errors.
-fn each<T, C: FromIterator<T>>(
+fn parse_all<T, C: FromIterator<T>>(
     values: &[String],
     read: impl Fn(&str) -> Result<T, Failure>,
 ) -> Result<C, Failure> {
     let mut errors = FlagErrors::default();
     let values = values.iter().filter(|text| !text.is_empty());
-    let read = values.filter_map(|text| errors.note(read(text))).collect();
+    let read = values
+        .filter_map(|text| errors.record(read(text)))
+        .collect();
     errors.or(read)
 }
 
 fn header(flag: &str, text: &str) -> Result<v1::Header, Failure> {
-    let header = value::header(text).map_err(unreadable(flag, exit::FAILED))?;
+    let header = value::header(text).map_err(invalid_flag(flag, exit::FAILED))?;
     let value = header_value(flag, &header.value)?;
     Ok(v1::Header { value, ..header })
 }
@@ -522,7 +526,7 @@ fn basic(flag: &str, input: &str) -> Result<v1::BasicAuth, Failure> {
     if text.is_empty() {
         return Ok(v1::BasicAuth::default());
     }
-    value::basic(&text).map_err(unreadable(flag, exit::USAGE))
+    value::basic(&text).map_err(invalid_flag(flag, exit::USAGE))
 }
 
 fn body(flag: &str, input: String) -> Result<String, Failure> {

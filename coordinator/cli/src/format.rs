@@ -19,7 +19,7 @@ pub(crate) const COLUMNS: usize = 80;
 pub(crate) const INDENT: usize = 16;
 
 /// The prefix length that makes all of these IDs unique. Commands accept such prefixes.
-pub(crate) fn id_shown(mut ids: Vec<&str>) -> usize {
+pub(crate) fn unique_prefix_len(mut ids: Vec<&str>) -> usize {
     ids.sort_unstable();
     ids.dedup();
     let same = |pair: &[&str]| {
@@ -55,12 +55,12 @@ pub(crate) fn age_text(age: Option<Duration>) -> String {
     match age {
         None => "-".to_owned(),
         Some(age) if age < Duration::from_secs(1) => "just now".to_owned(),
-        Some(age) => format!("{} ago", lasting(age)),
+        Some(age) => format!("{} ago", elapsed_text(age)),
     }
 }
 
 /// Formats a measured duration: `2s`, `1h4m10s`, or milliseconds below one second.
-pub(crate) fn lasting(span: Duration) -> String {
+pub(crate) fn elapsed_text(span: Duration) -> String {
     match span.as_secs() {
         0 => duration::rounded(span),
         seconds => duration::format(Duration::from_secs(seconds)),
@@ -126,7 +126,7 @@ pub(crate) fn filled(
     pieces: impl IntoIterator<Item = String>,
     separator: &str,
 ) -> Vec<String> {
-    filled_behind(&field(label, ""), pieces, separator, COLUMNS)
+    fill_lines(&field(label, ""), pieces, separator, COLUMNS)
 }
 
 /// Word-wraps `text` to 80 columns after `prefix`, with a hanging indent.
@@ -156,10 +156,10 @@ pub(crate) fn wrapped_to(width: usize, prefix: &str, text: &str) -> Vec<String> 
         quoted.clear();
     }
     pieces.extend(quoted.iter().map(ToString::to_string));
-    filled_behind(prefix, pieces, " ", width)
+    fill_lines(prefix, pieces, " ", width)
 }
 
-fn filled_behind(
+fn fill_lines(
     head: &str,
     pieces: impl IntoIterator<Item = String>,
     separator: &str,
@@ -328,14 +328,14 @@ mod tests {
 
     #[test]
     fn an_id_prefix_is_long_enough_to_be_unique() {
-        assert_eq!(id_shown(Vec::new()), 8);
+        assert_eq!(unique_prefix_len(Vec::new()), 8);
         let alone = "0199f2c4-77a0-7d51-9b3e-6a1f0c2d4e58";
-        assert_eq!(id_shown(vec![alone]), 8);
+        assert_eq!(unique_prefix_len(vec![alone]), 8);
         // IDs created in the same minute, and then in the same millisecond.
         let later = "0199f2c4-88a0-7d51-9b3e-6a1f0c2d4e58";
-        assert_eq!(id_shown(vec![alone, "0199f2c5-77a0", later]), 10);
+        assert_eq!(unique_prefix_len(vec![alone, "0199f2c5-77a0", later]), 10);
         let same = "0199f2c4-77a0-7d52-9b3e-6a1f0c2d4e58";
-        assert_eq!(id_shown(vec![same, later, alone]), 18);
+        assert_eq!(unique_prefix_len(vec![same, later, alone]), 18);
     }
 
     #[test]
@@ -352,7 +352,7 @@ mod tests {
         assert_eq!(age(2_770), "2s ago");
         assert_eq!(age(3_850_400), "1h4m10s ago");
         assert_eq!(age(999), "just now");
-        assert_eq!(lasting(Duration::from_millis(40)), "40 ms");
+        assert_eq!(elapsed_text(Duration::from_millis(40)), "40 ms");
     }
 
     #[test]

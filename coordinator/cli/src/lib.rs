@@ -71,7 +71,7 @@ pub(crate) struct Arguments {
 
 /// Recreates a usage error without environment variables, because clap's usage line shows every
 /// supplied argument as required.
-fn refused(error: clap::Error) -> clap::Error {
+fn usage_error(error: clap::Error) -> clap::Error {
     if !error.use_stderr() {
         // Help output must still list the variables.
         return error;
@@ -103,7 +103,7 @@ fn lookalike(arguments: impl Iterator<Item = String>, error_text: &str) -> Optio
     })
 }
 
-fn hint_lookalike(error_text: &str) {
+fn print_lookalike_hint(error_text: &str) {
     let arguments = std::env::args_os().map(|argument| argument.to_string_lossy().into_owned());
     if let Some(hint) = lookalike(arguments, error_text) {
         output::note(&hint);
@@ -118,10 +118,10 @@ pub fn main() -> ExitCode {
         Ok((arguments, flags::joined_label_warnings(&matches)))
     });
     let (arguments, warnings) = parsed.unwrap_or_else(|error| {
-        let error = refused(error);
+        let error = usage_error(error);
         if error.use_stderr() {
             terminal::print_usage_error(&error);
-            hint_lookalike("");
+            print_lookalike_hint("");
             std::process::exit(error.exit_code());
         }
         error.exit()
@@ -141,7 +141,7 @@ pub fn main() -> ExitCode {
             output::failure(&failure);
             if matches!(failure.code, exit::FAILED | exit::USAGE | exit::NOT_FOUND) {
                 let error_text = [&failure.messages[..], &failure.remedies, &[failure.hint]];
-                hint_lookalike(&error_text.concat().concat());
+                print_lookalike_hint(&error_text.concat().concat());
             }
             ExitCode::from(failure.code)
         }
@@ -182,7 +182,10 @@ mod tests {
     #[test]
     fn help_lists_environment_variables_and_usage_errors_ignore_them() {
         let help = ["vigilmon", "up", "--help"];
-        let help = Arguments::try_parse_from(help).err().map(refused).unwrap();
+        let help = Arguments::try_parse_from(help)
+            .err()
+            .map(usage_error)
+            .unwrap();
         assert!(!help.use_stderr());
         assert!(help.to_string().contains("VIGILMON_HTTP"), "{help}");
     }

@@ -61,22 +61,24 @@ const LINES_PER_WRITE: usize = 1000;
 /// Prints lines of data.
 pub(crate) fn lines<T: AsRef<str>>(lines: &[T]) {
     for chunk in lines.chunks(LINES_PER_WRITE) {
-        put(&chunk
-            .iter()
-            .map(AsRef::as_ref)
-            .collect::<Vec<&str>>()
-            .join("\n"));
+        print_line(
+            &chunk
+                .iter()
+                .map(AsRef::as_ref)
+                .collect::<Vec<&str>>()
+                .join("\n"),
+        );
     }
 }
 
 /// Prints a line to stdout. Exits with success if the pipe is closed (`| head`), and with failure
 /// on other errors, such as a full disk.
-pub(crate) fn put(line: &str) {
+pub(crate) fn print_line(line: &str) {
     let mut out = anstream::stdout();
-    judge(writeln!(out, "{line}").and_then(|()| out.flush()));
+    exit_on_write_error(writeln!(out, "{line}").and_then(|()| out.flush()));
 }
 
-fn judge(printed: std::io::Result<()>) {
+fn exit_on_write_error(printed: std::io::Result<()>) {
     let Err(error) = printed else { return };
     if error.kind() == std::io::ErrorKind::BrokenPipe {
         std::process::exit(exit::DONE.into());
@@ -88,21 +90,21 @@ fn judge(printed: std::io::Result<()>) {
 /// Writes raw bytes to stdout.
 pub(crate) fn bytes(data: &[u8]) {
     let mut out = std::io::stdout().lock();
-    judge(out.write_all(data).and_then(|()| out.flush()));
+    exit_on_write_error(out.write_all(data).and_then(|()| out.flush()));
 }
 
 /// Prints structured data. The table format falls back to JSON.
 pub(crate) fn data(format: Format, value: &Value) {
     match format {
-        Format::Table | Format::Json => put(&json(value)),
-        Format::Yaml => put(yaml(value).trim_end()),
+        Format::Table | Format::Json => print_line(&json(value)),
+        Format::Yaml => print_line(yaml(value).trim_end()),
     }
 }
 
 /// Like [`data`] for an array. JSON is printed item by item, so the complete document is never built.
 pub(crate) fn array(format: Format, items: impl Iterator<Item = Value>) {
     match format {
-        Format::Table | Format::Json => json_array(items, put),
+        Format::Table | Format::Json => json_array(items, print_line),
         Format::Yaml => data(format, &items.collect()),
     }
 }
@@ -140,30 +142,34 @@ pub(crate) fn yaml(value: &Value) -> String {
 
 /// Prints a sentence to stdout, word-wrapped only on a terminal.
 pub(crate) fn sentence(text: &str) {
-    lines(&readable("", text, terminal_width(std::io::stdout())));
+    lines(&wrap_for_terminal(
+        "",
+        text,
+        terminal_width(std::io::stdout()),
+    ));
 }
 
 /// Prints a note to stderr.
 pub(crate) fn note(text: &str) {
-    complain("", text);
+    print_stderr("", text);
 }
 
 /// Prints an error, followed by `hint` unless it is empty.
 pub(crate) fn error(message: &str, hint: &str) {
-    complain("error: ", message);
+    print_stderr("error: ", message);
     self::hint(hint);
 }
 
 fn hint(text: &str) {
     if !text.is_empty() {
-        complain("hint: ", text);
+        print_stderr("hint: ", text);
     }
 }
 
 /// Like [`sentence`], but prints to stderr after a prefix. Tokens are masked.
-fn complain(prefix: &str, text: &str) {
+fn print_stderr(prefix: &str, text: &str) {
     let text = with_selected_project(text);
-    for line in readable(
+    for line in wrap_for_terminal(
         prefix,
         &mask_tokens(&text),
         terminal_width(std::io::stderr()),
@@ -178,7 +184,7 @@ fn terminal_width(stream: impl std::os::fd::AsFd) -> Option<usize> {
 
 /// Wraps text to the terminal width. Without a terminal it is not wrapped, so that scripts can
 /// search for a phrase.
-fn readable(prefix: &str, text: &str, width: Option<usize>) -> Vec<String> {
+fn wrap_for_terminal(prefix: &str, text: &str, width: Option<usize>) -> Vec<String> {
     let whole = format!("{prefix}{text}");
     let fits = |width: &usize| whole.lines().all(|line| columns(line) <= *width);
     match width.filter(|width| !fits(width)) {
@@ -239,7 +245,7 @@ pub(crate) fn table<const N: usize>(header: [&str; N], rows: Vec<[String; N]>) {
 
 /// Prints a table without shortening cells. On a terminal, columns whose header ends in `…` wrap.
 /// Otherwise, each row is one line.
-pub(crate) fn whole_table<const N: usize>(header: [&str; N], rows: Vec<[String; N]>) {
+pub(crate) fn unabridged_table<const N: usize>(header: [&str; N], rows: Vec<[String; N]>) {
     let width = terminal_width(std::io::stdout()).unwrap_or(usize::MAX);
     print_wrapped(header, rows, width);
 }
@@ -289,14 +295,14 @@ mod tests {
     fn a_long_hint_is_wrapped_on_a_terminal_and_one_line_elsewhere() {
         let text = "start one with `vigilmon up`, or give --endpoint and --token";
         let whole = format!("hint: {text}");
-        assert_eq!(readable("hint: ", text, None).concat(), whole);
-        assert_eq!(readable("hint: ", text, Some(80)), [whole]);
+        assert_eq!(wrap_for_terminal("hint: ", text, None).concat(), whole);
+        assert_eq!(wrap_for_terminal("hint: ", text, Some(80)), [whole]);
         let wrapped = [
             "hint: start one with `vigilmon up`, or",
             "      give --endpoint and --token",
         ];
-        assert_eq!(readable("hint: ", text, Some(40)), wrapped);
-        let two = readable("", "first\nsecond line", Some(10));
+        assert_eq!(wrap_for_terminal("hint: ", text, Some(40)), wrapped);
+        let two = wrap_for_terminal("", "first\nsecond line", Some(10));
         assert_eq!(two, ["first", "second", "line"]);
     }
 

@@ -18,14 +18,14 @@ pub(crate) async fn all<T>(
 
 /// A list that may be incomplete.
 #[derive(Debug, Eq, PartialEq)]
-pub(crate) struct Part<T> {
+pub(crate) struct PartialList<T> {
     pub(crate) items: Vec<T>,
     /// The token of the next page, or empty if the list is complete.
     pub(crate) next: String,
 }
 
-impl<T> Part<T> {
-    pub(crate) const fn is_cut(&self) -> bool {
+impl<T> PartialList<T> {
+    pub(crate) const fn has_more(&self) -> bool {
         !self.next.is_empty()
     }
 }
@@ -36,7 +36,7 @@ pub(crate) async fn up_to<T>(
     limit: usize,
     from: String,
     mut page: impl AsyncFnMut(usize, String) -> Result<(Vec<T>, String), Failure>,
-) -> Result<Part<T>, Failure> {
+) -> Result<PartialList<T>, Failure> {
     let mut items = Vec::new();
     let mut next = from;
     while items.len() < limit {
@@ -48,7 +48,7 @@ pub(crate) async fn up_to<T>(
         }
     }
     items.truncate(limit);
-    Ok(Part { items, next })
+    Ok(PartialList { items, next })
 }
 
 /// The page size for at most `limit` items.
@@ -93,9 +93,9 @@ mod tests {
             part.await.unwrap()
         };
         let first = part(2, "").await;
-        assert_eq!((first.is_cut(), first.next.as_str()), (true, "b"));
+        assert_eq!((first.has_more(), first.next.as_str()), (true, "b"));
         let rest = part(9, &first.next).await;
         assert_eq!(rest.items, [2, 3, 4]);
-        assert!(!rest.is_cut());
+        assert!(!rest.has_more());
     }
 }

@@ -47,12 +47,12 @@ pub(crate) fn read(input: &str, directory: &Path) -> Result<String, String> {
         Ok(text) if is_pem(&text) => Ok(text.into_owned()),
         Ok(_) => Err(format!("{shown} contains no PEM data (no -----BEGIN line)")),
         Err(error) if is_pem(&String::from_utf8_lossy(&bytes)) => Err(format!("{shown} {error}")),
-        Err(_) => Err(format!("{shown} contains no PEM data; {MAKE_PEM}")),
+        Err(_) => Err(format!("{shown} contains no PEM data; {CONVERSION_HINT}")),
     }
 }
 
 /// The hint for a binary file.
-const MAKE_PEM: &str = "convert DER with `openssl x509 -inform der -in FILE`, or .p12 and .pfx \
+const CONVERSION_HINT: &str = "convert DER with `openssl x509 -inform der -in FILE`, or .p12 and .pfx \
                         with `openssl pkcs12 -nodes -in FILE`";
 
 fn is_pem(text: &str) -> bool {

@@ -61,7 +61,7 @@ mod tests {
     use super::*;
 
     /// Advances time without firing timers in between, as in a suspended process.
-    async fn stand_still() {
+    async fn simulate_pause() {
         tokio::time::advance(2 * (LATE_MAX + TICK)).await;
     }
 
@@ -72,7 +72,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_pause_long_before_the_deadline_is_detected() {
         let slow = Box::pin(async {
-            stand_still().await;
+            simulate_pause().await;
             tokio::time::sleep(Duration::from_secs(1)).await;
         });
         let ran = until(after(Duration::from_secs(60)), LATE_MAX, slow).await;
@@ -82,7 +82,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_pause_that_outlasts_the_deadline_is_detected() {
         let slow = Box::pin(async {
-            stand_still().await;
+            simulate_pause().await;
             std::future::pending::<()>().await;
         });
         let ran = until(after(TICK / 2), LATE_MAX, slow).await;
@@ -94,7 +94,7 @@ mod tests {
         let ran = until(
             after(Duration::from_secs(60)),
             LATE_MAX,
-            Box::pin(stand_still()),
+            Box::pin(simulate_pause()),
         )
         .await;
         assert!(ran.done.is_some() && ran.paused > Some(LATE_MAX), "{ran:?}");
@@ -105,7 +105,7 @@ mod tests {
         for (pauses, is_excused) in [(1, false), (4, true)] {
             let hanging = Box::pin(async {
                 for _ in 0..pauses {
-                    stand_still().await;
+                    simulate_pause().await;
                     tokio::time::sleep(TICK).await;
                 }
                 std::future::pending::<()>().await;

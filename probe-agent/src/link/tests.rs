@@ -11,10 +11,10 @@ use vigilmon_runtime::supervisor::Supervisor;
 
 use super::*;
 use crate::options::{Coordinators, Options};
-use crate::tests::fake::{Fake, PATIENCE, TOKEN};
+use crate::tests::fake::{Fake, TOKEN, WAIT_TIMEOUT};
 
 /// A loopback connection that takes longer than this will never be established.
-const SOON: Duration = Duration::from_millis(300);
+const LOOPBACK_TIMEOUT: Duration = Duration::from_millis(300);
 
 fn options(urls: &[String], ca: &[u8], token: &str) -> Options {
     Options {
@@ -48,13 +48,14 @@ async fn coordinators_are_tried_in_turn_and_the_root_cause_is_reported() {
 }
 
 /// Opens a port that neither accepts nor refuses connections, like an unreachable host.
-async fn nobody_at_home() -> (TcpListener, Vec<TcpStream>, u16) {
+async fn unresponsive_port() -> (TcpListener, Vec<TcpStream>, u16) {
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let listener = socket.listen(1).unwrap();
     let address = listener.local_addr().unwrap();
     let mut waiting = Vec::new();
-    while let Ok(stream) = tokio::time::timeout(SOON, TcpStream::connect(address)).await {
+    while let Ok(stream) = tokio::time::timeout(LOOPBACK_TIMEOUT, TcpStream::connect(address)).await
+    {
         waiting.push(stream.unwrap());
     }
     (listener, waiting, address.port())
@@ -64,7 +65,7 @@ async fn nobody_at_home() -> (TcpListener, Vec<TcpStream>, u16) {
 async fn connecting_to_an_unresponsive_coordinator_times_out_quickly() {
     vigilmon_runtime::tls::install_provider();
     let self_signed = rcgen::generate_simple_self_signed(vec!["127.0.0.1".to_owned()]).unwrap();
-    let (_listener, _waiting, port) = nobody_at_home().await;
+    let (_listener, _waiting, port) = unresponsive_port().await;
     let urls = [format!("https://127.0.0.1:{port}")];
     let mut dialer =
         Dialer::new(&options(&urls, self_signed.cert.pem().as_bytes(), TOKEN)).unwrap();
@@ -130,7 +131,7 @@ async fn an_unknown_token_is_reported_as_a_rejection() {
             }
         }
     };
-    let ended = tokio::time::timeout(PATIENCE, ended).await.unwrap();
+    let ended = tokio::time::timeout(WAIT_TIMEOUT, ended).await.unwrap();
     assert_eq!(
         ended,
         (super::Cause::Token, "unknown agent token".to_owned())

@@ -21,7 +21,7 @@ fn cipher(token: &str, name: &str) -> Cipher {
     Cipher::new(&Secret::new(token), &Name::parse(name).unwrap())
 }
 
-fn own() -> Cipher {
+fn agent_cipher() -> Cipher {
     cipher("vta_1", "eu-1")
 }
 
@@ -72,7 +72,7 @@ fn result(started: i64) -> CheckResult {
 }
 
 fn sample() -> Vec<u8> {
-    format::encode_assignment(assignment(900), &own(), now(1000, 1000))
+    format::encode_assignment(assignment(900), &agent_cipher(), now(1000, 1000))
 }
 
 fn mode(path: &Path) -> u32 {
@@ -83,11 +83,11 @@ fn mode(path: &Path) -> u32 {
 fn ages_survive_a_restart_even_if_the_agents_clock_had_drifted() {
     // The system clock was set forward by 4000 seconds, and the agent is down for 50 seconds.
     let (written, read) = (now(1000, 5000), now(5050, 5050));
-    let mut file = format::encode_assignment(assignment(900), &own(), written);
-    let restored = format::decode_assignment(&mut file, &own(), read);
+    let mut file = format::encode_assignment(assignment(900), &agent_cipher(), written);
+    let restored = format::decode_assignment(&mut file, &agent_cipher(), read);
     assert_eq!(restored, Ok(assignment(4900)));
-    let mut file = format::encode_results(&[result(900)], &own(), written);
-    let restored = format::decode_results(&mut file, &own(), read);
+    let mut file = format::encode_results(&[result(900)], &agent_cipher(), written);
+    let restored = format::decode_results(&mut file, &agent_cipher(), read);
     assert_eq!(restored, Ok(vec![result(4900)]));
 }
 
@@ -100,7 +100,8 @@ fn files_contain_no_plaintext_and_never_repeat_a_nonce() {
 
 #[test]
 fn every_truncation_and_every_changed_byte_is_detected() {
-    let decode = |mut file: Vec<u8>| format::decode_assignment(&mut file, &own(), now(1000, 1000));
+    let decode =
+        |mut file: Vec<u8>| format::decode_assignment(&mut file, &agent_cipher(), now(1000, 1000));
     let file = sample();
     assert!(decode(file.clone()).is_ok());
     for at in 0..file.len() {
@@ -118,13 +119,13 @@ fn a_file_is_bound_to_the_token_the_agent_name_and_its_own_name() {
         let decoded = format::decode_assignment(&mut sample(), &other, now);
         assert_eq!(decoded, Err(InvalidFile::Authentication));
     }
-    let renamed = format::decode_results(&mut sample(), &own(), now);
+    let renamed = format::decode_results(&mut sample(), &agent_cipher(), now);
     assert_eq!(renamed, Err(InvalidFile::Authentication));
 }
 
 #[test]
 fn a_file_from_the_future_is_discarded_unless_the_clock_is_only_slightly_behind() {
-    let decode = |at| format::decode_assignment(&mut sample(), &own(), now(at, at));
+    let decode = |at| format::decode_assignment(&mut sample(), &agent_cipher(), now(at, at));
     assert_eq!(decode(940), Ok(assignment(840)));
     assert_eq!(decode(939), Err(InvalidFile::Future));
 }
@@ -182,7 +183,7 @@ fn a_read_error_postpones_loading_instead_of_discarding_the_file() {
     let secs = clock.system_time().as_millis() / 1000;
     fs::write(
         &intact,
-        format::encode_assignment(assignment(secs), &own(), now(secs, secs)),
+        format::encode_assignment(assignment(secs), &agent_cipher(), now(secs, secs)),
     )
     .unwrap();
     // A regular file whose first byte cannot be read (EIO), even by root.
@@ -190,10 +191,10 @@ fn a_read_error_postpones_loading_instead_of_discarding_the_file() {
     let (jobs, queue) = std::sync::mpsc::sync_channel(0);
     let (report, mut events) = mpsc::channel(QUEUE_MAX);
     let worker = Worker::new(path.path().to_owned(), clock);
-    let thread = std::thread::spawn(move || worker.run(&own(), &queue, &report));
+    let thread = std::thread::spawn(move || worker.run(&agent_cipher(), &queue, &report));
     // A job ends the wait for the next attempt early.
     let wake = || {
-        let (checkpoint, cipher) = (Checkpoint::Results(Vec::new()), own());
+        let (checkpoint, cipher) = (Checkpoint::Results(Vec::new()), agent_cipher());
         jobs.send(Job { checkpoint, cipher }).unwrap();
     };
     wake();

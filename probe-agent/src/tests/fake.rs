@@ -18,7 +18,7 @@ use vigilmon_proto::v1::agent_service_server::{AgentService, AgentServiceServer}
 
 /// The only token that the fake accepts.
 pub(crate) const TOKEN: &str = "vta_0123456789abcdef";
-pub(crate) const PATIENCE: Duration = Duration::from_secs(20);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 
 const QUEUE: usize = 64;
 
@@ -97,7 +97,7 @@ impl Fake {
     }
 
     async fn stream(&mut self) -> Stream {
-        let stream = tokio::time::timeout(PATIENCE, self.streams.recv()).await;
+        let stream = tokio::time::timeout(WAIT_TIMEOUT, self.streams.recv()).await;
         stream.expect("an agent connects in time").unwrap()
     }
 
@@ -117,13 +117,13 @@ impl Fake {
 }
 
 impl Session {
-    pub(crate) async fn say(&self, message: CoordinatorMessage) {
+    pub(crate) async fn send(&self, message: CoordinatorMessage) {
         let wire = coordinator_message_to_wire(&message);
         self.outbound.send(Ok(wire)).await.unwrap();
     }
 
     pub(crate) async fn welcome(&self, sync: Sync) {
-        self.say(CoordinatorMessage::Welcome(Welcome {
+        self.send(CoordinatorMessage::Welcome(Welcome {
             session: SessionId::from_bytes([5; 16]),
             agent: AgentId::from_bytes([6; 16]),
             protocol: 1,
@@ -147,17 +147,17 @@ impl Session {
             digest: digest(&monitors),
         };
         let count = u32::try_from(monitors.len()).unwrap();
-        self.say(CoordinatorMessage::SnapshotBegin {
+        self.send(CoordinatorMessage::SnapshotBegin {
             position,
             monitors: count,
         })
         .await;
-        self.say(CoordinatorMessage::SnapshotPart(monitors)).await;
-        self.say(CoordinatorMessage::SnapshotEnd).await;
+        self.send(CoordinatorMessage::SnapshotPart(monitors)).await;
+        self.send(CoordinatorMessage::SnapshotEnd).await;
     }
 
     /// Skips messages until `pick` returns a value.
-    pub(crate) async fn hear<T>(
+    pub(crate) async fn receive<T>(
         &mut self,
         pick: impl Fn(v1::agent_message::Message) -> Option<T>,
     ) -> T {
@@ -170,13 +170,13 @@ impl Session {
                 }
             }
         };
-        let received = tokio::time::timeout(PATIENCE, received).await;
+        let received = tokio::time::timeout(WAIT_TIMEOUT, received).await;
         received.expect("the agent speaks in time")
     }
 
     /// The first result of the next batch; nothing is acked.
     pub(crate) async fn result(&mut self) -> v1::Result {
-        self.hear(|message| match message {
+        self.receive(|message| match message {
             v1::agent_message::Message::Results(batch) => batch.results.into_iter().next(),
             _ => None,
         })
@@ -191,20 +191,20 @@ impl Session {
             refused,
             credits,
         };
-        self.say(CoordinatorMessage::Ack(ack)).await;
+        self.send(CoordinatorMessage::Ack(ack)).await;
     }
 
     /// Waits until the agent has closed its side.
     pub(crate) async fn closed(&mut self) {
         let closed = async { while let Ok(Some(_)) = self.inbound.message().await {} };
-        let closed = tokio::time::timeout(PATIENCE, closed).await;
+        let closed = tokio::time::timeout(WAIT_TIMEOUT, closed).await;
         closed.expect("the agent closes the stream in time");
     }
 }
 
 impl Backfill {
     pub(crate) async fn results(&mut self) -> Vec<v1::Result> {
-        let message = tokio::time::timeout(PATIENCE, self.inbound.message()).await;
+        let message = tokio::time::timeout(WAIT_TIMEOUT, self.inbound.message()).await;
         let message = message.expect("the agent speaks in time").unwrap().unwrap();
         match message.message.unwrap() {
             v1::backfill_message::Message::Results(batch) => batch.results,
@@ -222,7 +222,7 @@ impl Backfill {
     }
 
     pub(crate) async fn closed(&mut self) {
-        let end = tokio::time::timeout(PATIENCE, self.inbound.message()).await;
+        let end = tokio::time::timeout(WAIT_TIMEOUT, self.inbound.message()).await;
         assert!(
             end.expect("the agent closes the stream in time")
                 .unwrap()
@@ -231,7 +231,7 @@ impl Backfill {
     }
 }
 
-fn admit<T>(request: &Request<T>) -> Result<(), Status> {
+fn authenticate<T>(request: &Request<T>) -> Result<(), Status> {
     let header = request.metadata().get("authorization");
     let header = header.and_then(|value| value.to_str().ok());
     if header == Some(format!("Bearer {TOKEN}").as_str()) {
@@ -250,7 +250,7 @@ impl AgentService for Service {
         &self,
         request: Request<Streaming<v1::AgentMessage>>,
     ) -> Result<Response<Self::SessionStream>, Status> {
-        admit(&request)?;
+        authenticate(&request)?;
         let mut inbound = request.into_inner();
         let first = inbound.message().await?.and_then(|first| first.message);
         let Some(v1::agent_message::Message::Hello(hello)) = first else {
@@ -270,7 +270,7 @@ impl AgentService for Service {
         &self,
         request: Request<Streaming<v1::BackfillMessage>>,
     ) -> Result<Response<Self::BackfillStream>, Status> {
-        admit(&request)?;
+        authenticate(&request)?;
         let mut inbound = request.into_inner();
         let first = inbound.message().await?.and_then(|first| first.message);
         let Some(v1::backfill_message::Message::Open(open)) = first else {

@@ -20,7 +20,7 @@ use vigilmon_runtime::supervisor::Supervisor;
 use crate::probe::{Checked, Probe};
 use crate::{Agent, Coordinators, Options};
 
-use super::fake::{Fake, PATIENCE, TOKEN};
+use super::fake::{Fake, TOKEN, WAIT_TIMEOUT};
 
 /// A probe whose outcome depends on the target's host name.
 struct Scripted;
@@ -76,10 +76,10 @@ fn monitor(n: u8, url: &str) -> Assignment {
     }
 }
 
-async fn connected(agent: &Agent, expected: bool) {
+async fn wait_for_connection_state(agent: &Agent, expected: bool) {
     let mut status = agent.status();
     let changed = status.wait_for(|status| status.connected == expected);
-    tokio::time::timeout(PATIENCE, changed)
+    tokio::time::timeout(WAIT_TIMEOUT, changed)
         .await
         .unwrap()
         .unwrap();
@@ -97,7 +97,7 @@ async fn an_agent_applies_its_assignment_and_streams_results() {
     session
         .assign(vec![monitor(1, "https://down.example/health").into()])
         .await;
-    let ack = session.hear(assignment_ack).await;
+    let ack = session.receive(assignment_ack).await;
     assert_eq!(ack.applied.unwrap().revision, 1);
     assert!(ack.rejected.is_empty());
     let result = session.result().await;
@@ -105,7 +105,7 @@ async fn an_agent_applies_its_assignment_and_streams_results() {
     assert_eq!(result.outcome, i32::from(v1::Outcome::Down));
     assert_eq!(result.reason.unwrap().text, "503 Service Unavailable");
     session.ack(1).await;
-    connected(&agent, true).await;
+    wait_for_connection_state(&agent, true).await;
     assert_eq!(agent.status().borrow().monitors, 1);
     assert!(agent.stop().await);
     session.closed().await;
@@ -166,7 +166,7 @@ async fn keepalives_compare_the_system_clock_with_the_coordinators() {
     let (_agent, _supervisor) = start(&fake, TOKEN);
     let mut session = fake.session().await;
     session.welcome(Sync::Snapshot).await;
-    let clock = session.hear(|message| match message {
+    let clock = session.receive(|message| match message {
         Message::Pulse(pulse) => pulse.health?.clock,
         _ => None,
     });
@@ -185,7 +185,7 @@ async fn an_inline_on_demand_check_returns_its_result() {
     let mut session = fake.session().await;
     session.welcome(Sync::Snapshot).await;
     session
-        .say(CoordinatorMessage::CheckNow(CheckNow {
+        .send(CoordinatorMessage::CheckNow(CheckNow {
             nonce: 77,
             count: 1,
             spacing: Duration::ZERO,
@@ -196,7 +196,7 @@ async fn an_inline_on_demand_check_returns_its_result() {
         }))
         .await;
     let answer = session
-        .hear(|message| match message {
+        .receive(|message| match message {
             Message::CheckAnswer(answer) => Some(answer),
             _ => None,
         })
@@ -221,7 +221,7 @@ async fn a_panicking_check_is_inconclusive_and_the_agent_continues() {
     let result = session.result().await;
     assert_eq!(result.outcome, i32::from(v1::Outcome::Inconclusive));
     session.ack(1).await;
-    connected(&agent, true).await;
+    wait_for_connection_state(&agent, true).await;
     assert!(agent.stop().await);
 }
 
@@ -259,7 +259,7 @@ async fn a_monitor_with_a_denied_address_is_reported_as_rejected() {
     session
         .assign(vec![denied.into(), allowed.into(), backend.into()])
         .await;
-    let ack = session.hear(assignment_ack).await;
+    let ack = session.receive(assignment_ack).await;
     assert_eq!(ack.rejected.len(), 2);
     let expected = i32::from(v1::RejectionReason::AddressDenied);
     for (rejected, monitor) in ack.rejected.iter().zip([1, 3]) {
@@ -279,10 +279,10 @@ async fn a_replaced_agent_does_not_reconnect() {
     session.welcome(Sync::Snapshot).await;
     let (window, why) = (Duration::ZERO, Leave::Replaced);
     session
-        .say(CoordinatorMessage::GoAway { window, why })
+        .send(CoordinatorMessage::GoAway { window, why })
         .await;
     session.closed().await;
-    let left = tokio::time::timeout(PATIENCE, agent.left()).await;
+    let left = tokio::time::timeout(WAIT_TIMEOUT, agent.left()).await;
     assert_eq!(left.unwrap(), Some(Leave::Replaced));
     assert!(agent.stop().await);
 }
@@ -296,7 +296,7 @@ async fn a_hung_check_does_not_block_shutdown() {
     session
         .assign(vec![monitor(1, "https://hanging.example/").into()])
         .await;
-    session.hear(assignment_ack).await;
+    session.receive(assignment_ack).await;
     assert!(agent.stop().await);
     session.closed().await;
 }

@@ -63,7 +63,7 @@ proptest! {
     }
 }
 
-fn a_result(outcome: Outcome) -> CheckResult {
+fn sample_result(outcome: Outcome) -> CheckResult {
     CheckResult {
         monitor: MonitorId::from_bytes([1; 16]),
         agent: AGENT,
@@ -82,7 +82,7 @@ fn a_result(outcome: Outcome) -> CheckResult {
 
 #[test]
 fn a_result_that_is_up_takes_less_than_seventy_bytes() {
-    let mut up = a_result(Outcome::Up);
+    let mut up = sample_result(Outcome::Up);
     up.phases.dns = Some(Duration::from_micros(800));
     up.phases.connect = Some(Duration::from_micros(300));
     up.phases.first_byte = Some(Duration::from_millis(30));
@@ -92,7 +92,7 @@ fn a_result_that_is_up_takes_less_than_seventy_bytes() {
 
 #[test]
 fn ages_are_counted_back_from_the_receipt() {
-    let result = a_result(Outcome::Up);
+    let result = sample_result(Outcome::Up);
     let received = SENT + Duration::from_secs(3600);
     let got = result_from_wire(result_to_wire(&result, SENT), AGENT, received).unwrap();
     assert_eq!(received.since(got.started), SENT.since(result.started));
@@ -101,7 +101,7 @@ fn ages_are_counted_back_from_the_receipt() {
 
 #[test]
 fn an_undecodable_result_is_reported_by_sequence_number_and_the_rest_are_decoded() {
-    let good = result_to_wire(&a_result(Outcome::Up), SENT);
+    let good = result_to_wire(&sample_result(Outcome::Up), SENT);
     let bad = [
         v1::Result {
             monitor: Bytes::from_static(b"short"),
@@ -183,7 +183,7 @@ fn a_monitor_of_an_unknown_kind_is_rejected_and_counts_in_the_digest() {
 
 #[test]
 fn strings_from_an_agent_are_truncated_to_their_limits() {
-    let mut wire = result_to_wire(&a_result(Outcome::Up), SENT);
+    let mut wire = result_to_wire(&sample_result(Outcome::Up), SENT);
     let long = "ä".repeat(100_000);
     wire.observation = Some(Box::new(v1::Observation {
         body_excerpt: long.clone(),

@@ -337,11 +337,11 @@ mod tests {
         }
     }
 
-    fn every_key_comes_back<M: Default>(table: &Table<M>) -> usize {
+    fn assert_keys_round_trip<M: Default>(table: &Table<M>) -> usize {
         let mut count = 0;
         for key in table.keys {
             if let ValueType::Map(inner) | ValueType::Kind(inner, _) = &key.value {
-                count += every_key_comes_back(inner);
+                count += assert_keys_round_trip(inner);
                 continue;
             }
             let mut message = M::default();
@@ -357,11 +357,11 @@ mod tests {
     #[test]
     fn every_key_round_trips_through_strings() {
         let counts = [
-            every_key_comes_back(&MONITOR),
-            every_key_comes_back(&HEARTBEAT),
-            every_key_comes_back(&CHANNEL),
-            every_key_comes_back(&ROUTE),
-            every_key_comes_back(&STATUS_PAGE),
+            assert_keys_round_trip(&MONITOR),
+            assert_keys_round_trip(&HEARTBEAT),
+            assert_keys_round_trip(&CHANNEL),
+            assert_keys_round_trip(&ROUTE),
+            assert_keys_round_trip(&STATUS_PAGE),
         ];
         assert!(counts.into_iter().all(|count| count > 5), "{counts:?}");
     }

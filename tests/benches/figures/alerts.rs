@@ -18,8 +18,8 @@ use crate::timing::{median, percentile};
 pub(crate) const HOOK: &str = "hook";
 const TARGETS: usize = 50;
 /// Well within an agent's budget of 20 confirmation checks per second.
-const APART: Duration = Duration::from_millis(250);
-const WITHIN: Duration = Duration::from_secs(60);
+const FAILURE_SPACING: Duration = Duration::from_millis(250);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// For each monitor, the time to its webhook from the first failed check and from the confirming one.
 type Latencies = [Vec<Duration>; 2];
@@ -73,18 +73,18 @@ pub(crate) fn targets(count: usize) -> Vec<Target> {
 /// Makes the targets fail and waits for the alerts. The monitor of target N is `load-N`.
 pub(crate) fn fail(targets: &[Target], receiver: &Receiver) -> Latencies {
     for target in targets {
-        wait::until_true("every region has checked", WITHIN, || {
+        wait::until_true("every region has checked", WAIT_TIMEOUT, || {
             REGIONS.iter().all(|region| target.hits_from(region) > 0)
         });
     }
     for target in targets {
         target.behave(Behaviour::status(503));
-        std::thread::sleep(APART);
+        std::thread::sleep(FAILURE_SPACING);
     }
     let (mut first, mut confirming) = (Vec::new(), Vec::new());
     for (n, target) in targets.iter().enumerate() {
         let monitor = format!("load-{n}");
-        let alert = receiver.wait_for(HOOK, &monitor, WITHIN, |delivery| {
+        let alert = receiver.wait_for(HOOK, &monitor, WAIT_TIMEOUT, |delivery| {
             delivery.kind() == "incident.opened" && delivery.monitor() == monitor
         });
         let failing = failing(target);

@@ -9,7 +9,7 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_tests::up::Up;
 
-const CALLS: usize = 32;
+const CONCURRENT_CALLS: usize = 32;
 
 /// Connects over TLS, trusting the CA that the coordinator generated.
 pub(crate) async fn connect(up: &Up) -> Channel {
@@ -80,28 +80,28 @@ pub(crate) async fn add_monitors_to_projects(
         let mut monitors = MonitorServiceClient::new(channel.clone());
         async move { monitors.create_monitor(request).await.map(drop) }
     });
-    all(calls).await;
+    run_concurrently(calls).await;
 }
 
 /// Runs the calls with limited concurrency, and returns the responses in order of completion.
-pub(crate) async fn all<T: Send + 'static>(
+pub(crate) async fn run_concurrently<T: Send + 'static>(
     calls: impl Iterator<Item = impl Future<Output = Result<T, tonic::Status>> + Send + 'static>,
 ) -> Vec<T> {
     let mut responses = Vec::new();
     let mut in_flight = JoinSet::new();
     for call in calls {
-        if in_flight.len() >= CALLS {
-            responses.push(done(in_flight.join_next().await));
+        if in_flight.len() >= CONCURRENT_CALLS {
+            responses.push(unwrap_response(in_flight.join_next().await));
         }
         in_flight.spawn(call);
     }
     while !in_flight.is_empty() {
-        responses.push(done(in_flight.join_next().await));
+        responses.push(unwrap_response(in_flight.join_next().await));
     }
     responses
 }
 
-fn done<T>(call: Option<Result<Result<T, tonic::Status>, tokio::task::JoinError>>) -> T {
+fn unwrap_response<T>(call: Option<Result<Result<T, tonic::Status>, tokio::task::JoinError>>) -> T {
     let response = call.expect("one is under way").expect("it does not panic");
     response.expect("it is allowed")
 }

@@ -11,22 +11,22 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 
 /// Stays within the default file descriptor limit.
-const AT_ONCE: usize = 800;
+const CONCURRENT_CONNECTIONS: usize = 800;
 /// The number of source addresses. A single address has too few ports.
 const ADDRESSES: u64 = 100;
-const PING_WITHIN: Duration = Duration::from_secs(30);
+const PING_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A burst that starts this long before a full minute is complete by then.
-const BURST_WITHIN: Duration = Duration::from_secs(25);
+const BURST_DURATION_MAX: Duration = Duration::from_secs(25);
 
 /// The measurements of a burst.
 pub(crate) struct Burst {
     /// The number of pings that received status 200.
-    pub(crate) answered: usize,
+    pub(crate) successes: usize,
     /// From the first connection to the last response.
     pub(crate) took: Duration,
     /// The latency of each successful ping, in ascending order.
-    pub(crate) each: Vec<Duration>,
+    pub(crate) latencies: Vec<Duration>,
 }
 
 /// Sends a burst at the start of the next minute.
@@ -37,7 +37,7 @@ pub(crate) async fn at_the_full_minute(server: SocketAddr, paths: &[String]) -> 
 
 /// Sends a burst as soon as all pings can arrive in the same minute.
 pub(crate) async fn within_one_minute(server: SocketAddr, paths: &[String]) -> Burst {
-    if until_full_minute() < BURST_WITHIN {
+    if until_full_minute() < BURST_DURATION_MAX {
         return at_the_full_minute(server, paths).await;
     }
     send(server, paths).await
@@ -52,7 +52,7 @@ fn until_full_minute() -> Duration {
 
 async fn send(server: SocketAddr, paths: &[String]) -> Burst {
     let start = Instant::now();
-    let permits = Arc::new(Semaphore::new(AT_ONCE));
+    let permits = Arc::new(Semaphore::new(CONCURRENT_CONNECTIONS));
     let mut jobs = JoinSet::new();
     for (n, path) in (0..).zip(paths) {
         let permits = Arc::clone(&permits);
@@ -60,7 +60,7 @@ async fn send(server: SocketAddr, paths: &[String]) -> Burst {
         jobs.spawn(async move {
             let _permit = permits.acquire().await.expect("it is never closed");
             let start = Instant::now();
-            let result = tokio::time::timeout(PING_WITHIN, ping(server, n, &request)).await;
+            let result = tokio::time::timeout(PING_TIMEOUT, ping(server, n, &request)).await;
             let succeeded = matches!(result, Ok(Ok(answer)) if answer.starts_with(b"HTTP/1.1 200"));
             succeeded.then(|| start.elapsed())
         });
@@ -70,9 +70,9 @@ async fn send(server: SocketAddr, paths: &[String]) -> Burst {
     let mut latencies: Vec<Duration> = latencies.into_iter().flatten().collect();
     latencies.sort();
     Burst {
-        answered: latencies.len(),
+        successes: latencies.len(),
         took,
-        each: latencies,
+        latencies,
     }
 }
 

@@ -11,7 +11,7 @@ mod sockets;
 
 use std::time::Duration;
 
-use crate::given;
+use crate::env_number;
 use crate::site::{Scheme, Site};
 use crate::timing::percentile;
 
@@ -24,7 +24,7 @@ const HOSTS: u8 = 16;
 
 impl Scheme {
     /// Checks per second. Two processors sustain this rate with the exporter too.
-    const fn pace(self) -> u32 {
+    const fn check_rate(self) -> u32 {
         match self {
             Self::Http => 1000,
             Self::Https => 500,
@@ -33,7 +33,7 @@ impl Scheme {
 }
 
 /// The cost of a series of checks.
-struct Spent {
+struct CheckCost {
     checks: u64,
     /// Wall time in seconds.
     span: f64,
@@ -43,7 +43,7 @@ struct Spent {
     took: Vec<Duration>,
 }
 
-impl Spent {
+impl CheckCost {
     fn per_cpu(&self) -> f64 {
         self.checks as f64 / self.cpu
     }
@@ -54,7 +54,7 @@ impl Spent {
 }
 
 pub(crate) fn print() {
-    let span = Duration::from_secs(given("VIGILMON_BENCH_SECONDS", SECONDS));
+    let span = Duration::from_secs(env_number("VIGILMON_BENCH_SECONDS", SECONDS));
     let site = Site::start(HOSTS);
     println!(
         "\nchecks by one agent, a new connection each ({} monitors, nginx on {HOSTS} addresses):",
@@ -68,7 +68,7 @@ pub(crate) fn print() {
         let sockets = sockets::check(&site, scheme, span / REFERENCE_DIVISOR);
         let exporter = exporter::check(&site, scheme, span / REFERENCE_DIVISOR);
         let agent = agent::check(&site, scheme, span);
-        let checks = &agent.spent;
+        let checks = &agent.cost;
         println!(
             "  {scheme:<5} {:>6.0} per CPU-second: {:.2} of plain sockets   (target >= {sockets_target}), \
              {:.1} x blackbox_exporter   (target >= {exporter_target})",

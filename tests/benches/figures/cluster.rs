@@ -21,17 +21,17 @@ use crate::results::Agent;
 use crate::timing::median;
 use crate::usage::{cpu, cpu_with_children};
 
-const RESULTS_A_SECOND: u64 = 10_000;
+const RESULTS_PER_SECOND: u64 = 10_000;
 const SPAN: Duration = Duration::from_secs(10);
 const PINGS: u32 = 4_000;
 const MONITORS: usize = 10_000;
-const WITHIN: Duration = Duration::from_secs(60);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) fn print() {
     println!("\ncoordinators on PostgreSQL:");
     results();
     pings();
-    take_over();
+    failover();
     let postgres = database();
     let [shared, _] = alerts::measure(&Options::new().args(&["--store", &postgres.url()]));
     let (shared, embedded) = (median(&shared), median(&alerts::embedded()[0]));
@@ -53,9 +53,9 @@ fn results() {
     ];
     let [(embedded, _), (shared, database_cpu)] = options.map(|options| {
         let mut up = Up::start(&options);
-        let mut agent = wait_for(Agent::of(&up));
+        let mut agent = wait_for(Agent::start(&up));
         let before = (cpu(up.process().id()), cpu_with_children(postgres.id()));
-        let acked = wait_for(agent.run(RESULTS_A_SECOND, SPAN)) as f64;
+        let acked = wait_for(agent.run(RESULTS_PER_SECOND, SPAN)) as f64;
         (
             acked / (cpu(up.process().id()) - before.0),
             cpu_with_children(postgres.id()) - before.1,
@@ -63,7 +63,7 @@ fn results() {
     });
     let ratio = shared / embedded;
     println!(
-        "  results per CPU-second at {RESULTS_A_SECOND}/s: {shared:.0}, embedded {embedded:.0}: {ratio:.2}   (target >= 0.8)"
+        "  results per CPU-second at {RESULTS_PER_SECOND}/s: {shared:.0}, embedded {embedded:.0}: {ratio:.2}   (target >= 0.8)"
     );
 
     // Baseline: the same number of median-size rows at the same rate, also with unnamed statements.
@@ -130,7 +130,7 @@ fn pings() {
                 &key,
             ]);
         let process = launch_in(directory.path(), &options);
-        wait::until_true("it is ready", WITHIN, || {
+        wait::until_true("it is ready", WAIT_TIMEOUT, || {
             background::get(&format!("http://{metrics}/health/ready"))
                 .is_some_and(|response| response.status == 200)
         });
@@ -170,7 +170,7 @@ fn pings() {
 }
 
 /// Measures the time from the signal until all agents are connected to a new leader.
-fn take_over() {
+fn failover() {
     let (postgres, target) = (database(), Target::start());
     let mut cluster = Cluster::start(&postgres.url(), 3);
     let agents = cluster.agents();
@@ -185,7 +185,7 @@ fn take_over() {
         cluster.nodes[former].process().signal(signal);
         leader = cluster.leader_among(&cluster.others(former));
         let served = start.elapsed();
-        wait::until_a_command_says("all agents are back", WITHIN, || {
+        wait::until_a_command_says("all agents are back", WAIT_TIMEOUT, || {
             let all = cluster.nodes[leader].cli().rows(&["agent", "list"]);
             all.iter()
                 .filter(|agent| agent["state"] == "connected")

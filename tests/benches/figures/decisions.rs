@@ -17,8 +17,8 @@ use vigilmon_proto::v1;
 use vigilmon_tests::up::REGIONS;
 
 const MONITORS: usize = 1000;
-const TURNS: usize = 1500;
-const TOOK: Duration = Duration::from_millis(20);
+const ITERATIONS: usize = 1500;
+const CHECK_DURATION: Duration = Duration::from_millis(20);
 
 pub(crate) fn print() {
     println!(
@@ -77,20 +77,20 @@ fn measure(name: &str, outcome: &Outcome) {
     let mut states = vec![state; MONITORS];
     let (mut decoding, mut deciding) = (Duration::ZERO, Duration::ZERO);
     let mut results = Vec::with_capacity(MONITORS);
-    for agent in agents.into_iter().cycle().take(TURNS) {
+    for agent in agents.into_iter().cycle().take(ITERATIONS) {
         now = now + monitor.spec.interval / 3;
         let result = CheckResult {
             monitor: monitor.id,
             agent,
             run: Run::Slot(now),
             meaning: monitor.spec.meaning(),
-            started: now - TOOK,
-            took: TOOK,
+            started: now - CHECK_DURATION,
+            took: CHECK_DURATION,
             lateness: Duration::ZERO,
             outcome: outcome.clone(),
             phases: Phases {
-                connect: Some(TOOK / 2),
-                first_byte: Some(TOOK / 2),
+                connect: Some(CHECK_DURATION / 2),
+                first_byte: Some(CHECK_DURATION / 2),
                 ..Phases::default()
             },
             // The minimal observation of a failure, without a body excerpt.
@@ -126,7 +126,7 @@ fn measure(name: &str, outcome: &Outcome) {
         deciding += decoded.elapsed();
     }
     assert_eq!(states[0].incident().is_some(), outcome.is_down());
-    let each = deciding / (MONITORS * TURNS) as u32;
+    let each = deciding / (MONITORS * ITERATIONS) as u32;
     println!(
         "  {name:9} {each:>6?}  {:.2} × decoding",
         deciding.div_duration_f64(decoding)

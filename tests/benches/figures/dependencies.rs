@@ -14,7 +14,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
 use crate::alerts::{self, HOOK};
-use crate::{given, timing};
+use crate::{env_number, timing};
 
 const DEPENDENTS: u64 = 1_000;
 /// Agents limit the concurrent checks of one host. On the dependents' address, the parent's checks
@@ -22,7 +22,7 @@ const DEPENDENTS: u64 = 1_000;
 const PARENT_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 /// Each parent fails once, because repeated outages would count as flapping.
 const RUNS: usize = 3;
-const WITHIN: Duration = Duration::from_secs(120);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The result of one outage.
 struct Outage {
@@ -34,7 +34,7 @@ struct Outage {
 }
 
 pub(crate) fn print() {
-    let dependents = given("VIGILMON_BENCH_DEPENDENTS", DEPENDENTS) as usize;
+    let dependents = env_number("VIGILMON_BENCH_DEPENDENTS", DEPENDENTS) as usize;
     // These installations are almost idle, so they do not delay each other.
     let single = [(); RUNS].map(|()| thread::spawn(|| measure(0)));
     let single = single.map(|run| run.join().expect("the measurement succeeds"));
@@ -69,7 +69,7 @@ fn measure(dependents: usize) -> Outage {
     fs::write(up.folder().join("all.yaml"), text).expect("the file can be written");
     cli.ok(&["apply", "-f", "all.yaml"]);
     let wait_until_all = |status: &str| {
-        wait::until_a_command_says(&format!("all monitors are {status}"), WITHIN, || {
+        wait::until_a_command_says(&format!("all monitors are {status}"), WAIT_TIMEOUT, || {
             let monitors = cli.rows(&["monitor", "list"]);
             monitors.iter().all(|it| it["status"] == status)
         });
@@ -79,7 +79,7 @@ fn measure(dependents: usize) -> Outage {
     let failed_at = Instant::now();
     parent.behave(Behaviour::status(503));
     others.behave(Behaviour::status(503));
-    let alert = receiver.wait_for(HOOK, "the parent's alert", WITHIN, |delivery| {
+    let alert = receiver.wait_for(HOOK, "the parent's alert", WAIT_TIMEOUT, |delivery| {
         delivery.monitor() == "parent"
     });
     let hits = parent.hits();

@@ -17,13 +17,13 @@ use vigilmon_tests::up::{Options, Up};
 use crate::burst::{self, Burst};
 use crate::usage::{CpuClock, cpu, peak, resident};
 use crate::wrk::Load;
-use crate::{api, given};
+use crate::{api, env_number};
 
 const HEARTBEATS: u64 = 100_000;
 /// The duration of each load test.
 const SPAN: Duration = Duration::from_secs(8);
 /// How long the idle coordinator is measured.
-const REST: Duration = Duration::from_secs(10);
+const IDLE_SPAN: Duration = Duration::from_secs(10);
 const CONNECTIONS: u32 = 128;
 /// The grace period of the heartbeats that expect a ping every minute.
 const GRACE_SECONDS: i64 = 30;
@@ -33,7 +33,7 @@ const PAGE: i32 = 1000;
 const HEALTHCHECKS: f64 = 250.0;
 
 pub(crate) fn print() {
-    let heartbeats = given("VIGILMON_BENCH_HEARTBEATS", HEARTBEATS);
+    let heartbeats = env_number("VIGILMON_BENCH_HEARTBEATS", HEARTBEATS);
     let options = Options::coordinator();
     let mut up = Up::start(&options);
     let start = Instant::now();
@@ -48,7 +48,7 @@ pub(crate) fn print() {
     });
     let added = start.elapsed();
     println!("\n{heartbeats} heartbeats (added in {added:.1?}):");
-    rest(&mut up);
+    measure_idle(&mut up);
 
     let live = vec!["/health/live".to_owned()];
     let live = Load::run(&mut up, &live, CONNECTIONS, SPAN);
@@ -78,12 +78,12 @@ pub(crate) fn print() {
 }
 
 /// No deadline is pending, because no heartbeat has been pinged yet.
-fn rest(up: &mut Up) {
+fn measure_idle(up: &mut Up) {
     let process = up.process().id();
-    let [cpu_seconds] = CpuClock::measure([process], REST);
+    let [cpu_seconds] = CpuClock::measure([process], IDLE_SPAN);
     println!(
         "  at rest: {:.2} % of a CPU, {:.1} MB",
-        100.0 * cpu_seconds / REST.as_secs_f64(),
+        100.0 * cpu_seconds / IDLE_SPAN.as_secs_f64(),
         resident(process)
     );
 }
@@ -103,7 +103,7 @@ fn full_minutes(up: &mut Up, options: &Options, paths: &[String]) {
     let start = Instant::now();
     up.start_again(options);
     let started = start.elapsed();
-    let count = wait_for(heard_since(up, minute));
+    let count = wait_for(count_pinged_since(up, minute));
     println!(
         "  {} pings at a full minute, each by a connection of its own:",
         paths.len()
@@ -122,12 +122,13 @@ fn full_minutes(up: &mut Up, options: &Options, paths: &[String]) {
 
 fn line(label: &str, burst: &Burst) {
     let at = |percent: usize| {
-        let index = (burst.each.len() * percent / 100).min(burst.each.len().saturating_sub(1));
-        burst.each.get(index).copied().unwrap_or_default()
+        let index =
+            (burst.latencies.len() * percent / 100).min(burst.latencies.len().saturating_sub(1));
+        burst.latencies.get(index).copied().unwrap_or_default()
     };
     println!(
         "    {label:<28} {} answered in {:.1?}, p50 {:.1?}, p99 {:.1?}",
-        burst.answered,
+        burst.successes,
         burst.took,
         at(50),
         at(99)
@@ -201,11 +202,11 @@ pub(crate) async fn add(
             Ok(path.expect("its ping URL is answered"))
         }
     });
-    api::all(calls).await
+    api::run_concurrently(calls).await
 }
 
 /// Counts the heartbeats whose last ping was at or after `since`.
-async fn heard_since(up: &Up, since: SystemTime) -> usize {
+async fn count_pinged_since(up: &Up, since: SystemTime) -> usize {
     let token = api::token(up);
     let mut heartbeats = HeartbeatServiceClient::new(api::connect(up).await);
     let since = since.duration_since(SystemTime::UNIX_EPOCH);

@@ -9,7 +9,7 @@ use vigilmon_tests::wait;
 use crate::api;
 
 /// Long enough for the first checks of all monitors at the longest interval that a benchmark uses.
-const UP_WITHIN: Duration = Duration::from_secs(300);
+const UP_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The number of stored results of successful checks.
 pub(crate) fn successful_checks(up: &Up) -> u64 {
@@ -25,7 +25,7 @@ pub(crate) fn monitors_unknown(up: &Up) -> u64 {
 }
 
 pub(crate) fn wait_until_up(up: &Up, monitors: u64) {
-    wait::until_a_command_says("all monitors are up", UP_WITHIN, || {
+    wait::until_a_command_says("all monitors are up", UP_TIMEOUT, || {
         monitors_up(up) >= monitors
     });
 }

@@ -13,7 +13,7 @@ use vigilmon_tests::up::REGIONS;
 use crate::installation::Installation;
 use crate::site::{Scheme, Site};
 use crate::usage::{cpu, resident};
-use crate::{api, given, metrics};
+use crate::{api, env_number, metrics};
 
 const PROJECTS: u64 = 1000;
 const MONITORS_PER_PROJECT: u64 = 5;
@@ -22,8 +22,8 @@ const EVERY_SECONDS: i64 = 30;
 const SECONDS: u64 = EVERY_SECONDS.unsigned_abs();
 
 pub(crate) fn print() {
-    let projects = given("VIGILMON_BENCH_PROJECTS", PROJECTS);
-    let span = Duration::from_secs(given("VIGILMON_BENCH_SECONDS", SECONDS));
+    let projects = env_number("VIGILMON_BENCH_PROJECTS", PROJECTS);
+    let span = Duration::from_secs(env_number("VIGILMON_BENCH_SECONDS", SECONDS));
     let monitors = projects * MONITORS_PER_PROJECT;
     let site = Site::with_many_hosts();
     let mut both = [1, projects].map(|projects| start(&site, projects, monitors));
@@ -75,7 +75,7 @@ fn start(site: &Site, projects: u64, monitors: u64) -> Installation {
             let mut client = ProjectServiceClient::new(channel.clone());
             async move { client.create_project(request).await.map(drop) }
         });
-        api::all(create).await;
+        api::run_concurrently(create).await;
         let specs = (0..monitors).map(|n| (project(n), format!("load-{n}"), spec(site, n)));
         api::add_monitors_to_projects(channel, &token, specs).await;
     });

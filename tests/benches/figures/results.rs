@@ -26,7 +26,7 @@ const REGION: &str = "load";
 const MONITORS: usize = 1000;
 /// The load stages: results per second, duration in seconds, and target results per CPU-second. Low
 /// rates run longer, because the kernel counts CPU time in hundredths of a second.
-const PACES: [(u64, u64, u32); 4] = [
+const STAGES: [(u64, u64, u32); 4] = [
     (1_000, 30, 150_000),
     (10_000, 10, 300_000),
     (30_000, 10, 300_000),
@@ -41,8 +41,8 @@ pub(crate) fn print() {
     println!("\nresults through the coordinator ({MONITORS} monitors, batches of {BATCH_MAX}):");
     let mut ingest_rate = 0.0;
     wait_for(async {
-        let mut agent = Agent::of(&up).await;
-        for (rate, seconds, target) in PACES {
+        let mut agent = Agent::start(&up).await;
+        for (rate, seconds, target) in STAGES {
             let before = cpu(coordinator);
             let start = Instant::now();
             let acked = agent.run(rate, Duration::from_secs(seconds)).await;
@@ -82,8 +82,8 @@ async fn add_monitors(up: &Up, channel: Channel) {
 
 /// A simulated agent.
 pub(crate) struct Agent {
-    say: mpsc::Sender<v1::AgentMessage>,
-    hear: tonic::Streaming<v1::CoordinatorMessage>,
+    outbound: mpsc::Sender<v1::AgentMessage>,
+    inbound: tonic::Streaming<v1::CoordinatorMessage>,
     monitors: Vec<(Bytes, u64)>,
     next: usize,
     sent: u64,
@@ -93,7 +93,7 @@ pub(crate) struct Agent {
 
 impl Agent {
     /// Adds monitors to a coordinator, and joins it as their agent.
-    pub(crate) async fn of(up: &Up) -> Self {
+    pub(crate) async fn start(up: &Up) -> Self {
         let token = up.cli().ok(&["agent", "token", "add", "--region", REGION]);
         let channel = api::connect(up).await;
         add_monitors(up, channel.clone()).await;
@@ -124,8 +124,8 @@ impl Agent {
             .await;
         let inbound = opened.expect("the session is accepted").into_inner();
         let mut agent = Self {
-            say: outbound,
-            hear: inbound,
+            outbound,
+            inbound,
             monitors: vec![],
             next: 0,
             sent: 0,
@@ -133,14 +133,14 @@ impl Agent {
             credits: 0,
         };
         while agent.monitors.len() < MONITORS {
-            agent.hear_one().await;
+            agent.handle_next_message().await;
         }
         agent
     }
 
-    async fn hear_one(&mut self) {
+    async fn handle_next_message(&mut self) {
         let received = self
-            .hear
+            .inbound
             .message()
             .await
             .expect("the session stands")
@@ -152,13 +152,13 @@ impl Agent {
                     last: true,
                     ..Default::default()
                 };
-                self.tell(Say::VoteSummary(done)).await;
+                self.send(Say::VoteSummary(done)).await;
             }
-            Heard::SnapshotBegin(begin) => self.applied(begin.state).await,
-            Heard::SnapshotPart(part) => self.take(part.monitors),
+            Heard::SnapshotBegin(begin) => self.ack_assignment(begin.state).await,
+            Heard::SnapshotPart(part) => self.add_assignments(part.monitors),
             Heard::Delta(delta) => {
-                self.take(delta.upserts);
-                self.applied(delta.state).await;
+                self.add_assignments(delta.upserts);
+                self.ack_assignment(delta.state).await;
             }
             Heard::Ack(ack) => {
                 assert!(ack.refused.is_empty(), "refused: {:?}", ack.refused);
@@ -170,30 +170,33 @@ impl Agent {
                     wall_clock_ms: wall_clock(),
                     ..Default::default()
                 };
-                self.tell(Say::Pulse(pulse)).await;
+                self.send(Say::Pulse(pulse)).await;
             }
             _ => {}
         }
     }
 
-    fn take(&mut self, monitors: Vec<v1::Assignment>) {
+    fn add_assignments(&mut self, monitors: Vec<v1::Assignment>) {
         self.monitors
             .extend(monitors.into_iter().map(|one| (one.monitor, one.meaning)));
     }
 
-    async fn applied(&mut self, state: Option<v1::AssignmentState>) {
-        self.tell(Say::AssignmentAck(v1::AssignmentAck {
+    async fn ack_assignment(&mut self, state: Option<v1::AssignmentState>) {
+        self.send(Say::AssignmentAck(v1::AssignmentAck {
             applied: state,
             rejected: vec![],
         }))
         .await;
     }
 
-    async fn tell(&mut self, message: Say) {
+    async fn send(&mut self, message: Say) {
         let message = v1::AgentMessage {
             message: Some(message),
         };
-        self.say.send(message).await.expect("the session stands");
+        self.outbound
+            .send(message)
+            .await
+            .expect("the session stands");
     }
 
     /// Sends `rate` results per second for `span`. Returns their number once all are acknowledged.
@@ -216,7 +219,7 @@ impl Agent {
                         return self.sent - first;
                     }
                 }
-                () = self.hear_one() => {}
+                () = self.handle_next_message() => {}
             }
         }
     }
@@ -251,7 +254,7 @@ impl Agent {
             results,
         };
         self.sent += BATCH_MAX as u64;
-        self.tell(Say::Results(batch)).await;
+        self.send(Say::Results(batch)).await;
     }
 }
 

@@ -21,7 +21,7 @@ use crate::pages::{self, PAGES, Responses};
 use crate::site::Site;
 use crate::timing::{self, median};
 use crate::usage::{CpuClock, peak, resident};
-use crate::{alerts, given, metrics, storms};
+use crate::{alerts, env_number, metrics, storms};
 use table::{Column, Value};
 
 const MONITORS: u64 = 100_000;
@@ -60,8 +60,8 @@ const ROUTES: [&str; 6] = [
 ];
 
 pub(crate) fn print() {
-    let monitors = given("VIGILMON_BENCH_MONITORS", MONITORS) as usize;
-    let wait = Duration::from_secs(given("VIGILMON_BENCH_WAIT_SECONDS", WAIT_SECONDS));
+    let monitors = env_number("VIGILMON_BENCH_MONITORS", MONITORS) as usize;
+    let wait = Duration::from_secs(env_number("VIGILMON_BENCH_WAIT_SECONDS", WAIT_SECONDS));
     let sizes = [monitors / 10, monitors];
     println!(
         "\nscale: separate daemons, {} regions, every {EVERY}, nginx as the target:",

@@ -18,7 +18,7 @@ use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
 use crate::alerts::{HOOK, add_webhook};
-use crate::{given, timing};
+use crate::{env_number, timing};
 
 const ALERTS: u64 = 100;
 const PINGS_PER_ALERT: usize = 10;
@@ -29,7 +29,7 @@ const PACE: Duration = Duration::from_millis(10);
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) fn print() {
-    let alerts = given("VIGILMON_BENCH_ALERTS", ALERTS);
+    let alerts = env_number("VIGILMON_BENCH_ALERTS", ALERTS);
     let up = Up::start(&Options::coordinator().args(&["--api-rate", "0"]));
     let _operator = Visitor::set_up(&up, "operator@example.com");
     let receiver = Receiver::start();

@@ -34,7 +34,7 @@ impl fmt::Display for Scheme {
 /// A running nginx.
 pub(crate) struct Site {
     _nginx: Nginx,
-    folder: TempDir,
+    directory: TempDir,
     hosts: u8,
     port: u16,
     tls_port: u16,
@@ -49,7 +49,7 @@ impl Site {
         let directory = TempDir::with_prefix("vigilmon-site-").expect("a folder can be made");
         // nginx runs as another user. The key is generated for this run only.
         fs::set_permissions(directory.path(), Permissions::from_mode(0o755)).expect("it is ours");
-        certify(&directory, hosts);
+        write_certificates(&directory, hosts);
         let (port, tls_port) = (ports::free(), ports::free());
         let listen = (0..hosts).map(|n| {
             let ip = ip(n);
@@ -65,7 +65,7 @@ impl Site {
         );
         Self {
             _nginx: Nginx::start(port, &server),
-            folder: directory,
+            directory,
             hosts,
             port,
             tls_port,
@@ -73,8 +73,8 @@ impl Site {
     }
 
     /// The path of the CA certificate.
-    pub(crate) fn authority(&self) -> PathBuf {
-        self.folder.path().join("ca.pem")
+    pub(crate) fn ca_file(&self) -> PathBuf {
+        self.directory.path().join("ca.pem")
     }
 
     /// Selects an address round-robin by `n`.
@@ -100,7 +100,7 @@ impl Site {
     /// Sets whether one of the addresses responds with status 503.
     pub(crate) fn set_failing(&self, host: usize, is_failing: bool) {
         let ip = self.address(Scheme::Http, host).ip();
-        let marker = self.folder.path().join(format!("failing-{ip}"));
+        let marker = self.directory.path().join(format!("failing-{ip}"));
         if is_failing {
             fs::write(marker, "").expect("the directory is writable");
         } else if marker.exists() {
@@ -114,7 +114,7 @@ fn ip(host: u8) -> Ipv4Addr {
 }
 
 /// Writes a certificate for all addresses, its key and its CA certificate.
-fn certify(directory: &TempDir, hosts: u8) {
+fn write_certificates(directory: &TempDir, hosts: u8) {
     let mut ca = CertificateParams::default();
     ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let key = KeyPair::generate().expect("a key can be made");

@@ -16,7 +16,7 @@ use crate::installation::{self, APPLY};
 use crate::site::Site;
 use crate::timing::{self, median};
 use crate::usage::{CpuClock, anonymous, device_writes, resident};
-use crate::{given, metrics};
+use crate::{env_number, metrics};
 
 /// The numbers of monitors, and the goals for each.
 const SIZES: [(usize, &str); 3] = [
@@ -30,7 +30,7 @@ const SECONDS: u64 = 60;
 const CLI_RUNS: usize = 51;
 
 pub(crate) fn print() {
-    let span = Duration::from_secs(given("VIGILMON_BENCH_SECONDS", SECONDS));
+    let span = Duration::from_secs(env_number("VIGILMON_BENCH_SECONDS", SECONDS));
     let site = Site::with_many_hosts();
     let mut all = SIZES.map(|(monitors, _)| start(&site, monitors));
     for (up, (monitors, _)) in all.iter().zip(SIZES) {

@@ -14,7 +14,7 @@ use vigilmon_tests::up::REGIONS;
 use crate::installation::{self, APPLY, Installation};
 use crate::site::{MANY_HOSTS, Scheme, Site};
 use crate::usage::{peak, resident};
-use crate::{alerts, given};
+use crate::{alerts, env_number};
 
 const MINUTES: u64 = 60;
 const MONITORS: u64 = 10_000;
@@ -31,8 +31,8 @@ const RESTARTED_AGENTS: usize = REGIONS.len() - 1;
 const EDIT_STEP: usize = 50;
 
 pub(crate) fn print() {
-    let minutes = given("VIGILMON_BENCH_MINUTES", MINUTES).max(1) as usize;
-    let mut soak = Soak::start(given("VIGILMON_BENCH_MONITORS", MONITORS) as usize);
+    let minutes = env_number("VIGILMON_BENCH_MINUTES", MINUTES).max(1) as usize;
+    let mut soak = Soak::start(env_number("VIGILMON_BENCH_MONITORS", MONITORS) as usize);
     println!(
         "\nsoak: {} monitors, {} regions, every {EVERY}, for {minutes} minutes (memory in MB):",
         soak.monitors,

@@ -17,19 +17,19 @@ use vigilmon_tests::slack::Slack;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::{api, given, heartbeats};
+use crate::{api, env_number, heartbeats};
 
 const OUTAGES: u64 = 3_000;
 const CHANNELS: usize = 20;
 /// The median of this many runs is reported.
 const RUNS: usize = 3;
-const ALL_WITHIN: Duration = Duration::from_secs(300);
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A minimal webhook receiver that only records each body and its arrival time.
 type Sink = Served<Vec<(Instant, Bytes)>>;
 
 pub(crate) fn print() {
-    let outages = given("VIGILMON_BENCH_OUTAGES", OUTAGES) as usize;
+    let outages = env_number("VIGILMON_BENCH_OUTAGES", OUTAGES) as usize;
     println!("\nstorms, {outages} outages at once:");
     requests(outages);
 
@@ -64,8 +64,8 @@ fn requests(outages: usize) {
     cli.ok(&["channel", "add", "team", "--slack", &slack.url()]);
     cli.ok(&["channel", "add", "hook", "--webhook", &url(&sink, "take")]);
     fail_all(&up, outages);
-    last_of(&sink, outages);
-    wait::until_a_command_says("nothing waits for the chat", ALL_WITHIN, || {
+    wait_for_last(&sink, outages);
+    wait::until_a_command_says("nothing waits for the chat", DELIVERY_TIMEOUT, || {
         cli.rows(&["channel", "deliveries", "team"])[0]["result"] == "sent"
     });
     let (chat, hook) = (slack.posts().len(), sink.lock().len());
@@ -92,7 +92,7 @@ fn webhooks(outages: usize, one_hangs: bool) -> (f64, Vec<Bytes>) {
         ]);
     }
     let start = fail_all(&up, outages);
-    let took = last_of(&sink, outages * (CHANNELS - 1)) - start;
+    let took = wait_for_last(&sink, outages * (CHANNELS - 1)) - start;
     let bodies = sink.lock().drain(..).map(|(_, body)| body).collect();
     (took.as_secs_f64(), bodies)
 }
@@ -172,8 +172,8 @@ fn url(sink: &Sink, path: &str) -> String {
     format!("http://{}/{path}", sink.address())
 }
 
-fn last_of(sink: &Sink, count: usize) -> Instant {
-    wait::until("all messages arrive", ALL_WITHIN, || {
+fn wait_for_last(sink: &Sink, count: usize) -> Instant {
+    wait::until("all messages arrive", DELIVERY_TIMEOUT, || {
         sink.lock().get(count - 1).map(|(at, _)| *at)
     })
 }

@@ -8,17 +8,17 @@ use vigilmon_tests::process::Plan;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{background, programs, wait};
 
-use crate::given;
+use crate::env_number;
 
 /// Alerts per phase. Each has its own channel, so that none is grouped into a digest.
 const ALERTS: usize = 9;
 const PAUSE: Duration = Duration::from_millis(300);
-const WITHIN: Duration = Duration::from_mins(1);
+const WAIT_TIMEOUT: Duration = Duration::from_mins(1);
 /// The rate is measured over this part of the mailing, which is not sent to its end.
 const SPAN: Duration = Duration::from_secs(10);
 
 pub(crate) fn print() {
-    let count = given("VIGILMON_BENCH_SUBSCRIBERS", 10_000);
+    let count = env_number("VIGILMON_BENCH_SUBSCRIBERS", 10_000);
     let smtp = MailServer::start();
     let options = Options::coordinator().embedded().smtp(&smtp);
     let mut up = Up::start(&options);
@@ -57,7 +57,7 @@ pub(crate) fn print() {
         started.collect()
     };
     let mut failed_at = fail(&fail_urls[..ALERTS]);
-    wait::until_true("the alerts arrive", WITHIN, || {
+    wait::until_true("the alerts arrive", WAIT_TIMEOUT, || {
         smtp.messages().len() == ALERTS
     });
     let start = Instant::now();

@@ -21,7 +21,7 @@ use crate::usage::cpu;
 
 const MONITORS: u64 = 1000;
 const EVERY: Duration = Duration::from_secs(30);
-const SEALED_EVERY: Duration = Duration::from_mins(5);
+const COMPACTION_INTERVAL: Duration = Duration::from_mins(5);
 const DAYS: u32 = 2;
 const MONTH: u32 = 30;
 const DAY: Duration = Duration::from_hours(24);
@@ -48,7 +48,7 @@ pub(crate) fn print(ingest_rate: f64) {
                 results += group.len();
                 history.append(&group).await.expect("there is room");
             }
-            now = now + SEALED_EVERY;
+            now = now + COMPACTION_INTERVAL;
             let sealed = history.seal(history.last(), now).await;
             sealed.expect("there is room");
             let before = cpu(std::process::id());
@@ -86,7 +86,7 @@ fn group(from: Time) -> Vec<RegionResult> {
     for (agent, region) in (1..).zip(REGIONS) {
         let region = Region::parse(region).expect("it is a region");
         let mut slot = from;
-        while slot < from + SEALED_EVERY {
+        while slot < from + COMPACTION_INTERVAL {
             for monitor in 0..MONITORS {
                 let result = result(monitor, agent, slot);
                 let region = region.clone();

@@ -25,7 +25,7 @@ pub(crate) fn print() {
     });
     let shown: Vec<String> = (0..ENTRIES).map(|n| format!("load-{n}")).collect();
     status_page::publish(&up, &shown);
-    let without = Took::measure(&mut up);
+    let without = Timings::measure(&mut up);
 
     up.stop();
     let past = Plan::new(programs::vigilmon("vigilmon-with-a-past"))
@@ -34,7 +34,7 @@ pub(crate) fn print() {
         .output()
         .expect("it can be started");
     assert!(past.status.success(), "{past:?}");
-    let with = Took::measure(&mut up);
+    let with = Timings::measure(&mut up);
     println!("\nuptime: {MONITORS} monitors with {DAYS} days of history / without");
     let ratio = |what: &str, with: Duration, without: Duration| {
         let ratio = with.as_secs_f64() / without.as_secs_f64();
@@ -46,23 +46,23 @@ pub(crate) fn print() {
     ratio("start", with.start, without.start);
 }
 
-struct Took {
+struct Timings {
     start: Duration,
     overview: Duration,
     status_page: Duration,
 }
 
-impl Took {
+impl Timings {
     fn measure(up: &mut Up) -> Self {
         Self {
-            start: start_again(up),
+            start: time_restart(up),
             overview: median(&pages::measure(up, "/").times),
             status_page: median(&pages::measure(up, "/status/acme").times),
         }
     }
 }
 
-fn start_again(up: &mut Up) -> Duration {
+fn time_restart(up: &mut Up) -> Duration {
     let start = Instant::now();
     up.start_again(&Options::coordinator());
     start.elapsed()

@@ -52,12 +52,12 @@ impl CpuClock {
 
 /// Seconds of CPU that a process has used.
 pub(crate) fn cpu(process: u32) -> f64 {
-    spent(&format!("/proc/{process}/stat"))
+    read_cpu_seconds(&format!("/proc/{process}/stat"))
 }
 
 /// Seconds of CPU that the calling thread has used.
 pub(crate) fn cpu_of_thread() -> f64 {
-    spent("/proc/thread-self/stat")
+    read_cpu_seconds("/proc/thread-self/stat")
 }
 
 /// Seconds of CPU that a process and its children have used, including children that have exited.
@@ -71,7 +71,7 @@ pub(crate) fn cpu_with_children(process: u32) -> f64 {
     family.map(|stat| sum(&stat, 11..15)).sum::<f64>() / TICKS_PER_SECOND
 }
 
-fn spent(stat: &str) -> f64 {
+fn read_cpu_seconds(stat: &str) -> f64 {
     sum(&fs::read_to_string(stat).expect("it runs"), 11..13) / TICKS_PER_SECOND
 }
 

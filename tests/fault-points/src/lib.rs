@@ -9,13 +9,13 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use vigilmon_runtime::fault;
 
-struct Wanted {
+struct Trigger {
     name: String,
     passes: AtomicU32,
     armed_by: Option<PathBuf>,
 }
 
-static WANTED: OnceLock<Wanted> = OnceLock::new();
+static TRIGGER: OnceLock<Trigger> = OnceLock::new();
 
 /// Reads `VIGILMON_FAULT` and installs the hook. Call this first in `main`.
 pub fn install() {
@@ -26,7 +26,7 @@ pub fn install() {
         .split_once('@')
         .map_or((&*text, None), |(text, file)| (text, Some(file)));
     let (name, passes) = text.split_once(':').unwrap_or((text, "0"));
-    let _ = WANTED.set(Wanted {
+    let _ = TRIGGER.set(Trigger {
         name: name.to_owned(),
         passes: AtomicU32::new(passes.parse().expect("`:N` is a number")),
         armed_by: file.map(Into::into),
@@ -35,7 +35,7 @@ pub fn install() {
 }
 
 fn reached(name: &str) {
-    let Some(trigger) = WANTED.get().filter(|trigger| trigger.name == name) else {
+    let Some(trigger) = TRIGGER.get().filter(|trigger| trigger.name == name) else {
         return;
     };
     if trigger.armed_by.as_ref().is_some_and(|file| !file.exists()) {

@@ -2,49 +2,49 @@
 
 use std::time::Duration;
 
-use super::{Fault, Kind, Moment};
-use crate::rng::Dice;
+use super::{Fault, KillPoint, Kind};
+use crate::rng::Rng;
 use crate::world::{RECEIVERS, World, secs};
 
 struct Planner<'a> {
     world: &'a World,
-    dice: &'a mut Dice,
+    rng: &'a mut Rng,
     faults: Vec<Fault>,
 }
 
 /// Adds the faults for the world's dependencies and maintenance windows.
-pub(crate) fn add(world: &mut World, rng: &mut Dice) {
+pub(crate) fn add(world: &mut World, rng: &mut Rng) {
     let mut planner = Planner {
         faults: world.faults.clone(),
         world: &*world,
-        dice: rng,
+        rng,
     };
     if World::has_dependencies(world.seed) {
-        for _ in 0..=planner.dice.below(2) {
+        for _ in 0..=planner.rng.below(2) {
             planner.cascade();
         }
     }
     if World::has_windows(world.seed) {
-        for _ in 0..=planner.dice.below(4) {
+        for _ in 0..=planner.rng.below(4) {
             planner.window();
         }
     }
     let mut faults = planner.faults;
-    faults.retain(|fault| fault.at < world.trouble);
+    faults.retain(|fault| fault.at < world.fault_phase);
     faults.sort_by_key(|fault| fault.at);
     world.faults = faults;
 }
 
 impl Planner<'_> {
-    fn strike(&mut self, at: Duration, until: Duration, kind: Kind) {
-        let until = until.max(at).min(self.world.trouble);
+    fn inject(&mut self, at: Duration, until: Duration, kind: Kind) {
+        let until = until.max(at).min(self.world.fault_phase);
         self.faults.push(Fault { at, until, kind });
     }
 
     /// A random duration up to one of these limits, in seconds.
     fn span(&mut self, limits: &[u64]) -> Duration {
-        let limit = secs(self.dice.pick(limits));
-        self.dice.span(limit)
+        let limit = secs(self.rng.pick(limits));
+        self.rng.span(limit)
     }
 
     fn near(&mut self, at: Duration, seconds: u64) -> Duration {
@@ -55,44 +55,44 @@ impl Planner<'_> {
         let host = self.world.host(node);
         let kind = match node.checked_sub(self.world.monitors.len()) {
             Some(job) => Kind::JobStops { job },
-            None if self.dice.percent(15) => Kind::Flapping {
+            None if self.rng.percent(15) => Kind::Flapping {
                 host,
-                period: secs(self.dice.pick(&[45, 130])),
+                period: secs(self.rng.pick(&[45, 130])),
             },
             None => Kind::Outage {
                 host,
                 region: None,
-                silent: self.dice.percent(40),
+                silent: self.rng.percent(40),
             },
         };
-        self.strike(at, until, kind);
+        self.inject(at, until, kind);
     }
 
     /// An ancestor fails, and so do most of its dependents.
     fn cascade(&mut self) {
         let world = self.world;
-        let root = self.dice.pick(&world.graph.parents.concat());
-        let at = self.dice.span(world.trouble / 2);
+        let root = self.rng.pick(&world.graph.parents.concat());
+        let at = self.rng.span(world.fault_phase / 2);
         let until = at + secs(30) + self.span(&[60, 200, 400]);
         self.outage(root, at, until);
         let dependents = world.graph.dependents(root);
         for &node in &dependents {
-            let begins = match self.dice.below(6) {
+            let begins = match self.rng.below(6) {
                 0 => continue,
                 1 => at.saturating_sub(self.span(&[10, 150])),
                 2 => at + self.span(&[10, 60]),
                 _ => at,
             };
-            let ends = match self.dice.below(4) {
+            let ends = match self.rng.below(4) {
                 0 => until.saturating_sub(self.span(&[30])),
                 1 => until + self.span(&[25]),
                 _ => until + secs(30) + self.span(&[30, 300]),
             };
             self.outage(node, begins, ends);
         }
-        let dependent = self.dice.pick(&dependents);
-        for _ in 0..self.dice.below(3) {
-            let node = self.dice.pick(&[root, root, dependent]);
+        let dependent = self.rng.pick(&dependents);
+        for _ in 0..self.rng.below(3) {
+            let node = self.rng.pick(&[root, root, dependent]);
             self.disrupt(node, at, until);
         }
     }
@@ -100,28 +100,28 @@ impl Planner<'_> {
     /// A maintenance window around the start or the end of an outage.
     fn window(&mut self) {
         let world = self.world;
-        let node = self.dice.below(world.nodes());
-        let begins = self.dice.span(world.trouble * 2 / 3);
+        let node = self.rng.below(world.nodes());
+        let begins = self.rng.span(world.fault_phase * 2 / 3);
         let ends = begins + secs(20) + self.span(&[60, 200, 400]);
         self.outage(node, begins, ends);
-        let anchor = self.dice.pick(&[begins, begins, begins, ends]);
+        let anchor = self.rng.pick(&[begins, begins, begins, ends]);
         let at = self.near(anchor, 60);
         let lasts = self.span(&[30, 120, 400, 900]);
         let kind = Kind::Maintenance {
-            node: self.dice.percent(70).then_some(node),
+            node: self.rng.percent(70).then_some(node),
             receiver: self
-                .dice
+                .rng
                 .percent(20)
-                .then(|| self.dice.below(RECEIVERS.len())),
-            starts_in: self.dice.pick(&[0, 0, 0, 20, 90, -20]),
+                .then(|| self.rng.below(RECEIVERS.len())),
+            starts_in: self.rng.pick(&[0, 0, 0, 20, 90, -20]),
             lasts,
         };
-        let removed = match self.dice.percent(50) {
-            true => at + self.dice.span(lasts),
+        let removed = match self.rng.percent(50) {
+            true => at + self.rng.span(lasts),
             false => at,
         };
-        self.strike(at, removed, kind);
-        if self.dice.percent(50) {
+        self.inject(at, removed, kind);
+        if self.rng.percent(50) {
             self.disrupt(node, at, at + lasts);
         }
     }
@@ -129,18 +129,18 @@ impl Planner<'_> {
     /// Another fault while notifications are held from `from` to `to`, often just as the hold begins or ends.
     fn disrupt(&mut self, node: usize, from: Duration, to: Duration) {
         let world = self.world;
-        let at = match self.dice.below(3) {
+        let at = match self.rng.below(3) {
             0 => from + self.span(&[30]),
             1 => self.near(to + secs(15), 30),
-            _ => from + self.dice.span(to - from),
+            _ => from + self.rng.span(to - from),
         };
         let monitor = node % world.monitors.len();
         let (lasts, once) = (self.span(&[5, 40, 200]), Duration::ZERO);
-        let (lasts, kind) = match self.dice.below(10) {
+        let (lasts, kind) = match self.rng.below(10) {
             0 => (lasts, Kind::Pause { monitor }),
             1 => (once, Kind::Remove { monitor }),
             2 | 3 => {
-                let changes_check = self.dice.percent(50);
+                let changes_check = self.rng.percent(50);
                 let edit = Kind::Edit {
                     monitor,
                     new_meaning: changes_check,
@@ -149,22 +149,26 @@ impl Planner<'_> {
             }
             4 => (once, Kind::Acknowledge),
             5 => {
-                let seconds = self.dice.pick(&[45, 600, 7200]) * self.dice.pick(&[-1, 1]);
+                let seconds = self.rng.pick(&[45, 600, 7200]) * self.rng.pick(&[-1, 1]);
                 (once, Kind::ClockSet { seconds })
             }
             // Long enough for monitors to become unknown.
             6 => {
-                let spared = self.dice.below(world.regions.len() + 1);
+                let spared = self.rng.below(world.regions.len() + 1);
                 for agent in (0..world.agents.len()).filter(|&it| world.agents[it] != spared) {
-                    self.strike(at, at + secs(60) + lasts, Kind::AgentKilled { agent });
+                    self.inject(at, at + secs(60) + lasts, Kind::AgentKilled { agent });
                 }
                 return;
             }
             _ => {
-                let moments = [Moment::Now, Moment::BeforeCommit, Moment::AfterCommit];
-                (lasts / 3, Kind::CoordinatorKilled(self.dice.pick(&moments)))
+                let moments = [
+                    KillPoint::Now,
+                    KillPoint::BeforeCommit,
+                    KillPoint::AfterCommit,
+                ];
+                (lasts / 3, Kind::CoordinatorKilled(self.rng.pick(&moments)))
             }
         };
-        self.strike(at, at + lasts, kind);
+        self.inject(at, at + lasts, kind);
     }
 }

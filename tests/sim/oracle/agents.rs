@@ -47,7 +47,7 @@ impl Record {
     /// A host's budget is ten checks and two per second, and a longer request takes all of it. Each of its monitors adds
     /// four requests, and one per interval or minute. The checks of ancestors and dependents are exempt, and so are
     /// those after a maintenance window.
-    pub(crate) fn asked(&mut self, sim: &Sim, agent: usize, request: &CheckNow) {
+    pub(crate) fn check_requested(&mut self, sim: &Sim, agent: usize, request: &CheckNow) {
         let Target::Monitor { monitor, .. } = request.what else {
             return;
         };

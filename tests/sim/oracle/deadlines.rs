@@ -39,7 +39,7 @@ pub(super) enum Delay {
 }
 
 impl Delay {
-    fn promise(self) -> &'static str {
+    fn invariant(self) -> &'static str {
         match self {
             Self::Confirmation => "an outage that no ancestor or window covers is notified in time",
             Self::Ancestor => "an outage that outlasts its ancestor's is notified in time",
@@ -97,7 +97,7 @@ impl Record {
                 }
                 sim.require(
                     sim.now() <= deadline.at,
-                    deadline.cause.promise(),
+                    deadline.cause.invariant(),
                     format_args!("{} to {}", sim.world.name(node), RECEIVERS[receiver]),
                 );
             }

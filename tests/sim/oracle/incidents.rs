@@ -28,7 +28,7 @@ impl Record {
         let Some(new_transitions) = incident.transitions.strip_prefix(before) else {
             return sim.require(false, "what is stored of an incident stays", incident.id);
         };
-        check_form(sim, incident);
+        check_structure(sim, incident);
         self.record_alert(sim, incident, new_transitions);
         self.uptime_changed_at = sim.now();
         for transition in new_transitions {
@@ -82,13 +82,16 @@ impl Record {
                 job.is_down = incident.is_open();
                 job.skipped_at = job.skipped_at.filter(|_| job.is_down);
             }
-            Subject::Monitor(facts) => {
-                self.of_monitor(sim, sim.world.monitor(facts.id), incident, new_transitions)
-            }
+            Subject::Monitor(facts) => self.check_monitor_incident(
+                sim,
+                sim.world.monitor(facts.id),
+                incident,
+                new_transitions,
+            ),
             Subject::System(facts) => {
                 sim.trace(format_args!("{}: {}", incident.status, facts.summary));
                 if incident.reason.code == ReasonCode::RegionQuarantined {
-                    self.of_region(sim, sim.world.region(&facts.about), incident);
+                    self.check_region_incident(sim, sim.world.region(&facts.about), incident);
                 }
             }
         }
@@ -102,7 +105,7 @@ impl Record {
         })
     }
 
-    fn of_monitor(
+    fn check_monitor_incident(
         &mut self,
         sim: &Sim,
         number: usize,
@@ -142,7 +145,7 @@ impl Record {
         let is_planned = self.may_be_in_maintenance(sim, number);
         let (monitor, outages) = (&mut self.monitors[number], outages(incident));
         if monitor.is_down() != outages.iter().any(|outage| outage.to.is_none()) {
-            monitor.turns.push(now);
+            monitor.status_flips.push(now);
             sim.trace(format_args!("{name} counts as down: {}", monitor.is_down()));
             if monitor.is_down() && monitor.changes.last() != Some(&now) {
                 monitor.changes.push(now);
@@ -225,14 +228,14 @@ impl Record {
                     "a regional incident needs a trusted region that has failed for long",
                 );
                 require(
-                    votes.heard() >= needed,
+                    votes.reporting_regions() >= needed,
                     "nothing opens while too few regions are heard",
                 );
             }
             (Narrowed, _) | (Resolved, Some(Resolution::Refuted)) => {
                 sim.count("refuted incidents");
                 require(
-                    votes.up() > spec.regions.len() - needed && votes.heard() >= needed,
+                    votes.up() > spec.regions.len() - needed && votes.reporting_regions() >= needed,
                     "only live Up votes refute",
                 );
                 require(
@@ -293,7 +296,7 @@ impl Record {
         };
         let monitor = &self.monitors[number];
         if matches!(incident.resolution, Some(Paused | Removed | Reassigned)) {
-            self.monitors[number].told_at.clear();
+            self.monitors[number].notified_at.clear();
             return;
         }
         let mut counted = monitor.changes.clone();
@@ -323,21 +326,21 @@ impl Record {
             sim.count("flapping monitors");
             require(
                 monitor
-                    .flapping_told_at
+                    .flapping_notified_at
                     .replace(now)
                     .is_none_or(|at| now >= at + HOUR),
                 "flapping is told once an hour at most",
             );
         }
-        monitor.told_at.retain(|&at| now < at + HOUR);
-        monitor.told_at.extend(is_notified.then_some(now));
+        monitor.notified_at.retain(|&at| now < at + HOUR);
+        monitor.notified_at.extend(is_notified.then_some(now));
         require(
-            monitor.told_at.len() <= 12 || hold < secs(1200),
+            monitor.notified_at.len() <= 12 || hold < secs(1200),
             "a monitor causes 12 messages an hour at most",
         );
     }
 
-    fn of_region(&mut self, sim: &Sim, region: usize, incident: &Incident) {
+    fn check_region_incident(&mut self, sim: &Sim, region: usize, incident: &Incident) {
         let (now, world, previous) = (sim.now(), &sim.world, &self.regions[region]);
         let is_quarantined = incident.is_open() && !incident.named.is_empty();
         let active = || (0..self.monitors.len()).filter(|&number| self.monitors[number].is_active);
@@ -384,7 +387,7 @@ impl Record {
                 "a quarantine lasts five minutes at least",
                 region,
             ),
-            None if !previous.is_told => {
+            None if !previous.is_reported => {
                 sim.count("blind regions");
                 // The last keepalive may be 15 s old.
                 let faults = sim.faults.lock().unwrap();
@@ -402,7 +405,7 @@ impl Record {
             _ => {}
         }
         self.regions[region] = super::RegionRecord {
-            is_told: incident.is_open(),
+            is_reported: incident.is_open(),
             quarantined_at: is_quarantined.then(|| previous.quarantined_at.unwrap_or(now)),
             was_quarantined: previous.was_quarantined || is_quarantined,
         };
@@ -410,7 +413,7 @@ impl Record {
 
     /// Outages in the fault phase must also be detected, at least by scheduled checks, if the
     /// coordinator was running and enough regions had healthy agents. Clock steps are no exception.
-    pub(crate) fn outages_were_told(&self, sim: &Sim) {
+    pub(crate) fn check_outages_detected(&self, sim: &Sim) {
         let world = &sim.world;
         for (number, monitor) in self
             .monitors
@@ -456,7 +459,8 @@ impl Record {
                         .count()
                         >= required(spec)
                 {
-                    let was_down = monitor.turns.iter().filter(|&&at| at <= due).count() % 2 == 1;
+                    let was_down =
+                        monitor.status_flips.iter().filter(|&&at| at <= due).count() % 2 == 1;
                     sim.require(
                         was_down,
                         "an outage is told during the trouble too",
@@ -468,7 +472,7 @@ impl Record {
     }
 }
 
-fn check_form(sim: &Sim, incident: &Incident) {
+fn check_structure(sim: &Sim, incident: &Incident) {
     let follows = |pair: &[Transition]| {
         let scopes = (pair[0].scope, pair[1].scope);
         let is_allowed = match pair[1].kind {

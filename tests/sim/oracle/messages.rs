@@ -27,7 +27,7 @@ struct Message {
     row: Row,
     received_at: Option<Duration>,
     /// The sender cannot know that the notification arrived.
-    may_come_again: bool,
+    may_be_redelivered: bool,
 }
 
 impl Messages {
@@ -37,7 +37,7 @@ impl Messages {
             .all(|message| message.received_at.is_some())
     }
 
-    pub(super) fn has_hook_heard(&self, incident: IncidentId) -> bool {
+    pub(super) fn is_hook_notified(&self, incident: IncidentId) -> bool {
         let mut waiting = self.stored.values().filter(|it| it.received_at.is_none());
         !waiting.any(|it| {
             receiver(it.row.channel) == HOOK && it.row.subject == RowSubject::Incident(incident)
@@ -75,7 +75,7 @@ impl Messages {
             Message {
                 row: row.clone(),
                 received_at: None,
-                may_come_again: false,
+                may_be_redelivered: false,
             },
         );
         true
@@ -84,7 +84,7 @@ impl Messages {
     pub(super) fn restarted(&mut self, killed_at: Duration) {
         self.limited_at.clear();
         for message in self.stored.values_mut() {
-            message.may_come_again |= message
+            message.may_be_redelivered |= message
                 .received_at
                 .is_some_and(|at| killed_at < at + secs(1));
         }
@@ -106,7 +106,7 @@ impl Messages {
                 "{} is sent {} {} {fault:?}",
                 RECEIVERS[to], row.event, row.key
             ));
-            if matches!(fault, None | Some(Receiver::TakesAndDies)) {
+            if matches!(fault, None | Some(Receiver::AcceptsThenResets)) {
                 self.received(sim, row, fault.is_some());
             }
         }
@@ -124,11 +124,11 @@ impl Messages {
         if message.received_at.replace(sim.now()).is_some() {
             sim.count("repeated messages");
             require(
-                message.may_come_again,
+                message.may_be_redelivered,
                 "a message is repeated only after a crash or a lost answer",
             );
         }
-        message.may_come_again = is_response_lost;
+        message.may_be_redelivered = is_response_lost;
         let subject = message.row.subject.clone();
         let mut related = self
             .stored

@@ -32,7 +32,7 @@ pub(crate) use agents::Load;
 pub(crate) use ancestors::GRACE;
 pub(crate) use deadlines::{verification_bound, watch_deadlines};
 pub(crate) use maintenance::audit_uptime;
-pub(crate) use votes::{Check, Saw, required, window};
+pub(crate) use votes::{Check, Observed, required, window};
 
 /// How long an input may be queued in the engine behind commits.
 const LAG: Duration = millis(100);
@@ -80,12 +80,12 @@ pub(crate) struct MonitorRecord {
     /// The commits during maintenance, which do not count toward flapping.
     planned_changes: Vec<Duration>,
     /// The times at which the stored state alternated between down and not down.
-    turns: Vec<Duration>,
+    status_flips: Vec<Duration>,
     /// The total for resolved incidents.
     pub(crate) downtime: Duration,
-    flapping_told_at: Option<Duration>,
+    flapping_notified_at: Option<Duration>,
     /// The times of notifications that no operator caused.
-    told_at: Vec<Duration>,
+    notified_at: Vec<Duration>,
 }
 
 #[derive(Clone, Default)]
@@ -103,7 +103,7 @@ pub(crate) struct AgentRecord {
 #[derive(Clone, Default)]
 pub(crate) struct RegionRecord {
     /// Whether the region is reported as blind or quarantined.
-    pub(crate) is_told: bool,
+    pub(crate) is_reported: bool,
     pub(crate) quarantined_at: Option<Duration>,
     was_quarantined: bool,
 }
@@ -116,7 +116,7 @@ pub(crate) struct JobRecord {
 
 impl MonitorRecord {
     pub(crate) fn is_down(&self) -> bool {
-        self.turns.len() % 2 == 1
+        self.status_flips.len() % 2 == 1
     }
 }
 
@@ -132,10 +132,10 @@ impl Record {
             last_end: Time::EPOCH,
             changes: Vec::new(),
             planned_changes: Vec::new(),
-            turns: Vec::new(),
+            status_flips: Vec::new(),
             downtime: Duration::ZERO,
-            flapping_told_at: None,
-            told_at: Vec::new(),
+            flapping_notified_at: None,
+            notified_at: Vec::new(),
         });
         Self {
             monitors: monitors.collect(),
@@ -149,10 +149,10 @@ impl Record {
     }
 
     /// Whether the webhook has received all notifications about a monitor's open incident.
-    pub(crate) fn has_hook_heard(&self, monitor: usize) -> bool {
+    pub(crate) fn is_hook_notified(&self, monitor: usize) -> bool {
         let open = self.monitors[monitor].open.as_ref();
         open.is_some_and(|open| {
-            self.notified_at(open.id, HOOK).is_some() && self.messages.has_hook_heard(open.id)
+            self.notified_at(open.id, HOOK).is_some() && self.messages.is_hook_notified(open.id)
         })
     }
 

@@ -14,7 +14,7 @@ use crate::simulation::Sim;
 use crate::world::secs;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) enum Saw {
+pub(crate) enum Observed {
     Up,
     Down,
     Blind,
@@ -25,12 +25,12 @@ pub(crate) enum Saw {
 #[derive(Clone)]
 pub(crate) struct Check {
     pub(crate) run: Run,
-    pub(crate) saw: Saw,
-    meaning: Meaning,
+    pub(crate) observed: Observed,
+    check_hash: Meaning,
     pub(crate) started: Duration,
     ended: Duration,
     /// The latest start time that the coordinator may infer, given a delay that it cannot measure.
-    dated: Duration,
+    latest_start: Duration,
     /// When the engine got it as a live result.
     pub(super) handed_at: Option<Duration>,
     is_summarised: bool,
@@ -40,14 +40,19 @@ pub(crate) struct Check {
 }
 
 impl Check {
-    pub(crate) fn new(run: &DueRun, started: Duration, ended: Duration, observed: Saw) -> Self {
+    pub(crate) fn new(
+        run: &DueRun,
+        started: Duration,
+        ended: Duration,
+        observed: Observed,
+    ) -> Self {
         Self {
             run: run.run,
-            saw: observed,
-            meaning: run.meaning,
+            observed,
+            check_hash: run.meaning,
             started,
             ended,
-            dated: started,
+            latest_start: started,
             handed_at: None,
             is_summarised: false,
             is_counted: false,
@@ -71,14 +76,14 @@ pub(crate) fn window(spec: &MonitorSpec) -> Duration {
 }
 
 /// A monitor, and the index of a check among those of its agent.
-type Place = (usize, usize);
+type CheckIndex = (usize, usize);
 
 impl Record {
-    fn place(&self, sim: &Sim, agent: usize, result: &CheckResult) -> Place {
+    fn check_index(&self, sim: &Sim, agent: usize, result: &CheckResult) -> CheckIndex {
         let monitor = sim.world.monitor(result.monitor);
         let mut checks = self.monitors[monitor].checks[agent].iter();
         let index =
-            checks.rposition(|check| (check.run, check.meaning) == (result.run, result.meaning));
+            checks.rposition(|check| (check.run, check.check_hash) == (result.run, result.meaning));
         (monitor, index.expect("this agent made the check"))
     }
 
@@ -88,10 +93,10 @@ impl Record {
         agent: usize,
         results: &[CheckResult],
         hidden_delay: Duration,
-    ) -> Vec<Place> {
+    ) -> Vec<CheckIndex> {
         let indexes: Vec<_> = results
             .iter()
-            .map(|result| self.place(sim, agent, result))
+            .map(|result| self.check_index(sim, agent, result))
             .collect();
         for &(monitor, index) in &indexes {
             let monitor = &mut self.monitors[monitor];
@@ -106,12 +111,12 @@ impl Record {
             );
             let check = &mut monitor.checks[agent][index];
             check.handed_at = Some(sim.now());
-            check.dated = check.dated.max(check.started + hidden_delay);
+            check.latest_start = check.latest_start.max(check.started + hidden_delay);
         }
         indexes
     }
 
-    pub(crate) fn decided(&mut self, agent: usize, indexes: &[Place]) {
+    pub(crate) fn decided(&mut self, agent: usize, indexes: &[CheckIndex]) {
         for &(monitor, index) in indexes {
             let (check, before) = self.monitors[monitor].checks[agent][..=index]
                 .split_last_mut()
@@ -120,7 +125,7 @@ impl Record {
                 .iter()
                 .rev()
                 .take_while(|other| other.ended + secs(20) > check.started);
-            check.is_counted = recent.all(|other| other.dated < check.started);
+            check.is_counted = recent.all(|other| other.latest_start < check.started);
             check.is_acknowledged = true;
         }
     }
@@ -132,14 +137,14 @@ impl Record {
             .flat_map(|monitor| &mut monitor.checks[agent]);
         for check in checks.filter(|check| check.ended <= sent) {
             check.is_summarised = true;
-            check.dated = check.dated.max(check.started + hidden_delay);
+            check.latest_start = check.latest_start.max(check.started + hidden_delay);
         }
     }
 
     pub(crate) fn back_filled(&mut self, sim: &Sim, agent: usize, results: &[CheckResult]) {
         sim.count("back-fills");
         for result in results {
-            let (monitor, index) = self.place(sim, agent, result);
+            let (monitor, index) = self.check_index(sim, agent, result);
             self.monitors[monitor].checks[agent][index].is_acknowledged = true;
         }
     }
@@ -151,7 +156,7 @@ impl Record {
             record: self,
             monitor,
             spec: &monitor.spec,
-            meaning: monitor.spec.meaning(),
+            check_hash: monitor.spec.meaning(),
             now: sim.now(),
         }
     }
@@ -163,7 +168,7 @@ pub(super) struct Votes<'a> {
     record: &'a Record,
     monitor: &'a MonitorRecord,
     spec: &'a MonitorSpec,
-    meaning: Meaning,
+    check_hash: Meaning,
     now: Duration,
 }
 
@@ -189,19 +194,21 @@ impl Votes<'_> {
     fn known(&self, agent: usize) -> impl DoubleEndedIterator<Item = &Check> {
         let checks = self.monitor.checks[agent].iter();
         checks.filter(|check| {
-            check.meaning == self.meaning && (check.handed_at.is_some() || check.is_summarised)
+            check.check_hash == self.check_hash
+                && (check.handed_at.is_some() || check.is_summarised)
         })
     }
 
-    fn saw(&self, agent: usize, outcome: Saw) -> impl DoubleEndedIterator<Item = &Check> {
-        self.known(agent).filter(move |check| check.saw == outcome)
+    fn observed(&self, agent: usize, outcome: Observed) -> impl DoubleEndedIterator<Item = &Check> {
+        self.known(agent)
+            .filter(move |check| check.observed == outcome)
     }
 
     fn is_fresh(&self, check: &Check) -> bool {
-        self.record.ages_unknown || self.now < check.dated + window(self.spec) + LAG
+        self.record.ages_unknown || self.now < check.latest_start + window(self.spec) + LAG
     }
 
-    fn is_heard(&self, number: usize) -> bool {
+    fn is_reporting(&self, number: usize) -> bool {
         let agent = &self.record.agents[number];
         let gone_at = agent
             .lost_at
@@ -211,37 +218,37 @@ impl Votes<'_> {
             .min();
         let mut conclusive = self
             .known(number)
-            .filter(|check| matches!(check.saw, Saw::Up | Saw::Down));
+            .filter(|check| matches!(check.observed, Observed::Up | Observed::Down));
         gone_at.is_none_or(|at| self.now < at + LAG) && conclusive.any(|check| self.is_fresh(check))
     }
 
     /// The latest live result with this outcome since the agent last connected, unless the agent
     /// has since gone blind.
-    fn live(&self, agent: usize, outcome: Saw) -> Option<&Check> {
+    fn live(&self, agent: usize, outcome: Observed) -> Option<&Check> {
         let connected_at = self.record.agents[agent].connected_at;
         let is_live = |at| at + LAG >= connected_at || self.now < connected_at + LAG;
         let is_blind = self
             .known(agent)
             .next_back()
-            .is_some_and(|last| last.saw == Saw::Blind && last.is_counted);
+            .is_some_and(|last| last.observed == Observed::Blind && last.is_counted);
         let live = self
-            .saw(agent, outcome)
+            .observed(agent, outcome)
             .filter(|check| check.handed_at.is_some_and(is_live));
-        live.max_by_key(|check| check.dated)
-            .filter(|_| self.is_heard(agent) && !is_blind)
+        live.max_by_key(|check| check.latest_start)
+            .filter(|_| self.is_reporting(agent) && !is_blind)
     }
 
     fn down_vote(&self, agent: usize) -> Option<DownVote> {
         let newest = self
-            .live(agent, Saw::Down)
+            .live(agent, Observed::Down)
             .filter(|check| self.is_fresh(check))?;
         let last_up = self
-            .saw(agent, Saw::Up)
+            .observed(agent, Observed::Up)
             .rfind(|check| check.is_counted)
             .map(|check| check.started);
         let run: Vec<_> = self
-            .saw(agent, Saw::Down)
-            .filter(|check| Some(check.dated) >= last_up)
+            .observed(agent, Observed::Down)
+            .filter(|check| Some(check.latest_start) >= last_up)
             .collect();
         let first = run.iter().map(|check| check.started).min()?;
         let failures = usize::from(self.spec.failures.get());
@@ -249,15 +256,22 @@ impl Votes<'_> {
         // joined during an incident has inherited its region's vote.
         let inherited = last_up.is_none()
             && failures > 1
-            && self.monitor.turns.iter().filter(|&&at| at <= first).count() % 2 == 1;
+            && self
+                .monitor
+                .status_flips
+                .iter()
+                .filter(|&&at| at <= first)
+                .count()
+                % 2
+                == 1;
         let may_persist = self.spec.successes.get() > 1 || inherited;
-        if Some(newest.dated) < last_up || (run.len() < failures && !may_persist) {
+        if Some(newest.latest_start) < last_up || (run.len() < failures && !may_persist) {
             return None;
         }
         let earliest = if may_persist { Duration::ZERO } else { first };
         let turned = self
-            .saw(agent, Saw::Up)
-            .map(|check| check.dated)
+            .observed(agent, Observed::Up)
+            .map(|check| check.latest_start)
             .max()
             .map(|up| {
                 let mut since = run
@@ -266,20 +280,20 @@ impl Votes<'_> {
                 earliest
                     ..=since
                         .nth(failures - 1)
-                        .map_or(self.now, |check| check.dated)
+                        .map_or(self.now, |check| check.latest_start)
             });
         Some(DownVote {
-            lasts: newest.dated - first,
+            lasts: newest.latest_start - first,
             earliest,
             turned,
         })
     }
 
     fn may_vote_up(&self, agent: usize) -> bool {
-        self.live(agent, Saw::Up).is_some_and(|up| {
+        self.live(agent, Observed::Up).is_some_and(|up| {
             let since = self
-                .saw(agent, Saw::Down)
-                .filter(|check| check.is_counted && check.started > up.dated);
+                .observed(agent, Observed::Down)
+                .filter(|check| check.is_counted && check.started > up.latest_start);
             since.count() < self.spec.failures.get().into()
         })
     }
@@ -287,7 +301,9 @@ impl Votes<'_> {
     /// Since when an agent's last results, enough for a vote, are all Up and were counted.
     fn surely_up_since(&self, agent: usize) -> Option<Duration> {
         let is_up = |check: &&Check| {
-            check.saw == Saw::Up && check.is_counted && check.started > self.monitor.edited_at + LAG
+            check.observed == Observed::Up
+                && check.is_counted
+                && check.started > self.monitor.edited_at + LAG
         };
         let mut ups = self.known(agent).rev().take_while(is_up);
         Some(ups.nth(usize::from(self.spec.successes.get()) - 1)?.started)
@@ -338,8 +354,8 @@ impl Votes<'_> {
             .count()
     }
 
-    pub(super) fn heard(&self) -> usize {
-        self.regions_where(|agent| self.is_heard(agent))
+    pub(super) fn reporting_regions(&self) -> usize {
+        self.regions_where(|agent| self.is_reporting(agent))
     }
 
     pub(super) fn up(&self) -> usize {
@@ -377,7 +393,7 @@ impl Votes<'_> {
     /// The regions that had failed at least once by this long ago.
     pub(super) fn failed_before(&self, ago: Duration) -> usize {
         let failed = |agent| {
-            let mut checks = self.saw(agent, Saw::Down);
+            let mut checks = self.observed(agent, Observed::Down);
             self.record.ages_unknown || checks.any(|check| check.started + ago <= self.now + LAG)
         };
         let regions = 0..self.sim.world.regions.len();
@@ -391,8 +407,8 @@ impl Votes<'_> {
         let agents = 0..self.sim.world.agents.len();
         let others = agents.filter(|&agent| self.sim.world.agents[agent] != region);
         let last_up = others
-            .flat_map(|agent| self.saw(agent, Saw::Up))
-            .map(|check| check.dated)
+            .flat_map(|agent| self.observed(agent, Observed::Up))
+            .map(|check| check.latest_start)
             .max();
         self.down_votes(region)
             .iter()
@@ -405,7 +421,7 @@ impl Votes<'_> {
             .sim
             .world
             .agents_in(region)
-            .flat_map(|agent| self.saw(agent, Saw::Up));
+            .flat_map(|agent| self.observed(agent, Observed::Up));
         ups.any(|check| {
             check
                 .handed_at
@@ -436,7 +452,9 @@ impl Votes<'_> {
             .monitor
             .edited_at
             .max(self.record.started_at.last().copied().unwrap_or_default());
-        let last = self.saw(agent, Saw::Down).rfind(|check| check.is_counted)?;
+        let last = self
+            .observed(agent, Observed::Down)
+            .rfind(|check| check.is_counted)?;
         (last.started > not_before + LAG).then_some(last.started)
     }
 }

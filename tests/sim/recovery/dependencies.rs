@@ -8,7 +8,7 @@ use vigilmon_common::decide::detection_bound;
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::monitor::MonitorSpec;
 
-use super::{Healing, recovery_bound};
+use super::{Recovery, recovery_bound};
 use crate::faults::Kind;
 use crate::oracle::{GRACE, verification_bound};
 use crate::world::{ESCALATE_AFTER, HOOK, PAGER, secs};
@@ -18,7 +18,7 @@ const CONFIRMATION: Duration = secs(3);
 
 type Monitor = (usize, MonitorSpec);
 
-impl Healing<'_> {
+impl Recovery<'_> {
     pub(super) async fn dependent_outage(&mut self) {
         let sim = self.sim;
         // The budgets for confirmation checks must have refilled.
@@ -27,8 +27,8 @@ impl Healing<'_> {
         if pairs.is_empty() {
             return;
         }
-        let (dependent, ancestor) = &pairs[self.dice.below(pairs.len())];
-        if self.dice.percent(25) {
+        let (dependent, ancestor) = &pairs[self.rng.below(pairs.len())];
+        if self.rng.percent(25) {
             self.fail_alone(dependent).await;
         } else {
             self.fail_together(dependent, ancestor).await;
@@ -81,7 +81,7 @@ impl Healing<'_> {
         let root_cause = self.wait_until_down(ancestor).await;
         let incident = self.wait_until_down(dependent).await;
         let is_notified = |receiver| sim.record().notified_at(incident, receiver).is_some();
-        sleep(secs(6) + self.dice.span(secs(70))).await;
+        sleep(secs(6) + self.rng.span(secs(70))).await;
         sim.require(
             !is_notified(HOOK),
             "a dependent does not alert before its ancestor",
@@ -97,8 +97,8 @@ impl Healing<'_> {
         .await;
         let pager_was_held =
             sim.record().notified_at(root_cause, PAGER).is_some() && !is_notified(PAGER);
-        if self.dice.percent(50) {
-            sleep(self.dice.span(GRACE - secs(1))).await;
+        if self.rng.percent(50) {
+            sleep(self.rng.span(GRACE - secs(1))).await;
             self.end_fault(effect);
             self.wait_until_resolved(dependent).await;
             return sim.require(
@@ -134,9 +134,9 @@ impl Healing<'_> {
         let outage = Kind::Outage {
             host: self.sim.world.host(*monitor),
             region: None,
-            silent: self.dice.percent(50),
+            silent: self.rng.percent(50),
         };
-        self.strike(outage);
+        self.inject(outage);
         outage
     }
 
@@ -148,7 +148,7 @@ impl Healing<'_> {
 
     async fn wait_until_down(&self, (monitor, spec): &Monitor) -> IncidentId {
         self.within(
-            detection_bound(spec, self.watching(spec).len()),
+            detection_bound(spec, self.checking_regions(spec).len()),
             "dependencies do not delay an incident",
             &spec.name,
             |record| record.monitors[*monitor].is_down(),

@@ -6,7 +6,7 @@ use tokio::time::sleep;
 use vigilmon_common::decide::detection_bound;
 use vigilmon_store::Stores;
 
-use super::Healing;
+use super::Recovery;
 use crate::coordinator::Coordinator;
 use crate::fault_phase;
 use crate::faults::{Fault, Kind};
@@ -18,7 +18,7 @@ const REFILL: Duration = secs(240);
 /// A restart happens this long before the deadline, so that the agents are back in time.
 const RESTART_LEAD: Duration = secs(30);
 
-impl Healing<'_> {
+impl Recovery<'_> {
     pub(super) async fn hanging_host(&mut self, stores: &Stores) {
         let sim = self.sim;
         sleep(REFILL).await;
@@ -40,13 +40,13 @@ impl Healing<'_> {
         for (monitor, spec) in &self.monitors {
             if sim.world.host(*monitor) == 0 && self.can_alert(*monitor, spec) {
                 deadlines.push((
-                    sim.now() + detection_bound(spec, self.watching(spec).len()),
+                    sim.now() + detection_bound(spec, self.checking_regions(spec).len()),
                     *monitor,
                 ));
             }
         }
         deadlines.sort_unstable();
-        self.strike(Kind::Outage {
+        self.inject(Kind::Outage {
             host: 0,
             region: None,
             silent: true,
@@ -66,8 +66,8 @@ impl Healing<'_> {
             Coordinator::start(sim, stores).await;
             sleep(RESTART_LEAD).await;
         }
-        self.mend();
-        sleep(self.recovery_by_slots()).await;
+        self.end_last_fault();
+        sleep(self.slowest_scheduled_recovery()).await;
     }
 
     /// An outage that is just too short, and then a lasting one with a restart during the wait.
@@ -80,14 +80,14 @@ impl Healing<'_> {
         let outage = Kind::Outage {
             host: sim.world.host(monitor),
             region: None,
-            silent: self.dice.percent(50),
+            silent: self.rng.percent(50),
         };
         let changes = || sim.record().monitors[monitor].changes.len();
         let before = changes();
-        self.strike(outage);
+        self.inject(outage);
         sleep(spec.down_after - secs(1)).await;
-        self.mend();
-        sleep(spec.down_after + self.recovery_by_slots() + REFILL).await;
+        self.end_last_fault();
+        sleep(spec.down_after + self.slowest_scheduled_recovery() + REFILL).await;
         sim.count("short outages ignored");
         sim.require(
             changes() == before,
@@ -95,8 +95,8 @@ impl Healing<'_> {
             &spec.name,
         );
 
-        let deadline = sim.now() + detection_bound(&spec, self.watching(&spec).len());
-        self.strike(outage);
+        let deadline = sim.now() + detection_bound(&spec, self.checking_regions(&spec).len());
+        self.inject(outage);
         if let Some(wait) = spec.down_after.checked_sub(RESTART_LEAD) {
             sleep(wait).await;
             sim.count("outages timed through a restart");
@@ -105,8 +105,8 @@ impl Healing<'_> {
         }
         self.await_incident(monitor, deadline, "a restart does not prolong `down_after`")
             .await;
-        self.mend();
-        sleep(self.recovery_by_slots() + REFILL).await;
+        self.end_last_fault();
+        sleep(self.slowest_scheduled_recovery() + REFILL).await;
     }
 
     async fn await_incident(&self, monitor: usize, deadline: Duration, invariant: &'static str) {

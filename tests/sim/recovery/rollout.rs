@@ -8,8 +8,8 @@ use vigilmon_common::decide::{Status, detection_bound};
 use vigilmon_common::monitor::MonitorSpec;
 use vigilmon_proto::convert::monitor::monitor_to_wire;
 
-use super::{Healing, recovery_bound};
-use crate::agent::{self, STOP_WITHIN};
+use super::{Recovery, recovery_bound};
+use crate::agent::{self, SHUTDOWN_TIMEOUT};
 use crate::faults::{Kind, Link};
 use crate::world::{REPLACEMENTS_MAX, millis, secs};
 
@@ -31,7 +31,7 @@ enum Exit {
     Vanished,
 }
 
-impl Healing<'_> {
+impl Recovery<'_> {
     pub(super) async fn rollout(&mut self) {
         let sim = self.sim;
         // Checks that the previous fault affected must have finished.
@@ -42,11 +42,11 @@ impl Healing<'_> {
         if regions.is_empty() {
             return;
         }
-        if self.dice.percent(25) {
-            regions = vec![self.dice.pick(&regions)];
+        if self.rng.percent(25) {
+            regions = vec![self.rng.pick(&regions)];
         }
         let exits = [Exit::Graceful, Exit::Graceful, Exit::Killed, Exit::Vanished];
-        let exit = self.dice.pick(&exits);
+        let exit = self.rng.pick(&exits);
         self.replace_agents(&regions, exit).await;
         sim.count("rollouts");
         let finished = sim.now();
@@ -55,13 +55,13 @@ impl Healing<'_> {
             Exit::Vanished => finished + SESSION_TIMEOUT,
         };
         if let Some((monitor, spec)) = self.monitor_to_time() {
-            if exit == Exit::Vanished && self.dice.percent(50) {
+            if exit == Exit::Vanished && self.rng.percent(50) {
                 let bound = SESSION_TIMEOUT + detection_bound(&spec, 1);
                 let invariant = "a vanished agent delays an alert only until its session times out";
                 self.timed_outage(monitor, &spec, bound, invariant).await;
             } else {
-                let longest = secs(self.dice.pick(&[1, 1, 10, 40]));
-                sim.sleep_until(settled + self.dice.span(longest)).await;
+                let longest = secs(self.rng.pick(&[1, 1, 10, 40]));
+                sim.sleep_until(settled + self.rng.span(longest)).await;
                 let bound = self.shown_detection_time(&spec, settled).await;
                 let invariant = "the detection time in `monitor show` holds after a rollout";
                 self.timed_outage(monitor, &spec, bound, invariant).await;
@@ -75,11 +75,11 @@ impl Healing<'_> {
 
     /// Replaces the oldest agent of each region, one or more times.
     async fn replace_agents(&mut self, regions: &[usize], exit: Exit) {
-        let starts_first = self.dice.percent(50);
-        let longest = secs(self.dice.pick(&[1, 10, 10, 30, 90]));
-        for step in 0..self.dice.pick(&[1, 1, 2, 3, REPLACEMENTS_MAX]) {
+        let starts_first = self.rng.percent(50);
+        let longest = secs(self.rng.pick(&[1, 10, 10, 30, 90]));
+        for step in 0..self.rng.pick(&[1, 1, 2, 3, REPLACEMENTS_MAX]) {
             for starts in [starts_first, !starts_first] {
-                sleep(self.dice.span(longest)).await;
+                sleep(self.rng.span(longest)).await;
                 match starts {
                     true => self.start_spares(regions, step),
                     false => self.stop_oldest(regions, exit).await,
@@ -92,7 +92,7 @@ impl Healing<'_> {
     fn start_spares(&mut self, regions: &[usize], step: usize) {
         for &region in regions {
             let agent = self.sim.world.spare_agents.start + region * REPLACEMENTS_MAX + step;
-            self.strike(Kind::AgentAdded { agent });
+            self.inject(Kind::AgentAdded { agent });
             tokio::spawn(agent::supervise(self.sim.clone(), agent));
             self.agents[region].push(agent);
         }
@@ -105,9 +105,9 @@ impl Healing<'_> {
         for &agent in &oldest {
             if exit == Exit::Vanished {
                 let how = Link::Cut;
-                self.strike(Kind::Link { agent, how });
+                self.inject(Kind::Link { agent, how });
             }
-            self.strike(match exit {
+            self.inject(match exit {
                 Exit::Graceful => Kind::AgentStopped { agent },
                 Exit::Killed | Exit::Vanished => Kind::AgentKilled { agent },
             });
@@ -117,7 +117,7 @@ impl Healing<'_> {
             return;
         }
         self.within(
-            STOP_WITHIN + PROPAGATION,
+            SHUTDOWN_TIMEOUT + PROPAGATION,
             "a session ends when its agent exits",
             format!("{oldest:?}"),
             |record| oldest.iter().all(|&it| record.agents[it].lost_at.is_some()),
@@ -153,18 +153,18 @@ impl Healing<'_> {
         invariant: &'static str,
     ) {
         self.sim.count("outages timed after a rollout");
-        let silent = self.dice.percent(50);
-        self.strike(Kind::Outage {
+        let silent = self.rng.percent(50);
+        self.inject(Kind::Outage {
             host: self.sim.world.host(monitor),
             region: None,
             silent,
         });
         self.within(bound, invariant, &spec.name, |record| {
-            record.monitors[monitor].is_down() && record.has_hook_heard(monitor)
+            record.monitors[monitor].is_down() && record.is_hook_notified(monitor)
         })
         .await;
         sleep(secs(6)).await;
-        self.mend();
+        self.end_last_fault();
         self.within(
             recovery_bound(spec),
             "a recovery is detected in time after a rollout",
@@ -182,7 +182,11 @@ impl Healing<'_> {
             // A check is recorded when it ends.
             sim.sleep_until(*in_time.end() + spec.timeout).await;
             let record = sim.record();
-            for region in self.watching(spec).iter().filter(|it| regions.contains(it)) {
+            for region in self
+                .checking_regions(spec)
+                .iter()
+                .filter(|it| regions.contains(it))
+            {
                 let mut checks = self.agents[*region]
                     .iter()
                     .flat_map(|&agent| &record.monitors[*monitor].checks[agent]);

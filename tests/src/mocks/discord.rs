@@ -340,7 +340,7 @@ fn size(text: &str) -> usize {
 mod tests {
     use super::*;
 
-    fn said(body: &Value) -> Result<(), Rejection> {
+    fn validate_body(body: &Value) -> Result<(), Rejection> {
         validate(HOOK, body)
     }
 
@@ -368,9 +368,9 @@ mod tests {
 
     #[test]
     fn invalid_messages_are_rejected_as_by_discord() {
-        let embeds = |embeds: Vec<Value>| said(&json!({ "embeds": embeds }));
-        assert_eq!(said(&json!({ "content": "x" })), Ok(()));
-        assert_eq!(said(&json!({})), Err(Rejection::EmptyMessage));
+        let embeds = |embeds: Vec<Value>| validate_body(&json!({ "embeds": embeds }));
+        assert_eq!(validate_body(&json!({ "content": "x" })), Ok(()));
+        assert_eq!(validate_body(&json!({})), Err(Rejection::EmptyMessage));
         assert_eq!(embeds(vec![json!({})]), Err(Rejection::EmptyMessage));
         assert_eq!(embeds(vec![embed(256, 5, 1024)]), Ok(()));
         for (bad, field) in [

@@ -222,7 +222,7 @@ mod tests {
 
     use super::*;
 
-    fn word(body: Value) -> Result<(), (u16, &'static str)> {
+    fn validate_body(body: Value) -> Result<(), (u16, &'static str)> {
         let mut headers = HeaderMap::new();
         headers.insert(header::CONTENT_TYPE, "application/json".parse().unwrap());
         validate(HOOK.trim_start_matches('/'), &headers, &body)
@@ -238,10 +238,10 @@ mod tests {
 
     #[test]
     fn invalid_payloads_are_rejected_as_by_slack() {
-        let blocks = |blocks: Vec<Value>| word(json!({ "text": "x", "blocks": blocks }));
-        assert_eq!(word(json!({ "text": "x" })), Ok(()));
-        assert_eq!(word(json!({})), Err((400, "no_text")));
-        assert_eq!(word(json!("x")), Err((400, "invalid_payload")));
+        let blocks = |blocks: Vec<Value>| validate_body(json!({ "text": "x", "blocks": blocks }));
+        assert_eq!(validate_body(json!({ "text": "x" })), Ok(()));
+        assert_eq!(validate_body(json!({})), Err((400, "no_text")));
+        assert_eq!(validate_body(json!("x")), Err((400, "invalid_payload")));
         let invalid = Err((400, "invalid_blocks"));
         assert_eq!(blocks(vec![section(3000); 50]), Ok(()));
         assert_eq!(blocks(vec![section(1); 51]), invalid);
@@ -252,6 +252,6 @@ mod tests {
         assert_eq!(blocks(vec![json!({ "type": "banner" })]), invalid);
         assert_eq!(blocks(vec![]), invalid);
         let attached = json!({ "attachments": [{ "blocks": [section(3001)] }] });
-        assert_eq!(word(attached), invalid);
+        assert_eq!(validate_body(attached), invalid);
     }
 }

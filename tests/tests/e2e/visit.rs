@@ -6,37 +6,37 @@ use vigilmon_tests::background::{Answer, ask, post};
 use vigilmon_tests::up::Up;
 
 /// A signed-in or anonymous dashboard session.
-pub(crate) struct Visit<'a> {
+pub(crate) struct DashboardSession<'a> {
     up: &'a Up,
     cookie: String,
 }
 
-impl<'a> Visit<'a> {
+impl<'a> DashboardSession<'a> {
     /// Signs in with a new token that has this role, which is also its label.
     #[track_caller]
-    pub(crate) fn begin(up: &'a Up, role: &str) -> Self {
+    pub(crate) fn sign_in(up: &'a Up, role: &str) -> Self {
         let add = ["token", "add", "--role", role, "--label", role];
         let token = up.cli().ok(&add);
-        let visit = Self::stranger(up);
-        let response = visit.send("/sign-in", &[("token", token.trim())]);
+        let visit = Self::anonymous(up);
+        let response = visit.post("/sign-in", &[("token", token.trim())]);
         let cookie = response.headers["set-cookie"].to_str().unwrap();
         let cookie = cookie.split(';').next().unwrap().to_owned();
         Self { cookie, ..visit }
     }
 
-    pub(crate) fn stranger(up: &'a Up) -> Self {
+    pub(crate) fn anonymous(up: &'a Up) -> Self {
         let cookie = String::new();
         Self { up, cookie }
     }
 
     #[track_caller]
-    pub(crate) fn look(&self, path: &str) -> Answer {
+    pub(crate) fn get(&self, path: &str) -> Answer {
         let cookie = ("cookie", self.cookie.as_str());
         ask(Method::GET, &self.up.url(path), &[cookie]).unwrap()
     }
 
     #[track_caller]
-    pub(crate) fn send<N: AsRef<str>, V: AsRef<str>>(
+    pub(crate) fn post<N: AsRef<str>, V: AsRef<str>>(
         &self,
         path: &str,
         fields: &[(N, V)],
@@ -55,7 +55,7 @@ impl<'a> Visit<'a> {
 
     /// Submits a page's form with its prefilled values, except for `overrides`.
     #[track_caller]
-    pub(crate) fn send_form(
+    pub(crate) fn submit_form(
         &self,
         path: &str,
         page: &Answer,
@@ -67,7 +67,7 @@ impl<'a> Visit<'a> {
             .iter()
             .map(|(a, b)| ((*a).to_owned(), (*b).to_owned()));
         fields.extend(overrides);
-        self.send(path, &fields)
+        self.post(path, &fields)
     }
 }
 
@@ -99,7 +99,7 @@ pub(crate) fn fields(page: &str) -> Vec<(String, String)> {
                 rest = after;
                 // Browsers ignore a newline directly after the opening tag.
                 let text = text.strip_prefix('\n').unwrap_or(text);
-                Some(plain(text).replace("\r\n", "\n").replace('\n', "\r\n"))
+                Some(unescape(text).replace("\r\n", "\n").replace('\n', "\r\n"))
             }
             Some("select") => {
                 let (options, after) = after.split_once("</select>").expect("it ends");
@@ -108,7 +108,7 @@ pub(crate) fn fields(page: &str) -> Vec<(String, String)> {
                 let chosen = options.clone().find(|option| option.contains(" selected"));
                 chosen.or_else(|| options.next()).and_then(|option| {
                     let text = option.split(['>', '<']).nth(1);
-                    attribute(option, "value").or(text.map(plain))
+                    attribute(option, "value").or(text.map(unescape))
                 })
             }
             _ => None,
@@ -131,11 +131,11 @@ pub(crate) fn value(page: &Answer, field: &str) -> String {
 
 fn attribute(tag: &str, name: &str) -> Option<String> {
     let (_, value) = tag.split_once(&format!(" {name}=\""))?;
-    Some(plain(value.split('"').next()?))
+    Some(unescape(value.split('"').next()?))
 }
 
 /// Decodes HTML character references.
-fn plain(text: &str) -> String {
+fn unescape(text: &str) -> String {
     let escapes = [
         ("&#34;", "\""),
         ("&#39;", "'"),

@@ -7,7 +7,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{PASSWORD, Visitor};
 use vigilmon_tests::wait;
 
-use crate::dashboard::SOON;
+use crate::dashboard::WAIT_TIMEOUT;
 
 const USER: &str = "user@example.com";
 
@@ -21,7 +21,9 @@ fn submit(browser: &Browser, fields: &[(&str, &str)], expected: &str) {
         ));
     }
     browser.press("button.main");
-    wait::until_true(expected, SOON, || browser.text("body").contains(expected));
+    wait::until_true(expected, WAIT_TIMEOUT, || {
+        browser.text("body").contains(expected)
+    });
 }
 
 #[track_caller]
@@ -64,7 +66,7 @@ fn an_invited_user_joins_enables_totp_and_signs_in_on_a_phone() {
     assert_usable(&browser);
 
     browser.press("form[action$='/sign-out'] button");
-    wait::until_true("the user is signed out", SOON, || {
+    wait::until_true("the user is signed out", WAIT_TIMEOUT, || {
         browser.text("h1") == "Sign in"
     });
     browser.open(&up.url("/account/password"));

@@ -6,7 +6,7 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::dashboard::SOON;
+use crate::dashboard::WAIT_TIMEOUT;
 
 #[test]
 fn opening_the_link_changes_nothing_and_its_button_acknowledges() {
@@ -15,7 +15,7 @@ fn opening_the_link_changes_nothing_and_its_button_acknowledges() {
     site.behave(Behaviour::status(503));
     cli.ok(&["channel", "add", "team", "--slack", &slack.url()]);
     cli.ok(&["monitor", "add", "api", "--http", &site.url()]);
-    let down = slack.wait_for("🔴 DOWN: ", SOON);
+    let down = slack.wait_for("🔴 DOWN: ", WAIT_TIMEOUT);
     let (_, link) = down.text().split_once("Acknowledge: ").unwrap();
     assert!(cli.run(&["doctor"]).out.contains("warn  links"));
 
@@ -27,13 +27,13 @@ fn opening_the_link_changes_nothing_and_its_button_acknowledges() {
     assert_eq!(cli.rows(&["incident", "list"])[0]["status"], "open");
 
     browser.press("button");
-    let acknowledged = slack.wait_for("⚪ ACKNOWLEDGED: ", SOON);
+    let acknowledged = slack.wait_for("⚪ ACKNOWLEDGED: ", WAIT_TIMEOUT);
     assert!(
         acknowledged.text().contains("By: link in team"),
         "{acknowledged:?}"
     );
     assert!(!acknowledged.text().contains("/ack/"), "{acknowledged:?}");
-    wait::until_true("the page says so", SOON, || {
+    wait::until_true("the page says so", WAIT_TIMEOUT, || {
         browser.text("h1") == "Acknowledged: api"
     });
 }

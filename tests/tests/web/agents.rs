@@ -5,7 +5,7 @@ use vigilmon_tests::process::Plan;
 use vigilmon_tests::programs;
 use vigilmon_tests::up::{Options, Up};
 
-use crate::dashboard::{fits, sign_in, wait_for_text};
+use crate::dashboard::{assert_responsive_and_accessible, sign_in, wait_for_text};
 
 #[test]
 fn a_live_update_confirms_a_new_agent_and_keeps_the_commands() {
@@ -13,10 +13,10 @@ fn a_live_update_confirms_a_new_agent_and_keeps_the_commands() {
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
     browser.open(&up.url("/new/agent?region=eu"));
-    fits(&browser, "the form");
+    assert_responsive_and_accessible(&browser, "the form");
     browser.press("#form button");
     wait_for_text(&browser, "#enrollment", "Waiting for the agent");
-    fits(&browser, "the commands");
+    assert_responsive_and_accessible(&browser, "the commands");
 
     let command = browser.text("#shell-command");
     let (variable, _) = command.split_once(' ').unwrap();
@@ -34,16 +34,16 @@ fn a_live_update_confirms_a_new_agent_and_keeps_the_commands() {
         ".agents form",
         "No other agent is connected in eu",
     );
-    fits(&browser, "the confirmation");
+    assert_responsive_and_accessible(&browser, "the confirmation");
     browser.press(".agents form button");
     wait_for_text(&browser, ".agents .pill", "revoked");
-    fits(&browser, "a revoked agent");
+    assert_responsive_and_accessible(&browser, "a revoked agent");
 
     browser.open(&up.url("/settings/diagnostics"));
-    fits(&browser, "diagnostics");
+    assert_responsive_and_accessible(&browser, "diagnostics");
     assert_eq!(browser.errors(), [""; 0]);
     // The browser logs the status of this page as an error.
     browser.open(&up.url("/nope"));
     assert_eq!(browser.text("h1"), "Page not found");
-    fits(&browser, "the 404 page");
+    assert_responsive_and_accessible(&browser, "the 404 page");
 }

@@ -6,7 +6,7 @@ use vigilmon_tests::browser::Browser;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::dashboard::SOON;
+use crate::dashboard::WAIT_TIMEOUT;
 
 const PUBLIC_URL: &str = "http://localhost/status";
 
@@ -17,11 +17,11 @@ fn the_dashboard_links_to_a_complete_reference_below_the_path_of_the_public_url(
     let browser = Browser::start();
     let link = up.cli().ok(&["sign-in"]);
     browser.open(&link.trim().replace(PUBLIC_URL, &base));
-    wait::until_true("the dashboard is shown", SOON, || {
+    wait::until_true("the dashboard is shown", WAIT_TIMEOUT, || {
         browser.text(".top nav").contains("API")
     });
     browser.press("nav a[href$='/api/docs']");
-    wait::until_true("the reference is loaded", SOON, || {
+    wait::until_true("the reference is loaded", WAIT_TIMEOUT, || {
         browser.text("h1") == "API reference" && browser.eval("document.readyState") == "complete"
     });
 

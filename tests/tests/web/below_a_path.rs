@@ -11,16 +11,16 @@ use vigilmon_tests::nginx::Nginx;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{docs, ports, wait};
 
-use crate::dashboard::{PAGE_WITHIN, SOON};
+use crate::dashboard::{LIVE_UPDATE_TIMEOUT, WAIT_TIMEOUT};
 use crate::heartbeats::{add, fill, status_is};
 
 /// A coordinator behind a reverse proxy.
-struct Scene {
+struct ProxyFixture {
     up: Up,
     port: u16,
 }
 
-impl Scene {
+impl ProxyFixture {
     fn start() -> Self {
         let port = ports::free();
         let public = format!("http://127.0.0.1:{port}/status");
@@ -45,13 +45,13 @@ impl Scene {
         let link = self.up.cli().ok(&["sign-in"]);
         assert!(link.starts_with(&self.url("/sign-in/")), "{link}");
         browser.open(link.trim());
-        self.waits_for_path(browser, "/");
+        self.wait_for_path(browser, "/");
     }
 
     #[track_caller]
-    fn waits_for_path(&self, browser: &Browser, path: &str) {
+    fn wait_for_path(&self, browser: &Browser, path: &str) {
         let url = self.url(path);
-        wait::until_true(&format!("{url} is shown"), SOON, || {
+        wait::until_true(&format!("{url} is shown"), WAIT_TIMEOUT, || {
             browser.eval("location.href.split('?')[0]") == json!(url)
         });
     }
@@ -59,7 +59,7 @@ impl Scene {
 
 /// The two documented nginx configurations, which forward or strip the prefix. Each includes the
 /// location for pings.
-fn ways() -> [String; 2] {
+fn proxy_configs() -> [String; 2] {
     let blocks = docs::blocks("operations/reverse-proxy-and-tls.md", "nginx");
     let [forwarded, stripped, pings] = blocks.as_slice() else {
         panic!("other blocks than expected: {blocks:#?}");
@@ -69,34 +69,36 @@ fn ways() -> [String; 2] {
 
 #[test]
 fn the_dashboard_works_with_a_forwarded_or_stripped_path_prefix() {
-    let fixture = Scene::start();
-    for (index, locations) in ways().iter().enumerate() {
+    let fixture = ProxyFixture::start();
+    for (index, locations) in proxy_configs().iter().enumerate() {
         let _nginx = fixture.proxy(locations);
         let browser = Browser::start();
         browser.open(&fixture.url("?status=up"));
-        fixture.waits_for_path(&browser, "/sign-in");
+        fixture.wait_for_path(&browser, "/sign-in");
         fixture.sign_in(&browser);
-        a_monitor_turns(&fixture, &browser);
+        assert_live_status_changes(&fixture, &browser);
         a_heartbeat_is_added_edited_and_pinged(&fixture, &browser, &format!("import {index}"));
         browser.press(".who button");
-        fixture.waits_for_path(&browser, "/sign-in");
+        fixture.wait_for_path(&browser, "/sign-in");
         browser.open(&fixture.url("/agents"));
-        fixture.waits_for_path(&browser, "/sign-in");
+        fixture.wait_for_path(&browser, "/sign-in");
         assert_eq!(browser.errors(), [""; 0], "{locations}");
     }
 }
 
-fn a_monitor_turns(fixture: &Scene, browser: &Browser) {
+fn assert_live_status_changes(fixture: &ProxyFixture, browser: &Browser) {
     let verdict_is = |what: &str| browser.text("h1") == what;
-    wait::until_true("all are up", SOON, || verdict_is("All monitors are up"));
+    wait::until_true("all are up", WAIT_TIMEOUT, || {
+        verdict_is("All monitors are up")
+    });
     browser.eval("window.same = true");
     fixture.up.cli().ok(&["demo", "break"]);
     let down = || {
         let rows = fixture.up.cli().rows(&["monitor", "list"]);
         rows.iter().filter(|row| row["status"] == "down").count()
     };
-    wait::until_a_command_says("both are down", SOON, || down() == 2);
-    wait::until_true("the open page says so", PAGE_WITHIN, || {
+    wait::until_a_command_says("both are down", WAIT_TIMEOUT, || down() == 2);
+    wait::until_true("the open page says so", LIVE_UPDATE_TIMEOUT, || {
         verdict_is("All monitors are down")
     });
     // The incident links in notifications have the prefix.
@@ -106,7 +108,7 @@ fn a_monitor_turns(fixture: &Scene, browser: &Browser) {
     let shown = get(&fixture.url("/demo/state")).unwrap().body;
     assert!(shown.contains(&fixture.url("/incidents/")), "{shown}");
     fixture.up.cli().ok(&["demo", "fix"]);
-    wait::until_true("the open page shows the end", SOON, || {
+    wait::until_true("the open page shows the end", WAIT_TIMEOUT, || {
         verdict_is("All monitors are up")
     });
     assert_eq!(browser.eval("window.same"), true, "it was not loaded anew");
@@ -115,31 +117,33 @@ fn a_monitor_turns(fixture: &Scene, browser: &Browser) {
 
     browser.open(&fixture.url("/monitors/demo-api"));
     browser.press("form[data-run] button");
-    wait::until_true("every region answers", SOON, || {
+    wait::until_true("every region answers", WAIT_TIMEOUT, || {
         browser.eval("document.querySelectorAll('.run .up').length") == 3
     });
 }
 
-fn a_heartbeat_is_added_edited_and_pinged(fixture: &Scene, browser: &Browser, name: &str) {
+fn a_heartbeat_is_added_edited_and_pinged(fixture: &ProxyFixture, browser: &Browser, name: &str) {
     browser.open(&fixture.url("/heartbeats/new"));
     add(browser, name, "25h");
-    wait::until_true("its page is shown", SOON, || browser.text("h1") == name);
+    wait::until_true("its page is shown", WAIT_TIMEOUT, || {
+        browser.text("h1") == name
+    });
     let url = browser.text("#ping-url");
     assert!(url.starts_with(&fixture.url("/ping/")), "{url}");
     assert_eq!(get(&url).unwrap().body, "OK");
     let root = url.replace(&fixture.url(""), &fixture.up.url(""));
     assert_eq!(get(&root).unwrap().body, "OK", "also past the proxy");
-    wait::until_true("the page shows the pings", PAGE_WITHIN, || {
+    wait::until_true("the page shows the pings", LIVE_UPDATE_TIMEOUT, || {
         status_is(browser, "up")
             && browser.eval("document.querySelectorAll('.pings > li').length") == 2
     });
     browser.press(".deeds a.button");
-    wait::until_true("the form is filled", SOON, || {
+    wait::until_true("the form is filled", WAIT_TIMEOUT, || {
         browser.eval("document.getElementById('every')?.value") == "25h"
     });
     fill(browser, &[("every", "3h")]);
     browser.press("#edit button.main");
-    wait::until_true("the edit is shown", SOON, || {
+    wait::until_true("the edit is shown", WAIT_TIMEOUT, || {
         browser.text(".facts").contains("every 3 hours")
     });
 }
@@ -151,7 +155,7 @@ const LINKS: &str = "[...document.querySelectorAll('[href], [src], [action], [fo
 
 /// Opens a page, asserts that all its URLs stay under the prefix, and returns its links.
 #[track_caller]
-fn leads_to(fixture: &Scene, browser: &Browser, page: &str) -> Vec<String> {
+fn checked_links(fixture: &ProxyFixture, browser: &Browser, page: &str) -> Vec<String> {
     browser.open(page);
     let found = browser.eval(LINKS);
     let mut pages = Vec::new();
@@ -168,10 +172,10 @@ fn leads_to(fixture: &Scene, browser: &Browser, page: &str) -> Vec<String> {
 
 #[test]
 fn no_link_or_request_leaves_the_path_prefix() {
-    let fixture = Scene::start();
-    let _nginx = fixture.proxy(&ways()[0]);
+    let fixture = ProxyFixture::start();
+    let _nginx = fixture.proxy(&proxy_configs()[0]);
     fixture.up.cli().ok(&["demo", "break"]);
-    wait::until_a_command_says("an incident is open", SOON, || {
+    wait::until_a_command_says("an incident is open", WAIT_TIMEOUT, || {
         let open = fixture.up.cli().rows(&["incident", "list", "--open"]);
         !open.is_empty()
     });
@@ -181,7 +185,7 @@ fn no_link_or_request_leaves_the_path_prefix() {
         ("/sign-in/none", "This link is not valid"),
         ("/demo", "Vigilmon demo"),
     ] {
-        leads_to(&fixture, &browser, &fixture.url(path));
+        checked_links(&fixture, &browser, &fixture.url(path));
         assert_eq!(browser.text("h1"), title);
     }
 
@@ -221,7 +225,12 @@ fn without_values(url: &str) -> String {
 
 /// Visits every page that can be reached below `prefix`, and fails unless the titles are among them.
 /// Returns the links that lead elsewhere.
-fn crawl(fixture: &Scene, browser: &Browser, prefix: &str, titles: &[&str]) -> BTreeSet<String> {
+fn crawl(
+    fixture: &ProxyFixture,
+    browser: &Browser,
+    prefix: &str,
+    titles: &[&str],
+) -> BTreeSet<String> {
     let start = fixture.url(&format!("{prefix}/"));
     let mut left = BTreeSet::from([start.clone(), format!("{start}monitors/none")]);
     let (mut seen, mut outside) = (BTreeMap::new(), BTreeSet::new());
@@ -235,7 +244,7 @@ fn crawl(fixture: &Scene, browser: &Browser, prefix: &str, titles: &[&str]) -> B
         if page.contains(".csv") || !visited.insert(without_values(&page)) {
             continue;
         }
-        left.extend(leads_to(fixture, browser, &page));
+        left.extend(checked_links(fixture, browser, &page));
         seen.insert(page, browser.text("h1"));
     }
     let in_every_project = ["New heartbeat", "Members", "Audit log", "Not found"];
@@ -248,13 +257,13 @@ fn crawl(fixture: &Scene, browser: &Browser, prefix: &str, titles: &[&str]) -> B
 
 #[test]
 fn cookies_redirects_and_probes_use_the_path_prefix() {
-    let fixture = Scene::start();
+    let fixture = ProxyFixture::start();
     let context = std::fs::read_to_string(fixture.up.data().join("context.toml")).unwrap();
     let token = context
         .split('"')
         .find(|part| part.starts_with("vtk_"))
         .unwrap();
-    for locations in ways() {
+    for locations in proxy_configs() {
         let _nginx = fixture.proxy(&locations);
         let location = |path: &str| {
             let response = get(&fixture.url(path)).unwrap();

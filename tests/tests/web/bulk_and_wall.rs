@@ -5,7 +5,7 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{PASSWORD, Visitor};
 
-use crate::dashboard::{fits, wait_for, wait_for_text};
+use crate::dashboard::{assert_responsive_and_accessible, wait_for, wait_for_text};
 use crate::heartbeats::fill;
 
 const EMAIL: &str = "wall@example.com";
@@ -30,7 +30,7 @@ fn the_selection_the_tab_and_the_wall_follow_live_changes() {
     fill(&browser, &[("email", EMAIL), ("password", PASSWORD)]);
     browser.press("form:has(#password) button");
     wait_for_text(&browser, "#first-steps", "Send a test");
-    fits(&browser, "the first steps");
+    assert_responsive_and_accessible(&browser, "the first steps");
     for name in ["a", "b", "c"] {
         up.cli().ok(&[
             "monitor",
@@ -54,7 +54,7 @@ fn the_selection_the_tab_and_the_wall_follow_live_changes() {
 
     browser.open(&up.url("/wall"));
     wait_for_text(&browser, "#cards", "broken");
-    fits(&browser, "/wall");
+    assert_responsive_and_accessible(&browser, "/wall");
     assert_eq!(
         browser.eval("document.documentElement.scrollHeight <= innerHeight"),
         true
@@ -90,7 +90,7 @@ fn selects_with_the_mouse_and_the_keyboard(browser: &Browser) {
         checkbox("c")
     ));
     assert_eq!(browser.text("#selected-count"), "3 of 3 selected");
-    fits(browser, "the action bar");
+    assert_responsive_and_accessible(browser, "the action bar");
     press_key(browser, "Escape");
     assert_eq!(has_bar(), false);
 
@@ -114,7 +114,7 @@ fn keeps_the_selection_and_acts_on_it(up: &Up, browser: &Browser) {
     assert_eq!(browser.text("#selected-count"), "1 of 3 selected");
     browser.press("#bulk [value=label]");
     wait_for_text(browser, "h1", "Label 1 monitor");
-    fits(browser, "the label form");
+    assert_responsive_and_accessible(browser, "the label form");
     fill(browser, &[("labels", "env=prod")]);
     browser.press(".bulk button.main");
     wait_for_text(browser, "#bulk-result", "Updated the labels of 1 monitor.");

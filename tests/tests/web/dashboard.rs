@@ -10,14 +10,14 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
 /// The default timeout for waiting on a condition.
-pub(crate) const SOON: Duration = Duration::from_secs(20);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 /// The time within which an open page must show a change without a reload.
-pub(crate) const PAGE_WITHIN: Duration = Duration::from_secs(2);
+pub(crate) const LIVE_UPDATE_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) fn sign_in(up: &Up, browser: &Browser, more: &[&str]) -> String {
     let link = up.cli().ok(&[&["sign-in"], more].concat());
     browser.open(link.trim());
-    wait::until_true("the link leads to the overview", SOON, || {
+    wait::until_true("the link leads to the overview", WAIT_TIMEOUT, || {
         browser.eval("location.pathname") == "/"
     });
     link.trim().to_owned()
@@ -26,13 +26,17 @@ pub(crate) fn sign_in(up: &Up, browser: &Browser, more: &[&str]) -> String {
 /// Waits for a script expression to be true. It must tolerate a page that is still loading.
 #[track_caller]
 pub(crate) fn wait_for(browser: &Browser, expression: &str) {
-    wait::until_true(expression, SOON, || browser.eval(expression) == true);
+    wait::until_true(expression, WAIT_TIMEOUT, || {
+        browser.eval(expression) == true
+    });
 }
 
 #[track_caller]
 pub(crate) fn wait_for_text(browser: &Browser, selector: &str, text: &str) {
     let what = format!("`{selector}` shows `{text}`");
-    wait::until_true(&what, SOON, || browser.text(selector).contains(text));
+    wait::until_true(&what, WAIT_TIMEOUT, || {
+        browser.text(selector).contains(text)
+    });
 }
 
 fn verdict_is(browser: &Browser, what: &str) -> bool {
@@ -40,7 +44,7 @@ fn verdict_is(browser: &Browser, what: &str) -> bool {
 }
 
 /// How many monitors are down.
-fn is_down(up: &Up) -> usize {
+fn down_count(up: &Up) -> usize {
     let rows = up.cli().rows(&["monitor", "list"]);
     rows.iter().filter(|row| row["status"] == "down").count()
 }
@@ -50,31 +54,31 @@ fn a_new_user_sees_an_outage_its_explanation_and_the_recovery_without_a_reload()
     let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
-    wait::until_true("both monitors are up", SOON, || {
+    wait::until_true("both monitors are up", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are up")
     });
     browser.eval("window.same = true");
 
     up.cli().ok(&["demo", "break"]);
-    wait::until_a_command_says("one is down", SOON, || is_down(&up) > 0);
-    wait::until_true("the page shows the break", PAGE_WITHIN, || {
+    wait::until_a_command_says("one is down", WAIT_TIMEOUT, || down_count(&up) > 0);
+    wait::until_true("the page shows the break", LIVE_UPDATE_TIMEOUT, || {
         browser.text("h1").contains("down")
     });
-    wait::until_true("both are down", SOON, || {
+    wait::until_true("both are down", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are down")
     });
     up.cli().ok(&["demo", "fix"]);
-    wait::until_a_command_says("one is up again", SOON, || is_down(&up) < 2);
-    wait::until_true("the page shows the mend", PAGE_WITHIN, || {
+    wait::until_a_command_says("one is up again", WAIT_TIMEOUT, || down_count(&up) < 2);
+    wait::until_true("the page shows the mend", LIVE_UPDATE_TIMEOUT, || {
         !verdict_is(&browser, "All monitors are down")
     });
-    wait::until_true("both are up again", SOON, || {
+    wait::until_true("both are up again", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are up")
     });
     assert_eq!(browser.eval("window.same"), true, "it was not loaded anew");
 
     up.cli().ok(&["demo", "break"]);
-    wait::until_true("both are down once more", SOON, || {
+    wait::until_true("both are down once more", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are down")
     });
     let open = up.cli().rows(&["incident", "list", "--open"]);
@@ -82,7 +86,7 @@ fn a_new_user_sees_an_outage_its_explanation_and_the_recovery_without_a_reload()
     let incident = incident.unwrap_or_else(|| panic!("{open:#?}"));
     browser.open(&up.url("/incidents"));
     browser.press(&format!("#i-{} a.name", incident["id"].as_str().unwrap()));
-    wait::until_true("the incident is shown", SOON, || {
+    wait::until_true("the incident is shown", WAIT_TIMEOUT, || {
         browser
             .text(".ledger")
             .contains("no incident would have opened")
@@ -92,12 +96,12 @@ fn a_new_user_sees_an_outage_its_explanation_and_the_recovery_without_a_reload()
             .text(".rule")
             .contains("quorum is 2 of 3 (majority)")
     );
-    wait::until_true("its message is told", SOON, || {
+    wait::until_true("its message is told", WAIT_TIMEOUT, || {
         browser.text(".deliveries").contains("demo-inbox")
     });
 
     up.cli().ok(&["demo", "fix"]);
-    wait::until_true("the incident's page shows the end", SOON, || {
+    wait::until_true("the incident's page shows the end", WAIT_TIMEOUT, || {
         browser.text(".lead").contains("resolved")
     });
     assert_eq!(browser.errors(), [""; 0]);
@@ -108,12 +112,12 @@ fn a_failure_in_only_one_region_is_shown() {
     let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
-    wait::until_true("both monitors are up", SOON, || {
+    wait::until_true("both monitors are up", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are up")
     });
     let output = up.cli().ok(&["demo", "break", "--region", "us-east"]);
     assert_eq!(output.trim(), "the site is broken for us-east");
-    wait::until_true("the page says so", SOON, || {
+    wait::until_true("the page says so", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are failing in some regions")
     });
     assert!(
@@ -124,7 +128,7 @@ fn a_failure_in_only_one_region_is_shown() {
     assert_eq!(browser.text(".monitors .pill"), "failing");
     let output = up.cli().ok(&["demo", "fix"]);
     assert_eq!(output.trim(), "the site is healthy");
-    wait::until_true("the page says so", SOON, || {
+    wait::until_true("the page says so", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are up")
     });
     let unknown = up.cli().run(&["demo", "break", "--region", "mars"]);
@@ -136,7 +140,7 @@ fn every_page_fits_a_phone_in_light_and_dark() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     let browser = Browser::start();
     browser.open(&up.url("/sign-in"));
-    fits(&browser, "/sign-in");
+    assert_responsive_and_accessible(&browser, "/sign-in");
     sign_in(&up, &browser, &[]);
     let name = "a-name-as-long-as-names-may-be-".repeat(4);
     let target = Target::start();
@@ -144,7 +148,7 @@ fn every_page_fits_a_phone_in_light_and_dark() {
     let url = format!("{}/{}", target.url(), "path".repeat(60));
     up.cli()
         .ok(&["monitor", "add", &name[..99], "--http", &url]);
-    wait::until_true("an incident is open", SOON, || {
+    wait::until_true("an incident is open", WAIT_TIMEOUT, || {
         !up.cli().rows(&["incident", "list", "--open"]).is_empty()
     });
     let incident = up.cli().rows(&["incident", "list"])[0]["id"].clone();
@@ -178,12 +182,12 @@ fn every_page_fits_a_phone_in_light_and_dark() {
         browser.open(&up.url(path));
         // The checks skip collapsed content, so expand it.
         browser.eval("document.querySelectorAll('form details').forEach(one => one.open = true)");
-        fits(&browser, path);
+        assert_responsive_and_accessible(&browser, path);
     }
     assert_eq!(browser.errors(), [""; 0]);
 }
 
-pub(crate) fn fits(browser: &Browser, path: &str) {
+pub(crate) fn assert_responsive_and_accessible(browser: &Browser, path: &str) {
     for (width, dark) in [(390, false), (390, true), (1280, false)] {
         browser.show_as(width, dark);
         let overflow = browser.eval("document.documentElement.scrollWidth - innerWidth");
@@ -209,11 +213,11 @@ fn a_sign_in_link_works_once_and_a_notification_link_redirects_through_sign_in()
     let token = serde_json::json!(token.unwrap());
     browser.eval(&format!("document.getElementById('token').value = {token}"));
     browser.press("button.main");
-    wait::until_true("it leads to where it was asked for", SOON, || {
+    wait::until_true("it leads to where it was asked for", WAIT_TIMEOUT, || {
         browser.eval("location.pathname") == "/agents"
     });
     browser.press(".who button");
-    wait::until_true("signing out ends it", SOON, || {
+    wait::until_true("signing out ends it", WAIT_TIMEOUT, || {
         browser.eval("location.pathname") == "/sign-in"
     });
 
@@ -252,7 +256,7 @@ fn response_times_are_charted_per_region_and_listed_in_a_table() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
-    wait::until_a_command_says("each region had a success", SOON, || {
+    wait::until_a_command_says("each region had a success", WAIT_TIMEOUT, || {
         let shown = up.cli().ok(&["monitor", "show", "demo-api"]);
         shown.matches("  median ").count() == 3
     });
@@ -260,7 +264,7 @@ fn response_times_are_charted_per_region_and_listed_in_a_table() {
     let lines = "document.querySelectorAll('.trend path.median[d^=M]').length";
     assert_eq!(browser.eval(lines), 3);
     browser.press(".chips a[href*='90d']");
-    wait::until_true("the span is another", SOON, || {
+    wait::until_true("the span is another", WAIT_TIMEOUT, || {
         browser.eval("location.search") == "?span=90d"
     });
     assert_eq!(browser.eval(lines), 3);

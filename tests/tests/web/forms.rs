@@ -8,15 +8,15 @@ use vigilmon_tests::receiver::{self, Receiver};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::dashboard::{PAGE_WITHIN, SOON, sign_in};
+use crate::dashboard::{LIVE_UPDATE_TIMEOUT, WAIT_TIMEOUT, sign_in};
 use crate::heartbeats::fill;
 
 /// The inbox of the receiver.
 const HOOK: &str = "hook";
 
 #[track_caller]
-pub(crate) fn heading_is(browser: &Browser, expected: &str) {
-    wait::until_true(expected, SOON, || browser.text("h1") == expected);
+pub(crate) fn wait_for_heading(browser: &Browser, expected: &str) {
+    wait::until_true(expected, WAIT_TIMEOUT, || browser.text("h1") == expected);
 }
 
 #[test]
@@ -30,10 +30,10 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
 
     assert!(browser.text(".empty").contains("First steps"));
     browser.press(".empty .button");
-    heading_is(&browser, "New monitor");
+    wait_for_heading(&browser, "New monitor");
     fill(&browser, &[("name", "typed before")]);
     browser.press(".kinds a[href$=keyword]");
-    wait::until_true("it asks for a keyword", SOON, || {
+    wait::until_true("it asks for a keyword", WAIT_TIMEOUT, || {
         browser.eval("document.getElementById('http-contains')?.checkVisibility()") == true
     });
     let name = browser.eval("document.getElementById('name').value");
@@ -49,11 +49,11 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     ];
     fill(&browser, &typed);
     browser.press("button[name=do]");
-    wait::until_true("every region says no", SOON, || {
+    wait::until_true("every region says no", WAIT_TIMEOUT, || {
         browser.eval("document.querySelectorAll('#tried li.down').length") == 3
     });
     browser.press("button[name=instead]");
-    wait::until_true("every region says yes", SOON, || {
+    wait::until_true("every region says yes", WAIT_TIMEOUT, || {
         browser.eval("document.querySelectorAll('#tried li.up').length") == 3
     });
     assert_eq!(
@@ -61,16 +61,16 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
         "$.status == \"ok\""
     );
     browser.press("#form button.main");
-    heading_is(&browser, "app");
+    wait_for_heading(&browser, "app");
 
     browser.press("nav a[href$='/alerts/channels']");
-    wait::until_true("there is no channel", SOON, || {
+    wait::until_true("there is no channel", WAIT_TIMEOUT, || {
         browser.text(".empty").contains("No channels")
     });
     browser.press(".empty .button");
-    heading_is(&browser, "New channel");
+    wait_for_heading(&browser, "New channel");
     browser.press(".kinds a[href$=webhook]");
-    wait::until_true("it asks for a URL", SOON, || {
+    wait::until_true("it asks for a URL", WAIT_TIMEOUT, || {
         browser.eval("document.getElementById('webhook-url') !== null") == true
     });
     let hook = receiver.url(HOOK);
@@ -81,56 +81,58 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     ];
     fill(&browser, &typed);
     browser.press("#form button.main");
-    heading_is(&browser, "on-call");
+    wait_for_heading(&browser, "on-call");
     browser.press("form[action$='/test'] button");
-    wait::until_true("the test is there", SOON, || {
+    wait::until_true("the test is there", WAIT_TIMEOUT, || {
         browser.text(".deliveries").contains("sent")
     });
     assert_eq!(receiver.messages(HOOK).len(), 1);
 
     browser.open(&up.url("/alerts/channels"));
     browser.press(".kinds a[href$=routing]");
-    wait::until_true("there is no route", SOON, || {
+    wait::until_true("there is no route", WAIT_TIMEOUT, || {
         browser.text(".empty").contains("No routes")
     });
     browser.press(".empty .button");
-    heading_is(&browser, "New route");
+    wait_for_heading(&browser, "New route");
     fill(&browser, &[("name", "everything")]);
     browser.press("input[name=to]");
     browser.press("#form button.main");
-    wait::until_true("the route is listed", SOON, || {
+    wait::until_true("the route is listed", WAIT_TIMEOUT, || {
         browser.text(".routes").contains("on-call")
     });
     fill(&browser, &[("of", "app")]);
     browser.press(".asks button");
-    wait::until_true("it says who hears of it", SOON, || {
+    wait::until_true("it says who hears of it", WAIT_TIMEOUT, || {
         browser.text(".heard").contains("route everything")
     });
 
     browser.press("nav a[href$='/publish/pages']");
-    wait::until_true("there is no status page", SOON, || {
+    wait::until_true("there is no status page", WAIT_TIMEOUT, || {
         browser.text(".empty").contains("No status pages")
     });
     browser.press(".empty .button");
-    heading_is(&browser, "New status page");
+    wait_for_heading(&browser, "New status page");
     fill(&browser, &[("title", "Our shop"), ("name", "shop")]);
     browser.press("#form button.main");
-    heading_is(&browser, "Our shop");
+    wait_for_heading(&browser, "Our shop");
     let reader = Browser::start();
     reader.open(&browser.text("#page-url"));
-    heading_is(&reader, "All systems operational");
+    wait_for_heading(&reader, "All systems operational");
     reader.eval("window.same = true");
 
     databases.redis.stop();
     let told = |kind: &str| {
-        receiver.wait_for(HOOK, kind, SOON, |delivery| {
+        receiver.wait_for(HOOK, kind, WAIT_TIMEOUT, |delivery| {
             delivery.kind() == kind && delivery.monitor() == "app"
         })
     };
     let opened = told("incident.opened");
     assert!(opened.body.to_string().contains("503"), "{}", opened.body);
     let shows = |expected: &str| {
-        wait::until_true(expected, PAGE_WITHIN, || reader.text("h1") == expected);
+        wait::until_true(expected, LIVE_UPDATE_TIMEOUT, || {
+            reader.text("h1") == expected
+        });
     };
     shows("Major outage");
     databases.redis.start_again();
@@ -154,14 +156,14 @@ fn a_url_and_an_email_address_are_enough_to_get_alerts() {
     sign_in(&up, &browser, &[]);
 
     browser.press(".empty .button");
-    heading_is(&browser, "New monitor");
+    wait_for_heading(&browser, "New monitor");
     let url = application.url("/health");
     fill(
         &browser,
         &[("name", "app"), ("http-url", &url), ("every", "1s")],
     );
     browser.press("#form button.main");
-    heading_is(&browser, "app");
+    wait_for_heading(&browser, "app");
 
     browser.open(&up.url("/new/channel/email"));
     fill(
@@ -169,15 +171,15 @@ fn a_url_and_an_email_address_are_enough_to_get_alerts() {
         &[("name", "mail"), ("email-to", "ops@example.com")],
     );
     browser.press("#form button.main");
-    heading_is(&browser, "mail");
+    wait_for_heading(&browser, "mail");
     browser.press("form[action$='/test'] button");
-    wait::until_true("the test is there", SOON, || {
+    wait::until_true("the test is there", WAIT_TIMEOUT, || {
         browser.text(".deliveries").contains("sent")
     });
     assert_eq!(smtp.messages().len(), 1);
 
     let arrives = |subject: &str| {
-        wait::until_true(subject, SOON, || {
+        wait::until_true(subject, WAIT_TIMEOUT, || {
             let mut subjects = smtp.subjects_to("ops@example.com").into_iter();
             subjects.any(|one| one.starts_with(subject))
         });

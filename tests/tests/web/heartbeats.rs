@@ -5,7 +5,7 @@ use vigilmon_tests::browser::Browser;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::dashboard::{PAGE_WITHIN, SOON, sign_in};
+use crate::dashboard::{LIVE_UPDATE_TIMEOUT, WAIT_TIMEOUT, sign_in};
 
 /// Fills in fields of the form.
 pub(crate) fn fill(browser: &Browser, fields: &[(&str, &str)]) {
@@ -47,7 +47,7 @@ fn a_heartbeat_added_in_the_browser_goes_up_on_a_ping_and_down_on_a_miss() {
     assert!(browser.text(".empty").contains("No heartbeats yet"));
     browser.press(".empty .button");
     add(&browser, "-", "often");
-    wait::until_true("what is wrong is said", SOON, || {
+    wait::until_true("what is wrong is said", WAIT_TIMEOUT, || {
         browser.text(".problem").contains("Not saved")
     });
     assert!(
@@ -62,7 +62,9 @@ fn a_heartbeat_added_in_the_browser_goes_up_on_a_ping_and_down_on_a_miss() {
     assert!(errors.iter().all(|line| line.contains("422")), "{errors:?}");
 
     add(&browser, "import", "6s");
-    wait::until_true("its page is shown", SOON, || browser.text("h1") == "import");
+    wait::until_true("its page is shown", WAIT_TIMEOUT, || {
+        browser.text("h1") == "import"
+    });
     assert!(status_is(&browser, "new"));
     let url = browser.text("#ping-url");
     assert!(url.starts_with(&up.url("/ping/")), "{url}");
@@ -70,29 +72,31 @@ fn a_heartbeat_added_in_the_browser_goes_up_on_a_ping_and_down_on_a_miss() {
     browser.eval("window.same = true");
     browser.press(".copied .copy");
     // Without clipboard access, the button selects the text instead.
-    wait::until_true("the URL is copied, or selected", SOON, || {
+    wait::until_true("the URL is copied, or selected", WAIT_TIMEOUT, || {
         browser.text(".copied .copy") == "Copied" || browser.eval("String(getSelection())") == url
     });
 
     assert_eq!(get(&url).unwrap().status, 200);
-    wait::until_true("the page shows that it is up", PAGE_WITHIN, || {
+    wait::until_true("the page shows that it is up", LIVE_UPDATE_TIMEOUT, || {
         status_is(&browser, "up")
     });
     assert!(browser.text(".pings").contains("success"));
-    wait::until_true("the page shows that it was missed", SOON, || {
+    wait::until_true("the page shows that it was missed", WAIT_TIMEOUT, || {
         status_is(&browser, "down")
     });
-    wait::until_true("the navigation counts it", SOON, || {
+    wait::until_true("the navigation counts it", WAIT_TIMEOUT, || {
         browser.text("#wrong") == "1"
     });
     assert_eq!(get(&format!("{url}/0")).unwrap().status, 200);
-    wait::until_true("the page shows that it is back", PAGE_WITHIN, || {
-        status_is(&browser, "up")
-    });
+    wait::until_true(
+        "the page shows that it is back",
+        LIVE_UPDATE_TIMEOUT,
+        || status_is(&browser, "up"),
+    );
     assert_eq!(browser.eval("window.same"), true, "it was not loaded anew");
 
     browser.press(".incidents a.name");
-    wait::until_true("the incident is shown", SOON, || {
+    wait::until_true("the incident is shown", WAIT_TIMEOUT, || {
         browser.text(".ledger").contains("every 6 seconds")
     });
     assert_eq!(browser.errors(), [""; 0]);
@@ -105,19 +109,21 @@ fn an_editor_pauses_rotates_and_removes_and_a_viewer_sees_no_ping_url() {
     sign_in(&up, &browser, &[]);
     browser.open(&up.url("/heartbeats/new"));
     add(&browser, "nightly", "25h");
-    wait::until_true("its page is shown", SOON, || {
+    wait::until_true("its page is shown", WAIT_TIMEOUT, || {
         browser.text("h1") == "nightly"
     });
     let page = browser.eval("location.href");
     let former = browser.text("#ping-url");
 
     browser.press("form[action$='/pause'] button");
-    wait::until_true("it is paused", SOON, || status_is(&browser, "paused"));
+    wait::until_true("it is paused", WAIT_TIMEOUT, || {
+        status_is(&browser, "paused")
+    });
     browser.press("form[action$='/resume'] button");
-    wait::until_true("it is resumed", SOON, || status_is(&browser, "new"));
+    wait::until_true("it is resumed", WAIT_TIMEOUT, || status_is(&browser, "new"));
     browser.eval("document.querySelectorAll('.deeds details').forEach(one => one.open = true)");
     browser.press("form[action$='/rotate'] button");
-    wait::until_true("it has another URL", SOON, || {
+    wait::until_true("it has another URL", WAIT_TIMEOUT, || {
         let url = browser.text("#ping-url");
         !url.is_empty() && url != former
     });
@@ -138,7 +144,7 @@ fn an_editor_pauses_rotates_and_removes_and_a_viewer_sees_no_ping_url() {
     browser.eval("document.querySelectorAll('.deeds details').forEach(one => one.open = true)");
     browser.press("form[action$='/remove'] input[name=sure]");
     browser.press("form[action$='/remove'] button");
-    wait::until_true("it is gone", SOON, || {
+    wait::until_true("it is gone", WAIT_TIMEOUT, || {
         browser.text(".empty").contains("No heartbeats yet")
     });
     assert_eq!(get(&former).unwrap().status, 404);
@@ -155,14 +161,16 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
     sign_in(&up, &watcher, &["--read-only"]);
     watcher.open(&up.url("/heartbeats"));
     watcher.press(".heartbeats a.name");
-    wait::until_true("its page is shown", SOON, || is_expected_in(&watcher, 25.0));
+    wait::until_true("its page is shown", WAIT_TIMEOUT, || {
+        is_expected_in(&watcher, 25.0)
+    });
     watcher.eval("window.same = true");
 
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
     browser.open(&up.url("/heartbeats/import"));
     browser.press(".deeds a.button");
-    wait::until_true("the form is filled", SOON, || {
+    wait::until_true("the form is filled", WAIT_TIMEOUT, || {
         browser.eval("document.getElementById('every')?.value") == "25h"
     });
     fill(
@@ -170,7 +178,7 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
         &[("name", "-"), ("every", "2h"), ("grace", "soon")],
     );
     browser.press("#edit button.main");
-    wait::until_true("what is wrong is said", SOON, || {
+    wait::until_true("what is wrong is said", WAIT_TIMEOUT, || {
         browser
             .text("#grace-wrong")
             .contains("not a valid duration")
@@ -180,21 +188,21 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
     assert_eq!(focus, "name", "the first that is wrong is at hand");
     fill(&browser, &[("name", "nightly import"), ("grace", "5m")]);
     browser.press("#edit button.main");
-    wait::until_true("its page is shown", SOON, || {
+    wait::until_true("its page is shown", WAIT_TIMEOUT, || {
         browser.text("h1") == "nightly import"
     });
     assert!(
         is_expected_in(&browser, 2.0),
         "what was typed first was kept"
     );
-    wait::until_true("the other page shows it too", PAGE_WITHIN, || {
+    wait::until_true("the other page shows it too", LIVE_UPDATE_TIMEOUT, || {
         is_expected_in(&watcher, 2.0) && watcher.text("h1") == "nightly import"
     });
     assert_eq!(watcher.eval("window.same"), true, "it was not loaded anew");
 
     // Switch to a cron schedule, which hides the interval field.
     browser.press(".deeds a.button");
-    wait::until_true("the form is there", SOON, || {
+    wait::until_true("the form is there", WAIT_TIMEOUT, || {
         browser.eval("document.getElementById('edit') !== null") == true
     });
     browser.press("input[value=cron]");
@@ -205,7 +213,7 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
     up.cli()
         .ok(&["heartbeat", "edit", "nightly import", "--every", "3h"]);
     browser.press("#edit button.main");
-    wait::until_true("it is too late", SOON, || {
+    wait::until_true("it is too late", WAIT_TIMEOUT, || {
         browser
             .text(".too-late")
             .contains("someone else changed these settings")
@@ -216,12 +224,12 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
         "0 3 * * *"
     );
     browser.press("#edit button.main");
-    wait::until_true("its page is shown", SOON, || {
+    wait::until_true("its page is shown", WAIT_TIMEOUT, || {
         browser
             .text(".facts")
             .contains("every day at 03:00, Asia/Kathmandu")
     });
-    wait::until_true("the other page shows it too", PAGE_WITHIN, || {
+    wait::until_true("the other page shows it too", LIVE_UPDATE_TIMEOUT, || {
         watcher
             .text(".facts")
             .contains("every day at 03:00, Asia/Kathmandu")
@@ -233,7 +241,7 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
 }
 
 /// Delays the page's requests until the sign-out form is submitted, and records any response.
-const HOLD: &str = "window.fetch = ((send) => async (...question) => {
+const DELAY_REQUESTS: &str = "window.fetch = ((send) => async (...question) => {
       window.isAsking = true;
       await new Promise((go) => addEventListener('submit', go));
       const answer = await send(...question);
@@ -251,13 +259,13 @@ fn a_page_sends_no_more_requests_after_sign_out() {
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
     browser.open(&up.url("/heartbeats/import"));
-    browser.eval(HOLD);
+    browser.eval(DELAY_REQUESTS);
     assert_eq!(get(url.trim()).unwrap().status, 200);
-    wait::until_true("the page asks what changed", SOON, || {
+    wait::until_true("the page asks what changed", WAIT_TIMEOUT, || {
         browser.eval("window.isAsking") == true
     });
     browser.press(".who button");
-    wait::until_true("the session is over", SOON, || {
+    wait::until_true("the session is over", WAIT_TIMEOUT, || {
         browser.eval("location.pathname") == "/sign-in"
     });
     assert_eq!(

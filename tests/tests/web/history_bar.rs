@@ -6,7 +6,7 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::dashboard::{SOON, sign_in};
+use crate::dashboard::{WAIT_TIMEOUT, sign_in};
 
 const BAR: &str = "document.querySelector('.history-bar')";
 const TOOLTIP: &str = "[role=tooltip]";
@@ -30,12 +30,12 @@ fn a_segment_shows_its_details_by_keyboard_and_pointer_across_live_updates() {
     up.cli().ok(&[&add[..], &[&site.url()]].concat());
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
-    wait::until_true("the bar shows an outage", SOON, || {
+    wait::until_true("the bar shows an outage", WAIT_TIMEOUT, || {
         browser.eval("document.querySelectorAll('.history-bar .d').length > 1") == true
     });
 
     browser.eval(&format!("{BAR}.focus()"));
-    wait::until_true("the newest segment has its details", SOON, || {
+    wait::until_true("the newest segment has its details", WAIT_TIMEOUT, || {
         press_keys(&browser, &["End"]);
         let text = browser.text(TOOLTIP);
         text.starts_with("Down") && text.contains("503 Service Unavailable")
@@ -49,7 +49,7 @@ fn a_segment_shows_its_details_by_keyboard_and_pointer_across_live_updates() {
     // Unlike the text of the tooltip, this does not change at midnight.
     let selected_time = format!("+{BAR}.dataset.start + {BAR}.dataset.step * {BAR}.ariaValueNow");
     let selected = browser.eval(&selected_time);
-    wait::until_true("a live update adds a segment", SOON, || {
+    wait::until_true("a live update adds a segment", WAIT_TIMEOUT, || {
         browser.eval(&format!("+{BAR}.ariaValueNow < +{BAR}.ariaValueMax")) == true
     });
     assert_eq!(
@@ -61,7 +61,7 @@ fn a_segment_shows_its_details_by_keyboard_and_pointer_across_live_updates() {
     for (width, dark) in [(390, true), (1280, false)] {
         browser.show_as(width, dark);
         assert_eq!(browser.accessibility_findings(), [""; 0]);
-        wait::until_true("the tooltip is inside the viewport", SOON, || {
+        wait::until_true("the tooltip is inside the viewport", WAIT_TIMEOUT, || {
             let inside = "(({ left, right }) => left > 0 && right < innerWidth)";
             let tooltip = "document.querySelector('[role=tooltip]').getBoundingClientRect()";
             browser.eval(&format!("{inside}({tooltip})")) == true

@@ -5,7 +5,9 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::dashboard::{SOON, fits, sign_in, wait_for, wait_for_text};
+use crate::dashboard::{
+    WAIT_TIMEOUT, assert_responsive_and_accessible, sign_in, wait_for, wait_for_text,
+};
 
 const REGIONS: &str = "af-south,ap-east,ap-south,eu-north,eu-west,us-east,us-west";
 
@@ -35,7 +37,7 @@ fn a_monitor_leads_with_its_charts_and_its_incident_compares_the_regions() {
     sign_in(&up, &browser, &[]);
     browser.show_as(1280, false);
     browser.open(&up.url("/monitors/shop"));
-    wait::until_true("every region has a chart and a vote", SOON, || {
+    wait::until_true("every region has a chart and a vote", WAIT_TIMEOUT, || {
         browser.eval("document.querySelectorAll('.trend path.median[d^=M]').length") == 7
             && browser.text(".figures").contains("median of regions")
             && !browser.text(".warnings").contains("no vote")
@@ -58,7 +60,7 @@ fn a_monitor_leads_with_its_charts_and_its_incident_compares_the_regions() {
     browser.press("form[action$='/silence'] button");
     wait_for_text(&browser, ".silences", "shop");
     browser.press("#delete summary");
-    fits(&browser, "the monitor page");
+    assert_responsive_and_accessible(&browser, "the monitor page");
     browser.press("#delete summary");
 
     site.behave_in("us-east", Behaviour::status(503));
@@ -73,13 +75,17 @@ fn a_monitor_leads_with_its_charts_and_its_incident_compares_the_regions() {
     // A click could miss the link, which moves whenever the reason before it changes.
     let incident = browser.eval("document.querySelector('.lead a').href");
     browser.open(incident.as_str().unwrap());
-    wait::until_true("both failures are compared with the rest", SOON, || {
-        let marks = "[...document.querySelectorAll('mark')].map(it => it.textContent).join()";
-        let marks = browser.eval(marks);
-        marks.as_str().is_some_and(|it| it.starts_with("403,503"))
-            && browser.text(".comparison thead").contains("healthy")
-    });
+    wait::until_true(
+        "both failures are compared with the rest",
+        WAIT_TIMEOUT,
+        || {
+            let marks = "[...document.querySelectorAll('mark')].map(it => it.textContent).join()";
+            let marks = browser.eval(marks);
+            marks.as_str().is_some_and(|it| it.starts_with("403,503"))
+                && browser.text(".comparison thead").contains("healthy")
+        },
+    );
     assert_eq!(browser.text(".description"), "Takes orders");
-    fits(&browser, "the incident page");
+    assert_responsive_and_accessible(&browser, "the incident page");
     assert_eq!(browser.errors(), [""; 0]);
 }

@@ -5,7 +5,7 @@ use vigilmon_tests::browser::Browser;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 
-use crate::dashboard::{fits, sign_in, wait_for};
+use crate::dashboard::{assert_responsive_and_accessible, sign_in, wait_for};
 
 fn choose(browser: &Browser, menu: &str, value: &str) {
     browser.press(&format!("#{menu} option[value='{value}']"));
@@ -88,7 +88,7 @@ fn the_url_holds_the_view_and_live_updates_preserve_it() {
     browser.open(&up.url(&format!("/{view}&label=team&region=a")));
     let open = "[...document.querySelectorAll('.group')].map(group => group.open)";
     assert_eq!(browser.eval(open), json!([true, false, true, true]));
-    fits(&browser, view);
+    assert_responsive_and_accessible(&browser, view);
 
     browser.show_as(390, false);
     browser.open(&up.url("/"));

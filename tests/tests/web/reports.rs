@@ -5,7 +5,7 @@ use vigilmon_tests::browser::Browser;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::dashboard::{SOON, fits, sign_in, wait_for_text};
+use crate::dashboard::{WAIT_TIMEOUT, assert_responsive_and_accessible, sign_in, wait_for_text};
 use crate::heartbeats::fill;
 
 #[test]
@@ -23,17 +23,19 @@ fn an_outage_is_found_in_the_report_and_silenced() {
 
     browser.open(&up.url("/reports/uptime"));
     wait_for_text(&browser, ".report .affected", name);
-    fits(&browser, "the report");
+    assert_responsive_and_accessible(&browser, "the report");
     browser.press(".report td a");
     wait_for_text(&browser, ".incidents", name);
-    fits(&browser, "the incident list");
+    assert_responsive_and_accessible(&browser, "the incident list");
 
     // Selecting a period replaces the dates of the report.
     browser.press("#period option[value='7d']");
     browser.press("#filters button");
-    wait::until_true("the URL has only the filters that are set", SOON, || {
-        browser.eval("location.search") == format!("?monitor={name}&period=7d")
-    });
+    wait::until_true(
+        "the URL has only the filters that are set",
+        WAIT_TIMEOUT,
+        || browser.eval("location.search") == format!("?monitor={name}&period=7d"),
+    );
     fill(&browser, &[("label", "half=typed")]);
     fail("other");
     wait_for_text(&browser, "h1", "1 of 2 open incidents matches");
@@ -46,7 +48,7 @@ fn an_outage_is_found_in_the_report_and_silenced() {
     browser.open(&up.url(&format!("/new/silence?monitor={name}")));
     let zone = browser.eval("Intl.DateTimeFormat().resolvedOptions().timeZone");
     assert_eq!(browser.eval("document.getElementById('tz').value"), zone);
-    fits(&browser, "the silence form");
+    assert_responsive_and_accessible(&browser, "the silence form");
     browser.eval(
         "Object.assign(document.querySelector('#until ~ input'), { value: '2099-01-02T03:04' })
            .dispatchEvent(new Event('input'))",
@@ -63,11 +65,11 @@ fn an_outage_is_found_in_the_report_and_silenced() {
     fill(&browser, &[("name", "warehouse")]);
     browser.press("#form button.main");
     wait_for_text(&browser, ".silence-list", "migration");
-    fits(&browser, "the silence list");
+    assert_responsive_and_accessible(&browser, "the silence list");
 
     browser.open(&up.url("/heartbeats?q=nightly"));
     browser.press(".silences button");
-    wait::until_true("the banner is gone", SOON, || {
+    wait::until_true("the banner is gone", WAIT_TIMEOUT, || {
         browser.text(".silences").is_empty()
     });
     assert_eq!(browser.eval("location.search"), "?q=nightly");

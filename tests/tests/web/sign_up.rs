@@ -11,8 +11,8 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::PASSWORD;
 use vigilmon_tests::{namespaces, wait};
 
-use crate::dashboard::{SOON, wait_for_text};
-use crate::forms::heading_is;
+use crate::dashboard::{WAIT_TIMEOUT, wait_for_text};
+use crate::forms::wait_for_heading;
 use crate::heartbeats::{add, fill, status_is};
 
 /// An untrusted project can check only public addresses. This one is on the loopback interface of the
@@ -21,13 +21,13 @@ const TARGET: Ipv4Addr = Ipv4Addr::new(11, 0, 0, 1);
 const OWNER: &str = "owner@example.com";
 const COLLEAGUE: &str = "colleague@example.com";
 
-struct Scene {
+struct SignUpFixture {
     up: Up,
     mail: MailServer,
     site: Target,
 }
 
-impl Scene {
+impl SignUpFixture {
     /// The URL of a page of the owner's project.
     fn url(&self, path: &str) -> String {
         self.up.url(&format!("/projects/shop{path}"))
@@ -37,13 +37,13 @@ impl Scene {
         let browser = Browser::start();
         browser.open(&self.up.url("/"));
         browser.press("a[href$='/account/sign-up']");
-        path_is(&browser, "/account/sign-up");
+        wait_for_path(&browser, "/account/sign-up");
         fill(&browser, &[("email", email)]);
         browser.press("button.main");
         browser.open(&self.mail.link_to(email, 0));
         fill(&browser, &[("password", PASSWORD), ("project", project)]);
         browser.press("button.main");
-        path_is(&browser, &format!("/projects/{project}/"));
+        wait_for_path(&browser, &format!("/projects/{project}/"));
         wait_for_text(&browser, ".empty", "First steps");
         assert!(!browser.text("main").contains("vigilmon "), "needs no CLI");
         browser
@@ -57,13 +57,17 @@ impl Scene {
 
     /// Waits for an email to the owner, and returns its text.
     fn alert(&self, status: &str, name: &str) -> String {
-        wait::until(&format!("{status} for {name} arrives"), SOON, || {
-            let mut all = self.mail.messages().into_iter();
-            let mail =
-                all.find(|it| it.subject.starts_with(status) && it.subject.contains(name))?;
-            assert_eq!(mail.to, [OWNER]);
-            mail.text
-        })
+        wait::until(
+            &format!("{status} for {name} arrives"),
+            WAIT_TIMEOUT,
+            || {
+                let mut all = self.mail.messages().into_iter();
+                let mail =
+                    all.find(|it| it.subject.starts_with(status) && it.subject.contains(name))?;
+                assert_eq!(mail.to, [OWNER]);
+                mail.text
+            },
+        )
     }
 }
 
@@ -75,7 +79,7 @@ fn a_new_user_signs_up_is_alerted_reaches_the_limit_and_invites_a_colleague() {
     let mail = MailServer::start();
     let up = Up::start(&Options::new().smtp(&mail).args(&["--sign-up"]));
     let site = Target::start_at(TARGET);
-    let fixture = Scene { up, mail, site };
+    let fixture = SignUpFixture { up, mail, site };
 
     let owner = fixture.sign_up(OWNER, "shop");
     a_monitor_and_a_channel_are_added(&fixture, &owner);
@@ -99,9 +103,9 @@ fn a_new_user_signs_up_is_alerted_reaches_the_limit_and_invites_a_colleague() {
     the_sixth_monitor_is_rejected(&fixture, &owner);
 }
 
-fn a_monitor_and_a_channel_are_added(fixture: &Scene, browser: &Browser) {
+fn a_monitor_and_a_channel_are_added(fixture: &SignUpFixture, browser: &Browser) {
     browser.press(".empty .button");
-    heading_is(browser, "New monitor");
+    wait_for_heading(browser, "New monitor");
     let default_interval = browser.eval("document.getElementById('every').placeholder");
     assert_eq!(default_interval, "1m");
     fill(
@@ -109,25 +113,27 @@ fn a_monitor_and_a_channel_are_added(fixture: &Scene, browser: &Browser) {
         &[("name", "app"), ("http-url", &fixture.site.url())],
     );
     browser.press("button[name=do]");
-    wait::until_true("every shared region responds", SOON, || {
+    wait::until_true("every shared region responds", WAIT_TIMEOUT, || {
         browser.eval("document.querySelectorAll('#tried li.up').length") == 3
     });
     browser.press("#form button.main");
-    heading_is(browser, "app");
-    wait::until_true("the monitor is up", SOON, || status_is(browser, "up"));
+    wait_for_heading(browser, "app");
+    wait::until_true("the monitor is up", WAIT_TIMEOUT, || {
+        status_is(browser, "up")
+    });
 
     browser.open(&fixture.url("/new/channel/email"));
     fill(browser, &[("name", "me"), ("email-to", OWNER)]);
     browser.press("#form button.main");
-    heading_is(browser, "me");
+    wait_for_heading(browser, "me");
     browser.press("form[action$='/test'] button");
     wait_for_text(browser, ".deliveries", "sent");
 }
 
-fn a_heartbeat_fails_and_recovers(fixture: &Scene, browser: &Browser) {
+fn a_heartbeat_fails_and_recovers(fixture: &SignUpFixture, browser: &Browser) {
     browser.open(&fixture.url("/heartbeats/new"));
     add(browser, "sync_inventory", "5m");
-    heading_is(browser, "sync_inventory");
+    wait_for_heading(browser, "sync_inventory");
     let ping_url = browser.text("#ping-url");
     assert!(
         ping_url.starts_with(&fixture.up.url("/ping/")),
@@ -136,12 +142,14 @@ fn a_heartbeat_fails_and_recovers(fixture: &Scene, browser: &Browser) {
     for (suffix, subject, status) in [("/fail", "FAILED", "down"), ("", "UP", "up")] {
         assert_eq!(get(&format!("{ping_url}{suffix}")).unwrap().status, 200);
         fixture.alert(subject, "sync_inventory");
-        wait::until_true("the open page updates", SOON, || status_is(browser, status));
+        wait::until_true("the open page updates", WAIT_TIMEOUT, || {
+            status_is(browser, status)
+        });
     }
 }
 
 /// Returns the link to the incident.
-fn an_outage_is_reported_and_acknowledged(fixture: &Scene, browser: &Browser) -> String {
+fn an_outage_is_reported_and_acknowledged(fixture: &SignUpFixture, browser: &Browser) -> String {
     // A new monitor is checked immediately, so the test does not wait for the minimum interval.
     fixture.site.behave(Behaviour::status(503));
     fixture.submit_monitor(browser, "app-report");
@@ -154,27 +162,31 @@ fn an_outage_is_reported_and_acknowledged(fixture: &Scene, browser: &Browser) ->
     let incident = link(fixture.url("/incidents/"));
     browser.open(link(fixture.up.url("/ack/")));
     browser.press("button");
-    heading_is(browser, "Acknowledged: app-report");
+    wait_for_heading(browser, "Acknowledged: app-report");
     browser.press(".ways a");
     wait_for_text(browser, ".ledger", "link in me");
     assert_eq!(browser.eval("location.href"), incident);
     incident.to_owned()
 }
 
-fn a_status_page_is_published(fixture: &Scene, browser: &Browser) {
+fn a_status_page_is_published(fixture: &SignUpFixture, browser: &Browser) {
     browser.open(&fixture.url("/new/status-page"));
     fill(browser, &[("title", "Shop status"), ("name", "shop")]);
     browser.press("#form button.main");
-    heading_is(browser, "Shop status");
+    wait_for_heading(browser, "Shop status");
     let url = browser.text("#page-url");
     assert_eq!(url, fixture.up.url("/status/shop"));
     let page = get(&url).unwrap().body;
     assert!(page.contains("sync_inventory"), "{page}");
 }
 
-fn the_colleague_is_invited_and_joins(fixture: &Scene, owner: &Browser, colleague: &Browser) {
+fn the_colleague_is_invited_and_joins(
+    fixture: &SignUpFixture,
+    owner: &Browser,
+    colleague: &Browser,
+) {
     owner.press("nav a[href*='/settings/']");
-    heading_is(owner, "Members");
+    wait_for_heading(owner, "Members");
     fill(owner, &[("email", COLLEAGUE), ("role", "editor")]);
     owner.press("#invite button");
     wait_for_text(owner, ".records", "invited");
@@ -185,7 +197,7 @@ fn the_colleague_is_invited_and_joins(fixture: &Scene, owner: &Browser, colleagu
 
     colleague.open(&fixture.mail.link_to(COLLEAGUE, 1));
     colleague.press("button.main");
-    path_is(colleague, "/projects/shop/");
+    wait_for_path(colleague, "/projects/shop/");
     wait_for_text(colleague, ".monitors", "app-report");
     colleague.press(".switcher summary");
     assert_eq!(colleague.accessibility_findings(), [""; 0]);
@@ -193,7 +205,7 @@ fn the_colleague_is_invited_and_joins(fixture: &Scene, owner: &Browser, colleagu
     wait_for_text(colleague, ".empty", "First steps");
 }
 
-fn a_token_stays_visible_during_live_updates(fixture: &Scene, browser: &Browser) {
+fn a_token_stays_visible_during_live_updates(fixture: &SignUpFixture, browser: &Browser) {
     browser.open(&fixture.url("/settings/tokens"));
     browser.press("#create button");
     wait_for_text(browser, "#made-secret", "vtk_");
@@ -214,10 +226,10 @@ fn a_token_stays_visible_during_live_updates(fixture: &Scene, browser: &Browser)
     assert!(browser.text("#made-secret").starts_with("vtk_"));
 }
 
-fn the_sixth_monitor_is_rejected(fixture: &Scene, browser: &Browser) {
+fn the_sixth_monitor_is_rejected(fixture: &SignUpFixture, browser: &Browser) {
     for name in ["fourth", "fifth"] {
         fixture.submit_monitor(browser, name);
-        heading_is(browser, name);
+        wait_for_heading(browser, name);
     }
     fixture.submit_monitor(browser, "sixth");
     wait_for_text(browser, ".problem", "limit of 5 monitors");
@@ -227,6 +239,8 @@ fn the_sixth_monitor_is_rejected(fixture: &Scene, browser: &Browser) {
 }
 
 #[track_caller]
-fn path_is(browser: &Browser, path: &str) {
-    wait::until_true(path, SOON, || browser.eval("location.pathname") == path);
+fn wait_for_path(browser: &Browser, path: &str) {
+    wait::until_true(path, WAIT_TIMEOUT, || {
+        browser.eval("location.pathname") == path
+    });
 }

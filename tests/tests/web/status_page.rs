@@ -7,7 +7,7 @@ use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::dashboard::{PAGE_WITHIN, SOON, wait_for};
+use crate::dashboard::{LIVE_UPDATE_TIMEOUT, WAIT_TIMEOUT, wait_for};
 
 const PAGE: &str = "status_pages:
   - name: acme
@@ -30,26 +30,26 @@ fn is_down(up: &Up) -> bool {
 }
 
 #[test]
-fn visitors_see_an_outage_a_post_and_the_recovery_without_a_reload() {
+fn visitors_see_an_outage_and_the_recovery_without_a_reload() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     apply(&up, "en");
     let browser = Browser::start();
     browser.open(&up.url("/status/acme"));
-    wait::until_true("all is well", SOON, || {
+    wait::until_true("all is well", WAIT_TIMEOUT, || {
         browser.text("h1") == "All systems operational"
     });
     browser.eval("window.same = true");
 
     up.cli().ok(&["demo", "break"]);
-    wait::until_a_command_says("it is down", SOON, || is_down(&up));
-    wait::until_true("the open page says so", PAGE_WITHIN, || {
+    wait::until_a_command_says("it is down", WAIT_TIMEOUT, || is_down(&up));
+    wait::until_true("the open page says so", LIVE_UPDATE_TIMEOUT, || {
         browser.text("h1").contains("outage")
     });
-    wait::until_true("its length is told", PAGE_WITHIN, || {
+    wait::until_true("its length is told", LIVE_UPDATE_TIMEOUT, || {
         browser.text("details").contains("Outages: 1")
     });
     up.cli().ok(&["demo", "fix"]);
-    wait::until_true("the open page shows the end", SOON, || {
+    wait::until_true("the open page shows the end", WAIT_TIMEOUT, || {
         browser.text("h1") == "All systems operational"
     });
     assert_eq!(browser.eval("window.same"), true, "it was not loaded anew");
@@ -91,7 +91,7 @@ fn an_open_private_page_returns_to_the_form_when_the_password_changes() {
 fn a_page_is_accessible_in_every_language() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     up.cli().ok(&["demo", "break"]);
-    wait::until_a_command_says("it is down", SOON, || is_down(&up));
+    wait::until_a_command_says("it is down", WAIT_TIMEOUT, || is_down(&up));
     let browser = Browser::start();
     for language in ["en", "de", "fr", "es", "zh"] {
         apply(&up, language);
@@ -121,7 +121,7 @@ fn the_badge_and_the_summary_load_cross_origin() {
     browser.open(&elsewhere.url());
     let image = json!(format!("<img id=badge src='{badge}'>"));
     browser.eval(&format!("document.body.innerHTML = {image}"));
-    wait::until_true("the badge is shown", SOON, || {
+    wait::until_true("the badge is shown", WAIT_TIMEOUT, || {
         let width = browser.eval("document.getElementById('badge')?.naturalWidth ?? 0");
         width.as_u64() > Some(80)
     });
@@ -129,7 +129,7 @@ fn the_badge_and_the_summary_load_cross_origin() {
     browser.eval(&format!(
         "fetch({summary}).then(answer => answer.json()).then(page => window.title = page.title) && true"
     ));
-    wait::until_true("the summary is read", SOON, || {
+    wait::until_true("the summary is read", WAIT_TIMEOUT, || {
         browser.eval("window.title ?? null") == "Acme"
     });
 }
@@ -166,7 +166,7 @@ fn an_open_page_shows_a_banner_while_the_coordinator_is_unreachable() {
         "document.getElementById('stale').checkVisibility()",
     );
     assert!(browser.text("#stale").contains("möglicherweise veraltet"));
-    crate::dashboard::fits(&browser, "the stale page");
+    crate::dashboard::assert_responsive_and_accessible(&browser, "the stale page");
 
     up.start_again(&options);
     wait_for(&browser, "document.getElementById('stale').hidden");

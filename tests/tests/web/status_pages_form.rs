@@ -7,7 +7,9 @@ use vigilmon_tests::browser::Browser;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::dashboard::{PAGE_WITHIN, SOON, fits, sign_in};
+use crate::dashboard::{
+    LIVE_UPDATE_TIMEOUT, WAIT_TIMEOUT, assert_responsive_and_accessible, sign_in,
+};
 use crate::heartbeats::fill;
 
 /// Fills in a field and fires its `input` event, as typing does.
@@ -44,20 +46,20 @@ fn choose_logo(browser: &Browser, bytes: usize) {
 }
 
 /// Expands all `<details>` elements.
-fn unfold(browser: &Browser) {
+fn expand_details(browser: &Browser) {
     browser.eval("document.querySelectorAll('main details').forEach(one => one.open = true)");
 }
 
 /// Creates a status page with all monitors, and waits for its management page.
-fn make(up: &Up, browser: &Browser, title: &str) {
+fn create_page(up: &Up, browser: &Browser, title: &str) {
     browser.open(&up.url("/new/status-page"));
     write(browser, "title", title);
     browser.press("#form button.main");
-    heading_is(browser, title);
+    wait_for_heading(browser, title);
 }
 
-fn heading_is(browser: &Browser, expected: &str) {
-    wait::until_true(expected, SOON, || browser.text("h1") == expected);
+fn wait_for_heading(browser: &Browser, expected: &str) {
+    wait::until_true(expected, WAIT_TIMEOUT, || browser.text("h1") == expected);
 }
 
 #[test]
@@ -66,11 +68,11 @@ fn a_new_user_creates_a_page_and_sees_its_url() {
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
     browser.press("nav a[href$='/publish/pages']");
-    wait::until_true("there is none", SOON, || {
+    wait::until_true("there is none", WAIT_TIMEOUT, || {
         browser.text(".empty").contains("No status pages yet")
     });
     browser.press(".empty .button");
-    heading_is(&browser, "New status page");
+    wait_for_heading(&browser, "New status page");
     assert_eq!(browser.eval("document.activeElement.id"), "title");
     assert_eq!(value(&browser, "monitors"), "demo-api\ndemo-shop\ndemo-job");
 
@@ -93,14 +95,14 @@ fn a_new_user_creates_a_page_and_sees_its_url() {
     );
     browser.press("#form button.main");
 
-    heading_is(&browser, "Acme");
+    wait_for_heading(&browser, "Acme");
     assert_eq!(browser.text("#page-url"), up.url("/status/acme"));
     let opens = browser.eval("document.querySelector('.ping-url a.main').href");
     assert_eq!(opens, json!(up.url("/status/acme")));
     assert!(browser.text(".published").contains("Public API"));
     browser.press(".copied .copy");
     // Without clipboard access, the button selects the text instead.
-    wait::until_true("the URL is copied, or selected", SOON, || {
+    wait::until_true("the URL is copied, or selected", WAIT_TIMEOUT, || {
         browser.text(".copied .copy") == "Copied"
             || browser.eval("String(getSelection())") == up.url("/status/acme")
     });
@@ -108,12 +110,12 @@ fn a_new_user_creates_a_page_and_sees_its_url() {
     let badge = up.url("/status/acme/badge/Public%20API.svg");
     assert!(snippet.as_str().unwrap().contains(&badge), "{snippet}");
 
-    wait::until_true("all of it is up", SOON, || {
+    wait::until_true("all of it is up", WAIT_TIMEOUT, || {
         browser.text(".beside .pill") == "up"
     });
     browser.eval("window.same = true");
     up.cli().ok(&["demo", "break"]);
-    wait::until_true("the open page shows the outage", SOON, || {
+    wait::until_true("the open page shows the outage", WAIT_TIMEOUT, || {
         browser.text(".beside").contains("2 down")
     });
     assert_eq!(browser.eval("window.same"), true, "it was not loaded anew");
@@ -126,7 +128,7 @@ fn errors_appear_at_their_fields_and_the_input_is_kept() {
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
     browser.open(&up.url("/new/status-page"));
-    unfold(&browser);
+    expand_details(&browser);
     for (field, text) in [
         ("title", "Acme"),
         ("name", "My Acme"),
@@ -142,13 +144,13 @@ fn errors_appear_at_their_fields_and_the_input_is_kept() {
     assert!(browser.text("#logo-wrong").contains("The file is 101 kB"));
     choose_logo(&browser, 100_000);
     let logo = "document.querySelector('[name=logo]').value.length";
-    wait::until_true("the logo is read", SOON, || {
+    wait::until_true("the logo is read", WAIT_TIMEOUT, || {
         browser.eval(logo).as_u64() > Some(133_000)
     });
     assert_eq!(browser.text("#logo-wrong"), "");
     browser.press("#form button.main");
 
-    wait::until_true("what is wrong is said", SOON, || {
+    wait::until_true("what is wrong is said", WAIT_TIMEOUT, || {
         browser.text(".problem").contains("Not saved")
     });
     for (field, expected) in [
@@ -172,7 +174,7 @@ fn errors_appear_at_their_fields_and_the_input_is_kept() {
         write(&browser, field, text);
     }
     browser.press("#form button.main");
-    heading_is(&browser, "Acme");
+    wait_for_heading(&browser, "Acme");
     let url = browser.text("#page-url");
     assert!(url.starts_with("http://status.example.com:"), "{url}");
     let errors = browser.errors();
@@ -181,7 +183,7 @@ fn errors_appear_at_their_fields_and_the_input_is_kept() {
 
     // The edit form contains the stored logo.
     browser.press(".deeds a[href$='/edit']");
-    heading_is(&browser, "Edit acme");
+    wait_for_heading(&browser, "Edit acme");
     assert!(browser.eval(logo).as_u64() > Some(133_000));
 }
 
@@ -190,20 +192,20 @@ fn a_conflicting_edit_shows_what_saving_would_change() {
     let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
-    make(&up, &browser, "Acme");
+    create_page(&up, &browser, "Acme");
     browser.press(".deeds a[href$='/edit']");
-    heading_is(&browser, "Edit acme");
+    wait_for_heading(&browser, "Edit acme");
 
     let other = Browser::start();
     sign_in(&up, &other, &[]);
     other.open(&up.url("/publish/pages/acme/edit"));
     write(&other, "title", "Acme Cloud");
     other.press("#form button.main");
-    heading_is(&other, "Acme Cloud");
+    wait_for_heading(&other, "Acme Cloud");
 
     write(&browser, "monitors", "demo-api=API");
     browser.press("#form button.main");
-    wait::until_true("it says that somebody was faster", SOON, || {
+    wait::until_true("it says that somebody was faster", WAIT_TIMEOUT, || {
         browser
             .text(".too-late")
             .contains("someone else changed these settings")
@@ -217,7 +219,7 @@ fn a_conflicting_edit_shows_what_saving_would_change() {
     }
     assert_eq!(value(&browser, "monitors"), "demo-api=API");
     browser.press("#form button.main");
-    heading_is(&browser, "Acme");
+    wait_for_heading(&browser, "Acme");
     assert_eq!(browser.text(".published a.name"), "API");
 }
 
@@ -226,17 +228,17 @@ fn editors_can_post_updates_and_viewers_cannot() {
     let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
-    make(&up, &browser, "Acme");
+    create_page(&up, &browser, "Acme");
     let viewer = Browser::start();
     sign_in(&up, &viewer, &["--read-only"]);
     viewer.open(&up.url("/publish/pages/acme"));
-    heading_is(&viewer, "Acme");
+    wait_for_heading(&viewer, "Acme");
 
     let long = "a".repeat(4_001);
     write(&browser, "text", &long);
     browser.press("input[value=identified]");
     browser.press("#post button.main");
-    wait::until_true("it is too long", SOON, || {
+    wait::until_true("it is too long", WAIT_TIMEOUT, || {
         browser.text("#text-wrong").contains("4001 characters")
     });
     assert_eq!(value(&browser, "text"), long);
@@ -245,13 +247,13 @@ fn editors_can_post_updates_and_viewers_cannot() {
 
     write(&browser, "text", "We know why: https://example.com/notes.");
     browser.press("#post button.main");
-    wait::until_true("it is posted", SOON, || {
+    wait::until_true("it is posted", WAIT_TIMEOUT, || {
         browser.text(".posts").contains("We know why")
     });
     let link = browser.eval("document.querySelector('.told a').href");
     assert_eq!(link, "https://example.com/notes");
     assert_eq!(browser.eval(chosen), "identified", "as far as it was");
-    wait::until_true("an open page shows it", PAGE_WITHIN, || {
+    wait::until_true("an open page shows it", LIVE_UPDATE_TIMEOUT, || {
         viewer.text(".posts").contains("We know why") && viewer.text(".beside").contains("notice")
     });
     let forms = "document.querySelectorAll('main form, main a[href$=edit]').length";
@@ -259,15 +261,15 @@ fn editors_can_post_updates_and_viewers_cannot() {
     viewer.open(&up.url("/new/status-page"));
     assert_eq!(viewer.text("h1"), "Permission denied");
 
-    unfold(&browser);
+    expand_details(&browser);
     browser.press(".posts form button");
-    wait::until_true("it is taken back", SOON, || {
+    wait::until_true("it is taken back", WAIT_TIMEOUT, || {
         browser.text("main").contains("No posts yet")
     });
-    unfold(&browser);
+    expand_details(&browser);
     browser.press("form[action$='/remove'] input[name=sure]");
     browser.press("form[action$='/remove'] button");
-    wait::until_true("the page is gone", SOON, || {
+    wait::until_true("the page is gone", WAIT_TIMEOUT, || {
         browser.text(".empty").contains("No status pages yet")
     });
 }
@@ -278,16 +280,16 @@ fn the_management_pages_and_the_navigation_fit_a_phone() {
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
     browser.open(&up.url("/publish/pages"));
-    fits(&browser, "the empty list");
+    assert_responsive_and_accessible(&browser, "the empty list");
     let title = "A title that is about as long as they may be. ".repeat(2);
-    make(&up, &browser, title.trim());
+    create_page(&up, &browser, title.trim());
     write(
         &browser,
         "text",
         "See https://example.com/a-rather-long-address/of-a-page/with-notes",
     );
     browser.press("#post button.main");
-    wait::until_true("it is posted", SOON, || {
+    wait::until_true("it is posted", WAIT_TIMEOUT, || {
         browser.text(".posts").contains("See https")
     });
     let job = [
@@ -301,7 +303,7 @@ fn the_management_pages_and_the_navigation_fit_a_phone() {
     ];
     let ping = up.cli().ok(&job);
     assert_eq!(get(ping.trim()).unwrap().status, 200);
-    wait::until_true("the navigation counts it", SOON, || {
+    wait::until_true("the navigation counts it", WAIT_TIMEOUT, || {
         browser.text("#wrong") == "1"
     });
     let page_path = browser.eval("location.pathname");
@@ -316,8 +318,8 @@ fn the_management_pages_and_the_navigation_fit_a_phone() {
         "/heartbeats",
     ] {
         browser.open(&up.url(path));
-        unfold(&browser);
-        fits(&browser, path);
+        expand_details(&browser);
+        assert_responsive_and_accessible(&browser, path);
         browser.show_as(390, false);
         let last = "(link => (link.focus(), link.getBoundingClientRect().right <= innerWidth))\
                     (document.querySelector('.top nav a:last-child'))";

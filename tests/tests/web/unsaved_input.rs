@@ -6,7 +6,7 @@ use vigilmon_tests::browser::Browser;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::dashboard::{SOON, fits, sign_in, wait_for_text};
+use crate::dashboard::{WAIT_TIMEOUT, assert_responsive_and_accessible, sign_in, wait_for_text};
 use crate::heartbeats::fill;
 
 const TEXT: &str = "Half a sentence about";
@@ -45,7 +45,7 @@ fn a_post_survives_a_restart_and_is_submitted_after_signing_in_again() {
     up.start_again(&Options::new());
     wait_for_text(&browser, ".blocked", "session has ended");
     browser.press("#post button.main");
-    fits(&browser, "the page without a session");
+    assert_responsive_and_accessible(&browser, "the page without a session");
     assert_eq!(value(&browser, "#text"), TEXT);
     assert_eq!(
         browser.eval("localStorage.length + sessionStorage.length"),
@@ -71,7 +71,7 @@ fn an_edit_survives_a_rename_a_conflict_and_the_deletion_of_its_object() {
 
     up.cli()
         .ok(&["status-page", "edit", "acme", "--rename", "other"]);
-    wait::until_true("the URL no longer has the old name", SOON, || {
+    wait::until_true("the URL no longer has the old name", WAIT_TIMEOUT, || {
         browser.eval("location.pathname.includes('acme')") == false
     });
     browser.press("#form button.main");
@@ -86,7 +86,7 @@ fn an_edit_survives_a_rename_a_conflict_and_the_deletion_of_its_object() {
 fn a_comment_survives_the_acknowledgment_and_resolution_of_its_incident() {
     let (up, browser, ping) = start();
     get(&format!("{ping}/fail")).unwrap();
-    let id = wait::until("an incident is open", SOON, || {
+    let id = wait::until("an incident is open", WAIT_TIMEOUT, || {
         let incidents = up.cli().rows(&["incident", "list"]);
         Some(incidents.first()?["id"].as_str()?.to_owned())
     });
@@ -95,7 +95,7 @@ fn a_comment_survives_the_acknowledgment_and_resolution_of_its_incident() {
     fill(&browser, &[("note", TEXT)]);
 
     up.cli().ok(&["incident", "ack", &id]);
-    wait::until_true("the page shows the acknowledgment", SOON, || {
+    wait::until_true("the page shows the acknowledgment", WAIT_TIMEOUT, || {
         !browser.text(".deeds").contains("Acknowledge")
     });
     assert_eq!(value(&browser, "details[open] #note"), TEXT);

@@ -260,7 +260,7 @@ mod tests {
         }
     }
 
-    fn warned(warnings: &ExpiryWarnings, days: u32) -> Vec<(u64, f64)> {
+    fn warning_schedule(warnings: &ExpiryWarnings, days: u32) -> Vec<(u64, f64)> {
         let certificate = certificate(days);
         let mut warned = Vec::new();
         let mut now = START;
@@ -297,9 +297,15 @@ mod tests {
     #[test]
     fn renewal_with_a_third_of_the_lifetime_left_causes_no_warning() {
         let default = ExpiryWarnings::default();
-        assert_eq!(warned(&default, 365), [(30, 30.0), (14, 14.0), (7, 7.0)]);
-        assert_eq!(warned(&default, 90), [(22, 22.5), (14, 14.0), (7, 7.0)]);
-        assert_eq!(warned(&default, 6), [(1, 1.5)]);
+        assert_eq!(
+            warning_schedule(&default, 365),
+            [(30, 30.0), (14, 14.0), (7, 7.0)]
+        );
+        assert_eq!(
+            warning_schedule(&default, 90),
+            [(22, 22.5), (14, 14.0), (7, 7.0)]
+        );
+        assert_eq!(warning_schedule(&default, 6), [(1, 1.5)]);
         for days in [6, 45, 90, 200, 398] {
             let certificate = certificate(days);
             let renewed = certificate.not_after - DAY * days / 3;
@@ -310,11 +316,11 @@ mod tests {
     #[test]
     fn configured_thresholds_are_not_capped() {
         assert_eq!(
-            warned(&given(&[3, 60]), 90),
+            warning_schedule(&given(&[3, 60]), 90),
             [(60, 60.0), (3, 3.0), (0, 0.0)]
         );
         assert_eq!(given(&[3, 60, 3]).given(), [DAY * 60, DAY * 3]);
-        assert!(warned(&given(&[0]), 90).is_empty());
+        assert!(warning_schedule(&given(&[0]), 90).is_empty());
         assert_eq!(given(&[0]).given(), [Duration::ZERO]);
         assert_eq!(given(&[]), ExpiryWarnings::default());
     }

@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn requests_are_found_with_the_base_and_without_it() {
+    fn requests_are_routed_with_or_without_the_base_path() {
         let base = BasePath::parse("/status/").unwrap();
         for (requested, expected) in [
             ("/status/", "/"),

@@ -144,14 +144,14 @@ pub fn spec_hash(check_hash: Meaning, interval: Duration, timeout: Duration, pla
     let digest = place
         .into_iter()
         .fold(hash, |hash, part| hash.number(u64::from(part)))
-        .end();
+        .finish();
     first_u64(&digest)
 }
 
 /// The hash of an assignment that is restricted to public addresses, given its [`spec_hash`].
 #[must_use]
 pub(crate) fn public_only_hash(spec_hash: u64) -> u64 {
-    first_u64(&Hash::of("public only").number(spec_hash).end())
+    first_u64(&Hash::of("public only").number(spec_hash).finish())
 }
 
 /// The digest of an assignment: the XOR of `h(monitor id ‖ spec hash)` over its monitors. It is
@@ -201,7 +201,10 @@ impl fmt::Display for AssignmentDigest {
 /// Derives an agent's ID from its token and name, so that it survives restarts without storage.
 #[must_use]
 pub fn agent_id(token: TokenId, name: &str) -> AgentId {
-    let digest = Hash::of("agent").bytes(token.as_bytes()).text(name).end();
+    let digest = Hash::of("agent")
+        .bytes(token.as_bytes())
+        .text(name)
+        .finish();
     AgentId::from_digest(first_16(&digest))
 }
 
@@ -213,7 +216,7 @@ pub fn incident_id(epoch: Epoch, monitor: MonitorId, generation: u64) -> Inciden
         .bytes(epoch.as_bytes())
         .bytes(monitor.as_bytes())
         .number(generation)
-        .end();
+        .finish();
     IncidentId::from_digest(first_16(&digest))
 }
 
@@ -224,7 +227,7 @@ pub fn system_incident_id(epoch: Epoch, cause: &str, generation: u64) -> Inciden
         .bytes(epoch.as_bytes())
         .text(cause)
         .number(generation)
-        .end();
+        .finish();
     IncidentId::from_digest(first_16(&digest))
 }
 
@@ -244,7 +247,7 @@ pub fn warning_id(
         .text(subject)
         .number(at.as_millis().cast_unsigned())
         .number(threshold.as_secs())
-        .end();
+        .finish();
     WarningId::from_digest(first_16(&digest))
 }
 
@@ -252,7 +255,7 @@ pub fn warning_id(
 /// neither delivery waits for the other.
 #[must_use]
 pub fn resent_warning_id(key: &str) -> WarningId {
-    WarningId::from_digest(first_16(&Hash::of("resent warning").text(key).end()))
+    WarningId::from_digest(first_16(&Hash::of("resent warning").text(key).finish()))
 }
 
 /// The nonce of a `CheckNow`. `counter` distinguishes a monitor's requests within one millisecond.
@@ -263,7 +266,7 @@ pub fn nonce(monitor: MonitorId, now: Time, counter: u64) -> u64 {
         .bytes(monitor.as_bytes())
         .number(now.as_millis().cast_unsigned())
         .number(counter)
-        .end();
+        .finish();
     first_u64(&digest).max(1)
 }
 
@@ -321,21 +324,31 @@ pub fn notification_key(
         Purpose::Step => hash.text("step"),
         Purpose::Reminder(_) => hash.text("reminder"),
     };
-    let digest = first_16(&hash.number(u64::from(n)).end());
+    let digest = first_16(&hash.number(u64::from(n)).finish());
     format!("msg_{:032x}", u128::from_be_bytes(digest))
 }
 
 /// The idempotency key of a fallback channel's copy of an undeliverable outbox entry.
 #[must_use]
 pub fn copy_key(entry_key: &str, to: ChannelId) -> String {
-    let digest = first_16(&Hash::of("copy").text(entry_key).bytes(to.as_bytes()).end());
+    let digest = first_16(
+        &Hash::of("copy")
+            .text(entry_key)
+            .bytes(to.as_bytes())
+            .finish(),
+    );
     format!("msg_{:032x}", u128::from_be_bytes(digest))
 }
 
 /// The idempotency key of an outbox entry's copy for a single recipient of the same channel.
 #[must_use]
 pub fn receiver_key(entry_key: &str, recipient: &str) -> String {
-    let digest = first_16(&Hash::of("receiver").text(entry_key).text(recipient).end());
+    let digest = first_16(
+        &Hash::of("receiver")
+            .text(entry_key)
+            .text(recipient)
+            .finish(),
+    );
     format!("msg_{:032x}", u128::from_be_bytes(digest))
 }
 
@@ -344,7 +357,7 @@ pub fn receiver_key(entry_key: &str, recipient: &str) -> String {
 pub fn digest_key(mut entry_keys: Vec<&str>) -> String {
     entry_keys.sort_unstable();
     let hash = entry_keys.into_iter().fold(Hash::of("digest"), Hash::text);
-    format!("msg_{:032x}", u128::from_be_bytes(first_16(&hash.end())))
+    format!("msg_{:032x}", u128::from_be_bytes(first_16(&hash.finish())))
 }
 
 /// SHA-256 over length-prefixed parts. The first part is a domain separator.
@@ -369,7 +382,7 @@ impl Hash {
         self.bytes(&part.to_be_bytes())
     }
 
-    fn end(self) -> [u8; 32] {
+    fn finish(self) -> [u8; 32] {
         self.0.finalize().into()
     }
 }

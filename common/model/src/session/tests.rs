@@ -29,10 +29,10 @@ proptest! {
             world.take(step);
             world.check_bounds(limits)?;
         }
-        world.quiet();
+        world.settle();
         prop_assert!(world.agent.is_connected());
         prop_assert_eq!(world.agent.position(), Some(world.position()));
-        let in_force: Vec<_> = world.in_force.values().collect();
+        let in_force: Vec<_> = world.applied.values().collect();
         prop_assert_eq!(in_force, world.fleet.values().collect::<Vec<_>>());
         prop_assert_eq!(world.agent.unacked(), 0, "nothing wedges");
         // An acked result that a restore lost is less than five minutes old, so it is resent unless
@@ -40,7 +40,7 @@ proptest! {
         let lost = world.acked.difference(&world.durable).count();
         prop_assert!(lost == 0 || lost <= world.refused, "{lost} acked results are lost");
         let settled = world.durable.len() + world.refused;
-        prop_assert!(settled as u64 >= world.made, "every result is stored or refused");
+        prop_assert!(settled as u64 >= world.produced, "every result is stored or refused");
         prop_assert_eq!(world.agent.dropped(), 0);
     }
 
@@ -54,19 +54,19 @@ proptest! {
             world.take(step);
             world.check_bounds(limits)?;
         }
-        world.quiet();
+        world.settle();
         prop_assert_eq!(world.agent.unacked(), 0, "nothing wedges");
         // A full buffer may evict acked results before their five minutes are over.
         let stored = world.durable.union(&world.acked).count();
         let settled = (stored + world.refused) as u64 + world.agent.dropped();
-        prop_assert!(settled >= world.made);
+        prop_assert!(settled >= world.produced);
     }
 }
 
 #[test]
 fn a_lost_delta_is_repaired_within_two_keepalives() {
     let mut world = World::new(Limits::DEFAULT);
-    world.quiet();
+    world.settle();
     world.take(Step::LoseDelta(1));
     let lost_at = world.now;
     while world.agent.position() != Some(world.position()) {
@@ -80,7 +80,7 @@ fn a_lost_delta_is_repaired_within_two_keepalives() {
 fn nothing_of_a_fenced_session_reaches_the_engine() {
     let mut world = World::new(Limits::DEFAULT);
     world.take(Step::Save(1));
-    world.quiet();
+    world.settle();
     let mut effects = Vec::new();
     let mut fenced = world.coordinator.take().unwrap();
     fenced.on(

@@ -4,7 +4,7 @@ fn parse(text: &str) -> Settings {
     Settings::parse(Path::new("/etc/x/x.toml"), text)
 }
 
-fn complaints(problems: &Problems) -> Vec<String> {
+fn error_messages(problems: &Problems) -> Vec<String> {
     problems
         .as_slice()
         .iter()
@@ -32,7 +32,7 @@ fn values_record_their_line_numbers() {
         ["/etc/x/x.toml:6: http.many", "/etc/x/x.toml:7: http.many"]
     );
     assert!(settings.text("http.absent").is_none());
-    assert_eq!(complaints(&settings.finish()), Vec::<String>::new());
+    assert_eq!(error_messages(&settings.finish()), Vec::<String>::new());
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn all_errors_are_reported_together_with_line_numbers() {
     for region in settings.each("region") {
         settings.text(&format!("{region}.name"));
     }
-    let reported = complaints(&settings.finish());
+    let reported = error_messages(&settings.finish());
     let prefixes = [
         "/etc/x/x.toml:3: ",
         "/etc/x/x.toml:2: listen: found an integer; use a quoted string",
@@ -74,7 +74,7 @@ fn confusing_sections_and_values_is_explained() {
     let mut settings = parse("http = 3\n[data]\n[empty]\n");
     settings.text("http.listen");
     settings.text("data");
-    let reported = complaints(&settings.finish());
+    let reported = error_messages(&settings.finish());
     assert!(
         reported
             .iter()
@@ -119,7 +119,9 @@ fn flags_override_the_file_and_are_recorded_as_the_source() {
 #[test]
 fn an_unreadable_file_is_reported_with_its_path() {
     let settings = Settings::read(Path::new("/nowhere/x.toml"));
-    assert!(complaints(&settings.finish())[0].starts_with("/nowhere/x.toml: cannot read the file"));
+    assert!(
+        error_messages(&settings.finish())[0].starts_with("/nowhere/x.toml: cannot read the file")
+    );
 }
 
 #[test]
@@ -130,12 +132,12 @@ fn quoted_scalars_and_single_strings_as_lists_are_accepted() {
     let allow = settings.texts("allow");
     assert_eq!(allow.len(), 1);
     assert_eq!(allow[0].place, "/etc/x/x.toml:3: allow");
-    assert_eq!(complaints(&settings.finish()), Vec::<String>::new());
+    assert_eq!(error_messages(&settings.finish()), Vec::<String>::new());
 }
 
 #[test]
 fn a_lookalike_character_is_identified() {
-    let reported = complaints(&parse("listen = “a:1”\n").finish());
+    let reported = error_messages(&parse("listen = “a:1”\n").finish());
     assert!(
         reported[0].contains("character 10 of the line is a typographic quote (U+201C)"),
         "{reported:?}"

@@ -13,28 +13,28 @@ fn set_clock(world: &mut World, by_secs: i64) {
 #[test]
 fn a_clock_set_back_hides_no_outage() {
     let mut world = World::up(monitor(3));
-    world.pass_seeing(secs(60), &[UP, UP, UP]);
+    world.advance_with(secs(60), &[UP, UP, UP]);
     set_clock(&mut world, -120);
-    world.pass(secs(1));
-    world.all(&down());
+    world.advance(secs(1));
+    world.report_all(&down());
     assert_eq!(world.status(), Status::Down);
 }
 
 #[test]
 fn a_clock_set_back_after_an_outage_does_not_hide_the_next() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
+    world.advance(secs(30));
     for outcome in [down(), UP] {
-        world.all(&outcome);
-        world.pass(secs(30));
+        world.report_all(&outcome);
+        world.advance(secs(30));
     }
     assert_eq!(world.scope(), None);
     set_clock(&mut world, -600);
-    world.all(&down());
+    world.report_all(&down());
     assert_eq!(world.scope(), Some(Scope::Global));
-    world.pass(secs(30));
-    world.all(&UP);
-    world.pass(secs(30));
+    world.advance(secs(30));
+    world.report_all(&UP);
+    world.advance(secs(30));
     // The same holds if the clock is set back while the coordinator is stopped.
     world.now = world.now - secs(600);
     world.restart();
@@ -42,8 +42,8 @@ fn a_clock_set_back_after_an_outage_does_not_hide_the_next() {
         world.set_status(r, AgentStatus::Connected);
     }
     for _ in 0..2 {
-        world.pass(secs(30));
-        world.all(&down());
+        world.advance(secs(30));
+        world.report_all(&down());
     }
     assert_eq!(world.scope(), Some(Scope::Global));
 }
@@ -51,17 +51,17 @@ fn a_clock_set_back_after_an_outage_does_not_hide_the_next() {
 #[test]
 fn a_clock_set_forward_does_not_lengthen_a_failure() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.hear(0, &down());
-    world.pass(secs(8));
+    world.advance(secs(30));
+    world.report(0, &down());
+    world.advance(secs(8));
     set_clock(&mut world, 600);
-    world.hear(0, &down());
-    world.pass(secs(1));
-    world.hear(0, &down());
+    world.report(0, &down());
+    world.advance(secs(1));
+    world.report(0, &down());
     assert_eq!((world.votes(), world.scope()), ((1, 2), None));
-    world.pass_seeing(secs(240), &[down(), UP, UP]);
+    world.advance_with(secs(240), &[down(), UP, UP]);
     assert_eq!(world.scope(), None);
-    world.pass_seeing(secs(90), &[down(), UP, UP]);
+    world.advance_with(secs(90), &[down(), UP, UP]);
     assert_eq!(world.scope(), Some(Scope::Regional), "after five minutes");
 }
 
@@ -74,7 +74,7 @@ fn a_clock_step_does_not_age_votes() {
         world.on(Input::Tick).unwrap();
         assert_eq!((world.votes(), world.status()), ((0, 3), Status::Up));
         assert_eq!(world.state.status_summary().since, since.moved(by * 1000));
-        world.pass(secs(80));
+        world.advance(secs(80));
         assert_eq!(world.votes(), (0, 0), "nor renews it");
     }
 }
@@ -90,7 +90,7 @@ fn a_stored_result_from_the_future_does_not_hide_a_recovery() {
     let stored = world.result(agent(0, 0), at, Run::Slot(at), &down());
     world.on(Input::Replay(&stored)).unwrap();
     world.on(Input::Replayed).unwrap();
-    world.pass(secs(1));
-    world.all(&UP);
+    world.advance(secs(1));
+    world.report_all(&UP);
     assert_eq!((world.status(), world.scope()), (Status::Up, None));
 }

@@ -14,8 +14,8 @@ fn refused(text: &str) -> Outcome {
 
 fn failing() -> World {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.all(&down());
+    world.advance(secs(30));
+    world.report_all(&down());
     world.effects.clear();
     world
 }
@@ -32,7 +32,7 @@ fn saves(world: &mut World) -> usize {
 #[test]
 fn a_new_reason_is_stored_without_a_transition_and_the_resolution_has_the_first() {
     let mut world = failing();
-    world.all(&refused("port closed"));
+    world.report_all(&refused("port closed"));
     assert!(world.effects.contains(&Effect::Save));
     assert_eq!(world.transitions(), []);
     let body = Body::of_transition(world.state.incident().unwrap(), "").unwrap();
@@ -43,7 +43,7 @@ fn a_new_reason_is_stored_without_a_transition_and_the_resolution_has_the_first(
     restarted.restart();
     assert_eq!(reason(&restarted), "port closed");
 
-    world.all(&Outcome::Up);
+    world.report_all(&Outcome::Up);
     let body = Body::of_transition(&world.last_incident(), "").unwrap();
     assert_eq!(body.data.reason.unwrap().status_code, Some(503));
     assert_eq!(body.data.first_reason, None);
@@ -54,8 +54,8 @@ fn regions_that_disagree_do_not_make_the_reason_alternate() {
     let mut world = failing();
     for _ in 0..3 {
         for (region, outcome) in [refused("a"), down(), refused("b")].iter().enumerate() {
-            world.pass(secs(10));
-            world.hear(region, outcome);
+            world.advance(secs(10));
+            world.report(region, outcome);
             assert_eq!(reason(&world), "503 Service Unavailable");
         }
     }
@@ -64,15 +64,15 @@ fn regions_that_disagree_do_not_make_the_reason_alternate() {
 #[test]
 fn a_reason_whose_text_changes_with_every_check_is_not_committed_each_time() {
     let mut world = failing();
-    world.all(&refused("after 0 ms"));
+    world.report_all(&refused("after 0 ms"));
     assert_eq!(saves(&mut world), 1);
     for n in 1..6 {
-        world.pass(secs(1));
-        world.all(&refused(&format!("after {n} ms")));
+        world.advance(secs(1));
+        world.report_all(&refused(&format!("after {n} ms")));
     }
     assert_eq!((saves(&mut world), reason(&world)), (0, "after 5 ms"));
-    world.pass(secs(10));
-    world.all(&refused("after 5 ms"));
+    world.advance(secs(10));
+    world.report_all(&refused("after 5 ms"));
     assert_eq!(saves(&mut world), 1);
 }
 
@@ -81,13 +81,13 @@ fn a_reason_that_keeps_changing_is_committed_every_five_minutes() {
     for (interval, is_new_cause) in [(30, false), (1, true)] {
         let mut world = failing();
         for n in 0..960 / interval {
-            world.pass(secs(interval));
+            world.advance(secs(interval));
             let code = match is_new_cause && n % 2 == 1 {
                 true => ReasonCode::HttpStatus,
                 false => ReasonCode::TcpRefused,
             };
             let text = format!("check {n}");
-            world.all(&Outcome::Down(Reason::new(code, &text)));
+            world.report_all(&Outcome::Down(Reason::new(code, &text)));
             assert_eq!(reason(&world), text);
             assert!(world.state.take_reason_change());
             assert!(!world.state.take_reason_change());
@@ -100,12 +100,12 @@ fn a_reason_that_keeps_changing_is_committed_every_five_minutes() {
 #[test]
 fn a_later_notification_lists_the_regions_that_fail_now() {
     let mut world = World::global();
-    world.pass(secs(30));
-    world.all(&down());
+    world.advance(secs(30));
+    world.report_all(&down());
     world.state.refresh_incident(world.now);
     let body = Body::of_transition(world.state.incident().unwrap(), "").unwrap();
     assert_eq!(body.data.regions.unwrap().failing.len(), 3);
-    world.all(&Outcome::Up);
+    world.report_all(&Outcome::Up);
     let body = Body::of_transition(&world.last_incident(), "").unwrap();
     assert_eq!(body.data.regions.unwrap().passing.len(), 3);
 }
@@ -133,7 +133,7 @@ fn an_edit_that_also_pauses_the_monitor_resolves_the_incident_under_the_new_name
 fn the_recovery_names_the_target_that_was_checked() {
     let mut world = failing();
     world.save(|monitor| monitor.spec.kind = kind("https://api.example.com/ready"));
-    world.all(&Outcome::Up);
+    world.report_all(&Outcome::Up);
     let body = Body::of_transition(&world.last_incident(), "").unwrap();
     assert_eq!(body.event, "incident.resolved");
     let target = body.data.monitor.unwrap().target.unwrap();
@@ -142,8 +142,8 @@ fn the_recovery_names_the_target_that_was_checked() {
 
 #[test]
 fn a_warning_released_after_a_rename_has_the_new_name() {
-    let mut world = World::up(super::warnings::timed());
-    world.pass_seeing(secs(600), &[degraded(), degraded(), degraded()]);
+    let mut world = World::up(super::warnings::latency_monitor());
+    world.advance_with(secs(600), &[degraded(), degraded(), degraded()]);
     let warning = world.effects.iter().find_map(|effect| match effect {
         Effect::Warning(warning) => Some(warning.clone()),
         Effect::CheckNow(_) | Effect::Transition(_) | Effect::Status { .. } | Effect::Save => None,

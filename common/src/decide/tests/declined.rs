@@ -19,7 +19,7 @@ fn required(world: &World) -> u8 {
 fn the_remaining_region_decides_whichever_way_the_other_declines() {
     let ways: [fn(&mut World); 3] = [
         |world| decline(world, 1, true),
-        |world| world.hear(1, &unable(ReasonCode::AddressDenied)),
+        |world| world.report(1, &unable(ReasonCode::AddressDenied)),
         |world| {
             // An agent that lacks a capability is never assigned.
             world.set_status(1, AgentStatus::Revoked);
@@ -34,9 +34,9 @@ fn the_remaining_region_decides_whichever_way_the_other_declines() {
         world.save(|it| it.spec.quorum = policy);
         way(&mut world);
         assert_eq!((world.status(), required(&world)), (Status::Up, 1));
-        world.pass_seeing(secs(60), &[down()]);
+        world.advance_with(secs(60), &[down()]);
         assert_eq!(world.scope(), Some(Scope::Global));
-        world.hear(0, &Outcome::Up);
+        world.report(0, &Outcome::Up);
         assert_eq!(world.scope(), None);
     }
 }
@@ -48,11 +48,11 @@ fn a_lost_blind_or_overloaded_region_still_counts() {
         ReasonCode::AgentOverload,
         ReasonCode::AgentResolver,
     ] {
-        let mut world = World::silent(monitor(2));
-        world.pass_seeing(secs(120), &[down(), unable(code)]);
+        let mut world = World::without_results(monitor(2));
+        world.advance_with(secs(120), &[down(), unable(code)]);
         assert_eq!((world.scope(), required(&world)), (None, 2));
     }
-    let mut world = World::silent(monitor(2));
+    let mut world = World::without_results(monitor(2));
     decline(&mut world, 1, true);
     world.set_status(1, AgentStatus::Lost(world.now));
     assert_eq!(required(&world), 2);
@@ -60,7 +60,7 @@ fn a_lost_blind_or_overloaded_region_still_counts() {
 
 #[test]
 fn a_region_counts_while_one_of_its_agents_accepts() {
-    let mut world = World::silent(monitor(2));
+    let mut world = World::without_results(monitor(2));
     decline(&mut world, 1, true);
     decline(&mut world, 1, false);
     assert_eq!(required(&world), 2);
@@ -71,10 +71,10 @@ fn a_region_counts_while_one_of_its_agents_accepts() {
 
 #[test]
 fn an_explicit_number_is_never_lowered() {
-    let mut world = World::silent(monitor(2));
+    let mut world = World::without_results(monitor(2));
     world.save(|it| it.spec.quorum = "2".parse().unwrap());
     decline(&mut world, 1, true);
-    world.pass_seeing(secs(60), &[down()]);
+    world.advance_with(secs(60), &[down()]);
     assert_eq!((world.scope(), world.status()), (None, Status::Unknown));
     let warning = quorum_advice(&world.monitor.spec, Some(&world.state.view(world.now)));
     assert!(
@@ -91,6 +91,6 @@ fn a_denied_hostname_is_checked_again_after_a_restart() {
     world.restart();
     (0..2).for_each(|r| world.set_status(r, AgentStatus::Connected));
     world.summary(0, &Outcome::Up, 5, 1, 5, None);
-    world.pass(WARM_UP);
-    assert_eq!(world.asked(), [(1, 0, 1)]);
+    world.advance(WARM_UP);
+    assert_eq!(world.check_requests(), [(1, 0, 1)]);
 }

@@ -4,30 +4,30 @@ use super::*;
 
 const UP: Outcome = Outcome::Up;
 
-fn is_down() -> World {
+fn all_regions_down() -> World {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.all(&down());
+    world.advance(secs(30));
+    world.report_all(&down());
     world.effects.clear();
     world
 }
 
 #[test]
 fn a_pause_closes_the_incident_as_paused() {
-    let mut world = is_down();
+    let mut world = all_regions_down();
     world.save(|monitor| monitor.paused = true);
     let incident = world.last_incident();
     assert_eq!(incident.resolution, Some(Resolution::Paused));
     assert_eq!(incident.ended_at, Some(world.now));
     assert_eq!((world.scope(), world.status()), (None, Status::Paused));
-    world.pass(secs(5));
-    world.hear(0, &down());
+    world.advance(secs(5));
+    world.report(0, &down());
     assert_eq!((world.votes(), world.status()), ((0, 0), Status::Paused));
 }
 
 #[test]
 fn a_pause_interrupted_by_a_crash_completes_after_the_restart() {
-    let mut world = is_down();
+    let mut world = all_regions_down();
     world.monitor.paused = true;
     world.restart();
     assert_eq!(world.status(), Status::Paused);
@@ -38,7 +38,7 @@ fn a_pause_interrupted_by_a_crash_completes_after_the_restart() {
 
 #[test]
 fn a_resumed_monitor_is_unknown_until_it_has_votes() {
-    let mut world = is_down();
+    let mut world = all_regions_down();
     world.save(|monitor| monitor.paused = true);
     world.save(|monitor| monitor.paused = false);
     let view = world.state.view(world.now);
@@ -46,11 +46,11 @@ fn a_resumed_monitor_is_unknown_until_it_has_votes() {
         (view.status, view.reason.as_str()),
         (Status::Unknown, "no votes yet")
     );
-    world.pass(secs(1));
-    world.all(&down());
+    world.advance(secs(1));
+    world.report_all(&down());
     assert_eq!(world.scope(), None, "nobody knows that it was ever up");
-    world.pass(secs(1));
-    world.all(&down());
+    world.advance(secs(1));
+    world.report_all(&down());
     assert_eq!(
         world.scope(),
         Some(Scope::Global),
@@ -60,12 +60,12 @@ fn a_resumed_monitor_is_unknown_until_it_has_votes() {
 
 #[test]
 fn a_removal_closes_the_incident_and_ignores_later_results() {
-    let mut world = is_down();
+    let mut world = all_regions_down();
     world.on(Input::Removed).unwrap();
     assert_eq!(world.last_incident().resolution, Some(Resolution::Removed));
-    world.pass(secs(5));
-    world.all(&down());
-    world.pass(secs(3600));
+    world.advance(secs(5));
+    world.report_all(&down());
+    world.advance(secs(3600));
     assert_eq!(world.scope(), None);
     assert_eq!(world.state.next_wake(), None);
 }
@@ -84,23 +84,23 @@ fn a_new_check_hash_discards_all_votes() {
 
 #[test]
 fn an_incident_survives_a_new_check_hash_until_all_affected_regions_vote_up() {
-    let mut world = is_down();
+    let mut world = all_regions_down();
     world.save(|monitor| monitor.spec.kind = kind("https://api.example.com/health/live"));
     assert_eq!(
         (world.scope(), world.status()),
         (Some(Scope::Global), Status::Unknown)
     );
     assert_eq!(world.transitions(), []);
-    world.pass(secs(1));
+    world.advance(secs(1));
     let recovered_at = world.now;
-    world.hear(0, &UP);
-    world.hear(1, &UP);
+    world.report(0, &UP);
+    world.report(1, &UP);
     assert_eq!(
         world.scope(),
         Some(Scope::Global),
         "two of the three named regions"
     );
-    world.hear(2, &UP);
+    world.report(2, &UP);
     let incident = world.last_incident();
     assert_eq!(incident.resolution, Some(Resolution::Recovered));
     assert_eq!(incident.ended_at, Some(recovered_at));
@@ -108,10 +108,10 @@ fn an_incident_survives_a_new_check_hash_until_all_affected_regions_vote_up() {
 
 #[test]
 fn an_outage_does_not_alert_again_under_a_new_check_hash() {
-    let mut world = is_down();
+    let mut world = all_regions_down();
     world.save(|monitor| monitor.spec.timeout = secs(4));
-    world.pass(secs(1));
-    world.pass_seeing(secs(300), &[down(), down(), down()]);
+    world.advance(secs(1));
+    world.advance_with(secs(300), &[down(), down(), down()]);
     assert_eq!(
         (world.transitions(), world.scope()),
         (vec![], Some(Scope::Global))
@@ -133,7 +133,7 @@ fn the_check_hash_excludes_name_labels_severity_interval_regions_and_quorum() {
 
 #[test]
 fn an_open_incident_takes_the_new_name() {
-    let mut world = is_down();
+    let mut world = all_regions_down();
     world.save(|monitor| monitor.spec.name = Name::parse("web").unwrap());
     let incident = world.state.incident().unwrap();
     let crate::incident::Subject::Monitor(facts) = &incident.subject else {
@@ -146,10 +146,10 @@ fn an_open_incident_takes_the_new_name() {
 #[test]
 fn an_incident_closes_when_all_affected_regions_are_unassigned() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.hear(0, &down());
-    world.hear(1, &down());
-    world.hear(2, &UP);
+    world.advance(secs(30));
+    world.report(0, &down());
+    world.report(1, &down());
+    world.report(2, &UP);
     world.effects.clear();
     world.save(|monitor| monitor.spec.regions = vec![region(2)]);
     assert_eq!(
@@ -162,14 +162,14 @@ fn an_incident_closes_when_all_affected_regions_are_unassigned() {
 #[test]
 fn an_unassigned_region_does_not_delay_the_resolution() {
     let mut world = World::up(monitor(4));
-    world.pass(secs(30));
+    world.advance(secs(30));
     for r in 0..3 {
-        world.hear(r, &down());
+        world.report(r, &down());
     }
-    world.hear(3, &UP);
-    world.pass(secs(1));
-    world.hear(1, &UP);
-    world.hear(2, &UP);
+    world.report(3, &UP);
+    world.advance(secs(1));
+    world.report(1, &UP);
+    world.report(2, &UP);
     assert_eq!(world.scope(), Some(Scope::Global));
     world.effects.clear();
     world.save(|monitor| monitor.spec.regions = vec![region(1), region(2), region(3)]);
@@ -182,7 +182,7 @@ fn an_unassigned_region_does_not_delay_the_resolution() {
 #[test]
 fn lowering_the_quorum_can_open_an_incident() {
     let mut world = World::up(monitor(3));
-    world.pass_seeing(secs(60), &[down(), UP, UP]);
+    world.advance_with(secs(60), &[down(), UP, UP]);
     world.save(|monitor| monitor.spec.quorum = Policy::Any);
     assert_eq!(world.scope(), Some(Scope::Global));
 }
@@ -190,15 +190,15 @@ fn lowering_the_quorum_can_open_an_incident() {
 #[test]
 fn raising_the_quorum_can_narrow_an_incident() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.hear(0, &down());
-    world.hear(1, &down());
-    world.hear(2, &UP);
+    world.advance(secs(30));
+    world.report(0, &down());
+    world.report(1, &down());
+    world.report(2, &UP);
     world.save(|monitor| monitor.spec.quorum = Policy::All);
-    world.pass(secs(30));
-    world.pass_seeing(secs(60), &[down(), down(), UP]);
+    world.advance(secs(30));
+    world.advance_with(secs(60), &[down(), down(), UP]);
     assert_eq!(
-        (world.scope(), world.named()),
+        (world.scope(), world.affected()),
         (Some(Scope::Regional), vec![0, 1])
     );
 }
@@ -209,7 +209,7 @@ fn a_new_region_counts_with_its_first_result() {
     world.save(|monitor| monitor.spec.regions = (0..4).map(region).collect());
     world.set_status(3, AgentStatus::Connected);
     assert_eq!(world.votes(), (0, 3));
-    world.hear(3, &UP);
+    world.report(3, &UP);
     assert_eq!(world.votes(), (0, 4));
 }
 
@@ -218,7 +218,7 @@ fn a_new_region_counts_with_its_first_result() {
 #[test]
 fn a_reassigned_region_starts_without_a_vote() {
     let mut world = World::up(monitor(3));
-    world.pass_seeing(secs(30), &[down(), UP, UP]);
+    world.advance_with(secs(30), &[down(), UP, UP]);
     world.save(|monitor| monitor.spec.regions = vec![region(1), region(2)]);
     world.save(|monitor| monitor.spec.regions = (0..3).map(region).collect());
     assert_eq!(world.votes(), (0, 2));
@@ -231,7 +231,7 @@ fn a_new_check_hash_or_a_pause_clears_the_mute_of_a_manual_resolution() {
         |monitor| monitor.paused = true,
     ];
     for edit in edits {
-        let mut world = is_down();
+        let mut world = all_regions_down();
         world
             .on(Input::Action(
                 "ann".into(),

@@ -20,7 +20,7 @@ fn world(regions: usize, k: u8, regional: bool) -> World {
 fn settle(world: &mut World, votes: usize, first: usize) {
     let regions = world.monitor.spec.regions.len();
     for wait in [0, 1, 299, 61, 61] {
-        world.pass(secs(wait) + Duration::from_millis(1));
+        world.advance(secs(wait) + Duration::from_millis(1));
         for place in 0..regions {
             let r = (first + place) % regions;
             let outcome = if votes >> r & 1 == 1 {
@@ -28,7 +28,7 @@ fn settle(world: &mut World, votes: usize, first: usize) {
             } else {
                 Outcome::Up
             };
-            world.hear(r, &outcome);
+            world.report(r, &outcome);
         }
     }
     world.effects.clear();

@@ -5,7 +5,7 @@ use crate::incident::{Evidence, Standing};
 
 const UP: Outcome = Outcome::Up;
 
-fn last(world: &World) -> Evidence {
+fn last_evidence(world: &World) -> Evidence {
     world
         .last_incident()
         .transitions
@@ -18,17 +18,17 @@ fn last(world: &World) -> Evidence {
 
 #[test]
 fn evidence_lists_every_region_with_its_vote_age_and_result() {
-    let mut world = World::silent(monitor(4));
-    world.all(&UP);
+    let mut world = World::without_results(monitor(4));
+    world.report_all(&UP);
     world.set_status(3, AgentStatus::Revoked);
-    world.pass(secs(30));
+    world.advance(secs(30));
     let first = world.now;
     for r in [0, 1] {
-        world.hear(r, &down());
-        world.pass(secs(2));
+        world.report(r, &down());
+        world.advance(secs(2));
     }
-    world.hear(2, &down());
-    let evidence = last(&world);
+    world.report(2, &down());
+    let evidence = last_evidence(&world);
     assert_eq!(
         (evidence.policy.as_str(), evidence.required),
         ("majority", 3)
@@ -70,13 +70,13 @@ fn evidence_lists_every_region_with_its_vote_age_and_result() {
 #[test]
 fn the_counterfactual_accounts_for_surplus_votes() {
     let mut world = World::up(monitor(3));
-    world.pass_seeing(secs(330), &[down(), UP, UP]);
-    world.pass(secs(1));
-    world.hear(0, &down());
-    world.hear(1, &down());
+    world.advance_with(secs(330), &[down(), UP, UP]);
+    world.advance(secs(1));
+    world.report(0, &down());
+    world.report(1, &down());
     world.effects.clear();
-    world.hear(2, &down());
-    let evidence = last(&world);
+    world.report(2, &down());
+    let evidence = last_evidence(&world);
     assert_eq!(
         evidence.otherwise,
         "with 2 fewer confirmed down votes, the incident would have stayed regional"
@@ -89,26 +89,26 @@ fn each_decision_has_distinct_wording() {
     world.without_flap_hold();
     let mut rules = Vec::new();
     let mut note = |world: &mut World, kind| {
-        let evidence = last(world);
+        let evidence = last_evidence(world);
         assert_eq!(world.last_incident().transitions.last().unwrap().kind, kind);
         world.effects.clear();
         rules.push((evidence.rule, evidence.otherwise));
     };
-    world.pass_seeing(secs(300), &[down(), UP, UP]);
-    world.hear(0, &down());
+    world.advance_with(secs(300), &[down(), UP, UP]);
+    world.report(0, &down());
     note(&mut world, TransitionKind::Opened);
-    world.pass(secs(1));
-    world.hear(1, &down());
-    world.pass(secs(1));
-    world.hear(0, &down());
-    world.hear(1, &down());
+    world.advance(secs(1));
+    world.report(1, &down());
+    world.advance(secs(1));
+    world.report(0, &down());
+    world.report(1, &down());
     note(&mut world, TransitionKind::Widened);
-    world.hear(2, &UP);
-    world.pass(secs(1));
-    world.hear(1, &UP);
-    world.pass(secs(60));
+    world.report(2, &UP);
+    world.advance(secs(1));
+    world.report(1, &UP);
+    world.advance(secs(60));
     note(&mut world, TransitionKind::Narrowed);
-    world.hear(0, &UP);
+    world.report(0, &UP);
     note(&mut world, TransitionKind::Resolved);
     let expected = [
         (
@@ -138,14 +138,14 @@ fn each_decision_has_distinct_wording() {
 #[test]
 fn an_unobserved_resolution_states_that_no_recovery_was_seen() {
     let mut world = World::up(monitor(3));
-    world.pass_seeing(secs(330), &[down(), UP, UP]);
+    world.advance_with(secs(330), &[down(), UP, UP]);
     world.set_status(0, AgentStatus::Revoked);
     while world.scope().is_some() {
-        world.pass(secs(30));
-        world.hear(1, &UP);
-        world.hear(2, &UP);
+        world.advance(secs(30));
+        world.report(1, &UP);
+        world.report(2, &UP);
     }
-    let evidence = last(&world);
+    let evidence = last_evidence(&world);
     assert_eq!(
         evidence.rule,
         "no down votes, 2 of 3 voting up (2 required), and no results from af-south for at least \
@@ -156,8 +156,8 @@ fn an_unobserved_resolution_states_that_no_recovery_was_seen() {
 #[test]
 fn later_edits_do_not_change_evidence() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.all(&down());
+    world.advance(secs(30));
+    world.report_all(&down());
     let before = world.state.incident().unwrap().transitions.clone();
     world.save(|monitor| monitor.spec.quorum = Policy::All);
     world.restart();
@@ -169,11 +169,11 @@ fn a_disconnected_region_is_recorded_as_stale() {
     use crate::incident::Standing;
 
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
+    world.advance(secs(30));
     world.set_status(2, AgentStatus::Lost(world.now));
-    world.pass(secs(12));
-    world.hear(0, &down());
-    world.hear(1, &down());
+    world.advance(secs(12));
+    world.report(0, &down());
+    world.report(1, &down());
     let incident = world.last_incident();
     let evidence = incident.transitions[0].evidence.as_ref().unwrap();
     let gone = &evidence.regions[2];

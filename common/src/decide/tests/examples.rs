@@ -22,7 +22,7 @@ fn examples(tag: &str) -> Vec<Vec<Vec<&'static str>>> {
     found
 }
 
-fn told(effect: Effect) -> Option<String> {
+fn describe_transition(effect: Effect) -> Option<String> {
     let Effect::Transition(incident) = effect else {
         return None;
     };
@@ -47,8 +47,12 @@ fn the_documented_timelines_are_accurate() {
             let outcomes: Vec<_> = reporting
                 .map(|(r, word)| (r, if *word == "up" { Outcome::Up } else { down() }))
                 .collect();
-            world.pass_seeing_from(parse(row[0]).unwrap(), &outcomes);
-            let told: Vec<_> = world.effects.drain(..).filter_map(told).collect();
+            world.advance_with_regions(parse(row[0]).unwrap(), &outcomes);
+            let told: Vec<_> = world
+                .effects
+                .drain(..)
+                .filter_map(describe_transition)
+                .collect();
             assert_eq!(
                 (world.status().as_str(), told.join(", ")),
                 (row[4], row[5..].join(" ")),

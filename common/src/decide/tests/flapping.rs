@@ -10,8 +10,8 @@ const UP: [Outcome; 3] = [Outcome::Up, Outcome::Up, Outcome::Up];
 /// Repeats a cycle of 30 seconds down and one minute up.
 fn flap(world: &mut World, times: usize) {
     for _ in 0..times {
-        world.pass_seeing(secs(30), &[down(), down(), down()]);
-        world.pass_seeing(secs(60), &UP);
+        world.advance_with(secs(30), &[down(), down(), down()]);
+        world.advance_with(secs(60), &UP);
     }
 }
 
@@ -27,7 +27,7 @@ fn eight_outages_cause_seven_transitions_and_up_periods_are_not_downtime() {
     let mut world = World::up(monitor(3));
     flap(&mut world, 8);
     let recovered = world.now - secs(60);
-    world.pass_seeing(secs(1200), &UP);
+    world.advance_with(secs(1200), &UP);
     let incident = world.last_incident();
     assert_eq!(
         world.transitions(),
@@ -54,12 +54,12 @@ fn continued_flapping_keeps_one_incident_and_notifies_hourly() {
 #[test]
 fn one_down_vote_restarts_the_hold_without_adding_downtime() {
     let mut world = flapping();
-    world.pass_seeing(secs(600), &UP);
-    world.hear(2, &down());
-    world.pass(secs(1));
-    world.pass_seeing(secs(1170), &UP);
+    world.advance_with(secs(600), &UP);
+    world.report(2, &down());
+    world.advance(secs(1));
+    world.advance_with(secs(1170), &UP);
     assert_eq!(world.transitions(), []);
-    world.pass_seeing(secs(30), &UP);
+    world.advance_with(secs(30), &UP);
     let down = outages(&world.last_incident());
     assert_eq!((down.len(), down[0].to), (1, Some(down[0].from + secs(30))));
     assert_eq!(world.transitions(), [Resolved]);
@@ -75,11 +75,11 @@ fn a_monitor_has_a_response_time_during_the_hold() {
 #[test]
 fn the_hold_also_delays_narrowing() {
     let mut world = flapping();
-    world.pass_seeing(secs(30), &[down(), down(), down()]);
+    world.advance_with(secs(30), &[down(), down(), down()]);
     let outcomes = [down(), Outcome::Up, Outcome::Up];
-    world.pass_seeing(secs(1170), &outcomes);
+    world.advance_with(secs(1170), &outcomes);
     assert_eq!(world.transitions(), []);
-    world.pass_seeing(secs(30), &outcomes);
+    world.advance_with(secs(30), &outcomes);
     assert_eq!(world.transitions(), [Narrowed]);
 }
 
@@ -87,9 +87,9 @@ fn the_hold_also_delays_narrowing() {
 fn a_third_outage_longer_than_an_hour_resolves_without_a_hold() {
     let mut world = World::up(monitor(3));
     flap(&mut world, 2);
-    world.pass_seeing(secs(3630), &[down(), down(), down()]);
+    world.advance_with(secs(3630), &[down(), down(), down()]);
     world.effects.clear();
-    world.all(&Outcome::Up);
+    world.report_all(&Outcome::Up);
     assert_eq!(world.transitions(), [Resolved]);
 }
 
@@ -106,7 +106,7 @@ fn a_manual_resolution_during_the_hold_counts_as_recovered() {
 #[test]
 fn staying_down_after_flapping_notifies_once() {
     let mut world = flapping();
-    world.pass_seeing(secs(3 * 3600), &[down(), down(), down()]);
+    world.advance_with(secs(3 * 3600), &[down(), down(), down()]);
     let last = world.last_incident().transitions.pop().unwrap();
     assert_eq!(last.note, "down again and staying down");
     assert_eq!(world.transitions(), [Flapping]);

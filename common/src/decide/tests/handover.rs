@@ -3,7 +3,7 @@
 use super::*;
 
 fn connect_new(world: &mut World) -> AgentId {
-    world.pass(secs(1));
+    world.advance(secs(1));
     world.set_agent_status(agent(0, 1), AgentStatus::Connected);
     agent(0, 1)
 }
@@ -15,8 +15,8 @@ fn disconnect_old(world: &mut World) {
 /// Reports `count` results, one second apart.
 fn report(world: &mut World, agent: AgentId, outcome: &Outcome, count: usize) {
     for _ in 0..count {
-        world.pass(secs(1));
-        world.hear_agent(agent, outcome);
+        world.advance(secs(1));
+        world.report_from(agent, outcome);
     }
 }
 
@@ -53,7 +53,7 @@ fn an_outage_opens_an_incident_as_soon_as_a_dead_agent_is_noticed() {
     let mut world = World::up(monitor(1));
     let new = connect_new(&mut world);
     report(&mut world, new, &down(), 2);
-    world.pass(secs(12));
+    world.advance(secs(12));
     assert_eq!(world.scope(), None);
     disconnect_old(&mut world);
     assert_eq!(world.scope(), Some(Scope::Global));
@@ -98,7 +98,7 @@ fn a_dropped_up_vote_does_not_return_when_the_new_agent_disconnects() {
     let new = connect_new(&mut world);
     report(&mut world, new, &down(), 2);
     world.set_agent_status(new, AgentStatus::Lost(world.now));
-    world.pass(secs(5));
+    world.advance(secs(5));
     assert_eq!(world.transitions(), [TransitionKind::Opened]);
 }
 
@@ -131,7 +131,7 @@ fn one_failure_of_a_new_agent_keeps_a_monitor_down() {
     disconnect_old(&mut world);
     let new = connect_new(&mut world);
     report(&mut world, new, &down(), 1);
-    world.pass(secs(65));
+    world.advance(secs(65));
     assert_eq!(world.status(), Status::Down);
     assert_eq!(world.transitions(), []);
 }

@@ -80,11 +80,11 @@ fn check_transition(state: &MonitorState, before: Option<&Incident>, after: &Inc
             after.transitions[..before.transitions.len()]
         );
     }
-    check_proof(state, before, after);
+    check_evidence(state, before, after);
 }
 
 /// Asserts that the evidence and the current votes justify the transition.
-fn check_proof(state: &MonitorState, before: Option<&Incident>, after: &Incident) {
+fn check_evidence(state: &MonitorState, before: Option<&Incident>, after: &Incident) {
     let last = after.transitions.last().unwrap();
     let evidence = last.evidence.as_ref();
     let quorum = state.rules.quorum;

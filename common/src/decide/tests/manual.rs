@@ -8,17 +8,17 @@ fn resolve(force: bool) -> Input<'static> {
     Input::Action("ann".to_owned(), ActionKind::Resolve { force })
 }
 
-fn is_down() -> World {
+fn all_regions_down() -> World {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.all(&down());
+    world.advance(secs(30));
+    world.report_all(&down());
     world.effects.clear();
     world
 }
 
 #[test]
 fn resolving_is_rejected_while_regions_vote_down() {
-    let mut world = is_down();
+    let mut world = all_regions_down();
     let rejection = Refusal::StillDown {
         failing: 3,
         assigned: 3,
@@ -33,7 +33,7 @@ fn resolving_is_rejected_while_regions_vote_down() {
 #[test]
 fn resolving_a_regional_incident_is_rejected_while_its_region_votes_down() {
     let mut world = World::up(monitor(3));
-    world.pass_seeing(secs(330), &[down(), UP, UP]);
+    world.advance_with(secs(330), &[down(), UP, UP]);
     let rejection = Refusal::StillDown {
         failing: 1,
         assigned: 3,
@@ -56,82 +56,82 @@ fn actions_are_rejected_without_an_open_incident() {
 
 #[test]
 fn a_forced_resolution_mutes_the_monitor_until_it_leaves_the_down_state() {
-    let mut world = is_down();
+    let mut world = all_regions_down();
     world.on(resolve(true)).unwrap();
     let incident = world.last_incident();
     assert_eq!(incident.resolution, Some(Resolution::Forced));
     let last = incident.transitions.last().unwrap();
     assert_eq!(last.by.as_deref(), Some("ann"));
     assert!(world.state.durable().muted_until_not_down);
-    world.pass_seeing(secs(1200), &[down(), down(), down()]);
+    world.advance_with(secs(1200), &[down(), down(), down()]);
     assert_eq!(world.scope(), None);
-    world.hear(0, &UP);
-    world.hear(1, &UP);
+    world.report(0, &UP);
+    world.report(1, &UP);
     assert!(!world.state.durable().muted_until_not_down);
     assert!(world.effects.contains(&Effect::Save));
-    world.pass(secs(30));
-    world.all(&down());
+    world.advance(secs(30));
+    world.report_all(&down());
     assert_eq!(world.scope(), Some(Scope::Global));
 }
 
 #[test]
 fn an_unknown_status_does_not_lift_the_mute() {
-    let mut world = is_down();
+    let mut world = all_regions_down();
     world.on(resolve(true)).unwrap();
-    world.pass(secs(600));
+    world.advance(secs(600));
     assert_eq!(world.status(), Status::Unknown);
     assert!(world.state.durable().muted_until_not_down);
-    world.all(&down());
-    world.pass(secs(20));
+    world.report_all(&down());
+    world.advance(secs(20));
     assert_eq!(world.scope(), None);
 }
 
 #[test]
 fn the_mute_survives_a_restart() {
-    let mut world = is_down();
+    let mut world = all_regions_down();
     world.on(resolve(true)).unwrap();
     world.restart();
     for r in 0..3 {
         world.set_status(r, AgentStatus::Connected);
         world.summary(r, &down(), 1, 3, 70, None);
     }
-    world.pass(secs(2));
-    world.pass_seeing(secs(600), &[down(), down(), down()]);
+    world.advance(secs(2));
+    world.advance_with(secs(600), &[down(), down(), down()]);
     assert_eq!(world.scope(), None);
 }
 
 #[test]
 fn a_forced_regional_resolution_does_not_mute_global_incidents() {
     let mut world = World::up(monitor(3));
-    world.pass_seeing(secs(330), &[down(), UP, UP]);
+    world.advance_with(secs(330), &[down(), UP, UP]);
     world.on(resolve(true)).unwrap();
     assert_eq!(world.state.durable().muted_regions, [region(0)]);
-    world.pass_seeing(secs(900), &[down(), UP, UP]);
+    world.advance_with(secs(900), &[down(), UP, UP]);
     assert_eq!(world.scope(), None, "that region is known");
-    world.hear(1, &down());
-    world.pass(secs(1));
-    world.hear(0, &down());
-    world.hear(1, &down());
+    world.report(1, &down());
+    world.advance(secs(1));
+    world.report(0, &down());
+    world.report(1, &down());
     assert_eq!(world.scope(), Some(Scope::Global));
 }
 
 #[test]
 fn a_muted_region_can_alert_again_after_voting_up() {
     let mut world = World::up(monitor(3));
-    world.pass_seeing(secs(330), &[down(), UP, UP]);
+    world.advance_with(secs(330), &[down(), UP, UP]);
     world.on(resolve(true)).unwrap();
-    world.pass(secs(1));
-    world.hear(0, &UP);
+    world.advance(secs(1));
+    world.report(0, &UP);
     assert!(world.state.durable().muted_regions.is_empty());
-    world.pass(secs(1));
-    world.pass_seeing(secs(360), &[down(), UP, UP]);
+    world.advance(secs(1));
+    world.advance_with(secs(360), &[down(), UP, UP]);
     assert_eq!(world.scope(), Some(Scope::Regional));
 }
 
 #[test]
 fn an_incident_without_down_votes_can_be_resolved_manually() {
-    let mut world = is_down();
-    world.pass(secs(3600));
+    let mut world = all_regions_down();
+    world.advance(secs(3600));
     assert_eq!(world.votes(), (0, 0));
     world.on(resolve(false)).unwrap();
     assert_eq!(world.last_incident().resolution, Some(Resolution::Forced));
@@ -140,7 +140,7 @@ fn an_incident_without_down_votes_can_be_resolved_manually() {
 
 #[test]
 fn an_acknowledgment_records_the_latest_user() {
-    let mut world = is_down();
+    let mut world = all_regions_down();
     for by in ["ann", "bob"] {
         let note = "on it".to_owned();
         world
@@ -160,7 +160,7 @@ fn an_acknowledgment_records_the_latest_user() {
 
 #[test]
 fn a_comment_leaves_the_incident_as_it_was() {
-    let mut world = is_down();
+    let mut world = all_regions_down();
     let (by, note) = ("ann".to_owned(), "the database".to_owned());
     world
         .on(Input::Action(by, ActionKind::Comment(note)))
@@ -175,7 +175,7 @@ fn a_comment_leaves_the_incident_as_it_was() {
 
 #[test]
 fn the_open_incident_keeps_its_notified_channels() {
-    let mut world = is_down();
+    let mut world = all_regions_down();
     let notified = vec![NotifiedChannel {
         channel: vigilmon_model::id::ChannelId::from_bytes([3; 16]),
         events: Vec::new(),
@@ -191,25 +191,25 @@ fn the_open_incident_keeps_its_notified_channels() {
         "another incident"
     );
     world.state.complete(&committed);
-    world.pass(secs(30));
-    world.all(&UP);
+    world.advance(secs(30));
+    world.report_all(&UP);
     assert_eq!(world.last_incident().told, notified);
 }
 
 #[test]
 fn a_forced_resolution_mutes_even_without_votes() {
-    let mut world = is_down();
-    world.pass(secs(3600));
+    let mut world = all_regions_down();
+    world.advance(secs(3600));
     assert_eq!(world.votes(), (0, 0));
     world.on(resolve(true)).unwrap();
     for _ in 0..3 {
-        world.pass(secs(2));
-        world.all(&down());
+        world.advance(secs(2));
+        world.report_all(&down());
     }
     assert_eq!(world.scope(), None, "the same failure");
-    world.all(&UP);
-    world.pass(secs(30));
-    world.all(&down());
+    world.report_all(&UP);
+    world.advance(secs(30));
+    world.report_all(&down());
     assert_eq!(world.scope(), Some(Scope::Global));
 }
 
@@ -228,7 +228,7 @@ fn a_manual_check_triggers_checks_only_where_it_disagrees() {
     for (r, seen, count) in cases {
         world.effects = world.state.reconcile(&region(r), seen, world.now);
         assert_eq!(
-            world.asked(),
+            world.check_requests(),
             Vec::from_iter(count.map(|count| (r, 0, count)))
         );
     }
@@ -244,14 +244,14 @@ fn a_forced_resolution_survives_a_restart_and_still_looks_for_the_recovery() {
             ActionKind::Resolve { force: true },
         ))
         .unwrap();
-    world.pass(secs(1));
+    world.advance(secs(1));
     world.restart();
     for (r, outcome) in [(0, down()), (2, Outcome::Up), (1, down())] {
         world.set_status(r, AgentStatus::Connected);
-        world.hear(r, &outcome);
+        world.report(r, &outcome);
         assert_ne!(world.status(), Status::Up);
     }
     world.effects.clear();
-    world.pass(secs(60));
-    assert_eq!(world.asked(), [(0, 0, 1), (1, 0, 1)]);
+    world.advance(secs(60));
+    assert_eq!(world.check_requests(), [(0, 0, 1), (1, 0, 1)]);
 }

@@ -120,7 +120,7 @@ fn epoch() -> Epoch {
     Epoch::from_bytes([1; 16])
 }
 
-fn asked(nonce: u64, n: u32) -> Run {
+fn on_demand_run(nonce: u64, n: u32) -> Run {
     Run::Asked { nonce, n }
 }
 
@@ -140,7 +140,7 @@ struct World {
 
 impl World {
     /// One connected agent per region, and no results yet.
-    fn silent(monitor: Monitor) -> Self {
+    fn without_results(monitor: Monitor) -> Self {
         let mut world = Self::without_agents(monitor, Durable::default());
         for r in 0..world.monitor.spec.regions.len() {
             world.set_status(r, AgentStatus::Connected);
@@ -150,8 +150,8 @@ impl World {
 
     /// One connected agent per region, each with one Up result.
     fn up(monitor: Monitor) -> Self {
-        let mut world = Self::silent(monitor);
-        world.all(&Outcome::Up);
+        let mut world = Self::without_results(monitor);
+        world.report_all(&Outcome::Up);
         world.effects.clear();
         world
     }
@@ -159,10 +159,10 @@ impl World {
     /// Three regions, with a regional incident that affects region 0.
     fn regional() -> Self {
         let mut world = Self::up(monitor(3));
-        world.pass_seeing(secs(330), &[down(), Outcome::Up, Outcome::Up]);
-        world.hear(0, &down());
+        world.advance_with(secs(330), &[down(), Outcome::Up, Outcome::Up]);
+        world.report(0, &down());
         assert_eq!(
-            (world.scope(), world.named()),
+            (world.scope(), world.affected()),
             (Some(Scope::Regional), vec![0])
         );
         world.effects.clear();
@@ -172,12 +172,12 @@ impl World {
     /// Three regions, with a global incident that affects regions 0 and 1.
     fn global() -> Self {
         let mut world = Self::up(monitor(3));
-        world.pass(secs(30));
-        world.hear(0, &down());
-        world.hear(1, &down());
-        world.hear(2, &Outcome::Up);
+        world.advance(secs(30));
+        world.report(0, &down());
+        world.report(1, &down());
+        world.report(2, &Outcome::Up);
         assert_eq!(
-            (world.scope(), world.named()),
+            (world.scope(), world.affected()),
             (Some(Scope::Global), vec![0, 1])
         );
         world.effects.clear();
@@ -236,15 +236,15 @@ impl World {
     }
 
     /// Reports a result from the first agent of region `r`, for a check that starts now.
-    fn hear(&mut self, r: usize, outcome: &Outcome) {
-        self.hear_agent(agent(r, 0), outcome);
+    fn report(&mut self, r: usize, outcome: &Outcome) {
+        self.report_from(agent(r, 0), outcome);
     }
 
-    fn hear_agent(&mut self, agent: AgentId, outcome: &Outcome) {
-        self.hear_run(agent, self.now, Run::Slot(self.now), outcome);
+    fn report_from(&mut self, agent: AgentId, outcome: &Outcome) {
+        self.report_run(agent, self.now, Run::Slot(self.now), outcome);
     }
 
-    fn hear_run(&mut self, agent: AgentId, started: Time, run: Run, outcome: &Outcome) {
+    fn report_run(&mut self, agent: AgentId, started: Time, run: Run, outcome: &Outcome) {
         let result = self.result(agent, started, run, outcome);
         self.on(Input::Result(&result)).unwrap();
     }
@@ -270,15 +270,15 @@ impl World {
     }
 
     /// Reports one result from the first agent of each region, 10 ms apart.
-    fn all(&mut self, outcome: &Outcome) {
+    fn report_all(&mut self, outcome: &Outcome) {
         for r in 0..self.monitor.spec.regions.len() {
-            self.hear(r, outcome);
-            self.pass(Duration::from_millis(10));
+            self.report(r, outcome);
+            self.advance(Duration::from_millis(10));
         }
     }
 
     /// Advances time, firing timers when they are due.
-    fn pass(&mut self, span: Duration) {
+    fn advance(&mut self, span: Duration) {
         let until = self.now + span;
         while let Some(wake) = self.state.next_wake().filter(|&wake| wake <= until) {
             self.now = self.now.max(wake);
@@ -288,24 +288,24 @@ impl World {
     }
 
     /// Advances time while region `r` reports `outcomes[r]` at every interval.
-    fn pass_seeing(&mut self, span: Duration, outcomes: &[Outcome]) {
+    fn advance_with(&mut self, span: Duration, outcomes: &[Outcome]) {
         let until = self.now + span;
         while self.now < until {
             for (r, outcome) in outcomes.iter().enumerate() {
-                self.hear(r, outcome);
+                self.report(r, outcome);
             }
-            self.pass(self.monitor.spec.interval);
+            self.advance(self.monitor.spec.interval);
         }
     }
 
     /// Advances time while only the listed regions report their outcome at every interval.
-    fn pass_seeing_from(&mut self, span: Duration, outcomes: &[(usize, Outcome)]) {
+    fn advance_with_regions(&mut self, span: Duration, outcomes: &[(usize, Outcome)]) {
         let until = self.now + span;
         while self.now < until {
             for (r, outcome) in outcomes {
-                self.hear(*r, outcome);
+                self.report(*r, outcome);
             }
-            self.pass(self.monitor.spec.interval);
+            self.advance(self.monitor.spec.interval);
         }
     }
 
@@ -341,7 +341,7 @@ impl World {
     }
 
     /// Drains all effects and returns the check requests as (region, delay in seconds, count).
-    fn asked(&mut self) -> Vec<(usize, u64, u32)> {
+    fn check_requests(&mut self) -> Vec<(usize, u64, u32)> {
         let checks = self.effects.drain(..).filter_map(|effect| match effect {
             Effect::CheckNow(check) => {
                 Some((region_of(check.agent), check.delay.as_secs(), check.count))
@@ -384,7 +384,7 @@ impl World {
         self.state.incident().map(|incident| incident.scope)
     }
 
-    fn named(&self) -> Vec<usize> {
+    fn affected(&self) -> Vec<usize> {
         let named = &self.state.incident().unwrap().named;
         let place = |region: &Region| REGIONS.iter().position(|&r| r == region.as_str()).unwrap();
         named.iter().map(place).collect()

@@ -3,15 +3,15 @@
 use super::*;
 
 #[test]
-fn one_region_of_three_changes_nothing() {
+fn one_failing_region_of_three_opens_no_incident() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.hear(0, &down());
-    assert_eq!(world.asked(), [(1, 0, 1), (2, 0, 1), (0, 1, 1)]);
-    world.hear(1, &Outcome::Up);
-    world.hear(2, &Outcome::Up);
-    world.pass(secs(1));
-    world.hear(0, &down());
+    world.advance(secs(30));
+    world.report(0, &down());
+    assert_eq!(world.check_requests(), [(1, 0, 1), (2, 0, 1), (0, 1, 1)]);
+    world.report(1, &Outcome::Up);
+    world.report(2, &Outcome::Up);
+    world.advance(secs(1));
+    world.report(0, &down());
     assert_eq!(world.scope(), None);
     assert_eq!(world.status(), Status::Up);
 }
@@ -19,40 +19,40 @@ fn one_region_of_three_changes_nothing() {
 #[test]
 fn two_of_three_regions_down_opens_one_incident_immediately() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.hear(0, &down());
+    world.advance(secs(30));
+    world.report(0, &down());
     world.effects.clear();
-    world.pass(Duration::from_millis(100));
-    world.hear(1, &down());
+    world.advance(Duration::from_millis(100));
+    world.report(1, &down());
     assert_eq!(world.scope(), Some(Scope::Global));
     assert_eq!(world.transitions(), [TransitionKind::Opened]);
-    assert_eq!(world.named(), [0, 1]);
+    assert_eq!(world.affected(), [0, 1]);
     assert_eq!(world.status(), Status::Down);
-    world.hear(2, &down());
-    world.pass_seeing(secs(600), &[down(), down(), down()]);
+    world.report(2, &down());
+    world.advance_with(secs(600), &[down(), down(), down()]);
     assert_eq!(
         world.transitions(),
         [],
         "one incident, however many results"
     );
-    assert_eq!(world.named(), [0, 1, 2]);
+    assert_eq!(world.affected(), [0, 1, 2]);
 }
 
 #[test]
 fn an_incident_resolves_when_every_affected_region_votes_up() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.all(&down());
+    world.advance(secs(30));
+    world.report_all(&down());
     let began = world.state.incident().unwrap().started_at;
-    world.pass(secs(60));
+    world.advance(secs(60));
     world.effects.clear();
     let recovered_at = world.now;
-    world.hear(2, &Outcome::Up);
-    assert_eq!(world.asked(), [(0, 0, 1), (1, 0, 1)]);
-    world.pass(Duration::from_millis(50));
-    world.hear(0, &Outcome::Up);
+    world.report(2, &Outcome::Up);
+    assert_eq!(world.check_requests(), [(0, 0, 1), (1, 0, 1)]);
+    world.advance(Duration::from_millis(50));
+    world.report(0, &Outcome::Up);
     assert_eq!(world.scope(), Some(Scope::Global));
-    world.hear(1, &Outcome::Up);
+    world.report(1, &Outcome::Up);
     assert_eq!(world.scope(), None);
     let incident = world.last_incident();
     assert_eq!(incident.resolution, Some(Resolution::Recovered));

@@ -14,10 +14,10 @@ enum Event {
     Lost,
     Unassigned,
     Revoked,
-    SavedAsItWas,
+    SavedUnchanged,
     Paused,
-    NewMeaning,
-    NamedUnassigned,
+    NewCheckHash,
+    AffectedUnassigned,
     Removed,
     Resolve,
     Force,
@@ -28,7 +28,7 @@ enum Event {
 
 /// The effect of an input on the incident.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Led {
+enum Reaction {
     Nothing,
     Refused,
     /// A region was added to the affected regions.
@@ -37,14 +37,14 @@ enum Led {
     Closed(Resolution),
 }
 
-use Led::{Closed, Moved, Named, Nothing, Refused};
+use Reaction::{Closed, Moved, Named, Nothing, Refused};
 use Resolution::{Forced, Paused, Reassigned, Recovered, Removed};
 use TransitionKind::{Acknowledged, Commented, Opened};
 
 /// The expected reaction with no incident, a global one and a regional one. Acknowledged incidents
 /// behave like open ones. Down events apply to the healthy region 2, and all other results and
 /// statuses to the failing region 0.
-const TABLE: &[(Event, [Led; 3])] = &[
+const TABLE: &[(Event, [Reaction; 3])] = &[
     (Event::Up, [Nothing, Nothing, Closed(Recovered)]),
     (Event::Degraded, [Nothing, Nothing, Closed(Recovered)]),
     (Event::Down, [Moved(Opened), Named, Nothing]),
@@ -55,11 +55,11 @@ const TABLE: &[(Event, [Led; 3])] = &[
     (Event::Lost, [Nothing, Nothing, Nothing]),
     (Event::Unassigned, [Nothing, Nothing, Nothing]),
     (Event::Revoked, [Nothing, Nothing, Nothing]),
-    (Event::SavedAsItWas, [Nothing, Nothing, Nothing]),
+    (Event::SavedUnchanged, [Nothing, Nothing, Nothing]),
     (Event::Paused, [Nothing, Closed(Paused), Closed(Paused)]),
-    (Event::NewMeaning, [Nothing, Nothing, Nothing]),
+    (Event::NewCheckHash, [Nothing, Nothing, Nothing]),
     (
-        Event::NamedUnassigned,
+        Event::AffectedUnassigned,
         [Nothing, Closed(Reassigned), Closed(Reassigned)],
     ),
     (Event::Removed, [Nothing, Closed(Removed), Closed(Removed)]),
@@ -77,24 +77,24 @@ const TABLE: &[(Event, [Led; 3])] = &[
 ];
 
 /// Applies the event and returns whether it was rejected.
-fn give(world: &mut World, event: Event) -> bool {
+fn apply_event(world: &mut World, event: Event) -> bool {
     let by_hand = |action| Input::Action("bob".to_owned(), action);
     let note = "a note".to_owned();
     match event {
-        Event::Up => world.hear(0, &Outcome::Up),
-        Event::Degraded => world.hear(0, &degraded()),
-        Event::Down => world.hear(2, &down()),
-        Event::Inconclusive => world.hear(0, &inconclusive()),
+        Event::Up => world.report(0, &Outcome::Up),
+        Event::Degraded => world.report(0, &degraded()),
+        Event::Down => world.report(2, &down()),
+        Event::Inconclusive => world.report(0, &inconclusive()),
         Event::SummaryDown => world.summary(2, &down(), 1, 2, 3, Some(60)),
         Event::SummaryUp => world.summary(0, &Outcome::Up, 1, 2, 3, Some(60)),
         Event::Connected => world.set_status(0, AgentStatus::Connected),
         Event::Lost => world.set_status(0, AgentStatus::Lost(world.now)),
         Event::Unassigned => world.set_status(0, AgentStatus::Unassigned),
         Event::Revoked => world.set_status(0, AgentStatus::Revoked),
-        Event::SavedAsItWas => world.save(|_| {}),
+        Event::SavedUnchanged => world.save(|_| {}),
         Event::Paused => world.save(|monitor| monitor.paused = true),
-        Event::NewMeaning => world.save(|monitor| monitor.spec.timeout = secs(3)),
-        Event::NamedUnassigned => {
+        Event::NewCheckHash => world.save(|monitor| monitor.spec.timeout = secs(3)),
+        Event::AffectedUnassigned => {
             world.save(|monitor| monitor.spec.regions = vec![region(2), region(3)]);
         }
         Event::Removed => world.on(Input::Removed).unwrap(),
@@ -115,11 +115,11 @@ fn give(world: &mut World, event: Event) -> bool {
     false
 }
 
-fn led_to(mut world: World, event: Event) -> Led {
-    world.pass(secs(2));
+fn reaction_to(mut world: World, event: Event) -> Reaction {
+    world.advance(secs(2));
     world.effects.clear();
     let before = world.state.durable();
-    if give(&mut world, event) {
+    if apply_event(&mut world, event) {
         assert_eq!((world.effects.len(), world.state.durable()), (0, before));
         return Refused;
     }
@@ -148,13 +148,13 @@ fn led_to(mut world: World, event: Event) -> Led {
 #[test]
 fn every_pair_of_state_and_input_is_covered() {
     let acknowledged = |mut world: World| {
-        assert!(!give(&mut world, Event::Acknowledge));
+        assert!(!apply_event(&mut world, Event::Acknowledge));
         world
     };
     for &(event, [none, global, regional]) in TABLE {
         let mut quiet = World::up(monitor(3));
-        quiet.pass(secs(30));
-        quiet.hear(0, &down());
+        quiet.advance(secs(30));
+        quiet.report(0, &down());
         let worlds = [
             (none, quiet, "no incident"),
             (global, World::global(), "global, open"),
@@ -171,7 +171,11 @@ fn every_pair_of_state_and_input_is_covered() {
             ),
         ];
         for (expected, world, state) in worlds {
-            assert_eq!(led_to(world, event), expected, "{event:?} with {state}");
+            assert_eq!(
+                reaction_to(world, event),
+                expected,
+                "{event:?} with {state}"
+            );
         }
     }
 }
@@ -193,13 +197,13 @@ fn inputs_have_no_effect_after_a_removal() {
             | Event::Lost
             | Event::Unassigned
             | Event::Revoked
-            | Event::SavedAsItWas
+            | Event::SavedUnchanged
             | Event::Paused
-            | Event::NewMeaning
-            | Event::NamedUnassigned
+            | Event::NewCheckHash
+            | Event::AffectedUnassigned
             | Event::Removed
             | Event::Tick => Nothing,
         };
-        assert_eq!(led_to(world, event), expected, "{event:?}");
+        assert_eq!(reaction_to(world, event), expected, "{event:?}");
     }
 }

@@ -12,9 +12,9 @@ fn failing() -> (World, Time) {
         it.spec.down_after = AFTER;
         it.spec.regional_after = secs(10);
     });
-    world.pass(secs(100));
+    world.advance(secs(100));
     let began = world.now;
-    world.all(&down());
+    world.report_all(&down());
     world.effects.clear();
     (world, began)
 }
@@ -29,18 +29,18 @@ fn restart(world: &mut World) {
 #[test]
 fn fresh_checks_at_the_deadline_open_an_incident_that_counts_from_the_first_failure() {
     let (mut world, began) = failing();
-    world.pass(AFTER - secs(10));
-    world.all(&down());
+    world.advance(AFTER - secs(10));
+    world.report_all(&down());
     assert_eq!(
         world.state.view(world.now).reason,
         "alerting in 9s if it keeps failing"
     );
-    assert_eq!(world.asked(), []);
-    world.pass(secs(10));
-    assert_eq!(world.asked(), [(0, 0, 1), (1, 0, 1), (2, 0, 1)]);
-    world.hear(0, &down());
+    assert_eq!(world.check_requests(), []);
+    world.advance(secs(10));
+    assert_eq!(world.check_requests(), [(0, 0, 1), (1, 0, 1), (2, 0, 1)]);
+    world.report(0, &down());
     assert_eq!(world.scope(), None);
-    world.hear(1, &down());
+    world.report(1, &down());
     assert_eq!(world.scope(), Some(Scope::Global));
     assert_eq!(world.last_incident().started_at, began);
     assert_eq!(world.state.durable().pending, None);
@@ -50,9 +50,9 @@ fn fresh_checks_at_the_deadline_open_an_incident_that_counts_from_the_first_fail
 fn repeated_short_outages_cause_no_incident_and_no_flapping() {
     let (mut world, _) = failing();
     for _ in 0..5 {
-        world.pass(AFTER);
-        world.all(&Outcome::Up);
-        world.all(&down());
+        world.advance(AFTER);
+        world.report_all(&Outcome::Up);
+        world.report_all(&down());
     }
     assert_eq!(world.transitions(), []);
     assert_eq!(world.state.durable().flapping, Flapping::default());
@@ -61,23 +61,23 @@ fn repeated_short_outages_cause_no_incident_and_no_flapping() {
 #[test]
 fn an_unanswered_request_is_repeated() {
     let (mut world, _) = failing();
-    world.pass(AFTER);
-    world.hear(0, &down());
+    world.advance(AFTER);
+    world.report(0, &down());
     world.effects.clear();
-    world.pass(secs(10));
-    assert_eq!(world.asked(), [(1, 0, 1), (2, 0, 1)]);
+    world.advance(secs(10));
+    assert_eq!(world.check_requests(), [(1, 0, 1), (2, 0, 1)]);
 }
 
 #[test]
 fn a_restart_keeps_the_deadline_even_if_a_healthy_region_reports_first() {
     let (mut world, began) = failing();
-    world.pass(AFTER - secs(20));
+    world.advance(AFTER - secs(20));
     restart(&mut world);
-    world.hear(2, &Outcome::Up);
+    world.report(2, &Outcome::Up);
     for _ in 0..2 {
         assert_eq!(world.scope(), None);
-        (0..2).for_each(|r| world.hear(r, &down()));
-        world.pass(secs(20));
+        (0..2).for_each(|r| world.report(r, &down()));
+        world.advance(secs(20));
     }
     assert_eq!(world.last_incident().started_at, began);
 }
@@ -89,7 +89,7 @@ fn a_recovery_while_the_coordinator_was_stopped_restarts_the_wait() {
     restart(&mut world);
     let expected = world.now - secs(20) + AFTER;
     (0..3).for_each(|r| world.summary(r, &down(), 5, 2, 20, Some(40)));
-    world.all(&down());
+    world.report_all(&down());
     assert_eq!(
         (world.scope(), world.state.down_at()),
         (None, Some(expected))
@@ -106,23 +106,23 @@ fn a_regional_incident_and_its_widening_both_wait() {
     ];
     for (second, before, after) in steps {
         let outcomes = [down(), second, Outcome::Up];
-        world.pass_seeing(AFTER, &outcomes);
+        world.advance_with(AFTER, &outcomes);
         assert_eq!(world.scope(), before);
-        world.pass_seeing(secs(1), &outcomes);
+        world.advance_with(secs(1), &outcomes);
         assert_eq!(world.scope(), Some(after));
     }
 }
 
 #[test]
 fn an_outage_without_a_quorum_waits_across_a_restart() {
-    let mut world = World::silent(monitor(3));
+    let mut world = World::without_results(monitor(3));
     world.save(|it| it.spec.down_after = AFTER);
     let deadline = world.now + AFTER;
-    world.pass_seeing(AFTER / 2, &[down()]);
+    world.advance_with(AFTER / 2, &[down()]);
     restart(&mut world);
-    world.pass_seeing(AFTER / 2, &[down()]);
+    world.advance_with(AFTER / 2, &[down()]);
     assert_eq!(world.state.view(world.now).down_at, Some(deadline));
-    world.hear(0, &down());
+    world.report(0, &down());
     assert_eq!(world.state.view(world.now).down_at, None);
 }
 
@@ -141,15 +141,15 @@ fn an_edit_or_a_clock_change_moves_the_deadline_and_a_pause_ends_the_wait() {
 fn a_region_that_failed_late_does_not_restart_the_wait_by_reconnecting_first() {
     let (mut world, _) = failing();
     let deadline = world.state.down_at();
-    world.pass(AFTER - secs(20));
+    world.advance(AFTER - secs(20));
     restart(&mut world);
     for (r, failing_for) in [(0, 160), (2, 10), (1, 160)] {
         world.summary(r, &down(), 5, 2, failing_for, Some(failing_for + 30));
-        world.hear(r, &down());
+        world.report(r, &down());
         assert_eq!(world.state.down_at(), deadline);
     }
-    world.pass(secs(20));
-    world.all(&down());
+    world.advance(secs(20));
+    world.report_all(&down());
     assert_eq!(world.scope(), Some(Scope::Global));
 }
 
@@ -157,8 +157,8 @@ fn a_region_that_failed_late_does_not_restart_the_wait_by_reconnecting_first() {
 fn short_outages_do_not_prolong_flapping() {
     let mut world = World::up(monitor(3));
     let cycle = |world: &mut World| {
-        world.all(&down());
-        world.pass_seeing(secs(120), &[Outcome::Up, Outcome::Up, Outcome::Up]);
+        world.report_all(&down());
+        world.advance_with(secs(120), &[Outcome::Up, Outcome::Up, Outcome::Up]);
     };
     (0..3).for_each(|_| cycle(&mut world));
     assert_eq!(world.scope(), Some(Scope::Global));

@@ -6,7 +6,7 @@ use super::*;
 
 #[derive(Clone, Debug)]
 enum Event {
-    Hear {
+    Report {
         r: usize,
         replica: usize,
         sees: u8,
@@ -22,7 +22,7 @@ enum Event {
         age: u64,
         length: u32,
     },
-    Pass {
+    Advance {
         millis: u64,
     },
     Resolve {
@@ -31,15 +31,15 @@ enum Event {
     Restart,
 }
 
-const REGIONS_HERE: usize = 4;
+const REGION_COUNT: usize = 4;
 
 fn event() -> impl Strategy<Value = Event> {
-    let r = 0..REGIONS_HERE;
+    let r = 0..REGION_COUNT;
     prop_oneof![
         8 => (r.clone(), 0..2_usize, 0..8_u8)
-            .prop_map(|(r, replica, sees)| Event::Hear { r, replica, sees }),
+            .prop_map(|(r, replica, sees)| Event::Report { r, replica, sees }),
         6 => prop_oneof![1..3000_u64, 3000..90_000_u64, 90_000..900_000_u64]
-            .prop_map(|millis| Event::Pass { millis }),
+            .prop_map(|millis| Event::Advance { millis }),
         1 => (r.clone(), 0..2_usize, 0..4_u8)
             .prop_map(|(r, replica, status)| Event::AgentStatus { r, replica, status }),
         1 => (r, any::<bool>(), 0..60_u64, 1..5_u32)
@@ -73,7 +73,7 @@ fn setting() -> impl Strategy<Value = Setting> {
 }
 
 fn begin(setting: &Setting) -> World {
-    let mut monitor = monitor(REGIONS_HERE);
+    let mut monitor = monitor(REGION_COUNT);
     let count = |n| NonZeroU8::new(n).unwrap();
     monitor.spec.quorum = Policy::AtLeast(count(setting.k));
     monitor.spec.failures = count(setting.failures);
@@ -81,12 +81,12 @@ fn begin(setting: &Setting) -> World {
     monitor.spec.interval = secs(setting.interval);
     monitor.spec.regional_after = secs(setting.regional_after);
     let mut world = World::without_agents(monitor, Durable::default());
-    tie_all(&mut world);
+    connect_all(&mut world);
     world
 }
 
-fn tie_all(world: &mut World) {
-    for r in 0..REGIONS_HERE {
+fn connect_all(world: &mut World) {
+    for r in 0..REGION_COUNT {
         for replica in 0..2 {
             world.set_agent_status(agent(r, replica), AgentStatus::Connected);
         }
@@ -96,14 +96,14 @@ fn tie_all(world: &mut World) {
 /// Applies one event, mapping region `r` to `as_region[r]`.
 fn apply(world: &mut World, event: &Event, as_region: &[usize]) {
     match *event {
-        Event::Hear { r, replica, sees } => {
+        Event::Report { r, replica, sees } => {
             let outcome = match sees {
                 0..3 => Outcome::Up,
                 3..6 => down(),
                 6 => degraded(),
                 _ => inconclusive(),
             };
-            world.hear_agent(agent(as_region[r], replica), &outcome);
+            world.report_from(agent(as_region[r], replica), &outcome);
         }
         Event::AgentStatus { r, replica, status } => {
             let status = match status {
@@ -124,7 +124,7 @@ fn apply(world: &mut World, event: &Event, as_region: &[usize]) {
             let run = age + 30 * u64::from(length - 1);
             world.summary(as_region[r], &outcome, age, length, run, Some(run + 30));
         }
-        Event::Pass { millis } => world.pass(Duration::from_millis(millis)),
+        Event::Advance { millis } => world.advance(Duration::from_millis(millis)),
         Event::Resolve { force } => {
             let _ = world.on(Input::Action(
                 "ann".to_owned(),
@@ -135,13 +135,13 @@ fn apply(world: &mut World, event: &Event, as_region: &[usize]) {
             let effects = std::mem::take(&mut world.effects);
             world.restart();
             world.effects = effects;
-            tie_all(world);
+            connect_all(world);
         }
     }
 }
 
 /// Describes all transitions, status changes and warnings, without region names.
-fn story(world: &World) -> Vec<String> {
+fn decisions(world: &World) -> Vec<String> {
     let lines = world.effects.iter().filter_map(|effect| match effect {
         Effect::Transition(i) => {
             let last = i.transitions.last().unwrap();
@@ -170,9 +170,9 @@ proptest! {
     fn relabelling_regions_changes_no_decision(
         setting in setting(),
         events in prop::collection::vec(event(), 1..80),
-        as_region in Just((0..REGIONS_HERE).collect::<Vec<_>>()).prop_shuffle(),
+        as_region in Just((0..REGION_COUNT).collect::<Vec<_>>()).prop_shuffle(),
     ) {
-        let same: Vec<usize> = (0..REGIONS_HERE).collect();
+        let same: Vec<usize> = (0..REGION_COUNT).collect();
         let (mut world, mut relabelled) = (begin(&setting), begin(&setting));
         for event in &events {
             apply(&mut world, event, &same);
@@ -183,7 +183,7 @@ proptest! {
             };
             prop_assert_eq!(asked(&world), asked(&relabelled));
         }
-        prop_assert_eq!(story(&world), story(&relabelled));
+        prop_assert_eq!(decisions(&world), decisions(&relabelled));
     }
 
     /// Re-evaluating inputs after uncommitted changes were lost must produce the same incidents.
@@ -192,7 +192,7 @@ proptest! {
         setting in setting(),
         events in prop::collection::vec(event(), 1..80),
     ) {
-        let same: Vec<usize> = (0..REGIONS_HERE).collect();
+        let same: Vec<usize> = (0..REGION_COUNT).collect();
         let (mut first, mut second) = (begin(&setting), begin(&setting));
         for event in &events {
             apply(&mut first, event, &same);
@@ -208,17 +208,17 @@ proptest! {
         setting in setting(),
         events in prop::collection::vec(event(), 1..80),
     ) {
-        let same: Vec<usize> = (0..REGIONS_HERE).collect();
+        let same: Vec<usize> = (0..REGION_COUNT).collect();
         let (mut once, mut twice) = (begin(&setting), begin(&setting));
         for event in &events {
             apply(&mut once, event, &same);
             apply(&mut twice, event, &same);
-            if let Event::Hear { .. } = event {
+            if let Event::Report { .. } = event {
                 apply(&mut twice, event, &same);
                 let _ = twice.on(Input::Tick);
             }
         }
-        prop_assert_eq!(story(&once), story(&twice));
+        prop_assert_eq!(decisions(&once), decisions(&twice));
     }
 
     /// Every change to the durable state must emit a transition or a save.
@@ -227,7 +227,7 @@ proptest! {
         setting in setting(),
         events in prop::collection::vec(event(), 1..80),
     ) {
-        let same: Vec<usize> = (0..REGIONS_HERE).collect();
+        let same: Vec<usize> = (0..REGION_COUNT).collect();
         let mut world = begin(&setting);
         for event in &events {
             let mut before = world.state.durable();
@@ -254,12 +254,12 @@ fn ids_differ_after_a_restore() {
         let monitor = monitor(1);
         let now = Time::from_secs(BEGIN);
         let epoch = Epoch::from_bytes([epoch; 16]);
-        let mut world = World::silent(monitor.clone());
+        let mut world = World::without_results(monitor.clone());
         world.state = MonitorState::new(&monitor, Durable::default(), epoch, now);
         world.set_status(0, AgentStatus::Connected);
-        world.hear(0, &down());
-        world.pass(secs(1));
-        world.hear(0, &down());
+        world.report(0, &down());
+        world.advance(secs(1));
+        world.report(0, &down());
         ids.push(world.state.incident().unwrap().id);
     }
     assert_ne!(ids[0], ids[1]);

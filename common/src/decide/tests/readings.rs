@@ -33,7 +33,7 @@ impl Recorded {
 
     /// Checks from all regions in the next interval.
     fn round(&mut self, outcomes: [Outcome; 3]) {
-        self.world.pass(secs(30));
+        self.world.advance(secs(30));
         for (region, outcome) in outcomes.iter().enumerate() {
             self.check(region, outcome, 0);
         }
@@ -48,7 +48,7 @@ impl Recorded {
 
 #[test]
 fn the_response_time_is_the_median_of_the_passing_regions() {
-    let mut world = World::silent(monitor(3));
+    let mut world = World::without_results(monitor(3));
     let millis = |world: &World| {
         let time = world.state.readings(world.now).response_time;
         time.map(|time| time.as_millis())
@@ -56,13 +56,13 @@ fn the_response_time_is_the_median_of_the_passing_regions() {
     assert_eq!(millis(&world), None);
     for (region, took) in [900, 10, 30].into_iter().enumerate() {
         world.took = Duration::from_millis(took);
-        world.hear(region, &Outcome::Up);
+        world.report(region, &Outcome::Up);
     }
     assert_eq!(millis(&world), Some(30));
-    world.pass(secs(30));
-    world.hear(0, &down());
+    world.advance(secs(30));
+    world.report(0, &down());
     assert_eq!(millis(&world), Some(20));
-    world.hear(1, &down());
+    world.report(1, &down());
     assert_eq!((world.status(), millis(&world)), (Status::Down, None));
 }
 
@@ -97,7 +97,7 @@ fn an_outage_lists_its_regions_and_a_pause_ignores_results() {
 
 #[test]
 fn a_passed_check_without_a_quorum_is_no_data() {
-    let mut recorded = Recorded::new(World::silent(monitor(3)));
+    let mut recorded = Recorded::new(World::without_results(monitor(3)));
     recorded.check(0, &Outcome::Up, 0);
     assert_eq!(recorded.last(1), [NoData]);
     recorded.check(1, &Outcome::Up, 0);

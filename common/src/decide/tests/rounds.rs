@@ -11,7 +11,7 @@ fn nonce(world: &World) -> u64 {
     checks.next().unwrap()
 }
 
-fn with(regions: usize, change: impl FnOnce(&mut MonitorSpec)) -> Monitor {
+fn monitor_with(regions: usize, change: impl FnOnce(&mut MonitorSpec)) -> Monitor {
     let mut monitor = monitor(regions);
     change(&mut monitor.spec);
     monitor
@@ -26,115 +26,118 @@ const ROUND: Duration = Duration::from_secs(5 + 1 + 3);
 
 #[test]
 fn a_failure_triggers_immediate_checks_elsewhere_and_a_recheck_after_1_s() {
-    let mut world = World::up(with(4, |spec| spec.failures = times(2)));
-    world.pass(secs(30));
-    world.hear(1, &down());
-    assert_eq!(world.asked(), [(0, 0, 2), (2, 0, 2), (3, 0, 2), (1, 1, 2)]);
+    let mut world = World::up(monitor_with(4, |spec| spec.failures = times(2)));
+    world.advance(secs(30));
+    world.report(1, &down());
+    assert_eq!(
+        world.check_requests(),
+        [(0, 0, 2), (2, 0, 2), (3, 0, 2), (1, 1, 2)]
+    );
 }
 
 #[test]
 fn a_round_includes_other_agents_in_the_failing_region() {
-    let mut world = World::silent(monitor(2));
+    let mut world = World::without_results(monitor(2));
     world.set_agent_status(agent(0, 1), AgentStatus::Connected);
-    world.all(&Outcome::Up);
-    world.hear_agent(agent(0, 1), &Outcome::Up);
+    world.report_all(&Outcome::Up);
+    world.report_from(agent(0, 1), &Outcome::Up);
     world.effects.clear();
-    world.pass(secs(30));
-    world.hear(0, &down());
-    assert_eq!(world.asked(), [(1, 0, 1), (0, 0, 1), (0, 1, 1)]);
+    world.advance(secs(30));
+    world.report(0, &down());
+    assert_eq!(world.check_requests(), [(1, 0, 1), (0, 0, 1), (0, 1, 1)]);
 }
 
 #[test]
 fn disconnected_agents_get_no_requests() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(10));
+    world.advance(secs(10));
     world.set_status(2, AgentStatus::Lost(world.now));
-    world.hear(0, &down());
-    assert_eq!(world.asked(), [(1, 0, 1), (0, 1, 1)]);
+    world.report(0, &down());
+    assert_eq!(world.check_requests(), [(1, 0, 1), (0, 1, 1)]);
 }
 
 #[test]
 fn an_agent_that_votes_down_already_starts_no_round() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.hear(0, &down());
-    world.pass(ROUND);
+    world.advance(secs(30));
+    world.report(0, &down());
+    world.advance(ROUND);
     world.effects.clear();
-    world.hear(0, &down());
-    assert_eq!(world.asked(), []);
+    world.report(0, &down());
+    assert_eq!(world.check_requests(), []);
 }
 
 #[test]
 fn another_failing_agent_adds_only_its_recheck_to_the_round() {
     let mut world = World::up(monitor(5));
-    world.pass(secs(30));
-    world.hear(0, &down());
+    world.advance(secs(30));
+    world.report(0, &down());
     world.effects.clear();
-    world.pass(Duration::from_millis(200));
-    world.hear(1, &down());
-    assert_eq!(world.asked(), [(1, 1, 1)]);
-    world.pass(Duration::from_millis(200));
-    world.hear(1, &Outcome::Up);
-    world.hear_run(
+    world.advance(Duration::from_millis(200));
+    world.report(1, &down());
+    assert_eq!(world.check_requests(), [(1, 1, 1)]);
+    world.advance(Duration::from_millis(200));
+    world.report(1, &Outcome::Up);
+    world.report_run(
         agent(1, 0),
         world.now + Duration::from_millis(1),
-        asked(9, 0),
+        on_demand_run(9, 0),
         &down(),
     );
-    assert_eq!(world.asked(), [], "one second look a round");
+    assert_eq!(world.check_requests(), [], "one second look a round");
 }
 
 #[test]
 fn remaining_requested_checks_serve_as_the_recheck() {
-    let mut world = World::up(with(3, |spec| spec.failures = times(2)));
-    world.pass(secs(30));
-    world.hear(0, &down());
+    let mut world = World::up(monitor_with(3, |spec| spec.failures = times(2)));
+    world.advance(secs(30));
+    world.report(0, &down());
     let nonce = nonce(&world);
     world.effects.clear();
-    world.hear_run(agent(1, 0), world.now, asked(nonce, 0), &down());
-    assert_eq!(world.asked(), []);
-    world.pass(secs(1));
-    world.hear_run(agent(1, 0), world.now, asked(nonce, 1), &down());
+    world.report_run(agent(1, 0), world.now, on_demand_run(nonce, 0), &down());
+    assert_eq!(world.check_requests(), []);
+    world.advance(secs(1));
+    world.report_run(agent(1, 0), world.now, on_demand_run(nonce, 1), &down());
     assert_eq!(world.votes(), (1, 2));
-    world.hear(0, &down());
+    world.report(0, &down());
     assert_eq!(world.scope(), Some(Scope::Global));
 }
 
 #[test]
 fn a_round_times_out_and_the_next_failure_starts_another() {
     let mut world = World::up(monitor(5));
-    world.pass(secs(30));
-    world.hear(0, &down());
-    world.pass(ROUND - Duration::from_millis(1));
+    world.advance(secs(30));
+    world.report(0, &down());
+    world.advance(ROUND - Duration::from_millis(1));
     assert!(world.state.round.is_some());
-    world.pass(Duration::from_millis(1));
+    world.advance(Duration::from_millis(1));
     assert!(world.state.round.is_none());
     world.effects.clear();
-    world.hear(1, &down());
-    assert_eq!(world.asked().len(), 5);
+    world.report(1, &down());
+    assert_eq!(world.check_requests().len(), 5);
 }
 
 #[test]
 fn a_round_ends_with_an_opening_and_none_starts_while_a_global_incident_is_open() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.hear(0, &down());
-    world.hear(1, &down());
+    world.advance(secs(30));
+    world.report(0, &down());
+    world.report(1, &down());
     assert!(world.state.round.is_none());
     world.effects.clear();
-    world.hear(2, &down());
-    assert_eq!(world.asked(), []);
+    world.report(2, &down());
+    assert_eq!(world.check_requests(), []);
 }
 
 #[test]
 fn an_older_down_vote_opens_an_incident_only_after_the_round() {
     let mut world = World::up(monitor(3));
-    world.pass_seeing(secs(120), &[down(), Outcome::Up, Outcome::Up]);
-    world.pass(secs(10));
+    world.advance_with(secs(120), &[down(), Outcome::Up, Outcome::Up]);
+    world.advance(secs(10));
     assert_eq!(world.votes(), (1, 2));
-    world.hear(1, &down());
-    world.pass(secs(2));
-    world.hear(1, &down());
+    world.report(1, &down());
+    world.advance(secs(2));
+    world.report(1, &down());
     assert!(
         world
             .state
@@ -149,7 +152,7 @@ fn an_older_down_vote_opens_an_incident_only_after_the_round() {
         None,
         "the older vote must be looked at again"
     );
-    world.pass(ROUND);
+    world.advance(ROUND);
     assert_eq!(
         world.scope(),
         Some(Scope::Global),
@@ -160,61 +163,66 @@ fn an_older_down_vote_opens_an_incident_only_after_the_round() {
 #[test]
 fn a_down_vote_renewed_by_the_round_opens_an_incident_immediately() {
     let mut world = World::up(monitor(3));
-    world.pass_seeing(secs(120), &[down(), Outcome::Up, Outcome::Up]);
-    world.pass(secs(10));
-    world.hear(1, &down());
-    world.pass(secs(1));
-    world.hear(0, &down());
+    world.advance_with(secs(120), &[down(), Outcome::Up, Outcome::Up]);
+    world.advance(secs(10));
+    world.report(1, &down());
+    world.advance(secs(1));
+    world.report(0, &down());
     assert_eq!(
         world.scope(),
         None,
         "its own vote waits for its second look"
     );
-    world.hear(1, &down());
+    world.report(1, &down());
     assert_eq!(world.scope(), Some(Scope::Global));
 }
 
 #[test]
 fn an_older_down_vote_that_the_round_refutes_opens_nothing() {
     let mut world = World::up(monitor(3));
-    world.pass_seeing(secs(120), &[down(), Outcome::Up, Outcome::Up]);
-    world.pass(secs(10));
-    world.hear(1, &down());
-    world.pass(Duration::from_millis(100));
-    world.hear(0, &Outcome::Up);
-    world.pass(secs(1));
-    world.hear(1, &down());
-    world.pass(ROUND);
+    world.advance_with(secs(120), &[down(), Outcome::Up, Outcome::Up]);
+    world.advance(secs(10));
+    world.report(1, &down());
+    world.advance(Duration::from_millis(100));
+    world.report(0, &Outcome::Up);
+    world.advance(secs(1));
+    world.report(1, &down());
+    world.advance(ROUND);
     assert_eq!(world.scope(), None);
 }
 
 #[test]
 fn a_reconnected_agents_result_needs_no_extra_recheck() {
-    let mut world = World::up(with(3, |spec| spec.failures = times(2)));
-    world.pass(secs(10));
-    world.hear(0, &down());
+    let mut world = World::up(monitor_with(3, |spec| spec.failures = times(2)));
+    world.advance(secs(10));
+    world.report(0, &down());
     world.set_status(1, AgentStatus::Lost(world.now));
     world.effects.clear();
     world.set_status(1, AgentStatus::Connected);
     let Some(Effect::CheckNow(check)) = world.effects.pop() else {
         panic!("it is asked")
     };
-    world.hear_run(agent(1, 0), world.now, asked(check.nonce, 0), &down());
-    assert_eq!(world.asked(), []);
+    world.report_run(
+        agent(1, 0),
+        world.now,
+        on_demand_run(check.nonce, 0),
+        &down(),
+    );
+    assert_eq!(world.check_requests(), []);
 }
 
 #[test]
 fn a_reconnecting_agent_joins_the_round() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(10));
+    world.advance(secs(10));
     world.set_status(2, AgentStatus::Lost(world.now));
-    world.hear(0, &down());
+    world.report(0, &down());
     world.effects.clear();
     world.set_status(2, AgentStatus::Connected);
-    assert_eq!(world.asked(), [(2, 0, 1)]);
+    assert_eq!(world.check_requests(), [(2, 0, 1)]);
     world.set_status(1, AgentStatus::Connected);
     assert_eq!(
-        world.asked(),
+        world.check_requests(),
         [(1, 0, 1)],
         "its answer went with the session"
     );
@@ -222,18 +230,18 @@ fn a_reconnecting_agent_joins_the_round() {
 
 #[test]
 fn a_pass_during_an_incident_rechecks_all_down_regions() {
-    let mut world = World::up(with(4, |spec| spec.successes = times(2)));
-    world.pass(secs(30));
-    world.hear(0, &down());
-    world.hear(1, &down());
-    world.hear(2, &down());
-    world.pass(secs(30));
+    let mut world = World::up(monitor_with(4, |spec| spec.successes = times(2)));
+    world.advance(secs(30));
+    world.report(0, &down());
+    world.report(1, &down());
+    world.report(2, &down());
+    world.advance(secs(30));
     world.effects.clear();
-    world.hear(1, &Outcome::Up);
-    assert_eq!(world.asked(), [(0, 0, 2), (2, 0, 2), (1, 1, 2)]);
-    world.hear(2, &Outcome::Up);
+    world.report(1, &Outcome::Up);
+    assert_eq!(world.check_requests(), [(0, 0, 2), (2, 0, 2), (1, 1, 2)]);
+    world.report(2, &Outcome::Up);
     assert_eq!(
-        world.asked(),
+        world.check_requests(),
         [(2, 1, 2)],
         "one at a time; this adds its own second look"
     );
@@ -242,24 +250,24 @@ fn a_pass_during_an_incident_rechecks_all_down_regions() {
 #[test]
 fn a_recovery_without_an_incident_requests_no_checks() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.hear(0, &down());
+    world.advance(secs(30));
+    world.report(0, &down());
     world.effects.clear();
-    world.pass(secs(30));
-    world.hear(0, &Outcome::Up);
-    assert_eq!(world.asked(), []);
+    world.advance(secs(30));
+    world.report(0, &Outcome::Up);
+    assert_eq!(world.check_requests(), []);
 }
 
 #[test]
 fn down_regions_are_polled_with_backoff_for_intervals_above_60_s() {
-    let mut world = World::up(with(3, |spec| spec.interval = secs(3600)));
-    world.all(&down());
+    let mut world = World::up(monitor_with(3, |spec| spec.interval = secs(3600)));
+    world.report_all(&down());
     let began = world.now;
     world.effects.clear();
     let mut requested_at = Vec::new();
     while world.now < began + secs(3000) {
-        world.pass(secs(10));
-        let requests = world.asked();
+        world.advance(secs(10));
+        let requests = world.check_requests();
         if !requests.is_empty() {
             assert_eq!(requests, [(0, 0, 1), (1, 0, 1), (2, 0, 1)]);
             requested_at.push(world.now.since(began).as_secs());
@@ -279,11 +287,11 @@ fn down_regions_are_polled_with_backoff_for_intervals_above_60_s() {
 
 #[test]
 fn down_regions_are_not_polled_for_intervals_up_to_60_s() {
-    let mut world = World::up(with(3, |spec| spec.interval = secs(60)));
-    world.all(&down());
+    let mut world = World::up(monitor_with(3, |spec| spec.interval = secs(60)));
+    world.report_all(&down());
     world.effects.clear();
-    world.pass(secs(120));
-    assert_eq!(world.asked(), []);
+    world.advance(secs(120));
+    assert_eq!(world.check_requests(), []);
 }
 
 #[test]
@@ -291,11 +299,11 @@ fn nonces_are_unique_per_agent() {
     let mut world = World::up(monitor(3));
     let mut seen = std::collections::HashSet::new();
     for _ in 0..20 {
-        world.pass(secs(30));
-        world.hear(0, &down());
-        world.hear(1, &Outcome::Up);
-        world.pass(secs(1));
-        world.hear(0, &Outcome::Up);
+        world.advance(secs(30));
+        world.report(0, &down());
+        world.report(1, &Outcome::Up);
+        world.advance(secs(1));
+        world.report(0, &Outcome::Up);
     }
     for effect in &world.effects {
         if let Effect::CheckNow(check) = effect {
@@ -310,20 +318,20 @@ fn a_failure_after_too_few_successes_is_rechecked() {
     let mut monitor = monitor(1);
     monitor.spec.successes = NonZeroU8::new(3).unwrap();
     let mut world = World::up(monitor);
-    world.pass_seeing(secs(30), &[down()]);
-    world.pass_seeing(secs(30), &[Outcome::Up]);
+    world.advance_with(secs(30), &[down()]);
+    world.advance_with(secs(30), &[Outcome::Up]);
     world.effects.clear();
-    world.hear(0, &down());
-    assert_eq!(world.asked(), [(0, 1, 1)]);
+    world.report(0, &down());
+    assert_eq!(world.check_requests(), [(0, 1, 1)]);
 }
 
 #[test]
 fn an_outage_during_a_round_that_found_nothing_starts_another() {
     let mut world = World::up(monitor(3));
-    world.hear(0, &down());
-    world.pass(secs(1));
-    world.all(&Outcome::Up);
+    world.report(0, &down());
+    world.advance(secs(1));
+    world.report_all(&Outcome::Up);
     world.effects.clear();
-    world.hear(1, &down());
-    assert_eq!(world.asked(), [(0, 0, 1), (2, 0, 1), (1, 1, 1)]);
+    world.report(1, &down());
+    assert_eq!(world.check_requests(), [(0, 0, 1), (2, 0, 1), (1, 1, 1)]);
 }

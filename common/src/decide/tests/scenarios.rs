@@ -19,10 +19,10 @@ const SEEDS: u64 = 120;
 
 /// A deterministic pseudorandom number generator (`SplitMix64`).
 #[derive(Clone)]
-struct Dice(u64);
+struct Rng(u64);
 
-impl Dice {
-    fn roll(&mut self) -> u64 {
+impl Rng {
+    fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;
         z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -31,14 +31,14 @@ impl Dice {
     }
 
     fn below(&mut self, n: u64) -> u64 {
-        self.roll() % n
+        self.next_u64() % n
     }
 
     fn one_in(&mut self, n: u64) -> bool {
         self.below(n) == 0
     }
 
-    fn of<T: Copy>(&mut self, choices: &[T]) -> T {
+    fn choose<T: Copy>(&mut self, choices: &[T]) -> T {
         choices[usize::try_from(self.below(choices.len() as u64)).unwrap()]
     }
 }
@@ -47,7 +47,7 @@ impl Dice {
 #[derive(Debug, Default)]
 struct Coverage(BTreeMap<&'static str, u32>);
 
-const HARD_SPOTS: [&str; 16] = [
+const EDGE_CASES: [&str; 16] = [
     "opened global",
     "opened regional",
     "widened",
@@ -67,26 +67,26 @@ const HARD_SPOTS: [&str; 16] = [
 ];
 
 impl Coverage {
-    fn met(&mut self, case: &'static str) {
+    fn record(&mut self, case: &'static str) {
         *self.0.entry(case).or_default() += 1;
     }
 }
 
 /// The faults that a scenario injects.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Weather {
+enum FaultMode {
     /// Outages in any number of regions, lost results, edits and operator actions.
-    Storm,
+    All,
     /// The target is always up, but the agents of region 0 report false failures.
-    OneRegionLies,
+    OneFaultyRegion,
 }
 
 struct Sim {
     world: World,
-    dice: Dice,
-    weather: Weather,
+    rng: Rng,
+    faults: FaultMode,
     /// Per region, whether the target is down as seen from there.
-    truth: Vec<bool>,
+    target_down: Vec<bool>,
     agents: Vec<SimAgent>,
     queue: BTreeMap<(Time, u64), Event>,
     queued: u64,
@@ -96,16 +96,16 @@ struct Sim {
 }
 
 impl Sim {
-    fn new(seed: u64, faults: Weather) -> Self {
-        let mut rng = Dice(seed);
+    fn new(seed: u64, faults: FaultMode) -> Self {
+        let mut rng = Rng(seed);
         let monitor = Self::monitor(&mut rng, faults);
         let regions = monitor.spec.regions.len();
         let world = World::without_agents(monitor, Durable::default());
         let mut sim = Self {
             world,
-            dice: rng,
-            weather: faults,
-            truth: vec![false; regions],
+            rng,
+            faults,
+            target_down: vec![false; regions],
             agents: Vec::new(),
             queue: BTreeMap::new(),
             queued: 0,
@@ -114,19 +114,19 @@ impl Sim {
             coverage: Coverage::default(),
         };
         for r in 0..regions {
-            let replicas = if sim.dice.one_in(3) { 2 } else { 1 };
+            let replicas = if sim.rng.one_in(3) { 2 } else { 1 };
             for replica in 0..replicas {
                 sim.agents.push(SimAgent::new(agent(r, replica)));
                 let at = sim.agents.len() - 1;
                 sim.connect(at);
-                sim.later(sim.phase(at), Event::Slot(at));
+                sim.schedule(sim.phase(at), Event::Slot(at));
             }
         }
         sim
     }
 
-    fn monitor(rng: &mut Dice, faults: Weather) -> Monitor {
-        let minimum = if faults == Weather::OneRegionLies {
+    fn monitor(rng: &mut Rng, faults: FaultMode) -> Monitor {
+        let minimum = if faults == FaultMode::OneFaultyRegion {
             2
         } else {
             1
@@ -134,13 +134,13 @@ impl Sim {
         let regions = minimum + usize::try_from(rng.below(5)).unwrap();
         let mut monitor = monitor(regions);
         let spec = &mut monitor.spec;
-        spec.interval = secs(rng.of(&[10, 30, 60, 300]));
-        spec.timeout = secs(rng.of(&[2, 5, 10]));
-        spec.failures = NonZeroU8::new(rng.of(&[1, 1, 2, 3])).unwrap();
-        spec.successes = NonZeroU8::new(rng.of(&[1, 1, 2])).unwrap();
-        spec.regional_after = secs(rng.of(&[0, 60, 300]));
+        spec.interval = secs(rng.choose(&[10, 30, 60, 300]));
+        spec.timeout = secs(rng.choose(&[2, 5, 10]));
+        spec.failures = NonZeroU8::new(rng.choose(&[1, 1, 2, 3])).unwrap();
+        spec.successes = NonZeroU8::new(rng.choose(&[1, 1, 2])).unwrap();
+        spec.regional_after = secs(rng.choose(&[0, 60, 300]));
         spec.quorum = match (faults, rng.below(4)) {
-            (Weather::Storm, 0) => Policy::Any,
+            (FaultMode::All, 0) => Policy::Any,
             (_, 1) => Policy::All,
             _ => Policy::Majority,
         };
@@ -149,13 +149,13 @@ impl Sim {
 
     /// Spreads the regions evenly over the interval, with second agents halfway between regions.
     fn phase(&self, at: usize) -> Duration {
-        let regions = u32::try_from(self.truth.len()).unwrap();
+        let regions = u32::try_from(self.target_down.len()).unwrap();
         let replica = u32::from(self.agents[at].id.as_bytes()[1]);
         let rank = u32::try_from(self.agents[at].region()).unwrap();
         self.world.monitor.spec.interval * (rank * 2 + replica) / (regions * 2)
     }
 
-    fn later(&mut self, wait: Duration, event: Event) {
+    fn schedule(&mut self, wait: Duration, event: Event) {
         self.queued += 1;
         self.queue
             .insert((self.world.now + wait, self.queued), event);
@@ -171,22 +171,22 @@ impl Sim {
             let wake = self.world.state.next_wake().filter(|&wake| wake < at);
             if let Some(wake) = wake {
                 // Sometimes skip the timer, as if it were late. The next input must then catch up.
-                let late = !self.healed && self.dice.one_in(4);
+                let late = !self.healed && self.rng.one_in(4);
                 if !late {
                     self.world.now = wake;
-                    self.give(Input::Tick);
+                    self.apply(Input::Tick);
                     continue;
                 }
             }
             let event = self.queue.remove(&(at, n)).unwrap();
             self.world.now = at;
-            self.happen(event);
+            self.handle_event(event);
         }
-        self.world.pass(until.since(self.world.now));
-        self.follow(0);
+        self.world.advance(until.since(self.world.now));
+        self.handle_effects(0);
     }
 
-    fn give(&mut self, input: Input<'_>) {
+    fn apply(&mut self, input: Input<'_>) {
         let round_ran = self.world.state.round.is_some();
         let before = self.world.votes();
         let seen = self.world.effects.len();
@@ -194,27 +194,27 @@ impl Sim {
         let after = self.world.votes();
         let required = self.world.state.rules.quorum.required();
         if round_ran && before.0 + before.1 >= required && after.0 + after.1 < required {
-            self.coverage.met("the floor was lost during a round");
+            self.coverage.record("the floor was lost during a round");
         }
         if round_ran && after.0 < before.0 && after.1 > before.1 {
-            self.coverage.met("a vote turned up during a round");
+            self.coverage.record("a vote turned up during a round");
         }
-        self.follow(seen);
+        self.handle_effects(seen);
     }
 
     /// Executes the effects from index `from`, and verifies incident transitions.
-    fn follow(&mut self, from: usize) {
+    fn handle_effects(&mut self, from: usize) {
         let effects: Vec<Effect> = self.world.effects.drain(from..).collect();
         for effect in effects {
             match effect {
-                Effect::CheckNow(check) => self.asked(&check),
-                Effect::Transition(incident) => self.moved(&incident),
+                Effect::CheckNow(check) => self.handle_request(&check),
+                Effect::Transition(incident) => self.check_transition(&incident),
                 Effect::Warning(_) | Effect::Status { .. } | Effect::Save => {}
             }
         }
     }
 
-    fn moved(&mut self, incident: &Incident) {
+    fn check_transition(&mut self, incident: &Incident) {
         let last = incident.transitions.last().unwrap();
         let case = match (last.kind, incident.scope, incident.resolution) {
             (TransitionKind::Opened, Scope::Global, _) => Some("opened global"),
@@ -224,28 +224,28 @@ impl Sim {
             (_, _, Some(resolution)) => Some(resolution.as_str()),
             (_, _, None) => None,
         };
-        case.into_iter().for_each(|case| self.coverage.met(case));
-        if self.weather == Weather::OneRegionLies && !self.healed {
+        case.into_iter().for_each(|case| self.coverage.record(case));
+        if self.faults == FaultMode::OneFaultyRegion && !self.healed {
             assert_eq!(
                 incident.scope,
                 Scope::Regional,
                 "one region of several paged everybody"
             );
         }
-        self.oracle.judge(&self.world, &self.agents, incident);
+        self.oracle.verify(&self.world, &self.agents, incident);
     }
 }
 
 /// Injects 40 to 119 random faults at random times.
-fn trouble(sim: &mut Sim) {
-    let steps = 40 + sim.dice.below(80);
+fn inject_faults(sim: &mut Sim) {
+    let steps = 40 + sim.rng.below(80);
     for _ in 0..steps {
-        let wait = sim.dice.of(&[1, 5, 20, 60, 200, 700]);
-        let wait = wait * 1000 + sim.dice.below(1000);
+        let wait = sim.rng.choose(&[1, 5, 20, 60, 200, 700]);
+        let wait = wait * 1000 + sim.rng.below(1000);
         sim.run(Duration::from_millis(wait));
-        match sim.weather {
-            Weather::Storm => sim.misfortune(),
-            Weather::OneRegionLies => sim.lie(),
+        match sim.faults {
+            FaultMode::All => sim.inject_any_fault(),
+            FaultMode::OneFaultyRegion => sim.inject_false_failure(),
         }
     }
 }
@@ -256,7 +256,7 @@ fn healed(sim: &mut Sim) {
     sim.world.without_flap_hold();
     sim.heal();
     let rules = sim.world.state.rules.clone();
-    let regions = u32::try_from(sim.truth.len()).unwrap();
+    let regions = u32::try_from(sim.target_down.len()).unwrap();
     // Round-trip network latency, which the rules' time limits exclude.
     let latency = secs(2);
     let closes = rules.interval
@@ -272,7 +272,7 @@ fn healed(sim: &mut Sim) {
         "it must be quiet"
     );
     let down_since = sim.world.now;
-    sim.truth.fill(true);
+    sim.target_down.fill(true);
     let opens = rules.interval / regions
         + rules.timeout
         + rules::round_duration(rules.timeout, rules.failures)
@@ -284,7 +284,7 @@ fn healed(sim: &mut Sim) {
         "down since {down_since}, unseen"
     );
     sim.run(secs(300));
-    sim.truth.fill(false);
+    sim.target_down.fill(false);
     sim.run(closes);
     assert_eq!(
         (sim.world.scope(), sim.world.status()),
@@ -308,10 +308,10 @@ fn healed(sim: &mut Sim) {
     );
 }
 
-fn run(seed: u64, faults: Weather) -> Coverage {
+fn run(seed: u64, faults: FaultMode) -> Coverage {
     println!("seed {seed} {faults:?}");
     let mut sim = Sim::new(seed, faults);
-    trouble(&mut sim);
+    inject_faults(&mut sim);
     healed(&mut sim);
     sim.coverage
 }
@@ -320,12 +320,12 @@ fn run(seed: u64, faults: Weather) -> Coverage {
 fn random_scenarios_preserve_the_invariants_and_cover_the_edge_cases() {
     let mut total = Coverage::default();
     for seed in 0..SEEDS {
-        for (case, n) in run(seed, Weather::Storm).0 {
+        for (case, n) in run(seed, FaultMode::All).0 {
             *total.0.entry(case).or_default() += n;
         }
     }
     println!("{total:#?}");
-    let missed: Vec<_> = HARD_SPOTS
+    let missed: Vec<_> = EDGE_CASES
         .iter()
         .filter(|case| !total.0.contains_key(*case))
         .collect();
@@ -335,6 +335,6 @@ fn random_scenarios_preserve_the_invariants_and_cover_the_edge_cases() {
 #[test]
 fn one_faulty_region_never_opens_a_global_incident() {
     for seed in 1000..1000 + SEEDS / 2 {
-        run(seed, Weather::OneRegionLies);
+        run(seed, FaultMode::OneFaultyRegion);
     }
 }

@@ -4,7 +4,7 @@ use super::*;
 
 const UP: Outcome = Outcome::Up;
 
-fn with(regions: usize, change: impl FnOnce(&mut MonitorSpec)) -> Monitor {
+fn monitor_with(regions: usize, change: impl FnOnce(&mut MonitorSpec)) -> Monitor {
     let mut monitor = monitor(regions);
     change(&mut monitor.spec);
     monitor
@@ -14,10 +14,10 @@ fn with(regions: usize, change: impl FnOnce(&mut MonitorSpec)) -> Monitor {
 fn a_region_that_fails_alone_for_regional_after_is_a_regional_incident_one_severity_lower() {
     let mut world = World::up(monitor(3));
     let began = world.now;
-    world.pass_seeing(secs(300), &[down(), UP, UP]);
+    world.advance_with(secs(300), &[down(), UP, UP]);
     assert_eq!(world.scope(), None);
     world.effects.clear();
-    world.hear(0, &down());
+    world.report(0, &down());
     assert_eq!(world.scope(), Some(Scope::Regional));
     let incident = world.last_incident();
     assert_eq!(incident.severity, Severity::Warning);
@@ -34,31 +34,31 @@ fn a_region_that_fails_alone_for_regional_after_is_a_regional_incident_one_sever
 
 #[test]
 fn a_failing_region_is_rechecked_at_regional_after() {
-    let mut world = World::up(with(3, |spec| spec.interval = secs(3600)));
-    world.pass(secs(60));
-    world.hear(0, &down());
-    world.pass(secs(1));
-    world.hear(0, &down());
+    let mut world = World::up(monitor_with(3, |spec| spec.interval = secs(3600)));
+    world.advance(secs(60));
+    world.report(0, &down());
+    world.advance(secs(1));
+    world.report(0, &down());
     world.effects.clear();
-    world.pass(secs(298));
-    assert_eq!(world.asked(), []);
-    world.pass(secs(1));
-    assert_eq!(world.asked(), [(0, 0, 1)]);
+    world.advance(secs(298));
+    assert_eq!(world.check_requests(), []);
+    world.advance(secs(1));
+    assert_eq!(world.check_requests(), [(0, 0, 1)]);
     assert_eq!(world.scope(), None, "it must still be down then");
-    world.pass(Duration::from_millis(50));
-    world.hear(0, &down());
+    world.advance(Duration::from_millis(50));
+    world.report(0, &down());
     assert_eq!(world.scope(), Some(Scope::Regional));
 }
 
 #[test]
 fn a_pass_restarts_regional_after() {
     let mut world = World::up(monitor(3));
-    world.pass_seeing(secs(270), &[down(), UP, UP]);
-    world.hear(0, &UP);
-    world.pass(secs(1));
-    world.pass_seeing(secs(300), &[down(), UP, UP]);
+    world.advance_with(secs(270), &[down(), UP, UP]);
+    world.report(0, &UP);
+    world.advance(secs(1));
+    world.advance_with(secs(300), &[down(), UP, UP]);
     assert_eq!(world.scope(), None);
-    world.hear(0, &down());
+    world.report(0, &down());
     assert_eq!(world.scope(), Some(Scope::Regional));
 }
 
@@ -66,11 +66,11 @@ fn a_pass_restarts_regional_after() {
 fn a_regional_incident_lists_every_region_that_failed_for_regional_after() {
     let mut world = World::up(monitor(5));
     world.save(|monitor| monitor.spec.quorum = Policy::All);
-    world.pass_seeing(secs(300), &[UP, down(), UP, down(), UP]);
-    world.hear(1, &down());
-    world.hear(3, &down());
+    world.advance_with(secs(300), &[UP, down(), UP, down(), UP]);
+    world.report(1, &down());
+    world.report(3, &down());
     assert_eq!(
-        (world.scope(), world.named()),
+        (world.scope(), world.affected()),
         (Some(Scope::Regional), vec![1, 3])
     );
 }
@@ -80,10 +80,10 @@ fn no_regional_incident_opens_with_too_few_votes() {
     let mut world = World::up(monitor(3));
     world.set_status(1, AgentStatus::Revoked);
     world.set_status(2, AgentStatus::Revoked);
-    world.pass_seeing(secs(900), &[down()]);
+    world.advance_with(secs(900), &[down()]);
     assert_eq!((world.votes(), world.scope()), ((1, 0), None));
     world.set_status(1, AgentStatus::Connected);
-    world.hear(1, &UP);
+    world.report(1, &UP);
     assert_eq!(
         world.scope(),
         Some(Scope::Regional),
@@ -93,12 +93,12 @@ fn no_regional_incident_opens_with_too_few_votes() {
 
 #[test]
 fn where_one_region_is_a_quorum_or_regional_after_is_zero_nothing_is_regional() {
-    let off = with(3, |spec| spec.regional_after = secs(0));
+    let off = monitor_with(3, |spec| spec.regional_after = secs(0));
     let mut world = World::up(off);
-    world.pass_seeing(secs(3600), &[down(), UP, UP]);
+    world.advance_with(secs(3600), &[down(), UP, UP]);
     assert_eq!(world.scope(), None);
-    let mut world = World::up(with(3, |spec| spec.quorum = Policy::Any));
-    world.pass_seeing(secs(60), &[down(), UP, UP]);
+    let mut world = World::up(monitor_with(3, |spec| spec.quorum = Policy::Any));
+    world.advance_with(secs(60), &[down(), UP, UP]);
     assert_eq!(world.scope(), Some(Scope::Global));
 }
 
@@ -113,17 +113,17 @@ fn a_regional_incident_widens_on_k_confirmed_down_votes() {
         ))
         .unwrap();
     world.effects.clear();
-    world.pass(secs(10));
+    world.advance(secs(10));
     let began = world.now;
-    world.hear(1, &down());
-    world.hear(0, &down());
+    world.report(1, &down());
+    world.report(0, &down());
     assert_eq!(
         world.scope(),
         Some(Scope::Regional),
         "the second vote is not confirmed yet"
     );
-    world.pass(secs(1));
-    world.hear(1, &down());
+    world.advance(secs(1));
+    world.report(1, &down());
     let incident = world.last_incident();
     assert_eq!(world.transitions(), [TransitionKind::Widened]);
     assert_eq!(
@@ -146,25 +146,25 @@ fn a_regional_incident_widens_on_k_confirmed_down_votes() {
         Some(began),
         "the first region failed for long"
     );
-    assert_eq!(world.named(), [0, 1]);
+    assert_eq!(world.affected(), [0, 1]);
     assert_eq!(world.status(), Status::Down);
 }
 
 #[test]
 fn a_region_becomes_affected_when_its_down_vote_is_confirmed() {
-    let mut world = World::up(with(5, |spec| spec.regional_after = secs(60)));
-    world.pass_seeing(secs(90), &[down(), UP, UP, UP, UP]);
+    let mut world = World::up(monitor_with(5, |spec| spec.regional_after = secs(60)));
+    world.advance_with(secs(90), &[down(), UP, UP, UP, UP]);
     assert_eq!(
-        (world.scope(), world.named()),
+        (world.scope(), world.affected()),
         (Some(Scope::Regional), vec![0])
     );
     world.effects.clear();
-    world.pass(secs(75));
-    world.pass_seeing(secs(30), &[down(), UP, UP, UP, down()]);
-    assert_eq!(world.named(), [0]);
+    world.advance(secs(75));
+    world.advance_with(secs(30), &[down(), UP, UP, UP, down()]);
+    assert_eq!(world.affected(), [0]);
     world.effects.clear();
-    world.hear(4, &down());
-    assert_eq!(world.named(), [0, 4]);
+    world.report(4, &down());
+    assert_eq!(world.affected(), [0, 4]);
     assert!(world.effects.contains(&Effect::Save), "it must last");
     assert_eq!(world.transitions(), []);
 }
@@ -172,9 +172,9 @@ fn a_region_becomes_affected_when_its_down_vote_is_confirmed() {
 #[test]
 fn a_global_incident_narrows_when_refuted_for_60_s() {
     let mut world = World::global();
-    world.pass(secs(10));
+    world.advance(secs(10));
     let refuted = world.now;
-    world.hear(1, &UP);
+    world.report(1, &UP);
     world
         .on(Input::Action(
             "ann".into(),
@@ -182,12 +182,12 @@ fn a_global_incident_narrows_when_refuted_for_60_s() {
         ))
         .unwrap();
     world.effects.clear();
-    world.pass(secs(59));
+    world.advance(secs(59));
     assert_eq!(world.scope(), Some(Scope::Global));
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.transitions(), [TransitionKind::Narrowed]);
     assert_eq!(
-        (world.scope(), world.named()),
+        (world.scope(), world.affected()),
         (Some(Scope::Regional), vec![0])
     );
     let incident = world.state.incident().unwrap();
@@ -201,37 +201,37 @@ fn a_global_incident_narrows_when_refuted_for_60_s() {
 #[test]
 fn an_incident_refuted_for_less_than_60_s_stays_global() {
     let mut world = World::global();
-    world.pass(secs(10));
-    world.hear(1, &UP);
-    world.pass(secs(30));
+    world.advance(secs(10));
+    world.report(1, &UP);
+    world.advance(secs(30));
     for (r, outcome) in [(0, down()), (1, down()), (2, UP)] {
-        world.hear(r, &outcome);
+        world.report(r, &outcome);
     }
-    world.pass(secs(29));
-    world.hear(1, &UP);
-    world.pass(secs(2));
+    world.advance(secs(29));
+    world.report(1, &UP);
+    world.advance(secs(2));
     assert_eq!(world.scope(), Some(Scope::Global), "the 60 s begin anew");
 }
 
 #[test]
 fn narrowing_keeps_down_regions_and_affected_regions_without_a_vote() {
     let mut world = World::up(monitor(5));
-    world.pass(secs(30));
+    world.advance(secs(30));
     for r in 0..4 {
-        world.hear(r, &down());
+        world.report(r, &down());
     }
-    world.hear(4, &UP);
-    assert_eq!(world.named(), [0, 1, 2, 3]);
+    world.report(4, &UP);
+    assert_eq!(world.affected(), [0, 1, 2, 3]);
     world.set_status(0, AgentStatus::Revoked);
     for _ in 0..3 {
-        world.pass(secs(30));
-        world.hear(1, &UP);
-        world.hear(2, &UP);
-        world.hear(3, &down());
-        world.hear(4, &UP);
+        world.advance(secs(30));
+        world.report(1, &UP);
+        world.report(2, &UP);
+        world.report(3, &down());
+        world.report(4, &UP);
     }
     assert_eq!(
-        (world.scope(), world.named()),
+        (world.scope(), world.affected()),
         (Some(Scope::Regional), vec![0, 3])
     );
 }
@@ -239,22 +239,22 @@ fn narrowing_keeps_down_regions_and_affected_regions_without_a_vote() {
 #[test]
 fn narrowing_drops_a_region_that_recovered_before_it_stopped_reporting() {
     let mut world = World::up(monitor(5));
-    world.pass(secs(30));
+    world.advance(secs(30));
     for r in 0..4 {
-        world.hear(r, &down());
+        world.report(r, &down());
     }
-    world.pass(secs(1));
-    world.hear(0, &UP);
+    world.advance(secs(1));
+    world.report(0, &UP);
     world.set_status(0, AgentStatus::Revoked);
-    world.hear(4, &UP);
+    world.report(4, &UP);
     for _ in 0..3 {
-        world.pass(secs(30));
+        world.advance(secs(30));
         for (r, outcome) in [(1, UP), (2, UP), (3, down()), (4, UP)] {
-            world.hear(r, &outcome);
+            world.report(r, &outcome);
         }
     }
     assert_eq!(
-        (world.scope(), world.named()),
+        (world.scope(), world.affected()),
         (Some(Scope::Regional), vec![3])
     );
 }
@@ -262,7 +262,7 @@ fn narrowing_drops_a_region_that_recovered_before_it_stopped_reporting() {
 #[test]
 fn sixty_failed_checks_cause_one_incident_with_one_transition() {
     let mut world = World::up(monitor(3));
-    world.pass_seeing(secs(1800), &[down(), down(), down()]);
+    world.advance_with(secs(1800), &[down(), down(), down()]);
     assert_eq!(world.transitions(), [TransitionKind::Opened]);
 }
 
@@ -270,11 +270,11 @@ fn sixty_failed_checks_cause_one_incident_with_one_transition() {
 fn consecutive_incidents_have_distinct_ids() {
     let mut world = World::global();
     let first = world.state.incident().unwrap().id;
-    world.pass(secs(1));
-    world.all(&UP);
+    world.advance(secs(1));
+    world.report_all(&UP);
     assert_eq!(world.scope(), None);
-    world.pass(secs(30));
-    world.all(&down());
+    world.advance(secs(30));
+    world.report_all(&down());
     assert_ne!(world.state.incident().unwrap().id, first);
     assert_eq!(world.state.durable().incidents.generation, 2);
 }

@@ -17,18 +17,18 @@ fn current(world: &World) -> Option<Vec<usize>> {
 #[test]
 fn a_region_that_responds_after_the_incident_opened_is_added_and_saved() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.hear(0, &down());
-    world.hear(1, &down());
+    world.advance(secs(30));
+    world.report(0, &down());
+    world.report(1, &down());
     assert_eq!(current(&world), None);
     world.effects.clear();
-    world.hear(2, &Outcome::Up);
+    world.report(2, &Outcome::Up);
     assert_eq!(current(&world), Some(vec![2, 1]));
     assert!(world.effects.contains(&Effect::Save));
     assert!(world.state.take_reason_change());
 
-    world.pass(secs(1));
-    world.hear(2, &down());
+    world.advance(secs(1));
+    world.report(2, &down());
     assert_eq!(current(&world), None);
 }
 
@@ -36,13 +36,13 @@ fn a_region_that_responds_after_the_incident_opened_is_added_and_saved() {
 fn a_recovery_neither_creates_nor_replaces_a_comparison() {
     for (third, expected) in [(down(), None), (Outcome::Up, Some(vec![2, 1]))] {
         let mut world = World::up(monitor(3));
-        world.pass(secs(30));
-        world.pass_seeing(secs(60), &[down(), down(), third]);
-        world.hear(0, &Outcome::Up);
-        world.pass(secs(1));
-        world.hear(1, &down());
-        world.pass(secs(1));
-        world.all(&Outcome::Up);
+        world.advance(secs(30));
+        world.advance_with(secs(60), &[down(), down(), third]);
+        world.report(0, &Outcome::Up);
+        world.advance(secs(1));
+        world.report(1, &down());
+        world.advance(secs(1));
+        world.report_all(&Outcome::Up);
         let incident = world.last_incident();
         assert!(!incident.is_open());
         assert_eq!(groups(&incident), expected);
@@ -52,9 +52,9 @@ fn a_recovery_neither_creates_nor_replaces_a_comparison() {
 #[test]
 fn a_lasting_partial_recovery_is_recorded() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.pass_seeing(secs(60), &[down(), down(), down()]);
-    world.pass_seeing(secs(90), &[down(), down(), Outcome::Up]);
+    world.advance(secs(30));
+    world.advance_with(secs(60), &[down(), down(), down()]);
+    world.advance_with(secs(90), &[down(), down(), Outcome::Up]);
     assert_eq!(current(&world), Some(vec![2, 1]));
 }
 
@@ -63,7 +63,7 @@ fn a_region_whose_failure_keeps_changing_causes_few_commits() {
     let mut world = World::global();
     for code in [ReasonCode::TcpRefused, ReasonCode::TlsHandshake].repeat(20) {
         let third = Outcome::Down(Reason::new(code, code.to_string()));
-        world.pass_seeing(secs(90), &[down(), down(), third]);
+        world.advance_with(secs(90), &[down(), down(), third]);
         let comparison = world.state.incident().unwrap().comparison().unwrap();
         assert_eq!(comparison.rows[0].cells[1].values[0].text, code.to_string());
     }
@@ -75,8 +75,8 @@ fn a_region_whose_failure_keeps_changing_causes_few_commits() {
 #[test]
 fn the_comparison_of_a_regional_incident_is_kept_when_all_regions_fail() {
     let mut world = World::regional();
-    world.pass(secs(1));
-    world.pass_seeing(secs(90), &[down(), down(), down()]);
+    world.advance(secs(1));
+    world.advance_with(secs(90), &[down(), down(), down()]);
     let comparison = world.state.incident().unwrap().comparison().unwrap();
     assert!(comparison.is_superseded);
     assert_eq!(comparison.groups[0].regions, [region(0)]);
@@ -86,7 +86,7 @@ fn the_comparison_of_a_regional_incident_is_kept_when_all_regions_fail() {
 fn the_latest_trace_of_a_steadily_healthy_region_is_compared() {
     let mut world = World::up(monitor(3));
     for status in [201, 202] {
-        world.pass(secs(1));
+        world.advance(secs(1));
         let mut result = world.result(agent(2, 0), world.now, Run::Slot(world.now), &Outcome::Up);
         result.trace = Some(Arc::new(CheckTrace {
             status: Some(status),
@@ -94,8 +94,8 @@ fn the_latest_trace_of_a_steadily_healthy_region_is_compared() {
         }));
         world.on(Input::Result(&result)).unwrap();
     }
-    world.hear(0, &down());
-    world.hear(1, &down());
+    world.report(0, &down());
+    world.report(1, &down());
     let comparison = world.state.incident().unwrap().comparison().unwrap();
     let status = comparison
         .rows

@@ -21,16 +21,16 @@ fn a_restart_of_a_healthy_monitor_publishes_nothing() {
         world.summary(r, &UP, 10, 40, 1200, None);
     }
     assert_eq!(world.status(), Status::Up);
-    assert_eq!(world.asked(), []);
-    world.pass_seeing(secs(300), &[UP, UP, UP]);
+    assert_eq!(world.check_requests(), []);
+    world.advance_with(secs(300), &[UP, UP, UP]);
     assert_eq!(world.transitions(), []);
 }
 
 #[test]
 fn a_restart_during_an_incident_sends_no_second_page() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.all(&down());
+    world.advance(secs(30));
+    world.report_all(&down());
     let open = world.state.incident().unwrap().clone();
     restarted(&mut world);
     assert_eq!(world.state.incident(), Some(&open));
@@ -39,7 +39,7 @@ fn a_restart_during_an_incident_sends_no_second_page() {
         world.summary(r, &down(), 10, 3, 70, Some(90));
     }
     assert_eq!(world.status(), Status::Down);
-    world.pass_seeing(secs(300), &[down(), down(), down()]);
+    world.advance_with(secs(300), &[down(), down(), down()]);
     assert_eq!(world.transitions(), []);
     assert_eq!(world.state.incident().unwrap().id, open.id);
 }
@@ -47,20 +47,20 @@ fn a_restart_during_an_incident_sends_no_second_page() {
 #[test]
 fn restored_votes_are_rechecked_during_an_incident() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.all(&down());
+    world.advance(secs(30));
+    world.report_all(&down());
     restarted(&mut world);
     for r in 0..3 {
         world.summary(r, &UP, 10, 3, 70, Some(90));
-        assert_eq!(world.asked(), [(r, 0, 1)]);
+        assert_eq!(world.check_requests(), [(r, 0, 1)]);
     }
 }
 
 #[test]
 fn up_votes_from_summaries_close_nothing_until_live_results_renew_them() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.all(&down());
+    world.advance(secs(30));
+    world.report_all(&down());
     restarted(&mut world);
     for r in 0..3 {
         world.summary(r, &UP, 10, 3, 70, Some(90));
@@ -69,15 +69,15 @@ fn up_votes_from_summaries_close_nothing_until_live_results_renew_them() {
         (world.votes(), world.scope()),
         ((0, 3), Some(Scope::Global))
     );
-    world.pass(secs(1));
-    world.hear(0, &UP);
-    world.hear(1, &UP);
+    world.advance(secs(1));
+    world.report(0, &UP);
+    world.report(1, &UP);
     assert_eq!(
         world.scope(),
         Some(Scope::Global),
         "the third region is named too"
     );
-    world.hear(2, &UP);
+    world.report(2, &UP);
     let incident = world.last_incident();
     assert_eq!(incident.resolution, Some(Resolution::Recovered));
     let first_up = world.now - secs(1) - secs(70);
@@ -92,11 +92,11 @@ fn down_votes_from_summaries_open_nothing_until_live_results_renew_them() {
         world.summary(r, &down(), 10, 5, 130, Some(160));
     }
     assert_eq!((world.votes(), world.scope()), ((3, 0), None));
-    world.pass(secs(20));
+    world.advance(secs(20));
     assert_eq!(world.scope(), None, "nor after the round");
-    world.hear(0, &down());
+    world.report(0, &down());
     assert_eq!(world.scope(), None);
-    world.hear(1, &down());
+    world.report(1, &down());
     assert_eq!(world.scope(), Some(Scope::Global));
     let incident = world.state.incident().unwrap();
     assert_eq!(
@@ -111,57 +111,57 @@ fn a_vote_that_turned_down_by_a_summary_starts_a_round() {
     let mut world = World::up(monitor(3));
     restarted(&mut world);
     world.summary(1, &down(), 5, 2, 35, Some(65));
-    assert_eq!(world.asked(), [(0, 0, 1), (2, 0, 1), (1, 1, 1)]);
+    assert_eq!(world.check_requests(), [(0, 0, 1), (2, 0, 1), (1, 1, 1)]);
     world.summary(2, &down(), 5, 2, 35, Some(65));
-    assert_eq!(world.asked(), [(2, 1, 1)], "the second joins it");
+    assert_eq!(world.check_requests(), [(2, 1, 1)], "the second joins it");
 }
 
 #[test]
 fn a_reconnect_is_treated_as_a_restart() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(20));
+    world.advance(secs(20));
     world.set_status(0, AgentStatus::Lost(world.now));
     world.set_status(1, AgentStatus::Lost(world.now));
-    world.pass(secs(20));
+    world.advance(secs(20));
     for r in 0..2 {
         world.set_status(r, AgentStatus::Connected);
         world.summary(r, &down(), 3, 2, 10, Some(40));
     }
     assert_eq!((world.votes(), world.scope()), ((2, 1), None));
-    world.pass(secs(1));
-    world.hear(0, &down());
-    world.hear(1, &down());
+    world.advance(secs(1));
+    world.report(0, &down());
+    world.report(1, &down());
     assert_eq!(world.scope(), Some(Scope::Global));
 }
 
 #[test]
 fn a_vote_from_before_a_reconnect_opens_nothing_until_it_is_renewed() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.hear(0, &down());
-    world.pass(secs(5));
+    world.advance(secs(30));
+    world.report(0, &down());
+    world.advance(secs(5));
     world.set_status(0, AgentStatus::Connected);
     world.summary(0, &down(), 5, 1, 5, Some(35));
     assert_eq!(world.votes(), (1, 2), "it still counts");
-    assert!(world.asked().contains(&(0, 0, 1)));
-    world.hear(1, &down());
+    assert!(world.check_requests().contains(&(0, 0, 1)));
+    world.report(1, &down());
     assert_eq!(world.scope(), None);
-    world.hear(0, &down());
+    world.report(0, &down());
     assert_eq!(world.scope(), Some(Scope::Global));
 }
 
 #[test]
 fn a_summary_older_than_a_live_result_is_ignored() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.hear(0, &UP);
+    world.advance(secs(30));
+    world.report(0, &UP);
     world.summary(0, &down(), 20, 3, 80, Some(100));
     assert_eq!((world.votes(), world.effects.len()), ((0, 3), 0));
 }
 
 #[test]
 fn a_summary_with_another_check_hash_is_ignored() {
-    let mut world = World::silent(monitor(1));
+    let mut world = World::without_results(monitor(1));
     let entry = SummaryEntry {
         monitor: world.monitor.id,
         meaning: vigilmon_model::monitor::Meaning(world.state.rules.check_hash.0 ^ 1),
@@ -182,9 +182,9 @@ fn a_summary_with_another_check_hash_is_ignored() {
 
 #[test]
 fn a_summary_older_than_the_window_is_no_vote_and_starts_no_round() {
-    let mut world = World::silent(monitor(3));
+    let mut world = World::without_results(monitor(3));
     world.summary(0, &down(), 75, 9, 300, None);
-    assert_eq!((world.votes(), world.asked()), ((0, 0), vec![]));
+    assert_eq!((world.votes(), world.check_requests()), ((0, 0), vec![]));
 }
 
 #[test]
@@ -201,9 +201,9 @@ fn a_regional_incident_does_not_open_by_a_summary_alone() {
     world.summary(0, &down(), 5, 40, 1200, Some(1230));
     world.summary(1, &UP, 5, 40, 1200, None);
     world.summary(2, &UP, 5, 40, 1200, None);
-    world.pass(secs(20));
+    world.advance(secs(20));
     assert_eq!(world.scope(), None);
-    world.hear(0, &down());
+    world.report(0, &down());
     assert_eq!(world.scope(), Some(Scope::Regional));
 }
 
@@ -211,7 +211,7 @@ fn a_regional_incident_does_not_open_by_a_summary_alone() {
 fn a_short_streak_in_a_summary_keeps_the_presumed_vote() {
     let mut three = monitor(3);
     three.spec.failures = NonZeroU8::new(3).unwrap();
-    let mut world = World::silent(three);
+    let mut world = World::without_results(three);
     world.summary(0, &down(), 5, 2, 35, Some(65));
     assert_eq!(world.votes(), (0, 1), "it voted Up before");
     world.summary(1, &down(), 5, 2, 35, None);
@@ -225,27 +225,27 @@ fn the_presumed_vote_of_an_affected_region_is_down() {
     let mut two = monitor(3);
     two.spec.successes = NonZeroU8::new(2).unwrap();
     let mut world = World::up(two);
-    world.pass(secs(30));
-    world.all(&down());
+    world.advance(secs(30));
+    world.report_all(&down());
     restarted(&mut world);
     world.summary(0, &UP, 5, 1, 5, Some(35));
     assert_eq!(world.votes(), (1, 0));
 }
 
 #[test]
-fn loss_of_the_monitoring_itself_opens_nothing_afterwards() {
+fn disconnecting_all_agents_opens_no_incident() {
     let mut world = World::up(monitor(3));
     for r in 0..3 {
         world.set_status(r, AgentStatus::Lost(world.now));
     }
-    world.pass(secs(3600));
+    world.advance(secs(3600));
     assert_eq!(world.status(), Status::Unknown);
     for r in 0..3 {
         world.set_status(r, AgentStatus::Connected);
         world.summary(r, &UP, 20, 100, 3000, Some(3100));
     }
-    world.pass(secs(10));
-    world.pass_seeing(secs(600), &[UP, UP, UP]);
+    world.advance(secs(10));
+    world.advance_with(secs(600), &[UP, UP, UP]);
     assert_eq!((world.status(), world.transitions()), (Status::Up, vec![]));
 }
 
@@ -256,12 +256,12 @@ fn a_down_result_does_not_renew_an_up_vote() {
     let mut two = monitor(1);
     two.spec.failures = NonZeroU8::new(2).unwrap();
     let mut world = World::up(two);
-    world.pass_seeing(secs(60), &[down()]);
+    world.advance_with(secs(60), &[down()]);
     assert_eq!(world.scope(), Some(Scope::Global));
     restarted(&mut world);
     world.summary(0, &UP, 10, 3, 70, Some(90));
-    world.pass(secs(1));
-    world.hear(0, &down());
+    world.advance(secs(1));
+    world.report(0, &down());
     assert_eq!(
         (world.votes(), world.scope()),
         ((0, 1), Some(Scope::Global))
@@ -272,25 +272,25 @@ fn a_down_result_does_not_renew_an_up_vote() {
 #[test]
 fn an_incident_narrows_to_no_fewer_than_the_regions_that_did_not_vote_up_live() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.all(&down());
+    world.advance(secs(30));
+    world.report_all(&down());
     restarted(&mut world);
     world.summary(0, &UP, 1, 2, 40, Some(70));
     for _ in 0..4 {
-        world.pass(secs(20));
-        world.hear(1, &UP);
-        world.hear(2, &UP);
+        world.advance(secs(20));
+        world.report(1, &UP);
+        world.report(2, &UP);
     }
     assert_eq!(
-        (world.scope(), world.named()),
+        (world.scope(), world.affected()),
         (Some(Scope::Regional), vec![0])
     );
 }
 
 /// Applies earlier results again, as the coordinator does on startup.
-fn again(world: &mut World, history: &[(usize, Time, Outcome)]) {
+fn replay_results(world: &mut World, history: &[(usize, Time, Outcome)]) {
     for (r, started, outcome) in history {
-        world.hear_run(agent(*r, 0), *started, Run::Slot(*started), outcome);
+        world.report_run(agent(*r, 0), *started, Run::Slot(*started), outcome);
     }
 }
 
@@ -298,23 +298,23 @@ fn again(world: &mut World, history: &[(usize, Time, Outcome)]) {
 /// them opened a second one.
 #[test]
 fn already_evaluated_results_neither_close_nor_open_an_incident() {
-    let mut world = World::silent(monitor(3));
+    let mut world = World::without_results(monitor(3));
     let mut history = Vec::new();
     for outcome in [UP, down(), UP] {
         for r in 0..3 {
             history.push((r, world.now, outcome.clone()));
-            world.hear(r, &outcome);
-            world.pass(Duration::from_millis(10));
+            world.report(r, &outcome);
+            world.advance(Duration::from_millis(10));
         }
         let open = world.state.incident().cloned();
         restarted(&mut world);
-        again(&mut world, &history);
+        replay_results(&mut world, &history);
         assert_eq!(world.transitions(), [], "after {outcome:?}");
         assert_eq!(world.state.incident(), open.as_ref());
         for r in 0..3 {
             world.summary(r, &outcome, 1, 1, 1, None);
         }
-        world.pass(secs(30));
+        world.advance(secs(30));
         world.effects.clear();
     }
     assert_eq!(world.scope(), None);
@@ -323,7 +323,7 @@ fn already_evaluated_results_neither_close_nor_open_an_incident() {
 #[test]
 fn a_restart_preserves_the_status_and_its_start_time() {
     let mut world = World::up(monitor(3));
-    world.pass_seeing(secs(600), &[UP, UP, UP]);
+    world.advance_with(secs(600), &[UP, UP, UP]);
     let before = world.state.status_summary();
     restarted(&mut world);
     assert_eq!(world.status(), Status::Unknown);
@@ -339,7 +339,7 @@ fn a_restart_preserves_the_time_of_a_pause() {
     let mut world = World::up(monitor(3));
     world.save(|monitor| monitor.paused = true);
     let before = world.state.status_summary();
-    world.pass(secs(600));
+    world.advance(secs(600));
     world.restart();
     assert_eq!(world.state.status_summary(), before);
 }
@@ -348,15 +348,15 @@ fn a_restart_preserves_the_time_of_a_pause() {
 fn one_result_after_a_restart_does_not_change_the_degraded_state() {
     for (before, seen) in [(UP, degraded()), (degraded(), UP)] {
         let mut world = World::up(monitor(3));
-        world.pass_seeing(secs(120), &[before.clone(), before.clone(), before]);
+        world.advance_with(secs(120), &[before.clone(), before.clone(), before]);
         let status = world.status();
         restarted(&mut world);
         for r in 0..3 {
             world.summary(r, &seen, 1, 1, 1, None);
         }
         assert_eq!(world.status(), status);
-        world.pass(secs(30));
-        world.all(&seen);
+        world.advance(secs(30));
+        world.report_all(&seen);
         assert_ne!(world.status(), status, "the second in a row");
     }
 }
@@ -364,58 +364,58 @@ fn one_result_after_a_restart_does_not_change_the_degraded_state() {
 #[test]
 fn a_restart_preserves_the_recovered_regions() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.all(&down());
-    world.pass(secs(30));
-    world.hear(0, &UP);
+    world.advance(secs(30));
+    world.report_all(&down());
+    world.advance(secs(30));
+    world.report(0, &UP);
     assert!(world.effects.contains(&Effect::Save));
     world.restart();
     world.set_status(1, AgentStatus::Connected);
     world.set_status(2, AgentStatus::Connected);
-    world.pass_seeing_from(secs(120), &[(1, UP), (2, UP)]);
+    world.advance_with_regions(secs(120), &[(1, UP), (2, UP)]);
     let incident = world.last_incident();
     assert_eq!(incident.resolution, Some(Resolution::Recovered));
 }
 
 #[test]
 fn only_its_own_successor_ends_the_vote_of_an_agent_that_is_no_longer_assigned() {
-    let mut world = World::silent(monitor(3));
+    let mut world = World::without_results(monitor(3));
     world.set_agent_status(agent(0, 1), AgentStatus::Connected);
-    world.all(&UP);
-    world.hear_agent(agent(0, 1), &UP);
+    world.report_all(&UP);
+    world.report_from(agent(0, 1), &UP);
     world.set_status(0, AgentStatus::Unassigned);
     world.set_agent_status(agent(0, 2), AgentStatus::Connected);
-    world.pass(secs(1));
-    world.hear_agent(agent(0, 1), &UP);
+    world.advance(secs(1));
+    world.report_from(agent(0, 1), &UP);
     assert_eq!(world.state.voters_in(0).count(), 3);
-    world.hear_agent(agent(0, 2), &inconclusive());
+    world.report_from(agent(0, 2), &inconclusive());
     assert_eq!(world.state.voters_in(0).count(), 3);
-    world.hear_agent(agent(0, 2), &UP);
+    world.report_from(agent(0, 2), &UP);
     assert_eq!(world.state.voters_in(0).count(), 2);
 }
 
 #[test]
 fn an_agent_without_successor_stops_counting_when_its_vote_is_stale() {
-    let mut world = World::silent(monitor(3));
+    let mut world = World::without_results(monitor(3));
     world.set_agent_status(agent(0, 1), AgentStatus::Connected);
-    world.all(&UP);
-    world.hear_agent(agent(0, 1), &UP);
+    world.report_all(&UP);
+    world.report_from(agent(0, 1), &UP);
     world.set_status(0, AgentStatus::Unassigned);
-    world.pass(secs(74));
+    world.advance(secs(74));
     assert_eq!(world.state.voters_in(0).count(), 2);
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.state.voters_in(0).count(), 1);
 }
 
 #[test]
 fn reconnecting_agents_recheck_while_a_region_fails() {
     let mut world = World::up(monitor(3));
-    world.pass_seeing(secs(60), &[down(), UP, UP]);
+    world.advance_with(secs(60), &[down(), UP, UP]);
     world.effects.clear();
     world.set_status(1, AgentStatus::Connected);
     world.effects.clear();
     world.summary(1, &UP, 30, 5, 90, None);
-    assert_eq!(world.asked(), [(1, 0, 1)]);
+    assert_eq!(world.check_requests(), [(1, 0, 1)]);
 }
 
 #[test]
@@ -425,12 +425,12 @@ fn a_restart_preserves_the_up_time_of_a_rarely_checked_monitor() {
     let mut world = World::up(monitor);
     let before = world.state.status_summary();
     restarted(&mut world);
-    world.pass(secs(1200));
+    world.advance(secs(1200));
     assert_eq!(world.status(), Status::Unknown);
-    world.all(&UP);
+    world.report_all(&UP);
     assert_eq!(world.state.status_summary(), before);
-    world.pass(secs(7300));
-    world.all(&UP);
+    world.advance(secs(7300));
+    world.report_all(&UP);
     assert_ne!(
         world.state.status_summary(),
         before,

@@ -7,11 +7,11 @@ const UP: Outcome = Outcome::Up;
 #[test]
 fn an_incident_starts_with_the_earliest_streak_of_the_deciding_regions() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
+    world.advance(secs(30));
     let first = world.now;
-    world.hear(1, &down());
-    world.pass(secs(4));
-    world.hear(2, &down());
+    world.report(1, &down());
+    world.advance(secs(4));
+    world.report(2, &down());
     let incident = world.state.incident().unwrap();
     assert_eq!(
         (incident.started_at, incident.decided_at),
@@ -23,12 +23,12 @@ fn an_incident_starts_with_the_earliest_streak_of_the_deciding_regions() {
 fn a_region_that_has_failed_for_days_does_not_backdate_an_outage() {
     let mut world = World::up(monitor(3));
     world.save(|monitor| monitor.spec.regional_after = secs(0));
-    world.pass_seeing(secs(7200), &[down(), UP, UP]);
+    world.advance_with(secs(7200), &[down(), UP, UP]);
     let began = world.now;
-    world.hear(1, &down());
-    world.pass(secs(1));
-    world.hear(0, &down());
-    world.hear(1, &down());
+    world.report(1, &down());
+    world.advance(secs(1));
+    world.report(0, &down());
+    world.report(1, &down());
     let incident = world.state.incident().unwrap();
     assert_eq!(incident.started_at, began, "others saw it up until then");
 }
@@ -36,18 +36,18 @@ fn a_region_that_has_failed_for_days_does_not_backdate_an_outage() {
 #[test]
 fn an_incident_ends_with_the_earliest_streak_of_the_recovery() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
-    world.all(&down());
-    world.pass(secs(60));
-    world.hear(0, &UP);
-    world.pass(secs(5));
-    world.hear(0, &down());
-    world.pass(secs(5));
+    world.advance(secs(30));
+    world.report_all(&down());
+    world.advance(secs(60));
+    world.report(0, &UP);
+    world.advance(secs(5));
+    world.report(0, &down());
+    world.advance(secs(5));
     let ended = world.now;
-    world.hear(1, &UP);
-    world.pass(secs(5));
-    world.hear(0, &UP);
-    world.hear(2, &UP);
+    world.report(1, &UP);
+    world.advance(secs(5));
+    world.report(0, &UP);
+    world.report(2, &UP);
     let incident = world.last_incident();
     assert_eq!(
         incident.ended_at,
@@ -62,11 +62,11 @@ fn an_incident_ends_with_the_earliest_streak_of_the_recovery() {
 fn an_incident_never_starts_before_the_previous_one_ended() {
     let mut world = World::up(monitor(3));
     world.save(|monitor| monitor.spec.regional_after = secs(0));
-    world.pass(secs(30));
-    world.all(&down());
-    world.pass(secs(60));
+    world.advance(secs(30));
+    world.report_all(&down());
+    world.advance(secs(60));
     for r in 0..3 {
-        world.hear(r, &down());
+        world.report(r, &down());
     }
     world
         .on(Input::Action(
@@ -76,15 +76,15 @@ fn an_incident_never_starts_before_the_previous_one_ended() {
         .unwrap();
     let ended = world.last_incident().ended_at.unwrap();
     assert_eq!(ended, world.now);
-    world.pass(secs(1));
-    world.hear(0, &UP);
-    world.hear(1, &UP);
+    world.advance(secs(1));
+    world.report(0, &UP);
+    world.report(1, &UP);
     assert_eq!(world.votes(), (1, 2));
-    world.pass(secs(1));
-    world.hear(0, &down());
-    world.hear(1, &down());
-    world.pass(secs(1));
-    world.hear(2, &down());
+    world.advance(secs(1));
+    world.report(0, &down());
+    world.report(1, &down());
+    world.advance(secs(1));
+    world.report(2, &down());
     let incident = world.state.incident().unwrap();
     assert!(incident.started_at >= ended);
 }
@@ -92,14 +92,14 @@ fn an_incident_never_starts_before_the_previous_one_ended() {
 #[test]
 fn an_end_is_never_before_the_start() {
     let mut world = World::up(monitor(1));
-    world.pass(secs(30));
-    world.hear(0, &down());
-    world.pass(secs(1));
-    world.hear(0, &down());
-    world.hear_run(
+    world.advance(secs(30));
+    world.report(0, &down());
+    world.advance(secs(1));
+    world.report(0, &down());
+    world.report_run(
         agent(0, 0),
         world.now + Duration::from_millis(1),
-        asked(1, 0),
+        on_demand_run(1, 0),
         &UP,
     );
     let incident = world.last_incident();
@@ -110,10 +110,10 @@ fn an_end_is_never_before_the_start() {
 #[test]
 fn a_start_slightly_in_the_future_is_clamped_to_now() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(30));
+    world.advance(secs(30));
     let ahead = world.now + secs(3);
     for r in 0..2 {
-        world.hear_run(agent(r, 0), ahead, Run::Slot(ahead), &down());
+        world.report_run(agent(r, 0), ahead, Run::Slot(ahead), &down());
     }
     let incident = world.state.incident().unwrap();
     assert_eq!(incident.started_at, world.now);

@@ -12,7 +12,7 @@ fn announced(world: &mut World) -> Vec<(Status, Status)> {
 
 #[test]
 fn a_new_monitor_is_unknown_until_it_has_votes() {
-    let world = World::silent(monitor(3));
+    let world = World::without_results(monitor(3));
     let view = world.state.view(world.now);
     assert_eq!(
         (view.status, view.reason.as_str()),
@@ -22,20 +22,20 @@ fn a_new_monitor_is_unknown_until_it_has_votes() {
 
 #[test]
 fn too_few_votes_are_reported_as_unknown_with_their_count() {
-    let mut world = World::silent(monitor(3));
-    world.hear(0, &Outcome::Up);
+    let mut world = World::without_results(monitor(3));
+    world.report(0, &Outcome::Up);
     let view = world.state.view(world.now);
     assert_eq!(view.status, Status::Unknown);
     assert_eq!(view.reason, "1 of 3 regions reporting; 2 required");
-    world.hear(1, &Outcome::Up);
+    world.report(1, &Outcome::Up);
     assert_eq!(world.status(), Status::Up);
 }
 
 #[test]
 fn both_up_and_down_votes_count_as_reporting() {
-    let mut world = World::silent(monitor(3));
-    world.hear(0, &down());
-    world.hear(1, &Outcome::Up);
+    let mut world = World::without_results(monitor(3));
+    world.report(0, &down());
+    world.report(1, &Outcome::Up);
     assert_eq!(world.status(), Status::Up);
 }
 
@@ -45,8 +45,8 @@ fn the_number_of_regions_never_shrinks_because_agents_die() {
     world.set_status(1, AgentStatus::Revoked);
     world.set_status(2, AgentStatus::Revoked);
     for _ in 0..20 {
-        world.pass(secs(2));
-        world.hear(0, &down());
+        world.advance(secs(2));
+        world.report(0, &down());
     }
     assert_eq!((world.scope(), world.status()), (None, Status::Unknown));
 }
@@ -54,14 +54,14 @@ fn the_number_of_regions_never_shrinks_because_agents_die() {
 #[test]
 fn too_few_votes_leave_the_incident_open_and_the_status_unknown() {
     let mut world = World::up(monitor(3));
-    world.all(&down());
+    world.report_all(&down());
     assert_eq!(world.status(), Status::Down);
-    world.pass(secs(3600));
+    world.advance(secs(3600));
     assert_eq!(
         (world.scope(), world.status()),
         (Some(Scope::Global), Status::Unknown)
     );
-    world.hear(0, &Outcome::Up);
+    world.report(0, &Outcome::Up);
     assert_eq!(
         world.scope(),
         Some(Scope::Global),
@@ -82,10 +82,10 @@ fn entering_or_leaving_degraded_requires_two_consecutive_results() {
         ([false, true, false], Status::Up),
     ];
     for (regions, status) in seen {
-        world.pass(secs(30));
+        world.advance(secs(30));
         for (r, slow) in regions.into_iter().enumerate() {
             let outcome = if slow { degraded() } else { Outcome::Up };
-            world.hear(r, &outcome);
+            world.report(r, &outcome);
         }
         assert_eq!(world.status(), status, "{regions:?}");
     }
@@ -94,7 +94,7 @@ fn entering_or_leaving_degraded_requires_two_consecutive_results() {
 #[test]
 fn a_degraded_monitor_shows_its_reason() {
     let mut world = World::up(monitor(3));
-    world.pass_seeing(secs(120), &[degraded(), degraded(), degraded()]);
+    world.advance_with(secs(120), &[degraded(), degraded(), degraded()]);
     let view = world.state.view(world.now);
     assert_eq!(
         (view.status, view.reason.as_str()),
@@ -105,23 +105,23 @@ fn a_degraded_monitor_shows_its_reason() {
 #[test]
 fn fewer_than_k_degraded_regions_leave_the_monitor_up() {
     let mut world = World::up(monitor(3));
-    world.pass_seeing(secs(300), &[degraded(), Outcome::Up, Outcome::Up]);
+    world.advance_with(secs(300), &[degraded(), Outcome::Up, Outcome::Up]);
     assert_eq!(world.status(), Status::Up);
 }
 
 #[test]
 fn unknown_is_not_announced_in_the_first_90_s_yet_it_is_shown() {
-    let mut world = World::silent(monitor(3));
-    world.all(&Outcome::Up);
+    let mut world = World::without_results(monitor(3));
+    world.report_all(&Outcome::Up);
     assert_eq!(announced(&mut world), [(Status::Unknown, Status::Up)]);
     for r in 0..3 {
         world.set_status(r, AgentStatus::Revoked);
     }
     assert_eq!(world.status(), Status::Unknown);
     assert_eq!(announced(&mut world), []);
-    world.pass(secs(89));
+    world.advance(secs(89));
     assert_eq!(announced(&mut world), []);
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(announced(&mut world), [(Status::Up, Status::Unknown)]);
 }
 
@@ -135,7 +135,7 @@ fn unknown_that_passes_within_90_s_is_never_announced() {
     for r in 0..3 {
         world.set_status(r, AgentStatus::Connected);
     }
-    world.pass(secs(60));
+    world.advance(secs(60));
     assert_eq!(
         (world.status(), announced(&mut world)),
         (Status::Up, vec![])
@@ -145,7 +145,7 @@ fn unknown_that_passes_within_90_s_is_never_announced() {
 #[test]
 fn unknown_is_announced_immediately_after_the_warm_up() {
     let mut world = World::up(monitor(3));
-    world.pass_seeing(secs(120), &[Outcome::Up, Outcome::Up, Outcome::Up]);
+    world.advance_with(secs(120), &[Outcome::Up, Outcome::Up, Outcome::Up]);
     world.effects.clear();
     for r in 0..3 {
         world.set_status(r, AgentStatus::Lost(world.now - secs(60)));
@@ -156,21 +156,21 @@ fn unknown_is_announced_immediately_after_the_warm_up() {
 #[test]
 fn the_view_shows_the_failing_regions_the_start_time_and_the_quorum() {
     let mut world = World::up(monitor(4));
-    world.pass(secs(30));
-    world.hear(1, &down());
+    world.advance(secs(30));
+    world.report(1, &down());
     let since = world.now;
-    world.pass(secs(90));
+    world.advance(secs(90));
     for r in [0, 2, 3] {
-        world.hear(r, &Outcome::Up);
+        world.report(r, &Outcome::Up);
     }
-    world.hear(1, &down());
+    world.report(1, &down());
     let view = world.state.view(world.now);
     let clock = &since.to_rfc3339()[11..16];
     let text = format!("1 of 4 regions failing since {clock} (ap-east); 3 required");
     assert_eq!(view.reason, text);
     assert_eq!((view.failing_since, view.required), (Some(since), 3));
-    world.pass(secs(1));
-    world.hear(1, &Outcome::Up);
+    world.advance(secs(1));
+    world.report(1, &Outcome::Up);
     assert_eq!(world.state.view(world.now).failing_since, None);
 }
 
@@ -178,12 +178,12 @@ fn the_view_shows_the_failing_regions_the_start_time_and_the_quorum() {
 fn the_view_shows_every_assigned_region_and_why_it_has_no_vote() {
     use crate::incident::Standing;
 
-    let mut world = World::silent(monitor(4));
-    world.hear(1, &down());
-    world.pass(secs(70));
-    world.hear(0, &Outcome::Up);
-    world.hear(2, &inconclusive());
-    world.pass(secs(5));
+    let mut world = World::without_results(monitor(4));
+    world.report(1, &down());
+    world.advance(secs(70));
+    world.report(0, &Outcome::Up);
+    world.report(2, &inconclusive());
+    world.advance(secs(5));
     let view = world.state.view(world.now);
     let shown: Vec<_> = view
         .regions

@@ -5,7 +5,7 @@ use super::*;
 impl World {
     /// Requests a verification a second from now, and returns its start.
     fn verify(&mut self) -> Time {
-        self.pass(secs(1));
+        self.advance(secs(1));
         self.effects.clear();
         self.on(Input::Verify(self.now)).unwrap();
         self.now
@@ -16,10 +16,10 @@ impl World {
 fn a_healthy_monitor_is_verified_once_too_few_regions_can_be_down() {
     let mut world = World::up(monitor(3));
     let started = world.verify();
-    assert_eq!(world.asked(), [(0, 0, 1), (1, 0, 1), (2, 0, 1)]);
-    world.hear(0, &Outcome::Up);
+    assert_eq!(world.check_requests(), [(0, 0, 1), (1, 0, 1), (2, 0, 1)]);
+    world.report(0, &Outcome::Up);
     assert!(world.state.is_verifying());
-    world.hear(1, &Outcome::Up);
+    world.report(1, &Outcome::Up);
     assert_eq!(world.state.verified_at(), started);
 }
 
@@ -32,8 +32,8 @@ fn a_failing_monitor_is_verified_when_its_incident_opens() {
     for _ in 0..3 {
         assert!(world.state.is_verifying());
         // Each check times out.
-        world.pass(secs(6));
-        world.hear(0, &down());
+        world.advance(secs(6));
+        world.report(0, &down());
     }
     assert_eq!(world.scope(), Some(Scope::Global));
     assert_eq!(world.state.verified_at(), started);
@@ -45,27 +45,27 @@ fn concurrent_requests_share_their_checks() {
     let started = world.verify();
     world.effects.clear();
     for _ in 0..100 {
-        world.pass(Duration::from_millis(1));
+        world.advance(Duration::from_millis(1));
         world.on(Input::Verify(world.now)).unwrap();
     }
-    world.hear(0, &Outcome::Up);
+    world.report(0, &Outcome::Up);
     assert_eq!(
-        (world.asked(), world.state.verified_at()),
+        (world.check_requests(), world.state.verified_at()),
         (vec![], started)
     );
-    world.pass(secs(1));
-    assert_eq!(world.asked(), [(0, 0, 1)]);
-    world.hear(0, &Outcome::Up);
+    world.advance(secs(1));
+    assert_eq!(world.check_requests(), [(0, 0, 1)]);
+    world.report(0, &Outcome::Up);
     assert!(!world.state.is_verifying());
 }
 
 #[test]
-fn agents_that_do_not_respond_delay_it_by_one_round() {
+fn unresponsive_agents_delay_a_verification_by_one_round() {
     let mut world = World::up(monitor(3));
     let started = world.verify();
-    world.pass(secs(8));
+    world.advance(secs(8));
     assert!(world.state.is_verifying());
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.state.verified_at(), started);
 }
 
@@ -84,17 +84,17 @@ fn disconnected_agents_are_awaited_only_after_a_start() {
     world.on(Input::Replay(&old)).unwrap();
     world.on(Input::Replayed).unwrap();
     world.set_status(0, AgentStatus::Connected);
-    assert_eq!(world.asked(), [(0, 0, 1)]);
+    assert_eq!(world.check_requests(), [(0, 0, 1)]);
 }
 
 #[test]
 fn a_recovery_is_awaited_until_the_incident_is_resolved() {
     let mut world = World::global();
     world.verify();
-    world.hear(2, &Outcome::Up);
-    world.hear(1, &Outcome::Up);
+    world.report(2, &Outcome::Up);
+    world.report(1, &Outcome::Up);
     assert!(world.state.is_verifying());
-    world.hear(0, &Outcome::Up);
+    world.report(0, &Outcome::Up);
     assert_eq!((world.scope(), world.state.is_verifying()), (None, false));
 }
 
@@ -104,7 +104,7 @@ fn an_unknown_monitor_counts_as_down_only_while_it_warms_up() {
     world.restart();
     assert_eq!(world.state.known_until(), world.now + WARM_UP);
     let mut world = World::global();
-    world.pass(secs(80));
+    world.advance(secs(80));
     assert_eq!(world.status(), Status::Unknown);
     assert_eq!(world.state.known_until(), Time::EPOCH);
 }

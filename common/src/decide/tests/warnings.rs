@@ -10,7 +10,7 @@ use crate::warning::{Warning, WarningAbout};
 const DAY: Duration = Duration::from_secs(86_400);
 
 /// A monitor with latency thresholds of 1 s (warning) and 3 s (critical).
-pub(super) fn timed() -> Monitor {
+pub(super) fn latency_monitor() -> Monitor {
     let mut http = HttpSpec::to("https://api.example.com/health".parse().unwrap());
     http.degraded_latency = Some(DegradedLatency {
         warning: secs(1),
@@ -37,14 +37,14 @@ impl World {
     }
 
     /// Reports `outcome` from every region for `span` seconds, and returns the warnings.
-    fn seeing(&mut self, span: u64, outcome: &Outcome) -> Vec<Warning> {
+    fn warnings_during(&mut self, span: u64, outcome: &Outcome) -> Vec<Warning> {
         let outcomes = vec![outcome.clone(); 3];
-        self.pass_seeing(secs(span), &outcomes);
+        self.advance_with(secs(span), &outcomes);
         self.warnings()
     }
 
     /// Records that `channels` were notified of the warning, as the engine does.
-    fn tell(&mut self, warning: &Warning, channels: &[u8]) {
+    fn mark_notified(&mut self, warning: &Warning, channels: &[u8]) {
         self.state
             .warned(warning, channels.iter().copied().map(channel));
     }
@@ -52,8 +52,8 @@ impl World {
 
 #[test]
 fn a_slow_site_warns_once_and_clears_once() {
-    let mut world = World::up(timed());
-    let raised = world.seeing(600, &degraded());
+    let mut world = World::up(latency_monitor());
+    let raised = world.warnings_during(600, &degraded());
     let [warning] = &raised[..] else {
         panic!("one warning: {raised:?}");
     };
@@ -65,31 +65,31 @@ fn a_slow_site_warns_once_and_clears_once() {
         "one below the monitor's"
     );
     assert_eq!(warning.reason.text, "took 1.2 s");
-    world.tell(warning, &[4, 2, 4]);
+    world.mark_notified(warning, &[4, 2, 4]);
     // A brief recovery neither clears nor repeats the warning.
-    assert_eq!(world.seeing(120, &Outcome::Up), []);
-    assert_eq!(world.seeing(120, &degraded()), []);
-    let cleared = world.seeing(600, &Outcome::Up);
+    assert_eq!(world.warnings_during(120, &Outcome::Up), []);
+    assert_eq!(world.warnings_during(120, &degraded()), []);
+    let cleared = world.warnings_during(600, &Outcome::Up);
     let [end] = &cleared[..] else {
         panic!("one end: {cleared:?}");
     };
     assert!(matches!(end.about, WarningAbout::DegradedCleared { .. }));
     assert_eq!((end.id, end.seq), (warning.id, 2));
     assert_eq!(end.told, [channel(2), channel(4)]);
-    let again = world.seeing(120, &degraded());
+    let again = world.warnings_during(120, &degraded());
     assert_ne!(again[0].id, warning.id);
 }
 
 #[test]
 fn a_warning_clears_after_five_intervals_and_at_least_a_minute() {
     for (interval, minimum) in [(5, 60), (30, 150)] {
-        let mut monitor = timed();
+        let mut monitor = latency_monitor();
         monitor.spec.interval = secs(interval);
         let mut world = World::up(monitor);
-        world.seeing(120, &degraded());
+        world.warnings_during(120, &degraded());
         let fast = world.now;
         while world.warnings().is_empty() {
-            world.seeing_once(&Outcome::Up);
+            world.run_interval(&Outcome::Up);
             assert!(world.now.since(fast) < secs(1000));
         }
         let took = world.now.since(fast).as_secs();
@@ -99,43 +99,51 @@ fn a_warning_clears_after_five_intervals_and_at_least_a_minute() {
 }
 
 impl World {
-    fn seeing_once(&mut self, outcome: &Outcome) {
+    fn run_interval(&mut self, outcome: &Outcome) {
         for r in 0..3 {
-            self.hear(r, outcome);
+            self.report(r, outcome);
         }
-        self.pass(self.monitor.spec.interval);
+        self.advance(self.monitor.spec.interval);
     }
 }
 
 #[test]
 fn the_critical_threshold_uses_the_monitors_severity() {
-    let mut world = World::up(timed());
+    let mut world = World::up(latency_monitor());
     world.took = secs(2);
-    let first = world.seeing(120, &degraded());
+    let first = world.warnings_during(120, &degraded());
     world.took = secs(4);
-    let second = world.seeing(300, &degraded());
+    let second = world.warnings_during(300, &degraded());
     assert_eq!((first.len(), second.len()), (1, 1));
     let about = WarningAbout::Degraded { threshold: secs(3) };
     assert_eq!((second[0].about, second[0].seq), (about, 2));
     assert_eq!(second[0].severity, Severity::Critical);
     world.took = secs(2);
-    assert_eq!(world.seeing(300, &degraded()), [], "better is no news");
+    assert_eq!(
+        world.warnings_during(300, &degraded()),
+        [],
+        "better is no news"
+    );
     world.took = secs(0);
-    assert_eq!(world.seeing(600, &Outcome::Up).len(), 1);
+    assert_eq!(world.warnings_during(600, &Outcome::Up).len(), 1);
 
-    let mut world = World::up(timed());
+    let mut world = World::up(latency_monitor());
     world.took = secs(4);
-    let immediate = world.seeing(120, &degraded());
+    let immediate = world.warnings_during(120, &degraded());
     assert_eq!(immediate.len(), 1);
     assert_eq!(immediate[0].severity, Severity::Critical);
 }
 
 #[test]
 fn latency_notifications_are_deferred_during_an_incident() {
-    let mut world = World::up(timed());
-    assert_eq!(world.seeing(120, &degraded()).len(), 1);
-    assert_eq!(world.seeing(600, &down()), [], "the incident says more");
-    let after = world.seeing(600, &Outcome::Up);
+    let mut world = World::up(latency_monitor());
+    assert_eq!(world.warnings_during(120, &degraded()).len(), 1);
+    assert_eq!(
+        world.warnings_during(600, &down()),
+        [],
+        "the incident says more"
+    );
+    let after = world.warnings_during(600, &Outcome::Up);
     assert_eq!(after.len(), 1, "a pair always");
     assert!(matches!(
         after[0].about,
@@ -145,8 +153,8 @@ fn latency_notifications_are_deferred_during_an_incident() {
 
 #[test]
 fn a_pause_or_removal_clears_the_warning() {
-    let mut world = World::up(timed());
-    world.seeing(120, &degraded());
+    let mut world = World::up(latency_monitor());
+    world.warnings_during(120, &degraded());
     let mut removed = world.clone();
     world.save(|monitor| monitor.paused = true);
     let paused = world.warnings();
@@ -159,16 +167,16 @@ fn a_pause_or_removal_clears_the_warning() {
 
 #[test]
 fn after_a_restart_a_warning_is_not_repeated_and_still_clears() {
-    let mut world = World::up(timed());
+    let mut world = World::up(latency_monitor());
     world.certificate = Some(certificate(13));
-    let warnings = world.seeing(120, &degraded());
+    let warnings = world.warnings_during(120, &degraded());
     assert_eq!(warnings.len(), 2, "slow, and a certificate that ends soon");
     world.restart();
     for r in 0..3 {
         world.set_status(r, AgentStatus::Connected);
     }
-    assert_eq!(world.seeing(300, &degraded()), []);
-    assert_eq!(world.seeing(600, &Outcome::Up).len(), 1);
+    assert_eq!(world.warnings_during(300, &degraded()), []);
+    assert_eq!(world.warnings_during(600, &Outcome::Up).len(), 1);
 }
 
 /// A one-year certificate with `days` days left at the start of the test.
@@ -181,14 +189,14 @@ fn certificate(days: u32) -> Validity {
 }
 
 #[test]
-fn a_certificate_warns_once_a_threshold_whichever_region_sees_it() {
+fn a_certificate_warns_once_per_threshold_across_regions() {
     let mut monitor = monitor(3);
     monitor.spec.interval = secs(6 * 3600);
     let mut world = World::up(monitor);
     world.certificate = Some(certificate(40));
     let mut days = Vec::new();
     for _ in 0..41 {
-        for warning in world.seeing(86_400, &Outcome::Up) {
+        for warning in world.warnings_during(86_400, &Outcome::Up) {
             let WarningAbout::CertificateExpiring { threshold, .. } = warning.about else {
                 panic!("{warning:?}");
             };
@@ -207,7 +215,7 @@ fn a_certificate_warns_once_a_threshold_whichever_region_sees_it() {
 fn only_the_shortest_of_several_reached_thresholds_warns() {
     let mut world = World::up(monitor(3));
     world.certificate = Some(certificate(3));
-    let warnings = world.seeing(60, &Outcome::Up);
+    let warnings = world.warnings_during(60, &Outcome::Up);
     let [warning] = &warnings[..] else {
         panic!("{warnings:?}");
     };
@@ -221,22 +229,22 @@ fn only_the_shortest_of_several_reached_thresholds_warns() {
 #[test]
 fn a_stale_result_causes_no_certificate_warning() {
     let mut world = World::up(monitor(3));
-    world.pass(secs(3600));
+    world.advance(secs(3600));
     world.certificate = Some(certificate(3));
     let started = world.now - secs(1800);
-    world.hear_run(agent(0, 0), started, Run::Slot(started), &Outcome::Up);
+    world.report_run(agent(0, 0), started, Run::Slot(started), &Outcome::Up);
     assert_eq!(world.warnings(), []);
-    world.hear(0, &Outcome::Up);
+    world.report(0, &Outcome::Up);
     assert_eq!(world.warnings().len(), 1);
 }
 
 #[test]
-fn servers_that_differ_for_hours_after_a_renewal_repeat_nothing() {
+fn alternating_old_and_renewed_certificates_do_not_repeat_a_warning() {
     let mut world = World::up(monitor(3));
     let mut warnings = Vec::new();
     for round in 0..20 {
         world.certificate = Some(certificate(if round % 2 == 0 { 5 } else { 365 }));
-        warnings.extend(world.seeing(30, &Outcome::Up));
+        warnings.extend(world.warnings_during(30, &Outcome::Up));
     }
     assert_eq!(warnings.len(), 1);
 }
@@ -245,12 +253,12 @@ fn servers_that_differ_for_hours_after_a_renewal_repeat_nothing() {
 fn a_renewal_is_shown_while_an_agent_is_disconnected() {
     let mut world = World::up(monitor(3));
     world.certificate = Some(certificate(5));
-    world.seeing(60, &Outcome::Up);
+    world.warnings_during(60, &Outcome::Up);
     let lost = AgentStatus::Lost(world.now);
     world.set_status(2, lost);
     world.certificate = Some(certificate(90));
     for r in 0..2 {
-        world.hear(r, &Outcome::Up);
+        world.report(r, &Outcome::Up);
     }
     let view = world.state.view(world.now);
     assert_eq!(view.certificate_expires_at, Some(certificate(90).not_after));
@@ -260,7 +268,7 @@ fn a_renewal_is_shown_while_an_agent_is_disconnected() {
 fn a_new_threshold_counts_from_the_next_check() {
     let mut world = World::up(monitor(3));
     world.certificate = Some(certificate(50));
-    assert_eq!(world.seeing(60, &Outcome::Up), []);
+    assert_eq!(world.warnings_during(60, &Outcome::Up), []);
     world.save(|monitor| {
         let mut problems = vigilmon_model::problem::Problems::none();
         let mut http = monitor.spec.kind.http().unwrap().clone();
@@ -272,7 +280,7 @@ fn a_new_threshold_counts_from_the_next_check() {
         );
         monitor.spec.kind = Kind::Http(Box::new(http));
     });
-    assert_eq!(world.seeing(60, &Outcome::Up).len(), 1);
+    assert_eq!(world.warnings_during(60, &Outcome::Up).len(), 1);
 }
 
 #[test]
@@ -283,7 +291,7 @@ fn an_insecure_monitor_warns_only_with_explicit_thresholds() {
     insecure.spec.kind = Kind::Http(Box::new(http));
     let mut world = World::up(insecure);
     world.certificate = Some(certificate(3));
-    assert_eq!(world.seeing(60, &Outcome::Up), []);
+    assert_eq!(world.warnings_during(60, &Outcome::Up), []);
 }
 
 #[test]
@@ -304,7 +312,7 @@ fn an_insecure_monitor_with_thresholds_warns_once_of_an_expired_certificate() {
         not_after: world.now - DAY,
         not_before: world.now - DAY * 90,
     });
-    let warnings = world.seeing(300, &Outcome::Up);
+    let warnings = world.warnings_during(300, &Outcome::Up);
     assert_eq!(warnings.len(), 1, "{warnings:?}");
     assert_eq!(warnings[0].reason.text, "the certificate has expired");
 }
@@ -328,7 +336,7 @@ fn a_domain_warns_once_per_date_and_threshold_and_not_after_it_has_expired() {
     for _renewal in 0..2 {
         let expires_at = world.now + DAY * 25 + secs(3600);
         world.domain_expires_at = Some(expires_at);
-        let warnings = world.seeing(27 * 86_400, &Outcome::Up);
+        let warnings = world.warnings_during(27 * 86_400, &Outcome::Up);
         let warned: Vec<_> = warnings
             .iter()
             .map(|it| (it.about, it.reason.code))
@@ -352,12 +360,12 @@ fn a_domain_warning_is_not_repeated_after_a_restart() {
     let mut world = World::up(domain_monitor(&[]));
     let expires_at = world.now + DAY * 10;
     world.domain_expires_at = Some(expires_at);
-    assert_eq!(world.seeing(60, &Outcome::Up).len(), 1);
+    assert_eq!(world.warnings_during(60, &Outcome::Up).len(), 1);
     world.restart();
     for region in 0..3 {
         world.set_status(region, AgentStatus::Connected);
     }
-    assert_eq!(world.seeing(60, &Outcome::Up), []);
+    assert_eq!(world.warnings_during(60, &Outcome::Up), []);
     let view = world.state.view(world.now);
     assert_eq!(view.domain_expires_at, Some(expires_at));
 }
@@ -368,9 +376,9 @@ fn a_monitor_without_votes_shows_why_its_lookup_or_proxy_fails() {
         (domain_monitor(&[]), ReasonCode::DomainUnknown),
         (monitor(3), ReasonCode::ProxyFailed),
     ] {
-        let mut world = World::silent(monitor);
-        world.pass(secs(1));
-        world.all(&Outcome::Inconclusive(Reason::new(code, "the cause")));
+        let mut world = World::without_results(monitor);
+        world.advance(secs(1));
+        world.report_all(&Outcome::Inconclusive(Reason::new(code, "the cause")));
         assert_eq!(world.state.view(world.now).reason, "the cause");
     }
 }
@@ -385,7 +393,7 @@ fn the_detection_time_of_a_domain_includes_the_cache() {
 fn a_region_that_sees_a_domain_down_first_does_not_count_toward_a_quarantine() {
     for (monitor, outvoted) in [(monitor(3), 1), (domain_monitor(&[]), 0)] {
         let mut world = World::up(monitor);
-        world.pass_seeing(secs(300), &[down(), Outcome::Up, Outcome::Up]);
+        world.advance_with(secs(300), &[down(), Outcome::Up, Outcome::Up]);
         assert_eq!(world.state.outvoted().len(), outvoted);
     }
 }

@@ -6,7 +6,7 @@ fn signal(query: &str) -> Option<Signal> {
     Report::of_query(query).signal
 }
 
-fn said(query: &str) -> Vec<String> {
+fn warnings(query: &str) -> Vec<String> {
     let unclear = Report::of_query(query).unclear;
     unclear.iter().map(ToString::to_string).collect()
 }
@@ -96,11 +96,11 @@ fn the_worst_of_several_parameters_wins() {
 #[test]
 fn an_invalid_value_is_reported_once_with_the_valid_ones() {
     let state = "ignored invalid status: use up, down or start";
-    assert_eq!(said("status=purple&status=green"), [state]);
+    assert_eq!(warnings("status=purple&status=green"), [state]);
     // A number is ambiguous: 1 means failure as an exit code, but success as a boolean.
-    assert_eq!(said("status=1"), [state]);
+    assert_eq!(warnings("status=1"), [state]);
     assert_eq!(
-        said("exit_code=many&success=perhaps"),
+        warnings("exit_code=many&success=perhaps"),
         [
             "ignored invalid exit_code: use an integer",
             "ignored invalid success: use true or false"
@@ -120,11 +120,11 @@ fn an_invalid_value_is_reported_once_with_the_valid_ones() {
 #[test]
 fn an_empty_value_is_reported() {
     assert_eq!(
-        said("exit_code="),
+        warnings("exit_code="),
         ["ignored empty exit_code (possibly an unset variable): use an integer"]
     );
     assert_eq!(
-        said("status=%22%22&success"),
+        warnings("status=%22%22&success"),
         [
             "ignored empty status (possibly an unset variable): use up, down or start",
             "ignored empty success (possibly an unset variable): use true or false"
@@ -180,14 +180,14 @@ fn run_id_parameters_of_other_services_are_accepted() {
         "rid=&series=a-1.b_2",
     ] {
         assert_eq!(rid(query).as_deref(), Some("a-1.b_2"), "{query}");
-        assert_eq!(said(query), Vec::<String>::new(), "{query}");
+        assert_eq!(warnings(query), Vec::<String>::new(), "{query}");
     }
     let bad = "ignored invalid rid: use 1 to 64 characters from A-Z a-z 0-9 . _ -";
     assert_eq!(
-        (rid("rid=a%20b"), said("rid=a%20b")),
+        (rid("rid=a%20b"), warnings("rid=a%20b")),
         (None, vec![bad.to_owned()])
     );
-    assert_eq!(said("rid=a%20b&rid=c"), Vec::<String>::new());
+    assert_eq!(warnings("rid=a%20b&rid=c"), Vec::<String>::new());
 }
 
 #[test]

@@ -136,7 +136,7 @@ fn field(text: &str) -> String {
 mod tests {
     use super::*;
 
-    fn said(spelling: Option<Spelling>) -> String {
+    fn to_flags(spelling: Option<Spelling>) -> String {
         spelling.map(|one| one.to_string()).unwrap_or_default()
     }
 
@@ -161,7 +161,7 @@ mod tests {
             ("*:*:*", ""),
             ("", ""),
         ] {
-            assert_eq!(said(systemd(input)), flags, "{input}");
+            assert_eq!(to_flags(systemd(input)), flags, "{input}");
         }
     }
 
@@ -174,9 +174,9 @@ mod tests {
             ("0 2 ? * SAT,1 *", "--cron '0 2 * * SAT,SUN'"),
             ("0 2 * * ?", ""),
         ] {
-            assert_eq!(said(eventbridge(input)), flags, "{input}");
+            assert_eq!(to_flags(eventbridge(input)), flags, "{input}");
         }
-        assert_eq!(said(rate("5 minutes")), "--every 5m");
-        assert_eq!(said(rate("often")), "");
+        assert_eq!(to_flags(rate("5 minutes")), "--every 5m");
+        assert_eq!(to_flags(rate("often")), "");
     }
 }

@@ -11,7 +11,7 @@ use vigilmon_model::duration;
 
 use super::super::is_pasted;
 use super::calendars;
-use super::parser::{self, shown};
+use super::parser::{self, excerpt};
 
 /// Common commands in a crontab, which must not be mistaken for a user name.
 const INTERPRETERS: [&str; 16] = [
@@ -96,7 +96,7 @@ impl Spelling {
             self.tz.as_ref().map(|tz| format!("`tz: {tz}`")),
         ];
         let keys: Vec<String> = keys.into_iter().flatten().collect();
-        self.with_other(keys.join(" and "), Self::keys)
+        self.with_alternative(keys.join(" and "), Self::keys)
     }
 
     /// Formats the suggestion for a web form.
@@ -112,10 +112,10 @@ impl Spelling {
                 )
             }
         };
-        self.with_other(fields, Self::fields)
+        self.with_alternative(fields, Self::fields)
     }
 
-    fn with_other(&self, text: String, say: fn(&Self) -> String) -> String {
+    fn with_alternative(&self, text: String, say: fn(&Self) -> String) -> String {
         match &self.or {
             Some(other) => format!("{text}{OR}{}", say(other)),
             None => text,
@@ -125,23 +125,23 @@ impl Spelling {
 
 /// Why an expression is invalid, and how to fix it.
 #[derive(Debug, Default)]
-pub(super) struct Explained {
+pub(super) struct Diagnosis {
     pub(super) cause: String,
     /// A suggested replacement, if one is known.
     pub(super) spelling: Option<Spelling>,
 }
 
 /// Diagnoses `text`, which the parser rejected with `error`.
-pub(super) fn explain(text: &str, error: String) -> Explained {
-    if let Some(diagnosis) = of_other_schedulers(text.trim_matches(is_pasted)) {
+pub(super) fn explain(text: &str, error: String) -> Diagnosis {
+    if let Some(diagnosis) = explain_foreign_syntax(text.trim_matches(is_pasted)) {
         return diagnosis;
     }
     let mut line = Line::default();
-    let text = line.one_of_lines(text);
-    let mut words = line.frame(&text);
+    let text = line.first_entry(text);
+    let mut words = line.strip_extras(&text);
     if let ["@every", span, ..] = words[..] {
         let every = duration::parse(span).ok().map(|_| span.to_owned());
-        return Explained {
+        return Diagnosis {
             cause: "`@every` specifies an interval".to_owned(),
             spelling: every.map(|every| Spelling {
                 every: Some(every),
@@ -154,7 +154,7 @@ pub(super) fn explain(text: &str, error: String) -> Explained {
     let read = parser::read_parts(&unwrapped);
     // Report an invalid field in addition to the problems with its line.
     let field_error = parser::read_parts(&words).err();
-    let mut causes = line.found;
+    let mut causes = line.problems;
     match field_error {
         Some(field_error) if !causes.is_empty() => causes.push(field_error),
         Some(_) => causes.push(error),
@@ -181,14 +181,14 @@ pub(super) fn explain(text: &str, error: String) -> Explained {
         }),
         None => spelling,
     };
-    Explained {
+    Diagnosis {
         cause: causes.join("; "),
         spelling,
     }
 }
 
 /// Diagnoses a schedule that has a systemd or EventBridge prefix.
-fn of_other_schedulers(text: &str) -> Option<Explained> {
+fn explain_foreign_syntax(text: &str) -> Option<Diagnosis> {
     let inside = |name: &str| text.strip_prefix(name)?.strip_suffix(')');
     let (cause, spelling) = if let Some(times) = text.strip_prefix("OnCalendar=") {
         let cause = "`OnCalendar=` is systemd timer syntax";
@@ -202,7 +202,7 @@ fn of_other_schedulers(text: &str) -> Option<Explained> {
             calendars::rate(inside("rate(")?),
         )
     };
-    Some(Explained {
+    Some(Diagnosis {
         cause: cause.to_owned(),
         spelling,
     })
@@ -211,7 +211,7 @@ fn of_other_schedulers(text: &str) -> Option<Explained> {
 /// Collects the parts of a line that do not belong in a schedule.
 #[derive(Default)]
 struct Line {
-    found: Vec<String>,
+    problems: Vec<String>,
     time_zone: Option<String>,
     /// The expression without its last `*`, if that may be a surplus field.
     without_last: Option<String>,
@@ -219,38 +219,38 @@ struct Line {
 
 impl Line {
     /// Strips quotes, variable assignments and a comment, and returns the remaining words.
-    fn frame<'a>(&mut self, text: &'a str) -> Vec<&'a str> {
+    fn strip_extras<'a>(&mut self, text: &'a str) -> Vec<&'a str> {
         let bare = text.trim_matches(is_pasted);
         if bare != text.trim() {
-            self.found.push("it must not include quotes".to_owned());
+            self.problems.push("it must not include quotes".to_owned());
         }
         let mut words: Vec<&str> = bare.split_whitespace().collect();
         while let Some((name, value)) = words.first().and_then(|word| variable(word)) {
             if matches!(name, "CRON_TZ" | "TZ") {
                 let zone = value.trim_matches(is_pasted);
-                self.found.push(format!("`{name}=` sets a time zone"));
+                self.problems.push(format!("`{name}=` sets a time zone"));
                 self.time_zone = TimeZone::get(zone).ok().map(|_| zone.to_owned());
             } else {
-                self.found
-                    .push(format!("`{}=` sets an environment variable", shown(name)));
+                self.problems
+                    .push(format!("`{}=` sets an environment variable", excerpt(name)));
             }
             words.remove(0);
         }
         let comment = words.iter().position(|word| word.starts_with('#'));
         if let Some(at) = comment.filter(|at| *at > 0) {
             words.truncate(at);
-            self.found.push("`#` starts a comment".to_owned());
+            self.problems.push("`#` starts a comment".to_owned());
         }
         words
     }
 
     /// Extracts a crontab's first schedule, with the variables above it.
-    fn one_of_lines(&mut self, text: &str) -> String {
+    fn first_entry(&mut self, text: &str) -> String {
         let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
         let (comments, lines): (Vec<&str>, Vec<&str>) =
             lines.partition(|line| line.starts_with('#'));
         if !comments.is_empty() {
-            self.found.push("`#` starts a comment".to_owned());
+            self.problems.push("`#` starts a comment".to_owned());
         }
         if lines.is_empty() {
             // The entry is commented out.
@@ -265,7 +265,7 @@ impl Line {
         let kept = &lines[..end.unwrap_or(lines.len())];
         if kept.len() < lines.len() {
             let more = "it has multiple lines, and each schedule needs its own heartbeat";
-            self.found.push(more.to_owned());
+            self.problems.push(more.to_owned());
         }
         kept.join(" ")
     }
@@ -287,7 +287,7 @@ impl Line {
             // else.
             let is_year = |word: &str| word.len() == 4 && word.starts_with("20");
             if count == 6 && (words[2] == "?" || words[4] == "?" || is_year(words[5])) {
-                self.found
+                self.problems
                     .push(format!("{too_many}: the last field is the year"));
                 words.truncate(5);
                 return None;
@@ -303,7 +303,7 @@ impl Line {
                 _ => None,
             };
             let seconds = format!("the first field is seconds{and_years}");
-            self.found.push(match self.without_last {
+            self.problems.push(match self.without_last {
                 Some(_) => format!("{too_many}: either the last `*` is extra or {seconds}"),
                 None => format!("{too_many}: {seconds}"),
             });
@@ -331,8 +331,8 @@ impl Line {
         } else {
             "a command"
         };
-        self.found
-            .push(format!("`{}` is {what}", shown(&more.join(" "))));
+        self.problems
+            .push(format!("`{}` is {what}", excerpt(&more.join(" "))));
         None
     }
 }

@@ -37,7 +37,7 @@ use fields::Fields;
 /// The default time zone of a cron expression.
 pub const TIME_ZONE_DEFAULT: &str = "UTC";
 /// The maximum length of an expression quoted in an error, in characters.
-const GIVEN_MAX: usize = 100;
+const QUOTE_MAX: usize = 100;
 
 /// When pings are expected.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -116,7 +116,7 @@ impl Cron {
         let zone = TimeZone::get(time_zone).map_err(unknown)?;
         let (expression, fields) =
             parser::read(expression).map_err(|diagnosis| InvalidSchedule::Expression {
-                given: parser::cut(expression, GIVEN_MAX),
+                given: parser::cut(expression, QUOTE_MAX),
                 cause: diagnosis.cause,
                 spelling: diagnosis.spelling.map(Box::new),
             })?;
@@ -161,7 +161,7 @@ impl Cron {
             let Some(moments) = self.moments(local) else {
                 continue;
             };
-            let opens = moments.first - self.early(local, moments);
+            let opens = moments.first - self.early_margin(local, moments);
             if opens > pinged_at {
                 return Some(Expected {
                     opens,
@@ -182,7 +182,7 @@ impl Cron {
     }
 
     /// How early a ping can be for this due time.
-    fn early(&self, local: DateTime, moments: Moments) -> Duration {
+    fn early_margin(&self, local: DateTime, moments: Moments) -> Duration {
         let lookback = EARLY_MAX * 2;
         // Start a minute earlier to include a match on the boundary.
         let from = self.local(moments.first - lookback - Duration::from_secs(60));

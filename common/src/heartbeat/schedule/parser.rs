@@ -7,11 +7,11 @@
 use jiff::civil::date;
 use vigilmon_model::plural::counted;
 
-use super::diagnosis::{self, Explained};
+use super::diagnosis::{self, Diagnosis};
 use super::fields::Fields;
 
 /// The standard cron shortcuts.
-const NAMED: [(&str, &str); 7] = [
+const SHORTCUTS: [(&str, &str); 7] = [
     ("@hourly", "0 * * * *"),
     ("@daily", "0 0 * * *"),
     ("@midnight", "0 0 * * *"),
@@ -28,7 +28,7 @@ const WEEKDAYS: [&str; 7] = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
 const EXPRESSION_MAX: usize = 500;
 
 /// The maximum length of input quoted in an error, in characters.
-const SHOWN_MAX: usize = 40;
+const QUOTE_MAX: usize = 40;
 
 /// One of the five fields.
 struct Field {
@@ -47,9 +47,9 @@ const WEEKDAY: Field = Field::of("day of the week", 0, 7, &WEEKDAYS);
 const NTH: Field = Field::of("number after `#`", 1, 5, &[]);
 
 /// Parses an expression into its normalized text and fields, or diagnoses the error.
-pub(super) fn read(text: &str) -> Result<(String, Fields), Explained> {
+pub(super) fn read(text: &str) -> Result<(String, Fields), Diagnosis> {
     if text.len() > EXPRESSION_MAX {
-        return Err(Explained {
+        return Err(Diagnosis {
             cause: format!("it is longer than {EXPRESSION_MAX} characters"),
             spelling: None,
         });
@@ -62,7 +62,7 @@ pub(super) fn read(text: &str) -> Result<(String, Fields), Explained> {
 pub(super) fn read_parts<T: AsRef<str>>(parts: &[T]) -> Result<(String, Fields), String> {
     let parts: Vec<&str> = parts.iter().map(AsRef::as_ref).collect();
     let parts: Vec<&str> = match parts.as_slice() {
-        [name] if name.starts_with('@') => named(name)?.split(' ').collect(),
+        [name] if name.starts_with('@') => expand_shortcut(name)?.split(' ').collect(),
         _ => {
             let parts = parts.into_iter();
             parts
@@ -100,7 +100,8 @@ pub(super) fn with_plain_ranges(parts: &[&str]) -> Vec<String> {
     let mut forwards = |part: &&str| match fields.next() {
         Some(field) => {
             let items = part.split(',');
-            let items = items.map(|item| field.forwards(item).unwrap_or_else(|| item.to_owned()));
+            let items =
+                items.map(|item| field.rewrite_range(item).unwrap_or_else(|| item.to_owned()));
             items.collect::<Vec<_>>().join(",")
         }
         None => (*part).to_owned(),
@@ -120,17 +121,17 @@ pub(super) fn is_name(word: &str) -> bool {
     MONTHS.iter().chain(&WEEKDAYS).any(begins) || word.eq_ignore_ascii_case("L")
 }
 
-fn named(name: &str) -> Result<&'static str, String> {
+fn expand_shortcut(name: &str) -> Result<&'static str, String> {
     let lower = name.to_ascii_lowercase();
     if lower == "@reboot" {
         return Err("`@reboot` has no fixed time, so a ping would never be due".to_owned());
     }
-    let found = NAMED.into_iter().find(|(name, _)| *name == lower);
+    let found = SHORTCUTS.into_iter().find(|(name, _)| *name == lower);
     found.map(|(_, expression)| expression).ok_or_else(|| {
-        let known: Vec<&str> = NAMED.into_iter().map(|(name, _)| name).collect();
+        let known: Vec<&str> = SHORTCUTS.into_iter().map(|(name, _)| name).collect();
         format!(
             "`{}` is not a known shortcut ({})",
-            shown(name),
+            excerpt(name),
             known.join(" ")
         )
     })
@@ -189,11 +190,11 @@ impl Field {
             None => (item, None),
         };
         let (from, to) = match range.split_once('-') {
-            _ if range == "*" => (self.min, self.whole_max()),
+            _ if range == "*" => (self.min, self.wildcard_max()),
             Some((from, to)) => (self.value(from)?, self.value(to)?),
             None => {
                 let from = self.value(range)?;
-                (from, step.map_or(from, |_| self.whole_max().max(from)))
+                (from, step.map_or(from, |_| self.wildcard_max().max(from)))
             }
         };
         // At the end of a range such as FRI-SUN, Sunday is 7.
@@ -205,7 +206,7 @@ impl Field {
             return Err(format!(
                 "the {} range `{}` is reversed, so cron rejects it or never runs the job",
                 self.name,
-                shown(range)
+                excerpt(range)
             ));
         }
         let values = (from..=to).step_by(step.unwrap_or(1));
@@ -213,7 +214,7 @@ impl Field {
     }
 
     /// Rewrites a reversed range (`22-6` as `22-23,0-6`) or a random one.
-    fn forwards(&self, item: &str) -> Option<String> {
+    fn rewrite_range(&self, item: &str) -> Option<String> {
         if let Some((first, _)) = item.split_once('~') {
             let from = Some(first).filter(|first| !first.is_empty());
             return Some(from.map_or_else(|| self.min.to_string(), str::to_owned));
@@ -221,7 +222,7 @@ impl Field {
         let (range, step) = item.split_once('/').unwrap_or((item, ""));
         let (first, last) = range.split_once('-')?;
         let (from, to) = (self.value(first).ok()?, self.value(last).ok()?);
-        let max = self.whole_max();
+        let max = self.wildcard_max();
         // FRI-SUN is not reversed.
         if from <= to || (self.max == 7 && to == 0) {
             return None;
@@ -251,7 +252,7 @@ impl Field {
     }
 
     /// The last value of `*`. For weekdays, this excludes 7, the alias of Sunday.
-    const fn whole_max(&self) -> u8 {
+    const fn wildcard_max(&self) -> u8 {
         if self.max == 7 { 6 } else { self.max }
     }
 
@@ -264,7 +265,7 @@ impl Field {
             format!(
                 "the {} step `{}` is not a positive integer",
                 self.name,
-                shown(text)
+                excerpt(text)
             )
         })
     }
@@ -281,7 +282,7 @@ impl Field {
                 "the {} `{}` is chosen at random by the job's scheduler: specify the start of the \
                  range and a grace period that covers the rest",
                 self.name,
-                shown(text)
+                excerpt(text)
             ));
         }
         let mut names = (self.min..).zip(self.names);
@@ -293,7 +294,7 @@ impl Field {
             format!(
                 "the {} `{}` is not {} from {} to {}",
                 self.name,
-                shown(text),
+                excerpt(text),
                 match self.names.first() {
                     Some(first) => format!("a name such as {first} or a number"),
                     None => "a number".to_owned(),
@@ -312,8 +313,8 @@ fn number(text: &str) -> Option<u8> {
 }
 
 /// Truncates input for an error message.
-pub(super) fn shown(text: &str) -> String {
-    cut(text, SHOWN_MAX)
+pub(super) fn excerpt(text: &str) -> String {
+    cut(text, QUOTE_MAX)
 }
 
 /// Truncates `text` to one line of `max` characters, and appends `…` if it was longer.

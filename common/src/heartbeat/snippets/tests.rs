@@ -57,7 +57,7 @@ fn text(spec: &HeartbeatSpec, tool: &str) -> String {
 }
 
 #[track_caller]
-fn says(spec: &HeartbeatSpec, tool: &str, line: &str) {
+fn assert_has_line(spec: &HeartbeatSpec, tool: &str, line: &str) {
     let text = text(spec, tool);
     assert!(text.lines().any(|found| found.trim() == line), "{text}");
 }
@@ -99,11 +99,11 @@ fn every_snippet_retries_refused_connections_for_30_s() {
 
 #[test]
 fn a_job_runs_often_enough_for_its_period() {
-    says(&every(90_000), "kubernetes", "schedule: \"0 2 * * *\"");
-    says(&every(300), "kubernetes", "schedule: \"*/4 * * * *\"");
-    says(&every(3_600), "github-actions", "- cron: \"*/30 * * * *\"");
-    says(&every(86_400), "celery", "hour=\"*/12\",");
-    says(
+    assert_has_line(&every(90_000), "kubernetes", "schedule: \"0 2 * * *\"");
+    assert_has_line(&every(300), "kubernetes", "schedule: \"*/4 * * * *\"");
+    assert_has_line(&every(3_600), "github-actions", "- cron: \"*/30 * * * *\"");
+    assert_has_line(&every(86_400), "celery", "hour=\"*/12\",");
+    assert_has_line(
         &every(8 * 86_400),
         "systemd",
         "OnCalendar=Mon *-*-* 02:00:00 UTC",
@@ -120,28 +120,28 @@ fn a_job_runs_often_enough_for_its_period() {
 fn each_scheduler_gets_its_own_syntax() {
     let weekly = cron("30 1-5/2 * JAN-mar MON-fri", "Europe/Berlin");
     let calendar = "OnCalendar=Mon,Tue,Wed,Thu,Fri *-01..03-* 01..05/2:30:00 Europe/Berlin";
-    says(&weekly, "systemd", calendar);
-    says(
+    assert_has_line(&weekly, "systemd", calendar);
+    assert_has_line(
         &weekly,
         "kubernetes",
         "schedule: \"30 1-5/2 * 1-3 1,2,3,4,5\"",
     );
-    says(&weekly, "kubernetes", "timeZone: \"Europe/Berlin\"");
+    assert_has_line(&weekly, "kubernetes", "timeZone: \"Europe/Berlin\"");
     let named = "30 1-5/2 * 1-3 mon,tue,wed,thu,fri";
     let trigger = format!("CronTrigger.from_crontab(\"{named}\", timezone=\"Europe/Berlin\"),");
-    says(&weekly, "apscheduler", &trigger);
-    says(&weekly, "celery", "day_of_week=\"1,2,3,4,5\",");
-    says(&weekly, "github-actions", "timezone: \"Europe/Berlin\"");
+    assert_has_line(&weekly, "apscheduler", &trigger);
+    assert_has_line(&weekly, "celery", "day_of_week=\"1,2,3,4,5\",");
+    assert_has_line(&weekly, "github-actions", "timezone: \"Europe/Berlin\"");
     assert!(text(&weekly, "cron").contains("\nCRON_TZ=Europe/Berlin\n"));
     assert!(text(&weekly, "cron").contains("\n30 1-5/2 * JAN-mar MON-fri curl "));
 
     let stepped = cron("*/15 7/4 * * 5-7", "UTC");
-    says(
+    assert_has_line(
         &stepped,
         "systemd",
         "OnCalendar=Sun,Fri,Sat *-*-* 07..23/4:00/15:00 UTC",
     );
-    says(
+    assert_has_line(
         &stepped,
         "kubernetes",
         "schedule: \"*/15 7-23/4 * * 0,5,6\"",
@@ -162,7 +162,7 @@ fn the_portable_expression_matches_the_same_times() {
     ];
     for expression in odd {
         let spec = cron(expression, "Europe/Berlin");
-        let portable = Times::of(&spec).portable().unwrap();
+        let portable = JobSchedule::of(&spec).portable().unwrap();
         let Schedule::Cron(input) = &spec.schedule else {
             panic!("it is one");
         };
@@ -180,11 +180,11 @@ fn the_portable_expression_matches_the_same_times() {
 #[test]
 fn day_of_month_or_weekday_is_converted_where_supported() {
     let either = cron("0 2 1,15 * 1", "UTC");
-    says(&either, "systemd", "OnCalendar=*-*-01,15 02:00:00 UTC");
-    says(&either, "systemd", "OnCalendar=Mon *-*-* 02:00:00 UTC");
-    says(&either, "kubernetes", "schedule: \"0 2 1,15 * 1\"");
+    assert_has_line(&either, "systemd", "OnCalendar=*-*-01,15 02:00:00 UTC");
+    assert_has_line(&either, "systemd", "OnCalendar=Mon *-*-* 02:00:00 UTC");
+    assert_has_line(&either, "kubernetes", "schedule: \"0 2 1,15 * 1\"");
     assert!(!tools(&either).contains(&"apscheduler"));
-    says(
+    assert_has_line(
         &cron("0 2 1 * 0-7", "UTC"),
         "kubernetes",
         "schedule: \"0 2 * * *\"",
@@ -208,15 +208,15 @@ fn tool_timeouts_cover_the_maximum_run_time_and_the_pings() {
         max_run: Some(Duration::from_secs(90)),
         ..HeartbeatDraft::default()
     });
-    says(&limited, "systemd", "TimeoutStartSec=210");
-    says(&limited, "kubernetes", "activeDeadlineSeconds: 210");
-    says(&limited, "github-actions", "timeout-minutes: 4");
+    assert_has_line(&limited, "systemd", "TimeoutStartSec=210");
+    assert_has_line(&limited, "kubernetes", "activeDeadlineSeconds: 210");
+    assert_has_line(&limited, "github-actions", "timeout-minutes: 4");
     assert!(text(&limited, "celery").contains("soft_time_limit=210"));
 }
 
 #[test]
 fn file_names_are_portable() {
-    says(&every(90_000), "github-actions", "name: nightly-cleanup-2");
+    assert_has_line(&every(90_000), "github-actions", "name: nightly-cleanup-2");
     let long = format!("{} b", "a".repeat(51));
     assert_eq!(file_name(&long), "a".repeat(51));
     assert_eq!(file_name("Nächtliche Löschung"), "nachtliche-loschung");
@@ -255,8 +255,8 @@ fn crontab_lines_use_only_standard_syntax() {
 #[test]
 fn an_oversized_step_becomes_a_single_value() {
     let odd = cron("*/60 */24 * * *", "UTC");
-    says(&odd, "kubernetes", "schedule: \"0 0 * * *\"");
-    says(&odd, "systemd", "OnCalendar=*-*-* 00:00:00 UTC");
+    assert_has_line(&odd, "kubernetes", "schedule: \"0 0 * * *\"");
+    assert_has_line(&odd, "systemd", "OnCalendar=*-*-* 00:00:00 UTC");
     assert!(!text(&odd, "github-actions").contains("timezone"));
 }
 
@@ -269,7 +269,7 @@ fn systemd_timers_support_the_last_and_nth_day_of_a_month() {
         ("30 2 * JAN-MAR 7L", "Sun *-01..03~07/1 02:30:00"),
     ] {
         let line = format!("OnCalendar={calendar} Europe/Berlin");
-        says(&cron(input, "Europe/Berlin"), "systemd", &line);
+        assert_has_line(&cron(input, "Europe/Berlin"), "systemd", &line);
     }
     for neither in ["0 2 15W * *", "0 2 L,15 * *", "0 2 * * 1,6#1", "0 2 L * 5"] {
         assert!(

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::{HeartbeatSpec, Schedule};
 
 /// Common intervals in seconds, shortest first, with their cron expressions.
-const USUAL: [(u64, &str); 22] = [
+const COMMON_INTERVALS: [(u64, &str); 22] = [
     (60, "* * * * *"),
     (120, "*/2 * * * *"),
     (180, "*/3 * * * *"),
@@ -31,16 +31,16 @@ const USUAL: [(u64, &str); 22] = [
 ];
 /// The job gets a margin of at least its interval divided by this. Otherwise, any slower run would
 /// be late.
-const SLACK: u64 = 50;
+const MARGIN_DIVISOR: u64 = 50;
 /// The minimum interval of GitHub Actions, in minutes.
-const GITHUB_EVERY: u8 = 5;
+const GITHUB_INTERVAL_MIN: u8 = 5;
 const MONTHS: [&str; 12] = [
     "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
 ];
 const DAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 
 /// The schedule on which a job should run for its pings to be on time.
-pub(super) struct Times {
+pub(super) struct JobSchedule {
     /// The configured expression, or one that is frequent enough for the interval. `None` if the
     /// interval is too short for cron.
     pub(super) cron: Option<String>,
@@ -71,12 +71,12 @@ struct Item {
     ends_week: bool,
 }
 
-impl Times {
+impl JobSchedule {
     pub(super) fn of(spec: &HeartbeatSpec) -> Self {
         let (cron, time_zone) = match &spec.schedule {
             Schedule::Cron(cron) => (Some(cron.expression()), cron.time_zone()),
             // Use UTC, because a local day has 25 hours once a year.
-            Schedule::Every(every) => (usual(*every + spec.grace), "UTC"),
+            Schedule::Every(every) => (cron_for_interval(*every + spec.grace), "UTC"),
         };
         Self {
             cron: cron.map(str::to_owned),
@@ -99,7 +99,10 @@ impl Times {
     /// The expression for APScheduler, with weekday names because it counts from Monday. `None` if
     /// both day fields are restricted, because it requires both to match where cron accepts either.
     pub(super) fn named(&self) -> Option<String> {
-        let fields = self.fields.as_ref().filter(|fields| !fields.is_either())?;
+        let fields = self
+            .fields
+            .as_ref()
+            .filter(|fields| !fields.restricts_both_days())?;
         let names = fields.names(|name| name.to_owned());
         let names = names.unwrap_or_else(|| "*".to_owned());
         Some(format!("{} {names}", fields.first_four()))
@@ -125,7 +128,7 @@ impl Times {
                 self.time_zone,
             )
         };
-        Some(if fields.is_either() {
+        Some(if fields.restricts_both_days() {
             let either = [line(None, &fields.day), line(weekdays.as_deref(), &all)];
             either.join("\n")
         } else {
@@ -138,7 +141,7 @@ impl Times {
         let minutes = self.fields.iter().flat_map(|fields| &fields.minute);
         minutes
             .into_iter()
-            .all(|item| item.from == item.to || item.step >= GITHUB_EVERY)
+            .all(|item| item.from == item.to || item.step >= GITHUB_INTERVAL_MIN)
     }
 }
 
@@ -213,9 +216,12 @@ fn last_or_nth_day(cron: &str) -> Option<String> {
 }
 
 /// The expression of the longest common interval that fits in `allowed` with a margin.
-fn usual(allowed: Duration) -> Option<&'static str> {
-    let fits = |period: u64| period + period / SLACK <= allowed.as_secs();
-    let usual = USUAL.iter().rev().find(|(period, _)| fits(*period));
+fn cron_for_interval(allowed: Duration) -> Option<&'static str> {
+    let fits = |period: u64| period + period / MARGIN_DIVISOR <= allowed.as_secs();
+    let usual = COMMON_INTERVALS
+        .iter()
+        .rev()
+        .find(|(period, _)| fits(*period));
     usual.map(|(_, cron)| *cron)
 }
 
@@ -231,7 +237,9 @@ impl Fields {
             hour: items(hour, 0, 23, &[])?,
             day: items(day, 1, 31, &[])?,
             month: items(month, 1, 12, &MONTHS)?,
-            weekdays: (0..7).filter(|day| holds(&weekday, *day)).collect(),
+            weekdays: (0..7)
+                .filter(|day| includes_weekday(&weekday, *day))
+                .collect(),
         };
         // With a stepped `*`, cron implementations disagree on whether both day fields must match.
         let is_stepped = |items: &[Item]| items.iter().any(|item| item.is_star && item.step > 1);
@@ -263,7 +271,7 @@ impl Fields {
     }
 
     /// Whether both day fields are restricted, so that either can match.
-    fn is_either(&self) -> bool {
+    fn restricts_both_days(&self) -> bool {
         !self.is_any_day() && !self.weekdays.is_empty()
     }
 
@@ -342,7 +350,7 @@ fn is_any(items: &[Item]) -> bool {
 }
 
 /// Whether the items include a weekday. Both 0 and 7 are Sunday.
-fn holds(items: &[Item], day: u8) -> bool {
+fn includes_weekday(items: &[Item], day: u8) -> bool {
     let fits = |item: &Item, day: u8| {
         (item.from..=item.to).contains(&day) && (day - item.from).is_multiple_of(item.step)
     };

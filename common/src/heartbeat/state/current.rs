@@ -90,11 +90,10 @@ impl HeartbeatState {
     pub(super) fn current_reason(&self, incident: &Incident, now: Time) -> Reason {
         let durable = &self.durable;
         let overrun = durable.runs.iter().rfind(|run| {
-            durable.last_verdict.is_none_or(|at| run.started > at)
-                && self.is_over_its_limit(run, now)
+            durable.last_verdict.is_none_or(|at| run.started > at) && self.exceeds_limit(run, now)
         });
         if let Some(run) = overrun {
-            let text = self.overrun(run.rid.as_deref());
+            let text = self.overrun_reason(run.rid.as_deref());
             return Reason::new(ReasonCode::HeartbeatOverrun, text);
         }
         let first = &incident.reason;
@@ -105,11 +104,11 @@ impl HeartbeatState {
             .last_ping
             .filter(|ping| ping.signal == Signal::Start && ping.at > incident.decided_at);
         let text = match (is_overdue, job_failure, restarted) {
-            (true, Some(failed), _) => after_failure(&failed.text, &self.silence()),
-            (true, None, _) => self.silence(),
+            (true, Some(failed), _) => after_failure(&failed.text, &self.missed_reason()),
+            (true, None, _) => self.missed_reason(),
             (false, Some(failed), _) => return failed.clone(),
             (false, None, Some(start)) if first.code == ReasonCode::HeartbeatMissed => {
-                let started = at(start.at, self.tells_seconds());
+                let started = at(start.at, self.shows_seconds());
                 format!("a run started at {started} and has not finished yet")
             }
             (false, None, _) => return first.clone(),

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use vigilmon_model::time::Time;
 
-use super::{HeartbeatState, Numbers};
+use super::{HeartbeatState, RecordCounter};
 use crate::heartbeat::interface::{Downtime, Effect};
 use crate::heartbeat::{DOWNTIME_SHORT_MAX, MOVED_MAX};
 
@@ -26,14 +26,14 @@ impl HeartbeatState {
         if downtime.to <= downtime.from {
             return;
         }
-        self.spare_runs(downtime);
+        self.extend_runs(downtime);
         if self.durable.incidents.open.is_some() || self.durable.muted {
             return;
         }
         if self.missed_after().is_some_and(|d| d < downtime.from) {
             // First excuse the miss from the previous downtime. This downtime affects the next
             // ping.
-            self.excuse(effects);
+            self.excuse_miss(effects);
         }
         let (Some(awaited), Some(deadline)) = (self.awaited(), self.deadline()) else {
             return;
@@ -91,7 +91,7 @@ impl HeartbeatState {
 
     /// Extends the runs that overlap the downtime. This includes runs without a limit, whose end
     /// ping may also be lost.
-    fn spare_runs(&mut self, downtime: Downtime) {
+    fn extend_runs(&mut self, downtime: Downtime) {
         let is_long = downtime.length() > DOWNTIME_SHORT_MAX;
         let max_run = self.heartbeat.spec.max_run;
         if max_run.is_none() && !is_long {
@@ -140,12 +140,12 @@ impl HeartbeatState {
         }
         durable.last_success = durable.last_success.map(|at| at.min(now));
         self.newest = self.newest.min(now);
-        self.numbers = Numbers::default();
+        self.numbers = RecordCounter::default();
         if let Some(verdict_at) = &mut self.durable.last_verdict {
             // Preserve the order relative to the starts of runs.
             *verdict_at = (*verdict_at - by).min(now);
         }
         self.unsaved = true;
-        self.expect();
+        self.update_awaited();
     }
 }

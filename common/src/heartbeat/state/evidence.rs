@@ -14,14 +14,14 @@ use crate::heartbeat::{HeartbeatStatus, NO_PING, Schedule, Signal, TIMED_RUNS_MA
 use crate::incident::{Evidence, TransitionKind};
 
 /// The type of decision, which selects the wording of the evidence.
-pub(super) enum Decided<'a> {
+pub(super) enum Decision<'a> {
     /// An incident opens.
     Opened(&'a Cause<'a>),
     /// A success ping arrived.
     Recovered {
         at: Time,
     },
-    ByHand,
+    ResolvedManually,
     Paused,
     Removed,
 }
@@ -30,8 +30,8 @@ pub(super) enum Decided<'a> {
 const SECONDS_BELOW: Duration = Duration::from_secs(3600);
 
 impl HeartbeatState {
-    pub(super) fn evidence(&self, decision: &Decided<'_>, now: Time) -> Evidence {
-        let (rule, otherwise) = self.wording(decision, now);
+    pub(super) fn evidence(&self, decision: &Decision<'_>, now: Time) -> Evidence {
+        let (rule, otherwise) = self.describe_decision(decision, now);
         Evidence {
             rule,
             policy: String::new(),
@@ -42,20 +42,21 @@ impl HeartbeatState {
         }
     }
 
-    fn facts(&self, decision: &Decided<'_>, now: Time) -> HeartbeatFacts {
+    fn facts(&self, decision: &Decision<'_>, now: Time) -> HeartbeatFacts {
         let spec = &self.heartbeat.spec;
         let due_at = match decision {
-            Decided::Opened(Cause::Missed) => self.awaited().map(|awaited| awaited.due),
-            Decided::Opened(_) => None,
-            Decided::Recovered { .. } | Decided::ByHand | Decided::Paused | Decided::Removed => {
-                self.missing_since()
-            }
+            Decision::Opened(Cause::Missed) => self.awaited().map(|awaited| awaited.due),
+            Decision::Opened(_) => None,
+            Decision::Recovered { .. }
+            | Decision::ResolvedManually
+            | Decision::Paused
+            | Decision::Removed => self.missing_since(),
         };
         let state = match decision {
-            Decided::Opened(_) => HeartbeatStatus::Down,
-            Decided::Recovered { .. } => HeartbeatStatus::Up,
-            Decided::ByHand if self.durable.muted => HeartbeatStatus::Late,
-            Decided::ByHand
+            Decision::Opened(_) => HeartbeatStatus::Down,
+            Decision::Recovered { .. } => HeartbeatStatus::Up,
+            Decision::ResolvedManually if self.durable.muted => HeartbeatStatus::Late,
+            Decision::ResolvedManually
                 if self
                     .durable
                     .last_ping
@@ -63,12 +64,15 @@ impl HeartbeatState {
             {
                 HeartbeatStatus::Down
             }
-            Decided::ByHand => HeartbeatStatus::Up,
-            Decided::Paused | Decided::Removed => HeartbeatStatus::Paused,
+            Decision::ResolvedManually => HeartbeatStatus::Up,
+            Decision::Paused | Decision::Removed => HeartbeatStatus::Paused,
         };
         let until = match decision {
-            Decided::Recovered { at } => *at,
-            Decided::Opened(_) | Decided::ByHand | Decided::Paused | Decided::Removed => now,
+            Decision::Recovered { at } => *at,
+            Decision::Opened(_)
+            | Decision::ResolvedManually
+            | Decision::Paused
+            | Decision::Removed => now,
         };
         HeartbeatFacts {
             state,
@@ -88,10 +92,10 @@ impl HeartbeatState {
         opened.evidence.as_ref()?.heartbeat.as_ref()?.due_at
     }
 
-    fn wording(&self, decision: &Decided<'_>, now: Time) -> (String, String) {
+    fn describe_decision(&self, decision: &Decision<'_>, now: Time) -> (String, String) {
         match decision {
-            Decided::Opened(Cause::Missed) => self.missed(now),
-            Decided::Opened(Cause::Failed(ping)) => (
+            Decision::Opened(Cause::Missed) => self.describe_miss(now),
+            Decision::Opened(Cause::Failed(ping)) => (
                 format!(
                     "failure ping received at {}: {}",
                     at(ping.at, true),
@@ -99,43 +103,46 @@ impl HeartbeatState {
                 ),
                 "a plain ping or exit code 0 would have counted as success".to_owned(),
             ),
-            Decided::Opened(Cause::Overrun { rid, limit }) => (
-                self.overrun(*rid),
+            Decision::Opened(Cause::Overrun { rid, limit }) => (
+                self.overrun_reason(*rid),
                 format!(
                     "the run would have been on time if it had finished by {}",
-                    at(*limit, self.tells_seconds())
+                    at(*limit, self.shows_seconds())
                 ),
             ),
-            Decided::Recovered { at: received_at } => (
+            Decision::Recovered { at: received_at } => (
                 format!("success ping received at {}", at(*received_at, true)),
                 "without this ping, or with a failure ping, the incident would have stayed open"
                     .to_owned(),
             ),
-            Decided::ByHand => (
+            Decision::ResolvedManually => (
                 "resolved manually before the job reported success".to_owned(),
-                UNTIL_WELL.to_owned(),
+                UNTIL_SUCCESS.to_owned(),
             ),
-            Decided::Paused => ("the heartbeat was paused".to_owned(), UNTIL_WELL.to_owned()),
-            Decided::Removed => (
+            Decision::Paused => (
+                "the heartbeat was paused".to_owned(),
+                UNTIL_SUCCESS.to_owned(),
+            ),
+            Decision::Removed => (
                 "the heartbeat was removed".to_owned(),
-                UNTIL_WELL.to_owned(),
+                UNTIL_SUCCESS.to_owned(),
             ),
         }
     }
 
-    fn missed(&self, now: Time) -> (String, String) {
-        let seconds = self.tells_seconds();
+    fn describe_miss(&self, now: Time) -> (String, String) {
+        let seconds = self.shows_seconds();
         let grace = match self.heartbeat.spec.grace {
             Duration::ZERO => String::new(),
             grace => format!(", grace period {}", duration::format(grace)),
         };
         let since = match self.durable.last_ping {
-            Some(ping) if !self.only_begins() => format!(
+            Some(ping) if !self.has_only_starts() => format!(
                 "{NO_PING} for {} since {}",
                 span(now.since(ping.at)),
                 at(ping.at, seconds)
             ),
-            _ => self.silence(),
+            _ => self.missed_reason(),
         };
         let expected = match &self.heartbeat.spec.schedule {
             Schedule::Every(every) => format!("every {}", duration::format(*every)),
@@ -150,7 +157,7 @@ impl HeartbeatState {
             }
         };
         let deadline = at(self.missed_after().unwrap_or(now), seconds);
-        let missing = self.wanted();
+        let missing = self.missing_ping_type();
         (
             format!("{since}: expected {expected}{grace}"),
             format!("{missing} by {deadline} would have been on time"),
@@ -158,13 +165,13 @@ impl HeartbeatState {
     }
 
     /// The reason text for missing pings, or for runs that start but never finish.
-    pub(super) fn silence(&self) -> String {
-        let at = |time| at(time, self.tells_seconds());
+    pub(super) fn missed_reason(&self) -> String {
+        let at = |time| at(time, self.shows_seconds());
         match (self.durable.last_ping, self.durable.last_verdict) {
-            (Some(_), None) if self.only_begins() => {
+            (Some(_), None) if self.has_only_starts() => {
                 "runs have started, but none has finished yet".to_owned()
             }
-            (Some(_), Some(finished_at)) if self.only_begins() => {
+            (Some(_), Some(finished_at)) if self.has_only_starts() => {
                 format!(
                     "runs have started, but none has finished since {}",
                     at(finished_at)
@@ -176,8 +183,8 @@ impl HeartbeatState {
     }
 
     /// The type of ping that is missing, as a noun phrase.
-    pub(super) fn wanted(&self) -> &'static str {
-        if self.only_begins() {
+    pub(super) fn missing_ping_type(&self) -> &'static str {
+        if self.has_only_starts() {
             "a completion ping"
         } else {
             "a ping"
@@ -185,7 +192,7 @@ impl HeartbeatState {
     }
 
     /// Whether the latest ping is a start that did not advance the deadline.
-    fn only_begins(&self) -> bool {
+    fn has_only_starts(&self) -> bool {
         let (Some(ping), Some(anchor)) = (self.durable.last_ping, self.durable.anchor) else {
             return false;
         };
@@ -193,7 +200,7 @@ impl HeartbeatState {
     }
 
     /// The reason text for an overrun.
-    pub(super) fn overrun(&self, rid: Option<&str>) -> String {
+    pub(super) fn overrun_reason(&self, rid: Option<&str>) -> String {
         if rid == Some(UNTRACKED) {
             return format!(
                 "more than {TIMED_RUNS_MAX} runs were in progress, so the run time of some is unknown; \
@@ -206,11 +213,11 @@ impl HeartbeatState {
     }
 
     /// Whether the allowed time is short enough to show seconds.
-    pub(super) fn tells_seconds(&self) -> bool {
+    pub(super) fn shows_seconds(&self) -> bool {
         let spec = &self.heartbeat.spec;
         let allowed_time = spec.grace + self.every().unwrap_or_default();
         allowed_time < SECONDS_BELOW
     }
 }
 
-const UNTIL_WELL: &str = "the incident would have stayed open until the job reported success";
+const UNTIL_SUCCESS: &str = "the incident would have stayed open until the job reported success";

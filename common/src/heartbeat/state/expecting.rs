@@ -20,13 +20,13 @@ use crate::heartbeat::{HeartbeatStatus, Schedule};
 
 /// The ping that is expected next, or is overdue.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) struct Awaited {
+pub(super) struct ExpectedPing {
     /// The start of the ping's window. For a cron schedule, earlier pings do not count.
     pub(super) opens: Time,
     pub(super) due: Time,
 }
 
-impl Awaited {
+impl ExpectedPing {
     /// No ping is expected. An `Option` would make every heartbeat 8 bytes larger.
     pub(super) const NEVER: Self = Self {
         opens: Time::FAR_FUTURE,
@@ -42,28 +42,28 @@ impl HeartbeatState {
         self.durable.last_success
     }
 
-    pub(super) fn awaited(&self) -> Option<Awaited> {
-        Some(self.awaited).filter(|awaited| *awaited != Awaited::NEVER)
+    pub(super) fn awaited(&self) -> Option<ExpectedPing> {
+        Some(self.awaited).filter(|awaited| *awaited != ExpectedPing::NEVER)
     }
 
     /// Recalculates the next expected ping.
-    pub(super) fn expect(&mut self) {
+    pub(super) fn update_awaited(&mut self) {
         let durable = &self.durable;
         let awaited = durable.anchor.and_then(|anchor| {
             let available_at = durable.unobserved.map_or(anchor, |miss| miss.downtime.to);
             self.awaited_after(anchor.max(available_at))
         });
-        self.awaited = awaited.unwrap_or(Awaited::NEVER);
+        self.awaited = awaited.unwrap_or(ExpectedPing::NEVER);
     }
 
     /// The next expected ping, counted from `from`.
-    pub(super) fn awaited_after(&self, from: Time) -> Option<Awaited> {
+    pub(super) fn awaited_after(&self, from: Time) -> Option<ExpectedPing> {
         match &self.heartbeat.spec.schedule {
-            Schedule::Every(every) => Some(Awaited {
+            Schedule::Every(every) => Some(ExpectedPing {
                 opens: from + (*every + self.heartbeat.spec.grace) / 2,
                 due: from + *every,
             }),
-            Schedule::Cron(cron) => cron.expected_after(from).map(|expected| Awaited {
+            Schedule::Cron(cron) => cron.expected_after(from).map(|expected| ExpectedPing {
                 opens: expected.opens,
                 due: expected.at,
             }),
@@ -71,21 +71,21 @@ impl HeartbeatState {
     }
 
     /// Advances to the next expected ping, and discards the previous one's downtime adjustments.
-    pub(super) fn expect_anew(&mut self) {
+    pub(super) fn reset_awaited(&mut self) {
         self.durable.moved = Duration::ZERO;
         self.durable.downtime = None;
-        self.expect();
+        self.update_awaited();
     }
 
     /// Restarts the schedule from `now` if a crash separated an edit from its state update, because
     /// the schedule may have changed.
-    pub(super) fn mend_edit(&mut self, now: Time) {
+    pub(super) fn recover_interrupted_edit(&mut self, now: Time) {
         let (recorded, version) = (self.durable.version, self.heartbeat.version);
         self.durable.version = version;
         if recorded == 0 || recorded == version {
             return;
         }
-        self.note_overruns(now);
+        self.mark_overruns(now);
         if self.durable.anchor.is_some() {
             self.durable.anchor = Some(now);
             self.durable.moved = Duration::ZERO;
@@ -98,7 +98,7 @@ impl HeartbeatState {
 
     /// Ensures that there is an anchor exactly if alerts are armed. With `alarm_before_first_ping`,
     /// it starts at the creation time.
-    pub(super) fn mend_anchor(&mut self) {
+    pub(super) fn repair_anchor(&mut self) {
         let heartbeat = &self.heartbeat;
         let durable = &mut self.durable;
         let pinged = durable.last_ping.is_some();
@@ -162,7 +162,7 @@ impl HeartbeatState {
     }
 
     /// Whether an expired deadline can open an incident.
-    pub(super) fn is_watched(&self) -> bool {
+    pub(super) fn can_alert(&self) -> bool {
         let durable = &self.durable;
         durable.incidents.open.is_none() && !durable.muted && !self.heartbeat.paused
     }
@@ -170,7 +170,7 @@ impl HeartbeatState {
     /// The time after which an incident opens or a run exceeds its limit, unless a ping arrives.
     #[must_use]
     pub fn alarm_at(&self) -> Option<Time> {
-        if !self.is_watched() {
+        if !self.can_alert() {
             return None;
         }
         let limit = self.first_limit().map(|(_, limit)| limit);
@@ -204,7 +204,7 @@ impl HeartbeatState {
 
     /// Handles one expired deadline, or returns `false`.
     fn step(&mut self, now: Time, effects: &mut Vec<Effect>) -> bool {
-        if !self.is_watched() {
+        if !self.can_alert() {
             return false;
         }
         if let Some((at, limit)) = self.first_limit().filter(|(_, limit)| now > *limit) {
@@ -222,14 +222,14 @@ impl HeartbeatState {
         if self.missed_after().is_none_or(|missed| now <= missed) {
             return false;
         }
-        if !self.excuse(effects) {
+        if !self.excuse_miss(effects) {
             self.open(&Cause::Missed, now, effects);
         }
         true
     }
 
     /// Marks the missed ping as unobserved if coordinator downtime explains it, or returns `false`.
-    pub(super) fn excuse(&mut self, effects: &mut Vec<Effect>) -> bool {
+    pub(super) fn excuse_miss(&mut self, effects: &mut Vec<Effect>) -> bool {
         let downtime = self.durable.downtime.filter(|it| self.counts_as_long(*it));
         let (Some(awaited), Some(downtime)) = (self.awaited(), downtime) else {
             return false;
@@ -240,7 +240,7 @@ impl HeartbeatState {
         });
         self.unsaved = true;
         effects.push(Effect::Unobserved);
-        self.expect_anew();
+        self.reset_awaited();
         true
     }
 

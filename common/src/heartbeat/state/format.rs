@@ -9,16 +9,16 @@ use crate::heartbeat::{Ping, Signal};
 
 /// Formats a time as `2026-11-25 10:00 UTC`, optionally with non-zero seconds.
 pub(super) fn at(time: Time, seconds: bool) -> String {
-    written(time, seconds, true)
+    format_time(time, seconds, true)
 }
 
 /// Formats a time, omitting the date if it is today.
 pub(super) fn near(time: Time, seconds: bool, now: Time) -> String {
     let day = |time: Time| time.as_millis().div_euclid(86_400_000);
-    written(time, seconds, day(time) != day(now))
+    format_time(time, seconds, day(time) != day(now))
 }
 
-fn written(time: Time, seconds: bool, date: bool) -> String {
+fn format_time(time: Time, seconds: bool, date: bool) -> String {
     let Ok(stamp) = jiff::Timestamp::from_millisecond(time.as_millis()) else {
         return time.to_rfc3339();
     };

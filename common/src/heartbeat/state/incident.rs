@@ -8,7 +8,7 @@ use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::time::Time;
 
 use super::HeartbeatState;
-use super::evidence::Decided;
+use super::evidence::Decision;
 use crate::heartbeat::Ping;
 use crate::heartbeat::interface::Effect;
 use crate::incident::{Author, Incident, Resolution, Scope, Subject};
@@ -38,7 +38,7 @@ impl HeartbeatState {
         };
         let not_before = self.durable.incidents.last_ended_at.unwrap_or(Time::EPOCH);
         let spec = &self.heartbeat.spec;
-        let evidence = self.evidence(&Decided::Opened(cause), now);
+        let evidence = self.evidence(&Decision::Opened(cause), now);
         let generation = self.durable.incidents.next_generation();
         let incident = Incident::new(
             identity::incident_id(self.epoch, self.heartbeat.id, generation),
@@ -59,7 +59,7 @@ impl HeartbeatState {
     }
 
     pub(super) fn recover(&mut self, at: Time, now: Time, effects: &mut Vec<Effect>) {
-        let decided = Decided::Recovered { at };
+        let decided = Decision::Recovered { at };
         self.close(
             Resolution::Recovered,
             at,
@@ -76,7 +76,7 @@ impl HeartbeatState {
         resolution: Resolution,
         ended_at: Time,
         author: Author,
-        decided: &Decided<'_>,
+        decided: &Decision<'_>,
         now: Time,
         effects: &mut Vec<Effect>,
     ) {
@@ -93,12 +93,12 @@ impl HeartbeatState {
 
     fn reason(&self, cause: &Cause<'_>) -> Reason {
         match cause {
-            Cause::Missed => Reason::new(ReasonCode::HeartbeatMissed, self.silence()),
+            Cause::Missed => Reason::new(ReasonCode::HeartbeatMissed, self.missed_reason()),
             Cause::Failed(ping) => {
                 Reason::new(ReasonCode::HeartbeatFailed, super::format::failure(ping))
             }
             Cause::Overrun { rid, .. } => {
-                Reason::new(ReasonCode::HeartbeatOverrun, self.overrun(*rid))
+                Reason::new(ReasonCode::HeartbeatOverrun, self.overrun_reason(*rid))
             }
         }
     }

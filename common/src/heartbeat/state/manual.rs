@@ -6,12 +6,12 @@
 use vigilmon_model::time::Time;
 
 use super::HeartbeatState;
-use super::evidence::Decided;
+use super::evidence::Decision;
 use crate::heartbeat::interface::Effect;
 use crate::incident::{ActionKind, Author, Refusal, Resolution};
 
 impl HeartbeatState {
-    pub(super) fn act(
+    pub(super) fn apply_action(
         &mut self,
         by: String,
         action: ActionKind,
@@ -41,14 +41,14 @@ impl HeartbeatState {
         if !force {
             return Err(Refusal::StillSilent);
         }
-        self.note_overruns(now);
+        self.mark_overruns(now);
         self.durable.muted = self.missed_after().is_some_and(|missed| now > missed);
         let author = Author::of(by, "");
         self.close(
             Resolution::Forced,
             now,
             author,
-            &Decided::ByHand,
+            &Decision::ResolvedManually,
             now,
             effects,
         );

@@ -29,8 +29,8 @@ mod runs;
 mod saved;
 mod view;
 
-use expecting::Awaited;
-use numbers::Numbers;
+use expecting::ExpectedPing;
+use numbers::RecordCounter;
 pub(super) use numbers::second;
 
 /// One heartbeat's deadlines, runs and open incident.
@@ -41,11 +41,11 @@ pub struct HeartbeatState {
     durable: Durable,
     status: HeartbeatStatus,
     /// The ping that is expected next, or is overdue.
-    awaited: Awaited,
+    awaited: ExpectedPing,
     wake: Time,
     /// The time of the latest ping other than `log`, used to detect out-of-order pings.
     newest: Time,
-    numbers: Numbers,
+    numbers: RecordCounter,
     /// Whether the durable state has a change that replaying pings would not restore.
     unsaved: bool,
 }
@@ -61,22 +61,22 @@ impl HeartbeatState {
             epoch,
             durable,
             status: HeartbeatStatus::New,
-            awaited: Awaited::NEVER,
+            awaited: ExpectedPing::NEVER,
             wake: Time::FAR_FUTURE,
             newest: newest.min(now),
-            numbers: Numbers::default(),
+            numbers: RecordCounter::default(),
             unsaved: false,
         };
-        state.mend_edit(now);
-        state.mend_anchor();
+        state.recover_interrupted_edit(now);
+        state.repair_anchor();
         state.durable.since.get_or_insert(heartbeat.created_at);
-        state.expect();
-        let (status, since) = state.standing(now);
+        state.update_awaited();
+        let (status, since) = state.status_at(now);
         let was_published = state.durable.since == Some(since);
         // Only a tick may set Late, after the stored pings have been replayed.
         let is_newly_late = status == HeartbeatStatus::Late && !was_published;
         state.status = if is_newly_late {
-            state.standing(since).0
+            state.status_at(since).0
         } else {
             status
         };
@@ -122,14 +122,14 @@ impl HeartbeatState {
         let before = effects.len();
         match input {
             Input::Ping(ping) => {
-                self.pinged(ping, now, effects);
+                self.on_ping(ping, now, effects);
                 return Ok(());
             }
-            Input::Saved(heartbeat) => self.saved(heartbeat, now, effects),
-            Input::Removed => self.removed(now, effects),
+            Input::Saved(heartbeat) => self.on_saved(heartbeat, now, effects),
+            Input::Removed => self.on_removed(now, effects),
             Input::Downtime(downtime) => self.apply_downtime(downtime, now, effects),
             Input::SetBack(by) => self.set_back(by, now),
-            Input::Action(by, action) => self.act(by, action, now, effects)?,
+            Input::Action(by, action) => self.apply_action(by, action, now, effects)?,
             Input::Tick => self.tick(now, effects),
         }
         self.wake = self.next_due();
@@ -219,7 +219,7 @@ impl HeartbeatState {
     }
 
     /// The status at `now`, and when it began.
-    fn standing(&self, now: Time) -> (HeartbeatStatus, Time) {
+    fn status_at(&self, now: Time) -> (HeartbeatStatus, Time) {
         let durable = &self.durable;
         if self.heartbeat.paused {
             return (HeartbeatStatus::Paused, now);
@@ -257,7 +257,7 @@ impl HeartbeatState {
 
     /// Updates the status as of `at`.
     fn refresh(&mut self, at: Time, effects: &mut Vec<Effect>) {
-        let (status, since) = self.standing(at);
+        let (status, since) = self.status_at(at);
         self.set_status(status, since, effects);
     }
 

@@ -40,7 +40,7 @@ struct Shared {
 
 /// The records of the current second.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Numbers {
+pub(super) struct RecordCounter {
     /// Seconds since the Unix epoch.
     second: u32,
     stored: u32,
@@ -52,9 +52,9 @@ impl HeartbeatState {
     pub(in crate::heartbeat) fn number(&mut self, ping: &mut Ping) -> bool {
         let second = u32::try_from(second(ping.at)).unwrap_or_default();
         if second > self.numbers.second {
-            self.numbers = Numbers {
+            self.numbers = RecordCounter {
                 second,
-                ..Numbers::default()
+                ..RecordCounter::default()
             };
         }
         if self.numbers.stored >= STORED_A_SECOND {

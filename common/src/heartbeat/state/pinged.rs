@@ -14,7 +14,7 @@ use crate::heartbeat::interface::{Effect, LastPing};
 use crate::heartbeat::{HeartbeatStatus, Ping, Signal};
 
 impl HeartbeatState {
-    pub(super) fn pinged(&mut self, ping: &Ping, now: Time, effects: &mut Vec<Effect>) {
+    pub(super) fn on_ping(&mut self, ping: &Ping, now: Time, effects: &mut Vec<Effect>) {
         if ping.seq <= self.durable.seq {
             return;
         }
@@ -33,17 +33,17 @@ impl HeartbeatState {
         let is_newest = ping.at >= self.newest;
         // Evaluate this before a new run can suspend the deadline.
         let was_late = self.late_from().is_some_and(|from| ping.at > from);
-        let satisfies = self.settles(ping);
-        let earlier_runs = self.run_goes_on(ping, is_newest);
-        let is_latest_result = self.note_verdict(ping);
+        let satisfies = self.satisfies_deadline(ping);
+        let earlier_runs = self.update_runs(ping, is_newest);
+        let is_latest_result = self.record_result(ping);
         if ping.signal.is_success() {
-            self.outlive(earlier_runs, ping, is_latest_result);
+            self.abandon_stale_runs(earlier_runs, ping, is_latest_result);
         }
         if !is_newest {
             // A newer `start` does not cancel the previous run's result.
             if is_latest_result && !self.heartbeat.paused {
-                self.settle_overtaken(ping.at);
-                self.answer(ping, now, effects);
+                self.advance_deadline_out_of_order(ping.at);
+                self.apply_signal(ping, now, effects);
             }
         } else {
             self.newest = ping.at;
@@ -57,9 +57,9 @@ impl HeartbeatState {
                 if !satisfies {
                     self.refresh(ping.at, effects);
                 } else {
-                    self.settle(ping.at, was_unobserved);
+                    self.advance_deadline(ping.at, was_unobserved);
                     if is_latest_result || ping.signal == Signal::Start {
-                        self.answer(ping, now, effects);
+                        self.apply_signal(ping, now, effects);
                     }
                 }
                 if was_late && self.status == HeartbeatStatus::Up {
@@ -72,7 +72,7 @@ impl HeartbeatState {
     }
 
     /// Records a success or failure ping. Returns whether it is the newest result.
-    fn note_verdict(&mut self, ping: &Ping) -> bool {
+    fn record_result(&mut self, ping: &Ping) -> bool {
         let durable = &mut self.durable;
         if ping.signal.is_success() {
             let previous = durable.last_success;
@@ -89,7 +89,7 @@ impl HeartbeatState {
     /// Whether a ping can satisfy the deadline. A start cannot while another run since the last
     /// result is unfinished, because the job may crash every time. Runs whose end ping may be lost
     /// are exempt.
-    fn settles(&self, ping: &Ping) -> bool {
+    fn satisfies_deadline(&self, ping: &Ping) -> bool {
         let durable = &self.durable;
         let is_awaited = durable.muted || durable.unobserved.is_some();
         if ping.signal != Signal::Start || is_awaited {
@@ -102,18 +102,18 @@ impl HeartbeatState {
 
     /// Advances the deadline for a result that arrived after a newer start, as if both had arrived
     /// in order.
-    fn settle_overtaken(&mut self, result_at: Time) {
+    fn advance_deadline_out_of_order(&mut self, result_at: Time) {
         let mut starts = self.durable.runs.iter().map(|run| run.started);
         let at = starts
             .find(|started| *started > result_at)
             .unwrap_or(result_at);
         if self.durable.anchor.is_some_and(|anchor| at > anchor) {
-            self.settle(at, false);
+            self.advance_deadline(at, false);
         }
     }
 
     /// Calculates the next deadline from a ping at `at`.
-    fn settle(&mut self, at: Time, was_unobserved: bool) {
+    fn advance_deadline(&mut self, at: Time, was_unobserved: bool) {
         let anchor = self.durable.anchor.map_or(at, |anchor| anchor.max(at));
         self.durable.anchor = Some(anchor);
         let is_satisfied = match self.awaited() {
@@ -122,12 +122,12 @@ impl HeartbeatState {
             _ => true,
         };
         if is_satisfied {
-            self.expect_anew();
+            self.reset_awaited();
         }
     }
 
     /// Opens, updates or resolves the incident, and updates the status.
-    fn answer(&mut self, ping: &Ping, now: Time, effects: &mut Vec<Effect>) {
+    fn apply_signal(&mut self, ping: &Ping, now: Time, effects: &mut Vec<Effect>) {
         if ping.signal.is_success() {
             if self.durable.incidents.open.is_some() {
                 self.recover(ping.at, now, effects);
@@ -143,7 +143,7 @@ impl HeartbeatState {
         };
         if self.status != status {
             let (status, since) = match self.durable.incidents.open {
-                Some(_) => self.standing(ping.at),
+                Some(_) => self.status_at(ping.at),
                 None => (HeartbeatStatus::Up, ping.at),
             };
             self.set_status(status, since, effects);

@@ -20,7 +20,7 @@ use crate::heartbeat::{PINGS_KEPT, Ping, RUNS_MAX, Signal, TIMED_RUNS_MAX, UNTRA
 impl HeartbeatState {
     /// Starts or ends the ping's run. Returns the number of open runs that began before the ended
     /// one.
-    pub(super) fn run_goes_on(&mut self, ping: &Ping, is_newest: bool) -> usize {
+    pub(super) fn update_runs(&mut self, ping: &Ping, is_newest: bool) -> usize {
         if ping.shared {
             return 0;
         }
@@ -41,7 +41,7 @@ impl HeartbeatState {
             return 0;
         }
         if let Some(index) = known.or_else(|| self.evictable(ping.at)) {
-            self.give_up(index, ping);
+            self.abandon_run(index, ping);
         }
         let mut rid = ping.rid.clone();
         let runs = &self.durable.runs;
@@ -69,8 +69,8 @@ impl HeartbeatState {
     fn evictable(&self, now: Time) -> Option<usize> {
         let durable = &self.durable;
         let oldest = durable.runs.first()?;
-        let is_reported = oldest.overrun
-            || durable.incidents.open.is_some() && self.is_over_its_limit(oldest, now);
+        let is_reported =
+            oldest.overrun || durable.incidents.open.is_some() && self.exceeds_limit(oldest, now);
         let can_alert =
             self.heartbeat.spec.max_run.is_some() && !self.heartbeat.paused && !is_reported;
         (durable.runs.len() >= RUNS_MAX && !can_alert).then_some(0)
@@ -78,7 +78,7 @@ impl HeartbeatState {
 
     /// Abandons stale runs among the first `earlier`, after a later run has succeeded. `resolves`
     /// is whether that success resolves the open incident.
-    pub(super) fn outlive(&mut self, earlier: usize, ping: &Ping, resolves: bool) {
+    pub(super) fn abandon_stale_runs(&mut self, earlier: usize, ping: &Ping, resolves: bool) {
         let incident = self.durable.incidents.open.as_ref().filter(|_| resolves);
         let covered_from = incident.map(|incident| {
             let is_overrun = incident.reason.code == ReasonCode::HeartbeatOverrun;
@@ -89,21 +89,21 @@ impl HeartbeatState {
             }
         });
         if covered_from.is_some() {
-            self.note_overruns(ping.at);
+            self.mark_overruns(ping.at);
         }
         for index in (0..earlier).rev() {
             let run = &self.durable.runs[index];
             let is_covered = covered_from.is_some_and(|from| run.started >= from);
             let is_limited = self.heartbeat.spec.max_run.is_some();
             if run.overrun || is_covered && !is_limited || self.is_outdated(run, ping.at) {
-                self.give_up(index, ping);
+                self.abandon_run(index, ping);
             } else {
                 self.durable.runs[index].told |= is_covered;
             }
         }
     }
 
-    fn give_up(&mut self, index: usize, ping: &Ping) {
+    fn abandon_run(&mut self, index: usize, ping: &Ping) {
         let durable = &mut self.durable;
         let run = durable.runs.remove(index);
         durable.never_finished += 1;
@@ -113,15 +113,15 @@ impl HeartbeatState {
     }
 
     /// Marks the runs that have exceeded their limit, so that they open no incident later.
-    pub(super) fn note_overruns(&mut self, now: Time) {
+    pub(super) fn mark_overruns(&mut self, now: Time) {
         for index in 0..self.durable.runs.len() {
-            let is_over = self.is_over_its_limit(&self.durable.runs[index], now);
+            let is_over = self.exceeds_limit(&self.durable.runs[index], now);
             self.durable.runs[index].overrun |= is_over;
         }
     }
 
     /// Whether a run has exceeded its limit, regardless of its `overrun` flag.
-    pub(super) fn is_over_its_limit(&self, run: &OpenRun, now: Time) -> bool {
+    pub(super) fn exceeds_limit(&self, run: &OpenRun, now: Time) -> bool {
         self.run_limit(run).is_some_and(|limit| now > limit)
     }
 

@@ -13,13 +13,13 @@ use std::time::Duration;
 use vigilmon_model::time::Time;
 
 use super::HeartbeatState;
-use super::evidence::Decided;
+use super::evidence::Decision;
 use crate::heartbeat::interface::Effect;
 use crate::heartbeat::{Heartbeat, HeartbeatStatus};
 use crate::incident::{Author, Resolution};
 
 impl HeartbeatState {
-    pub(super) fn saved(&mut self, heartbeat: &Heartbeat, now: Time, effects: &mut Vec<Effect>) {
+    pub(super) fn on_saved(&mut self, heartbeat: &Heartbeat, now: Time, effects: &mut Vec<Effect>) {
         let was_held = self.is_held();
         let previous = std::mem::replace(&mut self.heartbeat, heartbeat.clone());
         self.unsaved |= self.durable.version != heartbeat.version;
@@ -27,21 +27,21 @@ impl HeartbeatState {
         self.unsaved |= self.update_subject();
         let schedule_changed = previous.spec.schedule != heartbeat.spec.schedule;
         match (previous.paused, heartbeat.paused) {
-            (_, true) => self.suspend(Resolution::Paused, &Decided::Paused, now, effects),
+            (_, true) => self.suspend(Resolution::Paused, &Decision::Paused, now, effects),
             (true, false) => self.resume(now, effects),
-            (false, false) if schedule_changed => self.count_anew(now, effects),
+            (false, false) if schedule_changed => self.restart_schedule(now, effects),
             (false, false) => self.adjust(&previous, was_held, now, effects),
         }
     }
 
-    pub(super) fn removed(&mut self, now: Time, effects: &mut Vec<Effect>) {
-        self.suspend(Resolution::Removed, &Decided::Removed, now, effects);
+    pub(super) fn on_removed(&mut self, now: Time, effects: &mut Vec<Effect>) {
+        self.suspend(Resolution::Removed, &Decision::Removed, now, effects);
     }
 
     fn suspend(
         &mut self,
         resolution: Resolution,
-        decision: &Decided<'_>,
+        decision: &Decision<'_>,
         now: Time,
         effects: &mut Vec<Effect>,
     ) {
@@ -54,7 +54,7 @@ impl HeartbeatState {
         durable.muted = false;
         self.unsaved |= changes;
         self.unsaved |= self.forget_unobserved(effects);
-        self.expect_anew();
+        self.reset_awaited();
         if self.status != HeartbeatStatus::Paused {
             self.set_status(HeartbeatStatus::Paused, now, effects);
             self.unsaved = true;
@@ -67,13 +67,13 @@ impl HeartbeatState {
         self.set_status(HeartbeatStatus::New, from, effects);
     }
 
-    fn count_anew(&mut self, now: Time, effects: &mut Vec<Effect>) {
+    fn restart_schedule(&mut self, now: Time, effects: &mut Vec<Effect>) {
         let from = self.arm(now, effects);
         match self.status {
             HeartbeatStatus::New => self.durable.since = Some(from),
             HeartbeatStatus::Late => {
                 let last_ping_at = self.durable.last_ping.map_or(now, |ping| ping.at);
-                let (status, _) = self.standing(now);
+                let (status, _) = self.status_at(now);
                 self.set_status(status, last_ping_at.min(now), effects);
             }
             HeartbeatStatus::Up | HeartbeatStatus::Down | HeartbeatStatus::Paused => {}
@@ -93,7 +93,7 @@ impl HeartbeatState {
         self.durable.muted = false;
         self.forget_unobserved(effects);
         self.unsaved = true;
-        self.expect_anew();
+        self.reset_awaited();
         from
     }
 
@@ -120,12 +120,11 @@ impl HeartbeatState {
                     .iter_mut()
                     .for_each(|run| run.overrun = false);
             }
-            self.note_overruns(now);
+            self.mark_overruns(now);
             self.unsaved |= !self.durable.runs.is_empty();
         }
-        self.expect();
-        let is_overdue =
-            self.is_watched() && self.missed_after().is_some_and(|missed| now > missed);
+        self.update_awaited();
+        let is_overdue = self.can_alert() && self.missed_after().is_some_and(|missed| now > missed);
         if was_held && is_overdue {
             self.arm(now, effects);
         }

@@ -15,8 +15,8 @@ impl HeartbeatState {
         View {
             status: self.status,
             since: self.since(),
-            reason: self.why(now),
-            due: self.due_for_people(now),
+            reason: self.status_reason(now),
+            due: self.displayed_due_time(now),
             deadline: self.alarm_at(),
             last_ping: durable.last_ping,
             last_success: durable.last_success,
@@ -34,29 +34,29 @@ impl HeartbeatState {
     fn shown_runs(&self, now: Time) -> Vec<OpenRun> {
         let mut runs = self.durable.runs.clone();
         for run in &mut runs {
-            run.overrun |= self.is_over_its_limit(run, now);
+            run.overrun |= self.exceeds_limit(run, now);
         }
         runs
     }
 
     /// When the next ping is expected. While one is missing, a cron schedule still has a next time.
-    fn due_for_people(&self, now: Time) -> Option<Time> {
+    fn displayed_due_time(&self, now: Time) -> Option<Time> {
         let awaited = self.awaited()?;
         match &self.heartbeat.spec.schedule {
-            Schedule::Cron(cron) if !self.is_watched() && awaited.due < now => {
+            Schedule::Cron(cron) if !self.can_alert() && awaited.due < now => {
                 cron.expected_after(now).map(|expected| expected.at)
             }
             Schedule::Cron(_) | Schedule::Every(_) => Some(awaited.due),
         }
     }
 
-    fn why(&self, now: Time) -> String {
+    fn status_reason(&self, now: Time) -> String {
         let durable = &self.durable;
-        let near = |time: Time| near(time, self.tells_seconds(), now);
+        let near = |time: Time| near(time, self.shows_seconds(), now);
         match self.status {
             HeartbeatStatus::Paused => "alerts are suspended".to_owned(),
             HeartbeatStatus::Down if durable.muted => {
-                format!("{}; resolved manually", self.silence())
+                format!("{}; resolved manually", self.missed_reason())
             }
             HeartbeatStatus::Down => {
                 let reason = durable
@@ -68,7 +68,7 @@ impl HeartbeatState {
             }
             HeartbeatStatus::Late => {
                 let overdue = now.since(self.late_from().unwrap_or(now));
-                let overdue = format!("{} is {} overdue", self.wanted(), span(overdue));
+                let overdue = format!("{} is {} overdue", self.missing_ping_type(), span(overdue));
                 match self.alarm_at() {
                     Some(alarm) => format!("{overdue}; alert at {}", near(alarm)),
                     None => overdue,
@@ -84,12 +84,12 @@ impl HeartbeatState {
                     None => format!("{NO_PING} {since}; alerting starts after the first ping"),
                 }
             }
-            HeartbeatStatus::Up => self.why_up(now),
+            HeartbeatStatus::Up => self.up_reason(now),
         }
     }
 
-    fn why_up(&self, now: Time) -> String {
-        let near = |time: Time| near(time, self.tells_seconds(), now);
+    fn up_reason(&self, now: Time) -> String {
+        let near = |time: Time| near(time, self.shows_seconds(), now);
         if let Some(miss) = &self.durable.unobserved {
             let next = match self.awaited() {
                 Some(awaited) => format!("; the next ping is expected by {}", near(awaited.due)),

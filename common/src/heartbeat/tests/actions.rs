@@ -8,13 +8,13 @@ const BEGIN: &str = "2026-11-25T10:00:00Z";
 fn missed() -> World {
     let mut world = World::begin(&every(hours(25)), at(BEGIN));
     world.success();
-    world.pass(hours(25) + secs(1));
+    world.advance(hours(25) + secs(1));
     assert_eq!(world.status(), Down);
     world
 }
 
 fn resolve(world: &mut World, force: bool) -> Result<(), Refusal> {
-    world.put(Input::Action(
+    world.apply(Input::Action(
         "ada".to_owned(),
         ActionKind::Resolve { force },
     ))
@@ -25,14 +25,14 @@ fn an_incident_can_be_acknowledged_and_commented_on() {
     let mut world = missed();
     let (by, note) = ("ada".to_owned(), "looking".to_owned());
     world
-        .put(Input::Action(
+        .apply(Input::Action(
             by.clone(),
             ActionKind::Acknowledge(note.clone()),
         ))
         .unwrap();
     assert_eq!(world.open().acknowledged_by.as_deref(), Some("ada"));
     world
-        .put(Input::Action(by.clone(), ActionKind::Comment(note)))
+        .apply(Input::Action(by.clone(), ActionKind::Comment(note)))
         .unwrap();
     assert_eq!(world.open().transitions.len(), 3);
     world.success();
@@ -45,7 +45,7 @@ fn an_incident_can_be_acknowledged_and_commented_on() {
     assert_eq!(kinds, [Opened, Acknowledged, Commented, Resolved]);
     let note = String::new();
     assert_eq!(
-        world.put(Input::Action(by, ActionKind::Comment(note))),
+        world.apply(Input::Action(by, ActionKind::Comment(note))),
         Err(Refusal::NotOpen)
     );
     assert_eq!(resolve(&mut world, true), Err(Refusal::NotOpen));
@@ -58,24 +58,24 @@ fn a_manual_resolution_mutes_until_the_next_ping() {
     assert_eq!(world.status(), Down);
     resolve(&mut world, true).unwrap();
     assert_eq!(world.incidents[0].resolution, Some(Resolution::Forced));
-    world.pass(hours(1000));
+    world.advance(hours(1000));
     assert_eq!((world.status(), world.incidents.len()), (Down, 1));
     world.restart();
-    world.pass(hours(1));
+    world.advance(hours(1));
     assert_eq!(world.incidents.len(), 1);
     world.success();
     assert_eq!(world.status(), Up);
-    world.pass(hours(25) + secs(1));
+    world.advance(hours(25) + secs(1));
     assert_eq!(world.incidents.len(), 2);
 }
 
 #[test]
 fn a_manually_resolved_failure_does_not_mute_the_next_miss() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
-    world.says(Signal::Fail);
+    world.send(Signal::Fail);
     resolve(&mut world, true).unwrap();
     assert_eq!(world.status(), Up);
-    world.pass(hours(1) + secs(1));
+    world.advance(hours(1) + secs(1));
     assert_eq!(world.open().reason.code, ReasonCode::HeartbeatMissed);
 }
 
@@ -83,14 +83,14 @@ fn a_manually_resolved_failure_does_not_mute_the_next_miss() {
 fn editing_the_schedule_restarts_the_deadline() {
     let mut world = World::begin(&every(hours(25)), at(BEGIN));
     world.success();
-    world.pass(hours(10));
+    world.advance(hours(10));
     world.save(|h| h.spec.schedule = Schedule::Every(hours(1)));
     assert_eq!(world.status(), Up);
-    world.pass(hours(1));
+    world.advance(hours(1));
     assert!(world.incidents.is_empty());
     world.restart();
     assert_eq!(world.status(), Up);
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.status(), Down);
     world.save(|h| h.spec.schedule = Schedule::Every(hours(2)));
     assert_eq!(world.status(), Down, "nobody has heard that it is well");
@@ -99,10 +99,10 @@ fn editing_the_schedule_restarts_the_deadline() {
     // A heartbeat that was never pinged keeps waiting for its first ping.
     let mut world = World::begin(&every(hours(25)), at(BEGIN));
     world.save(|h| h.spec.schedule = Schedule::Every(hours(1)));
-    world.pass(hours(100));
+    world.advance(hours(100));
     assert_eq!(world.status(), New);
     world.save(|h| h.spec.alarm_before_first_ping = true);
-    world.pass(hours(1) + secs(1));
+    world.advance(hours(1) + secs(1));
     assert_eq!(world.status(), Down);
 }
 
@@ -110,22 +110,22 @@ fn editing_the_schedule_restarts_the_deadline() {
 fn editing_the_grace_or_labels_does_not_restart_the_schedule() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
     world.success();
-    world.pass(mins(30));
+    world.advance(mins(30));
     world.save(|h| h.spec.grace = mins(10));
     world.save(|h| drop(h.spec.labels.insert("team".to_owned(), "db".to_owned())));
-    world.pass_to(at(BEGIN) + mins(70));
+    world.advance_to(at(BEGIN) + mins(70));
     assert_eq!((world.status(), world.incidents.len()), (Late, 0));
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.status(), Down);
 }
 
 #[test]
 fn a_new_run_limit_does_not_alert_on_old_runs() {
     let mut world = World::begin(&every(hours(25)), at(BEGIN));
-    world.says(Signal::Start);
-    world.pass(hours(3));
+    world.send(Signal::Start);
+    world.advance(hours(3));
     world.save(|h| h.spec.max_run = Some(hours(1)));
-    world.pass(hours(1));
+    world.advance(hours(1));
     assert!(world.incidents.is_empty());
 }
 
@@ -135,52 +135,52 @@ fn removing_the_run_limit_does_not_alert() {
     draft.grace = Some(mins(5));
     draft.max_run = Some(hours(6));
     let mut begun = World::begin(&draft, at(BEGIN));
-    begun.says(Signal::Start);
+    begun.send(Signal::Start);
     let take_away = |world: &mut World| world.save(|h| h.spec.max_run = None);
     // If the deadline has not passed, it counts from the start of the run, as if there had been no
     // limit.
     let mut world = begun.clone();
-    world.pass(mins(30));
+    world.advance(mins(30));
     take_away(&mut world);
-    world.pass_to(at(BEGIN) + mins(65));
+    world.advance_to(at(BEGIN) + mins(65));
     assert!(world.incidents.is_empty());
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.open().started_at, at(BEGIN) + hours(1));
     // If that deadline has already passed, it counts from the edit.
     for shorter in [None, Some(hours(2))] {
         let mut world = begun.clone();
-        world.pass(hours(3));
+        world.advance(hours(3));
         let edited = world.now;
         world.save(|h| h.spec.max_run = shorter);
         assert_eq!(world.status(), Up);
-        world.pass_to(edited + mins(65));
+        world.advance_to(edited + mins(65));
         assert!(world.incidents.is_empty(), "{shorter:?}");
-        world.pass(secs(1));
+        world.advance(secs(1));
         assert_eq!(world.open().started_at, edited + hours(1), "{shorter:?}");
         let mut world = begun.clone();
-        world.pass(hours(3));
+        world.advance(hours(3));
         world.save(|h| h.spec.max_run = shorter);
         world.restart();
-        world.pass(mins(30));
+        world.advance(mins(30));
         world.success();
         assert_eq!((world.status(), world.incidents.len()), (Up, 0));
     }
     let mut draft = cron("0 2 * * *", "UTC");
     draft.max_run = Some(hours(60));
     let mut world = World::begin(&draft, at("2026-11-25T02:00:00Z"));
-    world.says(Signal::Start);
-    world.pass(hours(30));
+    world.send(Signal::Start);
+    world.advance(hours(30));
     take_away(&mut world);
-    world.pass_to(at("2026-11-27T02:10:00Z"));
+    world.advance_to(at("2026-11-27T02:10:00Z"));
     assert!(world.incidents.is_empty(), "the next time counts");
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.open().started_at, at("2026-11-27T02:00:00Z"));
 }
 
 #[test]
 fn removal_closes_the_incident() {
     let mut world = missed();
-    world.put(Input::Removed).unwrap();
+    world.apply(Input::Removed).unwrap();
     assert_eq!(world.incidents[0].resolution, Some(Resolution::Removed));
     assert_eq!(world.state.next_wake(), None);
 }
@@ -189,7 +189,7 @@ fn removal_closes_the_incident() {
 fn pauses_and_removals_clear_an_unobserved_miss() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
     world.success();
-    world.pass(mins(50));
+    world.advance(mins(50));
     world.down_for(hours(1));
     assert!(world.state.view(world.now).unobserved.is_some());
     world.save(|h| h.paused = true);
@@ -219,7 +219,7 @@ fn evidence_includes_the_rule_and_the_deadline() {
         at("2026-11-25T01:00:00Z"),
     );
     world.success();
-    world.pass(hours(25));
+    world.advance(hours(25));
     let evidence = world.open().transitions[0].evidence.clone().unwrap();
     assert_eq!(
         evidence.rule,
@@ -242,8 +242,8 @@ fn evidence_includes_the_rule_and_the_deadline() {
 #[test]
 fn the_forced_resolution_of_a_failure_does_not_report_the_job_as_up() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
-    world.says(Signal::Fail);
-    world.pass(secs(1));
+    world.send(Signal::Fail);
+    world.advance(secs(1));
     resolve(&mut world, true).unwrap();
     let resolution = world.incidents[0].transitions.last().unwrap();
     let facts = resolution.evidence.as_ref().unwrap().heartbeat.as_ref();

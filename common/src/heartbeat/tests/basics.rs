@@ -9,14 +9,14 @@ fn a_missed_ping_alerts_once_after_the_interval() {
     assert_eq!(world.status(), New);
     world.success();
     assert_eq!(world.status(), Up);
-    world.pass(mins(5));
+    world.advance(mins(5));
     assert!(
         world.incidents.is_empty(),
         "the very millisecond is in time"
     );
-    world.pass(Duration::from_millis(1));
+    world.advance(Duration::from_millis(1));
     assert_eq!(world.status(), Down);
-    world.pass(hours(48));
+    world.advance(hours(48));
     assert_eq!(world.incidents.len(), 1);
     let incident = world.open();
     assert_eq!(incident.reason.code, ReasonCode::HeartbeatMissed);
@@ -35,13 +35,13 @@ fn a_25_hour_interval_tolerates_a_daily_job() {
     let mut world = World::begin(&every(hours(25)), at("2026-10-01T02:00:00Z"));
     for day in 0..60_u64 {
         // Some runs take a minute, some most of an hour.
-        world.pass_to(at("2026-10-01T02:00:00Z") + hours(24 * day) + mins((day * 17) % 59));
+        world.advance_to(at("2026-10-01T02:00:00Z") + hours(24 * day) + mins((day * 17) % 59));
         world.success();
     }
     assert!(world.incidents.is_empty());
-    world.pass(hours(25));
+    world.advance(hours(25));
     assert!(world.incidents.is_empty());
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.incidents.len(), 1);
 }
 
@@ -49,16 +49,16 @@ fn a_25_hour_interval_tolerates_a_daily_job() {
 fn a_new_heartbeat_alerts_only_with_alarm_before_first_ping() {
     let begin = at("2026-11-25T10:00:00Z");
     let mut world = World::begin(&every(mins(5)), begin);
-    world.pass(hours(24 * 365));
+    world.advance(hours(24 * 365));
     assert_eq!((world.status(), world.incidents.len()), (New, 0));
     assert_eq!(world.state.next_wake(), None);
 
     let mut draft = every(mins(5));
     draft.alarm_before_first_ping = Some(true);
     let mut world = World::begin(&draft, begin);
-    world.pass(mins(5));
+    world.advance(mins(5));
     assert_eq!((world.status(), world.incidents.len()), (New, 0));
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.status(), Down);
     assert_eq!(world.open().reason.text, "no ping yet");
     assert_eq!(world.open().started_at, begin + mins(5));
@@ -70,20 +70,20 @@ fn with_grace_a_ping_is_late_before_it_is_missed() {
     draft.grace = Some(mins(10));
     let mut world = World::begin(&draft, at("2026-11-25T10:00:00Z"));
     world.success();
-    world.pass(hours(1));
+    world.advance(hours(1));
     assert_eq!(world.status(), Up);
-    world.pass(mins(3));
+    world.advance(mins(3));
     assert_eq!(world.status(), Late);
     let view = world.state.view(world.now);
     assert_eq!(view.reason, "a ping is 3m overdue; alert at 11:10 UTC");
     assert_eq!(view.since, at("2026-11-25T11:00:00Z"));
     assert_eq!(view.due, Some(at("2026-11-25T11:00:00Z")));
     assert_eq!(view.deadline, Some(at("2026-11-25T11:10:00Z")));
-    world.pass(mins(7));
+    world.advance(mins(7));
     assert_eq!(world.status(), Late, "the end of the grace is in time");
     world.success();
     assert_eq!((world.status(), world.incidents.len()), (Up, 0));
-    world.pass(mins(70) + secs(1));
+    world.advance(mins(70) + secs(1));
     assert_eq!(world.status(), Down);
     assert_eq!(world.statuses, [Up, Late, Up, Late, Down]);
 }
@@ -92,20 +92,20 @@ fn with_grace_a_ping_is_late_before_it_is_missed() {
 fn a_paused_heartbeat_is_silent_and_a_ping_does_not_resume_it() {
     let mut world = World::begin(&every(mins(5)), at("2026-11-25T10:00:00Z"));
     world.success();
-    world.pass(mins(6));
+    world.advance(mins(6));
     assert_eq!(world.status(), Down);
     world.save(|h| h.paused = true);
     assert_eq!(world.status(), Paused);
     assert_eq!(world.incidents[0].resolution, Some(Resolution::Paused));
-    world.pass(hours(5));
-    world.says(Signal::Fail);
+    world.advance(hours(5));
+    world.send(Signal::Fail);
     assert_eq!((world.status(), world.incidents.len()), (Paused, 1));
     assert_eq!(world.state.view(world.now).pings, 2);
     world.save(|h| h.paused = false);
     assert_eq!(world.status(), New);
-    world.pass(mins(5));
+    world.advance(mins(5));
     assert_eq!(world.status(), New);
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!((world.status(), world.incidents.len()), (Down, 2));
 }
 
@@ -114,13 +114,13 @@ fn a_crash_right_after_an_edit_restarts_the_schedule() {
     let mut world = World::begin(&every(hours(25)), at("2026-11-25T10:00:00Z"));
     world.success();
     world.committed = world.state.durable();
-    world.pass(hours(20));
+    world.advance(hours(20));
     // The edit is committed, but the resulting state change is not.
     world.heartbeat.spec = spec(&every(hours(1)));
     world.heartbeat.version += 1;
     world.restart();
-    world.pass(mins(59));
+    world.advance(mins(59));
     assert_eq!(world.status(), HeartbeatStatus::Up);
-    world.pass(mins(2));
+    world.advance(mins(2));
     assert_eq!(world.status(), HeartbeatStatus::Down);
 }

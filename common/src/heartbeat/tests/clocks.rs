@@ -14,7 +14,7 @@ fn repeated_short_downtimes_eventually_report_an_unobserved_miss() {
         // The coordinator is up for only one second between downtimes.
         while world.state.durable().unobserved.is_none() {
             world.down_for(DOWNTIME_SHORT_MAX);
-            world.pass(secs(1));
+            world.advance(secs(1));
             assert!(world.incidents.is_empty());
             let silent = world.now.since(at(BEGIN));
             assert!(silent <= most + mins(1), "{every_span:?}: {silent:?}");
@@ -22,7 +22,7 @@ fn repeated_short_downtimes_eventually_report_an_unobserved_miss() {
         let silent = world.now.since(at(BEGIN));
         assert!(silent >= most - mins(1), "{every_span:?}: {silent:?}");
         // Once the coordinator stays up, the next miss alerts.
-        world.pass(every_span + secs(1));
+        world.advance(every_span + secs(1));
         assert_eq!(world.status(), Down);
     }
 }
@@ -31,24 +31,24 @@ fn repeated_short_downtimes_eventually_report_an_unobserved_miss() {
 fn no_incident_starts_in_the_future_after_a_clock_is_set_back() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
     world.success();
-    world.says(Signal::Fail);
-    world.pass(mins(10));
+    world.send(Signal::Fail);
+    world.advance(mins(10));
     world.success();
     let ended = world.now;
     assert_eq!(world.state.durable().incidents.last_ended_at, Some(ended));
-    world.pass(mins(5));
+    world.advance(mins(5));
     world.now = world.now - hours(3);
-    world.put(Input::SetBack(hours(3))).unwrap();
+    world.apply(Input::SetBack(hours(3))).unwrap();
     let as_long_ago = Some(ended - hours(3));
     assert_eq!(world.state.durable().incidents.last_ended_at, as_long_ago);
-    world.pass(mins(1));
+    world.advance(mins(1));
     world.effects.clear();
     let failed = world.now;
     // The earlier incident keeps its original timestamps, so exclude it from the overlap check.
     world.incidents.clear();
-    world.says(Signal::Fail);
+    world.send(Signal::Fail);
     assert_eq!(world.open().started_at, failed);
-    world.pass(mins(1));
+    world.advance(mins(1));
     world.success();
     assert_eq!(world.status(), Up);
 }
@@ -56,17 +56,17 @@ fn no_incident_starts_in_the_future_after_a_clock_is_set_back() {
 #[test]
 fn a_clock_set_back_during_an_incident_leaves_no_future_timestamps() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
-    world.says(Signal::Fail);
-    world.pass(mins(10));
+    world.send(Signal::Fail);
+    world.advance(mins(10));
     world.now = world.now - hours(3);
-    world.put(Input::SetBack(hours(3))).unwrap();
-    world.pass(mins(1));
+    world.apply(Input::SetBack(hours(3))).unwrap();
+    world.advance(mins(1));
     world.success();
     let closed = world.now;
     assert_eq!(world.status(), Up);
     assert_eq!(world.state.durable().incidents.last_ended_at, Some(closed));
     world.incidents.clear();
-    world.pass(mins(1));
-    world.says(Signal::Fail);
+    world.advance(mins(1));
+    world.send(Signal::Fail);
     assert_eq!(world.open().started_at, closed + mins(1));
 }

@@ -18,12 +18,12 @@ fn due(expression: &str, time_zone: &str, after: &str, n: usize) -> Vec<String> 
     times
 }
 
-fn refusal(expression: &str) -> String {
+fn parse_error(expression: &str) -> String {
     Cron::parse(expression, "UTC").unwrap_err().to_string()
 }
 
 #[test]
-fn fields_are_read_as_cron_reads_them() {
+fn fields_have_standard_cron_semantics() {
     let from = "2026-11-25T10:00:00Z";
     assert_eq!(
         due("0 2 * * *", "Europe/Berlin", from, 2),
@@ -85,11 +85,11 @@ fn shortcuts_expand_to_expressions() {
         Cron::parse("@daily", "utc").unwrap().expression(),
         "0 0 * * *"
     );
-    assert!(refusal("@often").contains("@hourly"));
+    assert!(parse_error("@often").contains("@hourly"));
 }
 
 #[test]
-fn the_last_day_matches_in_every_month() {
+fn last_day_nth_weekday_and_nearest_weekday_are_supported() {
     assert_eq!(
         due("0 6 L * *", "UTC", "2026-11-01T00:00:00Z", 4),
         [
@@ -145,7 +145,7 @@ fn leap_days_match_only_in_leap_years() {
 #[test]
 fn an_expression_that_never_matches_is_rejected() {
     for never in ["0 0 30 2 *", "0 0 31 2,4,6,9,11 *", "0 0 30 FEB *"] {
-        assert!(refusal(never).contains("never be due"), "{never}");
+        assert!(parse_error(never).contains("never be due"), "{never}");
     }
 }
 
@@ -171,7 +171,7 @@ fn an_invalid_expression_gets_a_one_line_error() {
         ("* * * * 1#6", "the number after `#` `6`"),
         ("+5 * * * *", "the minute `+5`"),
     ] {
-        let error = refusal(bad);
+        let error = parse_error(bad);
         assert!(
             error.contains(why) && !error.contains('\n'),
             "{bad}: {error}"
@@ -294,7 +294,7 @@ fn an_oversized_step_matches_only_the_first_value() {
 }
 
 /// Returns why an expression is rejected, and the suggested flags.
-fn explained(expression: &str) -> (String, String) {
+fn diagnose(expression: &str) -> (String, String) {
     match Cron::parse(expression, "UTC").unwrap_err() {
         InvalidSchedule::Expression {
             cause, spelling, ..
@@ -351,11 +351,7 @@ fn a_crontab_line_is_split_into_its_schedule_and_extra_parts() {
             "--cron '0 2 * * *'",
         ),
     ] {
-        assert_eq!(
-            explained(line),
-            (why.to_owned(), flags.to_owned()),
-            "{line}"
-        );
+        assert_eq!(diagnose(line), (why.to_owned(), flags.to_owned()), "{line}");
     }
 }
 
@@ -375,7 +371,7 @@ fn seconds_and_year_fields_are_identified() {
         ),
     ] {
         assert_eq!(
-            explained(input),
+            diagnose(input),
             (why.to_owned(), flags.to_owned()),
             "{input}"
         );
@@ -394,7 +390,7 @@ fn six_ambiguous_fields_get_two_suggestions() {
             "--cron '0 2 * * *' --tz Asia/Tokyo, or --cron '2 * * * *' --tz Asia/Tokyo",
         ),
     ] {
-        let (cause, suggestion) = explained(input);
+        let (cause, suggestion) = diagnose(input);
         assert!(cause.ends_with(why), "{input}: {cause}");
         assert_eq!(suggestion, flags, "{input}");
     }
@@ -447,12 +443,12 @@ fn crontabs_and_foreign_syntax_are_diagnosed() {
         ),
     ] {
         assert_eq!(
-            explained(input),
+            diagnose(input),
             (why.to_owned(), flags.to_owned()),
             "{input}"
         );
     }
-    let (why, _) = explained(&format!("0 2 * * * /bin/job {}", "x".repeat(50)));
+    let (why, _) = diagnose(&format!("0 2 * * * /bin/job {}", "x".repeat(50)));
     assert!(why.contains("xx…` is a command"), "{why}");
 }
 
@@ -467,7 +463,7 @@ fn a_reversed_range_is_suggested_as_two_ranges() {
         ("0 2 * nov-jan,6 *", "--cron '0 2 * NOV-DEC,JAN,6 *'"),
         ("0 22-6 * * * root /bin/job", "--cron '0 22-23,0-6 * * *'"),
     ] {
-        let (why, suggestion) = explained(input);
+        let (why, suggestion) = diagnose(input);
         assert_eq!(suggestion, flags, "{input}");
         assert!(why.contains("is reversed"), "{input}: {why}");
     }
@@ -475,11 +471,11 @@ fn a_reversed_range_is_suggested_as_two_ranges() {
 
 #[test]
 fn an_unfixable_expression_lists_all_errors_without_a_suggestion() {
-    let (why, flags) = explained("0 25 * * * root /bin/job");
+    let (why, flags) = diagnose("0 25 * * * root /bin/job");
     assert!(why.contains("a user and a command; the hour `25`"), "{why}");
     assert_eq!(flags, "");
-    assert_eq!(explained("@reboot /bin/job").1, "");
-    assert_eq!(explained("@every now").1, "");
+    assert_eq!(diagnose("@reboot /bin/job").1, "");
+    assert_eq!(diagnose("@every now").1, "");
 }
 
 #[test]

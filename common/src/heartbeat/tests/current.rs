@@ -32,8 +32,8 @@ fn reason(world: &mut World) -> String {
 #[test]
 fn a_later_failure_replaces_the_reason_and_survives_a_restart() {
     let mut world = hourly();
-    world.pass(hours(2));
-    world.says(Signal::Exit(7));
+    world.advance(hours(2));
+    world.send(Signal::Exit(7));
     assert_eq!(world.effects, [Effect::Save]);
     world.restart();
     assert_eq!(reason(&mut world), "heartbeat_failed: exit code 7");
@@ -41,18 +41,18 @@ fn a_later_failure_replaces_the_reason_and_survives_a_restart() {
     assert_eq!(data.first_reason.unwrap().code, "heartbeat_missed");
     assert_eq!(data.heartbeat.unwrap().last_ping_at, Some(world.now));
 
-    world.says(Signal::Exit(7));
+    world.send(Signal::Exit(7));
     assert_eq!(world.effects, []);
-    world.says(Signal::Exit(9));
+    world.send(Signal::Exit(9));
     assert_eq!(reason(&mut world), "heartbeat_failed: exit code 9");
 }
 
 #[test]
 fn a_job_that_stops_after_a_failure_is_reported_as_missed_with_that_failure() {
     let mut world = hourly();
-    world.says(Signal::Exit(2));
-    world.says(Signal::Exit(4));
-    world.pass(hours(3));
+    world.send(Signal::Exit(2));
+    world.send(Signal::Exit(4));
+    world.advance(hours(3));
     assert_eq!(
         reason(&mut world),
         "heartbeat_missed: last failure: exit code 4; no ping since 2026-05-04 08:00 UTC"
@@ -62,13 +62,13 @@ fn a_job_that_stops_after_a_failure_is_reported_as_missed_with_that_failure() {
 #[test]
 fn a_late_run_is_reported_as_started_and_then_as_an_overrun() {
     let mut world = hourly();
-    world.pass(hours(2));
-    world.says(Signal::Start);
+    world.advance(hours(2));
+    world.send(Signal::Start);
     assert_eq!(
         reason(&mut world),
         "heartbeat_missed: a run started at 2026-05-04 10:00 UTC and has not finished yet"
     );
-    world.pass(mins(11));
+    world.advance(mins(11));
     assert_eq!(
         reason(&mut world),
         "heartbeat_overrun: a run did not finish within 10m"
@@ -78,7 +78,7 @@ fn a_late_run_is_reported_as_started_and_then_as_an_overrun() {
 #[test]
 fn an_edit_updates_the_open_incident() {
     let mut world = hourly();
-    world.says(Signal::Fail);
+    world.send(Signal::Fail);
     world.save(|heartbeat| {
         heartbeat.spec.name = Name::parse("export").unwrap();
         heartbeat.spec.labels.insert("tier".into(), "1".into());

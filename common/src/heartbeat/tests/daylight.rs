@@ -9,7 +9,7 @@ use super::*;
 
 /// How a job scheduler handles skipped and repeated local times.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-enum Habit {
+enum DstBehavior {
     /// Runs whenever the clock shows the time: twice in the repeated hour, never in the gap.
     Wall,
     /// Runs at the first occurrence of a repeated time, and never in the gap.
@@ -22,12 +22,12 @@ enum Habit {
     Shifted,
 }
 
-const HABITS: [Habit; 5] = [
-    Habit::Wall,
-    Habit::First,
-    Habit::Second,
-    Habit::GapEnd,
-    Habit::Shifted,
+const DST_BEHAVIORS: [DstBehavior; 5] = [
+    DstBehavior::Wall,
+    DstBehavior::First,
+    DstBehavior::Second,
+    DstBehavior::GapEnd,
+    DstBehavior::Shifted,
 ];
 
 /// DST changes, and two time zones without DST.
@@ -67,7 +67,7 @@ fn time(stamp: Timestamp) -> Time {
 }
 
 /// The local times that match the expression, according to an independent cron parser.
-fn named(expression: &str, from: DateTime, to: DateTime) -> Vec<DateTime> {
+fn matching_times(expression: &str, from: DateTime, to: DateTime) -> Vec<DateTime> {
     let crontab = cronexpr::parse_crontab(&format!("{expression} UTC")).unwrap();
     let utc = |local: DateTime| TimeZone::UTC.to_timestamp(local).unwrap();
     let mut times = Vec::new();
@@ -83,27 +83,29 @@ fn named(expression: &str, from: DateTime, to: DateTime) -> Vec<DateTime> {
 }
 
 /// The times at which a scheduler with this behavior runs the job.
-fn runs(expression: &str, zone: &str, behavior: Habit, from: Time, to: Time) -> Vec<Time> {
+fn runs(expression: &str, zone: &str, behavior: DstBehavior, from: Time, to: Time) -> Vec<Time> {
     let zone = TimeZone::get(zone).unwrap();
     let (local_from, local_to) = (zone.to_datetime(stamp(from)), zone.to_datetime(stamp(to)));
     let mut times = Vec::new();
-    for local in named(expression, local_from, local_to) {
+    for local in matching_times(expression, local_from, local_to) {
         let ambiguous = zone.to_ambiguous_timestamp(local);
         let by = |offset: jiff::tz::Offset| time(offset.to_timestamp(local).unwrap());
         match ambiguous.offset() {
             AmbiguousOffset::Unambiguous { offset } => times.push(by(offset)),
             AmbiguousOffset::Fold { before, after } => match behavior {
-                Habit::Wall => times.extend([by(before), by(after)]),
-                Habit::Second => times.push(by(after)),
-                Habit::First | Habit::GapEnd | Habit::Shifted => times.push(by(before)),
+                DstBehavior::Wall => times.extend([by(before), by(after)]),
+                DstBehavior::Second => times.push(by(after)),
+                DstBehavior::First | DstBehavior::GapEnd | DstBehavior::Shifted => {
+                    times.push(by(before))
+                }
             },
             AmbiguousOffset::Gap { before, .. } => {
                 let shifted = by(before);
                 let change = zone.preceding(stamp(shifted)).next().unwrap();
                 match behavior {
-                    Habit::GapEnd => times.push(time(change.timestamp())),
-                    Habit::Shifted => times.push(shifted),
-                    Habit::Wall | Habit::First | Habit::Second => {}
+                    DstBehavior::GapEnd => times.push(time(change.timestamp())),
+                    DstBehavior::Shifted => times.push(shifted),
+                    DstBehavior::Wall | DstBehavior::First | DstBehavior::Second => {}
                 }
             }
         }
@@ -125,11 +127,11 @@ fn no_scheduler_behavior_causes_a_false_alert() {
     for (zone, change) in CHANGES {
         let change = at(change);
         for expression in EXPRESSIONS {
-            for behavior in HABITS {
+            for behavior in DST_BEHAVIORS {
                 for (early, took) in [(secs(0), secs(0)), (secs(20), secs(0)), (secs(0), mins(9))] {
                     let mut world = world(expression, zone, change);
                     for run in runs(expression, zone, behavior, world.now, change + hours(28)) {
-                        world.pass_to(run - early + took);
+                        world.advance_to(run - early + took);
                         world.success();
                     }
                     let context =
@@ -157,20 +159,20 @@ fn a_stopped_job_is_detected_across_dst_changes() {
                 let stops_at = change - hours(1) + mins(20 * quarter) + secs(7);
                 let mut world = world(expression, zone, change);
                 let end = change + hours(50);
-                for run in runs(expression, zone, Habit::Wall, world.now, end) {
+                for run in runs(expression, zone, DstBehavior::Wall, world.now, end) {
                     if run <= stops_at {
-                        world.pass_to(run);
+                        world.advance_to(run);
                         world.success();
                     }
                 }
                 // A repeated time is due at its second occurrence, up to an hour later. A ping
                 // between the two satisfies both.
-                let firsts = runs(expression, zone, Habit::First, world.now, end);
+                let firsts = runs(expression, zone, DstBehavior::First, world.now, end);
                 let missed = *firsts.iter().find(|run| **run > stops_at).unwrap();
                 let context = format!("{expression} in {zone}, dead from {stops_at}");
-                world.pass_to(missed + grace);
+                world.advance_to(missed + grace);
                 assert!(world.incidents.is_empty(), "{context}: too early");
-                world.pass_to(missed + hours(1) + grace + secs(1));
+                world.advance_to(missed + hours(1) + grace + secs(1));
                 assert_eq!(world.incidents.len(), 1, "{context}");
             }
         }
@@ -190,12 +192,12 @@ fn a_frequent_job_is_watched_through_the_repeated_hour() {
     ] {
         let mut world = world("*/10 * * * *", "Europe/Berlin", change);
         while world.now < at(last) {
-            world.pass(mins(10));
+            world.advance(mins(10));
             world.success();
         }
-        world.pass_to(at(alarm));
+        world.advance_to(at(alarm));
         assert!(world.incidents.is_empty(), "{last}");
-        world.pass(secs(1));
+        world.advance(secs(1));
         assert_eq!(world.incidents.len(), 1, "{last}");
     }
 }
@@ -222,7 +224,7 @@ fn a_repeated_time_accepts_a_ping_at_either_occurrence() {
     );
     let mut twice = world.clone();
     for run in ["2026-10-25T00:30:00Z", "2026-10-25T01:30:00Z"] {
-        twice.pass_to(at(run));
+        twice.advance_to(at(run));
         twice.success();
         assert_eq!(
             twice.state.status_summary().due,
@@ -230,9 +232,9 @@ fn a_repeated_time_accepts_a_ping_at_either_occurrence() {
             "{run}"
         );
     }
-    world.pass_to(at("2026-10-25T01:40:00Z"));
+    world.advance_to(at("2026-10-25T01:40:00Z"));
     assert!(world.incidents.is_empty());
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.open().started_at, at("2026-10-25T01:30:00Z"));
 }
 
@@ -246,7 +248,7 @@ fn the_30_minute_shift_of_lord_howe_is_handled() {
         world.state.status_summary().due,
         Some(at("2026-04-04T15:15:00Z"))
     );
-    world.pass_to(at("2026-04-04T14:45:00Z"));
+    world.advance_to(at("2026-04-04T14:45:00Z"));
     world.success();
     assert_eq!(
         world.state.status_summary().due,
@@ -269,11 +271,11 @@ fn intervals_are_unaffected_by_dst() {
     for run in runs(
         "30 2 * * *",
         "Europe/Berlin",
-        Habit::Second,
+        DstBehavior::Second,
         from,
         from + hours(24 * 10),
     ) {
-        world.pass_to(run);
+        world.advance_to(run);
         world.success();
     }
     assert!(world.incidents.is_empty());
@@ -292,9 +294,9 @@ fn yearly_and_monthly_jobs_are_waited_for() {
     ] {
         let mut world = World::begin(&cron(expression, "UTC"), at(begin));
         world.success();
-        world.pass_to(at(due) + CRON_GRACE_DEFAULT);
+        world.advance_to(at(due) + CRON_GRACE_DEFAULT);
         assert!(world.incidents.is_empty(), "{expression} from {begin}");
-        world.pass(secs(1));
+        world.advance(secs(1));
         assert_eq!(
             world.open().started_at,
             at(due),

@@ -23,20 +23,20 @@ fn nightly() -> World {
 }
 
 fn down_from(world: &mut World, from: Time, span: Duration) {
-    world.pass_to(from);
+    world.advance_to(from);
     world.down_for(span);
 }
 
 /// Returns the deadline at which an incident opens without further pings, or `None` if an
 /// unobserved miss is recorded first.
-fn alarm(mut world: World) -> Option<Time> {
+fn alert_time(mut world: World) -> Option<Time> {
     let tick = Duration::from_millis(1);
     while world.incidents.is_empty() {
         if world.state.durable().unobserved.is_some() {
             return None;
         }
         let wake = world.state.next_wake().unwrap();
-        world.pass_to(wake + tick);
+        world.advance_to(wake + tick);
     }
     Some(world.now - tick)
 }
@@ -49,7 +49,7 @@ fn a_short_downtime_moves_the_deadline_by_its_length_wherever_it_lies() {
             down_from(&mut world, at(BEGIN) + mins(minute), length);
             let expected = at(BEGIN) + mins(70) + length;
             assert_eq!(
-                alarm(world),
+                alert_time(world),
                 Some(expected),
                 "{length:?} at minute {minute}"
             );
@@ -57,7 +57,7 @@ fn a_short_downtime_moves_the_deadline_by_its_length_wherever_it_lies() {
         let mut world = hourly();
         down_from(&mut world, at(BEGIN) + mins(70), length);
         assert_eq!(
-            alarm(world),
+            alert_time(world),
             Some(at(BEGIN) + mins(70) + length),
             "at the deadline"
         );
@@ -68,11 +68,11 @@ fn a_short_downtime_moves_the_deadline_by_its_length_wherever_it_lies() {
 fn short_downtimes_add_up_until_the_next_ping() {
     let mut world = hourly();
     for _ in 0..4 {
-        world.pass(mins(10));
+        world.advance(mins(10));
         world.down_for(secs(20));
     }
     let mut silent = world.clone();
-    silent.pass_to(at(BEGIN) + mins(70) + secs(80));
+    silent.advance_to(at(BEGIN) + mins(70) + secs(80));
     assert!(silent.incidents.is_empty());
     world.success();
     let pinged = world.now;
@@ -92,7 +92,7 @@ fn a_short_downtime_moves_a_cron_deadline_only_where_the_ping_was_due() {
         let mut world = nightly();
         down_from(&mut world, from, secs(20));
         let moved = if moves { secs(20) } else { secs(0) };
-        assert_eq!(alarm(world), Some(due + mins(10) + moved), "{from}");
+        assert_eq!(alert_time(world), Some(due + mins(10) + moved), "{from}");
     }
 }
 
@@ -113,7 +113,7 @@ fn a_long_downtime_excuses_a_miss_if_it_overlaps_the_window() {
             let to = world.now;
             let mut pinged = world.clone();
             let is_excused = length >= mins(excused);
-            let alarmed = alarm(world.clone());
+            let alarmed = alert_time(world.clone());
             if !is_excused {
                 assert_eq!(
                     alarmed,
@@ -124,11 +124,11 @@ fn a_long_downtime_excuses_a_miss_if_it_overlaps_the_window() {
             }
             assert_eq!(alarmed, None, "{length:?} at {minute}");
             // The next deadline counts from the end of the downtime.
-            world.pass_to((to + mins(70)).max(at(BEGIN) + mins(70)));
+            world.advance_to((to + mins(70)).max(at(BEGIN) + mins(70)));
             assert!(world.incidents.is_empty());
             let miss = world.state.view(world.now).unobserved.unwrap();
             assert_eq!((miss.due, miss.downtime.to), (at(BEGIN) + hours(1), to));
-            world.pass(secs(1));
+            world.advance(secs(1));
             assert_eq!(world.open().started_at, to + hours(1));
             assert_eq!(
                 world.state.durable().unobserved,
@@ -159,12 +159,12 @@ fn a_long_downtime_excuses_a_cron_miss_only_in_its_span() {
         let mut world = nightly();
         down_from(&mut world, from, length);
         assert_eq!(
-            alarm(world.clone()).is_none(),
+            alert_time(world.clone()).is_none(),
             excused,
             "{from} for {length:?}"
         );
         if excused {
-            world.pass_to(due + mins(11));
+            world.advance_to(due + mins(11));
             let view = world.state.view(world.now);
             assert_eq!(view.due, Some(due + hours(24)), "{from} for {length:?}");
             assert!(
@@ -172,9 +172,9 @@ fn a_long_downtime_excuses_a_cron_miss_only_in_its_span() {
                 "{}",
                 view.reason
             );
-            world.pass_to(due + hours(24) + mins(10));
+            world.advance_to(due + hours(24) + mins(10));
             assert!(world.incidents.is_empty());
-            world.pass(secs(1));
+            world.advance(secs(1));
             assert_eq!(world.open().started_at, due + hours(24));
         }
     }
@@ -202,7 +202,7 @@ fn a_deadline_exactly_at_the_start_of_a_downtime_has_not_expired() {
 }
 
 #[test]
-fn one_downtime_after_another_excuses_one_miss_after_another() {
+fn consecutive_downtimes_excuse_consecutive_misses() {
     let mut world = hourly();
     down_from(&mut world, at(BEGIN) + mins(60), mins(30));
     assert!(world.state.durable().unobserved.is_some());
@@ -210,9 +210,9 @@ fn one_downtime_after_another_excuses_one_miss_after_another() {
     down_from(&mut world, up_again + mins(60), mins(30));
     let miss = world.state.durable().unobserved.unwrap();
     assert_eq!(miss.due, up_again + hours(1));
-    world.pass(mins(70));
+    world.advance(mins(70));
     assert!(world.incidents.is_empty());
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.incidents.len(), 1);
 }
 
@@ -226,7 +226,7 @@ fn two_downtimes_with_no_tick_between_lose_neither() {
         stepped: Duration::ZERO,
     };
     world.now = first.to;
-    world.put(Input::Downtime(first)).unwrap();
+    world.apply(Input::Downtime(first)).unwrap();
     // The deadline passes without a tick, and a second long downtime follows.
     let second = Downtime {
         from: first.to + mins(30),
@@ -234,12 +234,12 @@ fn two_downtimes_with_no_tick_between_lose_neither() {
         stepped: Duration::ZERO,
     };
     world.now = second.to;
-    world.put(Input::Downtime(second)).unwrap();
-    world.put(Input::Tick).unwrap();
+    world.apply(Input::Downtime(second)).unwrap();
+    world.apply(Input::Tick).unwrap();
     assert!(world.incidents.is_empty());
     let miss = world.state.durable().unobserved.unwrap();
     assert_eq!(miss.downtime, second);
-    world.pass(mins(71));
+    world.advance(mins(71));
     assert_eq!(world.incidents.len(), 1);
 }
 
@@ -248,40 +248,40 @@ fn a_run_limit_restarts_if_the_end_ping_may_be_lost() {
     let mut draft = every(hours(24));
     draft.max_run = Some(hours(2));
     let mut world = World::begin(&draft, at(BEGIN));
-    world.says(Signal::Start);
+    world.send(Signal::Start);
     let mut short = world.clone();
     down_from(&mut short, at(BEGIN) + mins(30), secs(20));
-    short.pass_to(at(BEGIN) + hours(2) + secs(20));
+    short.advance_to(at(BEGIN) + hours(2) + secs(20));
     assert!(short.incidents.is_empty());
-    short.pass(secs(1));
+    short.advance(secs(1));
     assert_eq!(short.open().reason.code, ReasonCode::HeartbeatOverrun);
 
     down_from(&mut world, at(BEGIN) + mins(30), mins(30));
-    world.pass_to(at(BEGIN) + hours(3));
+    world.advance_to(at(BEGIN) + hours(3));
     assert!(world.incidents.is_empty());
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.open().started_at, at(BEGIN) + hours(3));
 }
 
 #[test]
 fn a_clock_set_back_does_not_lengthen_the_interval() {
     let mut world = hourly();
-    world.pass(mins(30));
+    world.advance(mins(30));
     world.now = world.now - hours(3);
-    world.put(Input::SetBack(hours(3))).unwrap();
+    world.apply(Input::SetBack(hours(3))).unwrap();
     let now = world.now;
     assert_eq!(world.state.view(now).deadline, Some(now + mins(40)));
     // A new ping counts although its timestamp is before the previous one's.
     let mut pinged = world.clone();
-    pinged.pass(mins(20));
+    pinged.advance(mins(20));
     pinged.success();
     assert_eq!(
         pinged.state.view(pinged.now).deadline,
         Some(pinged.now + mins(70))
     );
-    world.pass(mins(40));
+    world.advance(mins(40));
     assert!(world.incidents.is_empty());
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.status(), Down);
 }
 
@@ -296,7 +296,7 @@ fn a_clock_set_forward_is_downtime() {
 #[test]
 fn a_downtime_makes_a_late_ping_less_late() {
     let mut world = hourly();
-    world.pass_to(at(BEGIN) + mins(60) + secs(10));
+    world.advance_to(at(BEGIN) + mins(60) + secs(10));
     assert_eq!(world.status(), Late);
     world.down_for(secs(25));
     assert_eq!(world.status(), Late, "still ten seconds late");
@@ -308,7 +308,7 @@ fn a_downtime_makes_a_late_ping_less_late() {
 fn a_clock_set_forward_early_in_an_interval_does_not_shorten_it() {
     let mut world = World::begin(&every(hours(4)), at(BEGIN));
     world.success();
-    world.pass(mins(10));
+    world.advance(mins(10));
     let from = world.now;
     world.now = world.now + hours(1);
     let downtime = Downtime {
@@ -316,31 +316,31 @@ fn a_clock_set_forward_early_in_an_interval_does_not_shorten_it() {
         to: world.now,
         stepped: hours(1),
     };
-    world.put(Input::Downtime(downtime)).unwrap();
-    world.pass(hours(3) + mins(50));
+    world.apply(Input::Downtime(downtime)).unwrap();
+    world.advance(hours(3) + mins(50));
     assert_eq!(
         world.status(),
         HeartbeatStatus::Up,
         "four hours have passed"
     );
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.status(), HeartbeatStatus::Down);
 }
 
 #[test]
 fn pings_after_a_clock_is_set_back_also_count_in_a_replay() {
     let mut world = World::begin(&every(secs(60)), at(BEGIN));
-    world.pass(hours(1));
+    world.advance(hours(1));
     world.success();
     world.now = world.now - hours(1);
-    world.put(Input::SetBack(hours(1))).unwrap();
-    world.pass(secs(50));
+    world.apply(Input::SetBack(hours(1))).unwrap();
+    world.advance(secs(50));
     world.success();
-    world.pass(secs(5));
+    world.advance(secs(5));
     world.restart();
-    world.pass(secs(50));
+    world.advance(secs(50));
     assert_eq!(world.status(), HeartbeatStatus::Up);
-    world.pass(secs(10));
+    world.advance(secs(10));
     assert_eq!(world.status(), HeartbeatStatus::Down);
 }
 
@@ -349,8 +349,8 @@ fn short_downtimes_in_quick_succession_count_as_one() {
     for (between, alarms) in [(2, true), (12, false), (30, false), (31, true)] {
         let mut world = hourly();
         down_from(&mut world, at(BEGIN) + hours(1), secs(25));
-        world.pass(secs(between));
+        world.advance(secs(between));
         world.down_for(secs(2));
-        assert_eq!(alarm(world).is_some(), alarms, "{between} s apart");
+        assert_eq!(alert_time(world).is_some(), alarms, "{between} s apart");
     }
 }

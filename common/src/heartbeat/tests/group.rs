@@ -6,14 +6,14 @@ use super::*;
 
 /// The maximum number of records per second: the individual pings, one shared record per signal
 /// type, and an end and a restart for each open run.
-const ROWS_A_SECOND: u64 = STORED_A_SECOND as u64 + 4 + 2 * RUNS_MAX as u64;
+const RECORDS_PER_SECOND: u64 = STORED_A_SECOND as u64 + 4 + 2 * RUNS_MAX as u64;
 
 /// A ping's signal, run ID and age.
-type Came<'a> = (Signal, Option<&'a str>, Duration);
+type Incoming<'a> = (Signal, Option<&'a str>, Duration);
 
 impl World {
     /// Stores a batch of pings and returns the resulting records.
-    fn group<'a>(&mut self, incoming: impl IntoIterator<Item = Came<'a>>) -> Vec<Ping> {
+    fn group<'a>(&mut self, incoming: impl IntoIterator<Item = Incoming<'a>>) -> Vec<Ping> {
         let mut group = PingGroup::default();
         let mut all = 0;
         for (signal, rid, ago) in incoming {
@@ -30,7 +30,7 @@ impl World {
             self.seq += 1;
             assert_eq!(row.seq, self.seq);
             self.log.push(row.clone());
-            self.put(Input::Ping(row)).unwrap();
+            self.apply(Input::Ping(row)).unwrap();
         }
         let alone = rows.iter().filter(|(row, _)| !row.shared).count() as u64;
         assert_eq!(alone + sharing, all, "each is in exactly one row");
@@ -53,11 +53,11 @@ impl World {
     }
 }
 
-fn now(signal: Signal) -> Came<'static> {
+fn now(signal: Signal) -> Incoming<'static> {
     (signal, None, Duration::ZERO)
 }
 
-fn run(signal: Signal, rid: &str) -> Came<'_> {
+fn run(signal: Signal, rid: &str) -> Incoming<'_> {
     (signal, Some(rid), Duration::ZERO)
 }
 
@@ -77,11 +77,11 @@ fn pings_above_100_per_second_share_a_record_across_batches() {
         assert_eq!(u64::from(row.count), (n + 1).saturating_sub(limit).max(1));
         assert_eq!((row.total, row.at), (n + 1, world.now));
         assert_eq!(row.shared, n >= limit);
-        world.pass(Duration::from_millis(n % 2));
+        world.advance(Duration::from_millis(n % 2));
         world.check_crash();
     }
     assert_eq!(world.state.view(world.now).pings, 1000);
-    world.pass(secs(1));
+    world.advance(secs(1));
     let next = &world.group([run(Signal::Success, "next")])[0];
     assert_eq!((next.n, next.count, next.shared), (102, 1, false));
     assert_eq!(next.rid.as_deref(), Some("next"));
@@ -112,7 +112,7 @@ fn the_last_ping_of_each_type_is_stored_in_order() {
 #[test]
 fn an_out_of_order_ping_is_counted_without_replacing_a_newer_one() {
     let mut world = world(&every(mins(5)));
-    world.pass(secs(10));
+    world.advance(secs(10));
     world.fill();
     let late = (Signal::Success, None, secs(2));
     let rows = world.group([now(Signal::Success), now(Signal::Fail), late]);
@@ -130,7 +130,7 @@ fn the_end_of_an_open_run_gets_its_own_record() {
     draft.max_run = Some(mins(1));
     let mut world = world(&draft);
     world.group([run(Signal::Start, "a"), now(Signal::Start)]);
-    world.pass(secs(1));
+    world.advance(secs(1));
     world.fill();
     let mut rows = world.group([
         run(Signal::Success, "other"),
@@ -142,7 +142,7 @@ fn the_end_of_an_open_run_gets_its_own_record() {
     let ends: Vec<_> = rows.iter().map(|row| row.rid.as_deref()).collect();
     assert_eq!(ends, [Some("a"), None], "each once");
     assert!(world.state.durable().runs.is_empty());
-    world.pass(mins(2));
+    world.advance(mins(2));
     assert!(world.incidents.is_empty());
 }
 
@@ -166,7 +166,7 @@ fn a_start_with_a_new_run_id_begins_no_run_beyond_the_limit() {
     draft.max_run = Some(mins(1));
     let mut world = world(&draft);
     world.group([run(Signal::Start, "old")]);
-    world.pass(secs(30));
+    world.advance(secs(30));
     world.fill();
     let rids: Vec<String> = (0..5000).map(|n| n.to_string()).collect();
     let starts = rids.iter().map(|rid| run(Signal::Start, rid));
@@ -178,7 +178,7 @@ fn a_start_with_a_new_run_id_begins_no_run_beyond_the_limit() {
     let rows = world.group(["old", "old"].map(|rid| run(Signal::Start, rid)));
     assert_eq!(rows.iter().filter(|row| !row.shared).count(), 1);
     assert_eq!(world.state.durable().runs[0].started, world.now);
-    world.pass(secs(45));
+    world.advance(secs(45));
     assert!(world.incidents.is_empty());
 }
 
@@ -194,8 +194,8 @@ fn records_per_second_are_bounded() {
             world.group(rids.iter().map(|rid| (signal, Some(&**rid), ago)));
             world.check_crash();
         }
-        assert!(world.state.durable().n <= second * ROWS_A_SECOND);
-        world.pass(secs(1));
+        assert!(world.state.durable().n <= second * RECORDS_PER_SECOND);
+        world.advance(secs(1));
     }
     assert_eq!(world.state.view(world.now).pings, 1200);
 }
@@ -206,7 +206,7 @@ fn a_clock_set_back_resets_the_rate_limit() {
     world.fill();
     assert!(world.group([now(Signal::Success)])[0].shared);
     world.now = world.now - hours(1);
-    world.put(Input::SetBack(hours(1))).unwrap();
+    world.apply(Input::SetBack(hours(1))).unwrap();
     assert!(!world.group([now(Signal::Success)])[0].shared);
 }
 
@@ -214,7 +214,7 @@ fn a_clock_set_back_resets_the_rate_limit() {
 fn a_shared_record_marks_no_run() {
     let mut world = world(&every(mins(5)));
     let mut pings = world.group([now(Signal::Start)]);
-    world.pass(secs(1));
+    world.advance(secs(1));
     world.fill();
     // The end of the run, with other successes before and after it.
     pings.extend(world.group([run(Signal::Success, "x"), now(Signal::Success)]));
@@ -264,7 +264,7 @@ proptest! {
         let mut draft = every(secs(2));
         draft.max_run = limited.then_some(secs(1));
         let mut thinned = world(&draft);
-        thinned.pass(secs(60));
+        thinned.advance(secs(60));
         let mut whole = thinned.clone();
         let (mut all, begun) = (0, thinned.now);
         for (group, after) in &groups {
@@ -285,18 +285,18 @@ proptest! {
                 // An aggregated start begins no run, and an aggregated end matches no later start.
                 let is_open = whole.state.running().any(|(rid, _)| rid == ping.rid);
                 ping.shared = alone.next_if(is_it).is_none() && (signal == Signal::Start || !is_open);
-                whole.put(Input::Ping(&ping)).unwrap();
+                whole.apply(Input::Ping(&ping)).unwrap();
             }
             all += group.len() as u64;
             thinned.check_crash();
-            thinned.pass(Duration::from_millis(*after));
-            whole.pass(Duration::from_millis(*after));
+            thinned.advance(Duration::from_millis(*after));
+            whole.advance(Duration::from_millis(*after));
             thinned.check_crash();
 
             let (kept, full) = (thinned.state.durable(), whole.state.durable());
             prop_assert_eq!((kept.pings, full.pings), (all, all));
             let seconds = thinned.now.since(begun).as_secs() + 2;
-            prop_assert!(kept.n <= seconds * ROWS_A_SECOND);
+            prop_assert!(kept.n <= seconds * RECORDS_PER_SECOND);
             prop_assert_eq!(kept.last_ping, full.last_ping);
             prop_assert_eq!(kept.last_success, full.last_success);
             prop_assert_eq!(kept.last_verdict, full.last_verdict);

@@ -116,15 +116,15 @@ impl World {
         }
     }
 
-    fn put(&mut self, input: Input<'_>) -> Result<(), Refusal> {
+    fn apply(&mut self, input: Input<'_>) -> Result<(), Refusal> {
         self.effects.clear();
         let result = self.state.on(input, self.now, &mut self.effects);
-        self.look();
+        self.record_effects();
         result
     }
 
     /// Records the effects and checks the invariants.
-    fn look(&mut self) {
+    fn record_effects(&mut self) {
         let mut commits = false;
         for effect in &self.effects {
             match effect {
@@ -187,26 +187,26 @@ impl World {
     }
 
     /// Advances time, firing each deadline one millisecond after it expires.
-    fn pass_to(&mut self, to: Time) {
+    fn advance_to(&mut self, to: Time) {
         while let Some(wake) = self.state.next_wake().filter(|wake| *wake < to) {
             self.now = self.now.max(wake + Duration::from_millis(1));
-            self.put(Input::Tick).unwrap();
+            self.apply(Input::Tick).unwrap();
             let next = self.state.next_wake();
             assert!(next.is_none_or(|next| next > wake), "a tick goes forward");
         }
         self.now = self.now.max(to);
-        self.put(Input::Tick).unwrap();
+        self.apply(Input::Tick).unwrap();
     }
 
-    fn pass(&mut self, span: Duration) {
-        self.pass_to(self.now + span);
+    fn advance(&mut self, span: Duration) {
+        self.advance_to(self.now + span);
     }
 
-    fn says(&mut self, signal: Signal) {
-        self.run_says(signal, None);
+    fn send(&mut self, signal: Signal) {
+        self.send_for_run(signal, None);
     }
 
-    fn run_says(&mut self, signal: Signal, rid: Option<&str>) {
+    fn send_for_run(&mut self, signal: Signal, rid: Option<&str>) {
         self.ping_read_at(self.now, signal, rid);
     }
 
@@ -217,24 +217,24 @@ impl World {
         ping.rid = rid.map(Into::into);
         assert!(self.state.number(&mut ping));
         self.log.push(ping.clone());
-        self.put(Input::Ping(&ping)).unwrap();
+        self.apply(Input::Ping(&ping)).unwrap();
     }
 
     fn success(&mut self) {
-        self.says(Signal::Success);
+        self.send(Signal::Success);
     }
 
     /// Simulates a coordinator downtime of `span`, and advances the clock to its end.
     fn down_for(&mut self, span: Duration) {
         let from = self.now;
         self.now = self.now + span;
-        self.put(Input::Downtime(Downtime {
+        self.apply(Input::Downtime(Downtime {
             from,
             to: self.now,
             stepped: Duration::ZERO,
         }))
         .unwrap();
-        self.put(Input::Tick).unwrap();
+        self.apply(Input::Tick).unwrap();
     }
 
     fn save(&mut self, change: impl FnOnce(&mut Heartbeat)) {
@@ -242,7 +242,7 @@ impl World {
         self.heartbeat.updated_at = self.now;
         self.heartbeat.version += 1;
         let saved = self.heartbeat.clone();
-        self.put(Input::Saved(&saved)).unwrap();
+        self.apply(Input::Saved(&saved)).unwrap();
     }
 
     /// Simulates a crash: reloads the committed state and replays the pings stored since.

@@ -16,7 +16,7 @@ fn the_bodies_of_the_last_ten_pings_are_kept() {
         ping.body_kept = if seq % 2 == 0 && seq <= 35 { 100 } else { 0 };
         assert!(world.state.number(&mut ping));
         dropped.extend(world.state.body_drops(&ping));
-        world.put(Input::Ping(&ping)).unwrap();
+        world.apply(Input::Ping(&ping)).unwrap();
         let kept = world.state.durable().bodies;
         assert!(kept.iter().all(|body| body.n + 10 > seq), "after {seq}");
     }
@@ -43,7 +43,7 @@ fn a_batch_keeps_only_its_last_ten_bodies() {
     assert_eq!(dropped, (1..=15).collect::<Vec<u64>>());
     let before = world.state.durable().bodies;
     for ping in &group {
-        world.put(Input::Ping(ping)).unwrap();
+        world.apply(Input::Ping(ping)).unwrap();
     }
     assert_eq!(world.state.durable().bodies, before);
 }
@@ -111,7 +111,7 @@ fn marks_pair_starts_with_their_ends() {
 }
 
 #[test]
-fn slugs_are_url_safe() {
+fn slugs_are_lowercase_and_hyphenated() {
     for (name, expected) in [
         ("nightly_cleanup", "nightly-cleanup"),
         ("DB  Backup (eu)", "db-backup-eu"),
@@ -125,7 +125,7 @@ fn slugs_are_url_safe() {
 }
 
 #[test]
-fn a_hundred_thousand_heartbeats_fit_in_little_memory() {
+fn a_heartbeat_state_takes_at_most_1024_bytes() {
     let size = std::mem::size_of::<HeartbeatState>();
     assert!(size <= 1_024, "{size} bytes");
 }

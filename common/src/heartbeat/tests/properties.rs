@@ -6,10 +6,10 @@ use super::*;
 
 #[derive(Clone, Debug)]
 enum Event {
-    Pass(u64),
+    Advance(u64),
     Ping(Signal, Option<u8>),
     /// Replays the last ping.
-    Again,
+    Duplicate,
     Downtime(u64),
     Pause(bool),
     Edit(u64),
@@ -31,9 +31,9 @@ fn event() -> impl Strategy<Value = Event> {
     let rid = prop_oneof![3 => Just(None), 1 => (0..3_u8).prop_map(Some)];
     prop_oneof![
         8 => prop_oneof![1..2_000_u64, 2_000..600_000_u64, 600_000..9_000_000_u64]
-            .prop_map(Event::Pass),
+            .prop_map(Event::Advance),
         8 => (signal, rid).prop_map(|(signal, rid)| Event::Ping(signal, rid)),
-        1 => Just(Event::Again),
+        1 => Just(Event::Duplicate),
         2 => prop_oneof![1..=30_000_u64, 30_001..7_200_000_u64].prop_map(Event::Downtime),
         1 => any::<bool>().prop_map(Event::Pause),
         1 => (1..120_u64).prop_map(Event::Edit),
@@ -66,16 +66,16 @@ fn draft() -> impl Strategy<Value = HeartbeatDraft> {
 
 fn apply(world: &mut World, event: &Event, restarts: bool) {
     match event {
-        Event::Pass(millis) => world.pass(Duration::from_millis(*millis)),
+        Event::Advance(millis) => world.advance(Duration::from_millis(*millis)),
         Event::Ping(signal, rid) => {
             let rid = rid.map(|n| n.to_string());
-            world.run_says(*signal, rid.as_deref());
+            world.send_for_run(*signal, rid.as_deref());
         }
-        Event::Again => {
+        Event::Duplicate => {
             let known = world.log.last().cloned();
             let before = world.state.durable();
             if let Some(ping) = known {
-                world.put(Input::Ping(&ping)).unwrap();
+                world.apply(Input::Ping(&ping)).unwrap();
             }
             assert_eq!(world.state.durable(), before);
         }
@@ -85,21 +85,21 @@ fn apply(world: &mut World, event: &Event, restarts: bool) {
         Event::Limit(minutes) => {
             let known = world.incidents.len();
             world.save(|h| h.spec.max_run = minutes.map(mins));
-            world.put(Input::Tick).unwrap();
+            world.apply(Input::Tick).unwrap();
             assert_eq!(world.incidents.len(), known, "by the edit alone");
         }
         Event::Resolve => {
             let (by, force) = ("ada".to_owned(), true);
-            let _ = world.put(Input::Action(by, ActionKind::Resolve { force }));
+            let _ = world.apply(Input::Action(by, ActionKind::Resolve { force }));
         }
         Event::Acknowledge => {
             let (by, note) = ("ada".to_owned(), String::new());
-            let _ = world.put(Input::Action(by, ActionKind::Acknowledge(note)));
+            let _ = world.apply(Input::Action(by, ActionKind::Acknowledge(note)));
         }
         Event::Restart if restarts => world.restart(),
         Event::Restart => {}
     }
-    world.put(Input::Tick).unwrap();
+    world.apply(Input::Tick).unwrap();
 }
 
 fn drive(draft: &HeartbeatDraft, events: &[Event], restarts: bool) -> World {
@@ -114,7 +114,7 @@ fn drive(draft: &HeartbeatDraft, events: &[Event], restarts: bool) -> World {
 /// A reference model of an interval deadline: its start, its extension by short downtimes, and the
 /// downtime that may excuse a miss.
 #[derive(Clone, Copy)]
-struct Owed {
+struct DeadlineModel {
     anchor: Time,
     moved: Duration,
     excused: Option<(Time, Time)>,
@@ -138,7 +138,7 @@ proptest! {
         minutes in 1..120_u64, grace in 0..30_u64,
         events in prop::collection::vec(
             prop_oneof![
-                3 => (1..7_000_000_u64).prop_map(Event::Pass),
+                3 => (1..7_000_000_u64).prop_map(Event::Advance),
                 3 => Just(Event::Ping(Signal::Success, None)),
                 2 => prop_oneof![1..=30_000_u64, 30_001..7_200_000_u64].prop_map(Event::Downtime),
                 1 => Just(Event::Restart),
@@ -151,7 +151,7 @@ proptest! {
         let allowance = mins(minutes + grace);
         let mut world = World::begin(&draft, at("2026-10-23T00:00:00Z"));
         world.success();
-        let fresh = |anchor| Owed { anchor, moved: Duration::ZERO, excused: None };
+        let fresh = |anchor| DeadlineModel { anchor, moved: Duration::ZERO, excused: None };
         let mut owed = fresh(world.now);
         for event in &events {
             let (before, opened) = (world.now, world.incidents.len());
@@ -207,7 +207,7 @@ proptest! {
             let expected = cron_of.expected_after(world.now).unwrap();
             let window = (expected.at + CRON_GRACE_DEFAULT).since(expected.opens);
             let when = expected.opens + window.mul_f64(0.001) * u32::try_from(*offset).unwrap();
-            world.pass_to(when);
+            world.advance_to(when);
             if down {
                 world.restart();
             }

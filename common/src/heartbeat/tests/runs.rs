@@ -20,21 +20,21 @@ fn a_failure_opens_one_incident_immediately_and_a_success_resolves_it() {
         (Signal::Exit(255), "exit code 255"),
     ] {
         let mut world = World::begin(&every(hours(25)), at(BEGIN));
-        world.says(signal);
+        world.send(signal);
         assert_eq!(world.status(), Down, "also by its first ping");
         assert_eq!(world.open().reason.code, ReasonCode::HeartbeatFailed);
         assert_eq!(world.open().reason.text, text);
         assert_eq!(world.state.view(world.now).reason, text);
-        world.pass(mins(5));
-        world.says(signal);
+        world.advance(mins(5));
+        world.send(signal);
         // A missed ping during the incident adds no transition.
-        world.pass(hours(100));
+        world.advance(hours(100));
         assert_eq!(world.open().transitions.len(), 1);
-        world.says(Signal::Exit(0));
+        world.send(Signal::Exit(0));
         assert_eq!((world.status(), world.incidents.len()), (Up, 1));
         assert_eq!(world.incidents[0].duration(), Some(hours(100) + mins(5)));
-        world.pass(mins(1));
-        world.says(signal);
+        world.advance(mins(1));
+        world.send(signal);
         assert_eq!(world.incidents.len(), 2, "the next failure is another one");
     }
 }
@@ -49,7 +49,7 @@ fn an_incident_includes_the_failure_message() {
         let mut ping = ping(1, world.now, signal);
         ping.message = Some("disk full".into());
         assert!(world.state.number(&mut ping));
-        world.put(Input::Ping(&ping)).unwrap();
+        world.apply(Input::Ping(&ping)).unwrap();
         assert_eq!(world.open().reason.text, text);
         let evidence = world.open().transitions[0].evidence.clone().unwrap();
         assert!(evidence.rule.ends_with(text), "{}", evidence.rule);
@@ -57,14 +57,14 @@ fn an_incident_includes_the_failure_message() {
 }
 
 #[test]
-fn a_job_that_raises_does_not_ping_and_is_missed() {
+fn a_job_that_stops_pinging_is_missed_until_its_next_success() {
     let mut world = World::begin(&every(mins(5)), at(BEGIN));
     for _ in 0..12 {
         world.success();
-        world.pass(mins(4));
+        world.advance(mins(4));
     }
     assert!(world.incidents.is_empty());
-    world.pass(hours(1));
+    world.advance(hours(1));
     assert_eq!(world.open().reason.code, ReasonCode::HeartbeatMissed);
     world.success();
     assert_eq!(world.status(), Up);
@@ -73,14 +73,14 @@ fn a_job_that_raises_does_not_ping_and_is_missed() {
 #[test]
 fn a_log_changes_nothing() {
     let mut world = World::begin(&every(mins(5)), at(BEGIN));
-    world.says(Signal::Log);
+    world.send(Signal::Log);
     assert_eq!(world.status(), New);
     world.success();
-    world.pass(mins(4));
-    world.says(Signal::Log);
-    world.pass(mins(1) + secs(1));
+    world.advance(mins(4));
+    world.send(Signal::Log);
+    world.advance(mins(1) + secs(1));
     assert_eq!(world.status(), Down);
-    world.says(Signal::Log);
+    world.send(Signal::Log);
     assert_eq!(world.status(), Down);
     let view = world.state.view(world.now);
     assert_eq!((view.pings, view.last_ping.unwrap().at), (4, at(BEGIN)));
@@ -91,13 +91,13 @@ fn a_start_satisfies_the_deadline_and_requires_an_end() {
     let mut draft = cron("0 2 * * *", "UTC");
     draft.max_run = Some(hours(6));
     let mut world = World::begin(&draft, at("2026-11-25T02:00:00Z"));
-    world.says(Signal::Start);
+    world.send(Signal::Start);
     assert_eq!(world.status(), Up);
     assert_eq!(
         world.state.status_summary().due,
         Some(at("2026-11-26T02:00:00Z"))
     );
-    world.pass(hours(5));
+    world.advance(hours(5));
     assert_eq!(world.state.view(world.now).reason, "running for 5h");
     world.success();
     assert_eq!(world.state.view(world.now).last_run, Some(hours(5)));
@@ -105,60 +105,60 @@ fn a_start_satisfies_the_deadline_and_requires_an_end() {
     let mut draft = every(hours(1));
     draft.max_run = Some(hours(6));
     let mut world = World::begin(&draft, at(BEGIN));
-    world.says(Signal::Start);
-    world.pass(hours(6));
+    world.send(Signal::Start);
+    world.advance(hours(6));
     assert_eq!((world.status(), world.incidents.len()), (Up, 0));
     world.success();
-    world.pass(hours(1));
+    world.advance(hours(1));
     assert!(world.incidents.is_empty());
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.open().reason.code, ReasonCode::HeartbeatMissed);
 }
 
 #[test]
 fn a_run_without_a_limit_does_not_suspend_the_deadline() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
-    world.says(Signal::Start);
-    world.pass(hours(1) + secs(1));
+    world.send(Signal::Start);
+    world.advance(hours(1) + secs(1));
     assert_eq!(world.open().reason.code, ReasonCode::HeartbeatMissed);
 }
 
 #[test]
 fn an_overrun_alerts_and_its_late_end_resolves_the_incident() {
     let mut world = limited();
-    world.says(Signal::Start);
-    world.pass(hours(2));
+    world.send(Signal::Start);
+    world.advance(hours(2));
     assert!(world.incidents.is_empty());
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.open().reason.code, ReasonCode::HeartbeatOverrun);
     assert_eq!(world.open().reason.text, "a run did not finish within 2h");
     assert_eq!(world.open().started_at, at(BEGIN) + hours(2));
-    world.pass(hours(1));
+    world.advance(hours(1));
     world.success();
     assert_eq!(world.status(), Up);
     assert_eq!(
         world.state.view(world.now).last_run,
         Some(hours(3) + secs(1))
     );
-    world.pass(hours(25));
+    world.advance(hours(25));
     assert_eq!(world.incidents.len(), 1);
 }
 
 #[test]
 fn runs_with_ids_end_independently() {
     let mut world = limited();
-    world.run_says(Signal::Start, Some("a"));
-    world.pass(hours(1));
-    world.run_says(Signal::Start, Some("b"));
-    world.pass(mins(30));
-    world.run_says(Signal::Success, Some("a"));
+    world.send_for_run(Signal::Start, Some("a"));
+    world.advance(hours(1));
+    world.send_for_run(Signal::Start, Some("b"));
+    world.advance(mins(30));
+    world.send_for_run(Signal::Success, Some("a"));
     assert_eq!(world.state.view(world.now).last_run, Some(mins(90)));
     assert_eq!(world.state.view(world.now).runs.len(), 1);
-    world.run_says(Signal::Success, None);
+    world.send_for_run(Signal::Success, None);
     assert_eq!(world.state.view(world.now).runs.len(), 1, "another one");
-    world.pass(mins(90));
+    world.advance(mins(90));
     assert!(world.incidents.is_empty());
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.open().started_at, at(BEGIN) + hours(3));
     assert_eq!(world.open().reason.text, "run b did not finish within 2h");
 }
@@ -166,12 +166,12 @@ fn runs_with_ids_end_independently() {
 #[test]
 fn a_run_that_never_ended_is_counted() {
     let mut world = limited();
-    world.says(Signal::Start);
-    world.pass(hours(1));
-    world.says(Signal::Start);
+    world.send(Signal::Start);
+    world.advance(hours(1));
+    world.send(Signal::Start);
     let view = world.state.view(world.now);
     assert_eq!((view.never_finished, view.runs.len()), (1, 1));
-    world.pass(hours(1) + secs(1));
+    world.advance(hours(1) + secs(1));
     assert!(world.incidents.is_empty(), "the first one is given up");
 }
 
@@ -181,13 +181,13 @@ fn a_hung_run_among_many_parallel_ones_is_reported() {
         let mut world = limited();
         for signal in [Signal::Start, Signal::Success] {
             for n in (0..40).filter(|n| signal == Signal::Start || *n != hung) {
-                world.run_says(signal, Some(&format!("w{n}")));
+                world.send_for_run(signal, Some(&format!("w{n}")));
             }
             world.restart();
-            world.pass(mins(1));
+            world.advance(mins(1));
         }
         assert_eq!(world.state.view(world.now).never_finished, 0);
-        world.pass(hours(2));
+        world.advance(hours(2));
         let reason = format!("run w{hung} did not finish within 2h");
         assert_eq!(world.open().reason.text, reason);
     }
@@ -198,12 +198,12 @@ fn runs_above_the_limit_cause_an_alert_that_names_the_limit() {
     let mut world = limited();
     for signal in [Signal::Start, Signal::Success] {
         for n in 0..TIMED_RUNS_MAX + 5 {
-            world.pass(Duration::from_millis(20));
-            world.run_says(signal, Some(&format!("w{n}")));
+            world.advance(Duration::from_millis(20));
+            world.send_for_run(signal, Some(&format!("w{n}")));
             assert!(world.state.durable().runs.len() <= TIMED_RUNS_MAX + 1);
         }
     }
-    world.pass(hours(2));
+    world.advance(hours(2));
     assert!(world.open().reason.text.starts_with("more than 1000 runs"));
 }
 
@@ -211,8 +211,8 @@ fn runs_above_the_limit_cause_an_alert_that_names_the_limit() {
 fn runs_that_were_reported_do_not_accumulate() {
     let mut world = limited();
     for n in 0..100 {
-        world.run_says(Signal::Start, Some(&format!("w{n}")));
-        world.pass(hours(1));
+        world.send_for_run(Signal::Start, Some(&format!("w{n}")));
+        world.advance(hours(1));
     }
     assert_eq!(world.state.view(world.now).runs.len(), RUNS_MAX);
     assert_eq!(world.incidents.len(), 1);
@@ -224,15 +224,15 @@ fn a_start_that_arrives_after_its_end_begins_no_run() {
         let mut world = limited();
         for signal in [end, Signal::Start] {
             for rid in ["a", "b"] {
-                world.run_says(signal, Some(rid));
+                world.send_for_run(signal, Some(rid));
             }
-            world.pass(secs(2));
+            world.advance(secs(2));
             world.restart();
         }
         assert!(world.state.view(world.now).runs.is_empty());
         assert_eq!(world.status() == Down, end == Signal::Fail);
         world.success();
-        world.pass(hours(3));
+        world.advance(hours(3));
         assert_eq!(world.status(), Up);
     }
 }
@@ -241,12 +241,12 @@ fn a_start_that_arrives_after_its_end_begins_no_run() {
 fn a_worker_with_a_constant_run_id_is_timed_again_after_a_lost_start() {
     let mut world = limited();
     for _ in 0..2 {
-        world.run_says(Signal::Success, Some("worker"));
-        world.pass(secs(5));
-        world.run_says(Signal::Start, Some("worker"));
-        world.pass(mins(5));
+        world.send_for_run(Signal::Success, Some("worker"));
+        world.advance(secs(5));
+        world.send_for_run(Signal::Start, Some("worker"));
+        world.advance(mins(5));
     }
-    world.pass(hours(2));
+    world.advance(hours(2));
     assert_eq!(world.open().reason.code, ReasonCode::HeartbeatOverrun);
 }
 
@@ -262,10 +262,10 @@ fn a_reused_run_id_begins_another_run() {
     for (signals, gap) in cases {
         let mut world = limited();
         for signal in signals {
-            world.run_says(*signal, Some("backup"));
-            world.pass(secs(gap));
+            world.send_for_run(*signal, Some("backup"));
+            world.advance(secs(gap));
         }
-        world.pass(hours(2));
+        world.advance(hours(2));
         assert_eq!(
             world.open().reason.code,
             ReasonCode::HeartbeatOverrun,
@@ -279,8 +279,8 @@ fn runs_whose_limits_pass_while_an_incident_is_open_open_no_further_one() {
     let mut draft = every(hours(1));
     draft.max_run = Some(mins(2));
     let begun = |world: &mut World, rid: &str| {
-        world.run_says(Signal::Start, Some(rid));
-        world.pass(mins(1));
+        world.send_for_run(Signal::Start, Some(rid));
+        world.advance(mins(1));
     };
     // An overrun or a failure opens the incident. A success or an operator resolves it.
     for opener in [None, Some(Signal::Fail)] {
@@ -288,9 +288,9 @@ fn runs_whose_limits_pass_while_an_incident_is_open_open_no_further_one() {
             let mut world = World::begin(&draft, at(BEGIN));
             begun(&mut world, "n1");
             if let Some(signal) = opener {
-                world.run_says(signal, Some("n2"));
+                world.send_for_run(signal, Some("n2"));
             }
-            world.pass(mins(2));
+            world.advance(mins(2));
             assert_eq!(world.status(), Down);
             for rid in ["n3", "n4", "n5", "n6"] {
                 begun(&mut world, rid);
@@ -306,21 +306,21 @@ fn runs_whose_limits_pass_while_an_incident_is_open_open_no_further_one() {
             if manually {
                 let (by, force) = ("ada".to_owned(), true);
                 world
-                    .put(Input::Action(by, ActionKind::Resolve { force }))
+                    .apply(Input::Action(by, ActionKind::Resolve { force }))
                     .unwrap();
                 assert_eq!(world.status(), Up);
-                world.put(Input::Tick).unwrap();
+                world.apply(Input::Tick).unwrap();
                 assert_eq!((world.status(), world.incidents.len()), (Up, 1));
                 continue;
             }
             begun(&mut world, "n7");
-            world.run_says(Signal::Success, Some("n7"));
+            world.send_for_run(Signal::Success, Some("n7"));
             assert_eq!(world.status(), Up);
             world.restart();
             for n in 8..14 {
-                world.pass(mins(50));
+                world.advance(mins(50));
                 begun(&mut world, &format!("n{n}"));
-                world.run_says(Signal::Success, Some(&format!("n{n}")));
+                world.send_for_run(Signal::Success, Some(&format!("n{n}")));
             }
             assert_eq!(world.incidents.len(), 1, "{opener:?}");
             let view = world.state.view(world.now);
@@ -335,28 +335,28 @@ fn a_run_covered_by_a_resolved_incident_stays_open_without_alerting() {
     draft.max_run = Some(hours(2));
     for finishes in [true, false] {
         let mut world = World::begin(&draft, at(BEGIN));
-        world.says(Signal::Fail);
+        world.send(Signal::Fail);
         assert_eq!(world.status(), Down);
-        world.run_says(Signal::Start, Some("long"));
-        world.pass(mins(1));
-        world.run_says(Signal::Start, Some("short"));
-        world.pass(mins(3));
-        world.run_says(Signal::Success, Some("short"));
+        world.send_for_run(Signal::Start, Some("long"));
+        world.advance(mins(1));
+        world.send_for_run(Signal::Start, Some("short"));
+        world.advance(mins(3));
+        world.send_for_run(Signal::Success, Some("short"));
         world.restart();
-        world.pass(mins(115));
+        world.advance(mins(115));
         assert_eq!((world.status(), world.incidents.len()), (Up, 1));
         if finishes {
-            world.run_says(Signal::Success, Some("long"));
+            world.send_for_run(Signal::Success, Some("long"));
             let view = world.state.view(world.now);
             assert_eq!(view.last_run, Some(mins(119)));
             assert_eq!((view.never_finished, view.runs.len()), (0, 0));
             continue;
         }
         // The run exceeds its limit, and there has been no other ping for almost two hours.
-        world.pass(mins(1) + secs(1));
+        world.advance(mins(1) + secs(1));
         assert_eq!(world.incidents.len(), 2);
         assert_eq!(world.open().reason.code, ReasonCode::HeartbeatMissed);
-        world.says(Signal::Start);
+        world.send(Signal::Start);
         world.success();
         let view = world.state.view(world.now);
         assert_eq!((view.never_finished, view.runs.len()), (1, 0));
@@ -368,30 +368,30 @@ fn reverting_a_shortened_run_limit_restores_it() {
     let mut draft = every(hours(1));
     draft.max_run = Some(hours(3));
     let mut world = World::begin(&draft, at(BEGIN));
-    world.says(Signal::Start);
-    world.pass(mins(90));
+    world.send(Signal::Start);
+    world.advance(mins(90));
     world.save(|h| h.spec.max_run = Some(hours(1)));
     assert!(world.state.view(world.now).runs[0].overrun);
-    world.pass(mins(1));
+    world.advance(mins(1));
     world.save(|h| h.spec.max_run = Some(hours(3)));
-    world.pass(mins(89));
+    world.advance(mins(89));
     assert_eq!((world.status(), world.incidents.len()), (Up, 0));
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!(world.open().reason.code, ReasonCode::HeartbeatOverrun);
 }
 
 #[test]
 fn a_run_that_began_before_a_failure_is_still_timed() {
     let mut world = limited();
-    world.run_says(Signal::Start, Some("long"));
-    world.pass(hours(1));
-    world.run_says(Signal::Fail, Some("other"));
-    world.pass(mins(1));
-    world.run_says(Signal::Start, Some("next"));
-    world.pass(mins(1));
-    world.run_says(Signal::Success, Some("next"));
+    world.send_for_run(Signal::Start, Some("long"));
+    world.advance(hours(1));
+    world.send_for_run(Signal::Fail, Some("other"));
+    world.advance(mins(1));
+    world.send_for_run(Signal::Start, Some("next"));
+    world.advance(mins(1));
+    world.send_for_run(Signal::Success, Some("next"));
     assert_eq!(world.status(), Up);
-    world.pass(mins(58) + secs(1));
+    world.advance(mins(58) + secs(1));
     assert_eq!(
         world.open().reason.text,
         "run long did not finish within 2h"
@@ -407,22 +407,22 @@ fn an_outdated_run_without_a_limit_is_abandoned_when_a_later_one_succeeds() {
         let open: Vec<u64> = view.runs.iter().map(|run| run.n).collect();
         (view.never_finished, view.given_up, open)
     };
-    world.run_says(Signal::Start, Some("k1"));
-    world.pass(hours(24));
-    world.run_says(Signal::Start, Some("k2"));
-    world.pass(mins(30));
-    world.run_says(Signal::Success, Some("k2"));
+    world.send_for_run(Signal::Start, Some("k1"));
+    world.advance(hours(24));
+    world.send_for_run(Signal::Start, Some("k2"));
+    world.advance(mins(30));
+    world.send_for_run(Signal::Success, Some("k2"));
     assert_eq!(counted(&world), (0, vec![], vec![1]), "it may yet end");
-    world.pass(hours(24));
-    world.run_says(Signal::Start, Some("k3"));
-    world.pass(mins(30));
-    world.run_says(Signal::Fail, Some("k3"));
+    world.advance(hours(24));
+    world.send_for_run(Signal::Start, Some("k3"));
+    world.advance(mins(30));
+    world.send_for_run(Signal::Fail, Some("k3"));
     assert_eq!(counted(&world).0, 0, "no good end");
     world.success();
     assert_eq!(counted(&world).0, 0, "of no run that began later");
-    world.run_says(Signal::Start, Some("k4"));
-    world.run_says(Signal::Start, Some("k5"));
-    world.run_says(Signal::Success, Some("k4"));
+    world.send_for_run(Signal::Start, Some("k4"));
+    world.send_for_run(Signal::Start, Some("k5"));
+    world.send_for_run(Signal::Success, Some("k4"));
     assert_eq!(counted(&world), (1, vec![1], vec![8]));
     world.restart();
     assert_eq!(counted(&world), (1, vec![1], vec![8]));
@@ -432,9 +432,9 @@ fn an_outdated_run_without_a_limit_is_abandoned_when_a_later_one_succeeds() {
 fn every_abandoned_run_is_marked_at_its_start() {
     let mut world = World::begin(&every(hours(25)), at(BEGIN));
     for n in 0..RUNS_MAX + 2 {
-        world.run_says(Signal::Start, Some(&format!("r{n}")));
+        world.send_for_run(Signal::Start, Some(&format!("r{n}")));
     }
-    world.run_says(Signal::Start, Some("r5"));
+    world.send_for_run(Signal::Start, Some("r5"));
     let given_up = |world: &World| {
         let view = world.state.view(world.now);
         let pings: Vec<Ping> = world.log.iter().rev().cloned().collect();
@@ -448,14 +448,14 @@ fn every_abandoned_run_is_marked_at_its_start() {
     };
     assert_eq!(given_up(&world), [1, 2, 6]);
     // A late end ping does not match an abandoned run.
-    world.run_says(Signal::Success, Some("r0"));
+    world.send_for_run(Signal::Success, Some("r0"));
     assert_eq!(given_up(&world), [1, 2, 6]);
-    world.run_says(Signal::Success, Some("r5"));
+    world.send_for_run(Signal::Success, Some("r5"));
     assert_eq!(world.state.view(world.now).runs.len(), RUNS_MAX - 1);
     // Abandoned runs are forgotten once their start pings are no longer retained.
-    world.pass(mins(1));
+    world.advance(mins(1));
     for n in 0..PINGS_KEPT {
-        world.run_says(Signal::Start, Some(&format!("s{n}")));
+        world.send_for_run(Signal::Start, Some(&format!("s{n}")));
     }
     let view = world.state.view(world.now);
     assert_eq!(view.given_up.len(), PINGS_KEPT - RUNS_MAX);
@@ -465,12 +465,12 @@ fn every_abandoned_run_is_marked_at_its_start() {
 #[test]
 fn an_out_of_order_result_does_not_affect_incidents() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
-    world.pass(secs(10));
+    world.advance(secs(10));
     world.success();
     world.ping_read_at(at(BEGIN) + secs(9), Signal::Fail, None);
     assert!(world.incidents.is_empty());
-    world.pass(secs(10));
-    world.says(Signal::Fail);
+    world.advance(secs(10));
+    world.send(Signal::Fail);
     world.ping_read_at(at(BEGIN) + secs(19), Signal::Success, None);
     assert_eq!(world.status(), Down);
     world.ping_read_at(at(BEGIN) + secs(20), Signal::Success, None);
@@ -486,9 +486,9 @@ fn a_start_does_not_hide_the_delayed_result_of_the_previous_run() {
     let mut draft = every(hours(1));
     draft.max_run = Some(mins(10));
     let mut world = World::begin(&draft, at(BEGIN));
-    world.says(Signal::Start);
-    world.pass(secs(10));
-    world.says(Signal::Start);
+    world.send(Signal::Start);
+    world.advance(secs(10));
+    world.send(Signal::Start);
     // This ping is applied late because its body took longer to read.
     world.ping_read_at(at(BEGIN) + secs(9), Signal::Fail, None);
     assert_eq!(world.status(), Down);
@@ -497,13 +497,13 @@ fn a_start_does_not_hide_the_delayed_result_of_the_previous_run() {
     world.restart();
     world.ping_read_at(at(BEGIN) + secs(8), Signal::Success, None);
     assert_eq!(world.status(), Down, "the failure is newer");
-    world.pass(secs(10));
-    world.says(Signal::Success);
+    world.advance(secs(10));
+    world.send(Signal::Success);
     assert_eq!(world.status(), Up);
-    world.pass(secs(10));
-    world.says(Signal::Fail);
-    world.pass(secs(10));
-    world.says(Signal::Start);
+    world.advance(secs(10));
+    world.send(Signal::Fail);
+    world.advance(secs(10));
+    world.send(Signal::Start);
     world.ping_read_at(world.now - secs(5), Signal::Success, None);
     assert_eq!(world.status(), Up, "the same of a success");
 }
@@ -515,7 +515,7 @@ fn a_ping_exactly_at_its_deadline_is_on_time_even_if_applied_late() {
     world.now = at(BEGIN) + mins(5) + Duration::from_millis(40);
     // The engine applies pings that were received on time before the tick.
     world.ping_read_at(at(BEGIN) + mins(5), Signal::Success, None);
-    world.put(Input::Tick).unwrap();
+    world.apply(Input::Tick).unwrap();
     assert!(world.incidents.is_empty());
 }
 
@@ -524,18 +524,18 @@ fn an_early_cron_ping_counts_only_within_its_window() {
     let mut world = World::begin(&cron("0 2 * * *", "UTC"), at("2026-11-25T02:00:00Z"));
     world.success();
     let mut early = world.clone();
-    early.pass_to(at("2026-11-26T01:55:00Z"));
+    early.advance_to(at("2026-11-26T01:55:00Z"));
     early.success();
     assert_eq!(
         early.state.status_summary().due,
         Some(at("2026-11-27T02:00:00Z"))
     );
-    world.pass_to(at("2026-11-26T01:54:59Z"));
+    world.advance_to(at("2026-11-26T01:54:59Z"));
     world.success();
     assert_eq!(
         world.state.status_summary().due,
         Some(at("2026-11-26T02:00:00Z"))
     );
-    world.pass(mins(16));
+    world.advance(mins(16));
     assert_eq!(world.status(), Down);
 }

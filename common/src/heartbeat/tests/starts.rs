@@ -10,15 +10,15 @@ const BEGIN: &str = "2026-11-25T02:00:00Z";
 
 /// How a job assigns run IDs.
 #[derive(Clone, Copy, Debug)]
-enum Rids {
+enum RunIds {
     None,
     Same,
     Unique,
 }
 
-const RIDS: [Rids; 3] = [Rids::None, Rids::Same, Rids::Unique];
+const RUN_IDS: [RunIds; 3] = [RunIds::None, RunIds::Same, RunIds::Unique];
 
-impl Rids {
+impl RunIds {
     fn of(self, run: u64) -> Option<String> {
         match self {
             Self::None => None,
@@ -29,39 +29,39 @@ impl Rids {
 }
 
 impl World {
-    fn begins(&mut self, rids: Rids, run: u64) {
-        self.run_says(Signal::Start, rids.of(run).as_deref());
+    fn start_run(&mut self, rids: RunIds, run: u64) {
+        self.send_for_run(Signal::Start, rids.of(run).as_deref());
     }
 
-    fn ends(&mut self, rids: Rids, run: u64) {
-        self.run_says(Signal::Success, rids.of(run).as_deref());
+    fn finish_run(&mut self, rids: RunIds, run: u64) {
+        self.send_for_run(Signal::Success, rids.of(run).as_deref());
     }
 }
 
 #[test]
 fn a_job_that_only_ever_starts_is_missed_one_interval_later() {
-    for (rids, minutes) in RIDS.into_iter().flat_map(|rids| [(rids, 0), (rids, 10)]) {
+    for (rids, minutes) in RUN_IDS.into_iter().flat_map(|rids| [(rids, 0), (rids, 10)]) {
         let mut draft = every(hours(1));
         draft.grace = Some(mins(minutes));
         let mut world = World::begin(&draft, at(BEGIN));
         world.success();
-        world.pass(mins(50));
-        world.begins(rids, 1);
+        world.advance(mins(50));
+        world.start_run(rids, 1);
         let mut run = 2;
         while world.now < at(BEGIN) + mins(50) + hours(1) {
-            world.pass(mins(12));
+            world.advance(mins(12));
             assert_eq!(world.status(), Up, "{rids:?}");
-            world.begins(rids, run);
+            world.start_run(rids, run);
             run += 1;
         }
         if minutes > 0 {
-            world.pass(mins(2));
-            world.begins(rids, run);
+            world.advance(mins(2));
+            world.start_run(rids, run);
             assert_eq!(world.status(), Late, "one more start changes nothing");
             let view = world.state.view(world.now);
             assert!(view.reason.starts_with("a completion ping is "), "{view:?}");
         }
-        world.pass(mins(10));
+        world.advance(mins(10));
         let open = world.open();
         assert_eq!(open.reason.code, ReasonCode::HeartbeatMissed);
         let text = "runs have started, but none has finished since 2026-11-25 02:00";
@@ -74,23 +74,23 @@ fn a_job_that_only_ever_starts_is_missed_one_interval_later() {
         }));
         let otherwise = "a completion ping by 2026-11-25 0";
         assert!(evidence.otherwise.starts_with(otherwise), "{evidence:?}");
-        world.begins(rids, run);
+        world.start_run(rids, run);
         assert_eq!(world.status(), Down);
-        world.ends(rids, run);
+        world.finish_run(rids, run);
         assert_eq!((world.status(), world.incidents.len()), (Up, 1));
-        world.pass(mins(50));
-        world.begins(rids, run + 1);
+        world.advance(mins(50));
+        world.start_run(rids, run + 1);
         assert_eq!(world.state.status_summary().due, Some(world.now + hours(1)));
     }
 }
 
 #[test]
 fn a_job_that_never_ended_even_once_is_missed_too() {
-    for rids in RIDS {
+    for rids in RUN_IDS {
         let mut world = World::begin(&every(hours(1)), at(BEGIN));
         for run in 0..5 {
-            world.begins(rids, run);
-            world.pass(mins(20));
+            world.start_run(rids, run);
+            world.advance(mins(20));
         }
         assert_eq!(
             world.open().reason.text,
@@ -102,17 +102,17 @@ fn a_job_that_never_ended_even_once_is_missed_too() {
 
 #[test]
 fn a_cron_job_that_only_ever_starts_is_missed_at_its_next_time() {
-    for rids in RIDS {
+    for rids in RUN_IDS {
         let mut world = World::begin(&cron("0 2 * * *", "UTC"), at(BEGIN));
         world.success();
         for (run, day) in [(1, "2026-11-26T02:00:01Z"), (2, "2026-11-27T02:00:01Z")] {
-            world.pass_to(at(day));
+            world.advance_to(at(day));
             assert!(world.incidents.is_empty());
-            world.begins(rids, run);
+            world.start_run(rids, run);
         }
         assert_eq!(world.status(), Late);
         world.restart();
-        world.pass(mins(10));
+        world.advance(mins(10));
         let open = world.open();
         assert_eq!(open.reason.code, ReasonCode::HeartbeatMissed);
         assert_eq!(open.started_at, at("2026-11-27T02:00:00Z"));
@@ -121,19 +121,19 @@ fn a_cron_job_that_only_ever_starts_is_missed_at_its_next_time() {
 
 #[test]
 fn a_job_that_only_starts_is_detected_despite_a_long_run_limit() {
-    for rids in RIDS {
+    for rids in RUN_IDS {
         let mut draft = every(mins(6));
         draft.max_run = Some(hours(2));
         let mut world = World::begin(&draft, at(BEGIN));
         for run in 0..30 {
-            world.begins(rids, run);
-            world.pass(mins(5));
+            world.start_run(rids, run);
+            world.advance(mins(5));
         }
         let open = world.open();
         // A run is abandoned before its limit only if the next one has the same ID.
         let (code, after) = match rids {
-            Rids::None | Rids::Same => (ReasonCode::HeartbeatMissed, mins(126)),
-            Rids::Unique => (ReasonCode::HeartbeatOverrun, mins(120)),
+            RunIds::None | RunIds::Same => (ReasonCode::HeartbeatMissed, mins(126)),
+            RunIds::Unique => (ReasonCode::HeartbeatOverrun, mins(120)),
         };
         assert_eq!(open.reason.code, code);
         assert_eq!(open.transitions[0].at, at(BEGIN) + after + MILLI);
@@ -144,15 +144,15 @@ const MILLI: Duration = Duration::from_millis(1);
 
 #[test]
 fn a_crashed_run_does_not_alert_if_the_next_ends_on_time() {
-    for rids in RIDS {
+    for rids in RUN_IDS {
         let mut world = World::begin(&every(hours(25)), at(BEGIN));
         for run in 0..20 {
             let day = at(BEGIN) + hours(24 * run);
-            world.pass_to(day);
-            world.begins(rids, run);
-            world.pass_to(day + mins(40));
+            world.advance_to(day);
+            world.start_run(rids, run);
+            world.advance_to(day + mins(40));
             if run % 3 != 1 {
-                world.ends(rids, run);
+                world.finish_run(rids, run);
             }
         }
         assert!(world.incidents.is_empty(), "{rids:?}");
@@ -163,16 +163,16 @@ fn a_crashed_run_does_not_alert_if_the_next_ends_on_time() {
 #[test]
 fn the_end_of_an_overlapping_run_counts_and_so_does_the_start_after_it() {
     let mut world = World::begin(&every(mins(6)), at(BEGIN));
-    world.begins(Rids::Unique, 0);
-    world.pass(mins(5));
-    world.begins(Rids::Unique, 1);
-    world.ends(Rids::Unique, 0);
+    world.start_run(RunIds::Unique, 0);
+    world.advance(mins(5));
+    world.start_run(RunIds::Unique, 1);
+    world.finish_run(RunIds::Unique, 0);
     // Run 1 started before run 0 ended.
-    world.pass(mins(4));
-    world.begins(Rids::Unique, 2);
+    world.advance(mins(4));
+    world.start_run(RunIds::Unique, 2);
     assert_eq!(world.state.status_summary().due, Some(world.now + mins(6)));
-    world.pass(mins(4));
-    world.begins(Rids::Unique, 3);
+    world.advance(mins(4));
+    world.start_run(RunIds::Unique, 3);
     assert_eq!(world.state.status_summary().due, Some(world.now + mins(2)));
 }
 
@@ -180,16 +180,16 @@ fn the_end_of_an_overlapping_run_counts_and_so_does_the_start_after_it() {
 fn a_start_counts_for_a_run_whose_end_may_be_lost() {
     for (down, is_up) in [(secs(40), true), (secs(20), false)] {
         let mut world = World::begin(&every(hours(1)), at(BEGIN));
-        world.begins(Rids::Unique, 1);
-        world.pass(mins(2));
+        world.start_run(RunIds::Unique, 1);
+        world.advance(mins(2));
         world.down_for(down);
         world.restart();
-        world.pass(mins(50));
-        world.begins(Rids::Unique, 2);
-        world.pass(mins(20));
+        world.advance(mins(50));
+        world.start_run(RunIds::Unique, 2);
+        world.advance(mins(20));
         assert_eq!(world.status() == Up, is_up, "{down:?}");
-        world.begins(Rids::Unique, 3);
-        world.pass(mins(50));
+        world.start_run(RunIds::Unique, 3);
+        world.advance(mins(50));
         assert_eq!(world.status(), Down, "the second one could be heard");
     }
 }
@@ -198,67 +198,67 @@ fn a_start_counts_for_a_run_whose_end_may_be_lost() {
 fn only_one_start_counts_after_a_manual_resolution() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
     for run in 0..3 {
-        world.begins(Rids::Unique, run);
-        world.pass(mins(40));
+        world.start_run(RunIds::Unique, run);
+        world.advance(mins(40));
     }
     let (by, force) = ("ada".to_owned(), true);
     world
-        .put(Input::Action(by, ActionKind::Resolve { force }))
+        .apply(Input::Action(by, ActionKind::Resolve { force }))
         .unwrap();
-    world.pass(hours(5));
+    world.advance(hours(5));
     assert_eq!(world.status(), HeartbeatStatus::Down, "resolved manually");
-    world.begins(Rids::Unique, 3);
+    world.start_run(RunIds::Unique, 3);
     assert_eq!(world.status(), Up);
-    world.pass(mins(50));
-    world.begins(Rids::Unique, 4);
-    world.pass(mins(11));
+    world.advance(mins(50));
+    world.start_run(RunIds::Unique, 4);
+    world.advance(mins(11));
     assert_eq!(world.incidents.len(), 2);
 }
 
 #[test]
 fn a_success_and_a_start_both_count_if_they_arrive_out_of_order() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
-    world.begins(Rids::Unique, 1);
-    world.pass(mins(55));
-    world.begins(Rids::Unique, 2);
+    world.start_run(RunIds::Unique, 1);
+    world.advance(mins(55));
+    world.start_run(RunIds::Unique, 2);
     // This ping is applied late because its body took longer to read.
     world.ping_read_at(world.now - secs(2), Signal::Success, Some("k1"));
     let due = Some(world.now + hours(1));
     assert_eq!(world.state.status_summary().due, due, "of the start");
     world.restart();
     assert_eq!(world.state.status_summary().due, due);
-    world.pass(mins(50));
-    world.begins(Rids::Unique, 3);
-    world.pass(mins(11));
-    world.begins(Rids::Unique, 4);
+    world.advance(mins(50));
+    world.start_run(RunIds::Unique, 3);
+    world.advance(mins(11));
+    world.start_run(RunIds::Unique, 4);
     assert_eq!(world.status(), Down, "and it was the only one");
     // The same applies if the late success resolves an incident.
     world.ping_read_at(world.now - secs(2), Signal::Success, Some("k3"));
     assert_eq!((world.status(), world.incidents.len()), (Up, 1));
-    world.pass(mins(59));
+    world.advance(mins(59));
     assert_eq!(world.status(), Up);
 }
 
 #[test]
 fn an_edit_or_a_pause_restarts_the_deadline() {
     let mut world = World::begin(&every(hours(1)), at(BEGIN));
-    world.begins(Rids::Unique, 1);
-    world.pass(mins(30));
+    world.start_run(RunIds::Unique, 1);
+    world.advance(mins(30));
     world.save(|h| h.spec.schedule = Schedule::Every(hours(2)));
     let due = Some(world.now + hours(2));
-    world.pass(mins(10));
-    world.begins(Rids::Unique, 2);
+    world.advance(mins(10));
+    world.start_run(RunIds::Unique, 2);
     assert_eq!(
         world.state.status_summary().due,
         due,
         "the first one may be dead"
     );
     world.save(|h| h.paused = true);
-    world.begins(Rids::Unique, 3);
-    world.pass(hours(9));
+    world.start_run(RunIds::Unique, 3);
+    world.advance(hours(9));
     world.save(|h| h.paused = false);
-    world.pass(mins(90));
-    world.begins(Rids::Unique, 4);
+    world.advance(mins(90));
+    world.start_run(RunIds::Unique, 4);
     assert_eq!(world.state.status_summary().due, Some(world.now + hours(2)));
 }
 
@@ -274,7 +274,7 @@ proptest! {
     #[test]
     fn a_job_that_only_starts_is_up_for_at_most_twice_the_allowed_time(
         (kind, grace, max_run) in (0..3_u64, 0..30_u64, prop_oneof![Just(0), 1..300_u64]),
-        rids in (0..3_usize).prop_map(|n| RIDS[n]),
+        rids in (0..3_usize).prop_map(|n| RUN_IDS[n]),
         events in prop::collection::vec(
             prop_oneof![
                 // The delay, in thousandths of the allowed time.
@@ -301,8 +301,8 @@ proptest! {
         for (event, run) in events.iter().zip(0..) {
             match event {
                 Event::Start(share) => {
-                    world.begins(rids, run);
-                    world.pass(allowance / 1_000 * u32::try_from(*share).unwrap());
+                    world.start_run(rids, run);
+                    world.advance(allowance / 1_000 * u32::try_from(*share).unwrap());
                 }
                 Event::ShortDowntime(millis) => {
                     let span = Duration::from_millis(*millis);
@@ -318,7 +318,7 @@ proptest! {
 
     #[test]
     fn runs_that_end_on_time_or_during_coordinator_downtime_never_alert(
-        rids in (0..3_usize).prop_map(|n| RIDS[n]),
+        rids in (0..3_usize).prop_map(|n| RUN_IDS[n]),
         runs in prop::collection::vec((0..=240_u64, 0..=200_u64), 2..30),
         downtimes in prop::collection::vec((1..2_000_u64, 1..40_u64), 0..8),
     ) {
@@ -334,20 +334,20 @@ proptest! {
         let mut downtimes = downtimes.into_iter();
         let mut downtime = None;
         for (when, what) in said {
-            let (from, to) = *downtime.get_or_insert_with(|| next(&mut downtimes, world.now));
+            let (from, to) = *downtime.get_or_insert_with(|| next_downtime(&mut downtimes, world.now));
             if from <= when {
-                world.pass_to(from);
+                world.advance_to(from);
                 world.down_for(to.since(from));
-                downtime = Some(next(&mut downtimes, to));
+                downtime = Some(next_downtime(&mut downtimes, to));
             }
             if world.now > when {
                 continue;
             }
-            world.pass_to(when);
+            world.advance_to(when);
             match what {
                 None => world.success(),
-                Some((true, run)) => world.begins(rids, run),
-                Some((false, run)) => world.ends(rids, run),
+                Some((true, run)) => world.start_run(rids, run),
+                Some((false, run)) => world.finish_run(rids, run),
             }
             prop_assert!(world.incidents.is_empty(), "{:?}", world.incidents);
         }
@@ -355,7 +355,7 @@ proptest! {
 }
 
 /// Returns the next coordinator downtime, from a delay after `after` and a length in minutes.
-fn next(downtimes: &mut impl Iterator<Item = (u64, u64)>, after: Time) -> (Time, Time) {
+fn next_downtime(downtimes: &mut impl Iterator<Item = (u64, u64)>, after: Time) -> (Time, Time) {
     match downtimes.next() {
         Some((later, length)) => (after + mins(later), after + mins(later + length)),
         None => (Time::FAR_FUTURE, Time::FAR_FUTURE),

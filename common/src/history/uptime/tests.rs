@@ -261,7 +261,7 @@ struct World {
     /// The time of each mark, and the value of `starts` at that time.
     marks: Vec<(u64, u32)>,
     /// The periods in which the monitor could not be evaluated. The last one may be open.
-    spells: Vec<(u64, Option<u64>)>,
+    unevaluated_periods: Vec<(u64, Option<u64>)>,
     down: Vec<(u64, Option<u64>)>,
     /// No event is backdated to before this second.
     settled: u64,
@@ -276,22 +276,22 @@ impl World {
         (BEGIN + second) / 60
     }
 
-    fn standing(&self) -> Judged {
+    fn evaluation_state(&self) -> Judged {
         match self.judged {
             true => Judged::Yes,
             false => Judged::NotSince(self.at(self.unjudged_since)),
         }
     }
 
-    fn judge(&mut self, judged: bool) {
+    fn set_evaluated(&mut self, judged: bool) {
         if judged == self.judged {
             return;
         }
         self.judged = judged;
         self.unjudged_since = self.now;
         match judged {
-            true => self.spells.last_mut().unwrap().1 = Some(self.now),
-            false => self.spells.push((self.now, None)),
+            true => self.unevaluated_periods.last_mut().unwrap().1 = Some(self.now),
+            false => self.unevaluated_periods.push((self.now, None)),
         }
     }
 
@@ -301,7 +301,10 @@ impl World {
         if self.now >= self.marks_from && self.marked_minute != Some(minute) {
             self.marked_minute = Some(minute);
             self.marks.push((self.now, self.starts));
-            let (now, all) = (self.at(self.now), HashMap::from([(ID, self.standing())]));
+            let (now, all) = (
+                self.at(self.now),
+                HashMap::from([(ID, self.evaluation_state())]),
+            );
             let marks = self.log.marks(&all, now);
             for mark in &marks {
                 // An open-ended mark is replaced when it ends.
@@ -316,7 +319,7 @@ impl World {
         self.now += 1;
     }
 
-    fn known(&mut self) {
+    fn log_open_incident(&mut self) {
         let open = self.incidents.open.iter();
         open.for_each(|incident| self.log.incident(incident));
     }
@@ -327,7 +330,7 @@ impl World {
         let now = self.at(self.now);
         match *event {
             Event::Pass(seconds) => (0..seconds).for_each(|_| self.second()),
-            Event::Judge(judged) => self.judge(judged),
+            Event::Judge(judged) => self.set_evaluated(judged),
             Event::Open(global, ago) if self.incidents.open.is_none() => {
                 let began = since(self, ago);
                 let scope = if global {
@@ -340,7 +343,7 @@ impl World {
                 self.incidents.begin(opened, None, now);
                 self.down.extend(global.then_some((began, None)));
                 self.settled = began;
-                self.known();
+                self.log_open_incident();
             }
             Event::Rescope(ago) if self.incidents.open.is_some() => {
                 let since = since(self, ago);
@@ -359,7 +362,7 @@ impl World {
                 };
                 self.incidents.rescoped(kind, self.at(since), None, now);
                 self.settled = since;
-                self.known();
+                self.log_open_incident();
             }
             Event::Close(ago) if self.incidents.open.is_some() => {
                 let ended = since(self, ago);
@@ -399,15 +402,15 @@ impl World {
         }
         let log = &mut self.log;
         self.closed.iter().for_each(|closed| log.incident(closed));
-        self.known();
+        self.log_open_incident();
         // No agent has reported yet.
-        self.judge(false);
+        self.set_evaluated(false);
     }
 
     /// The seconds that count as observed according to the specification.
     fn observed(&self) -> Vec<u64> {
         let minutes: BTreeSet<u64> = self.marks.iter().map(|(at, _)| Self::minute(*at)).collect();
-        let merged = self.told_apart().into_iter();
+        let merged = self.merged_periods().into_iter();
         let unjudged: Vec<_> = merged.map(|one| self.unjudged(one)).collect();
         let is_observed = |second: &u64| {
             minutes.contains(&Self::minute(*second))
@@ -423,9 +426,9 @@ impl World {
     }
 
     /// The unevaluated periods, merged where no mark falls in the gap between two.
-    fn told_apart(&self) -> Vec<(u64, Option<u64>)> {
+    fn merged_periods(&self) -> Vec<(u64, Option<u64>)> {
         let mut merged: Vec<(u64, Option<u64>)> = Vec::new();
-        for &(from, to) in &self.spells {
+        for &(from, to) in &self.unevaluated_periods {
             match merged.last_mut() {
                 Some(last)
                     if self.has_mark(last.0, last.1)
@@ -472,7 +475,7 @@ proptest! {
         let all = world.observed();
         let maintenance = |_: MonitorId| world.windows.logged(now);
         let log = world.log.at(world.at(now)).excluding(&maintenance);
-        let daily = log.daily(ID, world.at(0), world.standing(), 2);
+        let daily = log.daily(ID, world.at(0), world.evaluation_state(), 2);
         let down = |parts: &mut dyn Iterator<Item = Duration>| parts.sum::<Duration>();
         prop_assert_eq!(down(&mut daily.days.iter().map(|day| day.down)), daily.whole.down);
         let real = (0..now).filter(|second| world.is_down(*second)).count();
@@ -480,11 +483,11 @@ proptest! {
         prop_assert_eq!(daily.outages.len(), daily.whole.outages);
         prop_assert_eq!(daily.uptime(2), daily.whole.uptime());
         prop_assert_eq!(daily.uptime(1), daily.days[1].uptime());
-        let [whole] = log.of(ID, world.at(0), world.standing(), [daily.whole.span]);
+        let [whole] = log.of(ID, world.at(0), world.evaluation_state(), [daily.whole.span]);
         prop_assert_eq!(whole, daily.whole);
         for from in [0, (now as f64 * cut) as u64] {
             let span = Span { from: world.at(from), to: world.at(now) };
-            let [uptime] = log.of(ID, world.at(0), world.standing(), [span]);
+            let [uptime] = log.of(ID, world.at(0), world.evaluation_state(), [span]);
             let observed = all.iter().filter(|second| **second >= from);
             let down = observed.clone().filter(|second| world.is_down(**second));
             let said = (uptime.observed, uptime.down);

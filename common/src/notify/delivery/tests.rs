@@ -42,7 +42,7 @@ fn resolved(id: u64, incident: u8, channel: u8) -> Row {
 }
 
 /// The delivery state machine with a simulated clock and store.
-struct Desk {
+struct Fixture {
     machine: Delivery,
     now: Time,
     next_id: u64,
@@ -50,12 +50,12 @@ struct Desk {
     log: BTreeMap<u64, Row>,
     reports: Vec<Report>,
     /// Escalation steps that were dispatched to their owners.
-    asked: Vec<Row>,
+    dispatched: Vec<Row>,
     digests: Vec<Vec<u64>>,
     random: u64,
 }
 
-impl Desk {
+impl Fixture {
     fn new() -> Self {
         Self {
             machine: Delivery::new(Limits::default()),
@@ -64,7 +64,7 @@ impl Desk {
             stored: BTreeMap::new(),
             log: BTreeMap::new(),
             reports: Vec::new(),
-            asked: Vec::new(),
+            dispatched: Vec::new(),
             digests: Vec::new(),
             random: 0,
         }
@@ -95,7 +95,7 @@ impl Desk {
             }
         }
         self.reports.extend(effects.reports);
-        self.asked.extend(effects.steps);
+        self.dispatched.extend(effects.steps);
         self.digests
             .extend(effects.digests.into_iter().map(self::ids));
         effects.attempts
@@ -147,7 +147,7 @@ impl Desk {
     }
 }
 
-fn refused_for_good() -> Answer {
+fn permanent_failure() -> Answer {
     Answer::Failed(Failure::new(FailureKind::Permanent, "no such mailbox"))
 }
 
@@ -162,7 +162,7 @@ const COPY: u64 = 1_001;
 
 #[test]
 fn a_new_entry_is_attempted_immediately_and_settled_on_delivery() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     assert_eq!(fixture.add(vec![opened(1, 1, A)]), [1]);
     assert_eq!(fixture.deliver(1), NONE);
     assert_eq!(fixture.state(1), &RowState::Sent(START));
@@ -171,8 +171,8 @@ fn a_new_entry_is_attempted_immediately_and_settled_on_delivery() {
 }
 
 #[test]
-fn up_waits_for_down() {
-    let mut fixture = Desk::new();
+fn a_resolution_waits_until_its_opening_is_delivered() {
+    let mut fixture = Fixture::new();
     assert_eq!(fixture.add(vec![opened(1, 1, B), resolved(2, 1, B)]), [1]);
     assert_eq!(fixture.fail(1), NONE);
     assert_eq!(fixture.wait(10), [1]);
@@ -181,7 +181,7 @@ fn up_waits_for_down() {
 
 #[test]
 fn another_incident_and_another_channel_do_not_wait() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     let rows = vec![
         opened(1, 1, B),
         resolved(2, 1, B),
@@ -195,7 +195,7 @@ fn another_incident_and_another_channel_do_not_wait() {
 
 #[test]
 fn a_failing_channel_gets_one_attempt_at_a_time() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     assert_eq!(fixture.add(vec![opened(1, 1, B)]), [1]);
     fixture.fail(1);
     assert_eq!(fixture.add(vec![opened(2, 2, B), opened(3, 3, B)]), [2]);
@@ -204,7 +204,7 @@ fn a_failing_channel_gets_one_attempt_at_a_time() {
 
 #[test]
 fn a_recovered_channel_receives_all_pending_entries() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.random = u64::MAX;
     fixture.add(vec![opened(1, 1, B), opened(2, 2, B)]);
     for row in [1, 2] {
@@ -231,7 +231,7 @@ fn a_recovered_channel_receives_all_pending_entries() {
 
 #[test]
 fn a_retry_after_holds_back_the_whole_channel() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, B)]);
     fixture.finish(1, Answer::of_status(429, Some(Duration::from_secs(60))));
     assert_eq!(fixture.add(vec![opened(2, 2, B)]), NONE);
@@ -242,7 +242,7 @@ fn a_retry_after_holds_back_the_whole_channel() {
 
 #[test]
 fn a_concurrent_delivery_does_not_end_a_retry_after_pause() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     assert_eq!(fixture.add(vec![opened(1, 1, B), opened(2, 2, B)]), [1, 2]);
     fixture.finish(1, Answer::of_status(429, Some(Duration::from_secs(60))));
     assert_eq!(fixture.deliver(2), NONE);
@@ -255,9 +255,9 @@ fn a_concurrent_delivery_does_not_end_a_retry_after_pause() {
 
 #[test]
 fn a_permanent_failure_is_not_retried_and_is_copied_to_the_fallback() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
-    assert_eq!(fixture.finish(1, refused_for_good()), [COPY]);
+    assert_eq!(fixture.finish(1, permanent_failure()), [COPY]);
     assert_eq!(
         fixture.state(1),
         &RowState::Dead("no such mailbox".to_owned())
@@ -271,7 +271,7 @@ fn a_permanent_failure_is_not_retried_and_is_copied_to_the_fallback() {
 
 #[test]
 fn a_rejected_entry_is_copied_immediately_and_retried_for_a_day() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
     assert_eq!(fixture.finish(1, Answer::of_status(422, None)), [COPY]);
     fixture.deliver(COPY);
@@ -289,7 +289,7 @@ fn a_rejected_entry_is_copied_immediately_and_retried_for_a_day() {
 
 #[test]
 fn the_fallback_gets_a_copy_after_three_failures_and_retries_continue() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
     assert_eq!(fixture.fail(1), NONE);
     assert_eq!(fixture.wait(10), [1]);
@@ -301,7 +301,7 @@ fn the_fallback_gets_a_copy_after_three_failures_and_retries_continue() {
 
 #[test]
 fn the_fallback_gets_a_copy_after_two_minutes_without_delivery() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
     assert_eq!(fixture.wait(119), NONE);
     assert_eq!(fixture.wait(1), [COPY]);
@@ -309,7 +309,7 @@ fn the_fallback_gets_a_copy_after_two_minutes_without_delivery() {
 
 #[test]
 fn a_fallback_that_received_the_opening_receives_the_resolution() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
     fixture.wait(120);
     fixture.deliver(COPY);
@@ -326,15 +326,15 @@ fn a_fallback_that_received_the_opening_receives_the_resolution() {
 
 #[test]
 fn entries_behind_a_copied_entry_are_copied_too() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A), resolved(2, 1, A)]);
-    assert_eq!(fixture.finish(1, refused_for_good()), [2, COPY]);
+    assert_eq!(fixture.finish(1, permanent_failure()), [2, COPY]);
     assert_eq!(fixture.deliver(COPY), [COPY + 1]);
 }
 
 #[test]
 fn an_unattempted_copy_is_superseded_when_the_original_is_delivered() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(9, 9, B)]);
     fixture.finish(9, Answer::of_status(503, Some(Duration::from_secs(600))));
     fixture.add(vec![opened(1, 1, A)]);
@@ -350,7 +350,7 @@ fn an_unattempted_copy_is_superseded_when_the_original_is_delivered() {
 
 #[test]
 fn a_copy_that_was_tried_is_never_superseded() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
     assert_eq!(fixture.wait(120), [COPY]);
     fixture.fail(COPY);
@@ -360,27 +360,27 @@ fn a_copy_that_was_tried_is_never_superseded() {
 
 #[test]
 fn a_copy_is_not_copied_again() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
-    fixture.finish(1, refused_for_good());
-    assert_eq!(fixture.finish(COPY, refused_for_good()), NONE);
+    fixture.finish(1, permanent_failure());
+    assert_eq!(fixture.finish(COPY, permanent_failure()), NONE);
     assert!(fixture.stored.is_empty());
 }
 
 #[test]
 fn two_channels_with_one_fallback_give_it_one_copy() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     let mut other = opened(2, 1, 3);
     other.fallback = Some(channel_id(B));
     fixture.add(vec![opened(1, 1, A), other]);
-    assert_eq!(fixture.finish(1, refused_for_good()), [COPY]);
-    assert_eq!(fixture.finish(2, refused_for_good()), NONE);
+    assert_eq!(fixture.finish(1, permanent_failure()), [COPY]);
+    assert_eq!(fixture.finish(2, permanent_failure()), NONE);
 }
 
 #[test]
 fn a_configuration_error_is_retried_for_five_minutes() {
     let wrong_password = Failure::new(FailureKind::Doubtful, "wrong password");
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, B)]);
     let mut tries = 0;
     while fixture.state(1) == &RowState::Pending {
@@ -403,7 +403,7 @@ fn a_configuration_error_is_retried_for_five_minutes() {
 
 #[test]
 fn a_gone_endpoint_disables_the_channel() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
     assert_eq!(fixture.finish(1, Answer::of_status(410, None)), [COPY]);
     assert!(matches!(fixture.reports[0], Report::Disable { .. }));
@@ -412,7 +412,7 @@ fn a_gone_endpoint_disables_the_channel() {
 
 #[test]
 fn an_entry_for_a_disabled_channel_is_suppressed_with_the_reason() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
     let answer = Answer::Withheld("the channel is off".to_owned());
     assert_eq!(fixture.finish(1, answer), [COPY]);
@@ -422,7 +422,7 @@ fn an_entry_for_a_disabled_channel_is_suppressed_with_the_reason() {
 
 #[test]
 fn a_channel_is_reported_after_five_minutes_and_again_when_it_works() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, B)]);
     fixture.fail(1);
     while fixture.now.since(START) < FAILING_AFTER {
@@ -448,7 +448,7 @@ fn a_channel_is_reported_after_five_minutes_and_again_when_it_works() {
 
 #[test]
 fn saving_a_channel_retries_it_immediately() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, B)]);
     fixture.finish(1, Answer::of_status(503, Some(Duration::from_secs(3_000))));
     assert_eq!(fixture.wait(60), NONE);
@@ -457,7 +457,7 @@ fn saving_a_channel_retries_it_immediately() {
 
 #[test]
 fn an_entry_expires_after_a_day() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, B)]);
     fixture.fail(1);
     while fixture.state(1) == &RowState::Pending {
@@ -476,7 +476,7 @@ fn an_entry_expires_after_a_day() {
 
 #[test]
 fn a_restart_retries_only_unsettled_entries() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, B), opened(2, 2, B)]);
     fixture.deliver(1);
     assert_eq!(fixture.restart(), [2]);
@@ -484,7 +484,7 @@ fn a_restart_retries_only_unsettled_entries() {
 
 #[test]
 fn an_entry_that_is_added_twice_is_sent_once() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, B)]);
     assert_eq!(fixture.add(vec![opened(1, 1, B)]), NONE);
     fixture.deliver(1);
@@ -493,7 +493,7 @@ fn an_entry_that_is_added_twice_is_sent_once() {
 
 #[test]
 fn a_test_is_tried_once_and_reports_no_failure() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     let test = crate::notify::plan::test_row(channel_id(B), "one", 1, START);
     assert_eq!(fixture.add(vec![test]), [1]);
     fixture.fail(1);
@@ -503,7 +503,7 @@ fn a_test_is_tried_once_and_reports_no_failure() {
 
 #[test]
 fn concurrent_attempts_are_limited_per_channel_and_in_total() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     let to_one = (0..100).map(|n| opened(n, n as u8, B)).collect();
     assert_eq!(fixture.add(to_one).len(), Limits::default().per_channel);
     let to_many = (100..1_000).map(|n| opened(n, n as u8, (n % 100) as u8 + 3));
@@ -513,9 +513,9 @@ fn concurrent_attempts_are_limited_per_channel_and_in_total() {
 
 #[test]
 fn slow_recipients_of_one_project_do_not_delay_other_projects() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     // Queues 100 rows to 10 channels of a project, and returns how many attempts start.
-    let flood = |fixture: &mut Desk, project: u8| {
+    let flood = |fixture: &mut Fixture, project: u8| {
         let channels = project * 10..project * 10 + 10;
         for n in channels.clone() {
             let mut channel = crate::notify::testkit::channel(n);
@@ -544,7 +544,7 @@ fn slow_recipients_of_one_project_do_not_delay_other_projects() {
 
 #[test]
 fn a_skipped_event_is_not_copied() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
     assert!(
         fixture
@@ -556,7 +556,7 @@ fn a_skipped_event_is_not_copied() {
 
 #[test]
 fn a_channel_whose_failed_message_is_skipped_does_not_count_as_failing() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, B)]);
     fixture.fail(1);
     assert_eq!(fixture.wait(60), [1]);

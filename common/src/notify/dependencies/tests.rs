@@ -12,12 +12,12 @@ use crate::notify::routing::Routing;
 use crate::notify::row::RowState;
 use crate::notify::testkit::{START, channel_id, incident, route, routing, step, then};
 use crate::notify::{plan, reroute, silenced};
-use crate::silence::tests::made;
+use crate::silence::tests::silence_from_flags;
 
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Plays the owner and the outbox for the dependent. Its own rechecks complete immediately.
-struct Scene {
+struct Fixture {
     incident: Incident,
     routing: Routing,
     router: Option<Ancestor>,
@@ -26,7 +26,7 @@ struct Scene {
     last_id: u64,
 }
 
-impl Scene {
+impl Fixture {
     fn new(route: Route) -> Self {
         Self {
             incident: incident(Scope::Global),
@@ -147,8 +147,8 @@ impl Scene {
 }
 
 /// A dependent that has been down for a minute, behind a router that notified channel 1.
-fn held() -> Scene {
-    let mut fixture = Scene::new(route(1, &[1]));
+fn held() -> Fixture {
+    let mut fixture = Fixture::new(route(1, &[1]));
     fixture.router_fails(&[1], &[]).transition(Opened).pass(60);
     assert_eq!(fixture.sent(1), []);
     fixture
@@ -173,7 +173,7 @@ fn covered(incident: &Incident, routing: &Routing, now: Time) -> Option<[Vec<u8>
 
 #[test]
 fn only_the_channels_of_the_ancestor_are_held() {
-    let mut fixture = Scene::new(route(1, &[1, 2]));
+    let mut fixture = Fixture::new(route(1, &[1, 2]));
     fixture
         .router_fails(&[1], &[2])
         .transition(Opened)
@@ -197,7 +197,7 @@ fn a_dependent_that_recovers_in_the_grace_period_is_suppressed_without_a_resolut
 
 #[test]
 fn escalation_and_reminders_count_from_the_release() {
-    let mut fixture = Scene::new(Route {
+    let mut fixture = Fixture::new(Route {
         remind: Some(SECOND * 100),
         ..then(route(1, &[1]), &[(20, &[2])])
     });
@@ -223,7 +223,7 @@ fn the_release_waits_for_a_check_after_the_grace_period() {
 
 #[test]
 fn a_channel_that_was_notified_first_gets_updates_but_no_reminders() {
-    let mut fixture = Scene::new(Route {
+    let mut fixture = Fixture::new(Route {
         remind: Some(SECOND * 100),
         ..route(1, &[1])
     });
@@ -236,7 +236,7 @@ fn a_channel_that_was_notified_first_gets_updates_but_no_reminders() {
 
 #[test]
 fn becoming_global_is_held_too() {
-    let mut fixture = Scene::new(Route {
+    let mut fixture = Fixture::new(Route {
         scopes: vec![Scope::Global, Scope::Regional],
         ..route(1, &[1])
     });
@@ -262,7 +262,7 @@ fn there_is_no_grace_period_without_a_recovery() {
 
 #[test]
 fn a_new_failure_waits_for_checks_of_the_ancestor() {
-    let mut fixture = Scene::new(route(1, &[1]));
+    let mut fixture = Fixture::new(route(1, &[1]));
     fixture.router().verified_at = Some(START - SECOND);
     fixture.transition(Opened).pass(5);
     let id = fixture.router().id;
@@ -275,7 +275,7 @@ fn a_new_failure_waits_for_checks_of_the_ancestor() {
 
 #[test]
 fn the_wait_for_checks_is_limited() {
-    let mut fixture = Scene::new(route(1, &[1]));
+    let mut fixture = Fixture::new(route(1, &[1]));
     fixture.router().verified_at = Some(Time::EPOCH);
     fixture.transition(Opened).pass(400);
     assert_eq!(fixture.sent(1), [("opened", 300)]);
@@ -305,7 +305,7 @@ fn a_flapping_dependent_is_not_reported_while_it_is_up() {
 #[test]
 fn a_failure_that_is_confirmed_after_the_recovery_gets_the_rest_of_the_grace_period() {
     for (started, sent) in [(5, 40), (11, 15)] {
-        let mut fixture = Scene::new(route(1, &[1]));
+        let mut fixture = Fixture::new(route(1, &[1]));
         fixture.incident.started_at = START + SECOND * started;
         fixture.router_fails(&[1], &[]).pass(10).router_recovers();
         fixture.pass(5).transition(Opened).pass(60);
@@ -316,8 +316,11 @@ fn a_failure_that_is_confirmed_after_the_recovery_gets_the_rest_of_the_grace_per
 #[test]
 fn a_row_waits_for_both_a_silence_and_a_dependency() {
     for (silence, sent) in [("for=1m", 150), ("for=5m", 300)] {
-        let mut fixture = Scene::new(route(1, &[1]));
-        fixture.routing.silences.push(made(silence, START).unwrap());
+        let mut fixture = Fixture::new(route(1, &[1]));
+        fixture
+            .routing
+            .silences
+            .push(silence_from_flags(silence, START).unwrap());
         fixture.router_fails(&[1], &[]).transition(Opened).pass(120);
         fixture.router_recovers().pass(300);
         assert_eq!(fixture.sent(1), [("opened", sent)]);
@@ -326,7 +329,7 @@ fn a_row_waits_for_both_a_silence_and_a_dependency() {
 
 #[test]
 fn a_new_route_is_held_and_replaces_no_held_row() {
-    let mut fixture = Scene::new(then(route(1, &[1]), &[(20, &[3])]));
+    let mut fixture = Fixture::new(then(route(1, &[1]), &[(20, &[3])]));
     fixture
         .router_fails(&[1, 2], &[3])
         .transition(Opened)
@@ -376,7 +379,9 @@ fn a_flapping_ancestor_recovers_when_it_is_up_and_not_when_its_incident_ends() {
 #[test]
 fn a_silence_or_acknowledgment_does_not_change_what_an_ancestor_covers() {
     let mut routing = routing(&[1, 2], vec![then(route(1, &[1]), &[(60, &[2])])]);
-    routing.silences.push(made("for=1m", START).unwrap());
+    routing
+        .silences
+        .push(silence_from_flags("for=1m", START).unwrap());
     for kinds in [&[Opened][..], &[Opened, Acknowledged]] {
         let incident = ancestor_incident(&routing, kinds);
         for now in [START, START + SECOND * 60] {

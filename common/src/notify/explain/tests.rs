@@ -44,7 +44,7 @@ fn monitor(notify: &[u8]) -> Monitor {
     }
 }
 
-fn by(explanation: &Explanation) -> Vec<(u8, Option<u64>, Vec<By>)> {
+fn notified_channels(explanation: &Explanation) -> Vec<(u8, Option<u64>, Vec<By>)> {
     let notified = explanation.heard.iter();
     notified
         .map(|h| {
@@ -72,8 +72,14 @@ fn default_routing_notifies_all_channels_of_global_incidents() {
     let scopes: Vec<Scope> = all.iter().map(|e| e.scope).collect();
     assert_eq!(scopes, [Scope::Global, Scope::Regional]);
     let default = || vec![By::Default];
-    assert_eq!(by(&all[0]), [(1, None, default()), (2, None, default())]);
-    assert_eq!((by(&all[1]), all[1].severity), (vec![], Severity::Warning));
+    assert_eq!(
+        notified_channels(&all[0]),
+        [(1, None, default()), (2, None, default())]
+    );
+    assert_eq!(
+        (notified_channels(&all[1]), all[1].severity),
+        (vec![], Severity::Warning)
+    );
 }
 
 #[test]
@@ -82,7 +88,10 @@ fn every_rule_that_selects_a_channel_is_listed() {
     let all = explain(&monitor(&[2]), &routing(&[1, 2], routes));
     let both = vec![By::Route(route_id(1)), By::Route(route_id(2))];
     let own = vec![By::Route(route_id(2)), By::Notify];
-    assert_eq!(by(&all[0]), [(1, None, both), (2, None, own)]);
+    assert_eq!(
+        notified_channels(&all[0]),
+        [(1, None, both), (2, None, own)]
+    );
 }
 
 #[test]
@@ -97,7 +106,7 @@ fn a_step_is_shown_only_if_it_would_notify_a_channel() {
         (2, None, vec![By::Route(route_id(2))]),
         (3, Some(60), vec![By::Step(route_id(2), 1)]),
     ];
-    assert_eq!(by(&all[0]), expected);
+    assert_eq!(notified_channels(&all[0]), expected);
 }
 
 #[test]
@@ -159,7 +168,10 @@ fn a_heartbeat_has_only_global_incidents() {
         (Scope::Global, Severity::Warning)
     );
     let route = vec![By::Route(route_id(1))];
-    assert_eq!(by(&all[0]), [(1, None, route), (2, None, vec![By::Notify])]);
+    assert_eq!(
+        notified_channels(&all[0]),
+        [(1, None, route), (2, None, vec![By::Notify])]
+    );
 }
 
 #[test]
@@ -181,7 +193,10 @@ fn only_warnings_that_a_monitor_can_raise_are_explained() {
     assert_eq!(words, [Some("degraded"), Some("certificate_expiring")]);
     for one in &all {
         // Warnings are not escalated.
-        assert_eq!(by(one), [(2, None, vec![By::Route(route_id(2))])]);
+        assert_eq!(
+            notified_channels(one),
+            [(2, None, vec![By::Route(route_id(2))])]
+        );
         assert_eq!(
             reasons(one),
             ["severity: matches only critical (not warning)"]

@@ -59,7 +59,7 @@ mod tests {
     use vigilmon_model::monitor::Severity;
     use vigilmon_model::outcome::Reason;
 
-    fn said(about: WarningAbout, reason: Reason) -> String {
+    fn rendered_text(about: WarningAbout, reason: Reason) -> String {
         let Subject::Monitor(monitor) = incident(Scope::Global).subject else {
             unreachable!("the sample is about a monitor");
         };
@@ -85,7 +85,7 @@ mod tests {
         let threshold = Duration::from_millis(800);
         let slow = Reason::new(ReasonCode::Latency, "took 1.20 s, exceeding 800ms");
         assert_eq!(
-            said(WarningAbout::Degraded { threshold }, slow),
+            rendered_text(WarningAbout::Degraded { threshold }, slow),
             "\
 SLOW: api.example.com/health (api)
 
@@ -98,7 +98,7 @@ https://mon.example.org/monitors/01010101-0101-0101-0101-010101010101
         );
         let lasted = Duration::from_secs(731);
         let over = |code, text| {
-            said(
+            rendered_text(
                 WarningAbout::DegradedCleared { lasted },
                 Reason::new(code, text),
             )
@@ -122,7 +122,7 @@ https://mon.example.org/monitors/01010101-0101-0101-0101-010101010101
             expires_at: START + Duration::from_hours(24 * 13 + 5),
             threshold: Duration::from_hours(24 * 14),
         };
-        let text = said(about, Reason::new(ReasonCode::DomainExpiring, ""));
+        let text = rendered_text(about, Reason::new(ReasonCode::DomainExpiring, ""));
         assert!(text.starts_with("DOMAIN EXPIRES IN 13 DAYS: "), "{text}");
         assert!(text.contains("Expires: 2026-03-14 15:02:03 UTC"), "{text}");
     }
@@ -134,7 +134,7 @@ https://mon.example.org/monitors/01010101-0101-0101-0101-010101010101
                 expires_at: START + Duration::from_secs(3600) * hours,
                 threshold: Duration::from_secs(14 * 86_400),
             };
-            said(about, Reason::new(ReasonCode::CertificateExpiring, ""))
+            rendered_text(about, Reason::new(ReasonCode::CertificateExpiring, ""))
         };
         let weeks = said(24 * 13 + 5);
         let title = "CERTIFICATE EXPIRES IN 13 DAYS: api.example.com/health (api)";

@@ -12,11 +12,11 @@ use crate::notify::channel::{Route, event};
 use crate::notify::testkit::{START, channel_id, incident, route, routing, step, system_incident};
 
 /// Applies a transition and returns its notifications as `(channel, event)`.
-fn told(incident: &mut Incident, kind: TransitionKind, routing: &Routing) -> Vec<(u8, String)> {
-    told_with(incident, kind, routing, &[])
+fn notified(incident: &mut Incident, kind: TransitionKind, routing: &Routing) -> Vec<(u8, String)> {
+    notified_with(incident, kind, routing, &[])
 }
 
-fn told_with(
+fn notified_with(
     incident: &mut Incident,
     kind: TransitionKind,
     routing: &Routing,
@@ -48,20 +48,20 @@ fn with_scopes(mut route: Route, scopes: &[Scope]) -> Route {
     route
 }
 
-const BEGIN: &str = "incident.opened";
-const CHANGE: &str = "incident.updated";
-const END: &str = "incident.resolved";
+const OPENED_EVENT: &str = "incident.opened";
+const UPDATED_EVENT: &str = "incident.updated";
+const RESOLVED_EVENT: &str = "incident.resolved";
 
 #[test]
 fn without_routes_every_channel_gets_all_global_events() {
     let routing = routing(&[1, 2], Vec::new());
     let mut global = incident(Scope::Global);
-    let begin = expect(&[(1, BEGIN), (2, BEGIN)]);
-    assert_eq!(told(&mut global, Opened, &routing), begin);
-    let end = expect(&[(1, END), (2, END)]);
-    assert_eq!(told(&mut global, Resolved, &routing), end);
+    let begin = expect(&[(1, OPENED_EVENT), (2, OPENED_EVENT)]);
+    assert_eq!(notified(&mut global, Opened, &routing), begin);
+    let end = expect(&[(1, RESOLVED_EVENT), (2, RESOLVED_EVENT)]);
+    assert_eq!(notified(&mut global, Resolved, &routing), end);
     let mut regional = incident(Scope::Regional);
-    assert_eq!(told(&mut regional, Opened, &routing), expect(&[]));
+    assert_eq!(notified(&mut regional, Opened, &routing), expect(&[]));
 }
 
 #[test]
@@ -69,23 +69,26 @@ fn a_monitors_own_channels_replace_the_default_route() {
     let routing = routing(&[1, 2], Vec::new());
     let notify = [channel_id(2)];
     let mut global = incident(Scope::Global);
-    let told = told_with(&mut global, Opened, &routing, &notify);
-    assert_eq!(told, expect(&[(2, BEGIN)]));
+    let told = notified_with(&mut global, Opened, &routing, &notify);
+    assert_eq!(told, expect(&[(2, OPENED_EVENT)]));
 }
 
 #[test]
 fn a_monitors_own_channels_are_added_to_those_of_routes() {
     let routing = routing(&[1, 2], vec![route(1, &[1])]);
     let mut global = incident(Scope::Global);
-    let told = told_with(&mut global, Opened, &routing, &[channel_id(2)]);
-    assert_eq!(told, expect(&[(1, BEGIN), (2, BEGIN)]));
+    let told = notified_with(&mut global, Opened, &routing, &[channel_id(2)]);
+    assert_eq!(told, expect(&[(1, OPENED_EVENT), (2, OPENED_EVENT)]));
 }
 
 #[test]
 fn a_channel_of_several_routes_gets_a_transition_once() {
     let routing = routing(&[1], vec![route(1, &[1]), route(2, &[1])]);
     let mut global = incident(Scope::Global);
-    assert_eq!(told(&mut global, Opened, &routing), expect(&[(1, BEGIN)]));
+    assert_eq!(
+        notified(&mut global, Opened, &routing),
+        expect(&[(1, OPENED_EVENT)])
+    );
 }
 
 #[test]
@@ -100,7 +103,7 @@ fn a_route_that_does_not_match_notifies_no_channel() {
         change(&mut other);
         let routing = routing(&[1], vec![other]);
         let mut global = incident(Scope::Global);
-        assert_eq!(told(&mut global, Opened, &routing), expect(&[]));
+        assert_eq!(notified(&mut global, Opened, &routing), expect(&[]));
     }
 }
 
@@ -108,47 +111,59 @@ fn a_route_that_does_not_match_notifies_no_channel() {
 fn a_notified_channel_gets_the_resolution_after_its_route_is_removed() {
     let mut global = incident(Scope::Global);
     let before = routing(&[1, 2], vec![route(1, &[1])]);
-    told(&mut global, Opened, &before);
+    notified(&mut global, Opened, &before);
     let after = routing(&[1, 2], vec![route(2, &[2])]);
-    assert_eq!(told(&mut global, Resolved, &after), expect(&[(1, END)]));
+    assert_eq!(
+        notified(&mut global, Resolved, &after),
+        expect(&[(1, RESOLVED_EVENT)])
+    );
 }
 
 #[test]
 fn an_opened_only_route_gets_no_resolution() {
     let routing = routing(&[1], vec![with_events(route(1, &[1]), &["opened"])]);
     let mut global = incident(Scope::Global);
-    assert_eq!(told(&mut global, Opened, &routing), expect(&[(1, BEGIN)]));
-    assert_eq!(told(&mut global, Acknowledged, &routing), expect(&[]));
-    assert_eq!(told(&mut global, Resolved, &routing), expect(&[]));
+    assert_eq!(
+        notified(&mut global, Opened, &routing),
+        expect(&[(1, OPENED_EVENT)])
+    );
+    assert_eq!(notified(&mut global, Acknowledged, &routing), expect(&[]));
+    assert_eq!(notified(&mut global, Resolved, &routing), expect(&[]));
 }
 
 #[test]
 fn a_resolved_only_route_gets_only_the_resolution() {
     let routing = routing(&[1], vec![with_events(route(1, &[1]), &["resolved"])]);
     let mut global = incident(Scope::Global);
-    assert_eq!(told(&mut global, Opened, &routing), expect(&[]));
-    assert_eq!(told(&mut global, Commented, &routing), expect(&[]));
-    assert_eq!(told(&mut global, Resolved, &routing), expect(&[(1, END)]));
+    assert_eq!(notified(&mut global, Opened, &routing), expect(&[]));
+    assert_eq!(notified(&mut global, Commented, &routing), expect(&[]));
+    assert_eq!(
+        notified(&mut global, Resolved, &routing),
+        expect(&[(1, RESOLVED_EVENT)])
+    );
 }
 
 #[test]
 fn a_resolved_only_route_added_during_the_incident_gets_the_resolution() {
     let mut global = incident(Scope::Global);
     let before = routing(&[1, 2], vec![route(1, &[1])]);
-    told(&mut global, Opened, &before);
+    notified(&mut global, Opened, &before);
     let only_end = with_events(route(2, &[2]), &["resolved"]);
     let after = routing(&[1, 2], vec![only_end, route(1, &[1])]);
-    let end = expect(&[(1, END), (2, END)]);
-    assert_eq!(told(&mut global, Resolved, &after), end);
+    let end = expect(&[(1, RESOLVED_EVENT), (2, RESOLVED_EVENT)]);
+    assert_eq!(notified(&mut global, Resolved, &after), end);
 }
 
 #[test]
 fn a_route_added_during_the_incident_gets_no_resolution_without_an_opening() {
     let mut global = incident(Scope::Global);
     let before = routing(&[1, 2], vec![route(1, &[1])]);
-    told(&mut global, Opened, &before);
+    notified(&mut global, Opened, &before);
     let after = routing(&[1, 2], vec![route(1, &[1]), route(2, &[2])]);
-    assert_eq!(told(&mut global, Resolved, &after), expect(&[(1, END)]));
+    assert_eq!(
+        notified(&mut global, Resolved, &after),
+        expect(&[(1, RESOLVED_EVENT)])
+    );
 }
 
 #[test]
@@ -156,14 +171,17 @@ fn the_first_notification_of_a_widened_incident_is_an_opening() {
     let regional = with_scopes(route(1, &[1]), &[Scope::Regional]);
     let routing = routing(&[1, 2], vec![regional, route(2, &[2])]);
     let mut incident = incident(Scope::Regional);
-    let opened = told(&mut incident, Opened, &routing);
-    assert_eq!(opened, expect(&[(1, BEGIN)]));
-    let widened = told(&mut incident, Widened, &routing);
-    assert_eq!(widened, expect(&[(1, CHANGE), (2, BEGIN)]));
-    let narrowed = told(&mut incident, Narrowed, &routing);
-    assert_eq!(narrowed, expect(&[(1, CHANGE), (2, CHANGE)]));
-    let resolved = told(&mut incident, Resolved, &routing);
-    assert_eq!(resolved, expect(&[(1, END), (2, END)]));
+    let opened = notified(&mut incident, Opened, &routing);
+    assert_eq!(opened, expect(&[(1, OPENED_EVENT)]));
+    let widened = notified(&mut incident, Widened, &routing);
+    assert_eq!(widened, expect(&[(1, UPDATED_EVENT), (2, OPENED_EVENT)]));
+    let narrowed = notified(&mut incident, Narrowed, &routing);
+    assert_eq!(narrowed, expect(&[(1, UPDATED_EVENT), (2, UPDATED_EVENT)]));
+    let resolved = notified(&mut incident, Resolved, &routing);
+    assert_eq!(
+        resolved,
+        expect(&[(1, RESOLVED_EVENT), (2, RESOLVED_EVENT)])
+    );
 }
 
 #[test]
@@ -174,9 +192,15 @@ fn the_event_filters_of_several_routes_are_merged() {
     ];
     let routing = routing(&[1], routes);
     let mut global = incident(Scope::Global);
-    assert_eq!(told(&mut global, Opened, &routing), expect(&[(1, BEGIN)]));
-    assert_eq!(told(&mut global, Flapping, &routing), expect(&[]));
-    assert_eq!(told(&mut global, Resolved, &routing), expect(&[(1, END)]));
+    assert_eq!(
+        notified(&mut global, Opened, &routing),
+        expect(&[(1, OPENED_EVENT)])
+    );
+    assert_eq!(notified(&mut global, Flapping, &routing), expect(&[]));
+    assert_eq!(
+        notified(&mut global, Resolved, &routing),
+        expect(&[(1, RESOLVED_EVENT)])
+    );
 }
 
 /// Found by the property test below: the channel received the opening after the scope change.
@@ -186,34 +210,40 @@ fn an_updates_only_channel_gets_no_late_opening() {
     let any_scope = [Scope::Global, Scope::Regional];
     let before = routing(&[1], vec![with_scopes(updates, &any_scope)]);
     let mut incident = incident(Scope::Regional);
-    assert_eq!(told(&mut incident, Opened, &before), expect(&[]));
+    assert_eq!(notified(&mut incident, Opened, &before), expect(&[]));
     assert_eq!(
-        told(&mut incident, Widened, &before),
-        expect(&[(1, CHANGE)])
+        notified(&mut incident, Widened, &before),
+        expect(&[(1, UPDATED_EVENT)])
     );
     let after = routing(&[1], vec![with_scopes(route(2, &[1]), &any_scope)]);
     assert_eq!(
-        told(&mut incident, Narrowed, &after),
-        expect(&[(1, CHANGE)])
+        notified(&mut incident, Narrowed, &after),
+        expect(&[(1, UPDATED_EVENT)])
     );
-    assert_eq!(told(&mut incident, Resolved, &after), expect(&[(1, END)]));
+    assert_eq!(
+        notified(&mut incident, Resolved, &after),
+        expect(&[(1, RESOLVED_EVENT)])
+    );
 }
 
 #[test]
 fn nothing_is_sent_after_the_resolution() {
     let routing = routing(&[1], Vec::new());
     let mut global = incident(Scope::Global);
-    told(&mut global, Opened, &routing);
-    told(&mut global, Resolved, &routing);
-    assert_eq!(told(&mut global, Commented, &routing), expect(&[]));
+    notified(&mut global, Opened, &routing);
+    notified(&mut global, Resolved, &routing);
+    assert_eq!(notified(&mut global, Commented, &routing), expect(&[]));
 }
 
 #[test]
 fn a_removed_channel_is_not_notified() {
     let mut global = incident(Scope::Global);
-    told(&mut global, Opened, &routing(&[1, 2], Vec::new()));
+    notified(&mut global, Opened, &routing(&[1, 2], Vec::new()));
     let after = routing(&[2], Vec::new());
-    assert_eq!(told(&mut global, Resolved, &after), expect(&[(2, END)]));
+    assert_eq!(
+        notified(&mut global, Resolved, &after),
+        expect(&[(2, RESOLVED_EVENT)])
+    );
 }
 
 #[test]
@@ -221,15 +251,15 @@ fn system_incidents_use_system_routes_or_else_every_channel() {
     let named = vec![with_events(route(1, &[1]), &["system"]), route(2, &[2])];
     let to_one = routing(&[1, 2], named);
     let mut lost = system_incident(ReasonCode::RegionLost, "us-east");
-    let opened = told(&mut lost, Opened, &to_one);
+    let opened = notified(&mut lost, Opened, &to_one);
     assert_eq!(opened, expect(&[(1, "system.opened")]));
-    assert_eq!(told(&mut lost, Acknowledged, &to_one), expect(&[]));
-    let resolved = told(&mut lost, Resolved, &to_one);
+    assert_eq!(notified(&mut lost, Acknowledged, &to_one), expect(&[]));
+    let resolved = notified(&mut lost, Resolved, &to_one);
     assert_eq!(resolved, expect(&[(1, "system.resolved")]));
 
     let to_all = routing(&[1, 2], vec![route(2, &[2])]);
     let mut lost = system_incident(ReasonCode::RegionLost, "us-east");
-    let opened = told(&mut lost, Opened, &to_all);
+    let opened = notified(&mut lost, Opened, &to_all);
     assert_eq!(
         opened,
         expect(&[(1, "system.opened"), (2, "system.opened")])
@@ -240,14 +270,14 @@ fn system_incidents_use_system_routes_or_else_every_channel() {
 fn a_system_only_route_matches_no_monitor() {
     let routing = routing(&[1], vec![with_events(route(1, &[1]), &["system"])]);
     let mut global = incident(Scope::Global);
-    assert_eq!(told(&mut global, Opened, &routing), expect(&[]));
-    assert_eq!(told(&mut global, Resolved, &routing), expect(&[]));
+    assert_eq!(notified(&mut global, Opened, &routing), expect(&[]));
+    assert_eq!(notified(&mut global, Resolved, &routing), expect(&[]));
 }
 
 #[test]
 fn a_channel_is_not_notified_of_its_own_failure() {
     let mut failing = system_incident(ReasonCode::ChannelFailing, "channel-1");
-    let told = told(&mut failing, Opened, &routing(&[1, 2], Vec::new()));
+    let told = notified(&mut failing, Opened, &routing(&[1, 2], Vec::new()));
     assert_eq!(told, expect(&[(2, "system.opened")]));
 }
 
@@ -278,7 +308,7 @@ fn an_entry_stores_the_display_names_of_its_regions() {
 }
 
 /// A sequence of transitions, each with the routes that are configured at that time.
-fn story() -> impl Strategy<Value = Vec<(usize, Vec<Route>)>> {
+fn scenario() -> impl Strategy<Value = Vec<(usize, Vec<Route>)>> {
     let events = prop::sample::subsequence(vec!["opened", "updated", "resolved", "system"], 0..=4);
     let scopes = prop::sample::subsequence(vec![Scope::Global, Scope::Regional], 0..=2);
     let to = prop::sample::subsequence(vec![1, 2, 3], 1..=3);
@@ -309,7 +339,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
     #[test]
     fn with_any_routes_the_opening_is_first_and_the_resolution_last(
-        story in story(), regional in any::<bool>(),
+        story in scenario(), regional in any::<bool>(),
     ) {
         let mut incident = incident(if regional { Scope::Regional } else { Scope::Global });
         let mut heard: BTreeMap<ChannelId, Vec<String>> = BTreeMap::new();
@@ -332,12 +362,12 @@ proptest! {
             let heard = heard.get(&told.channel).cloned().unwrap_or_default();
             let asks = |event| asks_for(&told.events, event);
             if told.opened {
-                prop_assert_eq!(heard.first().map(String::as_str), Some(BEGIN));
-                prop_assert_eq!(heard.iter().filter(|e| *e == BEGIN).count(), 1);
+                prop_assert_eq!(heard.first().map(String::as_str), Some(OPENED_EVENT));
+                prop_assert_eq!(heard.iter().filter(|e| *e == OPENED_EVENT).count(), 1);
             } else {
-                prop_assert!(!heard.iter().any(|e| e == BEGIN));
+                prop_assert!(!heard.iter().any(|e| e == OPENED_EVENT));
             }
-            let ended = heard.last().map(String::as_str) == Some(END);
+            let ended = heard.last().map(String::as_str) == Some(RESOLVED_EVENT);
             let due = of > 1 && asks(event::RESOLVED) && (told.opened || !asks(event::OPENED));
             prop_assert_eq!(ended, due);
         }

@@ -13,7 +13,7 @@ use crate::notify::row::RowState;
 use crate::notify::silenced::decide;
 use crate::notify::testkit::{START, channel_id, incident, route, routing, step, then};
 use crate::silence::Silence;
-use crate::silence::tests::made;
+use crate::silence::tests::silence_from_flags;
 
 const MINUTE: Duration = Duration::from_mins(1);
 
@@ -54,7 +54,7 @@ impl Outage {
     }
 
     fn silence(&mut self, minutes: u32) -> &mut Silence {
-        let silence = made(&format!("for={minutes}m"), self.now).unwrap();
+        let silence = silence_from_flags(&format!("for={minutes}m"), self.now).unwrap();
         self.routing.silences.push_mut(silence)
     }
 

@@ -18,7 +18,7 @@ use crate::notify::testkit::{
     START, channel_id, incident, route, routing, step, system_incident, then,
 };
 use crate::silence::Silence;
-use crate::silence::tests::made;
+use crate::silence::tests::silence_from_flags;
 
 const MINUTE: Duration = Duration::from_mins(1);
 
@@ -40,13 +40,13 @@ impl Outage {
 
     /// Adds a silence that matches everything, from minute `from` to minute `to`.
     fn silence(&mut self, from: u32, to: u32) -> &mut Silence {
-        self.routing
-            .silences
-            .push_mut(made(&format!("for={}m", to - from), START + MINUTE * from).unwrap())
+        self.routing.silences.push_mut(
+            silence_from_flags(&format!("for={}m", to - from), START + MINUTE * from).unwrap(),
+        )
     }
 
     /// Applies transitions, one minute apart.
-    fn moves(&mut self, kinds: &[TransitionKind]) -> &mut Self {
+    fn transitions(&mut self, kinds: &[TransitionKind]) -> &mut Self {
         for kind in kinds {
             self.until(self.incident.seq());
             step(&mut self.incident, *kind);
@@ -90,7 +90,7 @@ impl Outage {
     }
 
     /// The events sent to a channel, each with its minute.
-    fn heard(&self, channel: u8) -> Vec<(&str, u64)> {
+    fn received(&self, channel: u8) -> Vec<(&str, u64)> {
         let rows = self.sent().filter(|row| row.channel == channel_id(channel));
         rows.map(|row| {
             (
@@ -115,9 +115,9 @@ fn an_ongoing_outage_notifies_when_silences_end_and_escalates_from_then() {
     let mut outage = Outage::new(then(route(1, &[1]), &[(300, &[2])]));
     outage.silence(0, 60);
     outage.silence(30, 120);
-    outage.moves(&[Opened, Commented]).until(999);
+    outage.transitions(&[Opened, Commented]).until(999);
     assert_eq!(
-        [outage.heard(1), outage.heard(2)],
+        [outage.received(1), outage.received(2)],
         [[("opened", 120)], [("opened", 125)]]
     );
 }
@@ -133,9 +133,9 @@ fn quiet_hours_of_one_channel_delay_no_other() {
         .get_mut(&channel_id(2))
         .unwrap()
         .fallback = Some(channel_id(1));
-    outage.moves(&[Opened]).until(999);
+    outage.transitions(&[Opened]).until(999);
     assert_eq!(
-        [outage.heard(1), outage.heard(2)],
+        [outage.received(1), outage.received(2)],
         [[("opened", 60)], [("opened", 5)]]
     );
     assert!(
@@ -153,7 +153,7 @@ fn a_resolution_or_acknowledgment_suppresses_a_held_entry_with_the_reason() {
     ] {
         let mut outage = Outage::new(route(1, &[1]));
         outage.silence(0, 60);
-        outage.moves(&[Opened, kind]).until(999);
+        outage.transitions(&[Opened, kind]).until(999);
         let [
             Row {
                 state: RowState::Suppressed(reason),
@@ -175,10 +175,10 @@ fn a_notified_channel_gets_the_resolution_during_a_silence_and_nothing_later() {
     let mut outage = Outage::new(route(1, &[1]));
     outage.silence(1, 60);
     outage
-        .moves(&[Opened, Commented, Acknowledged, Resolved])
+        .transitions(&[Opened, Commented, Acknowledged, Resolved])
         .until(999);
     assert_eq!(
-        outage.heard(1),
+        outage.received(1),
         [("opened", 0), ("updated", 2), ("resolved", 3)]
     );
 }
@@ -187,9 +187,9 @@ fn a_notified_channel_gets_the_resolution_during_a_silence_and_nothing_later() {
 fn a_change_to_global_scope_is_sent_after_the_silence() {
     let mut outage = Outage::new(reminding(30, route(1, &[1])));
     outage.silence(1, 60);
-    outage.moves(&[Opened, Narrowed, Widened]).until(100);
+    outage.transitions(&[Opened, Narrowed, Widened]).until(100);
     assert_eq!(
-        outage.heard(1),
+        outage.received(1),
         [("opened", 0), ("updated", 60), ("reminder", 90)]
     );
 }
@@ -208,7 +208,7 @@ fn a_fallback_gets_no_duplicate_opening_or_orphaned_resolution() {
             .silence(0, 60)
             .channels
             .extend((to.len() == 1).then(|| channel_id(2)));
-        outage.moves(kinds).until(999);
+        outage.transitions(kinds).until(999);
         assert_eq!(
             outage.sent().map(|row| row.fallback).collect::<Vec<_>>(),
             [None; 2]
@@ -223,7 +223,7 @@ fn a_held_entry_outlasts_a_step_and_is_dispatched_once_when_a_silence_ends() {
     outage.routing.routes.insert(stepping.id, stepping);
     outage.silence(0, 60);
     outage
-        .moves(&[Opened])
+        .transitions(&[Opened])
         .rows
         .retain(|row| row.channel == channel_id(1));
     assert_eq!(outage.rows.len(), 1);
@@ -243,15 +243,19 @@ fn system_incidents_are_never_silenced() {
     let mut outage = Outage::new(route(1, &[1]));
     outage.incident = system_incident(ReasonCode::RegionLost, "us-east");
     outage.silence(0, 60);
-    assert_eq!(outage.moves(&[Opened]).heard(1), [("opened", 0)]);
+    assert_eq!(outage.transitions(&[Opened]).received(1), [("opened", 0)]);
 }
 
 #[test]
 fn reminder_intervals_grow_until_an_acknowledgment() {
     let mut outage = Outage::new(reminding(30, route(1, &[1])));
     outage.silence(80, 100);
-    outage.moves(&[Opened]).until(5000);
-    let minutes: Vec<u64> = outage.heard(1).iter().map(|(_, minute)| *minute).collect();
+    outage.transitions(&[Opened]).until(5000);
+    let minutes: Vec<u64> = outage
+        .received(1)
+        .iter()
+        .map(|(_, minute)| *minute)
+        .collect();
     assert_eq!(minutes, [0, 30, 100, 220, 460, 940, 1900, 3340, 4780]);
     let row = outage.sent().nth(1).unwrap();
     let title = Message::render(
@@ -264,8 +268,8 @@ fn reminder_intervals_grow_until_an_acknowledgment() {
         title.starts_with("STILL DOWN: api.example.com/health") && title.contains(", for 30"),
         "{title}"
     );
-    outage.moves(&[Acknowledged]).until(99_999);
-    assert_eq!(outage.heard(1).len(), minutes.len() + 1);
+    outage.transitions(&[Acknowledged]).until(99_999);
+    assert_eq!(outage.received(1).len(), minutes.len() + 1);
 }
 
 proptest! {
@@ -279,12 +283,12 @@ proptest! {
         for (from, span, channel) in &silences {
             outage.silence(*from, from + span).channels.extend(channel.map(channel_id));
         }
-        outage.moves(&[Opened]).moves(&between).moves(if ends { &[Resolved] } else { &[] }).until(60);
+        outage.transitions(&[Opened]).transitions(&between).transitions(if ends { &[Resolved] } else { &[] }).until(60);
 
         let keys: BTreeSet<&String> = outage.rows.iter().map(|row| &row.key).collect();
         prop_assert_eq!(keys.len(), outage.rows.len());
         for channel in [1, 2] {
-            let heard = outage.heard(channel);
+            let heard = outage.received(channel);
             prop_assert!(!heard.is_empty() || outage.incident.status != IncidentStatus::Open);
             for (place, (event, minute)) in heard.iter().enumerate() {
                 prop_assert_eq!(*event == "opened", place == 0);

@@ -16,15 +16,15 @@ use crate::notify::testkit::{
 const MINUTE: Duration = Duration::from_secs(60);
 
 /// An incident, its waiting steps, and its notifications as `(channel, event)`.
-struct Desk {
+struct Fixture {
     incident: Incident,
     routing: Routing,
     waiting: Vec<Row>,
-    told: Vec<(u8, String)>,
+    notified: Vec<(u8, String)>,
     next_id: u64,
 }
 
-impl Desk {
+impl Fixture {
     fn new(scope: Scope, routing: Routing) -> Self {
         Self::of(incident(scope), routing)
     }
@@ -34,20 +34,20 @@ impl Desk {
             incident,
             routing,
             waiting: Vec::new(),
-            told: Vec::new(),
+            notified: Vec::new(),
             next_id: 0,
         }
     }
 
-    fn told(&self) -> Vec<(u8, &str)> {
-        let notified = self.told.iter();
+    fn notified(&self) -> Vec<(u8, &str)> {
+        let notified = self.notified.iter();
         notified
             .map(|(channel, event)| (*channel, event.as_str()))
             .collect()
     }
 
     /// Applies a transition, one minute after the previous one.
-    fn moves(&mut self, kind: TransitionKind) -> &mut Self {
+    fn transition(&mut self, kind: TransitionKind) -> &mut Self {
         step(&mut self.incident, kind);
         let now = self.incident.transitions.last().unwrap().at;
         let next_id = &mut self.next_id;
@@ -59,7 +59,7 @@ impl Desk {
             if row.is_waiting() {
                 self.waiting.push(row);
             } else {
-                self.told.push((row.channel.as_bytes()[0], row.event));
+                self.notified.push((row.channel.as_bytes()[0], row.event));
             }
         }
         self
@@ -72,7 +72,7 @@ impl Desk {
     }
 
     /// Fires the first waiting step and returns why it was suppressed.
-    fn why_not(&mut self) -> String {
+    fn suppression_reason(&mut self) -> String {
         match self.fire(0, START + 60 * MINUTE).state {
             RowState::Suppressed(why) => why,
             other @ (RowState::Pending
@@ -92,9 +92,9 @@ fn escalating() -> Routing {
 
 #[test]
 fn a_step_waits_from_the_commit_of_the_opening() {
-    let mut fixture = Desk::new(Scope::Global, escalating());
-    fixture.moves(Opened);
-    assert_eq!(fixture.told(), [(1, "incident.opened")]);
+    let mut fixture = Fixture::new(Scope::Global, escalating());
+    fixture.transition(Opened);
+    assert_eq!(fixture.notified(), [(1, "incident.opened")]);
     let [row] = fixture.waiting.as_slice() else {
         panic!("{:?}", fixture.waiting);
     };
@@ -106,8 +106,8 @@ fn a_step_waits_from_the_commit_of_the_opening() {
 
 #[test]
 fn a_due_step_sends_the_current_state_and_its_channel_gets_the_resolution() {
-    let mut fixture = Desk::new(Scope::Global, escalating());
-    fixture.moves(Opened).moves(Commented);
+    let mut fixture = Fixture::new(Scope::Global, escalating());
+    fixture.transition(Opened).transition(Commented);
     let due = START + 5 * MINUTE;
     let row = fixture.fire(0, due);
     assert_eq!(
@@ -125,44 +125,47 @@ fn a_due_step_sends_the_current_state_and_its_channel_gets_the_resolution() {
     assert!(text.starts_with("DOWN: api.example.com/health"), "{text}");
     let why = "Escalated: not acknowledged within 5m (route route-1)\n";
     assert!(text.contains(why), "{text}");
-    fixture.told.clear();
-    fixture.moves(Acknowledged).moves(Resolved);
+    fixture.notified.clear();
+    fixture.transition(Acknowledged).transition(Resolved);
     let expected = [
         (1, "incident.updated"),
         (2, "incident.updated"),
         (1, "incident.resolved"),
         (2, "incident.resolved"),
     ];
-    assert_eq!(fixture.told(), expected);
+    assert_eq!(fixture.notified(), expected);
 }
 
 #[test]
 fn nothing_fires_after_an_acknowledgement_and_the_recovery_still_comes() {
-    let mut fixture = Desk::new(Scope::Global, escalating());
-    fixture.moves(Opened).moves(Acknowledged);
+    let mut fixture = Fixture::new(Scope::Global, escalating());
+    fixture.transition(Opened).transition(Acknowledged);
     let why = "ada acknowledged the incident before this escalation step was due";
-    assert_eq!(fixture.why_not(), why);
-    fixture.moves(Resolved);
-    assert_eq!(fixture.told().last(), Some(&(1, "incident.resolved")));
-    assert!(fixture.told.iter().all(|(channel, _)| *channel == 1));
+    assert_eq!(fixture.suppression_reason(), why);
+    fixture.transition(Resolved);
+    assert_eq!(fixture.notified().last(), Some(&(1, "incident.resolved")));
+    assert!(fixture.notified.iter().all(|(channel, _)| *channel == 1));
 }
 
 #[test]
 fn nothing_fires_after_the_resolution() {
-    let mut fixture = Desk::new(Scope::Global, escalating());
-    fixture.moves(Opened).moves(Resolved);
-    assert_eq!(fixture.why_not(), OVER);
+    let mut fixture = Fixture::new(Scope::Global, escalating());
+    fixture.transition(Opened).transition(Resolved);
+    assert_eq!(fixture.suppression_reason(), OVER);
 }
 
 #[test]
 fn widening_clears_the_acknowledgment_and_restarts_escalation() {
     let mut both = then(route(1, &[1]), &[(300, &[2])]);
     both.scopes = vec![Scope::Global, Scope::Regional];
-    let mut fixture = Desk::new(Scope::Regional, routing(&[1, 2], vec![both]));
-    fixture.moves(Opened).moves(Acknowledged).moves(Widened);
+    let mut fixture = Fixture::new(Scope::Regional, routing(&[1, 2], vec![both]));
+    fixture
+        .transition(Opened)
+        .transition(Acknowledged)
+        .transition(Widened);
     let due: Vec<Time> = fixture.waiting.iter().map(|row| row.next_at).collect();
     assert_eq!(due, [START + 5 * MINUTE, START + 7 * MINUTE]);
-    assert!(fixture.why_not().contains("scope changed"));
+    assert!(fixture.suppression_reason().contains("scope changed"));
     let row = fixture.fire(1, START + 7 * MINUTE);
     assert!(!row.is_waiting() && row.state == RowState::Pending);
     assert_ne!(fixture.waiting[0].key, fixture.waiting[1].key);
@@ -173,8 +176,8 @@ fn narrowing_keeps_the_escalation_timer_of_regional_routes() {
     let mut both = then(route(1, &[1]), &[(300, &[2])]);
     both.scopes = vec![Scope::Global, Scope::Regional];
     let global_only = then(route(2, &[1]), &[(60, &[3])]);
-    let mut fixture = Desk::new(Scope::Global, routing(&[1, 2, 3], vec![both, global_only]));
-    fixture.moves(Opened).moves(Narrowed);
+    let mut fixture = Fixture::new(Scope::Global, routing(&[1, 2, 3], vec![both, global_only]));
+    fixture.transition(Opened).transition(Narrowed);
     let lines: Vec<(u8, u32, Time)> = fixture
         .waiting
         .iter()
@@ -190,15 +193,15 @@ fn narrowing_keeps_the_escalation_timer_of_regional_routes() {
 #[test]
 fn a_notified_channel_is_not_notified_again() {
     let routes = vec![then(route(1, &[1]), &[(300, &[2])]), route(2, &[2])];
-    let mut fixture = Desk::new(Scope::Global, routing(&[1, 2], routes));
-    fixture.moves(Opened);
+    let mut fixture = Fixture::new(Scope::Global, routing(&[1, 2], routes));
+    fixture.transition(Opened);
     assert!(fixture.waiting.is_empty(), "channel 2 hears of it at once");
 
-    let mut fixture = Desk::new(Scope::Global, escalating());
-    fixture.moves(Opened);
+    let mut fixture = Fixture::new(Scope::Global, escalating());
+    fixture.transition(Opened);
     fixture.fire(0, START + 5 * MINUTE);
     let again = "the channel was already notified of the incident";
-    assert_eq!(fixture.why_not(), again);
+    assert_eq!(fixture.suppression_reason(), again);
 }
 
 #[test]
@@ -207,8 +210,8 @@ fn a_channel_of_several_steps_waits_for_the_earliest() {
         then(route(1, &[1]), &[(300, &[2])]),
         then(route(2, &[1]), &[(60, &[2])]),
     ];
-    let mut fixture = Desk::new(Scope::Global, routing(&[1, 2], routes));
-    fixture.moves(Opened);
+    let mut fixture = Fixture::new(Scope::Global, routing(&[1, 2], routes));
+    fixture.transition(Opened);
     assert_eq!(fixture.waiting.len(), 1);
     assert_eq!(fixture.waiting[0].next_at, START + MINUTE);
 
@@ -223,18 +226,18 @@ fn a_channel_of_several_steps_waits_for_the_earliest() {
 
 #[test]
 fn a_step_of_a_removed_route_is_not_sent() {
-    let mut fixture = Desk::new(Scope::Global, escalating());
-    fixture.moves(Opened);
+    let mut fixture = Fixture::new(Scope::Global, escalating());
+    fixture.transition(Opened);
     fixture.routing.routes.clear();
-    assert_eq!(fixture.why_not(), NO_ROUTE);
+    assert_eq!(fixture.suppression_reason(), NO_ROUTE);
 }
 
 #[test]
 fn a_step_to_a_removed_channel_is_not_sent() {
-    let mut fixture = Desk::new(Scope::Global, escalating());
-    fixture.moves(Opened);
+    let mut fixture = Fixture::new(Scope::Global, escalating());
+    fixture.transition(Opened);
     fixture.routing.channels.remove(&channel_id(2));
-    assert_eq!(fixture.why_not(), "the channel was removed");
+    assert_eq!(fixture.suppression_reason(), "the channel was removed");
 }
 
 #[test]
@@ -242,18 +245,18 @@ fn a_route_without_the_opened_event_has_no_steps() {
     let mut ends = then(route(1, &[1]), &[(300, &[2])]);
     ends.events = vec!["resolved".to_owned(), "system".to_owned()];
     let routing = routing(&[1, 2], vec![ends]);
-    let mut fixture = Desk::new(Scope::Global, routing.clone());
-    assert!(fixture.moves(Opened).waiting.is_empty());
+    let mut fixture = Fixture::new(Scope::Global, routing.clone());
+    assert!(fixture.transition(Opened).waiting.is_empty());
 
     let lost = system_incident(ReasonCode::RegionLost, "us-east");
-    let mut fixture = Desk::of(lost, routing);
-    fixture.moves(Opened);
+    let mut fixture = Fixture::of(lost, routing);
+    fixture.transition(Opened);
     let row = fixture.fire(0, START + 5 * MINUTE);
     assert_eq!(row.event, "system.opened");
-    fixture.told.clear();
-    fixture.moves(Resolved);
+    fixture.notified.clear();
+    fixture.transition(Resolved);
     assert_eq!(
-        fixture.told(),
+        fixture.notified(),
         [(1, "system.resolved"), (2, "system.resolved")]
     );
 }
@@ -263,8 +266,8 @@ fn a_step_does_not_notify_a_channel_of_its_own_failure() {
     let mut system = then(route(1, &[1]), &[(300, &[2])]);
     system.events = vec!["system".to_owned()];
     let failing = system_incident(ReasonCode::ChannelFailing, "channel-2");
-    let mut fixture = Desk::of(failing, routing(&[1, 2], vec![system]));
-    assert!(fixture.moves(Opened).waiting.is_empty());
+    let mut fixture = Fixture::of(failing, routing(&[1, 2], vec![system]));
+    assert!(fixture.transition(Opened).waiting.is_empty());
 }
 
 #[test]
@@ -296,7 +299,7 @@ then: escalation delay 8d is out of range; use 1s to 7d"
 }
 
 /// A sequence of transitions and step firings, each with the routes configured at that time.
-fn story() -> impl Strategy<Value = Vec<(u8, usize, Vec<Route>)>> {
+fn scenario() -> impl Strategy<Value = Vec<(u8, usize, Vec<Route>)>> {
     let events = prop::sample::subsequence(vec!["opened", "updated", "resolved", "system"], 0..=4);
     let scopes = prop::sample::subsequence(vec![Scope::Global, Scope::Regional], 0..=2);
     let to = prop::sample::subsequence(vec![1, 2, 3], 1..=2);
@@ -317,21 +320,21 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
     #[test]
     fn steps_notify_only_new_channels_while_unacknowledged_and_the_resolution_follows(
-        story in story(), regional in any::<bool>(),
+        story in scenario(), regional in any::<bool>(),
     ) {
         let scope = if regional { Scope::Regional } else { Scope::Global };
-        let mut desk = Desk::new(scope, routing(&[1, 2, 3, 4, 5], Vec::new()));
+        let mut desk = Fixture::new(scope, routing(&[1, 2, 3, 4, 5], Vec::new()));
         let mut keys = BTreeSet::new();
         let mut opened = false;
         for (choice, which, routes) in story {
             desk.routing = routing(&[1, 2, 3, 4, 5], routes);
             if !opened {
                 opened = true;
-                desk.moves(Opened);
+                desk.transition(Opened);
             } else if choice < 5 {
                 let other = if desk.incident.scope == Scope::Global { Narrowed } else { Widened };
                 let kinds = [other, other, Acknowledged, Commented, Flapping];
-                desk.moves(kinds[usize::from(choice)]);
+                desk.transition(kinds[usize::from(choice)]);
             } else if !desk.waiting.is_empty() {
                 let at = desk.incident.transitions.last().unwrap().at + MINUTE * (which as u32 % 8);
                 let which = which % desk.waiting.len();
@@ -346,17 +349,17 @@ proptest! {
                     prop_assert_eq!(desk.incident.status, IncidentStatus::Open);
                     prop_assert!(!row.body.is_empty());
                     prop_assert!(keys.insert(row.key.clone()), "two rows share a key");
-                    desk.told.push((row.channel.as_bytes()[0], row.event));
+                    desk.notified.push((row.channel.as_bytes()[0], row.event));
                 }
             }
         }
-        desk.moves(Resolved);
+        desk.transition(Resolved);
         for row in &desk.waiting {
             let row = fire(row.clone(), &mut desk.incident, &desk.routing, START + 60 * MINUTE);
             prop_assert_eq!(row.state, RowState::Suppressed(OVER.to_owned()));
         }
         for channel in 1..=5 {
-            let heard: Vec<&str> = desk.told().into_iter().filter(|t| t.0 == channel).map(|t| t.1).collect();
+            let heard: Vec<&str> = desk.notified().into_iter().filter(|t| t.0 == channel).map(|t| t.1).collect();
             let begun = heard.iter().filter(|e| **e == "incident.opened").count();
             prop_assert!(begun <= 1, "told of the beginning twice: {heard:?}");
             if begun == 1 {

@@ -1,5 +1,5 @@
 use super::*;
-use crate::silence::tests::{NoNames, made};
+use crate::silence::tests::{NoNames, silence_from_flags};
 
 const ID: SilenceId = SilenceId::from_bytes([9; 16]);
 
@@ -61,7 +61,7 @@ fn a_schedule_is_exported_exactly_and_does_not_depend_on_the_time() {
             berlin,
         ),
     ] {
-        let silence = made(flags, now()).unwrap();
+        let silence = silence_from_flags(flags, now()).unwrap();
         let draft = silence.schedule_draft();
         // `@daily` may be stored in either form.
         if !flags.contains('@') {
@@ -114,7 +114,8 @@ fn a_past_window_is_valid_without_its_monitors() {
 
 #[test]
 fn an_unnamed_entry_never_overwrites_a_silence_from_the_command_line() {
-    let daily = |at: &str| made(&format!("at={at};for=1h;every=daily"), now()).unwrap();
+    let daily =
+        |at: &str| silence_from_flags(&format!("at={at};for=1h;every=daily"), now()).unwrap();
     let stored = [
         daily("01:00"),
         daily("02:00").replacing(None),

@@ -206,23 +206,24 @@ fn state(agent: &v1::Agent) -> String {
 fn print(agents: &[v1::Agent]) {
     let names: HashSet<&str> = agents.iter().map(|agent| agent.name.as_str()).collect();
     if names.len() == agents.len() {
-        return output::table(HEAD, agents.iter().map(agent_row).collect());
+        return output::table(HEADERS, agents.iter().map(agent_row).collect());
     }
-    let id_length = format::id_shown(agents.iter().map(|agent| agent.id.as_str()).collect());
+    let id_length =
+        format::unique_prefix_len(agents.iter().map(|agent| agent.id.as_str()).collect());
     let with_id = |agent: &v1::Agent| {
         let [name, region, state, _, monitors] = agent_row(agent);
         let id = agent.id.chars().take(id_length).collect();
         let since = format::minute_text(agent.since.as_ref());
         [id, name, region, state, since, monitors]
     };
-    let [name, region, state, since, monitors] = HEAD;
+    let [name, region, state, since, monitors] = HEADERS;
     output::table(
         ["ID", name, region, state, since, monitors],
         agents.iter().map(with_id).collect(),
     );
 }
 
-const HEAD: [&str; 5] = ["NAME…", "REGION…", "STATE", "SINCE (UTC)", "MONITORS"];
+const HEADERS: [&str; 5] = ["NAME…", "REGION…", "STATE", "SINCE (UTC)", "MONITORS"];
 
 fn agent_row(agent: &v1::Agent) -> [String; 5] {
     [

@@ -13,7 +13,7 @@ use crate::output::{self, Format};
 use crate::pages;
 
 /// How many entries are shown without `--since`.
-const SHOWN: usize = 50;
+const DEFAULT_LIMIT: usize = 50;
 /// The maximum number of entries with `--since`.
 const MAX: usize = 10_000;
 
@@ -27,7 +27,11 @@ pub(crate) struct AuditArgs {
 
 /// Runs the command and returns the exit code.
 pub(crate) async fn run(args: &AuditArgs, client: &Client, format: Format) -> Result<u8, Failure> {
-    let limit = if args.since.is_some() { MAX } else { SHOWN };
+    let limit = if args.since.is_some() {
+        MAX
+    } else {
+        DEFAULT_LIMIT
+    };
     let since = args
         .since
         .map(|since| vigilmon_proto::convert::timestamp(since.time(&TimeZone::UTC)));
@@ -46,7 +50,7 @@ pub(crate) async fn run(args: &AuditArgs, client: &Client, format: Format) -> Re
         Ok((page.entries, page.next_page_token))
     })
     .await?;
-    let (is_truncated, entries) = (part.is_cut(), part.items);
+    let (is_truncated, entries) = (part.has_more(), part.items);
     match format {
         Format::Json | Format::Yaml => {
             output::data(format, &entries.iter().map(to_json).collect::<Value>());

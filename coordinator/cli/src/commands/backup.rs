@@ -9,7 +9,7 @@ use tokio_stream::StreamExt;
 use vigilmon_proto::v1;
 
 use super::done;
-use crate::atomic_file::WholeFile;
+use crate::atomic_file::AtomicFile;
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::output::{self, Format};
@@ -19,7 +19,7 @@ const STDOUT: &str = "-";
 /// A backup is readable by its owner alone.
 const MODE: u32 = 0o600;
 /// Printed after every backup.
-const KEYS: &str =
+const KEYS_NOTE: &str =
     "the backup contains no keys; store DATA/secret.key, ca.pem and ca.key separately";
 
 #[derive(Args, Debug)]
@@ -36,28 +36,29 @@ pub(crate) async fn run(args: &BackupArgs, client: &Client, format: Format) -> R
     if args.file == Path::new(STDOUT) {
         let mut out = io::stdout().lock();
         while let Some(chunk) = chunks.try_next().await? {
-            out.write_all(&chunk.data).map_err(|e| cannot(STDOUT, &e))?;
+            out.write_all(&chunk.data)
+                .map_err(|e| write_error(STDOUT, &e))?;
         }
-        out.flush().map_err(|e| cannot(STDOUT, &e))?;
-        output::note(KEYS);
+        out.flush().map_err(|e| write_error(STDOUT, &e))?;
+        output::note(KEYS_NOTE);
         return Ok(exit::DONE);
     }
     let shown = args.file.display().to_string();
-    let mut file = WholeFile::create(&args.file, MODE).map_err(|e| cannot(&shown, &e))?;
+    let mut file = AtomicFile::create(&args.file, MODE).map_err(|e| write_error(&shown, &e))?;
     let mut bytes = 0_u64;
     while let Some(chunk) = chunks.try_next().await? {
         bytes += chunk.data.len() as u64;
         file.write_all(&chunk.data)
-            .map_err(|e| cannot(&shown, &e))?;
+            .map_err(|e| write_error(&shown, &e))?;
     }
-    file.finish().map_err(|e| cannot(&shown, &e))?;
+    file.finish().map_err(|e| write_error(&shown, &e))?;
     let value = json!({ "file": shown, "bytes": bytes });
     done(format, &format!("wrote {shown} ({bytes} bytes)"), &value);
-    output::note(KEYS);
+    output::note(KEYS_NOTE);
     Ok(exit::DONE)
 }
 
-fn cannot(file: &str, error: &io::Error) -> Failure {
+fn write_error(file: &str, error: &io::Error) -> Failure {
     let hint = "specify a file in a writable directory";
     Failure::new(exit::FAILED, format!("cannot write {file}: {error}"), hint)
 }

@@ -13,7 +13,7 @@ use vigilmon_proto::v1;
 
 use super::unrouted;
 use crate::client::Client;
-use crate::configuration::{self, Problems, Read};
+use crate::configuration::{self, ParsedFiles, Problems};
 use crate::context::ContextFlags;
 use crate::failure::{Failure, exit};
 use crate::flags::labels;
@@ -120,11 +120,11 @@ pub(crate) async fn apply(
     let read = configuration::read_to_apply(&args.files.files, prune.is_some())?;
     let (client, plan, desired) = plan(read, prune.clone(), context).await?;
     if args.dry_run || plan.steps.is_empty() {
-        tell(&Told::planned(&plan), format);
+        print_report(&ChangeReport::planned(&plan), format);
         return Ok(exit::DONE);
     }
-    let applied = carry_out(&client, desired, prune, plan.etag).await?;
-    tell(&Told::applied(&applied), format);
+    let applied = apply_plan(&client, desired, prune, plan.etag).await?;
+    print_report(&ChangeReport::applied(&applied), format);
     hint_urls(&applied);
     Ok(exit::DONE)
 }
@@ -138,7 +138,7 @@ pub(crate) async fn diff(
     let prune = args.prune.wire()?;
     let read = configuration::read_to_apply(&args.files.files, prune.is_some())?;
     let (_, plan, _) = plan(read, prune, context).await?;
-    tell(&Told::planned(&plan), format);
+    print_report(&ChangeReport::planned(&plan), format);
     let differs = args.exit_code && !plan.steps.is_empty();
     Ok(if differs { exit::FAILED } else { exit::DONE })
 }
@@ -151,7 +151,7 @@ pub(crate) async fn export(
 ) -> Result<u8, Failure> {
     let file = args.to.as_deref().filter(|to| *to != Path::new(STDOUT));
     if let Some(file) = file.filter(|_| !args.force) {
-        configuration::refuse_existing(file)?;
+        configuration::reject_existing(file)?;
     }
     let client = Client::connect(&context.resolve()?).await?;
     let request = v1::ExportRequest {
@@ -240,20 +240,23 @@ pub(crate) fn schema() -> u8 {
 }
 
 /// Applies files to a coordinator that this process runs.
-pub(crate) async fn apply_at_start(read: Read, client: &Client) -> Result<Vec<String>, Failure> {
+pub(crate) async fn apply_at_start(
+    read: ParsedFiles,
+    client: &Client,
+) -> Result<Vec<String>, Failure> {
     let (plan, desired) = planned(read, None, client).await?;
     if plan.steps.is_empty() {
-        return Ok(Told::planned(&plan).lines());
+        return Ok(ChangeReport::planned(&plan).lines());
     }
-    let applied = carry_out(client, desired, None, plan.etag).await?;
+    let applied = apply_plan(client, desired, None, plan.etag).await?;
     hint_urls(&applied);
-    let report = Told::applied(&applied);
+    let report = ChangeReport::applied(&applied);
     report.warn();
     Ok(report.lines())
 }
 
 /// Combines all validation errors into one failure.
-pub(crate) fn refused(problems: &Problems) -> Failure {
+pub(crate) fn validation_failure(problems: &Problems) -> Failure {
     let lines = problems.lines();
     let hint = match lines.len() {
         1 => "nothing was changed".to_owned(),
@@ -269,7 +272,7 @@ pub(crate) fn refused(problems: &Problems) -> Failure {
 
 /// Connects and requests a plan. Local validation errors take precedence over connection errors.
 async fn plan(
-    read: Read,
+    read: ParsedFiles,
     prune: Option<v1::Prune>,
     context: &ContextFlags,
 ) -> Result<(Client, v1::PlanResponse, v1::Configuration), Failure> {
@@ -278,7 +281,7 @@ async fn plan(
         Err(failure) => Err(failure),
     };
     match client {
-        Err(_) if !read.problems.is_empty() => Err(refused(&read.problems)),
+        Err(_) if !read.problems.is_empty() => Err(validation_failure(&read.problems)),
         Err(failure) => Err(failure),
         Ok(client) => {
             let (plan, desired) = planned(read, prune, &client).await?;
@@ -288,11 +291,11 @@ async fn plan(
 }
 
 async fn planned(
-    mut read: Read,
+    mut read: ParsedFiles,
     prune: Option<v1::Prune>,
     client: &Client,
 ) -> Result<(v1::PlanResponse, v1::Configuration), Failure> {
-    let bytes = read.wanted.encoded_len();
+    let bytes = read.desired.encoded_len();
     if bytes + ENVELOPE > CONFIGURATION_MAX {
         let message = format!(
             "the configuration is too large ({} MiB)",
@@ -304,25 +307,25 @@ async fn planned(
     }
     let request = v1::PlanRequest {
         project: client.project.clone(),
-        configuration: Some(read.wanted.clone()),
+        configuration: Some(read.desired.clone()),
         prune,
     };
     let response = client.configuration().plan(request).await;
     let mut plan = match response {
         Ok(response) => response.into_inner(),
-        Err(_) if !read.problems.is_empty() => return Err(refused(&read.problems)),
+        Err(_) if !read.problems.is_empty() => return Err(validation_failure(&read.problems)),
         Err(status) => return Err(status.into()),
     };
     read.problems
-        .take_coordinators(std::mem::take(&mut plan.problems));
+        .add_from_coordinator(std::mem::take(&mut plan.problems));
     if read.problems.is_empty() {
-        Ok((plan, read.wanted))
+        Ok((plan, read.desired))
     } else {
-        Err(refused(&read.problems))
+        Err(validation_failure(&read.problems))
     }
 }
 
-async fn carry_out(
+async fn apply_plan(
     client: &Client,
     desired: v1::Configuration,
     prune: Option<v1::Prune>,
@@ -348,22 +351,22 @@ async fn carry_out(
 }
 
 /// The planned or applied changes, for output.
-struct Told<'a> {
+struct ChangeReport<'a> {
     steps: &'a [v1::ConfigStep],
     unchanged: u32,
     secrets: &'a [v1::MadeSecret],
-    unheard: Option<&'a v1::Unheard>,
+    unrouted: Option<&'a v1::Unheard>,
     notes: &'a [String],
     applied: bool,
 }
 
-impl<'a> Told<'a> {
+impl<'a> ChangeReport<'a> {
     fn planned(plan: &'a v1::PlanResponse) -> Self {
         Self {
             steps: &plan.steps,
             unchanged: plan.unchanged,
             secrets: &[],
-            unheard: plan.unheard.as_ref(),
+            unrouted: plan.unheard.as_ref(),
             notes: &plan.notes,
             applied: false,
         }
@@ -374,7 +377,7 @@ impl<'a> Told<'a> {
             steps: &applied.steps,
             unchanged: applied.unchanged,
             secrets: &applied.secrets,
-            unheard: applied.unheard.as_ref(),
+            unrouted: applied.unheard.as_ref(),
             notes: &applied.notes,
             applied: true,
         }
@@ -418,7 +421,7 @@ impl<'a> Told<'a> {
             "removed": self.count(v1::ConfigAction::Delete),
             "unchanged": self.unchanged,
             "secrets": Value::Object(secrets.collect()),
-            "unheard": unrouted::to_json(self.unheard),
+            "unheard": unrouted::to_json(self.unrouted),
         })
     }
 
@@ -426,7 +429,7 @@ impl<'a> Told<'a> {
     fn warn(&self) {
         let is = if self.applied { "is" } else { "would be" };
         print_notes(self.notes);
-        unrouted::warn(is, self.unheard);
+        unrouted::warn(is, self.unrouted);
         let mut advised: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for step in self.steps.iter().filter(|step| !step.advice.is_empty()) {
             advised.entry(&step.advice).or_default().push(&step.name);
@@ -472,18 +475,18 @@ fn print_notes(notes: &[String]) {
 
 /// Prints changes in the format of `apply`, or of `diff` if they were not `applied`.
 pub(super) fn print_steps(steps: &[v1::ConfigStep], unchanged: u32, applied: bool, format: Format) {
-    let report = Told {
+    let report = ChangeReport {
         steps,
         unchanged,
         secrets: &[],
-        unheard: None,
+        unrouted: None,
         notes: &[],
         applied,
     };
-    tell(&report, format);
+    print_report(&report, format);
 }
 
-fn tell(report: &Told<'_>, format: Format) {
+fn print_report(report: &ChangeReport<'_>, format: Format) {
     match format {
         Format::Table => output::lines(&report.lines()),
         Format::Json | Format::Yaml => output::data(format, &report.json()),

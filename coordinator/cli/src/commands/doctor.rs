@@ -14,7 +14,7 @@ use crate::format;
 use crate::output::{self, Format};
 
 /// A larger clock skew causes a warning.
-const CLOCK_SLACK: Duration = Duration::from_secs(5);
+const CLOCK_SKEW_MAX: Duration = Duration::from_secs(5);
 
 struct Line {
     check: String,
@@ -41,12 +41,12 @@ impl Line {
 /// Exits with 1 if a check fails, and with 5 for the admin of a project other than `default`.
 pub(crate) async fn run(flags: &ContextFlags, format: Format) -> u8 {
     let mut lines = Vec::new();
-    let is_denied = look(flags, &mut lines).await.is_err();
+    let is_denied = run_checks(flags, &mut lines).await.is_err();
     match format {
         Format::Json | Format::Yaml => {
             output::data(format, &lines.iter().map(to_json).collect::<Value>());
         }
-        Format::Table => output::lines(&lines.iter().flat_map(said).collect::<Vec<_>>()),
+        Format::Table => output::lines(&lines.iter().flat_map(format_line).collect::<Vec<_>>()),
     }
     if is_denied {
         return exit::DENIED;
@@ -58,7 +58,7 @@ pub(crate) async fn run(flags: &ContextFlags, format: Format) -> u8 {
 /// The token's project does not allow the checks.
 struct Denied;
 
-async fn look(flags: &ContextFlags, lines: &mut Vec<Line>) -> Result<(), Denied> {
+async fn run_checks(flags: &ContextFlags, lines: &mut Vec<Line>) -> Result<(), Denied> {
     let context = match flags.resolve() {
         Ok(context) => context,
         Err(failure) => {
@@ -88,15 +88,15 @@ async fn look(flags: &ContextFlags, lines: &mut Vec<Line>) -> Result<(), Denied>
     let received_at = format::now();
     let text = format!("{} (TLS, admin token)", context.endpoint);
     lines.push(Line::new("connection", "ok", text, ""));
-    lines.push(versions(&response.version));
+    lines.push(check_version(&response.version));
     if let Some(remote) = format::time(response.time.as_ref()) {
-        lines.push(clocks(remote, sent_at, received_at));
+        lines.push(check_clock(remote, sent_at, received_at));
     }
-    lines.extend(response.findings.into_iter().map(found));
+    lines.extend(response.findings.into_iter().map(finding_line));
     Ok(())
 }
 
-fn versions(remote: &str) -> Line {
+fn check_version(remote: &str) -> Line {
     let local = env!("CARGO_PKG_VERSION");
     if remote == local {
         return Line::new("version", "ok", local, "");
@@ -111,7 +111,7 @@ fn versions(remote: &str) -> Line {
 }
 
 /// Reports the minimum clock skew, allowing for the round-trip time.
-fn clocks(remote: Time, sent_at: Time, received_at: Time) -> Line {
+fn check_clock(remote: Time, sent_at: Time, received_at: Time) -> Line {
     let skew = match (remote < sent_at, remote > received_at) {
         (true, _) => sent_at.since(remote),
         (_, true) => remote.since(received_at),
@@ -119,9 +119,9 @@ fn clocks(remote: Time, sent_at: Time, received_at: Time) -> Line {
     };
     let text = format!(
         "differs from the coordinator's clock by {}",
-        format::lasting(skew)
+        format::elapsed_text(skew)
     );
-    if skew <= CLOCK_SLACK {
+    if skew <= CLOCK_SKEW_MAX {
         return Line::new("clock", "ok", text, "");
     }
     let remedy = "synchronize both clocks with NTP; displayed times come from the coordinator, \
@@ -129,7 +129,7 @@ fn clocks(remote: Time, sent_at: Time, received_at: Time) -> Line {
     Line::new("clock", "warn", text, remedy)
 }
 
-fn found(finding: v1::Finding) -> Line {
+fn finding_line(finding: v1::Finding) -> Line {
     let level = match finding.level() {
         v1::FindingLevel::Ok => "ok",
         v1::FindingLevel::Warn => "warn",
@@ -138,7 +138,7 @@ fn found(finding: v1::Finding) -> Line {
     Line::new(&finding.check, level, finding.text, &finding.remedy)
 }
 
-fn said(line: &Line) -> Vec<String> {
+fn format_line(line: &Line) -> Vec<String> {
     let mut lines = format::wrapped(
         &format!("{:<4}  {:<10}  ", line.level, line.check),
         &line.text,
@@ -166,7 +166,7 @@ mod tests {
     fn a_long_line_wraps_with_an_indent() {
         let text = "word ".repeat(30);
         let line = Line::new("store", "warn", text.trim(), "do something about it");
-        let said = said(&line);
+        let said = format_line(&line);
         assert!(
             said.iter()
                 .all(|line| line.chars().count() <= format::COLUMNS),
@@ -186,7 +186,7 @@ mod tests {
     #[test]
     fn round_trip_time_does_not_count_as_clock_skew() {
         let at = Time::from_secs;
-        let level = |remote, sent, received| clocks(at(remote), at(sent), at(received)).level;
+        let level = |remote, sent, received| check_clock(at(remote), at(sent), at(received)).level;
         assert_eq!(level(105, 100, 110), "ok");
         assert_eq!(level(94, 100, 101), "warn");
         assert_eq!(level(130, 100, 101), "warn");

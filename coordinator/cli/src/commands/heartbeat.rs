@@ -13,7 +13,7 @@ use vigilmon_proto::v1::heartbeat_spec::Schedule;
 use super::dependencies::warn_of_release;
 use super::selection::Selection;
 use super::unrouted::done_with_warning;
-use super::{done, other_kind, shell_word};
+use super::{done, shell_word, wrong_resource_type};
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::flags::{Edited, EmptyText, Flags, non_empty};
@@ -157,7 +157,7 @@ pub(crate) struct KeyArgs {
 
 impl HeartbeatCommand {
     /// The name or ID of the existing heartbeat that the command targets.
-    fn named(&self) -> Option<&str> {
+    fn target_name(&self) -> Option<&str> {
         match self {
             Self::Add(_) | Self::List(_) | Self::Key(_) => None,
             Self::Show(args) => Some(&args.name),
@@ -178,26 +178,30 @@ pub(crate) async fn run(
     client: &Client,
     format: Format,
 ) -> Result<u8, Failure> {
-    let failure = match act(command, client, format).await {
+    let failure = match execute(command, client, format).await {
         Err(failure) if failure.code == exit::NOT_FOUND => failure,
         done => return done,
     };
     // Monitors and heartbeats share a namespace, so the user may have meant a monitor.
-    let Some(name) = command.named() else {
+    let Some(name) = command.target_name() else {
         return Err(failure);
     };
     match client.monitor(name).await {
-        Ok(monitor) => Err(other_kind(&monitor.name, "a monitor", "monitor")),
+        Ok(monitor) => Err(wrong_resource_type(&monitor.name, "a monitor", "monitor")),
         Err(_) => Err(failure),
     }
 }
 
-async fn act(command: &HeartbeatCommand, client: &Client, format: Format) -> Result<u8, Failure> {
+async fn execute(
+    command: &HeartbeatCommand,
+    client: &Client,
+    format: Format,
+) -> Result<u8, Failure> {
     match command {
         HeartbeatCommand::Add(args) => add(args, client, format).await,
         HeartbeatCommand::List(args) => list(args, client, format).await,
         HeartbeatCommand::Show(args) => match (&args.snippets, &args.more) {
-            (_, Some(more)) => Err(too_many(args, more)),
+            (_, Some(more)) => Err(unexpected_argument(args, more)),
             (None, None) => show::run(&args.name, client, format).await,
             (Some(tool), None) => snippets::run(&args.name, tool, client, format).await,
         },
@@ -237,7 +241,7 @@ async fn act(command: &HeartbeatCommand, client: &Client, format: Format) -> Res
 }
 
 /// The extra argument is probably the tool for `--snippets`, or part of an unquoted name.
-fn too_many(args: &ShowArgs, more: &str) -> Failure {
+fn unexpected_argument(args: &ShowArgs, more: &str) -> Failure {
     let message = format!("unexpected argument `{more}`");
     let name = shell_word(&args.name);
     let hint = match &args.snippets {
@@ -255,7 +259,10 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         ..Default::default()
     };
     if !parsed.errors.is_empty() {
-        return Err(parsed.errors.with(alone(heartbeat), client).await);
+        return Err(parsed
+            .errors
+            .with_plan_errors(single_heartbeat_config(heartbeat), client)
+            .await);
     }
     let request = v1::CreateHeartbeatRequest {
         project: client.project.clone(),
@@ -314,9 +321,12 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
         if let Some(Err(error)) = args.rename.as_deref().map(Name::parse) {
             let error = error.to_string();
             let error = Failure::of_field("name", &error, "");
-            edited.errors.note::<()>(Err(error));
+            edited.errors.record::<()>(Err(error));
         }
-        return Err(edited.errors.with(alone(heartbeat), client).await);
+        return Err(edited
+            .errors
+            .with_plan_errors(single_heartbeat_config(heartbeat), client)
+            .await);
     }
     let settings = |heartbeat: &v1::Heartbeat| heartbeat.spec.clone().unwrap_or_default();
     let get = async || client.heartbeat(&args.name).await;
@@ -351,12 +361,12 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
     }
     notes.print();
     warn_of_utc(&args.flags, &saved);
-    urls::renamed(&saved);
+    urls::hint_slug_change(&saved);
     Ok(code)
 }
 
 /// A configuration of one heartbeat.
-fn alone(heartbeat: v1::Heartbeat) -> v1::Configuration {
+fn single_heartbeat_config(heartbeat: v1::Heartbeat) -> v1::Configuration {
     v1::Configuration {
         heartbeats: vec![heartbeat],
         ..Default::default()
@@ -379,7 +389,7 @@ async fn remove(args: &Named, client: &Client, format: Format) -> Result<u8, Fai
 }
 
 /// Fetches all matching heartbeats, sorted by name.
-async fn listed(
+async fn fetch_all(
     filter: &v1::ListHeartbeatsRequest,
     client: &Client,
 ) -> Result<Vec<v1::Heartbeat>, Failure> {
@@ -406,11 +416,11 @@ async fn list(args: &ListArgs, client: &Client, format: Format) -> Result<u8, Fa
         labels: selection.labels.clone(),
         ..Default::default()
     };
-    let mut all = listed(&filter, client).await?;
+    let mut all = fetch_all(&filter, client).await?;
     all.retain(|heartbeat| {
         let status = heartbeat.state.as_ref().map(|state| state.status);
         let spec = heartbeat.spec.as_ref();
-        spec.is_some_and(|spec| selection.takes(status, &spec.labels))
+        spec.is_some_and(|spec| selection.matches(status, &spec.labels))
     });
     let now = format::now();
     match format {

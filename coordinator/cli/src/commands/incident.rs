@@ -289,10 +289,10 @@ fn show(incident: &v1::Incident) -> Vec<String> {
     if incident.end_time.is_some() {
         lines.push(format::field("Ended", &utc(incident.end_time.as_ref())));
         if let Some(lasted) = format::span(incident.duration.as_ref()) {
-            lines.push(format::field("Duration", &format::lasting(lasted)));
+            lines.push(format::field("Duration", &format::elapsed_text(lasted)));
         }
         if let Some(up) = format::span(incident.up_duration.as_ref()) {
-            let text = format!("up for {} during the incident", format::lasting(up));
+            let text = format!("up for {} during the incident", format::elapsed_text(up));
             lines.push(format::field("Flapping", &text));
         }
     }

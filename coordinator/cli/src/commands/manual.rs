@@ -21,7 +21,7 @@ const NAME: &str = "vigilmon";
 /// The footer of every page.
 const SOURCE: &str = concat!("vigilmon ", env!("CARGO_PKG_VERSION"));
 /// Appended to a subcommand's page name if a daemon has the same name.
-const COMMAND: &str = "-command";
+const COMMAND_SUFFIX: &str = "-command";
 
 #[derive(Args, Debug)]
 pub(crate) struct CompletionArgs {
@@ -100,7 +100,7 @@ fn add(command: &Command, daemon_names: &[String], pages: &mut Vec<Page>) -> io:
         text: String::new(),
     };
     if !is_program && clashes(name) {
-        page.name.push_str(COMMAND);
+        page.name.push_str(COMMAND_SUFFIX);
     }
     let shown = command.clone().display_name(&page.name);
     Man::new(shown).source(SOURCE).render(&mut text)?;
@@ -117,7 +117,7 @@ fn add(command: &Command, daemon_names: &[String], pages: &mut Vec<Page>) -> io:
         if clashes(&subcommand_name) {
             let (listed, corrected) = (
                 roff(&subcommand_name),
-                roff(&format!("{subcommand_name}{COMMAND}")),
+                roff(&format!("{subcommand_name}{COMMAND_SUFFIX}")),
             );
             page.text = page
                 .text
@@ -140,7 +140,7 @@ fn see_also(name: &str, programs: &[String]) -> String {
     let command = name.strip_prefix(&format!("{NAME}-"));
     let commands = Arguments::command();
     if let Some(command) = command.and_then(|command| commands.find_subcommand(command)) {
-        let page = roff(&format!("{name}{COMMAND}"));
+        let page = roff(&format!("{name}{COMMAND_SUFFIX}"));
         let line = roff(&format!("{NAME} {}", command.get_name()));
         others.push(format!("{page}(1) for the command `{line}`"));
     }

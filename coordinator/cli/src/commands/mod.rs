@@ -201,7 +201,7 @@ pub(crate) fn run(
 }
 
 /// The not-found error for a name that belongs to another resource type.
-fn other_kind(name: &str, actual_type: &str, command: &str) -> Failure {
+fn wrong_resource_type(name: &str, actual_type: &str, command: &str) -> Failure {
     let hint = format!("run `vigilmon {command} show {}`", shell_word(name));
     Failure::new(exit::NOT_FOUND, format!("{name} is {actual_type}"), hint)
 }

@@ -14,7 +14,7 @@ use super::dependencies::warn_of_release;
 use super::selection::Selection;
 use super::silence::Silences;
 use super::unrouted::done_with_warning;
-use super::{done, other_kind};
+use super::{done, wrong_resource_type};
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::flags::{Edited, EmptyText, Flags, ParsedFlags, non_empty, of_kind};
@@ -178,7 +178,7 @@ pub(crate) struct ResultsArgs {
 
 impl MonitorCommand {
     /// The name or ID of the existing monitor that the command targets.
-    fn named(&self) -> Option<&str> {
+    fn target_name(&self) -> Option<&str> {
         match self {
             Self::Add(_) | Self::List(_) => None,
             Self::Show(Named { name })
@@ -198,21 +198,21 @@ pub(crate) async fn run(
     client: &Client,
     format: Format,
 ) -> Result<u8, Failure> {
-    let failure = match Box::pin(act(command, client, format)).await {
+    let failure = match Box::pin(execute(command, client, format)).await {
         Err(failure) if failure.code == exit::NOT_FOUND => failure,
         done => return done,
     };
     // Monitors and heartbeats share a namespace, so the user may have meant a heartbeat.
-    let Some(name) = command.named() else {
+    let Some(name) = command.target_name() else {
         return Err(failure);
     };
     match client.heartbeat(name).await {
-        Ok(found) => Err(other_kind(&found.name, "a heartbeat", "heartbeat")),
+        Ok(found) => Err(wrong_resource_type(&found.name, "a heartbeat", "heartbeat")),
         Err(_) => Err(failure),
     }
 }
 
-async fn act(command: &MonitorCommand, client: &Client, format: Format) -> Result<u8, Failure> {
+async fn execute(command: &MonitorCommand, client: &Client, format: Format) -> Result<u8, Failure> {
     match command {
         MonitorCommand::Add(args) => add(args, client, format).await,
         MonitorCommand::List(args) => list(args, client, format).await,
@@ -275,7 +275,7 @@ async fn act(command: &MonitorCommand, client: &Client, format: Format) -> Resul
 /// Reads the flags of a new monitor or a manual check. An empty `--connect-to`, `--resolver` or
 /// `--proxy`, as from an unset variable, is rejected: the check would silently take another route.
 fn read_new(flags: &Flags<v1::MonitorSpec>, url: Option<&str>) -> ParsedFlags<v1::MonitorSpec> {
-    let mut parsed = flags.read(url.map(watching).unwrap_or_default(), EmptyText::Kept);
+    let mut parsed = flags.read(url.map(http_spec).unwrap_or_default(), EmptyText::Kept);
     for (flag, example) in [
         ("connect-to", "192.0.2.10 or 192.0.2.10:8443"),
         ("resolver", "192.0.2.53"),
@@ -284,14 +284,14 @@ fn read_new(flags: &Flags<v1::MonitorSpec>, url: Option<&str>) -> ParsedFlags<v1
         if flags.text(flag).is_some_and(|text| text.trim().is_empty()) {
             let hint = format!("specify an address such as {example}, or omit the flag");
             let empty = Failure::usage(format!("`--{flag}` is empty"), hint);
-            parsed.errors.note::<()>(Err(empty));
+            parsed.errors.record::<()>(Err(empty));
         }
     }
     parsed
 }
 
 /// An HTTP check of a URL.
-fn watching(url: &str) -> v1::MonitorSpec {
+fn http_spec(url: &str) -> v1::MonitorSpec {
     let http = v1::HttpSpec {
         url: url.to_owned(),
         ..Default::default()
@@ -314,7 +314,7 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
             monitors: vec![monitor],
             ..Default::default()
         };
-        return Err(parsed.errors.with(rest, client).await);
+        return Err(parsed.errors.with_plan_errors(rest, client).await);
     }
     let request = v1::CreateMonitorRequest {
         project: client.project.clone(),
@@ -367,7 +367,7 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
         .require_change("monitor", args.rename.is_some())?;
     let spec = match args.flags.kind() {
         // The stored check type determines which field a flag such as `--max-latency` sets.
-        None if args.flags.is_about_a_kind() => {
+        None if args.flags.has_type_specific_flag() => {
             let kind = client.monitor(&args.name).await?.kind;
             of_kind(&kind).ok_or_else(|| {
                 let message = format!("this version does not support the check type `{kind}`");
@@ -423,11 +423,11 @@ async fn remove(args: &Named, client: &Client, format: Format) -> Result<u8, Fai
 
 /// All monitors, by name.
 pub(super) async fn all(client: &Client) -> Result<Vec<v1::Monitor>, Failure> {
-    listed(&Selection::default(), client, |monitor| monitor).await
+    fetch_selected(&Selection::default(), client, |monitor| monitor).await
 }
 
 /// The selected monitors, by name. Each page is converted as it arrives, which saves memory.
-async fn listed<T>(
+async fn fetch_selected<T>(
     selection: &Selection,
     client: &Client,
     convert: impl Fn(v1::Monitor) -> T,
@@ -435,7 +435,7 @@ async fn listed<T>(
     let is_selected = |one: &v1::Monitor| {
         let status = one.state.as_ref().map(|state| state.status);
         let spec = one.spec.as_ref();
-        spec.is_some_and(|spec| selection.takes(status, &spec.labels))
+        spec.is_some_and(|spec| selection.matches(status, &spec.labels))
     };
     pages::all(async |page_token| {
         let request = v1::ListMonitorsRequest {
@@ -459,12 +459,12 @@ async fn list(args: &ListArgs, client: &Client, format: Format) -> Result<u8, Fa
     })?;
     match format {
         Format::Json | Format::Yaml => {
-            let all = listed(&selection, client, |monitor| monitor).await?;
+            let all = fetch_selected(&selection, client, |monitor| monitor).await?;
             output::array(format, all.iter().map(show::json));
         }
         Format::Table => output::table(
             ["NAME…", "STATUS", "SINCE (UTC)", "VOTES", "TARGET…"],
-            listed(&selection, client, |monitor| show::row(&monitor)).await?,
+            fetch_selected(&selection, client, |monitor| show::row(&monitor)).await?,
         ),
     }
     Ok(exit::DONE)
@@ -521,7 +521,7 @@ async fn results(args: &ResultsArgs, client: &Client, format: Format) -> Result<
         ),
         Format::Table => check::print_results(all),
     }
-    if part.is_cut() {
+    if part.has_more() {
         let (results, cursor) = (counted(all.len(), "result"), &part.next);
         output::note(&format!(
             "showing {results}; for more, use --limit N or --cursor {cursor}"

@@ -115,7 +115,8 @@ fn print_outcome(label: &str, outcome: &v1::PolicyOutcome) {
 }
 
 fn row(incident: &v1::SimulatedIncident) -> [String; 4] {
-    let lasting = |span: Option<&prost_types::Duration>| format::span(span).map(format::lasting);
+    let lasting =
+        |span: Option<&prost_types::Duration>| format::span(span).map(format::elapsed_text);
     [
         format::time_text(incident.start_time.as_ref()),
         incident.scope_text().to_owned(),

@@ -17,7 +17,7 @@ mod explain;
 mod matched;
 mod show;
 
-use show::{lines, row, sentence, to_json};
+use show::{lines, row, summary, to_json};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum RouteCommand {
@@ -141,7 +141,7 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         route: Some(route),
     };
     let created = client.routes().create_route(request).await?.into_inner();
-    let text = format!("added {}: {}", created.name, sentence(&created));
+    let text = format!("added {}: {}", created.name, summary(&created));
     let code = done_with_warning(format, &text, to_json(&created), created.unheard.as_ref());
     args.flags.warn_of_empty_values();
     warn(&created.warnings);
@@ -168,7 +168,7 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
         Ok(client.routes().update_route(request).await?.into_inner())
     };
     let Edited { saved, notes } = args.flags.save(parsed, Clone::clone, get, update).await?;
-    let text = format!("saved {}: {}", saved.name, sentence(&saved));
+    let text = format!("saved {}: {}", saved.name, summary(&saved));
     let code = done_with_warning(format, &text, to_json(&saved), saved.unheard.as_ref());
     notes.print();
     warn(&saved.warnings);

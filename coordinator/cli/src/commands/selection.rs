@@ -32,7 +32,7 @@ impl Selection {
     }
 
     /// Filters on the client, because older coordinators ignore the filter in the request.
-    pub(super) fn takes(&self, status: Option<i32>, labels: &HashMap<String, String>) -> bool {
+    pub(super) fn matches(&self, status: Option<i32>, labels: &HashMap<String, String>) -> bool {
         let mut wanted = self.labels.iter();
         wanted.all(|(key, value)| labels.get(key).is_some_and(|of| is_same(of, value)))
             && (self.statuses.is_empty()
@@ -57,13 +57,13 @@ mod tests {
         let web =
             HashMap::from([("team", "web"), ("tier", "1")].map(|(k, v)| (k.into(), v.into())));
         let selection = read(&["DOWN", "unknown"], &["team=web"]).unwrap();
-        assert!(selection.takes(Some(down), &web));
-        assert!(!selection.takes(Some(up), &web));
-        assert!(!selection.takes(Some(down), &HashMap::new()));
-        assert!(!selection.takes(None, &web));
+        assert!(selection.matches(Some(down), &web));
+        assert!(!selection.matches(Some(up), &web));
+        assert!(!selection.matches(Some(down), &HashMap::new()));
+        assert!(!selection.matches(None, &web));
         let both = read(&[], &["team=web", "tier=2"]).unwrap();
-        assert!(!both.takes(Some(up), &web));
-        assert!(read(&[], &[]).unwrap().takes(None, &web));
+        assert!(!both.matches(Some(up), &web));
+        assert!(read(&[], &[]).unwrap().matches(None, &web));
         assert!(read(&[], &["team"]).is_err());
     }
 }

@@ -135,7 +135,10 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         ..parsed.message
     };
     if !parsed.errors.is_empty() {
-        return Err(parsed.errors.with(alone(page), client).await);
+        return Err(parsed
+            .errors
+            .with_plan_errors(configuration_with(page), client)
+            .await);
     }
     let request = v1::CreateStatusPageRequest {
         project: client.project.clone(),
@@ -168,9 +171,12 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
         {
             let message = format!("`{rename}` is not a valid status page name");
             let failure = Failure::of_field("name", &message, &error.to_string());
-            edited.errors.note::<()>(Err(failure));
+            edited.errors.record::<()>(Err(failure));
         }
-        return Err(edited.errors.with(alone(edited.message), client).await);
+        return Err(edited
+            .errors
+            .with_plan_errors(configuration_with(edited.message), client)
+            .await);
     }
     let get = async || get(&args.name, client).await;
     let update = async |stored: v1::StatusPage, page: v1::StatusPage, mut paths: Vec<String>| {
@@ -204,7 +210,7 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
     Ok(exit::DONE)
 }
 
-fn alone(page: v1::StatusPage) -> v1::Configuration {
+fn configuration_with(page: v1::StatusPage) -> v1::Configuration {
     v1::Configuration {
         status_pages: vec![page],
         ..Default::default()

@@ -104,7 +104,7 @@ pub(crate) async fn run(
                 r#ref: name.clone(),
             };
             let token = client.tokens().revoke_token(request).await?.into_inner();
-            let text = format!("revoked {}", called(&token));
+            let text = format!("revoked {}", label_or_id(&token));
             Ok(done(format, &text, &to_json(&token)))
         }
     }
@@ -127,7 +127,7 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
     Ok(exit::DONE)
 }
 
-fn called(token: &v1::Token) -> &str {
+fn label_or_id(token: &v1::Token) -> &str {
     match token.label.as_str() {
         "" => &token.id,
         label => label,

@@ -31,7 +31,7 @@ use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_runtime::telemetry;
 
 use crate::client::Client;
-use crate::configuration::{self, Read};
+use crate::configuration::{self, ParsedFiles};
 use crate::context::Context;
 use crate::failure::{Failure, exit};
 use crate::output;
@@ -129,7 +129,7 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
         output::error(&error.to_string(), "");
         return Ok(exit::USAGE);
     }
-    let wanted = match wanted(&args.files) {
+    let wanted = match read_configuration(&args.files) {
         Ok(wanted) => wanted,
         Err(failure) => {
             output::failure(&failure);
@@ -158,7 +158,7 @@ async fn check_health(options: &Options) -> anyhow::Result<()> {
 }
 
 /// Reads the configuration files, so that their errors are reported before anything starts.
-fn wanted(files: &[PathBuf]) -> Result<Option<Read>, Failure> {
+fn read_configuration(files: &[PathBuf]) -> Result<Option<ParsedFiles>, Failure> {
     if files.is_empty() {
         return Ok(None);
     }
@@ -166,12 +166,12 @@ fn wanted(files: &[PathBuf]) -> Result<Option<Read>, Failure> {
     if read.problems.is_empty() {
         Ok(Some(read))
     } else {
-        Err(super::configuration::refused(&read.problems))
+        Err(super::configuration::validation_failure(&read.problems))
     }
 }
 
 /// Applies the configuration over gRPC, like `vigilmon apply`.
-async fn apply(desired: Read, context: &Path) -> Result<(), Failure> {
+async fn apply(desired: ParsedFiles, context: &Path) -> Result<(), Failure> {
     let client = Client::connect(&Context::of_file(context)?).await?;
     let lines = super::configuration::apply_at_start(desired, &client).await?;
     output::lines(&lines);
@@ -184,7 +184,7 @@ async fn serve(
     storage: StorageOptions,
     references: &[HostPort],
     demo: bool,
-    mut desired: Option<Read>,
+    mut desired: Option<ParsedFiles>,
 ) -> anyhow::Result<Option<Failure>> {
     let agents = Supervisor::new(CancellationToken::new());
     let stop = Signals::listen()?.watch(&agents);
@@ -193,7 +193,7 @@ async fn serve(
     let regions = options.regions.clone();
     let local = Local {
         probe_addresses: Some(addresses.clone()),
-        waits_for: regions.iter().map(agent_of).collect(),
+        waits_for: regions.iter().map(agent_description).collect(),
         demo,
     };
     let limits = vigilmon_runtime::capacity::reserve_built_in(regions.len());
@@ -260,7 +260,7 @@ fn probe_addresses(options: &Options) -> AddressPolicy {
     policy.with(options.allow_net.iter().copied())
 }
 
-fn agent_of(region: &Region) -> String {
+fn agent_description(region: &Region) -> String {
     format!("the agent of {region}")
 }
 
@@ -356,7 +356,7 @@ async fn connected(app: &App, regions: &[Region], agents: &[Agent]) {
             // The agent has stopped, so the server never becomes ready.
             std::future::pending::<()>().await;
         }
-        app.readiness.there(&agent_of(region));
+        app.readiness.there(&agent_description(region));
     }
 }
 

@@ -145,7 +145,7 @@ fn with_maintenance<T>(cells: [T; 6], maintenance: T) -> [T; 7] {
 /// The time in maintenance windows, unless there is none.
 fn maintenance(length: Option<&prost_types::Duration>) -> Option<String> {
     let length = format::span(length).filter(|length| !length.is_zero());
-    length.map(format::lasting)
+    length.map(format::elapsed_text)
 }
 
 fn row(uptime: &v1::Uptime, zone: &TimeZone) -> [String; 6] {
@@ -155,7 +155,7 @@ fn row(uptime: &v1::Uptime, zone: &TimeZone) -> [String; 6] {
         percent(uptime.uptime_percent),
         match uptime.uptime_percent {
             Some(_) if down.is_zero() => "0s".to_owned(),
-            Some(_) => format::lasting(down),
+            Some(_) => format::elapsed_text(down),
             None => "-".to_owned(),
         },
         uptime.outages.to_string(),

@@ -17,8 +17,8 @@ use crate::output::{self, Format};
 /// The response header with the cursor at which the stream starts.
 const CURSOR_HEADER: &str = "vigilmon-cursor";
 /// The delay before the first reconnection attempt. It doubles up to [`BACKOFF_MAX`].
-const PATIENCE_MIN: Duration = Duration::from_millis(250);
-const PATIENCE_MAX: Duration = Duration::from_secs(5);
+const BACKOFF_MIN: Duration = Duration::from_millis(250);
+const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:\n  \
@@ -39,7 +39,7 @@ pub(crate) struct WatchArgs {
 /// Runs until interrupted, stdout is closed, or the coordinator rejects the request.
 pub(crate) async fn run(args: &WatchArgs, client: &Client, format: Format) -> Result<u8, Failure> {
     let mut cursor = args.since_cursor.clone();
-    let mut backoff = PATIENCE_MIN;
+    let mut backoff = BACKOFF_MIN;
     let mut is_first = true;
     loop {
         let start_cursor = cursor.clone();
@@ -48,7 +48,7 @@ pub(crate) async fn run(args: &WatchArgs, client: &Client, format: Format) -> Re
             Err(status) if is_final(&status) => return Err(status.into()),
             Err(status) => {
                 if cursor != start_cursor {
-                    backoff = PATIENCE_MIN;
+                    backoff = BACKOFF_MIN;
                     output::note(&format!(
                         "connection lost ({}); reconnecting to resume after cursor {cursor}",
                         status.message()
@@ -58,7 +58,7 @@ pub(crate) async fn run(args: &WatchArgs, client: &Client, format: Format) -> Re
         }
         is_first = false;
         tokio::time::sleep(backoff).await;
-        backoff = PATIENCE_MAX.min(backoff * 2);
+        backoff = BACKOFF_MAX.min(backoff * 2);
     }
 }
 
@@ -106,9 +106,9 @@ fn print(event: &v1::Event, format: Format) {
         "data": data,
     });
     match format {
-        Format::Table => output::put(&line(event, &value["data"])),
-        Format::Json => output::put(&value.to_string()),
-        Format::Yaml => output::put(&format!("---\n{}", output::yaml(&value).trim_end())),
+        Format::Table => output::print_line(&line(event, &value["data"])),
+        Format::Json => output::print_line(&value.to_string()),
+        Format::Yaml => output::print_line(&format!("---\n{}", output::yaml(&value).trim_end())),
     }
 }
 

@@ -7,17 +7,17 @@ use vigilmon_common::{duration, scalar};
 use vigilmon_proto::keys::{Key, LISTS, OneOf, STEP, Table, ValueType};
 
 use super::problems::Problems;
-use super::tree::{Entry, Node, Place, Value};
+use super::tree::{Entry, Location, Node, Value};
 
 /// Top-level keys with this prefix are ignored, so they can hold YAML anchors.
-pub(super) const APART: &str = "x-";
+pub(super) const EXTENSION_PREFIX: &str = "x-";
 
 /// The maximum number of characters that an error quotes from a value.
 const SHOWN_MAX: usize = 40;
 
 /// The errors in one object: their locations and messages, and the affected key paths.
-pub(super) struct Found {
-    pub(super) problems: Vec<(Place, String)>,
+pub(super) struct ObjectErrors {
+    pub(super) problems: Vec<(Location, String)>,
     pub(super) paths: Vec<String>,
 }
 
@@ -29,14 +29,17 @@ pub(super) fn document(root: &Node, problems: &mut Problems) {
         Value::Map(entries) => entries,
         Value::Scalar { .. } | Value::List(_) => {
             let message = format!("expected a map with the keys {}", lists.join(", "));
-            problems.add(root.place, message);
+            problems.add(root.location, message);
             return;
         }
     };
-    for entry in entries.iter().filter(|entry| !entry.key.starts_with(APART)) {
+    for entry in entries
+        .iter()
+        .filter(|entry| !entry.key.starts_with(EXTENSION_PREFIX))
+    {
         if !lists.contains(&entry.key.as_str()) {
             let message = unknown("top-level", &lists, &entry.key);
-            problems.add(entry.place, message);
+            problems.add(entry.location, message);
             continue;
         }
         match &entry.value.value {
@@ -44,21 +47,21 @@ pub(super) fn document(root: &Node, problems: &mut Problems) {
             Value::Map(_) if entry.value.is_item() => {}
             Value::Map(_) => {
                 let message = "expected a list; start each item with `- name:`";
-                problems.add(entry.value.place, format!("{}: {message}", entry.key));
+                problems.add(entry.value.location, format!("{}: {message}", entry.key));
             }
             Value::Scalar { .. } => {
                 let message = format!("{}: expected a list", entry.key);
-                problems.add(entry.value.place, message);
+                problems.add(entry.value.location, message);
             }
         }
     }
 }
 
 /// Validates one object against its table. `problems` is used only to format locations.
-pub(super) fn object<M>(node: &Node, table: &Table<M>, problems: &Problems) -> Found {
-    let mut validator = Checking {
+pub(super) fn object<M>(node: &Node, table: &Table<M>, problems: &Problems) -> ObjectErrors {
+    let mut validator = Validator {
         problems,
-        found: Found {
+        found: ObjectErrors {
             problems: Vec::new(),
             paths: Vec::new(),
         },
@@ -67,13 +70,13 @@ pub(super) fn object<M>(node: &Node, table: &Table<M>, problems: &Problems) -> F
     validator.found
 }
 
-struct Checking<'a> {
+struct Validator<'a> {
     problems: &'a Problems,
-    found: Found,
+    found: ObjectErrors,
 }
 
-impl Checking<'_> {
-    fn wrong(&mut self, place: Place, path: &str, message: impl std::fmt::Display) {
+impl Validator<'_> {
+    fn report(&mut self, place: Location, path: &str, message: impl std::fmt::Display) {
         let text = match path {
             "" => message.to_string(),
             path => format!("{path}: {message}"),
@@ -88,15 +91,15 @@ impl Checking<'_> {
             // A map that has no keys may be written as null.
             Value::Null if table.keys.is_empty() => return,
             Value::Null | Value::Scalar { .. } | Value::List(_) => {
-                return self.wrong(node.place, path, expected("a map", node));
+                return self.report(node.location, path, expected("a map", node));
             }
         };
         let mut seen: Vec<&'static str> = Vec::new();
         for entry in entries {
-            let at = below(path, &entry.key);
+            let at = child_path(path, &entry.key);
             let Some(key) = table.key(&entry.key) else {
                 let message = unknown(table.noun(), &table.names(), &entry.key);
-                self.wrong(entry.place, &at, message);
+                self.report(entry.location, &at, message);
                 continue;
             };
             if seen.contains(&key.name) {
@@ -104,15 +107,19 @@ impl Checking<'_> {
                     "duplicate key: `{}` is already specified under another name",
                     key.name
                 );
-                self.wrong(entry.place, &at, other);
+                self.report(entry.location, &at, other);
             }
             seen.push(key.name);
             self.value(entry, key, &at);
         }
         for key in table.keys.iter().filter(|key| key.required) {
             if !seen.contains(&key.name) {
-                let at = below(path, key.name);
-                self.wrong(node.place, &at, format!("is required for {}", table.what));
+                let at = child_path(path, key.name);
+                self.report(
+                    node.location,
+                    &at,
+                    format!("is required for {}", table.what),
+                );
             }
         }
         if let Some(rule) = &table.one_of {
@@ -138,12 +145,12 @@ impl Checking<'_> {
             })
             .collect();
         if let [first, second, ..] = present[..] {
-            let (key, at) = (&first.key, self.problems.at(first.place));
+            let (key, at) = (&first.key, self.problems.at(first.location));
             let remedy = rule.remedy;
             let message = format!(
                 "{what} can have only one {noun}, and `{key}` is already specified at {at}; {remedy}"
             );
-            self.wrong(second.place, &below(path, &second.key), message);
+            self.report(second.location, &child_path(path, &second.key), message);
         }
         if present.is_empty() {
             // Do not report a misspelled key as missing too.
@@ -156,18 +163,18 @@ impl Checking<'_> {
                 return;
             }
             let message = format!("{what} needs a {noun}: {}", rule.keys.join(", "));
-            return self.wrong(node.place, path, message);
+            return self.report(node.location, path, message);
         }
         for (part, of) in rule.parts {
             let part = entries.iter().find(|entry| entry.key == *part);
             if let Some(part) = part.filter(|_| present.iter().all(|entry| entry.key != *of)) {
                 let message = format!("requires `{of}`; remove it or specify `{of}`");
-                self.wrong(part.place, &below(path, &part.key), message);
+                self.report(part.location, &child_path(path, &part.key), message);
             } else if let Some(part) = part
                 && part.value.text().is_some_and(|text| text.trim().is_empty())
             {
                 let message = "is empty; specify a value or remove the key";
-                self.wrong(part.place, &below(path, &part.key), message);
+                self.report(part.location, &child_path(path, &part.key), message);
             }
         }
     }
@@ -193,25 +200,29 @@ impl Checking<'_> {
             (_, Value::Null) if key.required => Some("is empty; specify a value".to_owned()),
             (_, Value::Null) => Some("is empty; specify a value or remove the key".to_owned()),
             (value, Value::List(items)) if value.is_pairs() || value.is_list() => {
-                let wrong = if value.is_pairs() { pair } else { single };
+                let wrong = if value.is_pairs() {
+                    pair_error
+                } else {
+                    scalar_error
+                };
                 for item in items {
                     if let Some(wrong) = wrong(item, value) {
-                        self.wrong(item.place, path, wrong);
+                        self.report(item.location, path, wrong);
                     }
                 }
                 return;
             }
-            (value, _) if value.is_pairs() => pair(node, value),
-            (value, _) => single(node, value),
+            (value, _) if value.is_pairs() => pair_error(node, value),
+            (value, _) => scalar_error(node, value),
         };
         if let Some(wrong) = wrong {
-            self.wrong(node.place, path, wrong);
+            self.report(node.location, path, wrong);
         }
     }
 }
 
 /// Returns the error in a scalar value, if any.
-fn single<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
+fn scalar_error<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
     let Value::Scalar { text, expanded } = &node.value else {
         let wanted = match value {
             ValueType::Duration(_) | ValueType::Durations(_) => "a duration such as 30s",
@@ -226,7 +237,7 @@ fn single<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
     let no_word = |words: &[&str]| {
         scalar::word(text, words)
             .is_none()
-            .then(|| format!("`{}` is not one of {}", cut(text), words.join(", ")))
+            .then(|| format!("`{}` is not one of {}", excerpt(text), words.join(", ")))
     };
     match value {
         ValueType::Duration(_) | ValueType::Durations(_) => {
@@ -254,7 +265,7 @@ fn single<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
 
 /// Returns the error in a key-value pair, which must be a map of strings or a string with a
 /// separator.
-fn pair<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
+fn pair_error<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
     let (separator, example) = match value {
         ValueType::Labels(_) => ('=', "key: value or key=value"),
         _ => (':', "'Name: value'"),
@@ -264,7 +275,7 @@ fn pair<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
             Value::Scalar { .. } => None,
             _ => Some(format!(
                 "`{}`: {}",
-                cut(&entry.key),
+                excerpt(&entry.key),
                 expected("a string", &entry.value)
             )),
         }),
@@ -282,7 +293,7 @@ fn expected(wanted: &str, node: &Node) -> String {
         Value::Null => "nothing".to_owned(),
         // A string in place of a map may be one of the map's values, and thus a secret.
         Value::Scalar { .. } if wanted.starts_with("a map") => "a string".to_owned(),
-        Value::Scalar { text, .. } => format!("`{}`", cut(text)),
+        Value::Scalar { text, .. } => format!("`{}`", excerpt(text)),
         Value::List(_) => "a list".to_owned(),
         Value::Map(_) => "a map".to_owned(),
     };
@@ -290,7 +301,7 @@ fn expected(wanted: &str, node: &Node) -> String {
 }
 
 fn unknown(noun: &str, names: &[&'static str], key: &str) -> String {
-    let shown = cut(key);
+    let shown = excerpt(key);
     if let Some(known) = nearest(names, key) {
         return format!("unknown {noun} key `{shown}`; did you mean `{known}`?");
     }
@@ -313,7 +324,7 @@ fn nearest(names: &[&'static str], name: &str) -> Option<&'static str> {
     (best.0 > 0.8).then_some(best.1)
 }
 
-fn below(path: &str, key: &str) -> String {
+fn child_path(path: &str, key: &str) -> String {
     if path.is_empty() {
         key.to_owned()
     } else {
@@ -321,7 +332,7 @@ fn below(path: &str, key: &str) -> String {
     }
 }
 
-fn cut(text: &str) -> String {
+fn excerpt(text: &str) -> String {
     let shown = |c: char| if c.is_control() { '\u{fffd}' } else { c };
     text.chars().take(SHOWN_MAX).map(shown).collect()
 }

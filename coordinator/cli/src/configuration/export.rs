@@ -22,7 +22,7 @@ use super::messages::KEEP;
 pub(crate) enum Document {
     Text(String),
     Number(u32),
-    Truth(bool),
+    Bool(bool),
     List(Vec<Document>),
     Map(Vec<(String, Document)>),
 }
@@ -32,7 +32,7 @@ impl Serialize for Document {
         match self {
             Self::Text(text) => serializer.serialize_str(text),
             Self::Number(number) => serializer.serialize_u32(*number),
-            Self::Truth(boolean) => serializer.serialize_bool(*boolean),
+            Self::Bool(boolean) => serializer.serialize_bool(*boolean),
             Self::List(items) => serializer.collect_seq(items),
             Self::Map(entries) => {
                 let mut map = serializer.serialize_map(Some(entries.len()))?;
@@ -130,11 +130,11 @@ fn value<M>(key: &Key<M>, message: &M) -> Option<Document> {
         | ValueType::TimeZone(field)
         | ValueType::Joined(field) => text((field.get)(message)?),
         ValueType::Secret(field) | ValueType::SecretBody(field) | ValueType::PrivateKey(field) => {
-            text(kept((field.get)(message)?))
+            text(mask_to_keep((field.get)(message)?))
         }
         ValueType::Basic(field) => {
             let basic = (field.get)(message)?;
-            text(&format!("{}:{}", basic.user, kept(&basic.password)))
+            text(&format!("{}:{}", basic.user, mask_to_keep(&basic.password)))
         }
         ValueType::Word(words, field) => text(words.word(*(field.get)(message)?)),
         ValueType::Words(words, field) => {
@@ -147,7 +147,7 @@ fn value<M>(key: &Key<M>, message: &M) -> Option<Document> {
             let count = (field.get)(message)?;
             (count.to_string() != default).then_some(Document::Number(*count))
         }
-        ValueType::Truth(field) => (field.get)(message)?.then_some(Document::Truth(true)),
+        ValueType::Truth(field) => (field.get)(message)?.then_some(Document::Bool(true)),
         // An empty name only marks a list as cleared.
         ValueType::Names(field) => list((field.get)(message)?.iter().filter(|it| !it.is_empty())),
         ValueType::Texts(field) | ValueType::Regions(field) | ValueType::Events(field) => {
@@ -163,7 +163,7 @@ fn value<M>(key: &Key<M>, message: &M) -> Option<Document> {
         }
         ValueType::RequestHeaders(field) | ValueType::AnswerHeaders(field) => {
             let headers = (field.get)(message)?.iter();
-            list(headers.map(|header| format!("{}: {}", header.name, kept(&header.value))))
+            list(headers.map(|header| format!("{}: {}", header.name, mask_to_keep(&header.value))))
         }
         ValueType::Steps(field) => {
             let steps = (field.get)(message)?.iter();
@@ -198,6 +198,6 @@ fn span(span: &prost_types::Duration) -> Option<String> {
 }
 
 /// Replaces the API's secret mask with `keep`.
-fn kept(text: &str) -> &str {
+fn mask_to_keep(text: &str) -> &str {
     if text == MASK { KEEP } else { text }
 }

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use vigilmon_common::text;
 use vigilmon_proto::keys::LISTS;
 
-use crate::atomic_file::WholeFile;
+use crate::atomic_file::AtomicFile;
 use crate::failure::{Failure, exit};
 
 /// The limit on the total size of all files.
@@ -28,51 +28,51 @@ const MODE: u32 = 0o666;
 /// The mode of a file that contains secrets.
 const PRIVATE_MODE: u32 = 0o600;
 /// The extensions of the files that are read from directories, case-insensitive.
-const ENDINGS: [&str; 2] = ["yaml", "yml"];
+const EXTENSIONS: [&str; 2] = ["yaml", "yml"];
 
 /// A file that was specified or found in a directory.
 pub(super) struct File {
     /// The name used in error messages.
     pub(super) name: String,
     /// The base directory for relative paths in the file.
-    pub(super) folder: PathBuf,
+    pub(super) directory: PathBuf,
     pub(super) text: Result<String, Unreadable>,
 }
 
 /// Why a file cannot be read.
 pub(super) struct Unreadable {
     /// The line and column, if the error has a location.
-    pub(super) place: Option<(usize, usize)>,
+    pub(super) location: Option<(usize, usize)>,
     pub(super) message: String,
 }
 
 impl Unreadable {
-    fn whole(message: String) -> Self {
+    fn without_location(message: String) -> Self {
         Self {
-            place: None,
+            location: None,
             message,
         }
     }
 }
 
 #[derive(Default)]
-pub(super) struct Gathered {
+pub(super) struct InputFiles {
     /// The files of a directory are sorted by name.
     pub(super) files: Vec<File>,
     /// Files in directories that look like configuration but were skipped because of their
     /// extension.
-    pub(super) passed_over: Vec<PathBuf>,
+    pub(super) skipped: Vec<PathBuf>,
 }
 
 /// Reads the specified files and directories.
-pub(super) fn gather(paths: &[PathBuf]) -> Result<Gathered, Failure> {
-    let mut found = Found::default();
+pub(super) fn gather(paths: &[PathBuf]) -> Result<InputFiles, Failure> {
+    let mut found = FoundPaths::default();
     for path in paths {
         if path.is_dir() {
             let before = found.paths.len();
             found.walk(path, 0)?;
             if found.paths.len() == before {
-                return Err(nothing_in(path, &found.passed_over));
+                return Err(no_files_error(path, &found.skipped));
             }
         } else {
             found.paths.push(path.clone());
@@ -91,20 +91,20 @@ pub(super) fn gather(paths: &[PathBuf]) -> Result<Gathered, Failure> {
         .paths
         .iter()
         .map(|path| read(path, &mut remaining_bytes));
-    Ok(Gathered {
+    Ok(InputFiles {
         files: files.collect::<Result<_, _>>()?,
-        passed_over: found.passed_over,
+        skipped: found.skipped,
     })
 }
 
 /// The YAML files in a directory and its subdirectories, sorted by path.
 pub(crate) fn yaml_files(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
-    let mut found = Found::default();
+    let mut found = FoundPaths::default();
     found.walk(directory, 0)?;
     Ok(found.paths)
 }
 
-fn nothing_in(directory: &Path, skipped: &[PathBuf]) -> Failure {
+fn no_files_error(directory: &Path, skipped: &[PathBuf]) -> Failure {
     let message = format!("{} contains no *.yaml or *.yml files", directory.display());
     let hint = match skipped {
         [] => "specify the configuration files or their directory".to_owned(),
@@ -114,12 +114,12 @@ fn nothing_in(directory: &Path, skipped: &[PathBuf]) -> Failure {
 }
 
 #[derive(Default)]
-struct Found {
+struct FoundPaths {
     paths: Vec<PathBuf>,
-    passed_over: Vec<PathBuf>,
+    skipped: Vec<PathBuf>,
 }
 
-impl Found {
+impl FoundPaths {
     /// Skips hidden entries, which belong to version control, volume mounts and editors.
     fn walk(&mut self, directory: &Path, depth: usize) -> Result<(), Failure> {
         if depth > DEPTH_MAX {
@@ -147,8 +147,8 @@ impl Found {
                 self.walk(&path, depth + 1)?;
             } else if is_yaml(&path) {
                 self.paths.push(path);
-            } else if looks_meant(&path) {
-                self.passed_over.push(path);
+            } else if looks_like_configuration(&path) {
+                self.skipped.push(path);
             }
         }
         Ok(())
@@ -158,7 +158,7 @@ impl Found {
 fn is_yaml(path: &Path) -> bool {
     let extension = path.extension().and_then(OsStr::to_str);
     extension.is_some_and(|extension| {
-        ENDINGS
+        EXTENSIONS
             .iter()
             .any(|one| one.eq_ignore_ascii_case(extension))
     })
@@ -166,7 +166,7 @@ fn is_yaml(path: &Path) -> bool {
 
 /// Whether a skipped file was probably meant to be read: `monitors.yaml.txt`, as Windows editors
 /// save it, or JSON with configuration keys. Backups (`.bak`, `~`) and templates do not count.
-fn looks_meant(path: &Path) -> bool {
+fn looks_like_configuration(path: &Path) -> bool {
     let extension = path.extension().and_then(OsStr::to_str).unwrap_or_default();
     if extension.eq_ignore_ascii_case("txt") {
         return path
@@ -199,10 +199,12 @@ fn read(path: &Path, remaining_bytes: &mut u64) -> Result<File, Failure> {
     let mut bytes = Vec::new();
     let read = source.and_then(|source| source.take(*remaining_bytes + 1).read_to_end(&mut bytes));
     if let Err(error) = read {
-        let text = Err(Unreadable::whole(format!("cannot be read: {error}")));
+        let text = Err(Unreadable::without_location(format!(
+            "cannot be read: {error}"
+        )));
         return Ok(File {
             name,
-            folder: directory,
+            directory,
             text,
         });
     }
@@ -221,18 +223,18 @@ fn read(path: &Path, remaining_bytes: &mut u64) -> Result<File, Failure> {
     *remaining_bytes -= length;
     let text = text::decode(&bytes).map(Cow::into_owned);
     let text = text.map_err(|error| Unreadable {
-        place: Some(error.place()),
+        location: Some(error.place()),
         message: error.to_string(),
     });
     Ok(File {
         name,
-        folder: directory,
+        directory,
         text,
     })
 }
 
 /// Fails if the file exists. It may be hand-written and hold the only copy of a secret.
-pub(crate) fn refuse_existing(path: &Path) -> Result<(), Failure> {
+pub(crate) fn reject_existing(path: &Path) -> Result<(), Failure> {
     if !path.is_file() {
         return Ok(());
     }
@@ -253,7 +255,7 @@ pub(crate) fn write(
 ) -> Result<(), Failure> {
     if !force {
         // The file may have been created since the caller checked.
-        refuse_existing(path)?;
+        reject_existing(path)?;
     }
     // Replace the target of a symlink, not the link.
     let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
@@ -272,7 +274,7 @@ pub(crate) fn write(
 }
 
 fn replace(target: &Path, text: &str, mode: u32) -> std::io::Result<()> {
-    let mut file = WholeFile::create(target, mode)?;
+    let mut file = AtomicFile::create(target, mode)?;
     file.write_all(text.as_bytes())?;
     file.finish()
 }
@@ -281,7 +283,7 @@ fn replace(target: &Path, text: &str, mode: u32) -> std::io::Result<()> {
 mod tests {
     use super::*;
 
-    fn names(gathered: &Gathered) -> Vec<String> {
+    fn names(gathered: &InputFiles) -> Vec<String> {
         let name = |file: &File| Path::new(&file.name).file_name().unwrap().to_owned();
         let names = gathered.files.iter().map(name);
         names.map(|name| name.into_string().unwrap()).collect()
@@ -313,7 +315,7 @@ mod tests {
             names(&gathered),
             ["a.yaml", "x.yaml", "c.yml", "d.YAML", "e.Yml"]
         );
-        assert_eq!(gathered.passed_over, Vec::<PathBuf>::new());
+        assert_eq!(gathered.skipped, Vec::<PathBuf>::new());
     }
 
     #[test]
@@ -326,7 +328,7 @@ mod tests {
         fs::write(at("package.json"), "{\"name\": \"x\"}").unwrap();
         fs::write(at("schema.json"), "{\"properties\": {\"monitors\": {}}}").unwrap();
         let gathered = gather(&[directory.path().to_owned()]).unwrap();
-        assert_eq!(gathered.passed_over, [at("b.yaml.txt"), at("c.json")]);
+        assert_eq!(gathered.skipped, [at("b.yaml.txt"), at("c.json")]);
     }
 
     #[test]

@@ -19,31 +19,37 @@ use vigilmon_proto::v1;
 
 use super::check;
 use super::problems::Problems;
-use super::tree::{Entry, Node, Place, Value};
+use super::tree::{Entry, Location, Node, Value};
 use crate::{logo, pem};
 
 /// The placeholder that keeps a stored secret.
 pub(super) const KEEP: &str = "keep";
 
 /// Why a heartbeat cannot have the name of a monitor.
-const ONE_SPACE: &str = "monitors and heartbeats share one namespace, so choose another name";
+const SHARED_NAMESPACE_HINT: &str =
+    "monitors and heartbeats share one namespace, so choose another name";
 
 /// Accumulates the messages of all documents.
 #[derive(Default)]
 pub(super) struct Messages {
     pub(super) wire: v1::Configuration,
     /// The list and location of each name's first definition, keyed by namespace and name.
-    names: HashMap<(&'static str, String), (&'static str, Place)>,
+    names: HashMap<(&'static str, String), (&'static str, Location)>,
     /// The base directory for relative paths in the current file.
-    folder: PathBuf,
+    directory: PathBuf,
     /// The total encoded size of the images so far.
-    pictures: usize,
+    image_bytes: usize,
 }
 
 impl Messages {
     /// Adds the objects of a document. Relative paths are resolved against `directory`.
-    pub(super) fn take(&mut self, root: &Rc<Node>, directory: &Path, problems: &mut Problems) {
-        directory.clone_into(&mut self.folder);
+    pub(super) fn add_document(
+        &mut self,
+        root: &Rc<Node>,
+        directory: &Path,
+        problems: &mut Problems,
+    ) {
+        directory.clone_into(&mut self.directory);
         for node in items(root.get("regions")) {
             let (id, region) = self.object("regions", node, &REGION, problems);
             self.wire.regions.push(v1::Region { id, ..region });
@@ -115,7 +121,7 @@ impl Messages {
             problems.add(place, format!("{label}: {message}"));
         }
         if let Some(name_node) = node.get("name").filter(|_| !name.is_empty()) {
-            match self.names.get(&(names_of(list), name.clone())) {
+            match self.names.get(&(namespace(list), name.clone())) {
                 Some((other, first)) => {
                     let first = problems.at(*first);
                     let message = match list == *other {
@@ -123,16 +129,16 @@ impl Messages {
                         false => {
                             let other = other.trim_end_matches('s');
                             format!(
-                                "{label}: name: already used by the {other} at {first}; {ONE_SPACE}"
+                                "{label}: name: already used by the {other} at {first}; {SHARED_NAMESPACE_HINT}"
                             )
                         }
                     };
-                    problems.add(name_node.place, message);
+                    problems.add(name_node.location, message);
                     found.paths.push("name".to_owned());
                 }
                 None => {
-                    let first = (list, name_node.place);
-                    self.names.insert((names_of(list), name.clone()), first);
+                    let first = (list, name_node.location);
+                    self.names.insert((namespace(list), name.clone()), first);
                 }
             }
         }
@@ -140,7 +146,7 @@ impl Messages {
         read(node, table, &mut message);
         for error in self.files(node, table, "", &mut message) {
             let text = format!("{label}: {}: {}", error.path, error.message);
-            problems.add(error.place, text);
+            problems.add(error.location, text);
             found.paths.push(error.path);
         }
         problems.object(list, node, label, found.paths);
@@ -154,7 +160,7 @@ impl Messages {
         table: &Table<M>,
         prefix: &str,
         message: &mut M,
-    ) -> Vec<WrongFile> {
+    ) -> Vec<FileError> {
         let mut errors = Vec::new();
         for key in table.keys {
             let Some(node) = map.get(key.name) else {
@@ -168,20 +174,20 @@ impl Messages {
                     continue;
                 }
                 ValueType::Image(field) => {
-                    let image = self.picture(text);
+                    let image = self.load_image(text);
                     let image = image.map_err(|errors| format!("{errors}; {}", logo::REMEDY));
                     (field, image)
                 }
                 ValueType::PrivateKey(field) if text == KEEP => (field, Ok(MASK.to_owned())),
                 ValueType::Certificates(field) | ValueType::PrivateKey(field) => {
-                    (field, pem::read(text, &self.folder))
+                    (field, pem::read(text, &self.directory))
                 }
                 _ => continue,
             };
             match read {
                 Ok(read) => (field.set)(message, read),
-                Err(message) => errors.push(WrongFile {
-                    place: node.place,
+                Err(message) => errors.push(FileError {
+                    location: node.location,
                     path,
                     message,
                 }),
@@ -192,26 +198,26 @@ impl Messages {
 
     /// Loads an inline or referenced image. The total is limited, because a small file could
     /// reference enough images to exhaust memory.
-    fn picture(&mut self, text: &str) -> Result<String, String> {
-        if self.pictures > CONFIGURATION_MAX {
+    fn load_image(&mut self, text: &str) -> Result<String, String> {
+        if self.image_bytes > CONFIGURATION_MAX {
             return Err("the combined size of the logos is too large".to_owned());
         }
-        let url = logo::read(text, &self.folder)?;
-        self.pictures += url.len();
+        let url = logo::read(text, &self.directory)?;
+        self.image_bytes += url.len();
         Ok(url)
     }
 }
 
 /// A referenced file that cannot be read.
-struct WrongFile {
-    place: Place,
+struct FileError {
+    location: Location,
     /// The path of the key that references the file.
     path: String,
     message: String,
 }
 
 /// The list whose namespace `list` uses.
-fn names_of(list: &'static str) -> &'static str {
+fn namespace(list: &'static str) -> &'static str {
     match list {
         "heartbeats" => "monitors",
         list => list,
@@ -264,11 +270,13 @@ fn read_value<M>(node: &Rc<Node>, key: &Key<M>, message: &mut M) {
             set(field, message, text.map(str::to_owned));
         }
         ValueType::Secret(field) if key.syntax == Syntax::Password => {
-            let password = text.map(|text| kept(text.trim_end_matches(['\r', '\n'])));
+            let password = text.map(|text| keep_to_mask(text.trim_end_matches(['\r', '\n'])));
             set(field, message, password.map(str::to_owned));
         }
         ValueType::Secret(field) => set(field, message, text.map(secret)),
-        ValueType::SecretBody(field) => set(field, message, text.map(|it| kept(it).to_owned())),
+        ValueType::SecretBody(field) => {
+            set(field, message, text.map(|it| keep_to_mask(it).to_owned()))
+        }
         ValueType::Basic(field) => set(field, message, text.and_then(basic)),
         ValueType::Word(words, field) => {
             set(field, message, text.and_then(|text| words.number(text)));
@@ -337,17 +345,17 @@ fn basic(text: &str) -> Option<v1::BasicAuth> {
     let (user, password) = text.split_once(':').unwrap_or((text, ""));
     (!text.is_empty()).then(|| v1::BasicAuth {
         user: user.to_owned(),
-        password: kept(password).to_owned(),
+        password: keep_to_mask(password).to_owned(),
     })
 }
 
 /// Strips the newline or quotes that variables often add to a URL or token.
 fn secret(input: &str) -> String {
-    kept(text::value(input).unwrap_or(input)).to_owned()
+    keep_to_mask(text::value(input).unwrap_or(input)).to_owned()
 }
 
 /// Replaces `keep` with the API's secret mask.
-fn kept(text: &str) -> &str {
+fn keep_to_mask(text: &str) -> &str {
     if text == KEEP { MASK } else { text }
 }
 
@@ -370,7 +378,7 @@ fn headers(node: &Node, is_request: bool) -> Vec<v1::Header> {
         // Variables often end with a newline, which is invalid in a header.
         let value = value.trim();
         let secret = is_request && redact::is_secret_header(&name);
-        let value = if secret { kept(value) } else { value };
+        let value = if secret { keep_to_mask(value) } else { value };
         v1::Header {
             name,
             value: value.to_owned(),

@@ -27,51 +27,51 @@ use crate::failure::Failure;
 use crate::output;
 
 pub(crate) use export::{Document, document};
-pub(crate) use files::{BYTES_MAX, STDIN, refuse_existing, write, yaml_files};
+pub(crate) use files::{BYTES_MAX, STDIN, reject_existing, write, yaml_files};
 pub(crate) use problems::Problems;
 pub(crate) use schema::schema;
 pub(crate) use validate::{Invalid, validate};
 
 /// The result of reading configuration files.
-pub(crate) struct Read {
+pub(crate) struct ParsedFiles {
     /// The desired configuration, without invalid values.
-    pub(crate) wanted: v1::Configuration,
+    pub(crate) desired: v1::Configuration,
     /// The errors found so far.
     pub(crate) problems: Problems,
     /// The indexes of the files that define no list.
-    silent: Vec<usize>,
+    empty_files: Vec<usize>,
     /// Whether any file has a list of monitors or heartbeats, even an empty one.
-    names_watched: bool,
+    has_monitor_list: bool,
     /// Whether all files contain only whitespace.
     is_blank: bool,
 }
 
 /// Reads files, directories and standard input (`-`).
-pub(crate) fn read(paths: &[PathBuf]) -> Result<Read, Failure> {
+pub(crate) fn read(paths: &[PathBuf]) -> Result<ParsedFiles, Failure> {
     let gathered = files::gather(paths)?;
-    for path in &gathered.passed_over {
-        output::note(&format!("note: {}", passed_over(path)));
+    for path in &gathered.skipped {
+        output::note(&format!("note: {}", skipped_message(path)));
     }
     Ok(read_texts(gathered.files, &environment))
 }
 
 /// Like `read`, but rejects input that looks like the output of a failed command. `prune` removes
 /// objects that no file defines, so it requires every file to define a list.
-pub(crate) fn read_to_apply(paths: &[PathBuf], prune: bool) -> Result<Read, Failure> {
+pub(crate) fn read_to_apply(paths: &[PathBuf], prune: bool) -> Result<ParsedFiles, Failure> {
     if !prune {
         let mut read = read(paths)?;
-        read.refuse_blank();
+        read.reject_blank();
         return Ok(read);
     }
     let gathered = files::gather(paths)?;
     let mut read = read_texts(gathered.files, &environment);
-    for path in &gathered.passed_over {
-        let text = passed_over(path);
+    for path in &gathered.skipped {
+        let text = skipped_message(path);
         read.problems.add_general(format!(
             "{text}; --prune would remove the objects that it defines"
         ));
     }
-    read.refuse_silent();
+    read.reject_empty_files();
     Ok(read)
 }
 
@@ -94,25 +94,25 @@ fn environment(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
 
-fn passed_over(path: &Path) -> String {
+fn skipped_message(path: &Path) -> String {
     let path = path.display();
     format!("{path} was skipped: rename it to *.yaml, or specify it with -f")
 }
 
-impl Read {
-    fn refuse_blank(&mut self) {
+impl ParsedFiles {
+    fn reject_blank(&mut self) {
         if self.is_blank && self.problems.is_empty() {
             let message = "the input is empty; check whether the command that generated it failed";
-            self.problems.add_whole(0, message);
+            self.problems.add_for_file(0, message);
         }
     }
 
-    fn refuse_silent(&mut self) {
-        for file in &self.silent {
+    fn reject_empty_files(&mut self) {
+        for file in &self.empty_files {
             let message = "defines no objects, so --prune could remove objects by mistake; add `monitors: []` to it if this is intended";
-            self.problems.add_whole(*file, message);
+            self.problems.add_for_file(*file, message);
         }
-        if !self.names_watched && self.problems.is_empty() {
+        if !self.has_monitor_list && self.problems.is_empty() {
             let message = "no file defines a monitor or heartbeat, so --prune would remove all that have the label; add `monitors: []` if this is intended";
             self.problems.add_general(message.to_owned());
         }
@@ -120,7 +120,7 @@ impl Read {
 }
 
 /// Parses and validates the loaded files.
-fn read_texts(files: Vec<files::File>, env: &dyn Fn(&str) -> Option<String>) -> Read {
+fn read_texts(files: Vec<files::File>, env: &dyn Fn(&str) -> Option<String>) -> ParsedFiles {
     let text = |file: &files::File| Rc::from(file.text.as_deref().unwrap_or_default());
     let source = |file: &files::File| problems::Source {
         name: file.name.clone(),
@@ -150,8 +150,8 @@ fn read_texts(files: Vec<files::File>, env: &dyn Fn(&str) -> Option<String>) -> 
             &mut problems,
         ) {
             check::document(&root, &mut problems);
-            desired.take(&root, &file.folder, &mut problems);
-            has_list |= names(
+            desired.add_document(&root, &file.directory, &mut problems);
+            has_list |= has_any_list(
                 &root,
                 &[
                     "regions",
@@ -162,7 +162,7 @@ fn read_texts(files: Vec<files::File>, env: &dyn Fn(&str) -> Option<String>) -> 
                     "maintenance",
                 ],
             );
-            let has_monitors = names(&root, &["monitors", "heartbeats"]);
+            let has_monitors = has_any_list(&root, &["monitors", "heartbeats"]);
             has_list |= has_monitors;
             has_monitor_list |= has_monitors;
         }
@@ -171,18 +171,18 @@ fn read_texts(files: Vec<files::File>, env: &dyn Fn(&str) -> Option<String>) -> 
         }
     }
     let is_blank = |file: &files::File| file.text.as_ref().is_ok_and(|text| text.trim().is_empty());
-    Read {
-        wanted: desired.wire,
+    ParsedFiles {
+        desired: desired.wire,
         problems,
-        silent: empty_files,
-        names_watched: has_monitor_list,
+        empty_files,
+        has_monitor_list,
         is_blank: files.iter().all(is_blank),
     }
 }
 
 /// Whether a document has any of these lists. A null value, as rendered by a template without
 /// items, does not count.
-fn names(root: &tree::Node, lists: &[&str]) -> bool {
+fn has_any_list(root: &tree::Node, lists: &[&str]) -> bool {
     let has = |list: &&str| {
         let value = root.get(list).map(|node| &node.value);
         value.is_some_and(|value| !matches!(value, tree::Value::Null))

@@ -9,15 +9,15 @@ use vigilmon_common::text::Lookalike;
 use vigilmon_proto::v1;
 
 use super::files::Unreadable;
-use super::tree::{Node, Place, Value};
+use super::tree::{Location, Node, Value};
 
 /// The maximum number of problems to print.
 const SHOWN_MAX: usize = 1000;
 /// The number of lines before a syntax error that are searched for its cause.
-const CAUSE_WITHIN: usize = 3;
+const LOOKBACK_LINES: usize = 3;
 
 struct Problem {
-    place: Option<Place>,
+    location: Option<Location>,
     text: String,
     /// The YAML parser may report a syntax error some lines after its cause.
     is_syntax: bool,
@@ -34,7 +34,7 @@ struct Object {
     node: Rc<Node>,
     label: String,
     /// The key paths that failed local validation.
-    wrong: Vec<String>,
+    invalid_paths: Vec<String>,
 }
 
 /// All errors in the configuration files.
@@ -70,19 +70,19 @@ impl Problems {
         self.problems.iter().map(|problem| problem.text.as_str())
     }
 
-    pub(super) fn add(&mut self, location: Place, message: impl Into<String>) {
+    pub(super) fn add(&mut self, location: Location, message: impl Into<String>) {
         self.problems.push(Problem {
-            place: Some(location),
+            location: Some(location),
             text: message.into(),
             is_syntax: false,
         });
     }
 
     /// Records a syntax error. The rest of the file is not parsed.
-    pub(super) fn add_syntax(&mut self, location: Place, message: impl Into<String>) {
+    pub(super) fn add_syntax(&mut self, location: Location, message: impl Into<String>) {
         self.is_partial = true;
         self.problems.push(Problem {
-            place: Some(location),
+            location: Some(location),
             text: message.into(),
             is_syntax: true,
         });
@@ -90,17 +90,17 @@ impl Problems {
 
     pub(super) fn add_unreadable(&mut self, file: usize, error: &Unreadable) {
         self.is_partial = true;
-        match error.place {
+        match error.location {
             Some((line, column)) => {
-                let location = Place { file, line, column };
+                let location = Location { file, line, column };
                 self.add(location, error.message.as_str());
             }
-            None => self.add_whole(file, &error.message),
+            None => self.add_for_file(file, &error.message),
         }
     }
 
     /// Records an error about an entire file.
-    pub(super) fn add_whole(&mut self, file: usize, message: &str) {
+    pub(super) fn add_for_file(&mut self, file: usize, message: &str) {
         let name = self.files.get(file).map_or("", |file| &file.name);
         self.add_general(format!("{name}: {message}"));
     }
@@ -108,14 +108,14 @@ impl Problems {
     /// Records an error without a location.
     pub(super) fn add_general(&mut self, text: String) {
         self.problems.push(Problem {
-            place: None,
+            location: None,
             text,
             is_syntax: false,
         });
     }
 
     /// Formats a location as `FILE:LINE:COLUMN`.
-    pub(super) fn at(&self, location: Place) -> String {
+    pub(super) fn at(&self, location: Location) -> String {
         let file = self.files.get(location.file).map_or("", |file| &file.name);
         format!("{file}:{}:{}", location.line, location.column)
     }
@@ -131,7 +131,7 @@ impl Problems {
         let object = Object {
             node: Rc::clone(node),
             label,
-            wrong: invalid_paths,
+            invalid_paths,
         };
         match self.objects.iter_mut().find(|(name, _)| *name == list) {
             Some((_, objects)) => objects.push(object),
@@ -140,7 +140,7 @@ impl Problems {
     }
 
     /// Adds the coordinator's errors, except those caused by errors that were found locally.
-    pub(crate) fn take_coordinators(&mut self, problems: Vec<v1::ConfigProblem>) {
+    pub(crate) fn add_from_coordinator(&mut self, problems: Vec<v1::ConfigProblem>) {
         for problem in problems {
             // The missing object may be defined in a part that was not read.
             let is_missing = |phrase: &str| problem.message.contains(phrase);
@@ -170,7 +170,7 @@ impl Problems {
             }
             let problem = match self.find(&problem.field) {
                 None => Problem {
-                    place: None,
+                    location: None,
                     text: match problem.field.as_str() {
                         "" => text,
                         field => format!("{field}: {text}"),
@@ -182,7 +182,7 @@ impl Problems {
                     continue;
                 }
                 Some((object, field)) => Problem {
-                    place: Some(place_of(&object.node, field, &problem.message)),
+                    location: Some(location_of(&object.node, field, &problem.message)),
                     text: format!("{}: {field}: {text}", object.label),
                     is_syntax: false,
                 },
@@ -203,13 +203,13 @@ impl Problems {
     /// One line per error, in file order.
     pub(crate) fn lines(&self) -> Vec<String> {
         let mut sorted: Vec<&Problem> = self.problems.iter().collect();
-        sorted.sort_by_key(|problem| problem.place);
+        sorted.sort_by_key(|problem| problem.location);
         let texts: Vec<Vec<&str>> = self
             .files
             .iter()
             .map(|f| f.text.lines().collect())
             .collect();
-        let line = |problem: &&Problem| match problem.place {
+        let line = |problem: &&Problem| match problem.location {
             Some(location) => {
                 let lines = texts.get(location.file).map_or(&[][..], Vec::as_slice);
                 let cause = problem.template(location, lines);
@@ -233,14 +233,14 @@ impl Problems {
 
 impl Problem {
     /// A hint if the likely cause is an unrendered template.
-    fn template(&self, location: Place, lines: &[&str]) -> Option<String> {
+    fn template(&self, location: Location, lines: &[&str]) -> Option<String> {
         let is_template = |line: usize| {
             let text = lines.get(line.checked_sub(1)?).map(|line| code(line))?;
             let marks = ["{{", "{%", "<%"];
             marks.iter().any(|mark| text.contains(mark)).then_some(line)
         };
         let first = match self.is_syntax {
-            true => location.line.saturating_sub(CAUSE_WITHIN),
+            true => location.line.saturating_sub(LOOKBACK_LINES),
             false => location.line,
         };
         let line = (first..=location.line).rev().find_map(is_template)?;
@@ -250,7 +250,7 @@ impl Problem {
     }
 
     /// A hint if the likely cause is a lookalike or invisible character.
-    fn lookalike(&self, location: Place, lines: &[&str]) -> Option<String> {
+    fn lookalike(&self, location: Location, lines: &[&str]) -> Option<String> {
         // Some messages already identify the character.
         if self.text.contains("(U+") {
             return None;
@@ -264,7 +264,7 @@ impl Problem {
             Some((line, text[..from].chars().count() + at + 1, one))
         };
         let (line, column, one) = if self.is_syntax {
-            let first = location.line.saturating_sub(CAUSE_WITHIN);
+            let first = location.line.saturating_sub(LOOKBACK_LINES);
             (first..=location.line)
                 .rev()
                 .find_map(|line| found(line, 0))?
@@ -301,7 +301,7 @@ impl Object {
         ]
         .iter()
         .any(|missing| message.contains(missing));
-        self.wrong
+        self.invalid_paths
             .iter()
             .any(|invalid| below(field, invalid) || below(invalid, field) || kind_missing)
     }
@@ -315,8 +315,8 @@ fn lacks_variable(object: &Rc<Node>, path: &str, message: &str) -> bool {
     )
 }
 
-fn place_of(object: &Rc<Node>, path: &str, message: &str) -> Place {
-    node_of(object, path, message).place
+fn location_of(object: &Rc<Node>, path: &str, message: &str) -> Location {
+    node_of(object, path, message).location
 }
 
 /// The deepest node on `path`. For a list, returns the item that `message` quotes.
@@ -352,12 +352,12 @@ fn node_of<'a>(object: &'a Rc<Node>, path: &str, message: &str) -> &'a Node {
     }
     match &node.value {
         Value::List(items) => {
-            let whole = items.iter().find_map(|item| meant(item, message));
+            let whole = items.iter().find_map(|item| find_quoted(item, message));
             whole.or_else(|| {
                 items
                     .iter()
                     .map(Rc::as_ref)
-                    .find(|item| shows(item, message))
+                    .find(|item| is_quoted_entry(item, message))
             })
         }
         Value::Null | Value::Scalar { .. } | Value::Map(_) => None,
@@ -366,20 +366,20 @@ fn node_of<'a>(object: &'a Rc<Node>, path: &str, message: &str) -> &'a Node {
 }
 
 /// Whether `item` is a status page entry whose name `message` quotes.
-fn shows(item: &Node, message: &str) -> bool {
+fn is_quoted_entry(item: &Node, message: &str) -> bool {
     let parts = EntryParts::of(item.text().unwrap_or_default());
     let mut names = [Some(parts.name), parts.public].into_iter().flatten();
     names.any(|name| !name.is_empty() && message.contains(&format!("`{name}`")))
 }
 
 /// Finds the scalar that `message` quotes.
-fn meant<'a>(node: &'a Node, message: &str) -> Option<&'a Node> {
+fn find_quoted<'a>(node: &'a Node, message: &str) -> Option<&'a Node> {
     match &node.value {
         Value::Scalar { text, .. } => message.contains(&format!("`{text}`")).then_some(node),
-        Value::List(items) => items.iter().find_map(|item| meant(item, message)),
+        Value::List(items) => items.iter().find_map(|item| find_quoted(item, message)),
         Value::Map(entries) => entries
             .iter()
-            .find_map(|entry| meant(&entry.value, message)),
+            .find_map(|entry| find_quoted(&entry.value, message)),
         Value::Null => None,
     }
 }

@@ -8,7 +8,7 @@ use vigilmon_proto::keys::{
     STEP, Table, ValueType,
 };
 
-use super::check::APART;
+use super::check::EXTENSION_PREFIX;
 
 pub(crate) fn schema() -> Value {
     let items = [
@@ -33,7 +33,7 @@ pub(crate) fn schema() -> Value {
         "properties": Value::Object(lists.collect()),
         "additionalProperties": false,
         // Extension keys are ignored, so they can hold YAML anchors.
-        "patternProperties": { format!("^{APART}"): true },
+        "patternProperties": { format!("^{EXTENSION_PREFIX}"): true },
     })
 }
 

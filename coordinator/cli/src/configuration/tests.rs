@@ -12,26 +12,26 @@ mod status_pages;
 fn file(name: &str, text: &str) -> File {
     File {
         name: name.to_owned(),
-        folder: PathBuf::new(),
+        directory: PathBuf::new(),
         text: Ok(text.to_owned()),
     }
 }
 
-fn texts(files: &[(&str, &str)]) -> Read {
+fn texts(files: &[(&str, &str)]) -> ParsedFiles {
     let files = files.iter().map(|(name, text)| file(name, text)).collect();
     read_texts(files, &|name| {
         (name == "TOKEN").then(|| "hunter2".to_owned())
     })
 }
 
-fn wrong(text: &str) -> Vec<String> {
+fn parse_errors(text: &str) -> Vec<String> {
     texts(&[("a.yaml", text)]).problems.lines()
 }
 
-fn right(text: &str) -> v1::Configuration {
+fn parse_valid(text: &str) -> v1::Configuration {
     let read = texts(&[("a.yaml", text)]);
     assert_eq!(read.problems.lines(), Vec::<String>::new());
-    read.wanted
+    read.desired
 }
 
 fn http(configuration: &v1::Configuration) -> v1::HttpSpec {
@@ -44,7 +44,7 @@ fn http(configuration: &v1::Configuration) -> v1::HttpSpec {
 
 #[test]
 fn a_whole_configuration_is_read() {
-    let read = right(
+    let read = parse_valid(
         "
 regions: [{name: us-east, display_name: New York}]
 channels:
@@ -103,7 +103,7 @@ monitors:
 
 #[test]
 fn every_error_is_reported_with_its_location() {
-    let errors = wrong(
+    let errors = parse_errors(
         "channels:
   - {name: hook, webhook: {url: https://x.example}, email: {to: [a@b.c]}}
 monitors:
@@ -184,7 +184,7 @@ routes:
         message: message.to_owned(),
         remedy: String::new(),
     };
-    read.problems.take_coordinators(vec![
+    read.problems.add_from_coordinator(vec![
         problem(
             "monitors[0].http.url",
             "`ftp://x` is not an HTTP or HTTPS URL",
@@ -217,7 +217,7 @@ fn cascading_errors_are_suppressed() {
     assert_eq!(read.problems.lines().len(), 1);
     // The second message is that of coordinators before 0.2.0.
     for message in ["a monitor needs a check type", "a monitor needs a kind"] {
-        read.problems.take_coordinators(vec![v1::ConfigProblem {
+        read.problems.add_from_coordinator(vec![v1::ConfigProblem {
             field: "monitors[0].http".to_owned(),
             message: message.to_owned(),
             remedy: String::new(),
@@ -228,7 +228,8 @@ fn cascading_errors_are_suppressed() {
 
 #[test]
 fn an_unset_variable_is_reported_with_its_location() {
-    let errors = wrong("monitors:\n  - name: api\n    http: {url: x, bearer: '${MISSING}'}\n");
+    let errors =
+        parse_errors("monitors:\n  - name: api\n    http: {url: x, bearer: '${MISSING}'}\n");
     assert_eq!(
         errors,
         ["a.yaml:3:28: environment variable MISSING is not set"]
@@ -244,19 +245,20 @@ fn a_variable_cannot_inject_yaml() {
         )],
         &|_| Some("x'}}, {name: evil, http: {url: y}}]".to_owned()),
     );
-    assert_eq!(read.wanted.monitors.len(), 1);
-    assert!(http(&read.wanted).body.contains("evil"));
+    assert_eq!(read.desired.monitors.len(), 1);
+    assert!(http(&read.desired).body.contains("evil"));
 }
 
 #[test]
 fn json_is_read_as_yaml() {
-    let read = right(r#"{"monitors": [{"name": "api", "http": {"url": "https://example.com"}}]}"#);
+    let read =
+        parse_valid(r#"{"monitors": [{"name": "api", "http": {"url": "https://example.com"}}]}"#);
     assert_eq!(http(&read).url, "https://example.com");
 }
 
 #[test]
 fn anchors_and_merge_keys_are_resolved() {
-    let read = right(
+    let read = parse_valid(
         "
 x-usual: &usual
   every: 1m
@@ -288,13 +290,13 @@ fn excessive_alias_expansion_is_rejected() {
         let list = vec![format!("*{from}"); 9].join(",");
         text.push_str(&format!("x-{to}: &{to} [{list}]\n"));
     }
-    let errors = wrong(&text);
+    let errors = parse_errors(&text);
     assert_eq!(errors.len(), 1, "{errors:?}");
     assert!(errors[0].contains("use fewer aliases"), "{errors:?}");
 }
 
 #[track_caller]
-fn assert_too_large(read: &Read) {
+fn assert_too_large(read: &ParsedFiles) {
     let errors = read.problems.lines();
     assert_eq!(errors.len(), 1);
     assert!(errors[0].contains("more than 64 MiB"), "{errors:?}");
@@ -314,7 +316,7 @@ fn aliases_of_long_strings_count_toward_the_size_limit() {
         format!("{{key: {long}}}"),
         format!("{{? {long} : value}}"),
     ] {
-        right(&aliased(&value, 600));
+        parse_valid(&aliased(&value, 600));
         assert_too_large(&texts(&[("a.yaml", &aliased(&value, 700))]));
     }
 }
@@ -347,7 +349,7 @@ fn deep_nesting_is_rejected() {
         (0..50).map(|n| format!("{}a:\n", " ".repeat(n))).collect(),
         "{a: ".repeat(90_000),
     ] {
-        let errors = wrong(&text);
+        let errors = parse_errors(&text);
         assert_eq!(errors.len(), 1, "{:?}", errors.first());
         assert!(errors[0].starts_with("a.yaml:"), "{errors:?}");
     }
@@ -355,7 +357,7 @@ fn deep_nesting_is_rejected() {
 
 #[test]
 fn a_duplicate_key_is_rejected() {
-    let errors = wrong("monitors: []\nmonitors: []\n");
+    let errors = parse_errors("monitors: []\nmonitors: []\n");
     assert_eq!(
         errors,
         ["a.yaml:2:1: duplicate key `monitors`; first defined on line 1"]
@@ -403,7 +405,7 @@ fn no_input_causes_a_panic() {
 
 #[test]
 fn an_export_round_trips() {
-    let original = right(
+    let original = parse_valid(
         "
 regions: [{name: us-east, display_name: New York}, {name: eu-west}]
 channels:
@@ -436,9 +438,9 @@ monitors:
     let text = serde_saphyr::to_string(&document(&original)).unwrap();
     let again = texts(&[("export.yaml", &text)]);
     assert_eq!(again.problems.lines(), Vec::<String>::new(), "{text}");
-    assert_eq!(again.wanted, original, "{text}");
+    assert_eq!(again.desired, original, "{text}");
     let json = serde_json::to_string(&document(&original)).unwrap();
-    assert_eq!(right(&json), original);
+    assert_eq!(parse_valid(&json), original);
 }
 
 /// Flags that have no configuration key of the same name.
@@ -493,7 +495,10 @@ fn every_flag_has_its_key() {
 #[test]
 fn interval_is_an_alias_of_every() {
     let file = "monitors:\n- {name: a, tcp: {address: 'db:1'}, every: 1m}\nheartbeats:\n- {name: b, every: 25h}\n";
-    assert_eq!(right(&file.replace("every", "interval")), right(file));
+    assert_eq!(
+        parse_valid(&file.replace("every", "interval")),
+        parse_valid(file)
+    );
 }
 
 proptest::proptest! {
@@ -525,10 +530,10 @@ proptest::proptest! {
         ] {
             let read = texts(&[("a.yaml", &written)]);
             proptest::prop_assert_eq!(read.problems.lines(), Vec::<String>::new(), "{}", &written);
-            let http = self::http(&read.wanted);
+            let http = self::http(&read.desired);
             proptest::prop_assert_eq!(&http.body, &text, "{}", &written);
             proptest::prop_assert_eq!(&http.contains[0], &text, "{}", &written);
-            let labels = &read.wanted.monitors[0].spec.as_ref().unwrap().labels;
+            let labels = &read.desired.monitors[0].spec.as_ref().unwrap().labels;
             proptest::prop_assert_eq!(&labels["label"], &text, "{}", &written);
         }
     }

@@ -39,7 +39,7 @@ pub(super) enum Dialect<'a> {
 }
 
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(super) struct Place {
+pub(super) struct Location {
     /// The index of the file.
     pub(super) file: usize,
     /// 1-based.
@@ -50,7 +50,7 @@ pub(super) struct Place {
 
 #[derive(Debug)]
 pub(crate) struct Node {
-    pub(super) place: Place,
+    pub(super) location: Location,
     pub(crate) value: Value,
     /// The number of values after expanding aliases.
     weight: u64,
@@ -97,14 +97,14 @@ pub(crate) enum Value {
 #[derive(Clone, Debug)]
 pub(crate) struct Entry {
     pub(crate) key: String,
-    pub(super) place: Place,
+    pub(super) location: Location,
     pub(crate) value: Rc<Node>,
 }
 
 impl Node {
     /// The tree that parsing a document would produce, without locations or variables.
     pub(super) fn of(document: &Document) -> Rc<Self> {
-        let location = Place {
+        let location = Location {
             file: 0,
             line: 1,
             column: 1,
@@ -119,19 +119,19 @@ impl Node {
                 scalar(unescaped.unwrap_or_else(|| text.clone()))
             }
             Document::Number(number) => scalar(number.to_string()),
-            Document::Truth(boolean) => scalar(boolean.to_string()),
+            Document::Bool(boolean) => scalar(boolean.to_string()),
             Document::List(items) => Value::List(items.iter().map(Self::of).collect()),
             Document::Map(entries) => {
                 let entry = |(key, value): &(String, Document)| Entry {
                     key: key.clone(),
-                    place: location,
+                    location,
                     value: Self::of(value),
                 };
                 Value::Map(entries.iter().map(entry).collect())
             }
         };
         Rc::new(Self {
-            place: location,
+            location,
             value,
             weight: 0,
             bytes: 0,
@@ -185,7 +185,7 @@ pub(super) fn parse(
         let (event, span) = match event {
             Ok(event) => event,
             Err(error) => {
-                let location = Place {
+                let location = Location {
                     file,
                     line: error.marker().line(),
                     column: error.marker().col() + 1,
@@ -196,7 +196,7 @@ pub(super) fn parse(
                 break;
             }
         };
-        let location = builder.place(&span);
+        let location = builder.location(&span);
         if let Err(message) = builder.on(event, location) {
             builder.problems.add_syntax(location, message);
             break;
@@ -208,15 +208,15 @@ pub(super) fn parse(
 /// A list or map that is not closed yet.
 enum Open {
     List {
-        place: Place,
+        place: Location,
         anchor: usize,
         items: Vec<Rc<Node>>,
     },
     Map {
-        place: Place,
+        place: Location,
         anchor: usize,
         entries: Vec<Entry>,
-        key: Option<(String, Place)>,
+        key: Option<(String, Location)>,
     },
 }
 
@@ -232,15 +232,15 @@ struct Builder<'a> {
 }
 
 impl Builder<'_> {
-    fn place(&self, span: &Span) -> Place {
-        Place {
+    fn location(&self, span: &Span) -> Location {
+        Location {
             file: self.file,
             line: span.start.line(),
             column: span.start.col() + 1,
         }
     }
 
-    fn on(&mut self, event: Event<'_>, location: Place) -> Result<(), String> {
+    fn on(&mut self, event: Event<'_>, location: Location) -> Result<(), String> {
         match event {
             Event::DocumentStart(..) => {
                 self.anchors.clear();
@@ -282,7 +282,7 @@ impl Builder<'_> {
         text: &str,
         style: ScalarStyle,
         anchor: usize,
-        location: Place,
+        location: Location,
     ) -> Result<(), String> {
         self.size.add(text.len())?;
         if let Some(Open::Map { key, .. }) = self.open.last_mut()
@@ -362,7 +362,7 @@ impl Builder<'_> {
 
     fn finish(
         &mut self,
-        location: Place,
+        location: Location,
         anchor: usize,
         value: Value,
         weight: u64,
@@ -378,7 +378,7 @@ impl Builder<'_> {
                 .sum(),
         };
         let node = Rc::new(Node {
-            place: location,
+            location,
             value,
             weight,
             bytes: NODE_BYTES + content,
@@ -402,7 +402,7 @@ impl Builder<'_> {
             Some(Open::Map { entries, key, .. }) => match key.take() {
                 Some((key, location)) => entries.push(Entry {
                     key,
-                    place: location,
+                    location,
                     value: node,
                 }),
                 None => return Err("a key must be a string".to_owned()),
@@ -430,7 +430,7 @@ impl Builder<'_> {
                     }
                     Value::Null | Value::Scalar { .. } => {
                         self.problems.add(
-                            entry.place,
+                            entry.location,
                             "the merge key `<<` requires a map or an alias of a map",
                         );
                     }
@@ -442,9 +442,9 @@ impl Builder<'_> {
                 Some(&first) => {
                     let message = format!(
                         "duplicate key `{}`; first defined on line {}",
-                        entry.key, entries[first].place.line
+                        entry.key, entries[first].location.line
                     );
-                    self.problems.add(entry.place, message);
+                    self.problems.add(entry.location, message);
                 }
                 None => {
                     positions.insert(entry.key.clone(), entries.len());

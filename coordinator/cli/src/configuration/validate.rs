@@ -43,7 +43,7 @@ pub(crate) struct Invalid {
 pub(crate) fn validate(document: &Document, now: Time) -> Vec<Invalid> {
     let mut messages = Messages::default();
     let mut in_file = super::Problems::of(Vec::new());
-    messages.take(&Node::of(document), Path::new(""), &mut in_file);
+    messages.add_document(&Node::of(document), Path::new(""), &mut in_file);
     let mut found: Vec<Invalid> = Vec::new();
     let mut add = |field: &str, message: String| {
         if found.iter().all(|other| other.field != field) {

@@ -39,7 +39,7 @@ impl<M: FromFlags> ParsedFlags<M> {
         mask.extend(self.mask.iter().cloned());
         let mut errors = FlagErrors::default();
         for change in &self.changes {
-            mask.extend(errors.note(change.apply(stored, &mut message)));
+            mask.extend(errors.record(change.apply(stored, &mut message)));
         }
         errors.or((message, mask))
     }

@@ -35,7 +35,7 @@ impl<M: FromFlags> Flags<M> {
                 _ => !values.is_empty() && values.iter().all(String::is_empty),
             };
             if widens {
-                errors.note::<()>(Err(error(flag.name())));
+                errors.record::<()>(Err(error(flag.name())));
             }
         }
     }

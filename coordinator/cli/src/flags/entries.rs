@@ -14,7 +14,7 @@ use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::text as value;
 use vigilmon_proto::keys::{Flag, Key, ValueType};
 
-use super::{FlagErrors, Flags, FromFlags, header, labels, unreadable};
+use super::{FlagErrors, Flags, FromFlags, header, invalid_flag, labels};
 use crate::failure::{Failure, exit};
 
 /// The entries to add to and remove from one list.
@@ -141,12 +141,12 @@ impl<M: FromFlags> Flags<M> {
                 "" => Err(super::empty::error(&name)),
                 text => parse(key, &name, text),
             });
-            let entries = entries.filter_map(|read| errors.note(read));
+            let entries = entries.filter_map(|read| errors.record(read));
             entries.flatten().collect()
         };
         let (add, remove) = (read("add", parse_entry), read("remove", parse_pattern));
         if matches!(key.value, ValueType::Labels(_)) {
-            errors.note(labels(&add));
+            errors.record(labels(&add));
         }
         ListChange {
             key,
@@ -161,7 +161,7 @@ impl<M: FromFlags> Flags<M> {
 fn parse_entry<M: FromFlags>(key: &Key<M>, flag: &str, text: &str) -> Result<Vec<String>, Failure> {
     match key.value {
         ValueType::Labels(_) => {
-            value::label(text).map_err(unreadable(flag, exit::USAGE))?;
+            value::label(text).map_err(invalid_flag(flag, exit::USAGE))?;
             Ok(vec![text.to_owned()])
         }
         ValueType::RequestHeaders(_) | ValueType::AnswerHeaders(_) => {
@@ -172,7 +172,7 @@ fn parse_entry<M: FromFlags>(key: &Key<M>, flag: &str, text: &str) -> Result<Vec
         _ => {
             let mut message = M::default();
             if let Some(invalid) = key.read(&[text.to_owned()], &mut message).pop() {
-                return Err(unreadable(flag, exit::USAGE)(invalid));
+                return Err(invalid_flag(flag, exit::USAGE)(invalid));
             }
             let entries = stored(key, &message);
             if entries.is_empty() {
@@ -222,7 +222,7 @@ impl<M: FromFlags> ListChange<M> {
         let mut errors = FlagErrors::default();
         for pattern in &self.remove {
             if !present.iter().any(|entry| self.matches(pattern, entry)) {
-                errors.note::<()>(Err(self.absent(pattern, &present)));
+                errors.record::<()>(Err(self.absent(pattern, &present)));
             }
         }
         let mut entries = errors.or(present)?;
@@ -296,7 +296,7 @@ impl<M: FromFlags> ListChange<M> {
         }
         let invalid = self.key.read(&entries, update).pop();
         invalid.map_or(Ok(()), |invalid| {
-            Err(unreadable(self.flag.name(), exit::FAILED)(invalid))
+            Err(invalid_flag(self.flag.name(), exit::FAILED)(invalid))
         })
     }
 

@@ -14,7 +14,7 @@ pub(crate) struct FlagErrors(Vec<Failure>);
 
 impl FlagErrors {
     /// Records an error and returns `None`, so that parsing can continue.
-    pub(crate) fn note<T>(&mut self, read: Result<T, Failure>) -> Option<T> {
+    pub(crate) fn record<T>(&mut self, read: Result<T, Failure>) -> Option<T> {
         read.map_err(|failure| self.0.push(failure)).ok()
     }
 
@@ -32,7 +32,11 @@ impl FlagErrors {
     }
 
     /// Combines these errors with those that the coordinator finds in `rest`.
-    pub(crate) async fn with(mut self, rest: v1::Configuration, client: &Client) -> Failure {
+    pub(crate) async fn with_plan_errors(
+        mut self,
+        rest: v1::Configuration,
+        client: &Client,
+    ) -> Failure {
         let request = v1::PlanRequest {
             project: client.project.clone(),
             configuration: Some(rest),
@@ -41,7 +45,7 @@ impl FlagErrors {
         // If the request fails, still report the local errors.
         if let Ok(plan) = client.configuration().plan(request).await {
             let problems = plan.into_inner().problems;
-            self.0.extend(problems.iter().map(of_coordinator));
+            self.0.extend(problems.iter().map(from_plan_problem));
         }
         self.failure()
     }
@@ -70,7 +74,7 @@ impl FlagErrors {
 
 /// Reports a problem of the plan's only object under its flag: `heartbeats[0].grace` becomes
 /// `--grace`.
-fn of_coordinator(problem: &v1::ConfigProblem) -> Failure {
+fn from_plan_problem(problem: &v1::ConfigProblem) -> Failure {
     let (_, field) = problem.field.split_once("].").unwrap_or_default();
     Failure::of_field(field, &problem.message, &problem.remedy)
 }
@@ -82,18 +86,18 @@ mod tests {
     #[test]
     fn each_error_is_reported_with_its_own_remedy() {
         let mut errors = FlagErrors::default();
-        assert_eq!(errors.note(Ok(1)), Some(1));
+        assert_eq!(errors.record(Ok(1)), Some(1));
         assert!(errors.is_empty());
         let label = Failure::usage("--label: `bad` has no `=`", "use key=value");
-        assert_eq!(errors.note::<u8>(Err(label)), None);
-        let rejected = of_coordinator(&v1::ConfigProblem {
+        assert_eq!(errors.record::<u8>(Err(label)), None);
+        let rejected = from_plan_problem(&v1::ConfigProblem {
             field: "heartbeats[0].max_run".to_owned(),
             message: "900d is too long".to_owned(),
             remedy: String::new(),
         });
         errors.0.push(rejected);
         let severity = Failure::new(exit::FAILED, "--severity: `x` is none", "use info");
-        errors.note::<u8>(Err(severity));
+        errors.record::<u8>(Err(severity));
         let all = errors.or(()).unwrap_err();
         assert_eq!(all.code, exit::FAILED);
         let expected = [
@@ -109,8 +113,8 @@ mod tests {
     #[test]
     fn only_usage_errors_give_the_usage_exit_code() {
         let mut errors = FlagErrors::default();
-        errors.note::<u8>(Err(Failure::usage("a", "b")));
-        errors.note::<u8>(Err(Failure::usage("c", "")));
+        errors.record::<u8>(Err(Failure::usage("a", "b")));
+        errors.record::<u8>(Err(Failure::usage("c", "")));
         assert_eq!(errors.or(()).unwrap_err().code, exit::USAGE);
     }
 }

@@ -50,7 +50,7 @@ fn a_shared_flag_sets_the_field_of_the_selected_type() {
     let tls = of_kind::<v1::MonitorSpec>("tls").unwrap();
     let parsed = flags.read(tls, EmptyText::Clears);
     assert_eq!(parsed.mask, ["spec.check.max_latency"]);
-    assert!(flags.is_about_a_kind() && flags.kind().is_none());
+    assert!(flags.has_type_specific_flag() && flags.kind().is_none());
     assert!(of_kind::<v1::MonitorSpec>("telepathy").is_none());
 }
 

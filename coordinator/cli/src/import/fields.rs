@@ -108,7 +108,7 @@ impl From<u32> for Document {
 
 impl From<bool> for Document {
     fn from(value: bool) -> Self {
-        Self::Truth(value)
+        Self::Bool(value)
     }
 }
 

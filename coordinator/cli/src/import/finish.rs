@@ -195,7 +195,7 @@ fn collect_variables(value: &Document, names: &mut BTreeSet<String>) {
         Document::Map(entries) => entries
             .iter()
             .for_each(|it| collect_variables(&it.1, names)),
-        Document::Number(_) | Document::Truth(_) => {}
+        Document::Number(_) | Document::Bool(_) => {}
     }
 }
 

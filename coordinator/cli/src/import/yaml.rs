@@ -95,7 +95,7 @@ fn scalar(out: &mut String, value: &Document, is_in_flow: bool) {
     match value {
         Document::Text(text) => string(out, text, is_in_flow),
         Document::Number(number) => out.push_str(&number.to_string()),
-        Document::Truth(boolean) => out.push_str(if *boolean { "true" } else { "false" }),
+        Document::Bool(boolean) => out.push_str(if *boolean { "true" } else { "false" }),
         Document::List(_) | Document::Map(_) => {}
     }
 }

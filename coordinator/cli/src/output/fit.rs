@@ -8,16 +8,16 @@ use crate::format;
 /// The number of spaces between columns.
 pub(crate) const GAP: u16 = 2;
 /// A header suffix that allows the column to shrink.
-const GIVES_WAY: char = '…';
+const SHRINK_MARKER: char = '…';
 /// Columns never shrink below this width.
-const KEPT_MIN: usize = 8;
+const COLUMN_WIDTH_MIN: usize = 8;
 /// Below this width, a shortened cell keeps only its start.
 const BOTH_ENDS_MIN: usize = 20;
 
 /// Whether the rows fit in `width` without shortening.
 pub(super) fn fits<const N: usize>(header: &[&str; N], rows: &[[String; N]], width: usize) -> bool {
-    let header = header.map(|text| text.trim_end_matches(GIVES_WAY));
-    needed(&widths(&header, rows)) <= width
+    let header = header.map(|text| text.trim_end_matches(SHRINK_MARKER));
+    line_width(&widths(&header, rows)) <= width
 }
 
 fn widths<const N: usize>(header: &[impl AsRef<str>; N], rows: &[[String; N]]) -> [usize; N] {
@@ -28,7 +28,7 @@ fn widths<const N: usize>(header: &[impl AsRef<str>; N], rows: &[[String; N]]) -
     })
 }
 
-fn needed<const N: usize>(widths: &[usize; N]) -> usize {
+fn line_width<const N: usize>(widths: &[usize; N]) -> usize {
     widths.iter().sum::<usize>() + usize::from(GAP) * N.saturating_sub(1)
 }
 
@@ -118,13 +118,13 @@ fn narrowed<const N: usize>(
     rows: &[[String; N]],
     width: usize,
 ) -> ([String; N], [usize; N]) {
-    let can_shrink = header.map(|text| text.ends_with(GIVES_WAY));
-    let header = header.map(|text| text.trim_end_matches(GIVES_WAY).to_owned());
+    let can_shrink = header.map(|text| text.ends_with(SHRINK_MARKER));
+    let header = header.map(|text| text.trim_end_matches(SHRINK_MARKER).to_owned());
     let mut widths = widths(&header, rows);
-    while needed(&widths) > width {
+    while line_width(&widths) > width {
         // Shrink the widest column first, so that narrow ones stay intact.
         let widest = (0..N)
-            .filter(|&column| can_shrink[column] && widths[column] > KEPT_MIN)
+            .filter(|&column| can_shrink[column] && widths[column] > COLUMN_WIDTH_MIN)
             .max_by_key(|&column| widths[column]);
         match widest {
             Some(column) => widths[column] -= 1,

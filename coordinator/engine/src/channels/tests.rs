@@ -17,7 +17,7 @@ fn checker() -> Checker {
     }
 }
 
-fn refusal<T: std::fmt::Debug>(result: Result<T, Problems>) -> String {
+fn error_text<T: std::fmt::Debug>(result: Result<T, Problems>) -> String {
     result.unwrap_err().to_string()
 }
 
@@ -51,12 +51,12 @@ fn invalid_webhook_urls_are_rejected_with_a_remedy() {
         ("http://10.1.2.3/x", "--allow-net 10.1.2.3/32"),
         ("http://169.254.169.254/latest", "metadata"),
     ] {
-        let error = refusal(checker().url("webhook", url));
+        let error = error_text(checker().url("webhook", url));
         assert!(error.starts_with("webhook.url: "), "{error}");
         assert!(error.contains(part), "{url}: {error}");
     }
     let long = format!("https://example.com/{}", "x".repeat(URL_MAX));
-    assert!(refusal(checker().url("webhook", &long)).contains("at most 2048"));
+    assert!(error_text(checker().url("webhook", &long)).contains("at most 2048"));
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn an_invalid_signing_secret_is_rejected() {
         "whsec_!!!!",
         "MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
     ] {
-        let error = refusal(checker().webhook_secret(Some(bad), [7; 32]));
+        let error = error_text(checker().webhook_secret(Some(bad), [7; 32]));
         assert!(
             error.contains("whsec_ followed by 24 to 64 bytes in base64"),
             "{error}"
@@ -107,7 +107,7 @@ fn recipients_are_all_validated_and_deduplicated() {
     let to = |list: &[&str]| list.iter().map(|t| (*t).to_owned()).collect::<Vec<_>>();
     let kept = checker().email(&to(&["ops@example.com", " OPS@example.com "]));
     assert_eq!(kept.unwrap(), ["ops@example.com"]);
-    let error = refusal(checker().email(&to(&["no", "a@b@c", "x@example.com\r\nBcc: y@z.org"])));
+    let error = error_text(checker().email(&to(&["no", "a@b@c", "x@example.com\r\nBcc: y@z.org"])));
     assert_eq!(
         error
             .lines()
@@ -115,7 +115,7 @@ fn recipients_are_all_validated_and_deduplicated() {
             .count(),
         3
     );
-    assert!(refusal(checker().email(&[])).contains("specify 1 to 50"));
+    assert!(error_text(checker().email(&[])).contains("specify 1 to 50"));
 }
 
 #[test]
@@ -124,7 +124,7 @@ fn email_without_an_smtp_server_is_rejected_with_example_settings() {
         mail: None,
         ..checker()
     };
-    let error = refusal(without.email(&["ops@example.com".to_owned()]));
+    let error = error_text(without.email(&["ops@example.com".to_owned()]));
     assert!(error.contains("VIGILMON_SMTP_URL=smtp://"), "{error}");
     assert!(error.contains("VIGILMON_SMTP_FROM="), "{error}");
 }
@@ -132,7 +132,7 @@ fn email_without_an_smtp_server_is_rejected_with_example_settings() {
 #[test]
 fn a_url_error_has_the_channel_type_in_its_field() {
     for kind in ["webhook", "slack", "discord"] {
-        let error = refusal(checker().url(kind, "nowhere"));
+        let error = error_text(checker().url(kind, "nowhere"));
         assert_eq!(
             error,
             format!("{kind}.url: is not a valid URL; use an http:// or https:// URL")
@@ -151,7 +151,7 @@ async fn an_address_unsupported_by_the_smtp_server_is_rejected_with_cause_and_re
         let kept =
             checker.email(&["Ops@Bücher.example", "ops@xn--bcher-kva.example"].map(str::to_owned));
         assert_eq!(kept.unwrap(), ["Ops@Bücher.example"]);
-        refusal(checker.email(&["käthe@example.com".to_owned()]))
+        error_text(checker.email(&["käthe@example.com".to_owned()]))
     });
     let error = task.await.unwrap();
     assert!(error.contains("does not support SMTPUTF8"), "{error}");
@@ -165,7 +165,7 @@ fn a_url_without_a_scheme_is_rejected_with_a_remedy() {
         "hooks.example.com:9000/x",
         "localhost:9000/x",
     ] {
-        let error = refusal(checker().url("webhook", url));
+        let error = error_text(checker().url("webhook", url));
         let expected = "webhook.url: is not a valid URL; prefix it with https://, or with http:// if \
             the server has no TLS";
         assert_eq!(error, expected, "{url}");

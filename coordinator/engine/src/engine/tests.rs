@@ -42,7 +42,7 @@ struct Agent {
 
 impl Agent {
     /// The checks that were requested from the agent since the last call.
-    fn asked(&mut self) -> Vec<CheckNow> {
+    fn take_requests(&mut self) -> Vec<CheckNow> {
         let mut requests = Vec::new();
         while let Ok(message) = self.inbox.try_recv() {
             if let ToAgent::CheckNow(check) = message {
@@ -55,7 +55,7 @@ impl Agent {
 
 /// An engine with one monitor and an agent in each region.
 struct World {
-    scene: Fixture,
+    fixture: Fixture,
     agents: Vec<Agent>,
     monitor: MonitorId,
     meaning: Meaning,
@@ -81,7 +81,7 @@ impl World {
         };
         let created = fixture.engine.create_monitor(by(), draft).await.unwrap();
         Self {
-            scene: fixture,
+            fixture,
             agents,
             monitor: created.id,
             meaning: created.spec.meaning(),
@@ -90,21 +90,21 @@ impl World {
 
     /// Restarts the coordinator and all agents, which discards their in-memory results.
     async fn restart(self) -> Self {
-        let fixture = self.scene.restart(secs(5)).await;
+        let fixture = self.fixture.restart(secs(5)).await;
         let mut agents = Vec::new();
         for region in REGIONS {
             agents.push(connect(&fixture, region, 1).await);
         }
         Self {
-            scene: fixture,
+            fixture,
             agents,
             ..self
         }
     }
 
-    async fn hear(&self, agent: usize, outcome: &Outcome) {
+    async fn report(&self, agent: usize, outcome: &Outcome) {
         let agent = &self.agents[agent];
-        let started = self.scene.now();
+        let started = self.fixture.now();
         let result = CheckResult {
             monitor: self.monitor,
             agent: agent.id,
@@ -119,29 +119,29 @@ impl World {
             certificate: None,
             trace: None,
         };
-        let stored = self.scene.engine.results(&agent.region, vec![result]);
+        let stored = self.fixture.engine.results(&agent.region, vec![result]);
         stored.await.unwrap().durable().await.unwrap();
     }
 
     /// Advances the clock by `span` while each agent reports its outcome every 30 s.
-    async fn pass_seeing(&self, span: Duration, outcomes: &[Outcome]) {
-        let until = self.scene.now() + span;
-        while self.scene.now() < until {
+    async fn report_for(&self, span: Duration, outcomes: &[Outcome]) {
+        let until = self.fixture.now() + span;
+        while self.fixture.now() < until {
             for (agent, outcome) in outcomes.iter().enumerate() {
-                self.hear(agent, outcome).await;
+                self.report(agent, outcome).await;
             }
-            self.scene.clock.advance(secs(30));
+            self.fixture.clock.advance(secs(30));
         }
     }
 
     async fn status(&self) -> (Status, Time) {
-        let views = self.scene.engine.views(Some(&[self.monitor])).await;
+        let views = self.fixture.engine.views(Some(&[self.monitor])).await;
         let view = &views.unwrap()[&self.monitor];
         (view.status, view.since)
     }
 
     fn scopes(&self) -> Vec<Scope> {
-        let all = self.scene.engine.incidents(false);
+        let all = self.fixture.engine.incidents(false);
         all.iter().map(|incident| incident.scope).collect()
     }
 }
@@ -174,47 +174,47 @@ async fn with_one_region_always_down_a_lost_response_after_a_restart_does_not_al
         ..MonitorDraft::default()
     };
     let world = World::start(draft).await;
-    world.pass_seeing(secs(600), &[down(), UP, UP]).await;
+    world.report_for(secs(600), &[down(), UP, UP]).await;
     let mut world = world.restart().await;
-    world.pass_seeing(secs(30), &[down(), UP, UP]).await;
-    world.hear(0, &down()).await;
-    world.hear(1, &down()).await;
-    world.scene.clock.advance(secs(1));
-    world.hear(1, &UP).await;
+    world.report_for(secs(30), &[down(), UP, UP]).await;
+    world.report(0, &down()).await;
+    world.report(1, &down()).await;
+    world.fixture.clock.advance(secs(1));
+    world.report(1, &UP).await;
     assert_eq!(world.scopes(), []);
 
     // The same when a second agent joins the region that is down.
-    let second = connect(&world.scene, REGIONS[0], 2).await;
+    let second = connect(&world.fixture, REGIONS[0], 2).await;
     world.agents.push(second);
-    world.pass_seeing(secs(30), &[down(), UP, UP, down()]).await;
-    world.hear(0, &down()).await;
-    world.hear(3, &down()).await;
-    world.hear(2, &down()).await;
-    world.scene.clock.advance(secs(1));
-    world.hear(2, &UP).await;
+    world.report_for(secs(30), &[down(), UP, UP, down()]).await;
+    world.report(0, &down()).await;
+    world.report(3, &down()).await;
+    world.report(2, &down()).await;
+    world.fixture.clock.advance(secs(1));
+    world.report(2, &UP).await;
     assert_eq!(world.scopes(), []);
-    world.scene.stop().await;
+    world.fixture.stop().await;
 }
 
 #[tokio::test]
 async fn clock_steps_neither_hide_nor_lengthen_an_outage() {
     let world = World::start(MonitorDraft::default()).await;
-    world.pass_seeing(secs(60), &[UP, UP, UP]).await;
-    world.scene.clock.step(600_000);
-    world.hear(0, &down()).await;
-    world.scene.clock.advance(secs(8));
-    world.scene.clock.step(600_000);
-    world.hear(0, &down()).await;
+    world.report_for(secs(60), &[UP, UP, UP]).await;
+    world.fixture.clock.step(600_000);
+    world.report(0, &down()).await;
+    world.fixture.clock.advance(secs(8));
+    world.fixture.clock.step(600_000);
+    world.report(0, &down()).await;
     assert_eq!(world.scopes(), [], "down for 8 s, not for 10 min");
-    world.pass_seeing(secs(30), &[UP, UP, UP]).await;
+    world.report_for(secs(30), &[UP, UP, UP]).await;
 
-    world.scene.clock.step(-120_000);
+    world.fixture.clock.step(-120_000);
     for agent in 0..3 {
-        world.hear(agent, &down()).await;
+        world.report(agent, &down()).await;
     }
     assert_eq!(world.status().await.0, Status::Down);
     assert_eq!(world.scopes(), [Scope::Global]);
-    world.scene.stop().await;
+    world.fixture.stop().await;
 }
 
 #[tokio::test]
@@ -224,26 +224,30 @@ async fn a_high_failure_threshold_still_gets_immediate_confirmation_checks() {
         ..MonitorDraft::default()
     };
     let mut world = World::start(draft).await;
-    world.pass_seeing(secs(60), &[UP, UP, UP]).await;
+    world.report_for(secs(60), &[UP, UP, UP]).await;
     for agent in &mut world.agents {
-        agent.asked();
+        agent.take_requests();
     }
-    world.hear(0, &down()).await;
+    world.report(0, &down()).await;
     for agent in &mut world.agents {
-        let counts: Vec<u32> = agent.asked().iter().map(|check| check.count).collect();
+        let counts: Vec<u32> = agent
+            .take_requests()
+            .iter()
+            .map(|check| check.count)
+            .collect();
         assert_eq!(counts, [12], "{}", agent.region);
     }
-    world.scene.stop().await;
+    world.fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_restart_preserves_a_status_and_its_start_time() {
     let world = World::start(MonitorDraft::default()).await;
-    world.pass_seeing(secs(60), &[UP, UP, UP]).await;
+    world.report_for(secs(60), &[UP, UP, UP]).await;
     let before = world.status().await;
     assert_eq!(before.0, Status::Up);
     let world = world.restart().await;
-    world.pass_seeing(secs(30), &[UP, UP, UP]).await;
+    world.report_for(secs(30), &[UP, UP, UP]).await;
     assert_eq!(world.status().await, before);
-    world.scene.stop().await;
+    world.fixture.stop().await;
 }

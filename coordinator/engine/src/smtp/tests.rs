@@ -6,7 +6,7 @@ fn smtp(url: &str) -> Smtp {
     Smtp::parse(&Secret::new(url), "Vigilmon <vigilmon@example.org>").unwrap()
 }
 
-fn refusal(url: &str, from: &str) -> String {
+fn parse_error(url: &str, from: &str) -> String {
     Smtp::parse(&Secret::new(url), from)
         .unwrap_err()
         .to_string()
@@ -87,17 +87,17 @@ fn invalid_smtp_settings_are_rejected_with_all_problems() {
         ("smtp://h?starttls=1", "`starttls`"),
         ("smtp://h/inbox", "`/inbox`"),
     ] {
-        let error = refusal(url, "vigilmon@example.org");
+        let error = parse_error(url, "vigilmon@example.org");
         assert!(error.starts_with("VIGILMON_SMTP_URL: "), "{url}: {error}");
         assert!(error.contains(part), "{url}: {error}");
         assert_eq!(error.matches("VIGILMON_SMTP_URL").count(), 1, "{error}");
         assert!(!error.contains("hunter"), "{url}: {error}");
     }
-    let both = refusal("smtp://u:hunter2@h?tls=maybe", "nobody");
+    let both = parse_error("smtp://u:hunter2@h?tls=maybe", "nobody");
     assert!(both.contains("VIGILMON_SMTP_FROM: `nobody`"), "{both}");
     assert!(
         both.contains("VIGILMON_SMTP_URL: ") && !both.contains("hunter2"),
         "{both}"
     );
-    assert!(refusal("smtp://h", "").contains("VIGILMON_SMTP_FROM: is not set"));
+    assert!(parse_error("smtp://h", "").contains("VIGILMON_SMTP_FROM: is not set"));
 }

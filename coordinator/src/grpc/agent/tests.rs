@@ -33,10 +33,10 @@ use super::*;
 mod results;
 mod sessions;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A coordinator that serves only the agent service.
-struct House {
+struct Fixture {
     engine: Handle,
     address: SocketAddr,
     clock: SharedClock,
@@ -60,7 +60,7 @@ fn boot(n: u8) -> BootId {
     BootId::from_bytes([n; 16])
 }
 
-impl House {
+impl Fixture {
     async fn build() -> Self {
         Self::build_on(memory::stores(Epoch::from_bytes([1; 16]))).await
     }
@@ -134,7 +134,7 @@ impl House {
         let mut client = self.client().await;
         let (out, messages) = mpsc::channel(64);
         let messages = client
-            .session(bearing(token, ReceiverStream::new(messages)))
+            .session(with_bearer_token(token, ReceiverStream::new(messages)))
             .await?;
         Ok(Agent {
             client,
@@ -169,7 +169,7 @@ impl House {
 }
 
 impl Agent {
-    async fn say(&self, message: &AgentMessage) {
+    async fn send(&self, message: &AgentMessage) {
         let wire = agent_message_to_wire(message, self.clock.now());
         self.out.send(wire).await.unwrap();
     }
@@ -186,12 +186,12 @@ impl Agent {
             waiting: Waiting::default(),
             clock: self.clock.now(),
         });
-        self.say(&hello).await;
+        self.send(&hello).await;
     }
 
     async fn results(&self, first_seq: u64, results: Vec<CheckResult>) {
         let batch = self.batch(first_seq, results);
-        self.say(&AgentMessage::Results(batch)).await;
+        self.send(&AgentMessage::Results(batch)).await;
     }
 
     fn batch(&self, first_seq: u64, results: Vec<CheckResult>) -> Batch {
@@ -223,7 +223,7 @@ impl Agent {
     }
 
     async fn try_next(&mut self) -> Result<Option<CoordinatorMessage>, Status> {
-        let next = tokio::time::timeout(PATIENCE, self.messages.message()).await;
+        let next = tokio::time::timeout(TEST_TIMEOUT, self.messages.message()).await;
         let wire = next.expect("a message comes in time")?;
         Ok(wire.map(|wire| coordinator_message_from_wire(wire).unwrap()))
     }
@@ -252,7 +252,7 @@ impl Agent {
         }
     }
 
-    async fn refusal(&mut self) -> Status {
+    async fn rejection(&mut self) -> Status {
         loop {
             match self.try_next().await {
                 Ok(Some(_)) => {}
@@ -263,7 +263,7 @@ impl Agent {
     }
 }
 
-fn bearing<T>(token: &str, message: T) -> Request<T> {
+fn with_bearer_token<T>(token: &str, message: T) -> Request<T> {
     let mut request = Request::new(message);
     let bearer = format!("Bearer {token}").parse().unwrap();
     request.metadata_mut().insert("authorization", bearer);

@@ -239,7 +239,7 @@ async fn the_url_of_a_chat_service_is_a_secret_like_any_other() {
 }
 
 #[tokio::test]
-async fn routing_explains_escalation_steps_and_unmatched_routes() {
+async fn escalation_steps_are_validated_and_keep_their_channels_in_use() {
     let fixture = Fixture::start().await;
     let mut channels = ChannelServiceClient::new(fixture.authorized());
     let mut routes = RouteServiceClient::new(fixture.authorized());

@@ -42,7 +42,7 @@ fn hook(name: &str, url: &str, secret: &str) -> v1::Channel {
     }
 }
 
-fn whole() -> v1::Configuration {
+fn full_configuration() -> v1::Configuration {
     v1::Configuration {
         regions: vec![v1::Region {
             id: "us-east".to_owned(),
@@ -103,7 +103,7 @@ async fn an_export_of_several_parts_has_every_monitor_once() {
     };
     let configuration = v1::Configuration {
         monitors: names.iter().map(long).collect(),
-        ..whole()
+        ..full_configuration()
     };
     client.apply(apply(configuration)).await.unwrap();
 
@@ -117,14 +117,18 @@ async fn an_export_of_several_parts_has_every_monitor_once() {
 async fn a_second_apply_changes_nothing() {
     let fixture = Fixture::start().await;
     let mut client = client(&fixture);
-    let first = client.apply(apply(whole())).await.unwrap().into_inner();
+    let first = client
+        .apply(apply(full_configuration()))
+        .await
+        .unwrap()
+        .into_inner();
     assert_eq!((first.steps.len(), first.unchanged), (5, 0));
     let generated = &first.secrets[0].secret;
     assert!(generated.starts_with("whsec_"), "{generated}");
 
-    let mut again = whole();
+    let mut again = full_configuration();
     again.channels = vec![hook("hook", "https://example.com/hook", generated)];
-    for configuration in [whole(), again] {
+    for configuration in [full_configuration(), again] {
         let second = client.apply(apply(configuration)).await.unwrap();
         let second = second.into_inner();
         assert_eq!((second.steps.len(), second.unchanged), (0, 5));
@@ -136,7 +140,10 @@ async fn a_second_apply_changes_nothing() {
 #[tokio::test]
 async fn an_editor_can_apply_a_configuration_that_changes_no_region() {
     let fixture = Fixture::start().await;
-    client(&fixture).apply(apply(whole())).await.unwrap();
+    client(&fixture)
+        .apply(apply(full_configuration()))
+        .await
+        .unwrap();
     let editor = NewApiToken {
         role: Role::Editor,
         ..NewApiToken::admin("edits")
@@ -149,7 +156,7 @@ async fn an_editor_can_apply_a_configuration_that_changes_no_region() {
         .unwrap();
     let mut editor = ConfigServiceClient::new(fixture.with_token(&editor));
 
-    let mut desired = whole();
+    let mut desired = full_configuration();
     desired.monitors.push(monitor("shop"));
     let applied = editor.apply(apply(desired.clone())).await.unwrap();
     assert_eq!(applied.into_inner().steps.len(), 1);
@@ -166,7 +173,7 @@ async fn an_editor_can_apply_a_configuration_that_changes_no_region() {
 async fn an_export_matches_the_stored_configuration() {
     let fixture = Fixture::start().await;
     let mut client = client(&fixture);
-    let mut configuration = whole();
+    let mut configuration = full_configuration();
     let secret = v1::HttpSpec {
         url: "https://user:hunter2@example.com/x?key=hunter3".to_owned(),
         headers: vec![v1::Header {
@@ -199,7 +206,7 @@ async fn an_export_can_be_applied_when_a_status_page_has_nothing_left() {
         monitors: vec![shows.to_owned()],
         ..v1::StatusPage::default()
     };
-    let mut configuration = whole();
+    let mut configuration = full_configuration();
     configuration.status_pages = vec![page("first", "api"), page("second", "web")];
     client.apply(apply(configuration)).await.unwrap();
     let actor = Actor::coordinator();
@@ -218,7 +225,7 @@ async fn an_export_can_be_applied_when_a_status_page_has_nothing_left() {
 async fn one_bad_monitor_of_fifty_changes_nothing() {
     let fixture = Fixture::start().await;
     let mut client = client(&fixture);
-    let mut configuration = whole();
+    let mut configuration = full_configuration();
     configuration.monitors = (0..50).map(|n| monitor(&format!("m{n}"))).collect();
     configuration.monitors[17].spec = Some(api("ftp://example.com"));
     let rejected = client.apply(apply(configuration.clone())).await;
@@ -232,15 +239,20 @@ async fn one_bad_monitor_of_fifty_changes_nothing() {
 }
 
 #[tokio::test]
-async fn one_of_two_concurrent_applies_is_rejected() {
+async fn an_apply_with_a_stale_etag_is_rejected() {
     let fixture = Fixture::start().await;
     let mut client = client(&fixture);
-    let etag = client.plan(plan(whole())).await.unwrap().into_inner().etag;
+    let etag = client
+        .plan(plan(full_configuration()))
+        .await
+        .unwrap()
+        .into_inner()
+        .etag;
     let with_etag = |name: &str| v1::ApplyRequest {
         etag: etag.clone(),
         ..apply(v1::Configuration {
             monitors: vec![monitor(name)],
-            ..whole()
+            ..full_configuration()
         })
     };
     client.apply(with_etag("api")).await.unwrap();
@@ -254,8 +266,8 @@ async fn one_of_two_concurrent_applies_is_rejected() {
 async fn a_change_is_reported_by_field_without_secrets() {
     let fixture = Fixture::start().await;
     let mut client = client(&fixture);
-    client.apply(apply(whole())).await.unwrap();
-    let mut changed = whole();
+    client.apply(apply(full_configuration())).await.unwrap();
+    let mut changed = full_configuration();
     changed.channels = vec![hook("hook", "https://example.com/hunter2", "")];
     changed.routes[0].events = vec!["opened".to_owned()];
     let spec = changed.monitors[0].spec.as_mut().unwrap();
@@ -290,7 +302,7 @@ async fn agents_receive_applied_changes_immediately() {
     let fixture = Fixture::start().await;
     let agent = fixture.agent("us-east").await;
     let mut client = client(&fixture);
-    let mut configuration = whole();
+    let mut configuration = full_configuration();
     configuration.monitors = (0..200).map(|n| monitor(&format!("m{n}"))).collect();
     client.apply(apply(configuration)).await.unwrap();
     let snapshot = fixture.engine.snapshot(agent.id).await.unwrap();
@@ -312,7 +324,7 @@ async fn only_an_admin_can_apply_a_stored_secret_to_another_host() {
     let fixture = Fixture::start().await;
     let mut admin = client(&fixture);
     let with = |url: &str, bearer: &str| {
-        let mut configuration = whole();
+        let mut configuration = full_configuration();
         let spec = configuration.monitors[1].spec.as_mut().unwrap();
         spec.kind = Some(v1::monitor_spec::Kind::Http(v1::HttpSpec {
             url: url.to_owned(),

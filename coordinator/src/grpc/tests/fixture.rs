@@ -39,7 +39,7 @@ use vigilmon_store::secret::SecretKey;
 
 use crate::grpc::{Api, Surroundings, serve};
 
-pub(super) const PATIENCE: Duration = Duration::from_secs(20);
+pub(super) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The session ID of every fake agent.
 const SESSION: SessionId = SessionId::from_bytes([2; 16]);
@@ -54,10 +54,10 @@ pub(super) struct Fixture {
 
 impl Fixture {
     pub(super) async fn start() -> Self {
-        Self::start_by(SystemClock::shared()).await
+        Self::start_with_clock(SystemClock::shared()).await
     }
 
-    pub(super) async fn start_by(clock: SharedClock) -> Self {
+    pub(super) async fn start_with_clock(clock: SharedClock) -> Self {
         let tasks = Supervisor::new(CancellationToken::new());
         let options = engine::Options {
             stores: memory::stores(Epoch::from_bytes([1; 16])),
@@ -117,11 +117,15 @@ impl Fixture {
 
     /// Connects an agent with all capabilities.
     pub(super) async fn agent(&self, region: &str) -> FakeAgent {
-        self.agent_that_can(region, CAPABILITIES).await
+        self.agent_with_capabilities(region, CAPABILITIES).await
     }
 
     /// Connects an agent with only the given capabilities.
-    pub(super) async fn agent_that_can(&self, region: &str, capabilities: &[&str]) -> FakeAgent {
+    pub(super) async fn agent_with_capabilities(
+        &self,
+        region: &str,
+        capabilities: &[&str],
+    ) -> FakeAgent {
         let region = Region::parse(region).unwrap();
         let actor = Actor::coordinator();
         let created = self
@@ -152,7 +156,7 @@ impl Fixture {
     pub(super) async fn stop(self) {
         drop(self.channel);
         assert!(
-            self.tasks.shut_down(PATIENCE).await,
+            self.tasks.shut_down(TEST_TIMEOUT).await,
             "everything ends when told to"
         );
     }
@@ -167,14 +171,14 @@ pub(super) struct FakeAgent {
 
 impl FakeAgent {
     /// Ends the agent's session.
-    pub(super) async fn leave(&self) {
+    pub(super) async fn disconnect(&self) {
         self.engine.disconnect(self.id, SESSION).await;
     }
 
     /// Waits for the next on-demand check request.
-    pub(super) async fn asked(&mut self) -> CheckNow {
+    pub(super) async fn next_check_request(&mut self) -> CheckNow {
         loop {
-            let next = tokio::time::timeout(PATIENCE, self.inbox.recv()).await;
+            let next = tokio::time::timeout(TEST_TIMEOUT, self.inbox.recv()).await;
             match next.expect("the engine asks in time") {
                 Some(ToAgent::CheckNow(request)) => return request,
                 Some(_) => {}

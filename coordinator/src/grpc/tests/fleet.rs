@@ -139,7 +139,7 @@ async fn reported_lateness_is_the_maximum_of_connected_agents() {
         line.map(str::to_owned)
     };
     assert_eq!(shown().await.as_deref(), Some("3.0"));
-    east.leave().await;
+    east.disconnect().await;
     assert!(fixture.engine.answers().await);
     assert_eq!(shown().await.as_deref(), Some("1.0"));
     fixture.stop().await;
@@ -149,7 +149,7 @@ async fn reported_lateness_is_the_maximum_of_connected_agents() {
 async fn doctor_warns_before_and_after_an_agent_token_expires() {
     const DAY: Duration = Duration::from_hours(24);
     let clock = FastClock::start();
-    let fixture = Fixture::start_by(clock.clone()).await;
+    let fixture = Fixture::start_with_clock(clock.clone()).await;
     let _permanent = fixture.agent("us-east").await;
     let region = Region::parse("eu-west").unwrap();
     let create = async || {

@@ -14,17 +14,17 @@ use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 use vigilmon_proto::v1::result_service_client::ResultServiceClient;
 use vigilmon_store::HistoryRecord;
 
-use super::fixture::{FakeAgent, Fixture, PATIENCE, down};
+use super::fixture::{FakeAgent, Fixture, TEST_TIMEOUT, down};
 use super::{api, create};
 
 /// Creates a monitor that is down in its only region. Returns the agent, the monitor and the ID of
 /// the open incident.
-async fn an_outage(fixture: &Fixture) -> (FakeAgent, std::sync::Arc<Monitor>, String) {
-    an_outage_of(fixture, api("https://example.com")).await
+async fn start_outage(fixture: &Fixture) -> (FakeAgent, std::sync::Arc<Monitor>, String) {
+    start_outage_with(fixture, api("https://example.com")).await
 }
 
 /// Like `start_outage`, with a custom monitor spec.
-async fn an_outage_of(
+async fn start_outage_with(
     fixture: &Fixture,
     spec: v1::MonitorSpec,
 ) -> (FakeAgent, std::sync::Arc<Monitor>, String) {
@@ -44,7 +44,7 @@ async fn an_outage_of(
         open_only: true,
         ..Default::default()
     };
-    let found = tokio::time::timeout(PATIENCE, async {
+    let found = tokio::time::timeout(TEST_TIMEOUT, async {
         loop {
             let list = incidents
                 .list_incidents(open.clone())
@@ -64,13 +64,13 @@ async fn an_outage_of(
 #[tokio::test]
 async fn the_evidence_includes_the_capability_that_a_region_lacked() {
     let fixture = Fixture::start().await;
-    let _old = fixture.agent_that_can("eu-west", &["http"]).await;
+    let _old = fixture.agent_with_capabilities("eu-west", &["http"]).await;
     let mut spec = api("https://example.com");
     spec.quorum = "any".to_owned();
     if let Some(v1::monitor_spec::Kind::Http(http)) = &mut spec.kind {
         http.connect_to = "1.1.1.1:8443".to_owned();
     }
-    let (_agent, _, id) = an_outage_of(&fixture, spec).await;
+    let (_agent, _, id) = start_outage_with(&fixture, spec).await;
     let because = async || {
         let explain = v1::ExplainIncidentRequest {
             r#ref: id.clone(),
@@ -97,7 +97,7 @@ async fn the_evidence_includes_the_capability_that_a_region_lacked() {
 #[tokio::test]
 async fn an_incident_is_shown_explained_acknowledged_and_resolved() {
     let fixture = Fixture::start().await;
-    let (_agent, monitor, id) = an_outage(&fixture).await;
+    let (_agent, monitor, id) = start_outage(&fixture).await;
     let mut incidents = IncidentServiceClient::new(fixture.authorized());
     let about = v1::ListIncidentsRequest {
         monitor: "api".to_owned(),
@@ -168,7 +168,7 @@ async fn an_incident_is_shown_explained_acknowledged_and_resolved() {
 #[tokio::test]
 async fn an_archived_incident_is_found_by_id_prefix() {
     let fixture = Fixture::start().await;
-    let (_agent, _, id) = an_outage(&fixture).await;
+    let (_agent, _, id) = start_outage(&fixture).await;
     let recent = fixture.engine.incident(id.parse().unwrap()).unwrap();
     let old = |bytes: [u8; 16]| {
         let mut old = Incident::clone(&recent);
@@ -203,7 +203,7 @@ async fn an_archived_incident_is_found_by_id_prefix() {
 #[tokio::test]
 async fn pages_interleave_the_incidents_of_the_state_and_the_history() {
     let fixture = Fixture::start().await;
-    let (_agent, _, id) = an_outage(&fixture).await;
+    let (_agent, _, id) = start_outage(&fixture).await;
     let newest = fixture.engine.incident(id.parse().unwrap()).unwrap();
     let (state, history) = (
         &fixture.engine.project.incidents,
@@ -260,7 +260,7 @@ async fn pages_interleave_the_incidents_of_the_state_and_the_history() {
 #[tokio::test]
 async fn results_are_listed_newest_first_each_once() {
     let fixture = Fixture::start().await;
-    let (_agent, _, _) = an_outage(&fixture).await;
+    let (_agent, _, _) = start_outage(&fixture).await;
     let mut results = ResultServiceClient::new(fixture.authorized());
     let mut outcomes = Vec::new();
     let mut page_token = String::new();
@@ -289,7 +289,7 @@ async fn results_are_listed_newest_first_each_once() {
 #[tokio::test]
 async fn response_times_are_those_of_successful_checks() {
     let fixture = Fixture::start().await;
-    let (_agent, _, _) = an_outage(&fixture).await;
+    let (_agent, _, _) = start_outage(&fixture).await;
     let mut results = ResultServiceClient::new(fixture.authorized());
     let request = v1::GetResponseTimesRequest {
         monitor: "api".to_owned(),

@@ -29,7 +29,7 @@ async fn a_region_exports_every_agent_state_from_its_creation() {
 
     let agent = fixture.agent("eu").await;
     assert_eq!(agents(&fixture).await, [1, 0, 0]);
-    agent.leave().await;
+    agent.disconnect().await;
     assert_eq!(agents(&fixture).await, [0, 1, 0]);
 
     let r#ref = agent.id.to_string();

@@ -265,7 +265,7 @@ async fn an_on_demand_check_returns_one_result_per_region() {
         ("eu-west", v1::Outcome::Inconclusive)
     );
     assert_eq!(first.reason.unwrap().code, "region_lost");
-    let check_request = agent.asked().await;
+    let check_request = agent.next_check_request().await;
     assert!(check_request.answer, "it makes no vote");
     let now = fixture.engine.clock().now();
     let seen = agent.result(
@@ -292,7 +292,7 @@ async fn checking_a_backend_by_address_requires_a_capable_agent() {
     if let Some(v1::monitor_spec::Kind::Http(http)) = &mut spec.kind {
         http.connect_to = "1.1.1.1:8443".to_owned();
     }
-    Box::pin(only_newer_agents_are_asked(spec)).await;
+    Box::pin(assert_requires_capable_agent(spec)).await;
 }
 
 #[tokio::test]
@@ -305,16 +305,16 @@ async fn a_newer_check_type_runs_on_agents_that_advertise_it() {
         kind: Some(v1::check_kind::Kind::Tcp(tcp)),
         ..Default::default()
     };
-    Box::pin(only_newer_agents_are_asked(v1::MonitorSpec {
+    Box::pin(assert_requires_capable_agent(v1::MonitorSpec {
         kind: Some(v1::monitor_spec::Kind::Check(check)),
         ..Default::default()
     }))
     .await;
 }
 
-async fn only_newer_agents_are_asked(spec: v1::MonitorSpec) {
+async fn assert_requires_capable_agent(spec: v1::MonitorSpec) {
     let fixture = Fixture::start().await;
-    let old = fixture.agent_that_can("eu-west", &["http"]).await;
+    let old = fixture.agent_with_capabilities("eu-west", &["http"]).await;
     let new = fixture.agent("us-east").await;
     let mut monitors = MonitorServiceClient::new(fixture.authorized());
     let request = v1::CreateMonitorRequest {
@@ -461,7 +461,7 @@ async fn a_monitor_of_an_untrusted_project_goes_only_to_agents_that_restrict_it(
     use vigilmon_common::project::{Project, ProjectName};
 
     let fixture = Fixture::start().await;
-    let old = fixture.agent_that_can("eu-west", &["http"]).await;
+    let old = fixture.agent_with_capabilities("eu-west", &["http"]).await;
     let new = fixture.agent("us-east").await;
     let project = Project {
         id: ProjectId::from_bytes([7; 16]),

@@ -46,7 +46,7 @@ async fn add_heartbeat(fixture: &Fixture, name: &str, team_name: &str) {
 }
 
 /// Sorted by name: `Z`, `a`, `b-job`, `c`, `d`, `e-job`, `f-job`, `öl`, `支付`.
-async fn scene() -> Fixture {
+async fn populated_fixture() -> Fixture {
     let fixture = Fixture::start().await;
     let _agent = fixture.agent("us-east").await;
     for name in ["支付", "a", "öl", "d"] {
@@ -83,7 +83,7 @@ async fn monitors(
 
 #[tokio::test]
 async fn a_page_starts_after_its_token_and_skips_only_matching_monitors() {
-    let scene = scene().await;
+    let scene = populated_fixture().await;
     for (labels, token, skip, names, total) in [
         (HashMap::new(), "", 0, "Z a", 6),
         (HashMap::new(), "n:d", 0, "öl 支付", 6),
@@ -105,7 +105,7 @@ async fn a_page_starts_after_its_token_and_skips_only_matching_monitors() {
 
 #[tokio::test]
 async fn the_total_of_a_filtered_list_follows_changes_between_pages() {
-    let scene = scene().await;
+    let scene = populated_fixture().await;
     let web = async |token| monitors(&scene, team("web"), token, 0).await;
     assert_eq!(web("").await, ("a d".to_owned(), 4));
 
@@ -120,7 +120,7 @@ async fn the_total_of_a_filtered_list_follows_changes_between_pages() {
 
 #[tokio::test]
 async fn pages_of_one_filter_share_one_scan_of_the_labels() {
-    let scene = scene().await;
+    let scene = populated_fixture().await;
     let labeled = || scene.engine.directory().read().labeled(&team("web"));
     let first = labeled();
     monitors(&scene, team("web"), "n:a", 0).await;
@@ -131,7 +131,7 @@ async fn pages_of_one_filter_share_one_scan_of_the_labels() {
 
 #[tokio::test]
 async fn heartbeats_are_paged_and_counted_without_the_monitors() {
-    let scene = scene().await;
+    let scene = populated_fixture().await;
     let list = async |labels, statuses: &[v1::HeartbeatStatus], token: &str| {
         let request = v1::ListHeartbeatsRequest {
             page_size: 1,
@@ -163,7 +163,7 @@ async fn heartbeats_are_paged_and_counted_without_the_monitors() {
 
 #[tokio::test]
 async fn an_uptime_report_merges_monitors_and_heartbeats_at_every_page_size() {
-    let scene = scene().await;
+    let scene = populated_fixture().await;
     let mut client = ResultServiceClient::new(scene.authorized());
     for page_size in 1..=10 {
         let (mut names, mut page_token) = (Vec::new(), String::new());

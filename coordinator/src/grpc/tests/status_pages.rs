@@ -21,7 +21,7 @@ fn page(name: &str, monitors: &[&str]) -> v1::StatusPage {
     }
 }
 
-fn creation(page: v1::StatusPage) -> v1::CreateStatusPageRequest {
+fn create_request(page: v1::StatusPage) -> v1::CreateStatusPageRequest {
     v1::CreateStatusPageRequest {
         status_page: Some(page),
         ..Default::default()
@@ -29,7 +29,7 @@ fn creation(page: v1::StatusPage) -> v1::CreateStatusPageRequest {
 }
 
 /// An update request for the page `acme`.
-fn change(page: v1::StatusPage, paths: &[&str]) -> v1::UpdateStatusPageRequest {
+fn update_request(page: v1::StatusPage, paths: &[&str]) -> v1::UpdateStatusPageRequest {
     v1::UpdateStatusPageRequest {
         r#ref: "acme".to_owned(),
         status_page: Some(page),
@@ -40,7 +40,7 @@ fn change(page: v1::StatusPage, paths: &[&str]) -> v1::UpdateStatusPageRequest {
     }
 }
 
-fn wanted(name: &str) -> v1::GetStatusPageRequest {
+fn get_request(name: &str) -> v1::GetStatusPageRequest {
     v1::GetStatusPageRequest {
         r#ref: name.to_owned(),
         ..Default::default()
@@ -67,7 +67,7 @@ fn fields(rejected: &Status) -> Vec<String> {
 }
 
 /// Creates the monitors `api` and `shop`, and the heartbeat `nightly`.
-async fn watch(fixture: &Fixture) {
+async fn add_monitors(fixture: &Fixture) {
     let _agent = fixture.agent("us-east").await;
     let mut monitors = MonitorServiceClient::new(fixture.authorized());
     for name in ["api", "shop"] {
@@ -97,11 +97,11 @@ async fn watch(fixture: &Fixture) {
 #[tokio::test]
 async fn a_page_follows_its_monitors_and_keeps_their_public_names() {
     let fixture = Fixture::start().await;
-    watch(&fixture).await;
+    add_monitors(&fixture).await;
     let mut pages = StatusPageServiceClient::new(fixture.authorized());
     let typed = ["Core/api=Public\u{a0}API", " shop", "nightly"];
     let shown = ["Core/api=Public API", "shop", "nightly"];
-    let created = pages.create_status_page(creation(page("acme", &typed)));
+    let created = pages.create_status_page(create_request(page("acme", &typed)));
     let created = created.await.unwrap().into_inner();
     assert_eq!(created.url, "http://127.0.0.1:8440/status/acme");
     assert_eq!(created.monitors, shown);
@@ -130,10 +130,10 @@ async fn a_page_follows_its_monitors_and_keeps_their_public_names() {
         ..Default::default()
     };
     heartbeats.delete_heartbeat(remove).await.unwrap();
-    let now = pages.get_status_page(wanted("acme")).await.unwrap();
+    let now = pages.get_status_page(get_request("acme")).await.unwrap();
     assert_eq!(now.into_inner().monitors, ["shop-2=shop"]);
     // The remaining entries can be saved exactly as they were returned.
-    let saved = pages.update_status_page(change(page("", &["shop-2=shop"]), &["monitors"]));
+    let saved = pages.update_status_page(update_request(page("", &["shop-2=shop"]), &["monitors"]));
     assert_eq!(saved.await.unwrap().into_inner().monitors, ["shop-2=shop"]);
     fixture.stop().await;
 }
@@ -141,7 +141,7 @@ async fn a_page_follows_its_monitors_and_keeps_their_public_names() {
 #[tokio::test]
 async fn an_update_respects_its_field_mask_and_etag() {
     let fixture = Fixture::start().await;
-    watch(&fixture).await;
+    add_monitors(&fixture).await;
     let mut pages = StatusPageServiceClient::new(fixture.authorized());
     let first = v1::StatusPage {
         accent: "#1F5F8B".to_owned(),
@@ -149,7 +149,10 @@ async fn an_update_respects_its_field_mask_and_etag() {
         language: v1::Language::De.into(),
         ..page("acme", &["api"])
     };
-    let created = pages.create_status_page(creation(first)).await.unwrap();
+    let created = pages
+        .create_status_page(create_request(first))
+        .await
+        .unwrap();
     let created = created.into_inner();
     assert_eq!(created.accent, "#1f5f8b");
     assert_eq!(created.url, "http://status.example.com:8440/");
@@ -159,7 +162,7 @@ async fn an_update_respects_its_field_mask_and_etag() {
         etag: created.etag.clone(),
         ..Default::default()
     };
-    let saved = pages.update_status_page(change(titled.clone(), &["title"]));
+    let saved = pages.update_status_page(update_request(titled.clone(), &["title"]));
     let saved = saved.await.unwrap().into_inner();
     let expected = v1::StatusPage {
         title: "Acme Inc.".to_owned(),
@@ -168,7 +171,9 @@ async fn an_update_respects_its_field_mask_and_etag() {
     };
     assert_eq!(saved, expected);
     assert_ne!(saved.etag, created.etag);
-    let stale = pages.update_status_page(change(titled, &["title"])).await;
+    let stale = pages
+        .update_status_page(update_request(titled, &["title"]))
+        .await;
     assert_eq!(stale.unwrap_err().code(), Code::Aborted);
     let stale = v1::DeleteStatusPageRequest {
         r#ref: "acme".to_owned(),
@@ -177,11 +182,11 @@ async fn an_update_respects_its_field_mask_and_etag() {
     };
     let stale = pages.delete_status_page(stale).await;
     assert_eq!(stale.unwrap_err().code(), Code::Aborted);
-    let unknown = pages.update_status_page(change(page("", &[]), &["colour"]));
+    let unknown = pages.update_status_page(update_request(page("", &[]), &["colour"]));
     assert_eq!(fields(&unknown.await.unwrap_err()), ["update_mask"]);
 
     // Without a mask the page is replaced, but an empty name keeps the current one.
-    let replaced = pages.update_status_page(change(page("", &["shop"]), &[]));
+    let replaced = pages.update_status_page(update_request(page("", &["shop"]), &[]));
     let replaced = replaced.await.unwrap().into_inner();
     assert_eq!(
         (replaced.name.as_str(), replaced.accent.as_str()),
@@ -194,7 +199,7 @@ async fn an_update_respects_its_field_mask_and_etag() {
 #[tokio::test]
 async fn a_client_that_does_not_know_the_newer_settings_keeps_them() {
     let fixture = Fixture::start().await;
-    watch(&fixture).await;
+    add_monitors(&fixture).await;
     let mut pages = StatusPageServiceClient::new(fixture.authorized());
     let settings = |page: v1::StatusPage| {
         (
@@ -209,14 +214,17 @@ async fn a_client_that_does_not_know_the_newer_settings_keeps_them() {
         notify_after: Some(prost_types::Duration::default()),
         ..page("acme", &["api"])
     };
-    pages.create_status_page(creation(private)).await.unwrap();
+    pages
+        .create_status_page(create_request(private))
+        .await
+        .unwrap();
 
-    let replaced = pages.update_status_page(change(page("", &["shop"]), &[]));
+    let replaced = pages.update_status_page(update_request(page("", &["shop"]), &[]));
     let kept = (Some("…".to_owned()), Some(true), Some(0));
     assert_eq!(settings(replaced.await.unwrap().into_inner()), kept);
 
     let mask = ["password", "subscriptions", "notify_after"];
-    let reset = pages.update_status_page(change(page("", &[]), &mask));
+    let reset = pages.update_status_page(update_request(page("", &[]), &mask));
     let defaults = (Some(String::new()), Some(false), Some(300));
     assert_eq!(settings(reset.await.unwrap().into_inner()), defaults);
     fixture.stop().await;
@@ -225,7 +233,7 @@ async fn a_client_that_does_not_know_the_newer_settings_keeps_them() {
 #[tokio::test]
 async fn all_problems_of_a_page_are_reported_together() {
     let fixture = Fixture::start().await;
-    watch(&fixture).await;
+    add_monitors(&fixture).await;
     let mut pages = StatusPageServiceClient::new(fixture.authorized());
     let invalid = v1::StatusPage {
         title: String::new(),
@@ -235,7 +243,7 @@ async fn all_problems_of_a_page_are_reported_together() {
         ..page("Acme Inc.", &["api", "ghost", "shop=api"])
     };
     let rejected = pages
-        .create_status_page(creation(invalid))
+        .create_status_page(create_request(invalid))
         .await
         .unwrap_err();
     assert_eq!(rejected.code(), Code::InvalidArgument);
@@ -243,7 +251,7 @@ async fn all_problems_of_a_page_are_reported_together() {
         "name", "title", "monitors", "monitors", "logo", "accent", "host",
     ];
     assert_eq!(fields(&rejected), named, "{rejected}");
-    let ghost = pages.create_status_page(creation(page("acme", &["api", "ghost"])));
+    let ghost = pages.create_status_page(create_request(page("acme", &["api", "ghost"])));
     let ghost = ghost.await.unwrap_err();
     assert_eq!(ghost.code(), Code::FailedPrecondition);
     assert!(ghost.message().contains("`ghost`"), "{ghost}");
@@ -252,11 +260,17 @@ async fn all_problems_of_a_page_are_reported_together() {
         host: "status.example.com".to_owned(),
         ..page(name, &["api"])
     };
-    let created = pages.create_status_page(creation(with_host("acme"))).await;
+    let created = pages
+        .create_status_page(create_request(with_host("acme")))
+        .await;
     created.unwrap();
-    let taken = pages.create_status_page(creation(with_host("acme"))).await;
+    let taken = pages
+        .create_status_page(create_request(with_host("acme")))
+        .await;
     assert_eq!(taken.unwrap_err().code(), Code::AlreadyExists);
-    let taken = pages.create_status_page(creation(with_host("other"))).await;
+    let taken = pages
+        .create_status_page(create_request(with_host("other")))
+        .await;
     assert_eq!(fields(&taken.unwrap_err()), ["host"]);
     fixture.stop().await;
 }
@@ -264,11 +278,11 @@ async fn all_problems_of_a_page_are_reported_together() {
 #[tokio::test]
 async fn posts_are_numbered_and_can_be_deleted() {
     let fixture = Fixture::start().await;
-    watch(&fixture).await;
+    add_monitors(&fixture).await;
     let mut pages = StatusPageServiceClient::new(fixture.authorized());
     let none = pages.create_post(post(v1::PostStatus::Resolved, "x")).await;
     assert_eq!(none.unwrap_err().code(), Code::NotFound);
-    let created = pages.create_status_page(creation(page("acme", &["api"])));
+    let created = pages.create_status_page(create_request(page("acme", &["api"])));
     let etag = created.await.unwrap().into_inner().etag;
     for (status, text, field) in [
         (v1::PostStatus::Unspecified, "x", "status"),
@@ -292,7 +306,7 @@ async fn posts_are_numbered_and_can_be_deleted() {
     pages.delete_post(mistaken.clone()).await.unwrap();
     let again = pages.delete_post(mistaken).await.unwrap_err();
     assert_eq!(again.code(), Code::NotFound);
-    let now = pages.get_status_page(wanted("acme")).await.unwrap();
+    let now = pages.get_status_page(get_request("acme")).await.unwrap();
     let now = now.into_inner();
     let posts: Vec<_> = now
         .posts
@@ -308,9 +322,9 @@ async fn posts_are_numbered_and_can_be_deleted() {
         ..Default::default()
     };
     pages.delete_status_page(remove).await.unwrap();
-    let recreated = pages.create_status_page(creation(page("acme", &["api"])));
+    let recreated = pages.create_status_page(create_request(page("acme", &["api"])));
     recreated.await.unwrap();
-    let recreated = pages.get_status_page(wanted("acme")).await.unwrap();
+    let recreated = pages.get_status_page(get_request("acme")).await.unwrap();
     assert_eq!(recreated.into_inner().posts, [], "they went with the page");
     fixture.stop().await;
 }
@@ -318,7 +332,7 @@ async fn posts_are_numbered_and_can_be_deleted() {
 #[tokio::test]
 async fn viewers_read_pages_and_editors_change_them() {
     let fixture = Fixture::start().await;
-    watch(&fixture).await;
+    add_monitors(&fixture).await;
     let mut tokens = Vec::new();
     for role in [Role::Viewer, Role::Editor] {
         let token = NewApiToken {
@@ -330,11 +344,11 @@ async fn viewers_read_pages_and_editors_change_them() {
     }
     let mut viewer = StatusPageServiceClient::new(fixture.with_token(&tokens[0]));
     let mut editor = StatusPageServiceClient::new(fixture.with_token(&tokens[1]));
-    let created = editor.create_status_page(creation(page("acme", &["api"])));
+    let created = editor.create_status_page(create_request(page("acme", &["api"])));
     created.await.unwrap();
     let list = viewer.list_status_pages(v1::ListStatusPagesRequest::default());
     assert_eq!(list.await.unwrap().into_inner().status_pages.len(), 1);
-    viewer.get_status_page(wanted("acme")).await.unwrap();
+    viewer.get_status_page(get_request("acme")).await.unwrap();
 
     let remove = v1::DeleteStatusPageRequest {
         r#ref: "acme".to_owned(),
@@ -348,11 +362,11 @@ async fn viewers_read_pages_and_editors_change_them() {
     let post_request = post(v1::PostStatus::Resolved, "x");
     let rejected = [
         viewer
-            .create_status_page(creation(page("b", &["api"])))
+            .create_status_page(create_request(page("b", &["api"])))
             .await
             .err(),
         viewer
-            .update_status_page(change(page("b", &["api"]), &[]))
+            .update_status_page(update_request(page("b", &["api"]), &[]))
             .await
             .err(),
         viewer.delete_status_page(remove.clone()).await.err(),

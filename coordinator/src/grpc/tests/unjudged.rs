@@ -10,14 +10,14 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::admin_service_client::AdminServiceClient;
 use vigilmon_proto::v1::monitor_service_client::MonitorServiceClient;
 
-use super::fixture::{FakeAgent, Fixture, PATIENCE};
+use super::fixture::{FakeAgent, Fixture, TEST_TIMEOUT};
 use super::{api, create, get};
 use crate::fast_clock::FastClock;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
 /// Adds a monitor that is checked once an hour, so that its votes outlast a test.
-async fn watch(fixture: &Fixture, name: &str, regions: &[&str]) {
+async fn add_monitor(fixture: &Fixture, name: &str, regions: &[&str]) {
     let mut spec = api("https://example.com");
     spec.regions = regions.iter().map(|&region| region.to_owned()).collect();
     spec.interval = Some(Duration::from_secs(3600).try_into().unwrap());
@@ -39,7 +39,7 @@ fn no_resolver() -> Outcome {
 
 /// Advances the clock a minute at a time until the predicate holds for the open system incident
 /// with this code (`None` if there is none).
-async fn system(
+async fn wait_for_system_incident(
     fixture: &Fixture,
     clock: &FastClock,
     code: ReasonCode,
@@ -58,7 +58,7 @@ async fn system(
             tokio::time::sleep(Duration::from_millis(600)).await;
         }
     };
-    let found = tokio::time::timeout(PATIENCE, found).await;
+    let found = tokio::time::timeout(TEST_TIMEOUT, found).await;
     found.expect("the incident is as wanted in time")
 }
 
@@ -79,10 +79,10 @@ async fn region_reason(fixture: &Fixture, name: &str) -> v1::Reason {
 #[tokio::test]
 async fn unevaluated_monitors_share_one_incident_until_all_have_a_verdict() {
     let clock = FastClock::start();
-    let fixture = Fixture::start_by(clock.clone()).await;
+    let fixture = Fixture::start_with_clock(clock.clone()).await;
     let agent = fixture.agent("us-east").await;
     for name in ["api", "cam", "web"] {
-        watch(&fixture, name, &["us-east"]).await;
+        add_monitor(&fixture, name, &["us-east"]).await;
     }
     report(&fixture, &agent, "web", Outcome::Up).await;
     report(&fixture, &agent, "api", no_resolver()).await;
@@ -99,7 +99,7 @@ async fn unevaluated_monitors_share_one_incident_until_all_have_a_verdict() {
     assert_eq!(reason.text, "10.0.0.7 is a private address");
 
     let code = ReasonCode::MonitorsUnjudged;
-    let open = system(&fixture, &clock, code, |open| open.is_some()).await;
+    let open = wait_for_system_incident(&fixture, &clock, code, |open| open.is_some()).await;
     let open = open.unwrap();
     assert!(open.decided_at.since(open.started_at) >= MINUTE * 5);
     assert_eq!(affected(&open), ["api", "cam"]);
@@ -116,34 +116,34 @@ async fn unevaluated_monitors_share_one_incident_until_all_have_a_verdict() {
     assert_eq!(about, [("monitors", v1::FindingLevel::Fail)]);
 
     report(&fixture, &agent, "api", Outcome::Up).await;
-    let left = system(&fixture, &clock, code, |open| {
+    let left = wait_for_system_incident(&fixture, &clock, code, |open| {
         open.is_some_and(|open| affected(open) == ["cam"])
     });
     let left = left.await.unwrap();
     assert_eq!((left.id, left.seq()), (open.id, 1), "no message of its own");
     fixture.engine.agent_said(agent.id, None, Some(Vec::new()));
     report(&fixture, &agent, "cam", Outcome::Up).await;
-    system(&fixture, &clock, code, |open| open.is_none()).await;
+    wait_for_system_incident(&fixture, &clock, code, |open| open.is_none()).await;
     fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_lost_region_counts_only_the_monitors_that_lost_their_verdict_by_it() {
     let clock = FastClock::start();
-    let fixture = Fixture::start_by(clock.clone()).await;
+    let fixture = Fixture::start_with_clock(clock.clone()).await;
     let (east, west) = (
         fixture.agent("us-east").await,
         fixture.agent("eu-west").await,
     );
     for name in ["site", "blind"] {
-        watch(&fixture, name, &["us-east", "eu-west"]).await;
+        add_monitor(&fixture, name, &["us-east", "eu-west"]).await;
         report(&fixture, &east, name, Outcome::Up).await;
     }
     report(&fixture, &west, "site", Outcome::Up).await;
     report(&fixture, &west, "blind", no_resolver()).await;
     clock.skip(MINUTE * 2);
-    east.leave().await;
-    let lost = system(&fixture, &clock, ReasonCode::RegionLost, |open| {
+    east.disconnect().await;
+    let lost = wait_for_system_incident(&fixture, &clock, ReasonCode::RegionLost, |open| {
         open.is_some()
     })
     .await;

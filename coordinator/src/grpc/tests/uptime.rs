@@ -14,7 +14,7 @@ use super::fixture::Fixture;
 use super::{api, create, get};
 
 /// Fetches all pages of a report. `since` and `until` are in days before now.
-async fn ask(
+async fn fetch_uptime(
     fixture: &Fixture,
     refs: &[&str],
     (since, until): (Option<i64>, Option<i64>),
@@ -42,7 +42,7 @@ async fn ask(
     }
 }
 
-async fn scene() -> Fixture {
+async fn populated_fixture() -> Fixture {
     let fixture = Fixture::start().await;
     let _agent = fixture.agent("us-east").await;
     let mut monitors = MonitorServiceClient::new(fixture.authorized());
@@ -71,9 +71,9 @@ async fn scene() -> Fixture {
 
 #[tokio::test]
 async fn a_report_has_the_requested_monitors_or_all_sorted_by_name() {
-    let scene = scene().await;
+    let scene = populated_fixture().await;
     let names = async |refs: &[&str]| -> Vec<String> {
-        let found = ask(&scene, refs, (None, None)).await.unwrap();
+        let found = fetch_uptime(&scene, refs, (None, None)).await.unwrap();
         found.into_iter().map(|one| one.name).collect()
     };
     assert_eq!(names(&[]).await, ["backup", "shop"]);
@@ -81,14 +81,16 @@ async fn a_report_has_the_requested_monitors_or_all_sorted_by_name() {
     let id = scene.engine.monitor("shop").unwrap().id.to_string();
     assert_eq!(names(&["shop", "backup", &id]).await, ["backup", "shop"]);
 
-    let rejected = ask(&scene, &["shp", "shop", "bckup"], (None, None)).await;
+    let rejected = fetch_uptime(&scene, &["shp", "shop", "bckup"], (None, None)).await;
     let rejected = rejected.unwrap_err();
     assert_eq!(rejected.code(), Code::NotFound);
     let expected = "no monitor or heartbeat is named `shp` or `bckup`";
     assert_eq!(rejected.message(), expected);
 
     // The job has never pinged, so it has no uptime.
-    let backup = ask(&scene, &["backup"], (None, None)).await.unwrap();
+    let backup = fetch_uptime(&scene, &["backup"], (None, None))
+        .await
+        .unwrap();
     assert_eq!((backup[0].uptime_percent, backup[0].outages), (None, 0));
     let mut monitors = MonitorServiceClient::new(scene.authorized());
     let shop = monitors.get_monitor(get("shop")).await.unwrap();
@@ -99,9 +101,9 @@ async fn a_report_has_the_requested_monitors_or_all_sorted_by_name() {
 
 #[tokio::test]
 async fn an_invalid_period_is_rejected_with_a_remedy() {
-    let scene = scene().await;
+    let scene = populated_fixture().await;
     let refused = async |since, until| {
-        let refused = ask(&scene, &[], (since, until)).await.unwrap_err();
+        let refused = fetch_uptime(&scene, &[], (since, until)).await.unwrap_err();
         assert_eq!(refused.code(), Code::InvalidArgument);
         let details = refused.get_error_details();
         let field = details.bad_request().unwrap().field_violations[0].clone();
@@ -120,12 +122,14 @@ async fn an_invalid_period_is_rejected_with_a_remedy() {
     assert!(reversed.contains("specify an earlier start"), "{reversed}");
 
     // The end may be in the future. Without a start, the period is the month before the end.
-    let year = ask(&scene, &["shop"], (Some(300), Some(-60)))
+    let year = fetch_uptime(&scene, &["shop"], (Some(300), Some(-60)))
         .await
         .unwrap();
     let now = scene.engine.clock().now();
     let until = vigilmon_proto::convert::time(&year[0].until.unwrap());
     assert!(until <= now && now.since(until) < Duration::from_mins(1));
-    ask(&scene, &["shop"], (None, Some(100))).await.unwrap();
+    fetch_uptime(&scene, &["shop"], (None, Some(100)))
+        .await
+        .unwrap();
     scene.stop().await;
 }

@@ -142,7 +142,7 @@ mod tests {
     const TOKEN: &str = "abcdefghijklmnopqrstuv";
 
     #[track_caller]
-    fn ending(path: &str) -> Suffix {
+    fn parsed_suffix(path: &str) -> Suffix {
         let call = PingPath::parse(path).unwrap();
         assert_eq!(call.heartbeat, HeartbeatRef::Token(TOKEN.into()), "{path}");
         call.suffix
@@ -160,7 +160,7 @@ mod tests {
         for before in ["/ping", "/api/heartbeat", "/api/heartbeats", "/api/push"] {
             for after in ["", "/"] {
                 assert!(is_served(before), "below the path of a public URL too");
-                let read = |part: &str| ending(&format!("{before}/{TOKEN}{part}{after}"));
+                let read = |part: &str| parsed_suffix(&format!("{before}/{TOKEN}{part}{after}"));
                 assert_eq!(read(""), Suffix::Absent);
                 assert_eq!(read("/start"), Suffix::Signal(Signal::Start));
                 assert_eq!(read("/fail"), Suffix::Signal(Signal::Fail));
@@ -200,7 +200,7 @@ mod tests {
             "//api//heartbeat//TOKEN/%20",
         ] {
             assert_eq!(
-                ending(&path.replace("TOKEN", TOKEN)),
+                parsed_suffix(&path.replace("TOKEN", TOKEN)),
                 Suffix::Absent,
                 "{path}"
             );
@@ -211,7 +211,11 @@ mod tests {
             "/ping/TOKEN/start//",
         ] {
             let start = Suffix::Signal(Signal::Start);
-            assert_eq!(ending(&path.replace("TOKEN", TOKEN)), start, "{path}");
+            assert_eq!(
+                parsed_suffix(&path.replace("TOKEN", TOKEN)),
+                start,
+                "{path}"
+            );
         }
         for path in [
             "/ping/s/pk_1/st%C3%B6rung",
@@ -262,7 +266,7 @@ mod tests {
         }
         for part in ["/done", "/256", "/start/start", "/-1"] {
             assert_eq!(
-                ending(&format!("/ping/{TOKEN}{part}")),
+                parsed_suffix(&format!("/ping/{TOKEN}{part}")),
                 Suffix::Malformed,
                 "{part}"
             );

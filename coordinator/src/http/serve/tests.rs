@@ -19,20 +19,21 @@ use crate::http::routes::without_base;
 const LARGE: usize = 64 << 20;
 const GET: &[u8] = b"GET / HTTP/1.1\r\nhost: x\r\n\r\n";
 /// The HTTP/2 client preface with an empty SETTINGS frame.
-const TWO: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
+const H2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 /// The preface with an initial window size of zero, which blocks every response body.
-const TWO_SHUT: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\x06\x04\0\0\0\0\0\0\x04\0\0\0\0";
+const H2_PREFACE_ZERO_WINDOW: &[u8] =
+    b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\x06\x04\0\0\0\0\0\0\x04\0\0\0\0";
 /// An HTTP/2 HEADERS frame for `GET http://x/`.
-const TWO_GET: &[u8] = b"\0\0\x06\x01\x05\0\0\0\x01\x82\x86\x84\x41\x01x";
+const H2_GET: &[u8] = b"\0\0\x06\x01\x05\0\0\0\x01\x82\x86\x84\x41\x01x";
 
-struct Scene {
+struct Fixture {
     address: SocketAddr,
     stop: CancellationToken,
     served: JoinSet<anyhow::Result<()>>,
     counters: Arc<HttpMetrics>,
 }
 
-impl Scene {
+impl Fixture {
     async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -71,7 +72,7 @@ impl Scene {
 }
 
 /// Reads until the end of a response.
-async fn answer(stream: &mut TcpStream) -> String {
+async fn read_response(stream: &mut TcpStream) -> String {
     let mut text = Vec::new();
     while !text.ends_with(b"127.0.0.1") {
         assert!(stream.read_buf(&mut text).await.unwrap() > 0, "{text:?}");
@@ -81,7 +82,7 @@ async fn answer(stream: &mut TcpStream) -> String {
 
 /// Sends `prefix`, then only acknowledges HTTP/2 pings. Returns the time until the server closes
 /// the connection.
-async fn kept(mut stream: TcpStream, prefix: &[&[u8]]) -> Duration {
+async fn idle_lifetime(mut stream: TcpStream, prefix: &[&[u8]]) -> Duration {
     let since = by_timers();
     stream.write_all(&prefix.concat()).await.unwrap();
     let mut head = [0; 9];
@@ -103,10 +104,10 @@ async fn kept(mut stream: TcpStream, prefix: &[&[u8]]) -> Duration {
 
 #[tokio::test]
 async fn a_request_is_answered_and_its_peer_is_known() {
-    let fixture = Scene::start().await;
+    let fixture = Fixture::start().await;
     let mut stream = fixture.connect().await;
     stream.write_all(GET).await.unwrap();
-    let answer = answer(&mut stream).await;
+    let answer = read_response(&mut stream).await;
     assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
     assert!(answer.contains("content-length: 9"), "{answer}");
     fixture.stop().await;
@@ -114,8 +115,8 @@ async fn a_request_is_answered_and_its_peer_is_known() {
 
 #[tokio::test(start_paused = true)]
 async fn a_connection_without_request_headers_times_out() {
-    let fixture = Scene::start().await;
-    for prefix in [&b""[..], b"PRI * HT", b"GET / HT", TWO] {
+    let fixture = Fixture::start().await;
+    for prefix in [&b""[..], b"PRI * HT", b"GET / HT", H2_PREFACE] {
         let mut stream = fixture.connect().await;
         stream.write_all(prefix).await.unwrap();
         let mut rest = Vec::new();
@@ -127,7 +128,7 @@ async fn a_connection_without_request_headers_times_out() {
 
 /// Sends `prefix`, then one byte at intervals. Returns the time until the server closes the
 /// connection, and the response.
-async fn kept_trickling(mut stream: TcpStream, prefix: &str) -> (Duration, String) {
+async fn trickling_lifetime(mut stream: TcpStream, prefix: &str) -> (Duration, String) {
     let since = by_timers();
     stream.write_all(prefix.as_bytes()).await.unwrap();
     let (mut reader, mut writer) = stream.split();
@@ -150,9 +151,9 @@ async fn kept_trickling(mut stream: TcpStream, prefix: &str) -> (Duration, Strin
 
 #[tokio::test(start_paused = true)]
 async fn trickling_bytes_does_not_extend_the_timeout() {
-    let fixture = Scene::start().await;
+    let fixture = Fixture::start().await;
     let first = fixture.connect().await;
-    let (head, text) = kept_trickling(first, "GET / HTTP/1.1\r\nhost: x\r\nfill: ").await;
+    let (head, text) = trickling_lifetime(first, "GET / HTTP/1.1\r\nhost: x\r\nfill: ").await;
     assert!(
         head <= HEADER_TIMEOUT + HEADER_TIMEOUT / 3,
         "{head:?}: {text}"
@@ -161,8 +162,8 @@ async fn trickling_bytes_does_not_extend_the_timeout() {
 
     let mut next = fixture.connect().await;
     next.write_all(GET).await.unwrap();
-    answer(&mut next).await;
-    let (head, text) = kept_trickling(next, "GET / HTTP/1.1\r\nfill: ").await;
+    read_response(&mut next).await;
+    let (head, text) = trickling_lifetime(next, "GET / HTTP/1.1\r\nfill: ").await;
     assert!(
         head <= HEADER_TIMEOUT + HEADER_TIMEOUT / 3,
         "{head:?}: {text}"
@@ -170,14 +171,14 @@ async fn trickling_bytes_does_not_extend_the_timeout() {
     assert_eq!(fixture.counters.late.get(), 2);
 
     let form = "POST /form HTTP/1.1\r\nhost: x\r\ncontent-length: 1000\r\n\r\n";
-    let (body, text) = kept_trickling(fixture.connect().await, form).await;
+    let (body, text) = trickling_lifetime(fixture.connect().await, form).await;
     assert!(body >= BODY_TIMEOUT, "{body:?}: {text}");
     assert!(body <= BODY_TIMEOUT + HEADER_TIMEOUT, "{body:?}: {text}");
     assert!(text.starts_with("HTTP/1.1 400"), "{text}");
     assert_eq!(fixture.counters.late_bodies.get(), 1);
 
     let unread = "POST /live HTTP/1.1\r\nhost: x\r\ncontent-length: 1000\r\n\r\n";
-    let (body, text) = kept_trickling(fixture.connect().await, unread).await;
+    let (body, text) = trickling_lifetime(fixture.connect().await, unread).await;
     assert!(body <= BODY_TIMEOUT, "{body:?}: {text}");
     assert!(text.starts_with("HTTP/1.1 405"), "{text}");
     let open = || fixture.counters.connections.get() > 0;
@@ -189,11 +190,11 @@ async fn trickling_bytes_does_not_extend_the_timeout() {
 
 #[tokio::test(start_paused = true)]
 async fn requests_may_be_up_to_the_header_timeout_apart() {
-    let fixture = Scene::start().await;
+    let fixture = Fixture::start().await;
     let mut stream = fixture.connect().await;
     for _ in 0..20 {
         stream.write_all(GET).await.unwrap();
-        answer(&mut stream).await;
+        read_response(&mut stream).await;
         sleep(HEADER_TIMEOUT * 9 / 10).await;
     }
     fixture.stop().await;
@@ -201,7 +202,7 @@ async fn requests_may_be_up_to_the_header_timeout_apart() {
 
 #[tokio::test(start_paused = true)]
 async fn an_unread_response_times_out() {
-    let fixture = Scene::start().await;
+    let fixture = Fixture::start().await;
     let mut stream = fixture.connect().await;
     let large = b"GET /large HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
     stream.write_all(large).await.unwrap();
@@ -219,7 +220,7 @@ async fn an_unread_response_times_out() {
 
 #[tokio::test(start_paused = true)]
 async fn an_event_stream_does_not_time_out() {
-    let fixture = Scene::start().await;
+    let fixture = Fixture::start().await;
     let live = b"GET /live HTTP/1.1\r\nhost: x\r\n\r\n";
     let mut stream = fixture.connect().await;
     stream.write_all(live).await.unwrap();
@@ -233,18 +234,19 @@ async fn an_event_stream_does_not_time_out() {
 
 #[tokio::test(start_paused = true)]
 async fn a_connection_with_only_keepalives_is_closed() {
-    let fixture = Scene::start().await;
-    let none = kept(fixture.connect().await, &[TWO]).await;
+    let fixture = Fixture::start().await;
+    let none = idle_lifetime(fixture.connect().await, &[H2_PREFACE]).await;
     assert!(
         none >= HEADER_TIMEOUT && none < HEADER_TIMEOUT * 2,
         "{none:?}"
     );
-    let one = kept(fixture.connect().await, &[TWO, TWO_GET]).await;
+    let one = idle_lifetime(fixture.connect().await, &[H2_PREFACE, H2_GET]).await;
     assert!(
         one >= INACTIVITY_TIMEOUT && one < INACTIVITY_TIMEOUT + HEADER_TIMEOUT,
         "{one:?}"
     );
-    let zero_window = kept(fixture.connect().await, &[TWO_SHUT, TWO_GET]).await;
+    let zero_window =
+        idle_lifetime(fixture.connect().await, &[H2_PREFACE_ZERO_WINDOW, H2_GET]).await;
     assert!(
         zero_window >= INACTIVITY_TIMEOUT && zero_window <= INACTIVITY_TIMEOUT * 3,
         "{zero_window:?}"
@@ -254,7 +256,7 @@ async fn a_connection_with_only_keepalives_is_closed() {
 
 #[tokio::test]
 async fn header_size_limits_match_the_documentation() {
-    let fixture = Scene::start().await;
+    let fixture = Fixture::start().await;
     let head = |long: usize| {
         let mut head = b"GET / HTTP/1.1\r\nhost: x\r\nfill: ".to_vec();
         head.resize(long, b'x');
@@ -264,7 +266,7 @@ async fn header_size_limits_match_the_documentation() {
     let mut long = head(BUFFER_MAX - 8);
     long.extend_from_slice(b"\r\n\r\n");
     stream.write_all(&long).await.unwrap();
-    assert!(answer(&mut stream).await.starts_with("HTTP/1.1 200"));
+    assert!(read_response(&mut stream).await.starts_with("HTTP/1.1 200"));
 
     let mut stream = fixture.connect().await;
     stream.write_all(&head(BUFFER_MAX)).await.unwrap();
@@ -308,7 +310,7 @@ async fn a_ping_overtakes_a_backlog_of_page_requests() {
     for _ in 0..=READERS {
         let mut stream = TcpStream::connect(address).await.unwrap();
         stream.write_all(GET).await.unwrap();
-        answer(&mut stream).await;
+        read_response(&mut stream).await;
         streams.push(stream);
     }
     paths.lock().unwrap().clear();
@@ -320,7 +322,7 @@ async fn a_ping_overtakes_a_backlog_of_page_requests() {
         assert_eq!(stream.try_write(request).unwrap(), request.len());
     }
     for stream in &mut streams {
-        answer(stream).await;
+        read_response(stream).await;
     }
     let paths = paths.lock().unwrap();
     let position = paths.iter().position(|path| path != "/").unwrap();

@@ -10,17 +10,17 @@ use vigilmon_common::incident::{IncidentLog, Resolution, Subject};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 
-use super::bed::{Bed, open_folder};
+use super::bed::{Fixture, open_directory};
 use super::samples;
 use crate::backup;
 use crate::backup::RestoreError;
 use crate::{Change, HistoryNo, HistoryRecord, PendingId, Plain, State};
 
-const NEW_LIFE: Epoch = Epoch::from_bytes([9; 16]);
+const NEW_EPOCH: Epoch = Epoch::from_bytes([9; 16]);
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Commits one record of each type, writes a backup to `path`, and returns the state.
-async fn taken(fixture: &Bed, path: &Path) -> State {
+async fn write_sample_backup(fixture: &Fixture, path: &Path) -> State {
     let incident = samples::incident(1, 40_000);
     let durable = samples::durable(1, Some(incident.clone()));
     let heartbeat_state = samples::heartbeat_durable(2, Some(incident.clone()));
@@ -65,10 +65,10 @@ async fn taken(fixture: &Bed, path: &Path) -> State {
 
 #[tokio::test]
 async fn a_backup_of_either_backend_is_restored_with_a_new_epoch() {
-    for fixture in [Bed::memory().await, Bed::disk().await] {
+    for fixture in [Fixture::memory().await, Fixture::disk().await] {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("backup");
-        let original = taken(&fixture, &file).await;
+        let original = write_sample_backup(&fixture, &file).await;
         let read = backup::read(&file, &Plain).unwrap();
         assert_eq!(
             (read.version.as_str(), read.made_at),
@@ -77,13 +77,13 @@ async fn a_backup_of_either_backend_is_restored_with_a_new_epoch() {
         assert_eq!(read.state, original);
         let into = directory.path().join("data");
         let keys = [("secret.key", b"key".to_vec())];
-        read.restore(&into, &keys, NEW_LIFE).unwrap();
+        read.restore(&into, &keys, NEW_EPOCH).unwrap();
         assert_eq!(fs::read(into.join("secret.key")).unwrap(), b"key");
 
-        let (_data, opened) = open_folder(&into).await;
+        let (_data, opened) = open_directory(&into).await;
         let opened = opened.unwrap();
         let mut expected = State {
-            epoch: NEW_LIFE,
+            epoch: NEW_EPOCH,
             applied: HistoryNo(0),
             pinged: 0,
             // Pings received shortly before the backup may be missing from it.
@@ -104,14 +104,14 @@ async fn a_backup_of_either_backend_is_restored_with_a_new_epoch() {
         assert!(audit.is_empty(), "the history is not part of it");
         opened.stores.close().await.unwrap();
         let again = backup::read(&file, &Plain).unwrap();
-        let error = again.restore(&into, &[], NEW_LIFE).unwrap_err();
+        let error = again.restore(&into, &[], NEW_EPOCH).unwrap_err();
         assert!(matches!(error, RestoreError::NotEmpty { .. }), "{error}");
     }
 }
 
 #[tokio::test]
 async fn restore_uses_the_backups_ping_cutoff_as_the_alive_time() {
-    let fixture = Bed::memory().await;
+    let fixture = Fixture::memory().await;
     let directory = tempfile::tempdir().unwrap();
     let alive = samples::DAY_START;
     let changes = vec![Change::SetAlive(alive)];
@@ -125,15 +125,15 @@ async fn restore_uses_the_backups_ping_cutoff_as_the_alive_time() {
         fs::write(&file, bytes.unwrap()).unwrap();
         let into = directory.path().join(name);
         let read = backup::read(&file, &Plain).unwrap();
-        read.restore(&into, &[], NEW_LIFE).unwrap();
-        let (_data, opened) = open_folder(&into).await;
+        read.restore(&into, &[], NEW_EPOCH).unwrap();
+        let (_data, opened) = open_directory(&into).await;
         assert_eq!(opened.unwrap().state.alive, Some(expected), "{name}");
     }
 }
 
 #[tokio::test]
 async fn a_ping_missed_during_a_resolved_downtime_is_not_restored() {
-    let fixture = Bed::memory().await;
+    let fixture = Fixture::memory().await;
     let directory = tempfile::tempdir().unwrap();
     let missed = samples::heartbeat_durable(2, None);
     let miss = missed.unobserved.unwrap();
@@ -148,7 +148,7 @@ async fn a_ping_missed_during_a_resolved_downtime_is_not_restored() {
     let open = *system::open(
         &mut IncidentLog::default(),
         cause,
-        NEW_LIFE,
+        NEW_EPOCH,
         miss.downtime.to,
     );
     let [mut recovered, mut forced] = [open.clone(), open.clone()];
@@ -177,8 +177,8 @@ async fn a_ping_missed_during_a_resolved_downtime_is_not_restored() {
         fs::write(&file, bytes.unwrap()).unwrap();
         let into = directory.path().join(name);
         let read = backup::read(&file, &Plain).unwrap();
-        read.restore(&into, &[], NEW_LIFE).unwrap();
-        let (_data, opened) = open_folder(&into).await;
+        read.restore(&into, &[], NEW_EPOCH).unwrap();
+        let (_data, opened) = open_directory(&into).await;
         let durables = opened.unwrap().state.heartbeat_durables;
         let restored = &durables[&samples::monitor_id(2)];
         assert_eq!(restored.unobserved, expected, "{name}");
@@ -189,10 +189,10 @@ async fn a_ping_missed_during_a_resolved_downtime_is_not_restored() {
 
 #[tokio::test]
 async fn a_truncated_or_modified_backup_is_rejected() {
-    let fixture = Bed::memory().await;
+    let fixture = Fixture::memory().await;
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("backup");
-    taken(&fixture, &file).await;
+    write_sample_backup(&fixture, &file).await;
     let intact = fs::read(&file).unwrap();
     let steps = (0..intact.len()).step_by(intact.len() / 97);
     for at in steps.chain([intact.len() - 1]) {
@@ -215,7 +215,7 @@ async fn a_truncated_or_modified_backup_is_rejected() {
 
 #[tokio::test]
 async fn a_backup_of_a_running_store_is_a_consistent_snapshot() {
-    let fixture = Bed::disk().await;
+    let fixture = Fixture::disk().await;
     let writing = async {
         for n in 1..200 {
             let changes = vec![

@@ -17,12 +17,12 @@ use crate::postgres::{DatabaseUrl, Membership};
 use crate::{DataDir, OpenError, Opened, Plain, State, Stores, memory, open};
 
 /// The stores of one backend, which can be reopened.
-pub(super) struct Bed {
+pub(super) struct Fixture {
     pub(super) stores: Stores,
-    place: Place,
+    backend: Backend,
 }
 
-enum Place {
+enum Backend {
     Memory,
     Disk { data: DataDir, _folder: TempDir },
     Postgres(Database),
@@ -35,9 +35,9 @@ pub(super) struct Leader {
 }
 
 /// A stopped clock, so that a leader never sees its lease expire.
-struct Frozen;
+struct FrozenClock;
 
-impl Clock for Frozen {
+impl Clock for FrozenClock {
     fn now(&self) -> Time {
         Time::EPOCH
     }
@@ -51,7 +51,7 @@ impl Leader {
     /// Acquires the lease, which must be free or held under the same name.
     pub(super) async fn start(database: &Database, name: &str) -> Self {
         let url = DatabaseUrl::parse(&database.url(), "").unwrap();
-        let membership = Membership::new(url, Arc::new(Frozen));
+        let membership = Membership::new(url, Arc::new(FrozenClock));
         membership.prepare().await.unwrap();
         let mut member = Member::default();
         member.identity.name = name.to_owned();
@@ -65,11 +65,11 @@ impl Leader {
     }
 }
 
-impl Bed {
+impl Fixture {
     pub(super) async fn memory() -> Self {
         Self {
             stores: memory::stores(EPOCH),
-            place: Place::Memory,
+            backend: Backend::Memory,
         }
     }
 
@@ -78,7 +78,7 @@ impl Bed {
         let data = DataDir::open(directory.path()).unwrap();
         Self {
             stores: opened(&data).await.unwrap().stores,
-            place: Place::Disk {
+            backend: Backend::Disk {
                 data,
                 _folder: directory,
             },
@@ -90,19 +90,19 @@ impl Bed {
         let stores = Leader::start(&database, "a").await.stores;
         Self {
             stores,
-            place: Place::Postgres(database),
+            backend: Backend::Postgres(database),
         }
     }
 
     /// Closes and reopens the stores. Does nothing for the in-memory backend.
     pub(super) async fn reopen(&mut self) {
-        match &self.place {
-            Place::Memory => {}
-            Place::Disk { data, .. } => {
+        match &self.backend {
+            Backend::Memory => {}
+            Backend::Disk { data, .. } => {
                 self.stores.close().await.unwrap();
                 self.stores = opened(data).await.unwrap().stores;
             }
-            Place::Postgres(database) => {
+            Backend::Postgres(database) => {
                 self.stores.close().await.unwrap();
                 self.stores = Leader::start(database, "a").await.stores;
             }
@@ -124,7 +124,7 @@ pub(super) async fn opened(data: &DataDir) -> Result<Opened, OpenError> {
 }
 
 /// Opens an existing data directory after a shutdown or crash.
-pub(super) async fn open_folder(directory: &Path) -> (DataDir, Result<Opened, OpenError>) {
+pub(super) async fn open_directory(directory: &Path) -> (DataDir, Result<Opened, OpenError>) {
     let data = DataDir::open(directory).unwrap();
     let opened = opened(&data).await;
     (data, opened)

@@ -10,7 +10,7 @@ use vigilmon_common::id::Epoch;
 use vigilmon_common::identity;
 use vigilmon_common::time::Time;
 
-use super::bed::{files_below, open_folder, opened};
+use super::bed::{files_below, open_directory, opened};
 use super::samples::{self, DAY_START};
 use crate::fjall_tables::FjallTables;
 use crate::tables::Table;
@@ -70,9 +70,9 @@ async fn audit(stores: &Stores) -> Vec<u64> {
 }
 
 /// A closed directory with one round of [`work`].
-async fn used() -> (tempfile::TempDir, DataDir) {
+async fn populated_directory() -> (tempfile::TempDir, DataDir) {
     let directory = tempfile::tempdir().unwrap();
-    let (data, opened) = open_folder(directory.path()).await;
+    let (data, opened) = open_directory(directory.path()).await;
     let stores = opened.unwrap().stores;
     work(&stores, 1).await;
     stores.close().await.unwrap();
@@ -81,7 +81,7 @@ async fn used() -> (tempfile::TempDir, DataDir) {
 
 #[tokio::test]
 async fn twenty_copies_of_a_busy_directory_start_with_everything_from_before_the_copy() {
-    let (_directory, data) = used().await;
+    let (_directory, data) = populated_directory().await;
     let busy = opened(&data).await.unwrap().stores;
     let (mut written, mut behind) = (1, BTreeSet::new());
     for seed in 0..20 {
@@ -121,7 +121,7 @@ async fn twenty_copies_of_a_busy_directory_start_with_everything_from_before_the
 #[tokio::test]
 async fn a_table_that_was_copied_during_a_compaction_does_not_cost_the_history() {
     for lacks_manifest in [true, false] {
-        let (_directory, data) = used().await;
+        let (_directory, data) = populated_directory().await;
         let keyspace = FjallTables::open(&data.history())
             .unwrap()
             .compact(Table::Log);
@@ -144,7 +144,7 @@ async fn a_table_that_was_copied_during_a_compaction_does_not_cost_the_history()
 
 #[tokio::test]
 async fn leftovers_of_an_interrupted_start_are_removed_and_need_no_recovery() {
-    let (_directory, data) = used().await;
+    let (_directory, data) = populated_directory().await;
     let snapshot = data.state().join("snap.00000000000FFFFF.generating");
     fs::write(&snapshot, "").unwrap();
     let partial_copy = data.path().join("state.opening");

@@ -13,7 +13,7 @@ use vigilmon_common::response_times::{HOUR, SteppedSpan};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Marked, UptimeLog};
 
-use super::bed::{open_folder, opened};
+use super::bed::{open_directory, opened};
 use super::samples::{self, DAY_START};
 use crate::{
     Change, DataDir, HistoryNo, HistoryStore, RegionResult, StateStore, StoreError, StoredPing,
@@ -21,7 +21,7 @@ use crate::{
 
 /// The environment variable with the child's data directory. If it is unset, the child test does
 /// nothing.
-const FOLDER: &str = "VIGILMON_TEST_STORE_FOLDER";
+const DIRECTORY_VARIABLE: &str = "VIGILMON_TEST_STORE_FOLDER";
 
 fn row_of(commit: u64) -> Change {
     Change::PutRow(Box::new(samples::row(commit)))
@@ -40,7 +40,7 @@ fn group_of(n: u64) -> Vec<RegionResult> {
 
 /// Commits until an error occurs. Commit `n` atomically writes an outbox entry, an incident and
 /// revision `n`.
-async fn commit_on(state: &dyn StateStore, from: u64) -> StoreError {
+async fn commit_until_error(state: &dyn StateStore, from: u64) -> StoreError {
     for n in from.. {
         let changes = vec![
             row_of(n),
@@ -55,7 +55,7 @@ async fn commit_on(state: &dyn StateStore, from: u64) -> StoreError {
     unreachable!("there are more numbers than commits")
 }
 
-async fn append_on(history: &dyn HistoryStore, lane: u64) -> StoreError {
+async fn append_until_error(history: &dyn HistoryStore, lane: u64) -> StoreError {
     for n in 0.. {
         let seed = lane * 1_000_000 + n;
         match history.append(&group_of(seed)).await {
@@ -67,7 +67,7 @@ async fn append_on(history: &dyn HistoryStore, lane: u64) -> StoreError {
 }
 
 /// The number of pings per group. A group is written atomically.
-const PINGS: u64 = 5;
+const PINGS_PER_GROUP: u64 = 5;
 
 /// The ping with this number: three heartbeats take turns, every seventh ping has a body.
 fn ping_of(seq: u64) -> StoredPing {
@@ -77,16 +77,16 @@ fn ping_of(seq: u64) -> StoredPing {
 }
 
 /// Appends groups of pings until an error occurs, and periodically truncates the log.
-async fn ping_on(history: &dyn HistoryStore) -> StoreError {
+async fn ping_until_error(history: &dyn HistoryStore) -> StoreError {
     loop {
         let first = history.last_ping() + 1;
-        let last = first + PINGS - 1;
+        let last = first + PINGS_PER_GROUP - 1;
         let pings = (first..=last).map(ping_of).collect();
         if let Err(error) = history.append_pings(pings, vec![]).await {
             return error;
         }
         println!("acked ping {last}");
-        if last.is_multiple_of(10 * PINGS)
+        if last.is_multiple_of(10 * PINGS_PER_GROUP)
             && let Err(error) = history.forget_pings(last / 2).await
         {
             return error;
@@ -113,7 +113,7 @@ fn marks_of(minute: u64) -> Vec<Mark> {
 }
 
 /// The minute that was marked last.
-async fn marked(history: &dyn HistoryStore) -> u64 {
+async fn last_marked_minute(history: &dyn HistoryStore) -> u64 {
     let marks = history.marks(Time::EPOCH).await.unwrap();
     let ran = marks.iter().filter(|mark| mark.what == Marked::Running);
     let last = ran.filter_map(|mark| mark.to).max();
@@ -121,8 +121,8 @@ async fn marked(history: &dyn HistoryStore) -> u64 {
 }
 
 /// Marks minutes until an error occurs, resuming after the last stored one.
-async fn mark_on(history: &dyn HistoryStore) -> StoreError {
-    for minute in marked(history).await + 1.. {
+async fn mark_until_error(history: &dyn HistoryStore) -> StoreError {
+    for minute in last_marked_minute(history).await + 1.. {
         match history.mark(&marks_of(minute)).await {
             Ok(()) => println!("acked minute {minute}"),
             Err(error) => return error,
@@ -134,7 +134,7 @@ async fn mark_on(history: &dyn HistoryStore) -> StoreError {
 /// The child process. Passes immediately in a normal test run.
 #[tokio::test]
 async fn the_child_commits_until_it_cannot() {
-    let Some(directory) = std::env::var_os(FOLDER) else {
+    let Some(directory) = std::env::var_os(DIRECTORY_VARIABLE) else {
         return;
     };
     let data = DataDir::open(Path::new(&directory)).unwrap();
@@ -145,11 +145,11 @@ async fn the_child_commits_until_it_cannot() {
     let (state, history) = (&*opened.stores.state, &*opened.stores.history);
     let revision = opened.state.revision;
     let (first, second, third, fourth, fifth) = tokio::join!(
-        commit_on(state, revision + 1),
-        append_on(history, 1),
-        append_on(history, 2),
-        ping_on(history),
-        mark_on(history),
+        commit_until_error(state, revision + 1),
+        append_until_error(history, 1),
+        append_until_error(history, 2),
+        ping_until_error(history),
+        mark_until_error(history),
     );
     for (error, health) in [
         (first, state.health()),
@@ -176,7 +176,7 @@ fn start(command: Command, directory: &Path) -> (Child, BufReader<ChildStdout>) 
     start_test(
         command,
         "the_child_commits_until_it_cannot",
-        (FOLDER, directory),
+        (DIRECTORY_VARIABLE, directory),
     )
 }
 
@@ -199,18 +199,18 @@ fn start_test(
 
 /// The acknowledgments and errors that a child printed.
 #[derive(Default)]
-struct Said {
+struct ChildReport {
     commit: u64,
     groups: Vec<(u64, u64)>,
     ping: u64,
     minute: u64,
-    refused: Vec<String>,
+    errors: Vec<String>,
 }
 
-impl Said {
-    fn hear(&mut self, line: &str) {
+impl ChildReport {
+    fn parse_line(&mut self, line: &str) {
         if let Some(error) = line.strip_prefix("refused ") {
-            self.refused.push(error.to_owned());
+            self.errors.push(error.to_owned());
         }
         let number = |text: &str| text.parse::<u64>().unwrap();
         let words: Vec<_> = line.split(' ').collect();
@@ -228,7 +228,7 @@ impl Said {
     async fn check(&self, directory: &Path) {
         let blobs = std::fs::read_dir(directory.join("state/blobs")).unwrap();
         assert_eq!(blobs.count(), 0, "files that nobody syncs");
-        let (_data, opened) = open_folder(directory).await;
+        let (_data, opened) = open_directory(directory).await;
         let opened = opened.unwrap();
         let state = opened.state;
         assert!(
@@ -258,7 +258,7 @@ impl Said {
     }
 
     async fn check_marks(&self, history: &dyn HistoryStore) {
-        let last = marked(history).await;
+        let last = last_marked_minute(history).await;
         assert!(last >= self.minute, "{last} < {}", self.minute);
         let mut expected = UptimeLog::default();
         let all = (1..=last).flat_map(marks_of);
@@ -272,7 +272,10 @@ impl Said {
     async fn check_pings(&self, history: &dyn HistoryStore) {
         let last = history.last_ping();
         assert!(last >= self.ping, "{last} < {}", self.ping);
-        assert!(last.is_multiple_of(PINGS), "a group is whole: {last}");
+        assert!(
+            last.is_multiple_of(PINGS_PER_GROUP),
+            "a group is whole: {last}"
+        );
         let logged = history.replay_pings(0, usize::MAX).await.unwrap();
         let first = logged.first().map_or(1, |ping| ping.seq);
         assert!(first <= last / 2 + 1, "{first} is behind what is forgotten");
@@ -294,7 +297,7 @@ impl Said {
 #[tokio::test]
 async fn a_killed_process_leaves_a_prefix_with_every_acknowledged_commit() {
     let directory = tempfile::tempdir().unwrap();
-    let mut report = Said::default();
+    let mut report = ChildReport::default();
     for round in 1..=5 {
         let exe = std::env::current_exe().unwrap();
         let (mut child, output) = start(Command::new(exe), directory.path());
@@ -304,12 +307,12 @@ async fn a_killed_process_leaves_a_prefix_with_every_acknowledged_commit() {
             .filter(|l| l.starts_with("acked"))
             .take(round * 37)
         {
-            report.hear(&line);
+            report.parse_line(&line);
         }
         child.kill().unwrap();
         child.wait().unwrap();
         // Read the output from before the signal arrived.
-        lines.for_each(|line| report.hear(&line));
+        lines.for_each(|line| report.parse_line(&line));
         report.check(directory.path()).await;
     }
     assert!(report.commit > 0 && report.ping > 0 && report.minute > 0);
@@ -324,10 +327,10 @@ async fn a_full_disk_causes_a_clear_error_and_no_data_loss() {
     shell.args(["-c", "trap '' XFSZ; exec \"$@\"", "sh"]);
     shell.arg(std::env::current_exe().unwrap());
     let (mut child, output) = start(shell, directory.path());
-    let mut report = Said::default();
+    let mut report = ChildReport::default();
     let mut lines = output.lines().map(Result::unwrap);
     for line in lines.by_ref().filter(|l| l.starts_with("acked")).take(100) {
-        report.hear(&line);
+        report.parse_line(&line);
     }
     // From here on, writes fail as they would on a full disk.
     let limit = format!("--pid={}", child.id());
@@ -335,10 +338,10 @@ async fn a_full_disk_causes_a_clear_error_and_no_data_loss() {
         .args([&*limit, "--fsize=4096"])
         .status();
     assert!(limited.unwrap().success());
-    lines.for_each(|line| report.hear(&line));
+    lines.for_each(|line| report.parse_line(&line));
     assert!(child.wait().unwrap().success());
-    assert_eq!(report.refused.len(), 6, "{:?}", report.refused);
-    for error in &report.refused[..5] {
+    assert_eq!(report.errors.len(), 6, "{:?}", report.errors);
+    for error in &report.errors[..5] {
         let directory = directory.path().canonicalize().unwrap();
         assert!(error.contains(directory.to_str().unwrap()), "{error}");
         assert!(
@@ -356,10 +359,12 @@ fn a_full_disk_at_startup_is_not_reported_as_corruption() {
     shell.args(["-c", "trap '' XFSZ; ulimit -f 16; exec \"$@\"", "sh"]);
     shell.arg(std::env::current_exe().unwrap());
     let (mut child, output) = start(shell, directory.path());
-    let mut report = Said::default();
-    output.lines().for_each(|line| report.hear(&line.unwrap()));
+    let mut report = ChildReport::default();
+    output
+        .lines()
+        .for_each(|line| report.parse_line(&line.unwrap()));
     child.wait().unwrap();
-    let error = report.refused.concat();
+    let error = report.errors.concat();
     assert!(error.contains("cannot be opened"), "{error}");
     assert!(
         error.contains("free up space or repair the disk"),
@@ -376,7 +381,7 @@ fn a_full_disk_at_startup_is_not_reported_as_corruption() {
 }
 
 /// The environment variable with the data directory of the summarizing child.
-const SUMMARISED: &str = "VIGILMON_TEST_SUMMARISED_FOLDER";
+const SUMMARY_DIRECTORY_VARIABLE: &str = "VIGILMON_TEST_SUMMARISED_FOLDER";
 /// More monitors than one summary step processes.
 const MONITORS: u64 = 1200;
 /// The number of hours that the results are spread over.
@@ -400,7 +405,7 @@ fn late_group(n: u64) -> Vec<RegionResult> {
 /// The child process. Passes immediately in a normal test run.
 #[tokio::test]
 async fn the_child_summarises_until_it_is_killed() {
-    let Some(directory) = std::env::var_os(SUMMARISED) else {
+    let Some(directory) = std::env::var_os(SUMMARY_DIRECTORY_VARIABLE) else {
         return;
     };
     let data = DataDir::open(Path::new(&directory)).unwrap();
@@ -424,14 +429,15 @@ async fn a_process_killed_while_it_summarises_leaves_summaries_of_all_results() 
     for round in 1..=6 {
         let exe = Command::new(std::env::current_exe().unwrap());
         let test = "the_child_summarises_until_it_is_killed";
-        let (mut child, output) = start_test(exe, test, (SUMMARISED, directory.path()));
+        let (mut child, output) =
+            start_test(exe, test, (SUMMARY_DIRECTORY_VARIABLE, directory.path()));
         let steps = output.lines().map(Result::unwrap);
         let steps = steps.filter(|line| line == "took a step" || line.starts_with("sealed"));
         assert_eq!(steps.take(round * 3 + 1).count(), round * 3 + 1);
         child.kill().unwrap();
         child.wait().unwrap();
     }
-    let (_data, opened) = open_folder(directory.path()).await;
+    let (_data, opened) = open_directory(directory.path()).await;
     let history = opened.unwrap().stores.history;
     let now = DAY_START + HOUR * 24;
     history.seal(history.last(), now).await.unwrap();

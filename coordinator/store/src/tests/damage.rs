@@ -10,7 +10,7 @@ use std::time::Duration;
 use vigilmon_common::id::Epoch;
 use vigilmon_common::time::Time;
 
-use super::bed::{files_below, open_folder, opened};
+use super::bed::{files_below, open_directory, opened};
 use super::samples::{self, DAY_START};
 use crate::disk_history::DiskHistory;
 use crate::open::{create_atomically, open_allowing_missing_history};
@@ -19,7 +19,7 @@ use crate::{Change, DataDir, HistoryNo, OpenError, Opened, Plain, ResultQuery, S
 const COMMITS: u64 = 20;
 
 /// A closed data directory with state, results and pings.
-async fn filled() -> tempfile::TempDir {
+async fn populated_directory() -> tempfile::TempDir {
     let directory = tempfile::tempdir().unwrap();
     let data = DataDir::open(directory.path()).unwrap();
     let stores = opened(&data).await.unwrap().stores;
@@ -85,7 +85,7 @@ fn damages() -> [Damage; 4] {
 
 /// Asserts that no data was lost silently. Returns `true` if it is intact and `false` if a read
 /// fails.
-async fn is_whole_or_says_so(opened: Opened) -> bool {
+async fn is_intact_or_reading_fails(opened: Opened) -> bool {
     let state = &opened.state;
     let n = usize::try_from(COMMITS).unwrap();
     assert_eq!(state.monitors.len(), n);
@@ -125,7 +125,7 @@ async fn pings_are_intact_or_reading_fails(opened: &Opened) -> bool {
 }
 
 async fn damage_every_file_of(store: &str) {
-    let pristine = filled().await;
+    let pristine = populated_directory().await;
     let mut files = Vec::new();
     files_below(&pristine.path().join(store), &mut files);
     assert!(!files.is_empty());
@@ -138,9 +138,9 @@ async fn damage_every_file_of(store: &str) {
             damage(&directory.path().join(file));
             let damaged = fs::read(directory.path().join(file)).unwrap();
             let case = format!("{} {damage_name}", file.display());
-            match open_folder(directory.path()).await.1 {
+            match open_directory(directory.path()).await.1 {
                 Ok(opened) => {
-                    let is_intact = is_whole_or_says_so(opened).await;
+                    let is_intact = is_intact_or_reading_fails(opened).await;
                     detected += usize::from(!is_intact);
                 }
                 Err(error) => {
@@ -183,10 +183,10 @@ async fn a_corrupt_history_file_fails_startup_or_loses_nothing() {
     damage_every_file_of("history").await;
 }
 
-async fn refused_without(store: &str) -> String {
-    let directory = filled().await;
+async fn open_error_without(store: &str) -> String {
+    let directory = populated_directory().await;
     fs::remove_dir_all(directory.path().join(store)).unwrap();
-    match open_folder(directory.path()).await.1 {
+    match open_directory(directory.path()).await.1 {
         Ok(_) => panic!("opened without its {store}"),
         Err(error) => error.to_string(),
     }
@@ -194,12 +194,12 @@ async fn refused_without(store: &str) -> String {
 
 #[tokio::test]
 async fn a_missing_store_is_detected() {
-    let text = refused_without("state").await;
+    let text = open_error_without("state").await;
     assert!(
         text.contains("it is missing, but the history store exists"),
         "{text}"
     );
-    let text = refused_without("history").await;
+    let text = open_error_without("history").await;
     assert!(text.contains("history is missing"), "{text}");
     assert!(text.contains("--allow-missing-history"), "{text}");
 }
@@ -216,10 +216,10 @@ fn new_epoch() -> Epoch {
 
 #[tokio::test]
 async fn a_missing_history_is_replaced_only_on_request_and_the_state_is_kept() {
-    let directory = filled().await;
+    let directory = populated_directory().await;
     let history = directory.path().join("history");
     fs::remove_dir_all(&history).unwrap();
-    let (data, rejected) = open_folder(directory.path()).await;
+    let (data, rejected) = open_directory(directory.path()).await;
     assert!(matches!(rejected, Err(OpenError::HistoryMissing { .. })));
     assert!(!history.exists(), "the original can still be moved back");
 
@@ -240,7 +240,7 @@ async fn a_missing_history_is_replaced_only_on_request_and_the_state_is_kept() {
 
 #[tokio::test]
 async fn an_existing_history_is_never_discarded() {
-    let directory = filled().await;
+    let directory = populated_directory().await;
     let data = DataDir::open(directory.path()).unwrap();
     let open = || open_allowing_missing_history(&data, new_epoch(), Arc::new(Plain));
     let intact = open().await.unwrap();
@@ -263,8 +263,8 @@ async fn an_existing_history_is_never_discarded() {
 
 #[tokio::test]
 async fn a_state_older_than_the_history_is_detected() {
-    let directory = filled().await;
-    let (data, opened_before) = open_folder(directory.path()).await;
+    let directory = populated_directory().await;
+    let (data, opened_before) = open_directory(directory.path()).await;
     let stores = opened_before.unwrap().stores;
     stores.close().await.unwrap();
     let older = tempfile::tempdir().unwrap();
@@ -286,7 +286,7 @@ async fn a_state_older_than_the_history_is_detected() {
     copy(older.path(), &directory.path().join("state"));
     fs::create_dir(directory.path().join("backups")).unwrap();
     fs::write(directory.path().join("backups/one.backup"), "x").unwrap();
-    let error = match open_folder(directory.path()).await.1 {
+    let error = match open_directory(directory.path()).await.1 {
         Ok(_) => panic!("an older state was taken"),
         Err(error) => error.to_string(),
     };
@@ -312,7 +312,7 @@ async fn a_history_that_lost_pings_is_detected() {
         ],
     ] {
         let directory = tempfile::tempdir_in(data.path()).unwrap();
-        let (data_dir, opened) = open_folder(directory.path()).await;
+        let (data_dir, opened) = open_directory(directory.path()).await;
         let stores = opened.unwrap().stores;
         let last_ping = if changes.len() == 1 { 5 } else { 7 };
         let pings = vec![samples::stored_ping(1, last_ping, 1)];
@@ -321,7 +321,7 @@ async fn a_history_that_lost_pings_is_detected() {
         stores.close().await.unwrap();
         drop(data_dir);
         replace_history_with_an_empty_one(directory.path());
-        let error = open_folder(directory.path())
+        let error = open_directory(directory.path())
             .await
             .1
             .err()

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::bed::Bed;
+use super::bed::Fixture;
 use super::samples::{self, DAY_START};
 use crate::{Change, HistoryNo, HistoryRecord, ResultQuery};
 
@@ -14,7 +14,7 @@ const STATE_MAX: u64 = 8 * 1024 * 1024;
 
 #[tokio::test]
 async fn a_month_of_results_leaves_the_state_as_small_as_before() {
-    let fixture = Bed::disk().await;
+    let fixture = Fixture::disk().await;
     let (state, history) = (&fixture.stores.state, &fixture.stores.history);
     let monitors = (0..20).map(|n| Change::PutMonitor(Box::new(samples::monitor(n))));
     state.commit(monitors.collect()).await.unwrap();
@@ -65,7 +65,7 @@ const MARKS: u64 = 8;
 
 #[tokio::test]
 async fn a_month_of_alive_marks_and_checkpoints_leaves_the_state_as_small_as_before() {
-    let fixture = Bed::disk().await;
+    let fixture = Fixture::disk().await;
     let (state, history) = (&fixture.stores.state, &fixture.stores.history);
     let heartbeats = (0..HEARTBEATS).map(|n| Change::PutHeartbeat(Box::new(samples::heartbeat(n))));
     state.commit(heartbeats.collect()).await.unwrap();

@@ -7,7 +7,7 @@ use vigilmon_common::storage::retention::Retention;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Marked};
 
-use super::bed::{Bed, open_folder};
+use super::bed::{Fixture, open_directory};
 use super::samples::{self, DAY_START};
 use crate::history::month_of;
 use crate::tables::Table;
@@ -43,7 +43,7 @@ fn records(n: u64) -> Vec<HistoryRecord> {
     ]
 }
 
-async fn back_up_and_restore(fixture: Bed) {
+async fn back_up_and_restore(fixture: Fixture) {
     let history = &fixture.stores.history;
     // These take several pages.
     let large = (10..22).map(|n| {
@@ -75,7 +75,7 @@ async fn back_up_and_restore(fixture: Bed) {
     let read = backup::read(&file, &Plain).unwrap();
     read.restore(&into, &[], Epoch::from_bytes([9; 16]))
         .unwrap();
-    let (_data, opened) = open_folder(&into).await;
+    let (_data, opened) = open_directory(&into).await;
     let restored = opened.unwrap().stores;
     for (table, count) in [
         (Table::Audit, 14),
@@ -92,7 +92,7 @@ async fn back_up_and_restore(fixture: Bed) {
     assert!(marks.contains(&running));
 }
 
-async fn expire(fixture: Bed) {
+async fn expire(fixture: Fixture) {
     let history = &fixture.stores.history;
     let mut all: Vec<_> = [1, 2000, 2001].into_iter().flat_map(records).collect();
     // More than one batch.
@@ -132,12 +132,12 @@ async fn expire(fixture: Bed) {
 
 #[tokio::test]
 async fn retention_deletes_only_expired_records() {
-    expire(Bed::disk().await).await;
+    expire(Fixture::disk().await).await;
 }
 
 #[tokio::test]
 async fn a_backup_restores_the_long_term_history() {
-    back_up_and_restore(Bed::disk().await).await;
+    back_up_and_restore(Fixture::disk().await).await;
 }
 
 mod with_postgres {
@@ -145,11 +145,11 @@ mod with_postgres {
 
     #[tokio::test]
     async fn retention_deletes_only_expired_records() {
-        expire(Bed::postgres().await).await;
+        expire(Fixture::postgres().await).await;
     }
 
     #[tokio::test]
     async fn a_backup_restores_the_long_term_history() {
-        back_up_and_restore(Bed::postgres().await).await;
+        back_up_and_restore(Fixture::postgres().await).await;
     }
 }

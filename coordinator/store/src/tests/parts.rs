@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::bed::open_folder;
+use super::bed::open_directory;
 use super::samples;
 use crate::sled_state;
 use crate::sled_state::create_in_large_parts;
@@ -16,9 +16,9 @@ const SIZE: usize = 15_500;
 const INCIDENTS: u64 = 60;
 
 /// A data directory in the older layout, which split records at 16 KiB, and its state.
-async fn folder_with_large_values() -> (tempfile::TempDir, State) {
+async fn directory_with_large_values() -> (tempfile::TempDir, State) {
     let directory = tempfile::tempdir().unwrap();
-    let (_, opened) = open_folder(directory.path()).await;
+    let (_, opened) = open_directory(directory.path()).await;
     let stores = opened.unwrap().stores;
     let incidents =
         (1..=INCIDENTS).map(|n| Change::PutIncident(Box::new(samples::incident(n, SIZE))));
@@ -51,8 +51,8 @@ fn stores_in(directory: &Path) -> Vec<String> {
     stores
 }
 
-async fn opens_whole(directory: &Path, expected: &State) {
-    let (_data, opened) = open_folder(directory).await;
+async fn assert_opens_intact(directory: &Path, expected: &State) {
+    let (_data, opened) = open_directory(directory).await;
     let opened = opened.unwrap();
     assert_eq!(opened.state, *expected);
     let pending = opened.stores.state.pending(9).await.unwrap();
@@ -64,38 +64,38 @@ async fn opens_whole(directory: &Path, expected: &State) {
 
 #[tokio::test]
 async fn a_store_with_large_values_is_rewritten_on_open() {
-    let (directory, state) = folder_with_large_values().await;
+    let (directory, state) = directory_with_large_values().await;
     assert!(blobs(directory.path()) > 0, "as versions before left it");
-    opens_whole(directory.path(), &state).await;
-    opens_whole(directory.path(), &state).await;
+    assert_opens_intact(directory.path(), &state).await;
+    assert_opens_intact(directory.path(), &state).await;
 }
 
 #[tokio::test]
 async fn a_replacement_interrupted_at_any_step_leaves_an_intact_store() {
-    let (directory, state) = folder_with_large_values().await;
-    opens_whole(directory.path(), &state).await;
+    let (directory, state) = directory_with_large_values().await;
+    assert_opens_intact(directory.path(), &state).await;
     let at = |name: &str| directory.path().join(name);
     // The new store is complete, but the old one is still in place and takes precedence.
     fs::create_dir(at("state.whole")).unwrap();
-    opens_whole(directory.path(), &state).await;
+    assert_opens_intact(directory.path(), &state).await;
     // The old store has been moved aside.
     fs::rename(at("state"), at("state.whole")).unwrap();
     fs::create_dir(at("state.former")).unwrap();
     fs::create_dir(at("state.opening")).unwrap();
-    opens_whole(directory.path(), &state).await;
+    assert_opens_intact(directory.path(), &state).await;
     // The new store is in place, but the old one has not been deleted.
     fs::create_dir(at("state.former")).unwrap();
-    opens_whole(directory.path(), &state).await;
+    assert_opens_intact(directory.path(), &state).await;
 }
 
 #[tokio::test]
 async fn a_corrupt_store_with_large_values_is_left_unchanged() {
-    let (directory, _) = folder_with_large_values().await;
+    let (directory, _) = directory_with_large_values().await;
     let log = directory.path().join("state/db");
     let mut bytes = fs::read(&log).unwrap();
     bytes.truncate(bytes.len() / 3);
     fs::write(&log, &bytes).unwrap();
-    let (_data, opened) = open_folder(directory.path()).await;
+    let (_data, opened) = open_directory(directory.path()).await;
     assert!(opened.is_err());
     assert_eq!(fs::read(&log).unwrap(), bytes);
     assert!(blobs(directory.path()) > 0);

@@ -6,7 +6,7 @@ use sha2::{Digest, Sha256};
 use vigilmon_common::heartbeat::{Heartbeat, PingToken};
 use vigilmon_common::time::Time;
 
-use super::bed::{files_below, open_folder};
+use super::bed::{files_below, open_directory};
 use super::samples;
 use crate::secret::SecretKey;
 use crate::{Change, PingKeyRecord, backup};
@@ -20,7 +20,7 @@ const TOKENS: [&str; 3] = [
 #[tokio::test]
 async fn ping_tokens_are_never_stored_in_plaintext() {
     let directory = tempfile::tempdir().unwrap();
-    let (data, opened) = open_folder(directory.path()).await;
+    let (data, opened) = open_directory(directory.path()).await;
     let stores = opened.unwrap().stores;
     let key = SecretKey::from_bytes(&[5; 32]);
     let sealed = |token: &str| (Sha256::digest(token).into(), key.seal(token.as_bytes()));

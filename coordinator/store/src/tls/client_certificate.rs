@@ -62,14 +62,14 @@ fn contains_public_key(pair: &CertifiedKey) -> bool {
 mod tests {
     use super::*;
 
-    fn made() -> (String, String) {
+    fn self_signed_pem() -> (String, String) {
         let generated = rcgen::generate_simple_self_signed(["check".to_owned()]).unwrap();
         (generated.cert.pem(), generated.signing_key.serialize_pem())
     }
 
     #[test]
     fn a_mismatched_key_is_rejected() {
-        let ((certificate, key), (_, other)) = (made(), made());
+        let ((certificate, key), (_, other)) = (self_signed_pem(), self_signed_pem());
         let with = |key: String| ClientCertificate {
             certificate: certificate.clone(),
             key: key.into(),

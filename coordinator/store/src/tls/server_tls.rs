@@ -215,17 +215,17 @@ impl ResolvesServerCert for ServerTls {
 mod tests {
     use super::*;
 
-    fn made(name: &str) -> rcgen::CertifiedKey<rcgen::KeyPair> {
+    fn self_signed(name: &str) -> rcgen::CertifiedKey<rcgen::KeyPair> {
         rcgen::generate_simple_self_signed([name.to_owned()]).unwrap()
     }
 
     fn certificate(name: &str) -> Certificate {
-        let made = made(name);
+        let made = self_signed(name);
         let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).unwrap();
         Certificate::new(vec![made.cert.der().clone()], key).unwrap()
     }
 
-    fn is_own(tls: &ServerTls, name: Option<&str>) -> bool {
+    fn selects_built_in(tls: &ServerTls, name: Option<&str>) -> bool {
         let chosen = tls.choose(name).unwrap();
         Arc::ptr_eq(&chosen.0, &tls.0.built_in.as_ref().unwrap().0)
     }
@@ -236,14 +236,14 @@ mod tests {
             Some(certificate("localhost")),
             Some(certificate("*.example.org")),
         );
-        assert!(!is_own(&tls, Some("mon.example.org")));
-        assert!(is_own(&tls, Some("coordinator")));
-        assert!(is_own(&tls, Some("localhost")));
-        assert!(is_own(&tls, None), "by address");
+        assert!(!selects_built_in(&tls, Some("mon.example.org")));
+        assert!(selects_built_in(&tls, Some("coordinator")));
+        assert!(selects_built_in(&tls, Some("localhost")));
+        assert!(selects_built_in(&tls, None), "by address");
         tls.change(Some(certificate("coordinator")));
-        assert!(!is_own(&tls, Some("coordinator")));
+        assert!(!selects_built_in(&tls, Some("coordinator")));
         tls.change(None);
-        assert!(is_own(&tls, Some("coordinator")));
+        assert!(selects_built_in(&tls, Some("coordinator")));
     }
 
     #[test]
@@ -251,7 +251,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let [cert, key, other] =
             ["cert.pem", "key.pem", "other.pem"].map(|f| directory.path().join(f));
-        let (a, b) = (made("a.example"), made("b.example"));
+        let (a, b) = (self_signed("a.example"), self_signed("b.example"));
         std::fs::write(&cert, a.cert.pem()).unwrap();
         std::fs::write(&key, a.signing_key.serialize_pem()).unwrap();
         std::fs::write(&other, b.signing_key.serialize_pem()).unwrap();

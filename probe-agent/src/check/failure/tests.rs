@@ -2,18 +2,18 @@ use super::*;
 
 /// A routing table with routes to `reachable` only, and optionally a public route.
 #[derive(Default)]
-struct Only {
-    to: Vec<IpAddr>,
-    out: bool,
+struct FakeRoutes {
+    reachable: Vec<IpAddr>,
+    has_public_route: bool,
 }
 
-impl Routes for Only {
+impl Routes for FakeRoutes {
     fn lead_to(&self, address: SocketAddr) -> bool {
-        self.to.contains(&address.ip())
+        self.reachable.contains(&address.ip())
     }
 
     fn lead_out(&self, _: IpAddr) -> bool {
-        self.out
+        self.has_public_route
     }
 }
 
@@ -26,7 +26,7 @@ fn target() -> SocketAddr {
     "192.0.2.1:80".parse().unwrap()
 }
 
-fn connecting(error: impl Into<io::Error>, routes: &Only) -> (bool, ReasonCode) {
+fn connecting(error: impl Into<io::Error>, routes: &FakeRoutes) -> (bool, ReasonCode) {
     reason(&connect(&error.into(), target(), routes))
 }
 
@@ -39,7 +39,7 @@ fn descriptor_or_memory_exhaustion_is_always_inconclusive() {
         (105, ReasonCode::AgentOverload),
     ] {
         let error = io::Error::from_raw_os_error(errno);
-        let connecting = connect(&error, target(), &Only::default());
+        let connecting = connect(&error, target(), &FakeRoutes::default());
         for failure in [connecting, broken(&error, "before a response was received")] {
             assert_eq!(reason(&failure), (false, code), "{errno}");
             assert!(!failure.hint.is_empty());
@@ -51,7 +51,7 @@ fn descriptor_or_memory_exhaustion_is_always_inconclusive() {
 fn a_local_firewall_block_is_inconclusive() {
     for errno in [1, 13] {
         let error = io::Error::from_raw_os_error(errno);
-        let failure = connect(&error, target(), &Only::default());
+        let failure = connect(&error, target(), &FakeRoutes::default());
         assert_eq!(reason(&failure), (false, ReasonCode::AgentRoute));
         assert!(failure.hint.contains("firewall"), "{}", failure.hint);
     }
@@ -60,15 +60,15 @@ fn a_local_firewall_block_is_inconclusive() {
 #[test]
 fn a_lack_of_ports_or_source_addresses_is_inconclusive() {
     let error = io::ErrorKind::AddrNotAvailable;
-    let routed = Only {
-        to: vec![target().ip()],
-        out: true,
+    let routed = FakeRoutes {
+        reachable: vec![target().ip()],
+        has_public_route: true,
     };
     assert_eq!(connecting(error, &routed), (false, ReasonCode::AgentPorts));
     for out in [false, true] {
-        let routes = Only {
-            out,
-            ..Only::default()
+        let routes = FakeRoutes {
+            has_public_route: out,
+            ..FakeRoutes::default()
         };
         assert_eq!(connecting(error, &routes), (false, ReasonCode::AgentRoute));
     }
@@ -82,7 +82,7 @@ fn network_errors_count_against_the_target() {
         (io::ErrorKind::HostUnreachable, ReasonCode::TcpUnreachable),
         (io::ErrorKind::TimedOut, ReasonCode::Timeout),
     ] {
-        assert_eq!(connecting(error, &Only::default()), (true, code));
+        assert_eq!(connecting(error, &FakeRoutes::default()), (true, code));
     }
 }
 
@@ -92,9 +92,9 @@ fn an_unreachable_network_is_down_only_if_the_agent_has_a_public_route() {
         (true, (true, ReasonCode::TcpUnreachable)),
         (false, (false, ReasonCode::AgentRoute)),
     ] {
-        let routes = Only {
-            out,
-            ..Only::default()
+        let routes = FakeRoutes {
+            has_public_route: out,
+            ..FakeRoutes::default()
         };
         let error = io::ErrorKind::NetworkUnreachable;
         assert_eq!(connecting(error, &routes), expected);
@@ -104,7 +104,7 @@ fn an_unreachable_network_is_down_only_if_the_agent_has_a_public_route() {
 #[test]
 fn os_error_numbers_are_omitted() {
     let error = io::Error::from_raw_os_error(113);
-    let failure = connect(&error, target(), &Only::default());
+    let failure = connect(&error, target(), &FakeRoutes::default());
     assert!(!failure.outcome.reason().unwrap().text.contains("os error"));
 }
 

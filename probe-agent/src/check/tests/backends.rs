@@ -19,7 +19,7 @@ fn backend(address: SocketAddr) -> HttpDraft {
 
 #[tokio::test]
 async fn the_backend_receives_the_hostname_of_the_url() {
-    let (address, requests) = answer(response("503 No", &[], b""));
+    let (address, requests) = serve_response(response("503 No", &[], b""));
     let checked = check("http://shop.example/", backend(address)).await;
     assert_eq!(down(&checked).0, ReasonCode::HttpStatus);
     assert_eq!(checked.observation.unwrap().address, address.to_string());
@@ -30,7 +30,7 @@ async fn the_backend_receives_the_hostname_of_the_url() {
 
 #[tokio::test]
 async fn the_backend_port_defaults_to_the_url_port() {
-    let (address, requests) = answer(ok(""));
+    let (address, requests) = serve_response(ok(""));
     let http = HttpDraft {
         connect_to: Some(address.ip().to_string()),
         ..HttpDraft::default()
@@ -45,7 +45,11 @@ async fn the_backend_certificate_is_verified_against_the_url_hostname() {
     let root = authority();
     let checker = checker_of(AddressPolicy::local(), vec![root.der().clone()]);
     let (address, _) = serve_tls(config(identity(&root, "shop.example", |_| {}), &[]));
-    let check = async |url| checker.check(&spec(url, backend(address)), AMPLE).await;
+    let check = async |url| {
+        checker
+            .check(&spec(url, backend(address)), TEST_TIMEOUT)
+            .await
+    };
     let checked = check("https://shop.example/").await;
     assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
     let checked = check("https://other.example/").await;
@@ -60,8 +64,8 @@ async fn the_backend_certificate_is_verified_against_the_url_hostname() {
 
 #[tokio::test]
 async fn a_redirect_stays_at_the_backend_only_within_its_origin() {
-    let (other, elsewhere) = answer(ok(""));
-    let (address, here) = answer_by(move |request| {
+    let (other, elsewhere) = serve_response(ok(""));
+    let (address, here) = serve_with(move |request| {
         let to = match request.split(' ').nth(1) {
             Some("/") => "location: http://shop.example/next".to_owned(),
             _ => format!("location: http://{other}/"),
@@ -76,18 +80,18 @@ async fn a_redirect_stays_at_the_backend_only_within_its_origin() {
 
 #[tokio::test]
 async fn a_backend_that_the_policy_denies_is_never_connected_to() {
-    let (address, requests) = answer(ok(""));
+    let (address, requests) = serve_response(ok(""));
     let checker = checker_of(AddressPolicy::default(), Vec::new());
     let spec = spec("http://shop.example/", backend(address));
-    let checked = checker.check(&spec, AMPLE).await;
-    assert_eq!(ours(&checked).0, ReasonCode::AddressDenied);
+    let checked = checker.check(&spec, TEST_TIMEOUT).await;
+    assert_eq!(inconclusive(&checked).0, ReasonCode::AddressDenied);
     assert!(checked.observation.unwrap().hint.contains("--allow-net"));
     assert!(requests.try_recv().is_err());
 }
 
 #[tokio::test]
 async fn a_misdirected_request_gets_a_hostname_hint() {
-    let (address, _) = answer(response("421 Misdirected Request", &[], b""));
+    let (address, _) = serve_response(response("421 Misdirected Request", &[], b""));
     let http = HttpDraft {
         header: list(&["Host: shop.example"]),
         ..HttpDraft::default()

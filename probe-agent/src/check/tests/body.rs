@@ -24,7 +24,7 @@ async fn encoded_bodies_are_decoded_and_their_header_can_still_be_expected() {
         ("deflate", zlib.finish().unwrap()),
     ] {
         let header = format!("content-encoding: {encoding}");
-        let (address, _) = answer(response("200 OK", &[&header], &body));
+        let (address, _) = serve_response(response("200 OK", &[&header], &body));
         let http = HttpDraft {
             expect_header: list(&[&header]),
             ..contains("all fine")
@@ -41,7 +41,7 @@ async fn an_undecodable_body_is_reported() {
     let mut broken = gzip(&[b'x'; 500]);
     broken.truncate(20);
     for body in [b"not gzip at all".to_vec(), broken, raw.finish().unwrap()] {
-        let (address, _) = answer(response("200 OK", &["content-encoding: gzip"], &body));
+        let (address, _) = serve_response(response("200 OK", &["content-encoding: gzip"], &body));
         let checked = check(&format!("http://{address}/"), contains("all fine")).await;
         assert_eq!(down(&checked).0, ReasonCode::HttpProtocol, "{checked:?}");
     }
@@ -49,7 +49,7 @@ async fn an_undecodable_body_is_reported() {
 
 #[tokio::test]
 async fn a_body_in_an_unknown_encoding_is_not_searched() {
-    let (address, _) = answer(response("200 OK", &["content-encoding: br"], b"all fine"));
+    let (address, _) = serve_response(response("200 OK", &["content-encoding: br"], b"all fine"));
     let url = format!("http://{address}/");
     for http in [
         contains("all fine"),
@@ -71,7 +71,7 @@ async fn a_body_in_an_unknown_encoding_is_not_searched() {
     }
     // Without body assertions, the encoding does not matter.
     let latency = HttpDraft {
-        degraded_latency: Some(vec![AMPLE / 2]),
+        degraded_latency: Some(vec![TEST_TIMEOUT / 2]),
         ..HttpDraft::default()
     };
     for http in [HttpDraft::default(), latency] {
@@ -82,7 +82,7 @@ async fn a_body_in_an_unknown_encoding_is_not_searched() {
 #[tokio::test]
 async fn bodies_are_read_in_their_charset() {
     let latin1 = ["content-type: text/html; charset=ISO-8859-1"];
-    let (page, _) = answer(response("200 OK", &latin1, b"<p>St\xf6rung im Caf\xe9</p>"));
+    let (page, _) = serve_response(response("200 OK", &latin1, b"<p>St\xf6rung im Caf\xe9</p>"));
     let url = format!("http://{page}/");
     for text in ["Störung", "Sto\u{308}rung", "Café"] {
         assert_eq!(check(&url, contains(text)).await.outcome, Outcome::Up);
@@ -116,7 +116,7 @@ async fn bodies_are_read_in_their_charset() {
         ),
     ] {
         let header = format!("content-type: {content_type}");
-        let (address, _) = answer(response("200 OK", &[&header], body));
+        let (address, _) = serve_response(response("200 OK", &[&header], body));
         let checked = check(&format!("http://{address}/"), json()).await;
         assert_eq!(checked.outcome, Outcome::Up, "{content_type}: {checked:?}");
     }
@@ -126,7 +126,7 @@ async fn bodies_are_read_in_their_charset() {
 async fn a_decompression_bomb_is_truncated_at_the_limit() {
     let bomb = gzip(&vec![b'a'; 64 * 1024 * 1024]);
     assert!(bomb.len() < BODY_MAX / 8);
-    let (address, _) = answer(response("200 OK", &["content-encoding: gzip"], &bomb));
+    let (address, _) = serve_response(response("200 OK", &["content-encoding: gzip"], &bomb));
     let url = format!("http://{address}/");
     assert_eq!(check(&url, HttpDraft::default()).await.outcome, Outcome::Up);
     let checked = check(&url, contains("b")).await;
@@ -146,7 +146,7 @@ async fn bodies_are_read_only_up_to_the_limit() {
         (exact, ReasonCode::HttpBody),
         (longer, ReasonCode::HttpBodyTruncated),
     ] {
-        let (address, _) = answer(response("200 OK", &[], &body));
+        let (address, _) = serve_response(response("200 OK", &[], &body));
         let url = format!("http://{address}/");
         assert_eq!(check(&url, contains("end")).await.outcome, Outcome::Up);
         assert_eq!(down(&check(&url, contains("not there")).await).0, code);
@@ -159,7 +159,7 @@ async fn chunked_and_close_delimited_bodies_are_read_completely() {
         "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n3\r\nall\r\n5\r\n fine\r\n0\r\n\r\n",
         "HTTP/1.0 200 OK\r\n\r\nall fine",
     ] {
-        let (address, _) = answer(raw);
+        let (address, _) = serve_response(raw);
         let checked = check(&format!("http://{address}/"), contains("all fine")).await;
         assert_eq!(checked.outcome, Outcome::Up, "{raw}");
     }
@@ -168,7 +168,7 @@ async fn chunked_and_close_delimited_bodies_are_read_completely() {
 #[tokio::test]
 async fn an_excerpt_is_cut_between_characters() {
     let body = format!("x{}", "ä".repeat(1000));
-    let (address, _) = answer(response("500 Oops", &[], body.as_bytes()));
+    let (address, _) = serve_response(response("500 Oops", &[], body.as_bytes()));
     let excerpt = get(address).await.observation.unwrap().body_excerpt;
     assert!(
         body.starts_with(&excerpt) && excerpt.len() > EXCERPT_MAX - 4,

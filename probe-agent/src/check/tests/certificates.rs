@@ -89,14 +89,21 @@ async fn the_minimum_validity_applies_to_the_final_response_even_without_verific
     let expired = self_signed("localhost", |p| p.not_after = date_time_ymd(2020, 3, 1));
     let (expired, _) = serve_tls(served(&expired));
     let plain = |status: &str, headers: &[&str]| {
-        format!("http://{}/", answer(response(status, headers, b"")).0)
+        format!(
+            "http://{}/",
+            serve_response(response(status, headers, b"")).0
+        )
     };
     let redirect = |to: SocketAddr| {
         let location = format!("location: https://localhost:{}/", to.port());
         plain("302 Found", &[&location])
     };
     let checker = checker();
-    let check = async |url: String| checker.check(&spec(&url, draft.clone()), AMPLE).await;
+    let check = async |url: String| {
+        checker
+            .check(&spec(&url, draft.clone()), TEST_TIMEOUT)
+            .await
+    };
 
     assert_eq!(check(redirect(valid)).await.outcome, Outcome::Up);
     let text = "certificate has expired (2020-03-01), but must be valid for 3d";
@@ -185,7 +192,7 @@ fn version_1(certificate: &CertificateDer<'_>) -> CertificateDer<'static> {
 
 /// Replaces the public key with a 1024-bit RSA key.
 fn short_key(certificate: &CertificateDer<'_>) -> CertificateDer<'static> {
-    const PLACE_OF_KEY: usize = 6;
+    const KEY_INDEX: usize = 6;
     const RSA: &[u8] = &[
         0x30, 13, 6, 9, 0x2a, 0x86, 0x48, 0x86, 0xf7, 13, 1, 1, 1, 5, 0,
     ];
@@ -193,7 +200,7 @@ fn short_key(certificate: &CertificateDer<'_>) -> CertificateDer<'static> {
     let key = der(0x30, &[&modulus, &[2, 3, 1, 0, 1]]);
     let key = der(0x30, &[RSA, &der(0x03, &[&[0], &key])]);
     rebuilt(certificate, |at, part| {
-        Some(if at == PLACE_OF_KEY {
+        Some(if at == KEY_INDEX {
             key.clone()
         } else {
             part.to_vec()
@@ -203,9 +210,9 @@ fn short_key(certificate: &CertificateDer<'_>) -> CertificateDer<'static> {
 
 /// Produces invalid signatures, because the crypto libraries do not sign with short keys.
 #[derive(Debug)]
-struct Scribble(SignatureScheme);
+struct FakeSigner(SignatureScheme);
 
-impl SigningKey for Scribble {
+impl SigningKey for FakeSigner {
     fn choose_scheme(&self, offered: &[SignatureScheme]) -> Option<Box<dyn Signer>> {
         offered
             .contains(&self.0)
@@ -220,7 +227,7 @@ impl SigningKey for Scribble {
     }
 }
 
-impl Signer for Scribble {
+impl Signer for FakeSigner {
     fn sign(&self, _: &[u8]) -> Result<Vec<u8>, rustls::Error> {
         Ok(vec![1; 128])
     }
@@ -251,12 +258,12 @@ async fn an_insecure_check_accepts_version_1_certificates_and_short_keys() {
     let root = authority();
     let (certificate, key) = identity(&root, "localhost", |_| {});
     let key = rustls::crypto::aws_lc_rs::sign::any_supported_type(&key).unwrap();
-    let signer = Arc::new(Scribble(SignatureScheme::RSA_PSS_SHA256));
+    let signer = Arc::new(FakeSigner(SignatureScheme::RSA_PSS_SHA256));
     for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
         let old = serving(version_1(&certificate), Arc::clone(&key), version);
         let short = serving(
             short_key(&certificate),
-            Arc::<Scribble>::clone(&signer),
+            Arc::<FakeSigner>::clone(&signer),
             version,
         );
         for (config, expected) in [(old, "outdated version"), (short, "1024 bits")] {
@@ -284,7 +291,7 @@ async fn a_mismatched_server_key_fails_even_an_insecure_check() {
         (certificate.clone(), insecure()),
         (certificate, HttpDraft::default()),
     ] {
-        let other = Arc::new(Scribble(SignatureScheme::ECDSA_NISTP256_SHA256));
+        let other = Arc::new(FakeSigner(SignatureScheme::ECDSA_NISTP256_SHA256));
         let (address, _) = serve_tls(serving(certificate, other, &rustls::version::TLS13));
         let checked = check_tls(address, &root, http).await;
         assert_eq!(

@@ -193,7 +193,7 @@ async fn a_certificate_behind_a_redirect_is_named_by_its_host() {
     let root = ca("Root", 2300, None);
     let port = serve_chain(leaf(&root), &[]).port();
     let location = format!("location: https://localhost:{port}/");
-    let (first, _) = answer(response("302 Found", &[location.as_str()], b""));
+    let (first, _) = serve_response(response("302 Found", &[location.as_str()], b""));
     let checked = check(&format!("http://{first}/"), trusting(root.pem())).await;
     let name = format!("localhost:{port}");
     assert_eq!(earliest(&checked), (2200, Some(name.as_str())));

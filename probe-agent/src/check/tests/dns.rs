@@ -14,14 +14,14 @@ use vigilmon_model::monitor::{DnsDraft, KindDraft};
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_model::schedule::CheckSpec;
 
-use super::support::{AMPLE, checker, checker_of, down, ours};
+use super::support::{TEST_TIMEOUT, checker, checker_of, down, inconclusive};
 use crate::check::Checker;
 use crate::check::transport::resolve::tests::resolver_of;
 use crate::probe::{Checked, Probe};
 
 /// The transport on which a query arrived.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Over {
+pub(super) enum QueryTransport {
     Udp,
     Tcp,
 }
@@ -29,7 +29,7 @@ pub(super) enum Over {
 /// Starts a loopback name server on UDP and TCP. The callback returns the messages to send for each
 /// query.
 pub(super) fn name_server(
-    say: impl Fn(&Message, Over) -> Vec<Vec<u8>> + Send + Sync + 'static,
+    say: impl Fn(&Message, QueryTransport) -> Vec<Vec<u8>> + Send + Sync + 'static,
 ) -> SocketAddr {
     let (udp, tcp) = loop {
         let udp = UdpSocket::bind("127.0.0.1:0").unwrap();
@@ -45,7 +45,7 @@ pub(super) fn name_server(
         let mut buffer = [0; 1500];
         while let Ok((length, from)) = udp.recv_from(&mut buffer) {
             let question = Message::from_vec(&buffer[..length]).unwrap();
-            for message in say(&question, Over::Udp) {
+            for message in say(&question, QueryTransport::Udp) {
                 udp.send_to(&message, from).unwrap();
             }
         }
@@ -58,7 +58,7 @@ pub(super) fn name_server(
             let mut question = vec![0; u16::from_be_bytes(length).into()];
             stream.read_exact(&mut question).unwrap();
             let question = Message::from_vec(&question).unwrap();
-            for message in also(&question, Over::Tcp) {
+            for message in also(&question, QueryTransport::Tcp) {
                 let length = u16::try_from(message.len()).unwrap().to_be_bytes();
                 stream.write_all(&[&length, &message[..]].concat()).unwrap();
             }
@@ -68,7 +68,7 @@ pub(super) fn name_server(
 }
 
 /// Encodes a response with these records.
-pub(super) fn answer(question: &Message, code: ResponseCode, data: &[RData]) -> Vec<u8> {
+pub(super) fn dns_response(question: &Message, code: ResponseCode, data: &[RData]) -> Vec<u8> {
     let mut answer = question.clone().into_response();
     answer.metadata.response_code = code;
     let name = question.queries[0].name().clone();
@@ -83,7 +83,7 @@ fn address(last: u8) -> RData {
 }
 
 /// Sets the TC flag of a response (RFC 1035, section 4.1.1) and truncates it within a record.
-fn cut(mut answer: Vec<u8>) -> Vec<u8> {
+fn truncated(mut answer: Vec<u8>) -> Vec<u8> {
     answer[2] |= 0b10;
     answer.truncate(answer.len() - 3);
     answer
@@ -103,21 +103,23 @@ fn spec(draft: DnsDraft, timeout: Duration) -> CheckSpec {
     }
 }
 
-fn at(server: SocketAddr) -> DnsDraft {
+fn draft_for(server: SocketAddr) -> DnsDraft {
     DnsDraft {
         server: Some(server.to_string()),
         ..DnsDraft::default()
     }
 }
 
-async fn ask(server: SocketAddr) -> Checked {
-    checker().check(&spec(at(server), AMPLE), AMPLE).await
+async fn run_check(server: SocketAddr) -> Checked {
+    checker()
+        .check(&spec(draft_for(server), TEST_TIMEOUT), TEST_TIMEOUT)
+        .await
 }
 
 /// A checker whose system resolver uses only this server.
 fn with_system_server(server: SocketAddr, addresses: AddressPolicy) -> Checker {
     Checker {
-        resolver: resolver_of(server, AMPLE).into(),
+        resolver: resolver_of(server, TEST_TIMEOUT).into(),
         ..checker_of(addresses, Vec::new())
     }
 }
@@ -129,18 +131,22 @@ async fn a_truncated_response_is_fetched_over_tcp() {
         .map(|n| RData::TXT(TXT::new(vec![format!("{n} {long}")])))
         .collect();
     let server = name_server(move |question, transport| {
-        let complete = answer(question, ResponseCode::NoError, &texts);
+        let complete = dns_response(question, ResponseCode::NoError, &texts);
         vec![match transport {
-            Over::Udp => cut(answer(question, ResponseCode::NoError, &texts[..1])),
-            Over::Tcp => complete,
+            QueryTransport::Udp => {
+                truncated(dns_response(question, ResponseCode::NoError, &texts[..1]))
+            }
+            QueryTransport::Tcp => complete,
         }]
     });
     let draft = DnsDraft {
         record: Some("TXT".to_owned()),
         answer: Some(vec![format!("19 {}", "x".repeat(200))]),
-        ..at(server)
+        ..draft_for(server)
     };
-    let checked = checker().check(&spec(draft, AMPLE), AMPLE).await;
+    let checked = checker()
+        .check(&spec(draft, TEST_TIMEOUT), TEST_TIMEOUT)
+        .await;
     assert_eq!(checked.outcome, Outcome::Up);
     assert!(checked.phases.connect.is_some(), "{checked:?}");
 }
@@ -148,20 +154,24 @@ async fn a_truncated_response_is_fetched_over_tcp() {
 #[tokio::test]
 async fn a_malformed_response_is_a_server_failure() {
     let server = name_server(|question, _| {
-        let mut answer = answer(question, ResponseCode::NoError, &[address(1)]);
+        let mut answer = dns_response(question, ResponseCode::NoError, &[address(1)]);
         // The address is one byte shorter than its declared length.
         answer.pop();
         vec![answer]
     });
-    let checked = ask(server).await;
+    let checked = run_check(server).await;
     let text = format!("{server} sent a malformed DNS response");
     assert_eq!(down(&checked), (ReasonCode::DnsFailure, text.as_str()));
 
     let server = name_server(|question, transport| match transport {
-        Over::Udp => vec![cut(answer(question, ResponseCode::NoError, &[address(1)]))],
-        Over::Tcp => vec![],
+        QueryTransport::Udp => vec![truncated(dns_response(
+            question,
+            ResponseCode::NoError,
+            &[address(1)],
+        ))],
+        QueryTransport::Tcp => vec![],
     });
-    let checked = ask(server).await;
+    let checked = run_check(server).await;
     let text = format!("{server} closed the connection before the response was complete");
     assert_eq!(down(&checked), (ReasonCode::DnsFailure, text.as_str()));
 }
@@ -172,7 +182,7 @@ async fn responses_to_other_queries_are_ignored() {
         let forged = |change: fn(&mut Message)| {
             let mut other = question.clone();
             change(&mut other);
-            answer(&other, ResponseCode::NXDomain, &[])
+            dns_response(&other, ResponseCode::NXDomain, &[])
         };
         vec![
             vec![0; 5],
@@ -182,10 +192,10 @@ async fn responses_to_other_queries_are_ignored() {
                 other.queries[0].set_name(name);
             }),
             question.to_vec().unwrap(),
-            answer(question, ResponseCode::NoError, &[address(1)]),
+            dns_response(question, ResponseCode::NoError, &[address(1)]),
         ]
     });
-    assert_eq!(ask(server).await.outcome, Outcome::Up);
+    assert_eq!(run_check(server).await.outcome, Outcome::Up);
 }
 
 #[tokio::test]
@@ -194,10 +204,10 @@ async fn a_lost_query_is_resent() {
     let server = name_server(
         move |question, _| match queries.fetch_add(1, Ordering::Relaxed) {
             0 => vec![],
-            _ => vec![answer(question, ResponseCode::NoError, &[address(1)])],
+            _ => vec![dns_response(question, ResponseCode::NoError, &[address(1)])],
         },
     );
-    assert_eq!(ask(server).await.outcome, Outcome::Up);
+    assert_eq!(run_check(server).await.outcome, Outcome::Up);
 }
 
 #[tokio::test]
@@ -209,23 +219,25 @@ async fn a_server_that_rejects_edns_is_queried_without_it() {
         };
         let mut question = question.clone();
         question.edns = None;
-        vec![answer(&question, code, &[address(1)])]
+        vec![dns_response(&question, code, &[address(1)])]
     });
-    assert_eq!(ask(server).await.outcome, Outcome::Up);
+    assert_eq!(run_check(server).await.outcome, Outcome::Up);
 }
 
 #[tokio::test]
 async fn a_timeout_is_down_for_a_specified_server_and_inconclusive_for_the_system_resolver() {
     const TIMEOUT: Duration = Duration::from_millis(300);
     let silent = || name_server(|_, _| vec![]);
-    let specified = checker().check(&spec(at(silent()), TIMEOUT), TIMEOUT).await;
+    let specified = checker()
+        .check(&spec(draft_for(silent()), TIMEOUT), TIMEOUT)
+        .await;
     assert_eq!(down(&specified).0, ReasonCode::Timeout);
 
     let checker = with_system_server(silent(), AddressPolicy::local());
     let system = checker
         .check(&spec(DnsDraft::default(), TIMEOUT), TIMEOUT)
         .await;
-    let (code, text) = ours(&system);
+    let (code, text) = inconclusive(&system);
     assert_eq!(code, ReasonCode::AgentResolver);
     assert!(
         text.starts_with("the agent's DNS resolver did not respond: timeout after 300ms"),
@@ -239,7 +251,7 @@ async fn a_closed_port_is_down() {
     let address = closed.local_addr().unwrap();
     // A connected socket keeps the port reserved but rejects datagrams from other peers.
     closed.connect(other.local_addr().unwrap()).unwrap();
-    let checked = ask(address).await;
+    let checked = run_check(address).await;
     assert_eq!(down(&checked).0, ReasonCode::TcpRefused);
 }
 
@@ -249,14 +261,16 @@ async fn the_address_policy_applies_only_to_a_specified_server() {
     let counted = Arc::clone(&queries);
     let server = name_server(move |question, _| {
         *counted.lock().unwrap() += 1;
-        vec![answer(question, ResponseCode::NoError, &[address(1)])]
+        vec![dns_response(question, ResponseCode::NoError, &[address(1)])]
     });
     let checker = with_system_server(server, AddressPolicy::default());
-    let specified = checker.check(&spec(at(server), AMPLE), AMPLE).await;
-    assert_eq!(ours(&specified).0, ReasonCode::AddressDenied);
+    let specified = checker
+        .check(&spec(draft_for(server), TEST_TIMEOUT), TEST_TIMEOUT)
+        .await;
+    assert_eq!(inconclusive(&specified).0, ReasonCode::AddressDenied);
     assert_eq!(*queries.lock().unwrap(), 0);
     let system = checker
-        .check(&spec(DnsDraft::default(), AMPLE), AMPLE)
+        .check(&spec(DnsDraft::default(), TEST_TIMEOUT), TEST_TIMEOUT)
         .await;
     assert_eq!(system.outcome, Outcome::Up);
     assert_eq!(*queries.lock().unwrap(), 1);
@@ -307,7 +321,7 @@ async fn a_cname_without_the_requested_record_is_reported() {
             "break the loop",
         ),
     ] {
-        let checked = ask(aliasing(rcode, aliases)).await;
+        let checked = run_check(aliasing(rcode, aliases)).await;
         assert_eq!(down(&checked), (code, text));
         let actual = checked.observation.unwrap().hint;
         assert!(actual.contains(hint), "{actual}");
@@ -315,9 +329,11 @@ async fn a_cname_without_the_requested_record_is_reported() {
     let as_hinted = DnsDraft {
         record: Some("CNAME".to_owned()),
         answer: Some(vec!["edge.example.net".to_owned()]),
-        ..at(aliasing(ResponseCode::NoError, one))
+        ..draft_for(aliasing(ResponseCode::NoError, one))
     };
-    let checked = checker().check(&spec(as_hinted, AMPLE), AMPLE).await;
+    let checked = checker()
+        .check(&spec(as_hinted, TEST_TIMEOUT), TEST_TIMEOUT)
+        .await;
     assert_eq!(checked.outcome, Outcome::Up);
 }
 
@@ -336,6 +352,9 @@ async fn a_referral_is_not_reported_as_a_missing_record() {
                 .push(Record::from_rdata(zone, 60, data));
             vec![response.to_vec().unwrap()]
         });
-        assert_eq!(down(&ask(server).await), (ReasonCode::DnsAnswer, text));
+        assert_eq!(
+            down(&run_check(server).await),
+            (ReasonCode::DnsAnswer, text)
+        );
     }
 }

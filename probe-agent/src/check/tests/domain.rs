@@ -16,7 +16,8 @@ use vigilmon_runtime::clock::SystemClock;
 
 use super::scripted::{scripted, tls_for_localhost};
 use super::support::{
-    AMPLE, answer_by, checker, header_of, ok, ours, read_request, response, serve, spec_of,
+    TEST_TIMEOUT, checker, header_of, inconclusive, ok, read_request, response, serve, serve_with,
+    spec_of,
 };
 use crate::check::Checker;
 use crate::check::protocols::domain::Rdap;
@@ -34,7 +35,7 @@ impl Server {
     fn start(respond: impl Fn(&str) -> Vec<u8> + Send + 'static) -> Self {
         let requests = Arc::new(Mutex::new(Vec::new()));
         let recorded = Arc::clone(&requests);
-        let (address, _) = answer_by(move |request| {
+        let (address, _) = serve_with(move |request| {
             recorded.lock().unwrap().push(request.to_owned());
             respond(request.split(' ').nth(1).unwrap_or_default())
         });
@@ -78,19 +79,19 @@ fn with_bootstrap(server: &Server) -> Checker {
 /// Repeats a check until its result satisfies a condition.
 async fn check_until(checker: &Checker, spec: &CheckSpec, is_done: fn(&Checked) -> bool) {
     let poll = async {
-        while !is_done(&checker.check(spec, AMPLE).await) {
+        while !is_done(&checker.check(spec, TEST_TIMEOUT).await) {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(AMPLE, poll).await.unwrap();
+    tokio::time::timeout(TEST_TIMEOUT, poll).await.unwrap();
 }
 
 #[tokio::test]
 async fn concurrent_and_repeated_checks_share_one_request() {
     let server = Server::start(|_| domain_object(FUTURE));
     let (checker, spec) = (checker(), spec_at(server.address));
-    let mut results = join_all((0..8).map(|_| checker.check(&spec, AMPLE))).await;
-    results.push(checker.check(&spec, AMPLE).await);
+    let mut results = join_all((0..8).map(|_| checker.check(&spec, TEST_TIMEOUT))).await;
+    results.push(checker.check(&spec, TEST_TIMEOUT).await);
     let expiry = Expiry::of_domain(Time::parse_rfc3339(FUTURE).unwrap());
     for checked in results {
         assert_eq!(checked.outcome, Outcome::Up);
@@ -128,11 +129,15 @@ async fn the_bootstrap_registry_is_requested_once_and_redirects_are_followed() {
     );
     let bootstrap = Server::start(move |_| ok(&services));
     let checker = with_bootstrap(&bootstrap);
-    let check = async |name| checker.check(&spec_of(draft(name, None)), AMPLE).await;
+    let check = async |name| {
+        checker
+            .check(&spec_of(draft(name, None)), TEST_TIMEOUT)
+            .await
+    };
     assert_eq!(check("bücher.com").await.outcome, Outcome::Up);
     assert_eq!(check("moved.com").await.outcome, Outcome::Up);
     let unlisted = check("example.de").await;
-    let (code, text) = ours(&unlisted);
+    let (code, text) = inconclusive(&unlisted);
     assert_eq!(code, ReasonCode::DomainUnknown);
     assert_eq!(text, "IANA lists no RDAP service for .de");
     assert_eq!(bootstrap.paths(), ["/dns.json"]);
@@ -149,9 +154,11 @@ async fn a_failed_bootstrap_request_is_not_repeated_for_each_domain() {
     let bootstrap = Server::start(|_| response("503 Service Unavailable", &[], b""));
     let checker = with_bootstrap(&bootstrap);
     for name in ["example.com", "example.org"] {
-        let checked = checker.check(&spec_of(draft(name, None)), AMPLE).await;
+        let checked = checker
+            .check(&spec_of(draft(name, None)), TEST_TIMEOUT)
+            .await;
         assert_eq!(
-            ours(&checked).1,
+            inconclusive(&checked).1,
             "IANA's RDAP bootstrap registry returned HTTP 503"
         );
     }
@@ -167,7 +174,7 @@ async fn a_rate_limited_request_is_retried_when_the_server_allows_it() {
     });
     let (checker, spec) = (checker(), spec_at(server.address));
     assert_eq!(
-        ours(&checker.check(&spec, AMPLE).await).0,
+        inconclusive(&checker.check(&spec, TEST_TIMEOUT).await).0,
         ReasonCode::DomainUnknown
     );
     check_until(&checker, &spec, |checked| checked.outcome == Outcome::Up).await;
@@ -186,11 +193,14 @@ async fn public_only_checks_obey_the_address_policy_and_have_their_own_cache() {
     for _ in 0..2 {
         for spec in [&restricted(&trusted), &through_bootstrap] {
             assert_eq!(
-                ours(&checker.check(spec, AMPLE).await).0,
+                inconclusive(&checker.check(spec, TEST_TIMEOUT).await).0,
                 ReasonCode::AddressDenied
             );
         }
-        assert_eq!(checker.check(&trusted, AMPLE).await.outcome, Outcome::Up);
+        assert_eq!(
+            checker.check(&trusted, TEST_TIMEOUT).await.outcome,
+            Outcome::Up
+        );
     }
     assert_eq!(server.paths(), ["/rdap/domain/example.com"]);
 }
@@ -212,11 +222,17 @@ async fn an_unverified_response_is_not_shared_with_monitors_that_verify() {
         ..verifying.clone()
     });
     let (checker, verifying) = (checker(), spec_of(verifying));
-    assert_eq!(checker.check(&insecure, AMPLE).await.outcome, Outcome::Up);
-    let rejected = checker.check(&verifying, AMPLE).await;
-    assert_eq!(ours(&rejected).0, ReasonCode::DomainUnknown);
-    assert!(ours(&rejected).1.contains("certificate"), "{rejected:?}");
-    let verified = trusting.check(&verifying, AMPLE).await;
+    assert_eq!(
+        checker.check(&insecure, TEST_TIMEOUT).await.outcome,
+        Outcome::Up
+    );
+    let rejected = checker.check(&verifying, TEST_TIMEOUT).await;
+    assert_eq!(inconclusive(&rejected).0, ReasonCode::DomainUnknown);
+    assert!(
+        inconclusive(&rejected).1.contains("certificate"),
+        "{rejected:?}"
+    );
+    let verified = trusting.check(&verifying, TEST_TIMEOUT).await;
     assert!(verified.certificate.unwrap().is_domain());
 }
 
@@ -230,12 +246,16 @@ async fn garbage_endless_and_stalled_responses_are_inconclusive() {
     });
     let stalled = scripted(|peer| peer.drain());
     for (server, timeout, expected) in [
-        (garbage, AMPLE, "the request to the RDAP server failed"),
-        (endless, AMPLE, "too large"),
+        (
+            garbage,
+            TEST_TIMEOUT,
+            "the request to the RDAP server failed",
+        ),
+        (endless, TEST_TIMEOUT, "too large"),
         (stalled.address, Duration::from_millis(300), "timeout"),
     ] {
         let checked = checker().check(&spec_at(server), timeout).await;
-        let (code, text) = ours(&checked);
+        let (code, text) = inconclusive(&checked);
         assert_eq!(code, ReasonCode::DomainUnknown, "{text}");
         assert!(text.contains(expected), "{text}");
         assert!(checked.unanswered.is_empty());

@@ -13,7 +13,7 @@ use vigilmon_model::problem::Problems;
 use vigilmon_model::redact::SentSecrets;
 
 use super::scripted::{STALL_TIMEOUT, scripted, tls_for_localhost};
-use super::support::{AMPLE, checker, down};
+use super::support::{TEST_TIMEOUT, checker, down};
 use crate::check::driver::{self, Exchange, Session, Target};
 use crate::check::failure::Failure;
 use crate::check::{Checker, protocol};
@@ -22,9 +22,9 @@ use crate::probe::Checked;
 const PASSWORD: &str = "correct-horse";
 
 /// Obeys the server's lines: `OK`, `TLS`, `SKIP` (3 bytes) and `STREAM` (the rest of the connection).
-struct Obedient(HostPort, Options);
+struct LineProtocol(HostPort, Options);
 
-impl Exchange for Obedient {
+impl Exchange for LineProtocol {
     fn target(&self) -> Target<'_> {
         Target {
             is_text: true,
@@ -57,7 +57,7 @@ impl Exchange for Obedient {
 
 async fn run(checker: &Checker, address: SocketAddr, timeout: Duration) -> Checked {
     let address = HostPort::read("address", &address.to_string(), &mut Problems::none());
-    let exchange = Obedient(address.unwrap(), Options::default());
+    let exchange = LineProtocol(address.unwrap(), Options::default());
     driver::check(checker, &exchange, timeout).await
 }
 
@@ -70,7 +70,7 @@ async fn an_upgrade_discards_buffered_bytes() {
         peer.send("SKIP\n\n\n\nOK\r\n");
         peer.line();
     });
-    let checked = run(&checker, server.address, AMPLE).await;
+    let checked = run(&checker, server.address, TEST_TIMEOUT).await;
     assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
     assert_eq!(server.received(), b"QUIT\n");
     let phases = checked.phases;
@@ -90,7 +90,7 @@ async fn an_echoed_secret_is_masked_in_the_reason_and_the_excerpt() {
         peer.send(format!("bad password {PASSWORD}\x1b[0m\r\n"));
         peer.line();
     });
-    let checked = run(&checker(), server.address, AMPLE).await;
+    let checked = run(&checker(), server.address, TEST_TIMEOUT).await;
     let reason = r"expected a command, received `bad password …\x1b[0m`";
     assert_eq!(down(&checked), (ReasonCode::ReplyMismatch, reason));
     assert!(!format!("{checked:?}").contains(PASSWORD), "{checked:?}");
@@ -102,10 +102,10 @@ async fn an_echoed_secret_is_masked_in_the_reason_and_the_excerpt() {
 #[tokio::test]
 async fn an_owned_stream_continues_with_the_buffered_bytes_and_obeys_the_read_limit() {
     let short = scripted(|peer| peer.send("STREAM\nrest"));
-    let checked = run(&checker(), short.address, AMPLE).await;
+    let checked = run(&checker(), short.address, TEST_TIMEOUT).await;
     assert_eq!(down(&checked).1, "expected nothing, received `rest`");
     let endless = scripted(|peer| while peer.write_all(&b"STREAM\n".repeat(500)).is_ok() {});
-    let checked = run(&checker(), endless.address, AMPLE).await;
+    let checked = run(&checker(), endless.address, TEST_TIMEOUT).await;
     let reason = "the server sent 64 KiB without completing a command";
     assert_eq!(down(&checked).1, reason);
 }
@@ -113,7 +113,7 @@ async fn an_owned_stream_continues_with_the_buffered_bytes_and_obeys_the_read_li
 #[tokio::test]
 async fn a_failure_specifies_what_was_awaited_and_a_timeout_also_quits() {
     let closes = scripted(|peer| peer.send("O"));
-    let checked = run(&checker(), closes.address, AMPLE).await;
+    let checked = run(&checker(), closes.address, TEST_TIMEOUT).await;
     let reason = "the server closed the connection before sending a command; received `O`";
     assert_eq!(down(&checked).1, reason);
     let stalls = scripted(|peer| peer.drain());

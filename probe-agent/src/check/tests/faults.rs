@@ -21,7 +21,7 @@ async fn check_for(url: &str, http: HttpDraft, timeout: Duration) -> (Checked, D
     (checked, watch.elapsed())
 }
 
-const SHORT: Duration = Duration::from_secs(2);
+const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[tokio::test]
 async fn a_closed_port_is_reported_as_refused() {
@@ -75,7 +75,7 @@ async fn an_unresponsive_server_times_out_in_the_first_byte_phase() {
     let address = serve(|mut stream| {
         let _ = stream.read_to_end(&mut Vec::new());
     });
-    let (checked, took) = check_within(&format!("http://{address}/"), SHORT).await;
+    let (checked, took) = check_within(&format!("http://{address}/"), SHORT_TIMEOUT).await;
     assert_eq!(
         down(&checked),
         (
@@ -84,7 +84,7 @@ async fn an_unresponsive_server_times_out_in_the_first_byte_phase() {
         )
     );
     assert!(checked.phases.connect.is_some() && checked.phases.first_byte.is_none());
-    assert!(took >= SHORT && took < AMPLE / 2, "{took:?}");
+    assert!(took >= SHORT_TIMEOUT && took < TEST_TIMEOUT / 2, "{took:?}");
 }
 
 #[tokio::test]
@@ -102,11 +102,11 @@ async fn a_stalled_body_times_out_in_the_transfer_phase_with_the_status() {
             ..HttpDraft::default()
         },
         HttpDraft {
-            max_latency: Some(SHORT),
+            max_latency: Some(SHORT_TIMEOUT),
             ..HttpDraft::default()
         },
     ] {
-        let (checked, _) = check_for(&url, http, SHORT).await;
+        let (checked, _) = check_for(&url, http, SHORT_TIMEOUT).await;
         assert_eq!(
             down(&checked),
             (ReasonCode::Timeout, "timeout after 2s reading the body")
@@ -132,9 +132,9 @@ fn endless(status: &'static str) -> String {
 #[tokio::test]
 async fn an_endless_body_is_not_waited_for() {
     for http in [HttpDraft::default(), contains("still here")] {
-        let (checked, took) = check_for(&endless("200 OK"), http, AMPLE).await;
+        let (checked, took) = check_for(&endless("200 OK"), http, TEST_TIMEOUT).await;
         assert_eq!(checked.outcome, Outcome::Up);
-        assert!(took < AMPLE / 2, "{took:?}");
+        assert!(took < TEST_TIMEOUT / 2, "{took:?}");
     }
 }
 
@@ -148,19 +148,19 @@ async fn a_wrong_status_is_the_reason_whatever_the_body_does() {
             ..HttpDraft::default()
         },
     ] {
-        let (checked, took) = check_for(&endless("500 No"), http, AMPLE).await;
+        let (checked, took) = check_for(&endless("500 No"), http, TEST_TIMEOUT).await;
         assert_eq!(
             down(&checked),
             (ReasonCode::HttpStatus, "500 Internal Server Error")
         );
         let excerpt = checked.observation.unwrap().body_excerpt;
         assert!(excerpt.starts_with("still here\n"), "{excerpt}");
-        assert!(took < AMPLE / 2, "{took:?}");
+        assert!(took < TEST_TIMEOUT / 2, "{took:?}");
     }
     let truncated = "HTTP/1.1 500 No\r\ncontent-length: 10\r\n\r\nabc";
     let undecodable = "HTTP/1.1 500 No\r\ncontent-encoding: gzip\r\n\r\nabc";
     for broken in [truncated, undecodable] {
-        let (address, _) = answer(broken);
+        let (address, _) = serve_response(broken);
         assert_eq!(down(&get(address).await).0, ReasonCode::HttpStatus);
     }
 }
@@ -168,10 +168,10 @@ async fn a_wrong_status_is_the_reason_whatever_the_body_does() {
 #[tokio::test]
 async fn a_body_without_assertions_need_not_be_decodable() {
     let mislabelled = "HTTP/1.1 200 OK\r\ncontent-encoding: gzip\r\n\r\nplain";
-    let (address, _) = answer(mislabelled);
+    let (address, _) = serve_response(mislabelled);
     assert_eq!(get(address).await.outcome, Outcome::Up);
     let truncated = "HTTP/1.1 200 OK\r\ncontent-length: 10\r\n\r\nabc";
-    let (address, _) = answer(truncated);
+    let (address, _) = serve_response(truncated);
     assert_eq!(down(&get(address).await).0, ReasonCode::HttpProtocol);
 }
 
@@ -186,7 +186,12 @@ async fn a_keyword_is_found_in_a_slowly_streamed_body() {
         }
         let _ = stream.read_to_end(&mut Vec::new());
     });
-    let (checked, _) = check_for(&format!("http://{address}/"), contains("ready"), AMPLE).await;
+    let (checked, _) = check_for(
+        &format!("http://{address}/"),
+        contains("ready"),
+        TEST_TIMEOUT,
+    )
+    .await;
     assert_eq!(checked.outcome, Outcome::Up);
 }
 
@@ -219,13 +224,13 @@ async fn a_check_is_inconclusive_if_the_agent_stalled() {
         read_request(&mut stream);
         std::thread::sleep(Duration::from_millis(300));
     });
-    let responds = answer_by(|_| {
+    let responds = serve_with(|_| {
         std::thread::sleep(Duration::from_millis(300));
         response("503 No", &[], b"")
     });
     for (address, timeout) in [
-        (hangs_up, AMPLE),
-        (responds.0, AMPLE),
+        (hangs_up, TEST_TIMEOUT),
+        (responds.0, TEST_TIMEOUT),
         (responds.0, Duration::from_millis(400)),
     ] {
         // Block the runtime's only thread.
@@ -252,7 +257,7 @@ async fn an_unresponsive_tls_server_times_out_in_the_handshake() {
     let address = serve(|mut stream| {
         let _ = stream.read_to_end(&mut Vec::new());
     });
-    let (checked, _) = check_within(&format!("https://{address}/"), SHORT).await;
+    let (checked, _) = check_within(&format!("https://{address}/"), SHORT_TIMEOUT).await;
     assert_eq!(
         down(&checked),
         (
@@ -264,15 +269,15 @@ async fn an_unresponsive_tls_server_times_out_in_the_handshake() {
 
 #[tokio::test]
 async fn the_timeout_bounds_all_hops_together() {
-    let (address, _) = answer_by(|_| {
+    let (address, _) = serve_with(|_| {
         std::thread::sleep(Duration::from_millis(300));
         response("302 Found", &["location: /next"], b"")
     });
-    let (checked, took) = check_within(&format!("http://{address}/"), SHORT).await;
+    let (checked, took) = check_within(&format!("http://{address}/"), SHORT_TIMEOUT).await;
     assert_eq!(down(&checked).0, ReasonCode::Timeout);
     let hops = checked.observation.unwrap().redirects.len();
     assert!((1..10).contains(&hops), "{hops} hops");
-    assert!(took < AMPLE / 2, "{took:?}");
+    assert!(took < TEST_TIMEOUT / 2, "{took:?}");
 }
 
 #[tokio::test]
@@ -282,7 +287,7 @@ async fn a_non_http_response_is_reported() {
         "\0\u{1}\u{2}\u{3}\r\n\r\n",
         "HTTP/1.1 abc\r\n\r\n",
     ] {
-        let (address, _) = answer(garbage);
+        let (address, _) = serve_response(garbage);
         let checked = get(address).await;
         assert_eq!(
             down(&checked).0,
@@ -294,7 +299,7 @@ async fn a_non_http_response_is_reported() {
 
 #[tokio::test]
 async fn an_incomplete_body_is_reported() {
-    let (address, _) = answer("HTTP/1.1 200 OK\r\ncontent-length: 10\r\n\r\nabc");
+    let (address, _) = serve_response("HTTP/1.1 200 OK\r\ncontent-length: 10\r\n\r\nabc");
     let checked = get(address).await;
     assert_eq!(
         down(&checked),
@@ -311,10 +316,10 @@ async fn headers_are_read_up_to_their_limit() {
         let padding = format!("x-padding: {}", "a".repeat(size));
         response("200 OK", &[&padding], &[b'x'; 1_000_000])
     };
-    let (fine, _) = answer(padded(60 * 1024));
+    let (fine, _) = serve_response(padded(60 * 1024));
     let checked = check(&format!("http://{fine}/"), contains("x")).await;
     assert_eq!(checked.outcome, Outcome::Up);
-    let (endless, _) = answer(padded(2 * 1024 * 1024));
+    let (endless, _) = serve_response(padded(2 * 1024 * 1024));
     assert_eq!(
         down(&get(endless).await),
         (
@@ -328,10 +333,10 @@ async fn headers_are_read_up_to_their_limit() {
         let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
         response("200 OK", &lines, &[b'\n'; 1000])
     };
-    let (many, _) = answer(lines(500));
+    let (many, _) = serve_response(lines(500));
     assert_eq!(get(many).await.outcome, Outcome::Up);
     for count in [501, 100_000] {
-        let (more, _) = answer(lines(count));
+        let (more, _) = serve_response(lines(count));
         assert_eq!(
             down(&get(more).await),
             (
@@ -355,9 +360,9 @@ async fn endless_headers_stop_at_the_limit() {
             let _ = stream.write_all(b"HTTP/1.1 102 Wait\r\n");
             while stream.write_all(piece).is_ok() {}
         });
-        let (checked, took) = check_within(&format!("http://{address}/"), SHORT).await;
+        let (checked, took) = check_within(&format!("http://{address}/"), SHORT_TIMEOUT).await;
         assert_eq!(down(&checked).0, code, "{checked:?}");
-        assert!(took < AMPLE / 2, "{took:?}");
+        assert!(took < TEST_TIMEOUT / 2, "{took:?}");
     }
 }
 
@@ -376,7 +381,7 @@ async fn headers_are_parsed_as_leniently_as_in_browsers() {
         ("X-Value: Störung", "x-value: Störung"),
         (": nameless", "x-after: 1"),
     ] {
-        let (address, _) = answer(response("200 OK", &[line, "x-after: 1"], b"fine"));
+        let (address, _) = serve_response(response("200 OK", &[line, "x-after: 1"], b"fine"));
         let http = HttpDraft {
             expect_header: list(&[header]),
             ..contains("fine")

@@ -16,7 +16,7 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 use super::support::*;
 use crate::probe::{Checked, Probe};
 
-async fn ask(address: SocketAddr, service: &str, timeout: Duration) -> Checked {
+async fn run_check(address: SocketAddr, service: &str, timeout: Duration) -> Checked {
     let draft = GrpcDraft {
         address: Some(address.to_string()),
         service: Some(service.to_owned()),
@@ -47,7 +47,7 @@ async fn only_serving_is_up_and_every_other_response_has_a_hint() {
         .await;
     let address = server(Routes::new(health), &mut servers).await;
     for service in ["", "shop.v1.Cart"] {
-        let checked = ask(address, service, AMPLE).await;
+        let checked = run_check(address, service, TEST_TIMEOUT).await;
         assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
         let phases = checked.phases;
         assert!(phases.connect.is_some() && phases.first_byte.is_some());
@@ -69,7 +69,7 @@ async fn only_serving_is_up_and_every_other_response_has_a_hint() {
         ),
         (without, "", "no health service", "--tcp"),
     ] {
-        let checked = ask(address, service, AMPLE).await;
+        let checked = run_check(address, service, TEST_TIMEOUT).await;
         let (code, text) = down(&checked);
         assert_eq!(code, ReasonCode::GrpcStatus, "{text}");
         assert!(text.contains(expected), "{text}");
@@ -79,7 +79,7 @@ async fn only_serving_is_up_and_every_other_response_has_a_hint() {
 }
 
 /// Responds to every call with this body and these trailers.
-async fn answering(
+async fn serve_fixed_reply(
     body: &'static [u8],
     trailers: &'static [(&'static str, &'static str)],
     servers: &mut JoinSet<()>,
@@ -114,8 +114,11 @@ async fn malformed_responses_are_down_with_a_readable_reason() {
     let ok: &[(&str, &str)] = &[("grpc-status", "0")];
     let serving = [0, 0, 0, 0, 2, 8, 1];
     let serving: &'static [u8] = Box::leak(Box::new(serving));
-    let address = answering(serving, ok, &mut servers).await;
-    assert_eq!(ask(address, "", AMPLE).await.outcome, Outcome::Up);
+    let address = serve_fixed_reply(serving, ok, &mut servers).await;
+    assert_eq!(
+        run_check(address, "", TEST_TIMEOUT).await.outcome,
+        Outcome::Up
+    );
     // The status details are not valid Base64.
     let invalid_details: &[(&str, &str)] = &[
         ("grpc-status", "14"),
@@ -174,8 +177,8 @@ async fn malformed_responses_are_down_with_a_readable_reason() {
         ),
     ] {
         let body: &'static [u8] = Box::leak(body.to_vec().into_boxed_slice());
-        let address = answering(body, trailers, &mut servers).await;
-        let checked = ask(address, "", AMPLE).await;
+        let address = serve_fixed_reply(body, trailers, &mut servers).await;
+        let checked = run_check(address, "", TEST_TIMEOUT).await;
         let (seen, text) = down(&checked);
         assert_eq!(seen, code, "{text}");
         assert!(text.contains(expected), "{text}");
@@ -197,7 +200,7 @@ async fn non_grpc_servers_are_recognized() {
         let _ = stream.read_to_end(&mut Vec::new());
     });
     for address in [web, false_length] {
-        let checked = ask(address, "", AMPLE).await;
+        let checked = run_check(address, "", TEST_TIMEOUT).await;
         let (code, text) = down(&checked);
         assert_eq!(code, ReasonCode::HttpProtocol, "{text}");
         let hint = checked.observation.as_ref().unwrap().hint.as_str();
@@ -206,7 +209,7 @@ async fn non_grpc_servers_are_recognized() {
     let silent = serve(|mut stream| {
         let _ = stream.read_to_end(&mut Vec::new());
     });
-    let checked = ask(silent, "", Duration::from_millis(500)).await;
+    let checked = run_check(silent, "", Duration::from_millis(500)).await;
     assert_eq!(down(&checked).0, ReasonCode::Timeout);
 }
 
@@ -221,7 +224,7 @@ async fn tls_to_a_plain_server_hints_at_the_flag() {
         over_tls: Some(true),
         ..GrpcDraft::default()
     };
-    let checked = checker().check(&spec_of(draft), AMPLE).await;
+    let checked = checker().check(&spec_of(draft), TEST_TIMEOUT).await;
     assert_eq!(down(&checked).0, ReasonCode::TlsHandshake);
     let hint = checked.observation.unwrap().hint;
     assert_eq!(hint, "if the server does not use TLS, set --over-tls=false");
@@ -248,7 +251,7 @@ async fn another_protocol_on_the_port_is_named() {
             let _ = stream.shutdown(std::net::Shutdown::Write);
             let _ = stream.read_to_end(&mut Vec::new());
         });
-        let checked = ask(address, "", AMPLE).await;
+        let checked = run_check(address, "", TEST_TIMEOUT).await;
         assert!(down(&checked).1.ends_with(reason), "{checked:?}");
     }
 }
@@ -265,7 +268,7 @@ async fn an_http2_reset_is_reported_with_its_error_code() {
             respond.send_reset(h2::Reason::INTERNAL_ERROR);
         }
     });
-    let checked = ask(address, "", AMPLE).await;
+    let checked = run_check(address, "", TEST_TIMEOUT).await;
     let reason =
         "the server aborted the HTTP/2 request before a response was received (INTERNAL_ERROR)";
     assert_eq!(down(&checked).1, reason);

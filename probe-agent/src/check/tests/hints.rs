@@ -13,7 +13,7 @@ fn basic() -> HttpDraft {
 }
 
 async fn hint(response: Vec<u8>, http: HttpDraft) -> String {
-    let (address, _) = answer(response);
+    let (address, _) = serve_response(response);
     let checked = check(&format!("http://{address}/"), http).await;
     checked.observation.unwrap().hint
 }
@@ -57,7 +57,7 @@ async fn the_hint_for_401_depends_on_the_offered_schemes() {
 
 #[tokio::test]
 async fn credentials_that_a_redirect_dropped_are_not_called_wrong() {
-    let (other, _) = answer(response("401 No", &["WWW-Authenticate: Basic"], b""));
+    let (other, _) = serve_response(response("401 No", &["WWW-Authenticate: Basic"], b""));
     let moved = response("301 Moved", &[&format!("Location: http://{other}/")], b"");
     let hint = hint(moved, basic()).await;
     assert!(hint.contains("not sent after a redirect"), "{hint}");
@@ -124,8 +124,8 @@ async fn a_reason_after_a_redirect_keeps_both_the_cause_and_the_hop() {
         (b"+OK\r\n".to_vec(), "a", "the response is not HTTP"),
         (ok(""), &long, "body does not contain"),
     ] {
-        let (other, _) = answer(last);
-        let (address, _) = answer(response(
+        let (other, _) = serve_response(last);
+        let (address, _) = serve_response(response(
             "302 Found",
             &[&format!("Location: http://{other}/{long}")],
             b"",

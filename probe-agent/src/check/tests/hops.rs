@@ -9,15 +9,15 @@ use vigilmon_runtime::clock::Stopwatch;
 use super::support::*;
 use crate::probe::Probe;
 
-fn to(location: &str) -> Vec<u8> {
+fn redirect_to(location: &str) -> Vec<u8> {
     response("302 Found", &[&format!("location: {location}")], b"moved")
 }
 
 #[tokio::test]
 async fn redirects_are_followed_and_shown_without_query_values() {
-    let (address, requests) = answer_by(|request| match request.split(' ').nth(1).unwrap() {
-        "/" => to("/a?token=hunter2"),
-        "/a?token=hunter2" => to("b#part"),
+    let (address, requests) = serve_with(|request| match request.split(' ').nth(1).unwrap() {
+        "/" => redirect_to("/a?token=hunter2"),
+        "/a?token=hunter2" => redirect_to("b#part"),
         "/b" => response("503 No", &[], b"here"),
         other => panic!("{other}"),
     });
@@ -51,16 +51,19 @@ async fn a_redirect_without_a_length_is_not_read_to_its_end() {
         sender.send(watch.elapsed()).unwrap();
     });
     let mut checker = checker();
-    checker.limits.drain_timeout = AMPLE / 2;
+    checker.limits.drain_timeout = TEST_TIMEOUT / 2;
     let spec = spec(&format!("http://{address}/"), HttpDraft::default());
-    assert_eq!(checker.check(&spec, AMPLE).await.outcome, Outcome::Up);
+    assert_eq!(
+        checker.check(&spec, TEST_TIMEOUT).await.outcome,
+        Outcome::Up
+    );
     let waited = ends.recv().unwrap();
-    assert!(waited < AMPLE / 4, "{waited:?}");
+    assert!(waited < TEST_TIMEOUT / 4, "{waited:?}");
 }
 
 #[tokio::test]
 async fn a_redirect_loop_ends_at_the_limit() {
-    let (address, requests) = answer(to("/again"));
+    let (address, requests) = serve_response(redirect_to("/again"));
     let three = HttpDraft {
         follow_redirects: Some(3),
         ..HttpDraft::default()
@@ -76,9 +79,9 @@ async fn a_redirect_loop_ends_at_the_limit() {
 
 #[tokio::test]
 async fn a_cookie_from_a_redirect_is_sent_to_later_hops_of_its_origin() {
-    let (other, other_requests) = answer_by(|_| response("302 Found", &["location: /end"], b""));
+    let (other, other_requests) = serve_with(|_| response("302 Found", &["location: /end"], b""));
     let elsewhere = format!("location: http://{other}/");
-    let (address, origin_requests) = answer_by(move |request| {
+    let (address, origin_requests) = serve_with(move |request| {
         let cookies = header_of(request, "cookie").unwrap_or_default();
         match request.split(' ').nth(1).unwrap() {
             "/" if cookies.contains("seen=1") => response("302 Found", &[&elsewhere], b""),
@@ -113,7 +116,7 @@ async fn a_redirect_loop_that_sets_ever_more_cookies_ends() {
     let many: Vec<String> = (0..400)
         .map(|n| format!("set-cookie: c{n}={}", "x".repeat(100)))
         .collect();
-    let (address, requests) = answer_by(move |request| {
+    let (address, requests) = serve_with(move |request| {
         let mut headers: Vec<&str> = many.iter().map(String::as_str).collect();
         let again = format!("location: /{}", request.len());
         headers.push(&again);
@@ -129,7 +132,7 @@ async fn a_redirect_loop_that_sets_ever_more_cookies_ends() {
 
 #[tokio::test]
 async fn a_redirect_preserves_the_bytes_of_its_location() {
-    let (address, requests) = answer_by(|request| {
+    let (address, requests) = serve_with(|request| {
         if request.starts_with("GET / ") {
             b"HTTP/1.1 302 Found\r\nlocation: /caf\xe9 au lait\r\n\r\n".to_vec()
         } else {
@@ -147,7 +150,7 @@ async fn a_redirect_preserves_the_bytes_of_its_location() {
 
 #[tokio::test]
 async fn a_redirect_without_a_location_is_the_final_response() {
-    let (address, _) = answer(to(""));
+    let (address, _) = serve_response(redirect_to(""));
     assert_eq!(
         down(&get(address).await),
         (ReasonCode::HttpStatus, "302 Found")
@@ -156,7 +159,7 @@ async fn a_redirect_without_a_location_is_the_final_response() {
 
 #[tokio::test]
 async fn an_expected_redirect_is_the_final_response() {
-    let (address, _) = answer(to("/elsewhere"));
+    let (address, _) = serve_response(redirect_to("/elsewhere"));
     let url = format!("http://{address}/");
     let expected = HttpDraft {
         expect_status: Some("302".into()),
@@ -183,7 +186,7 @@ async fn an_invalid_redirect_location_is_reported() {
         "file:///etc/passwd",
         "javascript:alert(1)",
     ] {
-        let (address, _) = answer(to(location));
+        let (address, _) = serve_response(redirect_to(location));
         let checked = get(address).await;
         assert_eq!(down(&checked).0, ReasonCode::HttpRedirects, "{location}");
     }
@@ -191,25 +194,25 @@ async fn an_invalid_redirect_location_is_reported() {
 
 #[tokio::test]
 async fn a_redirect_to_a_denied_address_is_not_followed() {
-    let (inner, requests) = answer(ok("inside"));
-    let (outer, _) = answer(to(&format!("http://localhost:{}/", inner.port())));
+    let (inner, requests) = serve_response(ok("inside"));
+    let (outer, _) = serve_response(redirect_to(&format!("http://localhost:{}/", inner.port())));
     let denied_listener = TcpListener::bind("127.0.0.2:0").unwrap();
     denied_listener.set_nonblocking(true).unwrap();
-    let denied = to(&format!(
+    let denied = redirect_to(&format!(
         "http://{}/",
         denied_listener.local_addr().unwrap()
     ));
-    let (other, _) = answer(denied);
+    let (other, _) = serve_response(denied);
     let policy = AddressPolicy::new(vec!["127.0.0.1/32".parse().unwrap()]);
     let checker = checker_of(policy, Vec::new());
     let check = async |address| {
         let spec = spec(&format!("http://{address}/"), HttpDraft::default());
-        checker.check(&spec, AMPLE).await
+        checker.check(&spec, TEST_TIMEOUT).await
     };
     assert_eq!(check(outer).await.outcome, Outcome::Up);
     assert!(requests.recv().is_ok());
     let checked = check(other).await;
-    assert_eq!(ours(&checked).0, ReasonCode::AddressDenied);
+    assert_eq!(inconclusive(&checked).0, ReasonCode::AddressDenied);
     assert_eq!(checked.observation.unwrap().redirects.len(), 1);
     let accepted = denied_listener.accept();
     assert_eq!(accepted.unwrap_err().kind(), ErrorKind::WouldBlock);
@@ -217,13 +220,13 @@ async fn a_redirect_to_a_denied_address_is_not_followed() {
 
 #[tokio::test]
 async fn credentials_stay_at_the_origin() {
-    let (other, other_requests) = answer(ok(""));
+    let (other, other_requests) = serve_response(ok(""));
     let elsewhere = format!("http://user:info@{other}/there");
-    let (address, origin_requests) = answer_by(move |request| {
+    let (address, origin_requests) = serve_with(move |request| {
         if request.starts_with("GET /here") {
-            to(&elsewhere)
+            redirect_to(&elsewhere)
         } else {
-            to("/here")
+            redirect_to("/here")
         }
     });
     let http = HttpDraft {
@@ -258,7 +261,7 @@ async fn post_turns_into_get_where_browsers_do_that() {
         ("307 Temp", "POST", "data"),
         ("308 Perm", "POST", "data"),
     ] {
-        let (address, requests) = answer_by(move |request| {
+        let (address, requests) = serve_with(move |request| {
             if request.contains(" /end ") {
                 ok("")
             } else {

@@ -14,7 +14,7 @@ use crate::probe::Probe;
 async fn assert_up(response: impl Into<Vec<u8>>) {
     let response = response.into();
     let shown = response.escape_ascii().to_string();
-    let (address, _) = answer(response);
+    let (address, _) = serve_response(response);
     let http = HttpDraft {
         matches: list(&["^pong$"]),
         ..HttpDraft::default()
@@ -74,7 +74,7 @@ async fn irregular_headers_and_framing_are_accepted() {
 #[tokio::test]
 async fn a_large_chunked_body_is_read_to_its_end() {
     let chunks = format!("3e8\n{}\n", "x".repeat(1000)).repeat(900);
-    let (address, _) = answer(format!(
+    let (address, _) = serve_response(format!(
         "HTTP/1.0 200 OK\nTransfer-Encoding: chunked\n\n{chunks}3\nend\n0\n\n"
     ));
     let checked = check(&format!("http://{address}/"), contains("xend")).await;
@@ -83,7 +83,7 @@ async fn a_large_chunked_body_is_read_to_its_end() {
 
 #[tokio::test]
 async fn a_response_without_a_body_may_omit_the_empty_line() {
-    let (address, _) = answer("HTTP/1.0 200 OK\nServer: relay\n");
+    let (address, _) = serve_response("HTTP/1.0 200 OK\nServer: relay\n");
     assert_eq!(get(address).await.outcome, Outcome::Up);
 }
 
@@ -99,7 +99,10 @@ async fn a_server_may_respond_before_it_reads_the_request() {
     );
     // Whether the response precedes the request is a race.
     for _ in 0..50 {
-        assert_eq!(checker.check(&spec, AMPLE).await.outcome, Outcome::Up);
+        assert_eq!(
+            checker.check(&spec, TEST_TIMEOUT).await.outcome,
+            Outcome::Up
+        );
     }
 }
 
@@ -154,7 +157,7 @@ async fn a_rejected_response_is_described_with_what_was_received() {
             "",
         ),
     ] {
-        let (address, _) = answer(response);
+        let (address, _) = serve_response(response);
         let checked = get(address).await;
         let (code, text) = down(&checked);
         assert_eq!(code, ReasonCode::HttpProtocol, "{text}");
@@ -166,7 +169,7 @@ async fn a_rejected_response_is_described_with_what_was_received() {
 #[tokio::test]
 async fn an_echoed_request_line_is_quoted_without_its_secrets() {
     for length in [16, usize::MAX] {
-        let (address, _) = answer_by(move |request| request.bytes().take(length).collect());
+        let (address, _) = serve_with(move |request| request.bytes().take(length).collect());
         let url = format!("http://{address}/?key=canary-0123456789");
         let checked = check(&url, HttpDraft::default()).await;
         let text = down(&checked).1;

@@ -40,7 +40,7 @@ async fn converse(
         peer.line();
     });
     let spec = spec_of(draft(protocol, server.address, starttls));
-    let checked = checker().check(&spec, AMPLE).await;
+    let checked = checker().check(&spec, TEST_TIMEOUT).await;
     (checked, String::from_utf8(server.received()).unwrap())
 }
 
@@ -88,7 +88,7 @@ async fn starttls_ignores_injected_bytes_and_quits_over_tls() {
             peer.line();
         });
         let spec = spec_of(draft(protocol, server.address, true));
-        let checked = checker.check(&spec, AMPLE).await;
+        let checked = checker.check(&spec, TEST_TIMEOUT).await;
         assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
         assert!(checked.certificate.is_some(), "{checked:?}");
         assert_eq!(server.received(), commands.as_bytes());
@@ -192,7 +192,7 @@ async fn endless_valid_lines_end_at_the_read_limit() {
             while std::io::Write::write_all(peer, line.repeat(500).as_bytes()).is_ok() {}
         });
         let spec = spec_of(draft(protocol, server.address, false));
-        let checked = checker().check(&spec, AMPLE).await;
+        let checked = checker().check(&spec, TEST_TIMEOUT).await;
         let (code, text) = down(&checked);
         assert!(
             code == ReasonCode::MailReply && text.contains("64 KiB"),

@@ -8,7 +8,7 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::{Peer, assert_survives_broken_servers, scripted};
-use super::support::{AMPLE, checker, down, spec_of};
+use super::support::{TEST_TIMEOUT, checker, down, spec_of};
 use crate::probe::{Checked, Probe};
 
 const ACCEPTED: &[u8] = b"\x20\x02\0\0";
@@ -39,7 +39,9 @@ fn accept(peer: &mut Peer) {
 
 async fn check(script: impl Fn(&mut Peer) + Send + Sync + 'static) -> Checked {
     let server = scripted(script);
-    checker().check(&monitor(server.address), AMPLE).await
+    checker()
+        .check(&monitor(server.address), TEST_TIMEOUT)
+        .await
 }
 
 /// A retained message of 2 MiB.
@@ -60,7 +62,10 @@ async fn each_check_has_its_own_client_id_and_disconnects() {
     let (spec, checker) = (monitor(server.address), checker());
     let mut sessions = Vec::new();
     for _ in 0..2 {
-        assert_eq!(checker.check(&spec, AMPLE).await.outcome, Outcome::Up);
+        assert_eq!(
+            checker.check(&spec, TEST_TIMEOUT).await.outcome,
+            Outcome::Up
+        );
         sessions.push(server.received());
     }
     assert!(sessions[0].ends_with(b"\xe0\0"));
@@ -136,7 +141,7 @@ async fn a_dropped_connection_gets_a_hint_to_use_the_other_scheme() {
             url: Some(format!("{scheme}://{}", server.address)),
             ..MqttDraft::default()
         });
-        let checked = checker().check(&spec, AMPLE).await;
+        let checked = checker().check(&spec, TEST_TIMEOUT).await;
         let hint = checked.observation.unwrap().hint;
         assert!(hint.contains(other), "{hint}");
     }

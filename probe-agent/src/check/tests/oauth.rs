@@ -13,7 +13,8 @@ use vigilmon_runtime::clock::Stopwatch;
 
 use super::scripted::assert_survives_broken_servers;
 use super::support::{
-    AMPLE, answer, answer_by, checker, down, header_of, ok, ours, response, spec,
+    TEST_TIMEOUT, checker, down, header_of, inconclusive, ok, response, serve_response, serve_with,
+    spec,
 };
 use crate::probe::Probe;
 
@@ -38,13 +39,13 @@ fn endpoint(expires_in: f64) -> SocketAddr {
             r#"{{"access_token": "canary-{number}", "expires_in": {expires_in}}}"#
         ))
     };
-    answer_by(respond).0
+    serve_with(respond).0
 }
 
 /// Responds to the first requests with these statuses, and then with 200. It echoes each request.
 fn target(statuses: &'static [&'static str]) -> (SocketAddr, Receiver<String>) {
     let count = AtomicUsize::new(0);
-    answer_by(move |request| {
+    serve_with(move |request| {
         let status = statuses.get(count.fetch_add(1, Ordering::Relaxed));
         response(status.unwrap_or(&"200 OK"), &[], request.as_bytes())
     })
@@ -53,7 +54,7 @@ fn target(statuses: &'static [&'static str]) -> (SocketAddr, Receiver<String>) {
 /// The numbers of the tokens in the next `count` requests.
 fn tokens(requests: &Receiver<String>, count: usize) -> String {
     let numbers = (0..count).map(|_| {
-        let request = requests.recv_timeout(AMPLE).unwrap();
+        let request = requests.recv_timeout(TEST_TIMEOUT).unwrap();
         let authorization = header_of(&request, "authorization").unwrap();
         authorization.replace("Bearer canary-", "")
     });
@@ -68,7 +69,7 @@ async fn a_token_is_reused_only_by_its_own_monitor_and_until_it_expires() {
     let lifetime = Duration::from_millis(20);
     let expiring = monitor(target, endpoint(lifetime.as_secs_f64()));
     for spec in [&first, &first, &twin, &first, &expiring, &expiring] {
-        assert_eq!(checker.check(spec, AMPLE).await.outcome, Outcome::Up);
+        assert_eq!(checker.check(spec, TEST_TIMEOUT).await.outcome, Outcome::Up);
         tokio::time::sleep(lifetime).await;
     }
     assert_eq!(tokens(&requests, 6), "1 1 2 1 1 2");
@@ -79,7 +80,10 @@ async fn a_cached_token_that_gets_a_401_is_replaced_within_the_check() {
     let (target, requests) = target(&["200 OK", "401 Unauthorized"]);
     let (spec, checker) = (monitor(target, endpoint(3600.0)), checker());
     for _ in 0..3 {
-        assert_eq!(checker.check(&spec, AMPLE).await.outcome, Outcome::Up);
+        assert_eq!(
+            checker.check(&spec, TEST_TIMEOUT).await.outcome,
+            Outcome::Up
+        );
     }
     assert_eq!(tokens(&requests, 4), "1 1 2 2");
 }
@@ -88,9 +92,12 @@ async fn a_cached_token_that_gets_a_401_is_replaced_within_the_check() {
 async fn a_new_token_that_gets_a_401_is_not_retried_or_shown() {
     let (target, requests) = target(&["200 OK", "401 No", "401 No", "401 No", "403 No"]);
     let (spec, checker) = (monitor(target, endpoint(3600.0)), checker());
-    assert_eq!(checker.check(&spec, AMPLE).await.outcome, Outcome::Up);
+    assert_eq!(
+        checker.check(&spec, TEST_TIMEOUT).await.outcome,
+        Outcome::Up
+    );
     for status in ["401", "401", "403"] {
-        let checked = checker.check(&spec, AMPLE).await;
+        let checked = checker.check(&spec, TEST_TIMEOUT).await;
         let (code, text) = down(&checked);
         assert!(code == ReasonCode::HttpStatus && text.contains(status));
         let shown = format!("{checked:?}");
@@ -104,16 +111,21 @@ async fn a_new_token_that_gets_a_401_is_not_retried_or_shown() {
 
 #[tokio::test]
 async fn neither_the_token_nor_the_client_secret_follows_a_redirect() {
-    let (elsewhere, requests) = answer(ok(""));
+    let (elsewhere, requests) = serve_response(ok(""));
     let location = format!("location: http://{elsewhere}/");
-    let (redirect, _) = answer(response("307 Temporary Redirect", &[&location], b""));
-    let checked = checker().check(&monitor(elsewhere, redirect), AMPLE).await;
+    let (redirect, _) = serve_response(response("307 Temporary Redirect", &[&location], b""));
+    let checked = checker()
+        .check(&monitor(elsewhere, redirect), TEST_TIMEOUT)
+        .await;
     let text = "the OAuth2 token endpoint returned 307";
     assert_eq!(down(&checked), (ReasonCode::OauthToken, text));
 
     let spec = monitor(redirect, endpoint(3600.0));
-    assert_eq!(checker().check(&spec, AMPLE).await.outcome, Outcome::Up);
-    let request = requests.recv_timeout(AMPLE).unwrap();
+    assert_eq!(
+        checker().check(&spec, TEST_TIMEOUT).await.outcome,
+        Outcome::Up
+    );
+    let request = requests.recv_timeout(TEST_TIMEOUT).unwrap();
     assert!(
         request.starts_with("GET") && !request.contains("canary"),
         "{request}"
@@ -134,8 +146,10 @@ async fn errors_of_the_token_endpoint_are_quoted_without_secrets() {
         ),
     ];
     for (status, body, expected) in cases {
-        let (endpoint, _) = answer(response(status, &[], body.as_bytes()));
-        let checked = checker().check(&monitor(endpoint, endpoint), AMPLE).await;
+        let (endpoint, _) = serve_response(response(status, &[], body.as_bytes()));
+        let checked = checker()
+            .check(&monitor(endpoint, endpoint), TEST_TIMEOUT)
+            .await;
         let text = format!("the OAuth2 token endpoint returned {expected}");
         assert_eq!(down(&checked), (ReasonCode::OauthToken, text.as_str()));
         assert!(!format!("{checked:?}").contains("canary"), "{checked:?}");
@@ -145,26 +159,26 @@ async fn errors_of_the_token_endpoint_are_quoted_without_secrets() {
 #[tokio::test]
 async fn the_token_request_is_not_part_of_the_latency() {
     const DELAY: Duration = Duration::from_millis(200);
-    let (slow, _) = answer_by(|_| {
+    let (slow, _) = serve_with(|_| {
         std::thread::sleep(DELAY);
         ok(r#"{"access_token": "canary-1"}"#)
     });
     let (spec, checker) = (monitor(target(&[]).0, slow), checker());
     let watch = Stopwatch::start();
-    let checked = checker.check(&spec, AMPLE).await;
+    let checked = checker.check(&spec, TEST_TIMEOUT).await;
     assert_eq!(checked.outcome, Outcome::Up);
     assert!(checked.took.unwrap() + DELAY <= watch.elapsed());
 }
 
 #[tokio::test]
 async fn the_token_endpoint_obeys_the_address_policy() {
-    let (endpoint, requests) = answer(ok(""));
+    let (endpoint, requests) = serve_response(ok(""));
     let spec = CheckSpec {
         public_only: true,
         ..monitor(endpoint, endpoint)
     };
-    let checked = checker().check(&spec, AMPLE).await;
-    let (code, text) = ours(&checked);
+    let checked = checker().check(&spec, TEST_TIMEOUT).await;
+    let (code, text) = inconclusive(&checked);
     assert_eq!(code, ReasonCode::AddressDenied);
     assert!(
         text.starts_with("the OAuth2 token request failed"),

@@ -45,8 +45,8 @@ async fn check(port: u16, own: OwnCertificatesDraft) -> Checked {
     let url = format!("https://localhost:{port}/");
     let spec = spec(&url, http);
     // The second check reuses the certificates that the first one parsed.
-    let first = checker.check(&spec, AMPLE).await;
-    let second = checker.check(&spec, AMPLE).await;
+    let first = checker.check(&spec, TEST_TIMEOUT).await;
+    let second = checker.check(&spec, TEST_TIMEOUT).await;
     assert_eq!(first.outcome, second.outcome);
     second
 }
@@ -93,7 +93,7 @@ async fn a_redirect_to_another_host_keeps_the_ca_and_drops_the_client_certificat
         ("127.0.0.1", open, true),
     ] {
         let location = format!("location: https://localhost:{}/", to.port());
-        let (from, _) = answer(response("302 Found", &[location.as_str()], b""));
+        let (from, _) = serve_response(response("302 Found", &[location.as_str()], b""));
         let (certificate, key) = client_of(&clients);
         let http = HttpDraft {
             own: OwnCertificatesDraft {
@@ -104,7 +104,7 @@ async fn a_redirect_to_another_host_keeps_the_ca_and_drops_the_client_certificat
             ..HttpDraft::default()
         };
         let url = format!("http://{host}:{}/", from.port());
-        let checked = checker().check(&spec(&url, http), AMPLE).await;
+        let checked = checker().check(&spec(&url, http), TEST_TIMEOUT).await;
         assert_eq!(checked.outcome == Outcome::Up, is_up, "{host}: {checked:?}");
     }
 }

@@ -9,7 +9,7 @@ use crate::probe::Probe;
 
 #[tokio::test]
 async fn an_expected_response_is_up_with_phase_timings() {
-    let (address, _) = answer(ok("fine"));
+    let (address, _) = serve_response(ok("fine"));
     let checked = get(address).await;
     assert_eq!(checked.outcome, Outcome::Up);
     assert_eq!(checked.observation, None);
@@ -21,7 +21,7 @@ async fn an_expected_response_is_up_with_phase_timings() {
 #[tokio::test]
 async fn a_wrong_status_is_down_with_its_reason_phrase_and_a_body_excerpt() {
     let body = r#"{"status":"degraded","db":"away"}"#;
-    let (address, _) = answer(response("503 Whatever", &[], body.as_bytes()));
+    let (address, _) = serve_response(response("503 Whatever", &[], body.as_bytes()));
     let checked = get(address).await;
     assert_eq!(
         down(&checked),
@@ -36,7 +36,7 @@ async fn a_wrong_status_is_down_with_its_reason_phrase_and_a_body_excerpt() {
 
 #[tokio::test]
 async fn the_request_has_the_user_agent_and_the_monitors_settings() {
-    let (address, requests) = answer(ok(""));
+    let (address, requests) = serve_response(ok(""));
     get(address).await;
     let plain = requests.recv().unwrap();
     assert!(plain.starts_with("GET /health HTTP/1.1\r\n"), "{plain}");
@@ -90,7 +90,7 @@ async fn the_request_has_the_user_agent_and_the_monitors_settings() {
 
 #[tokio::test]
 async fn assertions_are_evaluated_on_the_response() {
-    let (address, _) = answer(response(
+    let (address, _) = serve_response(response(
         "200 OK",
         &["content-type: application/json"],
         br#"{"status": "ok"}"#,
@@ -120,7 +120,7 @@ async fn assertions_are_evaluated_on_the_response() {
 
 #[tokio::test]
 async fn a_slow_response_is_degraded_without_a_body_excerpt() {
-    let (address, _) = answer_by(|_| {
+    let (address, _) = serve_with(|_| {
         std::thread::sleep(Duration::from_millis(30));
         ok("secret")
     });
@@ -136,7 +136,7 @@ async fn a_slow_response_is_degraded_without_a_body_excerpt() {
 #[tokio::test]
 async fn head_and_empty_responses_do_not_wait_for_a_body() {
     let (address, _) =
-        answer("HTTP/1.1 200 OK\r\ncontent-encoding: gzip\r\ncontent-length: 500\r\n\r\n");
+        serve_response("HTTP/1.1 200 OK\r\ncontent-encoding: gzip\r\ncontent-length: 500\r\n\r\n");
     let head = HttpDraft {
         method: Some("HEAD".into()),
         ..HttpDraft::default()
@@ -145,20 +145,20 @@ async fn head_and_empty_responses_do_not_wait_for_a_body() {
         check(&format!("http://{address}/"), head).await.outcome,
         Outcome::Up
     );
-    let (address, _) = answer("HTTP/1.1 204 No Content\r\n\r\n");
+    let (address, _) = serve_response("HTTP/1.1 204 No Content\r\n\r\n");
     assert_eq!(get(address).await.outcome, Outcome::Up);
 }
 
 #[tokio::test]
 async fn a_denied_address_is_never_connected_to() {
-    let (address, requests) = answer(ok(""));
+    let (address, requests) = serve_response(ok(""));
     let checker = checker_of(AddressPolicy::default(), Vec::new());
     for host in ["127.0.0.1", "localhost", "[::ffff:127.0.0.1]"] {
         let url = format!("http://{host}:{}/", address.port());
         let checked = checker
-            .check(&spec(&url, HttpDraft::default()), AMPLE)
+            .check(&spec(&url, HttpDraft::default()), TEST_TIMEOUT)
             .await;
-        let (code, text) = ours(&checked);
+        let (code, text) = inconclusive(&checked);
         assert_eq!(code, ReasonCode::AddressDenied, "{host}");
         assert!(text.contains("loopback"), "{text}");
         assert!(checked.observation.unwrap().hint.contains("--allow-net"));
@@ -168,7 +168,7 @@ async fn a_denied_address_is_never_connected_to() {
 
 #[tokio::test]
 async fn localhost_resolves_without_a_name_server() {
-    let (address, _) = answer(ok(""));
+    let (address, _) = serve_response(ok(""));
     let url = format!("http://localhost:{}/", address.port());
     let checked = check(&url, HttpDraft::default()).await;
     assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
@@ -177,7 +177,7 @@ async fn localhost_resolves_without_a_name_server() {
 
 #[tokio::test]
 async fn an_address_of_the_wrong_family_fails() {
-    let (address, _) = answer(ok(""));
+    let (address, _) = serve_response(ok(""));
     let http = |ip: &str| HttpDraft {
         ip: Some(ip.into()),
         ..HttpDraft::default()

@@ -8,7 +8,7 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::{Peer, assert_survives_broken_servers, scripted};
-use super::support::{AMPLE, checker, down, spec_of};
+use super::support::{TEST_TIMEOUT, checker, down, spec_of};
 use crate::probe::{Checked, Probe};
 
 pub(super) fn spec(address: SocketAddr, ssl_mode: &str) -> CheckSpec {
@@ -21,7 +21,9 @@ pub(super) fn spec(address: SocketAddr, ssl_mode: &str) -> CheckSpec {
 }
 
 async fn check(address: SocketAddr, ssl_mode: &str) -> Checked {
-    checker().check(&spec(address, ssl_mode), AMPLE).await
+    checker()
+        .check(&spec(address, ssl_mode), TEST_TIMEOUT)
+        .await
 }
 
 fn message(tag: u8, body: &[u8]) -> Vec<u8> {
@@ -100,7 +102,10 @@ async fn the_transaction_of_a_custom_query_ends_before_the_connection() {
         query: Some("SELECT 2".to_owned()),
         ..SqlDraft::default()
     });
-    assert_eq!(checker().check(&spec, AMPLE).await.outcome, Outcome::Up);
+    assert_eq!(
+        checker().check(&spec, TEST_TIMEOUT).await.outcome,
+        Outcome::Up
+    );
     let end = [message(b'Q', b"ROLLBACK\0"), message(b'X', b"")].concat();
     assert!(server.received().ends_with(&end));
 }

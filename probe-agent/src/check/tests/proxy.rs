@@ -11,7 +11,7 @@ use vigilmon_model::outcome::ReasonCode;
 use super::support::*;
 use crate::probe::{Checked, Probe};
 
-const SHORT: Duration = Duration::from_millis(300);
+const SHORT_TIMEOUT: Duration = Duration::from_millis(300);
 /// Base64 of `ann:hunter2`.
 const ENCODED: &str = "YW5uOmh1bnRlcjI=";
 
@@ -47,11 +47,11 @@ const fn socks_reply(code: u8) -> [u8; 10] {
 
 #[tokio::test]
 async fn plain_http_uses_the_absolute_form_and_https_a_tunnel_on_every_hop() {
-    let (proxy, requests) = answer_by(|request| match request.starts_with("CONNECT") {
+    let (proxy, requests) = serve_with(|request| match request.starts_with("CONNECT") {
         true => response("502 hunter2", &[], b""),
         false => response("302 Found", &["location: https://next.test/"], b""),
     });
-    let checked = through("http", proxy, "http://shop.test:81/a?b=c", AMPLE).await;
+    let checked = through("http", proxy, "http://shop.test:81/a?b=c", TEST_TIMEOUT).await;
     let (code, text) = down(&checked);
     assert_eq!(code, ReasonCode::TcpUnreachable);
     let cause = format!("the proxy {proxy} cannot reach next.test:443: HTTP 502 Bad Gateway");
@@ -74,7 +74,7 @@ async fn the_target_receives_no_proxy_credentials_and_may_respond_with_407() {
         sender.send((target, read_request(&mut stream))).unwrap();
         let _ = stream.write_all(&response("407 Login", &[], b""));
     });
-    let checked = through("socks5", proxy, "http://shop.test/a", AMPLE).await;
+    let checked = through("socks5", proxy, "http://shop.test/a", TEST_TIMEOUT).await;
     assert_eq!(down(&checked).0, ReasonCode::HttpStatus);
     let (target, request) = requests.recv().unwrap();
     assert_eq!(target, "shop.test:80");
@@ -93,10 +93,10 @@ async fn only_a_rejection_by_the_proxy_itself_is_inconclusive() {
         ("500 Unable to connect", &[tinyproxy], false),
     ] {
         let echo = format!("ann:hunter2 is {ENCODED}");
-        let (proxy, _) = answer(response(status, headers, echo.as_bytes()));
-        let checked = through("http", proxy, "http://shop.test/", AMPLE).await;
+        let (proxy, _) = serve_response(response(status, headers, echo.as_bytes()));
+        let checked = through("http", proxy, "http://shop.test/", TEST_TIMEOUT).await;
         match is_rejection {
-            true => assert_eq!(ours(&checked).0, ReasonCode::ProxyFailed),
+            true => assert_eq!(inconclusive(&checked).0, ReasonCode::ProxyFailed),
             false => assert_eq!(down(&checked).0, ReasonCode::HttpStatus),
         }
         let shown = format!("{checked:?}");
@@ -117,18 +117,21 @@ async fn a_proxy_that_closes_or_sends_garbage_or_endless_headers_is_inconclusive
     });
     for proxy in [closing, garbage, endless] {
         for scheme in ["http", "socks5"] {
-            let checked = through(scheme, proxy, "https://shop.test/", AMPLE).await;
-            assert_eq!(ours(&checked).0, ReasonCode::ProxyFailed);
+            let checked = through(scheme, proxy, "https://shop.test/", TEST_TIMEOUT).await;
+            assert_eq!(inconclusive(&checked).0, ReasonCode::ProxyFailed);
         }
     }
 }
 
 #[tokio::test]
 async fn an_absolute_form_request_to_a_server_that_is_no_http_proxy_is_inconclusive() {
-    let (socks, _) = answer(b"\x05\xff".to_vec());
-    let checked = through("http", socks, "http://shop.test/", AMPLE).await;
+    let (socks, _) = serve_response(b"\x05\xff".to_vec());
+    let checked = through("http", socks, "http://shop.test/", TEST_TIMEOUT).await;
     let text = format!("the proxy {socks} did not respond with HTTP");
-    assert_eq!(ours(&checked), (ReasonCode::ProxyFailed, text.as_str()));
+    assert_eq!(
+        inconclusive(&checked),
+        (ReasonCode::ProxyFailed, text.as_str())
+    );
 }
 
 #[tokio::test]
@@ -138,9 +141,9 @@ async fn a_socks_reply_distinguishes_the_proxys_rules_from_an_unreachable_target
             read_socks_request(&mut stream);
             stream.write_all(&socks_reply(code)).unwrap();
         });
-        let checked = through("socks5", proxy, "https://shop.test/", AMPLE).await;
+        let checked = through("socks5", proxy, "https://shop.test/", TEST_TIMEOUT).await;
         match code {
-            2 => assert_eq!(ours(&checked).0, ReasonCode::ProxyFailed),
+            2 => assert_eq!(inconclusive(&checked).0, ReasonCode::ProxyFailed),
             _ => assert_eq!(down(&checked).0, ReasonCode::TcpUnreachable),
         }
     }
@@ -148,8 +151,8 @@ async fn a_socks_reply_distinguishes_the_proxys_rules_from_an_unreachable_target
 
 #[tokio::test]
 async fn a_stall_is_the_targets_only_after_the_proxy_has_received_the_request() {
-    let silent = through("socks5", serve(drain), "https://shop.test/", SHORT).await;
-    assert_eq!(ours(&silent).0, ReasonCode::ProxyFailed);
+    let silent = through("socks5", serve(drain), "https://shop.test/", SHORT_TIMEOUT).await;
+    assert_eq!(inconclusive(&silent).0, ReasonCode::ProxyFailed);
     let connecting = serve(|mut stream| {
         read_socks_request(&mut stream);
         drain(stream);
@@ -168,15 +171,18 @@ async fn a_stall_is_the_targets_only_after_the_proxy_has_received_the_request() 
 #[tokio::test]
 async fn the_address_policy_applies_to_a_literal_address_in_a_redirect() {
     // The scripted proxy contacts no target.
-    let (proxy, requests) = answer(response("302 Found", &["location: http://127.0.0.2/"], b""));
+    let (proxy, requests) =
+        serve_response(response("302 Found", &["location: http://127.0.0.2/"], b""));
     let http = HttpDraft {
         proxy: Some(format!("http://{proxy}").into()),
         ..HttpDraft::default()
     };
     let policy = AddressPolicy::new(vec!["127.0.0.1/32".parse().unwrap()]);
     let checker = checker_of(policy, Vec::new());
-    let checked = checker.check(&spec("http://shop.test/", http), AMPLE).await;
-    assert_eq!(ours(&checked).0, ReasonCode::AddressDenied);
+    let checked = checker
+        .check(&spec("http://shop.test/", http), TEST_TIMEOUT)
+        .await;
+    assert_eq!(inconclusive(&checked).0, ReasonCode::AddressDenied);
     let request = requests.recv().unwrap();
     assert!(request.starts_with("GET http://shop.test/ "), "{request}");
     assert_eq!(header_of(&request, "proxy-authorization"), None);

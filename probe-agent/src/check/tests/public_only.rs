@@ -11,7 +11,7 @@ use vigilmon_model::monitor::{
 use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::schedule::CheckSpec;
 
-use super::support::{AMPLE, checker, ours, spec, spec_of};
+use super::support::{TEST_TIMEOUT, checker, inconclusive, spec, spec_of};
 use crate::check::Checker;
 use crate::check::transport::resolve::tests::resolver_of;
 use crate::probe::Probe;
@@ -25,7 +25,7 @@ async fn no_check_type_reaches_a_loopback_address_or_the_agents_resolver() {
         dns_server.local_addr().unwrap(),
     );
     let checker = Checker {
-        resolver: resolver_of(dns_address, AMPLE).into(),
+        resolver: resolver_of(dns_address, TEST_TIMEOUT).into(),
         ..checker()
     };
     let http = |host: &str| {
@@ -113,8 +113,12 @@ async fn no_check_type_reaches_a_loopback_address_or_the_agents_resolver() {
             public_only: true,
             ..spec
         };
-        let checked = checker.check(&spec, AMPLE).await;
-        assert_eq!(ours(&checked).0, ReasonCode::AddressDenied, "{spec:?}");
+        let checked = checker.check(&spec, TEST_TIMEOUT).await;
+        assert_eq!(
+            inconclusive(&checked).0,
+            ReasonCode::AddressDenied,
+            "{spec:?}"
+        );
         let hint = checked.observation.unwrap().hint;
         assert!(
             hint == PUBLIC_ONLY_REMEDY || hint.contains("--server"),

@@ -7,7 +7,7 @@ use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::{assert_survives_broken_servers, scripted};
-use super::support::{AMPLE, checker, down, spec_of};
+use super::support::{TEST_TIMEOUT, checker, down, spec_of};
 use crate::probe::Probe;
 
 pub(super) fn spec(address: SocketAddr) -> CheckSpec {
@@ -23,7 +23,7 @@ async fn a_loading_server_is_down_and_the_check_ends_with_quit() {
         peer.send("+OK\r\n+OK\r\n-LOADING Redis is loading the dataset in memory\r\n");
         peer.drain();
     });
-    let checked = checker().check(&spec(server.address), AMPLE).await;
+    let checked = checker().check(&spec(server.address), TEST_TIMEOUT).await;
     let text = "PING failed: `LOADING Redis is loading the dataset in memory`";
     assert_eq!(down(&checked), (ReasonCode::RedisReply, text));
     let commands = "*2\r\n$4\r\nAUTH\r\n$7\r\nhunter2\r\n*2\r\n$6\r\nSELECT\r\n$1\r\n2\r\n\
@@ -38,7 +38,7 @@ async fn an_echoed_password_is_masked() {
             peer.send(format!("-ERR unknown command {echo}\r\n"));
             peer.drain();
         });
-        let checked = checker().check(&spec(server.address), AMPLE).await;
+        let checked = checker().check(&spec(server.address), TEST_TIMEOUT).await;
         assert!(down(&checked).1.contains("unknown command"), "{checked:?}");
         assert!(!format!("{checked:?}").contains("hunte"), "{checked:?}");
     }

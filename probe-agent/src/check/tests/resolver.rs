@@ -10,7 +10,7 @@ use vigilmon_model::address::AddressPolicy;
 use vigilmon_model::monitor::{HttpDraft, OptionsDraft, TcpDraft};
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 
-use super::dns::{self, Over, name_server};
+use super::dns::{self, QueryTransport, name_server};
 use super::support::*;
 use crate::probe::{Checked, Probe};
 
@@ -31,7 +31,7 @@ fn zone(question: &Message) -> Vec<u8> {
         ("refused.test.", _) => (ResponseCode::Refused, vec![]),
         _ => (ResponseCode::NXDomain, vec![]),
     };
-    dns::answer(question, code, &records)
+    dns::dns_response(question, code, &records)
 }
 
 async fn connect(host: &str, port: u16, resolver: String, timeout: Duration) -> Checked {
@@ -50,7 +50,7 @@ async fn connect(host: &str, port: u16, resolver: String, timeout: Duration) -> 
 async fn only_the_custom_resolver_decides_whether_a_name_exists() {
     let resolver = name_server(|question, _| vec![zone(question)]);
     let port = serve(drop).port();
-    let check = |host| connect(host, port, resolver.to_string(), AMPLE);
+    let check = |host| connect(host, port, resolver.to_string(), TEST_TIMEOUT);
     for host in ["shop.test", "shop.test.", "www.test", "db"] {
         let checked = check(host).await;
         assert_eq!(checked.outcome, Outcome::Up, "{host}");
@@ -69,7 +69,7 @@ async fn only_the_custom_resolver_decides_whether_a_name_exists() {
     }
     let refused = format!("the resolver {resolver} refused the query");
     assert_eq!(
-        ours(&check("refused.test").await),
+        inconclusive(&check("refused.test").await),
         (ReasonCode::AgentResolver, refused.as_str())
     );
 }
@@ -77,26 +77,26 @@ async fn only_the_custom_resolver_decides_whether_a_name_exists() {
 #[tokio::test]
 async fn a_resolver_that_is_silent_or_sends_garbage_is_inconclusive() {
     let tcp_only = name_server(|question, transport| match transport {
-        Over::Udp => vec![b"garbage".to_vec()],
-        Over::Tcp => vec![zone(question)],
+        QueryTransport::Udp => vec![b"garbage".to_vec()],
+        QueryTransport::Tcp => vec![zone(question)],
     });
     let malformed = name_server(|question, _| vec![zone(question)[..14].to_vec()]);
     let port = serve(drop).port();
-    let over_tcp = connect("shop.test", port, format!("tcp://{tcp_only}"), AMPLE).await;
+    let over_tcp = connect("shop.test", port, format!("tcp://{tcp_only}"), TEST_TIMEOUT).await;
     assert_eq!(over_tcp.outcome, Outcome::Up);
     for resolver in [tcp_only, malformed] {
         let timeout = Duration::from_millis(300);
         let checked = connect("shop.test", port, resolver.to_string(), timeout).await;
-        assert_eq!(ours(&checked).0, ReasonCode::AgentResolver);
+        assert_eq!(inconclusive(&checked).0, ReasonCode::AgentResolver);
     }
 }
 
 #[tokio::test]
 async fn redirects_use_the_custom_resolver() {
     let resolver = name_server(|question, _| vec![zone(question)]);
-    let (last, requests) = answer(ok("fine"));
+    let (last, requests) = serve_response(ok("fine"));
     let location = format!("location: http://db:{}/last", last.port());
-    let (first, _) = answer(response("302 Found", &[&location], b""));
+    let (first, _) = serve_response(response("302 Found", &[&location], b""));
     let http = HttpDraft {
         resolver: Some(resolver.to_string()),
         ..contains("fine")
@@ -111,7 +111,11 @@ async fn the_address_policy_applies_to_the_results() {
     // The policy allows the resolver, but not the address that it returns.
     let resolver = name_server(|question, _| {
         let address = RData::A(A(Ipv4Addr::new(127, 0, 0, 2)));
-        vec![dns::answer(question, ResponseCode::NoError, &[address])]
+        vec![dns::dns_response(
+            question,
+            ResponseCode::NoError,
+            &[address],
+        )]
     });
     let http = HttpDraft {
         resolver: Some(resolver.to_string()),
@@ -124,8 +128,8 @@ async fn the_address_policy_applies_to_the_results() {
     );
     let policy = AddressPolicy::new(vec!["127.0.0.1/32".parse().unwrap()]);
     let checker = checker_of(policy, Vec::new());
-    let checked = checker.check(&spec(&url, http), AMPLE).await;
-    let (code, text) = ours(&checked);
+    let checked = checker.check(&spec(&url, http), TEST_TIMEOUT).await;
+    let (code, text) = inconclusive(&checked);
     assert_eq!(code, ReasonCode::AddressDenied);
     assert!(text.starts_with("127.0.0.2 "), "{text}");
 }

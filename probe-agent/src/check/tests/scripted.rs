@@ -14,7 +14,7 @@ use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::schedule::CheckSpec;
 
 use super::secure::{authority, config, identity};
-use super::support::{AMPLE, checker, checker_of, down, serve};
+use super::support::{TEST_TIMEOUT, checker, checker_of, down, serve};
 use crate::check::Checker;
 use crate::probe::Probe;
 
@@ -29,7 +29,7 @@ pub(super) struct Scripted {
 impl Scripted {
     /// Waits for the script of the next connection to end, and returns what it read.
     pub(super) fn received(&self) -> Vec<u8> {
-        self.transcripts.recv_timeout(AMPLE).unwrap()
+        self.transcripts.recv_timeout(TEST_TIMEOUT).unwrap()
     }
 }
 
@@ -171,10 +171,15 @@ pub(super) async fn assert_survives_broken_servers(
         servers
             .iter()
             .map(|(name, server, may_time_out)| async move {
-                let timeout = if *may_time_out { STALL_TIMEOUT } else { AMPLE };
+                let timeout = if *may_time_out {
+                    STALL_TIMEOUT
+                } else {
+                    TEST_TIMEOUT
+                };
                 let spec = spec_for(server.address);
                 let checked =
-                    tokio::time::timeout(timeout + AMPLE, checker.check(&spec, timeout)).await;
+                    tokio::time::timeout(timeout + TEST_TIMEOUT, checker.check(&spec, timeout))
+                        .await;
                 let checked =
                     checked.unwrap_or_else(|_| panic!("a server that {name} blocks the check"));
                 let (code, text) = down(&checked);

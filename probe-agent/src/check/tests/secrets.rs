@@ -20,7 +20,7 @@ fn with_token(http: HttpDraft) -> HttpDraft {
 
 #[tokio::test]
 async fn an_echoed_request_is_reported_without_its_secrets() {
-    let (address, _) = answer_by(|request| response("500 Oops", &[], request.as_bytes()));
+    let (address, _) = serve_with(|request| response("500 Oops", &[], request.as_bytes()));
     let http = HttpDraft {
         basic: Some("ana:canary-password".into()),
         header: list(&["X-Api-Key: canary-header", "X-Trace: visible"]),
@@ -39,7 +39,7 @@ async fn assertions_see_the_secret_but_do_not_report_it() {
     let token = token();
     let body = format!(r#"{{"token":"{token}"}}"#);
     let header = format!("x-echo: {token}");
-    let (address, _) = answer(response("200 OK", &[&header], body.as_bytes()));
+    let (address, _) = serve_response(response("200 OK", &[&header], body.as_bytes()));
     let url = format!("http://{address}/");
     let passing = check(&url, with_token(contains(&token))).await;
     assert_eq!(passing.outcome, Outcome::Up);
@@ -63,7 +63,7 @@ async fn redirects_and_protocol_errors_are_reported_without_secrets() {
         ("302 Found", format!("location: app://denied/{token}")),
         ("200 OK", format!("content-encoding: {token}")),
     ] {
-        let (address, _) = answer(response(status, &[&header], b"body"));
+        let (address, _) = serve_response(response(status, &[&header], b"body"));
         let checked = check(&format!("http://{address}/"), with_token(contains("ok"))).await;
         let report = format!("{checked:?}");
         assert!(
@@ -75,7 +75,7 @@ async fn redirects_and_protocol_errors_are_reported_without_secrets() {
 
 #[tokio::test]
 async fn a_session_cookie_from_a_redirect_is_masked() {
-    let (address, _) = answer_by(|request| match header_of(request, "cookie") {
+    let (address, _) = serve_with(|request| match header_of(request, "cookie") {
         Some(cookie) => response("500 Oops", &[], cookie.as_bytes()),
         None => response("302 Found", &["location: /", "set-cookie: sid=canary"], b""),
     });
@@ -88,7 +88,7 @@ async fn a_session_cookie_from_a_redirect_is_masked() {
 #[tokio::test]
 async fn a_keyword_is_reported_verbatim_even_if_it_matches_a_secret() {
     let token = token();
-    let (address, _) = answer(response("200 OK", &[], b"nothing"));
+    let (address, _) = serve_response(response("200 OK", &[], b"nothing"));
     for keyword in [&token[..8], &token] {
         let checked = check(&format!("http://{address}/"), with_token(contains(keyword))).await;
         assert_eq!(
@@ -102,7 +102,7 @@ async fn a_keyword_is_reported_verbatim_even_if_it_matches_a_secret() {
 
 #[tokio::test]
 async fn query_values_do_not_change_the_wording_of_a_result() {
-    let (address, _) = answer(response("500 Oops", &[], b"500 from 127.0.0.1"));
+    let (address, _) = serve_response(response("500 Oops", &[], b"500 from 127.0.0.1"));
     let url = format!("http://{address}/?ping=1&code=500&check=status&q=Server");
     let checked = check(&url, HttpDraft::default()).await;
     assert_eq!(down(&checked).1, "500 Internal Server Error");
@@ -115,7 +115,7 @@ async fn query_values_do_not_change_the_wording_of_a_result() {
 async fn a_secret_across_the_end_of_the_excerpt_is_masked() {
     let padding = ".".repeat(EXCERPT_MAX - 8);
     let body = format!("{padding}{} and more", token());
-    let (address, _) = answer(response("500 Oops", &[], body.as_bytes()));
+    let (address, _) = serve_response(response("500 Oops", &[], body.as_bytes()));
     let url = format!("http://{address}/");
     let checked = check(&url, with_token(HttpDraft::default())).await;
     assert_eq!(checked.observation.unwrap().body_excerpt, padding + "…");
@@ -124,7 +124,7 @@ async fn a_secret_across_the_end_of_the_excerpt_is_masked() {
 #[tokio::test]
 async fn a_hint_does_not_suggest_a_path_that_contains_a_secret() {
     let body = format!(r#"{{"{}":{{"a": 1}}}}"#, token());
-    let (address, _) = answer(response("200 OK", &[], body.as_bytes()));
+    let (address, _) = serve_response(response("200 OK", &[], body.as_bytes()));
     let url = format!("http://{address}/");
     let checked = check(&url, with_token(contains(r#""a":1"#))).await;
     let hint = checked.observation.unwrap().hint;

@@ -79,7 +79,7 @@ async fn a_missing_close_notify_is_accepted_unless_the_body_is_incomplete() {
 
 /// How a server signals `HTTP_1_1_REQUIRED`.
 #[derive(Clone, Copy, Debug)]
-enum Wish {
+enum Downgrade {
     /// Resets the request's stream.
     Reset,
     /// Sends GOAWAY, before or after the request.
@@ -88,7 +88,10 @@ enum Wish {
 
 /// Starts a server that rejects HTTP/2 with `HTTP_1_1_REQUIRED`, and responds over HTTP/1.1 if
 /// `serves_http1` is set. The receiver yields the protocol of each connection.
-fn serve_wish(downgrade: Wish, serves_http1: bool) -> (SocketAddr, Receiver<&'static str>) {
+fn serve_downgrade(
+    downgrade: Downgrade,
+    serves_http1: bool,
+) -> (SocketAddr, Receiver<&'static str>) {
     let required = h2::Reason::HTTP_1_1_REQUIRED;
     let (sender, protocols) = channel();
     let config = config(&[b"h2", b"http/1.1"]);
@@ -115,13 +118,13 @@ fn serve_wish(downgrade: Wish, serves_http1: bool) -> (SocketAddr, Receiver<&'st
             }
             sender.send("h2").unwrap();
             let mut connection = h2::server::handshake(stream).await.unwrap();
-            if let Wish::GoAway { at_once: true } = downgrade {
+            if let Downgrade::GoAway { at_once: true } = downgrade {
                 connection.abrupt_shutdown(required);
             }
             while let Some(Ok((_, mut respond))) = connection.accept().await {
                 match downgrade {
-                    Wish::Reset => respond.send_reset(required),
-                    Wish::GoAway { .. } => connection.abrupt_shutdown(required),
+                    Downgrade::Reset => respond.send_reset(required),
+                    Downgrade::GoAway { .. } => connection.abrupt_shutdown(required),
                 }
             }
         });
@@ -134,17 +137,17 @@ fn serve_wish(downgrade: Wish, serves_http1: bool) -> (SocketAddr, Receiver<&'st
 #[tokio::test]
 async fn a_request_is_retried_once_if_the_server_requires_http_1_1() {
     for downgrade in [
-        Wish::Reset,
-        Wish::GoAway { at_once: false },
-        Wish::GoAway { at_once: true },
+        Downgrade::Reset,
+        Downgrade::GoAway { at_once: false },
+        Downgrade::GoAway { at_once: true },
     ] {
-        let (address, protocols) = serve_wish(downgrade, true);
+        let (address, protocols) = serve_downgrade(downgrade, true);
         let checked = check_tls(address, contains("at last")).await;
         assert_eq!(checked.outcome, Outcome::Up, "{downgrade:?}: {checked:?}");
         let negotiated: Vec<_> = protocols.try_iter().collect();
         assert_eq!(negotiated, ["h2", "http/1.1"], "{downgrade:?}");
 
-        let (address, protocols) = serve_wish(downgrade, false);
+        let (address, protocols) = serve_downgrade(downgrade, false);
         let checked = check_tls(address, HttpDraft::default()).await;
         assert_eq!(down(&checked).0, ReasonCode::HttpProtocol, "{downgrade:?}");
         assert_eq!(protocols.try_iter().count(), 2, "{downgrade:?}");

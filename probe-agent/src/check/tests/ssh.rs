@@ -24,12 +24,12 @@ async fn earlier_lines_are_skipped_and_not_searched() {
         peer.drain();
     });
     let checked = checker()
-        .check(&expecting(server.address, "OpenSSH"), AMPLE)
+        .check(&expecting(server.address, "OpenSSH"), TEST_TIMEOUT)
         .await;
     assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
     assert!(server.received().starts_with(b"SSH-2.0-Vigilmon_"));
     let checked = checker()
-        .check(&expecting(server.address, "Authorized"), AMPLE)
+        .check(&expecting(server.address, "Authorized"), TEST_TIMEOUT)
         .await;
     let reason = "`Authorized` not found in the identification; received `SSH-2.0-OpenSSH_9.2`";
     assert_eq!(down(&checked), (ReasonCode::ReplyMismatch, reason));
@@ -41,7 +41,9 @@ async fn text_without_an_identification_is_quoted() {
         peer.line();
         peer.send("Exceeded MaxStartups\r\n");
     });
-    let checked = checker().check(&expecting(server.address, ""), AMPLE).await;
+    let checked = checker()
+        .check(&expecting(server.address, ""), TEST_TIMEOUT)
+        .await;
     let reason = r"expected an SSH identification string, received `Exceeded MaxStartups\r\n`";
     assert_eq!(down(&checked), (ReasonCode::SshHandshake, reason));
 }

@@ -27,13 +27,15 @@ pub(in crate::check) fn serve(handle: impl Fn(TcpStream) + Send + 'static) -> So
 }
 
 /// Responds to every request with the same bytes. The receiver yields the requests.
-pub(in crate::check) fn answer(response: impl Into<Vec<u8>>) -> (SocketAddr, Receiver<String>) {
+pub(in crate::check) fn serve_response(
+    response: impl Into<Vec<u8>>,
+) -> (SocketAddr, Receiver<String>) {
     let response = response.into();
-    answer_by(move |_| response.clone())
+    serve_with(move |_| response.clone())
 }
 
 /// Responds to every request with the result of `respond`.
-pub(in crate::check) fn answer_by(
+pub(in crate::check) fn serve_with(
     respond: impl Fn(&str) -> Vec<u8> + Send + 'static,
 ) -> (SocketAddr, Receiver<String>) {
     let (sender, requests) = channel();
@@ -125,8 +127,8 @@ pub(in crate::check) fn checker_of(
     };
     // On a busy machine, the check or a server thread may not be scheduled for a while.
     let bounds = TimeLimits {
-        stall_threshold: AMPLE,
-        drain_timeout: AMPLE / 8,
+        stall_threshold: TEST_TIMEOUT,
+        drain_timeout: TEST_TIMEOUT / 8,
     };
     Checker {
         limits: bounds,
@@ -135,10 +137,10 @@ pub(in crate::check) fn checker_of(
 }
 
 /// The timeout for checks that are not expected to time out.
-pub(in crate::check) const AMPLE: Duration = Duration::from_secs(20);
+pub(in crate::check) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 pub(in crate::check) async fn check(url: &str, http: HttpDraft) -> Checked {
-    checker().check(&spec(url, http), AMPLE).await
+    checker().check(&spec(url, http), TEST_TIMEOUT).await
 }
 
 pub(in crate::check) async fn get(address: SocketAddr) -> Checked {
@@ -154,7 +156,7 @@ pub(in crate::check) fn down(checked: &Checked) -> (ReasonCode, &str) {
 }
 
 /// Code and text of an inconclusive outcome.
-pub(in crate::check) fn ours(checked: &Checked) -> (ReasonCode, &str) {
+pub(in crate::check) fn inconclusive(checked: &Checked) -> (ReasonCode, &str) {
     let Outcome::Inconclusive(reason) = &checked.outcome else {
         panic!("{checked:?}");
     };

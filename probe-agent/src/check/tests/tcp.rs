@@ -14,7 +14,7 @@ use super::support::*;
 use crate::probe::{Checked, Probe};
 
 /// Long enough for a local server to respond, and short enough to let it expire in a test.
-const SHORT: Duration = Duration::from_millis(700);
+const SHORT_TIMEOUT: Duration = Duration::from_millis(700);
 
 fn expecting(address: SocketAddr, send: &str, expect: &str) -> TcpDraft {
     let text = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
@@ -26,7 +26,7 @@ fn expecting(address: SocketAddr, send: &str, expect: &str) -> TcpDraft {
     }
 }
 
-async fn ask(draft: TcpDraft, timeout: Duration) -> Checked {
+async fn run_check(draft: TcpDraft, timeout: Duration) -> Checked {
     checker().check(&spec_of(draft), timeout).await
 }
 
@@ -43,10 +43,10 @@ async fn a_connection_is_enough_and_ends_without_a_reset() {
         let closed = stream.read(&mut byte).map_err(|error| error.kind());
         ended.send((stopped, closed)).unwrap();
     });
-    let checked = ask(expecting(address, "", ""), AMPLE).await;
+    let checked = run_check(expecting(address, "", ""), TEST_TIMEOUT).await;
     assert_eq!(checked.outcome, Outcome::Up);
-    assert!(checked.took.unwrap() < AMPLE && checked.phases.connect.is_some());
-    let closed: (usize, Result<usize, ErrorKind>) = ends.recv_timeout(AMPLE).unwrap();
+    assert!(checked.took.unwrap() < TEST_TIMEOUT && checked.phases.connect.is_some());
+    let closed: (usize, Result<usize, ErrorKind>) = ends.recv_timeout(TEST_TIMEOUT).unwrap();
     assert_eq!(closed, (0, Ok(0)));
 }
 
@@ -62,7 +62,7 @@ async fn expected_text_is_found_across_packet_boundaries() {
         }
         let _ = stream.read(&mut request);
     });
-    let checked = ask(expecting(address, r"PING\r\n", r"+PONG\r\n"), AMPLE).await;
+    let checked = run_check(expecting(address, r"PING\r\n", r"+PONG\r\n"), TEST_TIMEOUT).await;
     assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
     let phases = checked.phases;
     assert!(phases.first_byte.is_some() && phases.transfer.is_some());
@@ -73,7 +73,7 @@ async fn a_response_without_the_expected_text_is_down_and_quoted() {
     let busy = serve(|mut stream| {
         let _ = stream.write_all(b"421 Too many connections\r\n");
     });
-    let checked = ask(expecting(busy, "", "220 "), AMPLE).await;
+    let checked = run_check(expecting(busy, "", "220 "), TEST_TIMEOUT).await;
     let (code, text) = down(&checked);
     assert_eq!(code, ReasonCode::TcpExpect);
     let expected =
@@ -83,7 +83,7 @@ async fn a_response_without_the_expected_text_is_down_and_quoted() {
     assert_eq!(seen.body_excerpt, "421 Too many connections\r\n");
 
     let closing = serve(drop);
-    let checked = ask(expecting(closing, "", "220 "), AMPLE).await;
+    let checked = run_check(expecting(closing, "", "220 "), TEST_TIMEOUT).await;
     let (code, text) = down(&checked);
     assert_eq!(code, ReasonCode::TcpExpect);
     assert!(text.contains("without a response"), "{text}");
@@ -101,17 +101,17 @@ async fn servers_that_never_send_the_expected_text_are_down_within_the_timeout()
     });
     let endless = serve(|mut stream| while stream.write_all(&[b'a'; 4096]).is_ok() {});
     for (address, timeout, code, expected) in [
-        (silent, SHORT, ReasonCode::Timeout, "first byte"),
-        (slow, SHORT, ReasonCode::TcpExpect, "within 700ms"),
-        (endless, AMPLE, ReasonCode::TcpExpect, "first 64 KiB"),
+        (silent, SHORT_TIMEOUT, ReasonCode::Timeout, "first byte"),
+        (slow, SHORT_TIMEOUT, ReasonCode::TcpExpect, "within 700ms"),
+        (endless, TEST_TIMEOUT, ReasonCode::TcpExpect, "first 64 KiB"),
     ] {
-        let checked = ask(expecting(address, "", "220 "), timeout).await;
+        let checked = run_check(expecting(address, "", "220 "), timeout).await;
         let (seen, text) = down(&checked);
         assert_eq!(seen, code, "{text}");
         assert!(text.contains(expected), "{text}");
     }
     // Without expected text, an endless response is not a failure.
-    let checked = ask(expecting(endless, "", ""), AMPLE).await;
+    let checked = run_check(expecting(endless, "", ""), TEST_TIMEOUT).await;
     assert_eq!(checked.outcome, Outcome::Up);
 }
 
@@ -127,13 +127,13 @@ async fn a_closed_port_is_refused_and_a_denied_address_is_never_contacted() {
         .unwrap()
         .local_addr()
         .unwrap();
-    let checked = ask(expecting(closed, "", ""), AMPLE).await;
+    let checked = run_check(expecting(closed, "", ""), TEST_TIMEOUT).await;
     assert_eq!(down(&checked).0, ReasonCode::TcpRefused);
 
     let spec = spec_of(expecting(closed, "", ""));
     let strict = checker_of(AddressPolicy::default(), Vec::new());
-    let checked = strict.check(&spec, AMPLE).await;
-    assert_eq!(ours(&checked).0, ReasonCode::AddressDenied);
+    let checked = strict.check(&spec, TEST_TIMEOUT).await;
+    assert_eq!(inconclusive(&checked).0, ReasonCode::AddressDenied);
 }
 
 #[tokio::test]
@@ -143,9 +143,9 @@ async fn the_line_ending_hint_appears_only_without_a_response() {
     });
     let spec = spec_of(expecting(silent, "PING", "+PONG"));
     let hints = |checked: Checked| checked.observation.unwrap().hint.contains("line ending");
-    assert!(hints(checker().check(&spec, SHORT).await));
+    assert!(hints(checker().check(&spec, SHORT_TIMEOUT).await));
     let strict = checker_of(AddressPolicy::default(), Vec::new());
-    assert!(!hints(strict.check(&spec, SHORT).await));
+    assert!(!hints(strict.check(&spec, SHORT_TIMEOUT).await));
 }
 
 #[tokio::test]
@@ -161,7 +161,7 @@ async fn a_slow_connection_is_degraded() {
         },
         ..expecting(address, "", "220 ")
     };
-    let checked = ask(draft, AMPLE).await;
+    let checked = run_check(draft, TEST_TIMEOUT).await;
     let Outcome::Degraded(reason) = &checked.outcome else {
         panic!("{checked:?}");
     };
@@ -199,13 +199,15 @@ async fn over_tls_verifies_the_certificate_and_offers_no_http_alpn() {
     };
     let checker = checker_of(AddressPolicy::local(), vec![root.der().clone()]);
     for spec in [spec_of(imap), spec_of(tls.clone())] {
-        let checked = checker.check(&spec, AMPLE).await;
+        let checked = checker.check(&spec, TEST_TIMEOUT).await;
         assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
         assert!(checked.phases.tls.is_some());
     }
-    let checked = checker.check(&spec_of(other_name), AMPLE).await;
+    let checked = checker.check(&spec_of(other_name), TEST_TIMEOUT).await;
     assert_eq!(down(&checked).0, ReasonCode::TlsWrongHost);
-    let checked = super::support::checker().check(&spec_of(tls), AMPLE).await;
+    let checked = super::support::checker()
+        .check(&spec_of(tls), TEST_TIMEOUT)
+        .await;
     assert_eq!(down(&checked).0, ReasonCode::TlsUntrusted);
 }
 
@@ -219,8 +221,8 @@ async fn a_tls_check_of_a_plaintext_port_fails() {
         let _ = stream.read_to_end(&mut Vec::new());
     });
     for (address, timeout, code) in [
-        (greeting, AMPLE, ReasonCode::TlsHandshake),
-        (silent, SHORT, ReasonCode::Timeout),
+        (greeting, TEST_TIMEOUT, ReasonCode::TlsHandshake),
+        (silent, SHORT_TIMEOUT, ReasonCode::Timeout),
     ] {
         let draft = TlsDraft {
             address: Some(address.to_string()),
@@ -236,6 +238,6 @@ async fn a_tls_alert_on_a_plain_connection_suggests_tls() {
     let address = serve(|mut stream| {
         stream.write_all(&[0x15, 3, 3, 0, 2, 2, 70]).unwrap();
     });
-    let checked = ask(expecting(address, "", "+PONG"), AMPLE).await;
+    let checked = run_check(expecting(address, "", "+PONG"), TEST_TIMEOUT).await;
     assert!(checked.observation.unwrap().hint.contains("--over-tls"));
 }

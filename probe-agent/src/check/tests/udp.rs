@@ -36,9 +36,13 @@ async fn run(address: SocketAddr, expect: &str, timeout: Duration) -> Checked {
 async fn any_of_several_replies_may_match() {
     let long = [vec![b'x'; 60_000], b"pong".to_vec()].concat();
     for (address, expect, timeout) in [
-        (server(0, vec![Vec::new()]), "", AMPLE),
-        (server(0, vec![b"wait".to_vec(), long]), "pong", AMPLE),
-        (server(1, vec![b"pong".to_vec()]), "pong", AMPLE / 4),
+        (server(0, vec![Vec::new()]), "", TEST_TIMEOUT),
+        (
+            server(0, vec![b"wait".to_vec(), long]),
+            "pong",
+            TEST_TIMEOUT,
+        ),
+        (server(1, vec![b"pong".to_vec()]), "pong", TEST_TIMEOUT / 4),
     ] {
         let checked = run(address, expect, timeout).await;
         assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
@@ -58,7 +62,7 @@ async fn a_silent_server_gets_at_most_three_datagrams() {
 
 #[tokio::test]
 async fn endless_garbage_is_a_mismatch() {
-    let checked = run(server(0, vec![vec![0xff, 0]; 100]), "pong", AMPLE).await;
+    let checked = run(server(0, vec![vec![0xff, 0]; 100]), "pong", TEST_TIMEOUT).await;
     let reason = r"`pong` not found in the first 16 replies; received `\xff\x00`";
     assert_eq!(down(&checked), (ReasonCode::ReplyMismatch, reason));
 }

@@ -9,7 +9,7 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_model::schedule::CheckSpec;
 
 use super::scripted::{Peer, STALL_TIMEOUT, assert_survives_broken_servers, scripted};
-use super::support::{AMPLE, checker, down, header_of, read_request, spec_of};
+use super::support::{TEST_TIMEOUT, checker, down, header_of, read_request, spec_of};
 use crate::probe::{Checked, Probe};
 
 const UPGRADE: &str = "Upgrade: WebSocket\r\nConnection: keep-alive, upgrade\r\n";
@@ -39,7 +39,7 @@ async fn check(
 ) -> Checked {
     let server = scripted(script);
     checker()
-        .check(&monitor(server.address, expect), AMPLE)
+        .check(&monitor(server.address, expect), TEST_TIMEOUT)
         .await
 }
 
@@ -50,7 +50,10 @@ async fn a_message_that_arrives_with_the_upgrade_counts_and_the_check_closes_nor
         peer.bytes(8);
     });
     let spec = monitor(server.address, Some("hello"));
-    assert_eq!(checker().check(&spec, AMPLE).await.outcome, Outcome::Up);
+    assert_eq!(
+        checker().check(&spec, TEST_TIMEOUT).await.outcome,
+        Outcome::Up
+    );
     let received = server.received();
     let (request, close) = received.split_at(received.len() - 8);
     let request = String::from_utf8_lossy(request);

@@ -43,7 +43,7 @@ fn stored() -> HeartbeatSpec {
     check(&draft_from_wire("nightly", &wire).unwrap())
 }
 
-fn answered(spec: HeartbeatSpec) -> v1::Heartbeat {
+fn to_response(spec: HeartbeatSpec) -> v1::Heartbeat {
     let heartbeat = Heartbeat {
         id: MonitorId::from_bytes([1; 16]),
         spec,
@@ -62,7 +62,7 @@ fn edited(wire: &v1::Heartbeat, mask: &[&str]) -> Result<HeartbeatSpec, Problems
     Ok(check(&super::edited(&stored(), wire, &mask)?))
 }
 
-fn of(spec: v1::HeartbeatSpec) -> v1::Heartbeat {
+fn with_spec(spec: v1::HeartbeatSpec) -> v1::Heartbeat {
     v1::Heartbeat {
         spec: Some(spec),
         ..v1::Heartbeat::default()
@@ -79,7 +79,7 @@ fn fields(problems: &Problems) -> Vec<&str> {
 
 #[test]
 fn a_response_is_accepted_as_a_request() {
-    let response = answered(stored());
+    let response = to_response(stored());
     assert_eq!(
         (response.etag.as_str(), response.slug.as_str()),
         ("3", "nightly")
@@ -88,13 +88,13 @@ fn a_response_is_accepted_as_a_request() {
     assert_eq!(edited(&response, &[]).unwrap(), stored());
     let nightly = check(&draft_from_wire("n", &cron("0 2 * * *", "Europe/Berlin")).unwrap());
     assert_eq!(nightly.grace, CRON_GRACE_DEFAULT);
-    let back = draft_from_wire("n", &answered(nightly.clone()).spec.unwrap()).unwrap();
+    let back = draft_from_wire("n", &to_response(nightly.clone()).spec.unwrap()).unwrap();
     assert_eq!(check(&back), nightly);
 }
 
 #[test]
 fn an_update_changes_only_the_fields_in_its_mask() {
-    let changed = edited(&of(every(HOUR)), &["spec.every"]).unwrap();
+    let changed = edited(&with_spec(every(HOUR)), &["spec.every"]).unwrap();
     assert_eq!(changed.schedule, Schedule::Every(HOUR));
     assert_eq!((changed.grace, changed.post_only), (HOUR, true));
     let renamed = v1::Heartbeat {
@@ -108,7 +108,7 @@ fn an_update_changes_only_the_fields_in_its_mask() {
 
 #[test]
 fn an_absent_field_in_the_mask_gets_its_default() {
-    let bare = of(v1::HeartbeatSpec::default());
+    let bare = with_spec(v1::HeartbeatSpec::default());
     let mask = [
         "spec.grace",
         "spec.max_run",
@@ -120,7 +120,7 @@ fn an_absent_field_in_the_mask_gets_its_default() {
     assert_eq!((changed.grace, changed.max_run), (Duration::ZERO, None));
     assert!(!changed.post_only && changed.labels.is_empty());
     assert_eq!(changed.severity, Severity::Critical);
-    let whole = edited(&of(cron("0 2 * * *", "")), &["spec"]).unwrap();
+    let whole = edited(&with_spec(cron("0 2 * * *", "")), &["spec"]).unwrap();
     assert_eq!(
         whole,
         check(&draft_from_wire("nightly", &cron("0 2 * * *", "UTC")).unwrap())
@@ -131,7 +131,7 @@ fn an_absent_field_in_the_mask_gets_its_default() {
 fn a_cron_field_in_the_mask_requires_a_cron_schedule() {
     for path in ["spec.cron.expression", "spec.cron.time_zone"] {
         for spec in [every(HOUR), v1::HeartbeatSpec::default()] {
-            let problems = edited(&of(spec), &[path]).unwrap_err();
+            let problems = edited(&with_spec(spec), &[path]).unwrap_err();
             assert_eq!(fields(&problems), ["cron"], "{path}");
             assert!(problems.to_string().contains(path), "{problems}");
         }
@@ -141,7 +141,7 @@ fn a_cron_field_in_the_mask_requires_a_cron_schedule() {
 #[test]
 fn an_interval_schedule_rejects_a_time_zone() {
     let mask = ["spec.cron.time_zone".to_owned()];
-    let draft = super::edited(&stored(), &of(cron("", "Europe/Berlin")), &mask).unwrap();
+    let draft = super::edited(&stored(), &with_spec(cron("", "Europe/Berlin")), &mask).unwrap();
     let problems = draft.check(&Known::default()).unwrap_err();
     assert_eq!(
         problems.to_string(),
@@ -152,9 +152,9 @@ fn an_interval_schedule_rejects_a_time_zone() {
 
 #[test]
 fn unrepresentable_values_are_rejected_with_their_field() {
-    let problems = edited(&of(v1::HeartbeatSpec::default()), &["spec"]).unwrap_err();
+    let problems = edited(&with_spec(v1::HeartbeatSpec::default()), &["spec"]).unwrap_err();
     assert_eq!(fields(&problems), ["every"]);
-    let problems = edited(&of(every(HOUR)), &["spec.cron", "spec.nothing"]).unwrap_err();
+    let problems = edited(&with_spec(every(HOUR)), &["spec.cron", "spec.nothing"]).unwrap_err();
     assert_eq!(fields(&problems), ["update_mask", "cron"]);
     let broken = v1::HeartbeatSpec {
         grace: Some(prost_types::Duration {

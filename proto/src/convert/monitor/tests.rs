@@ -43,7 +43,7 @@ fn stored() -> MonitorSpec {
     check(&draft_from_wire("api", &http("https://example.com/a?key=secret")).unwrap())
 }
 
-fn answered(spec: MonitorSpec) -> v1::Monitor {
+fn to_response(spec: MonitorSpec) -> v1::Monitor {
     let monitor = Monitor {
         id: MonitorId::from_bytes([1; 16]),
         spec,
@@ -66,7 +66,7 @@ fn edit(stored: &MonitorSpec, wire: &v1::Monitor, mask: &[&str]) -> Result<Monit
 }
 
 /// Applies an update that changes nothing.
-fn kept(spec: &MonitorSpec) -> Result<MonitorSpec, Problems> {
+fn after_empty_update(spec: &MonitorSpec) -> Result<MonitorSpec, Problems> {
     super::edited(spec, &v1::Monitor::default(), &[])?.check(&Known::default())
 }
 
@@ -93,7 +93,7 @@ fn texts(list: &[&str]) -> Option<Vec<String>> {
 
 #[test]
 fn a_response_masks_secrets_and_is_accepted_as_a_request() {
-    let response = answered(stored());
+    let response = to_response(stored());
     let text = format!("{response:?}").replace("oauth_token_url", "");
     assert!(
         !text.contains("secret") && !text.contains("token"),
@@ -104,7 +104,7 @@ fn a_response_masks_secrets_and_is_accepted_as_a_request() {
     assert_eq!(edited(&response, &["name", "spec"]), Ok(stored()));
 }
 
-fn of_kind(kind: v1::check_kind::Kind, options: v1::CheckKind) -> v1::Monitor {
+fn monitor_with_check(kind: v1::check_kind::Kind, options: v1::CheckKind) -> v1::Monitor {
     let check = v1::CheckKind {
         kind: Some(kind),
         ..options
@@ -145,10 +145,10 @@ fn non_http_checks_round_trip_with_their_shared_options() {
             connect_to: "192.0.2.1:8443".to_owned(),
             ..v1::CheckKind::default()
         };
-        let requested = of_kind(kind, options);
+        let requested = monitor_with_check(kind, options);
         let spec = check(&draft_from_wire("db", requested.spec.as_ref().unwrap()).unwrap());
-        assert_eq!(kept(&spec).as_ref(), Ok(&spec));
-        let response = answered(spec.clone());
+        assert_eq!(after_empty_update(&spec).as_ref(), Ok(&spec));
+        let response = to_response(spec.clone());
         assert_eq!(response.kind, spec.kind.as_str());
         assert_eq!(edit(&spec, &response, &[]), Ok(spec));
     }
@@ -167,9 +167,9 @@ fn a_mask_can_select_options_and_fields_of_non_http_checks() {
         max_latency: Some(duration(Duration::from_secs(2))),
         ..v1::CheckKind::default()
     };
-    let stored = of_kind(tcp("db.example:5432", ""), v1::CheckKind::default());
+    let stored = monitor_with_check(tcp("db.example:5432", ""), v1::CheckKind::default());
     let stored = check(&draft_from_wire("db", stored.spec.as_ref().unwrap()).unwrap());
-    let requested = of_kind(tcp("ignored:1", "ok"), slow);
+    let requested = monitor_with_check(tcp("ignored:1", "ok"), slow);
     let mask = ["spec.check.max_latency", "spec.check.tcp.expect"];
     let after = edit(&stored, &requested, &mask).unwrap();
     let Kind::Tcp(after) = after.kind else {
@@ -262,7 +262,7 @@ fn a_mask_can_select_every_spec_field_of_a_response() {
         "http.ip",
         "http.connect_to",
     ];
-    let response = answered(stored());
+    let response = to_response(stored());
     for field in fields {
         let path = format!("spec.{field}");
         assert_eq!(edited(&response, &[&path]), Ok(stored()), "{path}");
@@ -314,7 +314,7 @@ fn a_mask_cannot_select_parts_of_values_or_output_only_fields() {
         "id",
         "state.status",
     ] {
-        let problems = edited(&answered(stored()), &[path]).unwrap_err();
+        let problems = edited(&to_response(stored()), &[path]).unwrap_err();
         assert_eq!(problems.as_slice()[0].field, "update_mask", "{path}");
     }
 }
@@ -380,7 +380,7 @@ fn a_specification_round_trips() {
     };
     for http in [full, bearer, HttpDraft::default()] {
         let spec = check(&draft(http));
-        let again = kept(&spec).unwrap();
+        let again = after_empty_update(&spec).unwrap();
         assert_eq!(again, spec);
         assert_eq!(again.meaning(), spec.meaning());
     }
@@ -485,7 +485,7 @@ proptest! {
         let regions = regions();
         let known = Known { regions: Some(&regions), ..Known::default() };
         if let Ok(spec) = wild.check(&known) {
-            prop_assert_eq!(kept(&spec), Ok(spec));
+            prop_assert_eq!(after_empty_update(&spec), Ok(spec));
         }
     }
 }

@@ -7,7 +7,7 @@ use super::*;
 use crate::v1::monitor_spec::Kind::Check;
 
 /// Decodes a check as an agent or a store does.
-fn back(wire: &v1::CheckKind) -> Kind {
+fn decode_check(wire: &v1::CheckKind) -> Kind {
     let mut problems = Problems::none();
     let draft = kind_draft_from_wire(&Check(wire.clone()), &mut problems).unwrap();
     problems.or(draft.check(None).unwrap()).unwrap()
@@ -33,7 +33,7 @@ fn every_dns_record_type_and_response_code_round_trips() {
         };
         assert_ne!(dns.record, v1::DnsRecord::Unspecified as i32, "{record}");
         assert_eq!(dns.rcode, i32::from(rcode.0));
-        assert_eq!(back(&wire), Kind::Dns(Box::new(spec)));
+        assert_eq!(decode_check(&wire), Kind::Dns(Box::new(spec)));
     }
 }
 
@@ -54,7 +54,10 @@ fn ping_and_dns_checks_round_trip() {
         },
     };
     let ping = ping.check(None).unwrap();
-    assert_eq!(back(&ping::to_wire(&ping)), Kind::Ping(Box::new(ping)));
+    assert_eq!(
+        decode_check(&ping::to_wire(&ping)),
+        Kind::Ping(Box::new(ping))
+    );
     let dns = DnsDraft {
         name: Some("example.com".to_owned()),
         record: Some("MX".to_owned()),
@@ -65,7 +68,7 @@ fn ping_and_dns_checks_round_trip() {
         options,
     };
     let dns = dns.check(None).unwrap();
-    assert_eq!(back(&dns::to_wire(&dns)), Kind::Dns(Box::new(dns)));
+    assert_eq!(decode_check(&dns::to_wire(&dns)), Kind::Dns(Box::new(dns)));
 }
 
 #[test]

@@ -9,7 +9,7 @@ use vigilmon_tests::background::wait_for;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use super::Spent;
+use super::CheckCost;
 use crate::api::{self, authorised};
 use crate::metrics::successful_checks;
 use crate::site::{Scheme, Site};
@@ -18,13 +18,13 @@ use crate::usage::{cpu, resident};
 pub(super) const MONITORS: u32 = 5000;
 const REGION: &str = "load";
 /// Time limit for all monitors to reach their regular schedule.
-const SETTLED_WITHIN: Duration = Duration::from_secs(60);
+const WARMUP_TIMEOUT: Duration = Duration::from_secs(60);
 /// Results are read for one in this many monitors, because each query scans all results.
-const SAMPLED: usize = 25;
+const SAMPLE_STEP: usize = 25;
 const RESULTS_MAX: i32 = 1000;
 
-pub(super) struct Fared {
-    pub(super) spent: Spent,
+pub(super) struct AgentMeasurements {
+    pub(super) cost: CheckCost,
     /// The delay between scheduled time and start, for a sample of checks.
     pub(super) late: Vec<Duration>,
     /// Memory in MB at the end.
@@ -33,13 +33,13 @@ pub(super) struct Fared {
     pub(super) kept: u64,
 }
 
-pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> Fared {
+pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> AgentMeasurements {
     let up = Up::start(&Options::coordinator());
-    let trust = [("SSL_CERT_FILE", site.authority())];
+    let trust = [("SSL_CERT_FILE", site.ca_file())];
     let mut agent = Agent::start_with(&up, REGION, &trust);
     let process = agent.process().id();
     let every = prost_types::Duration {
-        seconds: i64::from(MONITORS / scheme.pace()),
+        seconds: i64::from(MONITORS / scheme.check_rate()),
         nanos: 0,
     };
     let spec = |n| v1::MonitorSpec {
@@ -61,7 +61,7 @@ pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> Fared {
     let added = successful_checks(&up);
     wait::until_true(
         "each monitor is checked in its slots",
-        SETTLED_WITHIN,
+        WARMUP_TIMEOUT,
         || successful_checks(&up) >= added + 2 * u64::from(MONITORS),
     );
 
@@ -73,7 +73,7 @@ pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> Fared {
     let memory = resident(process);
 
     let token = api::token(&up);
-    let calls = (0..MONITORS as usize).step_by(SAMPLED).map(|n| {
+    let calls = (0..MONITORS as usize).step_by(SAMPLE_STEP).map(|n| {
         let request = v1::ListResultsRequest {
             monitor: name(n),
             since: Some(since.into()),
@@ -86,13 +86,13 @@ pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> Fared {
         );
         async move { results.list_results(request).await }
     });
-    let pages = wait_for(api::all(calls));
+    let pages = wait_for(api::run_concurrently(calls));
     let results = pages.into_iter().flat_map(|page| page.into_inner().results);
     let (took, late): (Vec<_>, Vec<_>) = results
-        .map(|result| (length(result.took), length(result.lateness)))
+        .map(|result| (to_duration(result.took), to_duration(result.lateness)))
         .unzip();
-    Fared {
-        spent: Spent {
+    AgentMeasurements {
+        cost: CheckCost {
             checks: kept - first,
             span,
             cpu: cpu_seconds,
@@ -104,7 +104,7 @@ pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> Fared {
     }
 }
 
-fn length(span: Option<prost_types::Duration>) -> Duration {
+fn to_duration(span: Option<prost_types::Duration>) -> Duration {
     let span = span.expect("each result has it");
     span.try_into().expect("it is not negative")
 }

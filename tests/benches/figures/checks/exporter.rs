@@ -6,12 +6,12 @@ use tokio::task::JoinSet;
 use vigilmon_tests::background::wait_for;
 use vigilmon_tests::blackbox::{Exporter, probe_succeeded};
 
-use super::Spent;
+use super::CheckCost;
 use crate::site::{Scheme, Site};
 use crate::usage::cpu;
 
 /// Limits the request rate if the exporter cannot keep up.
-const AT_ONCE: usize = 64;
+const CONCURRENT_PROBES: usize = 64;
 const MODULES: &str = "\
 modules:
   http:
@@ -21,11 +21,11 @@ modules:
       preferred_ip_protocol: ip4
 ";
 
-pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> Spent {
-    let exporter = Exporter::start(MODULES, &site.authority());
+pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> CheckCost {
+    let exporter = Exporter::start(MODULES, &site.ca_file());
     let client = reqwest::Client::builder().no_proxy().build();
     let client = client.expect("a client can be made");
-    let checks = scheme.pace() * u32::try_from(span.as_secs()).expect("it is not that long");
+    let checks = scheme.check_rate() * u32::try_from(span.as_secs()).expect("it is not that long");
     let ask = |n: u32| {
         let target = site.url(scheme, n as usize);
         let request = client.get(exporter.probe_url("http", &target)).send();
@@ -42,9 +42,9 @@ pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> Spent {
         let mut took = Vec::with_capacity(checks as usize);
         let mut in_flight = JoinSet::new();
         for n in 0..checks {
-            let due = start + Duration::from_secs(1) * n / scheme.pace();
+            let due = start + Duration::from_secs(1) * n / scheme.check_rate();
             tokio::time::sleep_until(due.into()).await;
-            if in_flight.len() >= AT_ONCE {
+            if in_flight.len() >= CONCURRENT_PROBES {
                 took.extend(in_flight.join_next().await);
             }
             in_flight.spawn(ask(n));
@@ -56,7 +56,7 @@ pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> Spent {
         took.expect("each probe succeeds")
     });
     let cpu = cpu(exporter.id()) - before;
-    Spent {
+    CheckCost {
         checks: checks.into(),
         span: start.elapsed().as_secs_f64(),
         cpu,

@@ -10,27 +10,27 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
-use super::Spent;
+use super::CheckCost;
 use crate::site::{Scheme, Site};
 use crate::usage;
 
-const ANSWER_MAX: usize = 4096;
+const RESPONSE_BYTES_MAX: usize = 4096;
 
-pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> Spent {
+pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> CheckCost {
     let tls = Arc::new(tls(site));
-    let checks = scheme.pace() * u32::try_from(span.as_secs()).expect("it is not that long");
+    let checks = scheme.check_rate() * u32::try_from(span.as_secs()).expect("it is not that long");
     let mut took = Vec::with_capacity(checks as usize);
     let (start, before) = (Instant::now(), usage::cpu_of_thread());
     for n in 0..checks {
-        let due = start + Duration::from_secs(1) * n / scheme.pace();
+        let due = start + Duration::from_secs(1) * n / scheme.check_rate();
         std::thread::sleep(due.saturating_duration_since(Instant::now()));
         let started = Instant::now();
         let address = site.address(scheme, n as usize);
-        ask(address, (scheme == Scheme::Https).then_some(&tls)).expect("the site answers");
+        send_request(address, (scheme == Scheme::Https).then_some(&tls)).expect("the site answers");
         took.push(started.elapsed());
     }
     let cpu = usage::cpu_of_thread() - before;
-    Spent {
+    CheckCost {
         checks: checks.into(),
         span: start.elapsed().as_secs_f64(),
         cpu,
@@ -40,7 +40,7 @@ pub(super) fn check(site: &Site, scheme: Scheme, span: Duration) -> Spent {
 
 /// Matches the agent's TLS settings: full handshakes and certificate verification.
 fn tls(site: &Site) -> ClientConfig {
-    let ca = CertificateDer::from_pem_file(site.authority()).expect("it is a certificate");
+    let ca = CertificateDer::from_pem_file(site.ca_file()).expect("it is a certificate");
     let mut roots = RootCertStore::empty();
     roots.add(ca).expect("it is an authority");
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
@@ -54,7 +54,7 @@ fn tls(site: &Site) -> ClientConfig {
     tls
 }
 
-fn ask(address: SocketAddr, tls: Option<&Arc<ClientConfig>>) -> io::Result<()> {
+fn send_request(address: SocketAddr, tls: Option<&Arc<ClientConfig>>) -> io::Result<()> {
     // The same request that the agent sends.
     let request = format!(
         "GET / HTTP/1.1\r\nuser-agent: Vigilmon/0.1.0 (region=load; +https://vigilmon.org)\r\n\
@@ -73,7 +73,7 @@ fn ask(address: SocketAddr, tls: Option<&Arc<ClientConfig>>) -> io::Result<()> {
 
 fn exchange(mut stream: impl Read + Write, request: &str) -> io::Result<()> {
     stream.write_all(request.as_bytes())?;
-    let mut response = [0; ANSWER_MAX];
+    let mut response = [0; RESPONSE_BYTES_MAX];
     let mut length = 0;
     loop {
         match stream.read(&mut response[length..])? {

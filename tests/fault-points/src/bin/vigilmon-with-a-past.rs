@@ -22,7 +22,7 @@ const HOURS_A_WEEK: u32 = 7 * HOURS_A_DAY;
 /// The maximum number of changes per commit.
 const CHANGES_MAX: usize = 1000;
 /// The duration of each outage and restart.
-const SHORT: Duration = Duration::from_mins(5);
+const INTERRUPTION: Duration = Duration::from_mins(5);
 
 #[tokio::main]
 async fn main() -> anyhow::Result<()> {
@@ -61,14 +61,14 @@ async fn main() -> anyhow::Result<()> {
             to: Some(from + span),
         };
         let restarts = ago % HOURS_A_DAY == 0;
-        let ran = if restarts { HOUR - SHORT } else { HOUR };
+        let ran = if restarts { HOUR - INTERRUPTION } else { HOUR };
         let mut marks = vec![mark(Marked::Running, from, ran)];
         for (index, id) in (0_u32..).zip(opened.state.monitors.keys()) {
             if (index + ago) % HOURS_A_WEEK == 0 {
                 let mut incident = *id.as_bytes();
                 incident[..4].copy_from_slice(&ago.to_be_bytes());
                 let down = Marked::Down(*id, IncidentId::from_bytes(incident));
-                marks.push(mark(down, from, SHORT));
+                marks.push(mark(down, from, INTERRUPTION));
                 marks.push(mark(Marked::Unjudged(*id), from - HOUR, HOUR));
             }
         }

@@ -10,7 +10,7 @@ use vigilmon_tests::rest::Rest;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
 
-use self::fixture::{Fixture, MARKER};
+use self::fixture::{IsolationFixture, MARKER};
 
 mod calls;
 mod fixture;
@@ -33,7 +33,7 @@ fn an_admin_cannot_reach_the_default_project() {
 
 fn attack(victim: &str) {
     let up = Up::start(&Options::new().args(&["--regions", "eu-west", "--api-rate", "0"]));
-    let fixture = Fixture::fill(&up, victim);
+    let fixture = IsolationFixture::fill(&up, victim);
     let before = fixture.snapshot();
 
     let calls = calls::all(&fixture);
@@ -46,7 +46,7 @@ fn attack(victim: &str) {
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
     assert_eq!(fixture.snapshot(), before);
 
-    streams::show_only_the_own_project(&up, &fixture);
+    streams::assert_isolated(&up, &fixture);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{PASSWORD, Visitor};
 use vigilmon_tests::wait;
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 mod persistence;
 
@@ -222,7 +222,7 @@ fn an_untrusted_project_invites_only_by_email_and_within_its_quota() {
     assert_eq!(run(&up.cli(), "user list")[0]["email_verified"], true);
 
     run(&acme, "member invite gone@example.com --role viewer");
-    wait::until_true("the rejected email is logged", SOON, || {
+    wait::until_true("the rejected email is logged", WAIT_TIMEOUT, || {
         up.process().log().contains("account email not sent")
     });
     assert!(!up.process().log().contains("/account/join/"));

@@ -10,7 +10,7 @@ use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 const NOT_FOUND: i32 = 3;
 const DENIED: i32 = 5;
@@ -194,7 +194,7 @@ fn a_project_is_checked_by_its_own_agents_and_by_shared_ones() {
     // This agent connects after the monitor was created, and gets it by reassignment.
     let _shared = Agent::start(&up, "eu");
     let both_vote = || {
-        wait::until_a_command_says("both regions vote up", SOON, || {
+        wait::until_a_command_says("both regions vote up", WAIT_TIMEOUT, || {
             let shop = acme.json(&words("monitor show shop"));
             let votes = shop["regions"].as_array().unwrap();
             votes.len() == 2 && votes.iter().all(|it| it["vote"] == "up")

@@ -16,8 +16,8 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{PASSWORD, Visitor};
 use vigilmon_tests::{programs, wait};
 
+use crate::fixture::WAIT_TIMEOUT;
 use crate::operations::backups::restore;
-use crate::scene::SOON;
 
 /// The clients of a project's admin.
 struct Tenant {
@@ -302,7 +302,7 @@ fn projects_with_the_same_names_have_separate_histories() {
     let page = up.url(&format!("/projects/acme/incidents/{first}"));
     assert_eq!(incident["url"], page);
 
-    let post = wait::until("the first incident is posted", SOON, || {
+    let post = wait::until("the first incident is posted", WAIT_TIMEOUT, || {
         let mut posts = slack.posts().into_iter().map(|post| post.body.to_string());
         posts.find(|post| post.contains(&page))
     });
@@ -368,7 +368,7 @@ fn removal_deletes_everything_and_a_successor_inherits_nothing() {
     receiver.behave("acme", Manner::Busy(3600));
     site.behave(Behaviour::status(503));
     let mut agent = start_agent(&up, &acme, "acme-lab");
-    wait::until_true("the agent connects", SOON, || {
+    wait::until_true("the agent connects", WAIT_TIMEOUT, || {
         acme.column("/agents", "state") == ["connected"]
     });
     ok(
@@ -392,7 +392,7 @@ fn removal_deletes_everything_and_a_successor_inherits_nothing() {
         "{}job",
         text(&json(&acme.cli, "heartbeat key")["url_prefix"])
     );
-    wait::until_true("the monitor is down", SOON, || {
+    wait::until_true("the monitor is down", WAIT_TIMEOUT, || {
         !acme.column("/monitors/site/incidents", "id").is_empty()
     });
     let events = acme.rest.events("/events", &[]);
@@ -413,7 +413,7 @@ fn removal_deletes_everything_and_a_successor_inherits_nothing() {
     ok(&operator.cli, "project add acme");
     // Both streams end, although the operator's token is still valid and the name exists again.
     events.chain(operators_events).for_each(drop);
-    wait::until_true("the agent is disconnected", SOON, || {
+    wait::until_true("the agent is disconnected", WAIT_TIMEOUT, || {
         agent.ended().is_some() || agent.log().contains("revoked")
     });
 
@@ -451,7 +451,7 @@ fn removal_deletes_everything_and_a_successor_inherits_nothing() {
         &operator.cli,
         "status-page add public --title Ours --monitors own",
     );
-    receiver.wait_for("operator", "the operator's incident", SOON, |it| {
+    receiver.wait_for("operator", "the operator's incident", WAIT_TIMEOUT, |it| {
         it.incident() == own
     });
     assert_eq!(receiver.messages("operator").len(), 1);

@@ -17,7 +17,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 /// The limit for each other resource on the free plan.
 const OTHERS: usize = 20;
@@ -138,7 +138,7 @@ fn the_sixth_monitor_is_rejected_on_every_path() {
     acme.write_monitors(&["a", "b", "c", "e"]);
     acme.ok(apply);
     assert_eq!(acme.used("monitors"), 5);
-    wait::until_true("the agent has the four monitors", SOON, || {
+    wait::until_true("the agent has the four monitors", WAIT_TIMEOUT, || {
         agent.process().must_run();
         let agents = acme.operator.rows(&words("agent list"));
         agents.first().is_some_and(|it| it["monitors"] == 4)
@@ -299,7 +299,7 @@ fn revoked_agents_do_not_count_and_do_not_accumulate() {
             .args(["--data", name])
             .folder(acme.up.folder())
             .start(&acme.up.folder().join(format!("{name}.log")));
-        wait::until_true(expected, SOON, || {
+        wait::until_true(expected, WAIT_TIMEOUT, || {
             agent.must_run();
             agent.log().contains(expected)
         });
@@ -347,7 +347,9 @@ fn an_email_over_the_daily_limit_goes_to_the_fallback_channel() {
     acme.up.start_again(&options);
     let job = acme.cli.json(&words("heartbeat add job --every 1h"));
     background::get(&format!("{}/fail", job["ping_url"].as_str().unwrap())).unwrap();
-    receiver.wait_for("hook", "the alert", SOON, |it| it.monitor() == "job");
+    receiver.wait_for("hook", "the alert", WAIT_TIMEOUT, |it| {
+        it.monitor() == "job"
+    });
     let deliveries = acme.cli.rows(&words("channel deliveries one"));
     let is_dead =
         |it: &Value| it["result"] == "dead" && it["detail"].as_str().unwrap().contains(LIMIT);
@@ -355,7 +357,7 @@ fn an_email_over_the_daily_limit_goes_to_the_fallback_channel() {
 
     // Only the first blocked notification causes a notice, which is not counted.
     background::get(job["ping_url"].as_str().unwrap()).unwrap();
-    wait::until_a_command_says("the resolution is blocked", SOON, || {
+    wait::until_a_command_says("the resolution is blocked", WAIT_TIMEOUT, || {
         let deliveries = acme.cli.rows(&words("channel deliveries one"));
         deliveries
             .iter()

@@ -5,10 +5,10 @@ use vigilmon_tests::receiver::Receiver;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 
-use crate::scene::{HOOK, Scene};
+use crate::fixture::{Fixture, HOOK};
 
 /// Finds the row whose `field` has this value.
-fn with<'a>(
+fn find_row<'a>(
     rows: &'a [serde_json::Value],
     field: &str,
     value: &str,
@@ -67,7 +67,10 @@ fn a_token_has_the_permissions_of_its_role_until_it_is_revoked() {
     cli.ok(&["token", "revoke", "wall"]);
     assert_eq!(with_token(viewer, &["monitor", "list"]).code, 5);
     let tokens = cli.rows(&["token", "list"]);
-    assert_eq!(with(&tokens, "name", "wall").unwrap()["state"], "revoked");
+    assert_eq!(
+        find_row(&tokens, "name", "wall").unwrap()["state"],
+        "revoked"
+    );
     assert!(!tokens.iter().any(|row| row.to_string().contains("vtk_")));
     assert_eq!(cli.run(&["token", "revoke", "nobody"]).code, 3);
 
@@ -84,9 +87,9 @@ fn a_token_has_the_permissions_of_its_role_until_it_is_revoked() {
 
 #[test]
 fn the_audit_log_records_the_acting_token_across_a_restart() {
-    let mut fixture = Scene::start();
+    let mut fixture = Fixture::start();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     let editor = token(&fixture.cli, "editor", "night shift");
     target.behave(Behaviour::status(503));
     let opened = fixture.wait_for("incident.opened", "site");
@@ -99,11 +102,11 @@ fn the_audit_log_records_the_acting_token_across_a_restart() {
     assert_eq!(fixture.cli.run(&["incident", "show", &id[..3]]).code, 3);
 
     let entries = fixture.cli.rows(&["audit"]);
-    let ack = with(&entries, "action", "incident.acknowledge").unwrap();
+    let ack = find_row(&entries, "action", "incident.acknowledge").unwrap();
     assert_eq!(ack["actor"], "night shift");
     assert_eq!(ack["object"], format!("incident {id}"));
     assert_eq!(
-        with(&entries, "action", "token.create").unwrap()["actor"],
+        find_row(&entries, "action", "token.create").unwrap()["actor"],
         "context.toml"
     );
     let times: Vec<&str> = entries
@@ -115,7 +118,10 @@ fn the_audit_log_records_the_acting_token_across_a_restart() {
 
     fixture.restart();
     let after = fixture.cli.rows(&["audit", "--since", "1h"]);
-    assert_eq!(with(&after, "action", "incident.acknowledge"), Some(ack));
+    assert_eq!(
+        find_row(&after, "action", "incident.acknowledge"),
+        Some(ack)
+    );
     let table = fixture.cli.ok(&["audit"]);
     assert!(
         table.lines().all(|line| line.chars().count() <= 80),
@@ -134,7 +140,7 @@ fn a_region_shows_its_display_name_and_cannot_be_removed_while_in_use() {
     cli.ok(&["region", "add", "eu-north", "--display-name", "Stockholm"]);
     let regions = cli.rows(&["region", "list"]);
     assert_eq!(
-        with(&regions, "region", "eu-north").unwrap()["display_name"],
+        find_row(&regions, "region", "eu-north").unwrap()["display_name"],
         "Stockholm"
     );
     assert_eq!(cli.run(&["region", "add", "eu-north"]).code, 1);
@@ -146,7 +152,7 @@ fn a_region_shows_its_display_name_and_cannot_be_removed_while_in_use() {
     cli.ok(&["region", "set", "eu-north", "--display-name", ""]);
     let regions = cli.rows(&["region", "list"]);
     assert_eq!(
-        with(&regions, "region", "eu-north").unwrap()["display_name"],
+        find_row(&regions, "region", "eu-north").unwrap()["display_name"],
         "EU-North"
     );
     assert_eq!(

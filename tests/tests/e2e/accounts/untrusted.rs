@@ -12,7 +12,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 /// A coordinator with the untrusted project `acme`.
 struct Tenant {
@@ -66,11 +66,13 @@ impl Tenant {
             results.iter().filter(is_denied).count()
         };
         let before = denials();
-        wait::until_a_command_says("checks are denied", SOON, || denials() >= before + 2);
+        wait::until_a_command_says("checks are denied", WAIT_TIMEOUT, || {
+            denials() >= before + 2
+        });
     }
 
     fn wait_for_denied_on_demand_check(&self, monitor: &str) {
-        wait::until_a_command_says("an on-demand check is denied", SOON, || {
+        wait::until_a_command_says("an on-demand check is denied", WAIT_TIMEOUT, || {
             let done = self.run(&format!("monitor check {monitor} -o json"));
             done.out.contains("address_denied")
         });
@@ -108,7 +110,7 @@ fn checks_reach_private_addresses_only_from_own_regions_or_while_trusted() {
     acme.fails(&format!("apply -f {}", file("shared")), 1, PUBLIC_ONLY);
     acme.ok(&format!("apply -f {}", file("own")));
     acme.fails("monitor edit inside --regions shared", 1, PUBLIC_ONLY);
-    wait::until_true("the own region checks", SOON, || {
+    wait::until_true("the own region checks", WAIT_TIMEOUT, || {
         target.hits_from("own") > 0
     });
     assert_eq!(target.hits_from("shared"), 0);
@@ -119,7 +121,7 @@ fn checks_reach_private_addresses_only_from_own_regions_or_while_trusted() {
             "monitor add {name} --http {url} --regions shared --every 1s"
         ));
     }
-    target.wait_for_hits(&["shared"], 2, SOON);
+    target.wait_for_hits(&["shared"], 2, WAIT_TIMEOUT);
 
     acme.set("--untrusted");
     // The agent receives both assignments together, and rejects `literal` without a result.
@@ -128,7 +130,7 @@ fn checks_reach_private_addresses_only_from_own_regions_or_while_trusted() {
     acme.wait_for_denied_on_demand_check("literal");
     acme.up.stop();
     acme.up.start_again(&options);
-    wait::until_a_command_says("the agent reconnects", SOON, || {
+    wait::until_a_command_says("the agent reconnects", WAIT_TIMEOUT, || {
         let agents = acme.up.cli().rows(&["agent", "list"]);
         agents[0]["state"] == "connected"
     });
@@ -137,7 +139,7 @@ fn checks_reach_private_addresses_only_from_own_regions_or_while_trusted() {
     assert_eq!(target.hits_from("shared"), hits);
 
     acme.set("--trusted");
-    target.wait_for_hits(&["shared"], 2, SOON);
+    target.wait_for_hits(&["shared"], 2, WAIT_TIMEOUT);
 }
 
 #[test]
@@ -329,7 +331,7 @@ fn on_demand_requests_and_open_streams_are_limited_per_project() {
     assert_eq!(visitor.get("/projects/acme/live").status, 429);
     let _unaffected = operator.events("/events", &[]);
     streams.pop();
-    wait::until_true("a closed stream frees its place", SOON, || {
+    wait::until_true("a closed stream frees its place", WAIT_TIMEOUT, || {
         rest.get("/events?cursor=invalid").status != 429
     });
 

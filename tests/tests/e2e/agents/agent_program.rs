@@ -9,10 +9,10 @@ use vigilmon_tests::process::{Plan, Process};
 use vigilmon_tests::programs;
 use vigilmon_tests::wait;
 
-use crate::scene::{SOON, Scene};
+use crate::fixture::{Fixture, WAIT_TIMEOUT};
 
 /// A graceful shutdown takes at most five seconds.
-const ENDS_WITHIN: Duration = Duration::from_secs(10);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 fn start(directory: &TempDir, arguments: &[&str], token: Option<&str>) -> Process {
     let plan = Plan::new(programs::vigilmon("vigilmon-agent")).args(arguments);
@@ -23,8 +23,8 @@ fn start(directory: &TempDir, arguments: &[&str], token: Option<&str>) -> Proces
     plan.start(&directory.path().join("log"))
 }
 
-fn says(process: &Process, text: &str) {
-    wait::until_true(text, SOON, || process.log().contains(text));
+fn wait_for_log(process: &Process, text: &str) {
+    wait::until_true(text, WAIT_TIMEOUT, || process.log().contains(text));
 }
 
 #[test]
@@ -38,7 +38,7 @@ fn all_invalid_agent_flags_are_reported_before_startup() {
         "--checks=0",
     ];
     let mut process = start(&directory, &flags, None);
-    assert_eq!(process.wait(ENDS_WITHIN).code(), Some(2));
+    assert_eq!(process.wait(EXIT_TIMEOUT).code(), Some(2));
     let log = process.log();
     for flag in [
         "--coordinator",
@@ -60,16 +60,16 @@ fn an_agent_logs_why_it_cannot_connect_and_retries() {
     );
     let flags = [closed_port.as_str(), "--region=eu-west", "--name=p-1"];
     let mut process = start(&directory, &flags, Some("vta_hunter2"));
-    says(&process, "cannot reach the coordinator");
+    wait_for_log(&process, "cannot reach the coordinator");
     process.must_run();
     assert!(!process.log().contains("hunter2"));
     process.signal(Signal::TERM);
-    assert_eq!(process.wait(ENDS_WITHIN).code(), Some(0));
+    assert_eq!(process.wait(EXIT_TIMEOUT).code(), Some(0));
 }
 
 #[test]
 fn a_rejected_token_is_logged_and_a_running_agent_stops_gracefully() {
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     let directory = TempDir::with_prefix("vigilmon-agent-").unwrap();
     let coordinator = format!("--coordinator=https://{}", fixture.up.grpc());
     let ca_file = format!("--ca-file={}", fixture.up.data().join("ca.pem").display());
@@ -80,11 +80,11 @@ fn a_rejected_token_is_logged_and_a_running_agent_stops_gracefully() {
         "--name=p-1",
     ];
     let mut process = start(&directory, &flags, Some("vta_hunter2"));
-    says(&process, "coordinator rejected this agent");
+    wait_for_log(&process, "coordinator rejected this agent");
     process.must_run();
 
     let mut agent = Agent::start(&fixture.up, "sa-east");
-    says(agent.process(), "session established");
+    wait_for_log(agent.process(), "session established");
     agent.process().signal(Signal::TERM);
-    assert_eq!(agent.process().wait(ENDS_WITHIN).code(), Some(0));
+    assert_eq!(agent.process().wait(EXIT_TIMEOUT).code(), Some(0));
 }

@@ -13,7 +13,7 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{ports, programs, wait};
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 const REGION: &str = "eu-west";
 const PASSWORD: &str = "hunter2";
@@ -76,7 +76,7 @@ impl Host {
 
     #[track_caller]
     fn wait_for_file(&self, name: &str, exists: bool) {
-        wait::until_true(&format!("{name} exists: {exists}"), SOON, || {
+        wait::until_true(&format!("{name} exists: {exists}"), WAIT_TIMEOUT, || {
             self.data.join(name).exists() == exists
         });
     }
@@ -84,13 +84,13 @@ impl Host {
 
 #[track_caller]
 fn wait_for_log(process: &Process, text: &str) {
-    wait::until_true(text, SOON, || process.log().contains(text));
+    wait::until_true(text, WAIT_TIMEOUT, || process.log().contains(text));
 }
 
 #[track_caller]
 fn stop(process: &mut Process) {
     process.signal(Signal::TERM);
-    assert!(process.wait(SOON).success(), "{}", process.log());
+    assert!(process.wait(WAIT_TIMEOUT).success(), "{}", process.log());
 }
 
 fn add_monitor(up: &Up) -> Target {
@@ -140,7 +140,7 @@ fn results_from_several_restarts_during_an_outage_are_stored_once_and_do_not_vot
 
     target.behave(Behaviour::status(503));
     let mut agent = host.start();
-    target.wait_for_hits(&[REGION], 5, SOON);
+    target.wait_for_hits(&[REGION], 5, WAIT_TIMEOUT);
     stop(&mut agent);
     let hit = target.hits().pop().unwrap();
     assert_eq!(hit.headers["authorization"], format!("Bearer {PASSWORD}"));
@@ -148,10 +148,10 @@ fn results_from_several_restarts_during_an_outage_are_stored_once_and_do_not_vot
 
     target.behave(Behaviour::well());
     let mut agent = host.start();
-    target.wait_for_hits(&[REGION], 1, SOON);
+    target.wait_for_hits(&[REGION], 1, WAIT_TIMEOUT);
     agent.kill();
     let mut agent = host.start();
-    target.wait_for_hits(&[REGION], 1, SOON);
+    target.wait_for_hits(&[REGION], 1, WAIT_TIMEOUT);
     up.start_again(&Options::coordinator());
     host.wait_for_file("results", false);
     // The first check after a restart can repeat the slot of the last one before it.
@@ -207,7 +207,7 @@ fn a_revoked_agent_logs_one_error_and_never_checks_its_saved_monitors() {
     let assignment = host.data.join("assignment");
     let saved = fs::read(&assignment).unwrap();
     up.cli().ok(&["agent", "revoke", "probe"]);
-    assert_eq!(agent.wait(SOON).code(), Some(1));
+    assert_eq!(agent.wait(WAIT_TIMEOUT).code(), Some(1));
     let log = agent.log();
     let (_, end) = log.split_once("is closing the session").unwrap();
     assert_eq!(
@@ -241,10 +241,10 @@ fn saved_files_follow_a_reloaded_join_token_and_are_discarded_under_another_name
     wait_for_log(&agent, "restart the agent to use it");
     host.install_token(&up, REGION);
     agent.signal(Signal::HUP);
-    wait::until_true("a session with the new token", SOON, || {
+    wait::until_true("a session with the new token", WAIT_TIMEOUT, || {
         agent.log().matches("session established").count() >= 2
     });
-    target.wait_for_hits(&[REGION], 2, SOON);
+    target.wait_for_hits(&[REGION], 2, WAIT_TIMEOUT);
     stop(&mut agent);
     up.process().kill();
 
@@ -275,7 +275,7 @@ fn an_unusable_directory_causes_one_warning_and_does_not_stop_checks() {
         (file.start(), "is not a directory"),
         (full.start(), "free up space"),
     ];
-    target.wait_for_hits(&regions, 2, SOON);
+    target.wait_for_hits(&regions, 2, WAIT_TIMEOUT);
     for (mut agent, fix) in agents {
         // Stopping attempts further writes.
         stop(&mut agent);

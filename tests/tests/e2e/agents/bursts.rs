@@ -5,16 +5,16 @@ use std::time::Duration;
 use vigilmon_tests::target::{RateLimit, Target};
 use vigilmon_tests::wait;
 
-use crate::scene::Scene;
+use crate::fixture::Fixture;
 
 /// The number of pages. Three regions request each page once per interval.
 const PAGES: usize = 40;
 /// The default interval plus startup time.
-const ALL_CHECKED_WITHIN: Duration = Duration::from_secs(45);
+const FIRST_CHECKS_TIMEOUT: Duration = Duration::from_secs(45);
 
 #[test]
 fn many_monitors_of_a_rate_limited_site_open_no_incident_on_start_or_restart() {
-    let mut fixture = Scene::start();
+    let mut fixture = Fixture::start();
     let site = Target::start();
     site.limit(RateLimit {
         each_second: 10.0,
@@ -33,14 +33,14 @@ fn many_monitors_of_a_rate_limited_site_open_no_incident_on_start_or_restart() {
     let file = file.to_str().expect("a plain path").to_owned();
 
     fixture.cli.ok(&["apply", "-f", &file]);
-    all_are_up(&fixture);
+    assert_all_up(&fixture);
     fixture.restart();
-    all_are_up(&fixture);
+    assert_all_up(&fixture);
 }
 
 #[track_caller]
-fn all_are_up(fixture: &Scene) {
-    wait::until_a_command_says("all pages are up", ALL_CHECKED_WITHIN, || {
+fn assert_all_up(fixture: &Fixture) {
+    wait::until_a_command_says("all pages are up", FIRST_CHECKS_TIMEOUT, || {
         let monitors = fixture.cli.rows(&["monitor", "list"]);
         let up = monitors.iter().filter(|row| row["status"] == "up");
         up.count() == PAGES + 1

@@ -6,11 +6,11 @@ use vigilmon_tests::receiver::SECRET;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::{programs, wait};
 
-use crate::scene::{HOOK, SOON, Scene};
-use crate::visit::Visit;
+use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
+use crate::visit::DashboardSession;
 
 /// Starts an agent with the default address policy in the region `vps`.
-fn remote_agent(fixture: &Scene) -> Process {
+fn remote_agent(fixture: &Fixture) -> Process {
     let token = ok(&fixture.cli, "agent token add --region vps --join");
     Plan::new(programs::vigilmon("vigilmon-agent"))
         .env("VIGILMON_AGENT_TOKEN", token.trim())
@@ -19,17 +19,17 @@ fn remote_agent(fixture: &Scene) -> Process {
 
 #[test]
 fn a_declining_region_does_not_count_until_its_agent_is_lost() {
-    let (fixture, target) = (Scene::start(), Target::start());
+    let (fixture, target) = (Fixture::start(), Target::start());
     let mut agent = remote_agent(&fixture);
     let regions = ["--regions", "us-east,vps"];
-    fixture.watch("by-address", &target.url(), &regions);
-    fixture.watch(
+    fixture.add_monitor("by-address", &target.url(), &regions);
+    fixture.add_monitor(
         "by-name",
         &target.url().replace("127.0.0.1", "localhost"),
         &regions,
     );
     target.behave(Behaviour::status(503));
-    let viewer = Visit::begin(&fixture.up, "viewer");
+    let viewer = DashboardSession::sign_in(&fixture.up, "viewer");
     for name in ["by-address", "by-name"] {
         assert_eq!(
             fixture.wait_for("incident.opened", name).regions("failing"),
@@ -40,7 +40,7 @@ fn a_declining_region_does_not_count_until_its_agent_is_lost() {
             shown.contains("majority (1 of 1)") && shown.contains("not counting vps"),
             "{shown}"
         );
-        let page = viewer.look(&format!("/monitors/{name}")).body;
+        let page = viewer.get(&format!("/monitors/{name}")).body;
         assert!(page.contains("the quorum does not count"), "{page}");
         let simulated = json(
             &fixture.cli,
@@ -58,7 +58,7 @@ fn a_declining_region_does_not_count_until_its_agent_is_lost() {
 
 #[test]
 fn an_unreachable_quorum_causes_a_warning_and_an_outage_that_escalates_after_a_silence() {
-    let (fixture, target) = (Scene::start(), Target::start());
+    let (fixture, target) = (Fixture::start(), Target::start());
     let _agent = remote_agent(&fixture);
     target.behave(Behaviour::status(503));
     for line in [
@@ -78,13 +78,13 @@ fn an_unreachable_quorum_causes_a_warning_and_an_outage_that_escalates_after_a_s
         &fixture.cli,
         "silence add --monitor api --channel phone --for 1h",
     );
-    wait::until_a_command_says("the quorum has a warning", SOON, || {
+    wait::until_a_command_says("the quorum has a warning", WAIT_TIMEOUT, || {
         ok(&fixture.cli, "monitor show api").contains("the quorum of 2 cannot be reached")
     });
     let receives = |inbox, kind| {
         fixture
             .receiver
-            .wait_for(inbox, kind, SOON * 3, |it| it.kind() == kind)
+            .wait_for(inbox, kind, WAIT_TIMEOUT * 3, |it| it.kind() == kind)
     };
     let opened = receives(HOOK, "system.opened");
     assert_eq!(

@@ -7,12 +7,12 @@ use vigilmon_tests::command_line::ok;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::{namespaces, wait};
 
+use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
 use crate::heartbeats::ping;
-use crate::scene::{HOOK, SOON, Scene};
-use crate::visit::Visit;
+use crate::visit::DashboardSession;
 
 /// Adds `copies` monitors for each check.
-fn apply(fixture: &Scene, checks: &[String], copies: usize) {
+fn apply(fixture: &Fixture, checks: &[String], copies: usize) {
     let all = checks
         .iter()
         .cycle()
@@ -32,7 +32,7 @@ fn apply(fixture: &Scene, checks: &[String], copies: usize) {
 #[test]
 fn no_check_waits_for_others_whichever_step_hangs() {
     const COPIES: usize = 20;
-    let fixture = Scene::start_with(|options, _| options.args(&["--regions", "us-east"]));
+    let fixture = Fixture::start_with(|options, _| options.args(&["--regions", "us-east"]));
     let (tcp, udp) = (
         TcpListener::bind("127.0.0.1:0").unwrap(),
         UdpSocket::bind("127.0.0.1:0").unwrap(),
@@ -51,7 +51,7 @@ fn no_check_waits_for_others_whichever_step_hangs() {
         format!("postgres: {{url: 'postgres://app@{server}/app'}}"),
     ];
     apply(&fixture, &checks, COPIES);
-    wait::until_a_command_says("every monitor has timed out", SOON * 3, || {
+    wait::until_a_command_says("every monitor has timed out", WAIT_TIMEOUT * 3, || {
         let monitors = fixture.cli.rows(&["monitor", "list"]);
         let reasons = monitors
             .iter()
@@ -69,12 +69,12 @@ fn no_check_waits_for_others_whichever_step_hangs() {
 fn an_overload_is_reported_and_blocks_neither_pings_nor_other_alerts() {
     let limit = ["prlimit", "--nofile=256:256", "--"].map(OsString::from);
     let fixture =
-        Scene::start_with(|options, _| options.args(&["--regions", "us-east"]).within(&limit));
+        Fixture::start_with(|options, _| options.args(&["--regions", "us-east"]).within(&limit));
     let (hanging, unrelated) = (
         Target::start_at(Ipv4Addr::new(127, 0, 0, 2)),
         Target::start(),
     );
-    fixture.watch("unrelated", &unrelated.url(), &[]);
+    fixture.add_monitor("unrelated", &unrelated.url(), &[]);
     hanging.behave(Behaviour::silent());
     apply(
         &fixture,
@@ -84,12 +84,14 @@ fn an_overload_is_reported_and_blocks_neither_pings_nor_other_alerts() {
 
     let opened = fixture
         .receiver
-        .wait_for(HOOK, "the overload", SOON * 3, |it| {
+        .wait_for(HOOK, "the overload", WAIT_TIMEOUT * 3, |it| {
             it.kind() == "system.opened"
         });
     assert_eq!(opened.body["data"]["reason"]["code"], "agent_overload");
     let doctor = fixture.cli.run(&["doctor", "-o", "json"]).out;
-    let page = Visit::begin(&fixture.up, "admin").look("/agents").body;
+    let page = DashboardSession::sign_in(&fixture.up, "admin")
+        .get("/agents")
+        .body;
     for text in [doctor, page] {
         assert!(
             text.contains("is overloaded") && text.contains("ulimit -Hn"),
@@ -128,7 +130,7 @@ fn lookups_that_use_up_the_descriptors_cause_no_false_alert_and_hide_no_outage()
     }
     let socket = UdpSocket::bind((resolver, 53)).unwrap();
     std::thread::spawn(move || serve_dns(&socket));
-    let fixture = Scene::start_with(|options, directory| {
+    let fixture = Fixture::start_with(|options, directory| {
         std::fs::write(
             directory.join("resolv.conf"),
             format!("nameserver {resolver}\n"),
@@ -141,7 +143,7 @@ fn lookups_that_use_up_the_descriptors_cause_no_false_alert_and_hide_no_outage()
         options.args(&["--regions", "us-east"]).within(&within)
     });
     let target = Target::start();
-    fixture.watch(
+    fixture.add_monitor(
         "unrelated",
         &target.url().replace("127.0.0.1", "app.example.com"),
         &[],
@@ -151,15 +153,15 @@ fn lookups_that_use_up_the_descriptors_cause_no_false_alert_and_hide_no_outage()
 
     let opened = fixture
         .receiver
-        .wait_for(HOOK, "the overload", SOON * 3, |it| {
+        .wait_for(HOOK, "the overload", WAIT_TIMEOUT * 3, |it| {
             it.kind() == "system.opened"
         });
     assert_eq!(opened.body["data"]["reason"]["code"], "agent_overload");
-    assert!(fixture.told("unrelated").is_empty());
+    assert!(fixture.webhook_events("unrelated").is_empty());
     target.behave(Behaviour::status(503));
     let opened = fixture
         .receiver
-        .wait_for(HOOK, "the outage", SOON * 3, |it| {
+        .wait_for(HOOK, "the outage", WAIT_TIMEOUT * 3, |it| {
             it.monitor() == "unrelated"
         });
     assert_eq!(opened.body["data"]["reason"]["code"], "http_status");

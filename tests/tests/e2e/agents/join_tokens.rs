@@ -15,7 +15,7 @@ use vigilmon_tests::process::{Plan, Process};
 use vigilmon_tests::up::{self, Options, Up};
 use vigilmon_tests::{programs, wait};
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 const ADD: [&str; 5] = ["agent", "token", "add", "--region", "eu"];
 
@@ -40,7 +40,7 @@ pub(crate) fn start_named(up: &Up, token: &str, name: &str) -> Process {
 /// Waits until `count` agents of the region `eu` are connected, and returns them.
 pub(crate) fn connected(cli: &Cli, count: usize) -> Vec<Value> {
     let mut agents = Vec::new();
-    wait::until_a_command_says("the agents are connected", SOON, || {
+    wait::until_a_command_says("the agents are connected", WAIT_TIMEOUT, || {
         let listed = cli.run(&["agent", "list", "--region", "eu", "-o", "json"]);
         agents = serde_json::from_str(&listed.out).unwrap_or_default();
         agents.retain(|agent: &Value| agent["state"] == "connected");
@@ -117,7 +117,7 @@ fn default_addresses_are_reachable_from_another_host() {
     let (here, remote) = (network.enter("coordinator"), network.enter("remote"));
     let options = Options::coordinator().args(&["--grpc", "0.0.0.0:8441"]);
     let mut coordinator = up::launch_in(directory.path(), &options.within(&here));
-    wait::until_true("the coordinator has started", SOON, || {
+    wait::until_true("the coordinator has started", WAIT_TIMEOUT, || {
         coordinator.must_run();
         coordinator.log().contains("coordinator started")
     });
@@ -148,7 +148,7 @@ fn a_token_from_a_standby_lists_every_coordinator_and_survives_a_failover() {
         cluster.add(|options| options.env("VIGILMON_PUBLIC_URL", "http://localhost"));
     }
     let cli = cluster.nodes[1].cli();
-    wait::until_a_command_says("both coordinators are listed", SOON, || {
+    wait::until_a_command_says("both coordinators are listed", WAIT_TIMEOUT, || {
         cli.run(&["coordinator", "list"]).out.contains("standby")
     });
     let added = cli.json(&add(&["--join"]));
@@ -219,7 +219,7 @@ fn a_bound_token_admits_only_its_agent_name_even_after_a_restart() {
     assert!(cli.ok(&["agent", "token", "list"]).contains(" eu-1 "));
 
     let other = start_named(&up, &token, "eu-2");
-    wait::until_true("the other name is rejected", SOON, || {
+    wait::until_true("the other name is rejected", WAIT_TIMEOUT, || {
         other.log().contains("start the agent with --name eu-1")
     });
     assert!(cli.rows(&["agent", "list"]).is_empty());

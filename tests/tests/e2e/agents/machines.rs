@@ -12,7 +12,7 @@ use vigilmon_tests::programs;
 use vigilmon_tests::up::REGIONS;
 use vigilmon_tests::wait;
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 const COORDINATOR: &str = "coordinator";
 
@@ -52,7 +52,7 @@ impl Coordinator {
             .folder("/")
             .within(&self.within)
             .start(&self.folder.path().join(run));
-        wait::until_true("the coordinator stands", SOON, || {
+        wait::until_true("the coordinator stands", WAIT_TIMEOUT, || {
             process.must_run();
             process.log().contains("coordinator started")
         });
@@ -99,7 +99,7 @@ impl Agent {
     }
 }
 
-fn connected(cli: &Cli) -> Vec<String> {
+fn connected_regions(cli: &Cli) -> Vec<String> {
     let agents = cli.rows(&["agent", "list"]).into_iter();
     let agents = agents.filter(|agent| agent["state"] == "connected");
     let mut regions: Vec<_> = agents
@@ -126,12 +126,14 @@ fn remote_agents_connect_by_ip_address_with_the_shipped_settings() {
     ];
     let mut all = REGIONS.map(str::to_owned).to_vec();
     all.sort();
-    wait::until_a_command_says("three regions are there", SOON, || connected(&cli) == all);
+    wait::until_a_command_says("three regions are there", WAIT_TIMEOUT, || {
+        connected_regions(&cli) == all
+    });
 
     // An address added after startup is not in the certificate, so the agent logs the fix.
     network.add_address(COORDINATOR, "10.77.0.99/24");
     let agent = Agent::start(&network, &coordinator, late, "10.77.0.99");
-    wait::until_true("the agent names the remedy", SOON, || {
+    wait::until_true("the agent names the remedy", WAIT_TIMEOUT, || {
         let log = agent.process.log();
         log.contains("is not valid for 10.77.0.99") && log.contains("VIGILMON_GRPC_NAMES")
     });
@@ -141,13 +143,15 @@ fn remote_agents_connect_by_ip_address_with_the_shipped_settings() {
     let mut process = coordinator.start("second");
     all.push(late.to_owned());
     all.sort();
-    wait::until_a_command_says("the new certificate has it", SOON, || {
-        connected(&cli) == all
+    wait::until_a_command_says("the new certificate has it", WAIT_TIMEOUT, || {
+        connected_regions(&cli) == all
     });
     let changed = certificate();
     assert_ne!(changed, previous);
     process.kill();
     let _process = coordinator.start("third");
     assert_eq!(certificate(), changed, "what has not changed is kept");
-    wait::until_a_command_says("they come back", SOON, || connected(&cli) == all);
+    wait::until_a_command_says("they come back", WAIT_TIMEOUT, || {
+        connected_regions(&cli) == all
+    });
 }

@@ -8,7 +8,7 @@ use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 const REGION: &str = "eu-west";
 
@@ -25,7 +25,7 @@ fn add_channel(up: &Up, name: &str, url: &str) {
 }
 
 fn wait_for_log(process: &mut Process, text: &str) -> String {
-    wait::until(text, SOON, || {
+    wait::until(text, WAIT_TIMEOUT, || {
         Some(process.log()).filter(|log| log.contains(text))
     })
 }
@@ -45,7 +45,7 @@ fn check_a_target(up: &Up) -> String {
         "--timeout",
         "1s",
     ]);
-    target.wait_for_hits(&[REGION], 1, SOON);
+    target.wait_for_hits(&[REGION], 1, WAIT_TIMEOUT);
     url
 }
 
@@ -83,7 +83,7 @@ fn sessions_notifications_and_the_alive_url_use_the_proxy_but_checks_do_not() {
         );
     }
     let forwarded = format!("GET {}", watcher.url());
-    wait::until_true("the alive URL is requested", SOON, || {
+    wait::until_true("the alive URL is requested", WAIT_TIMEOUT, || {
         proxy.requests().contains(&forwarded)
     });
 

@@ -11,7 +11,7 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::visitor::Visitor;
 
 use crate::checks::ping::{MACHINES, Machine};
-use crate::scene::{HOOK, SOON, Scene};
+use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
 
 /// Opens a port whose accept queue is full, so connections time out. They are refused once the
 /// returned sockets are dropped.
@@ -26,17 +26,20 @@ fn silent_port() -> (SocketAddr, (TcpListener, TcpStream)) {
 #[test]
 fn a_blind_region_notifies_once_and_responses_that_it_receives_still_count() {
     let ((reference, reference_is_silent), (silent, _is_silent)) = (silent_port(), silent_port());
-    let fixture =
-        Scene::with_email_and(|options, _| options.args(&["--references", &reference.to_string()]));
+    let fixture = Fixture::with_email_and(|options, _| {
+        options.args(&["--references", &reference.to_string()])
+    });
     let add = format!("monitor add db --tcp {silent} --every 5s --timeout 1s --regions us-east");
     fixture.cli.ok(&add.split(' ').collect::<Vec<_>>());
     let site = Target::start();
-    fixture.watch("site", &site.url(), &["--regions", "us-east"]);
+    fixture.add_monitor("site", &site.url(), &["--regions", "us-east"]);
 
-    let delivery =
-        fixture
-            .receiver
-            .wait_for(HOOK, "blindness", Duration::from_secs(70) + SOON, |_| true);
+    let delivery = fixture.receiver.wait_for(
+        HOOK,
+        "blindness",
+        Duration::from_secs(70) + WAIT_TIMEOUT,
+        |_| true,
+    );
     assert_eq!(delivery.kind(), "system.opened");
     assert_eq!(
         delivery.body["data"]["reason"]["code"],
@@ -57,13 +60,13 @@ fn a_blind_region_notifies_once_and_responses_that_it_receives_still_count() {
     assert!(!agents.shows("\"pill\">blind<").body.contains("quarantined"));
     site.behave(Behaviour::status(503));
     fixture.wait_for("incident.opened", "site");
-    assert!(fixture.told("db").is_empty());
+    assert!(fixture.webhook_events("db").is_empty());
 
     drop(reference_is_silent);
     fixture.wait_for("incident.opened", "db");
     fixture
         .receiver
-        .wait_for(HOOK, "its end", SOON, |delivery| {
+        .wait_for(HOOK, "its end", WAIT_TIMEOUT, |delivery| {
             delivery.kind() == "system.resolved"
         });
     assert_eq!(fixture.receiver.messages(HOOK).len(), 4);

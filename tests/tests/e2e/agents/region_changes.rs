@@ -5,11 +5,11 @@ use std::time::Duration;
 use serde_json::json;
 use vigilmon_tests::target::{Behaviour, Target};
 
-use crate::scene::{HOOK, SOON, Scene};
+use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
 
 #[test]
 fn an_outage_is_notified_although_regions_without_agents_prevent_a_quorum() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
     target.behave(Behaviour::status(503));
     fixture.cli.ok(&["region", "add", "vacant"]);
@@ -20,7 +20,7 @@ fn an_outage_is_notified_although_regions_without_agents_prevent_a_quorum() {
     let added = fixture.cli.run(&line.split(' ').collect::<Vec<_>>());
     assert!(added.err.contains("cannot be reached"), "{added:#?}");
 
-    let timeout = Duration::from_secs(20) + SOON;
+    let timeout = Duration::from_secs(20) + WAIT_TIMEOUT;
     let opened = fixture
         .receiver
         .wait_for(HOOK, "the outage", timeout, |delivery| {
@@ -35,13 +35,13 @@ fn an_outage_is_notified_although_regions_without_agents_prevent_a_quorum() {
 
 #[test]
 fn a_region_is_changed_in_the_selected_monitors_and_audited() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
     let run = |line: &str| fixture.cli.run(&line.split(' ').collect::<Vec<_>>());
     let strict = ["--regions", "us-east,eu-west", "--quorum", "2"];
-    fixture.watch("strict", &target.url(), &strict);
+    fixture.add_monitor("strict", &target.url(), &strict);
     let single = ["--regions", "us-east", "--label", "team=web"];
-    fixture.watch("single", &target.url(), &single);
+    fixture.add_monitor("single", &target.url(), &single);
 
     let rejected = run("region unassign us-east");
     assert_eq!(rejected.code, 1, "{rejected:#?}");
@@ -67,7 +67,7 @@ fn a_region_is_changed_in_the_selected_monitors_and_audited() {
         applied.out.contains("applied: 0 new, 1 changed"),
         "{applied:#?}"
     );
-    vigilmon_tests::wait::until_a_command_says("the change is audited", SOON, || {
+    vigilmon_tests::wait::until_a_command_says("the change is audited", WAIT_TIMEOUT, || {
         fixture.cli.rows(&["audit"]).iter().any(|entry| {
             entry["name"] == "single" && entry["detail"] == "region replace us-east eu-west"
         })

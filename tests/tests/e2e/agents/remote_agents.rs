@@ -9,16 +9,16 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
 use vigilmon_tests::wait;
 
-use crate::scene::{EVERY, HOOK, SOON, Scene, first_answer};
+use crate::fixture::{CHECK_INTERVAL, Fixture, HOOK, WAIT_TIMEOUT, first_response_at};
 
 const REGION: &str = "sa-east";
 /// Time limit for an agent to reconnect after its coordinator restarts.
-const RECONNECTS_WITHIN: Duration = Duration::from_secs(5);
+const RECONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A region is lost after a minute without agents, but not during the startup grace period.
-const LOST_WITHIN: Duration = Duration::from_secs(120);
+const REGION_LOST_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[test]
-fn standalone_daemons_detect_outages_and_survive_each_others_restarts() {
+fn standalone_daemons_notify_an_outage_once_across_a_coordinator_crash() {
     let mut coordinator = Up::start(&Options::coordinator());
     let agents = REGIONS.map(|region| Agent::start(&coordinator, region));
     let receiver = Receiver::start();
@@ -45,37 +45,37 @@ fn standalone_daemons_detect_outages_and_survive_each_others_restarts() {
         "--timeout",
         "1s",
     ]);
-    target.wait_for_hits(&REGIONS, 3, SOON);
+    target.wait_for_hits(&REGIONS, 3, WAIT_TIMEOUT);
 
     target.behave(Behaviour::status(503));
-    let opened = receiver.wait_for(HOOK, "the alert", SOON, |notification| {
+    let opened = receiver.wait_for(HOOK, "the alert", WAIT_TIMEOUT, |notification| {
         notification.kind() == "incident.opened"
     });
     coordinator.process().kill();
-    target.wait_for_hits(&REGIONS, 3, SOON);
+    target.wait_for_hits(&REGIONS, 3, WAIT_TIMEOUT);
     coordinator.start_again(&Options::coordinator());
-    target.wait_for_hits(&REGIONS, 5, SOON);
+    target.wait_for_hits(&REGIONS, 5, WAIT_TIMEOUT);
     assert_eq!(receiver.messages(HOOK).len(), 1, "nothing is said twice");
 
     target.behave(Behaviour::well());
-    let timeout = RECONNECTS_WITHIN + SOON;
+    let timeout = RECONNECT_TIMEOUT + WAIT_TIMEOUT;
     let resolved = receiver.wait_for(HOOK, "the recovery", timeout, |notification| {
         notification.kind() == "incident.resolved"
     });
     assert_eq!(opened.incident(), resolved.incident());
-    target.wait_for_hits(&REGIONS, 3, SOON);
+    target.wait_for_hits(&REGIONS, 3, WAIT_TIMEOUT);
     assert_eq!(receiver.messages(HOOK).len(), 2);
     drop(agents);
 }
 
 #[test]
 fn a_region_that_loses_all_agents_notifies_once_without_false_outages() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let mut agent = Agent::start(&fixture.up, REGION);
     let target = Target::start();
     let regions = "us-east,eu-west,sa-east";
-    fixture.watch("site", &target.url(), &["--regions", regions]);
-    target.wait_for_hits(&["us-east", "eu-west", REGION], 2, SOON);
+    fixture.add_monitor("site", &target.url(), &["--regions", regions]);
+    target.wait_for_hits(&["us-east", "eu-west", REGION], 2, WAIT_TIMEOUT);
 
     agent.process().kill();
     let lost = |kind: &'static str| {
@@ -83,14 +83,17 @@ fn a_region_that_loses_all_agents_notifies_once_without_false_outages() {
             delivery.kind() == kind && delivery.body["data"]["reason"]["code"] == "region_lost"
         }
     };
-    let opened = fixture
-        .receiver
-        .wait_for(HOOK, "region_lost", LOST_WITHIN, lost("system.opened"));
+    let opened = fixture.receiver.wait_for(
+        HOOK,
+        "region_lost",
+        REGION_LOST_TIMEOUT,
+        lost("system.opened"),
+    );
     assert!(opened.body["data"]["monitor"].is_null());
     assert_eq!(opened.body["data"]["incident"]["scope"], "system");
     let text = opened.body["data"]["reason"]["text"].as_str().unwrap();
     assert!(text.contains("SA-East"), "{text}");
-    fixture.let_slots_pass(5);
+    fixture.wait_for_checks(5);
     assert_eq!(
         fixture.monitor("site")["status"],
         "up",
@@ -101,10 +104,10 @@ fn a_region_that_loses_all_agents_notifies_once_without_false_outages() {
     fixture.receiver.wait_for(
         HOOK,
         "the region is back",
-        LOST_WITHIN,
+        REGION_LOST_TIMEOUT,
         lost("system.resolved"),
     );
-    fixture.let_slots_pass(3);
+    fixture.wait_for_checks(3);
     let kinds: Vec<String> = fixture
         .receiver
         .messages(HOOK)
@@ -116,44 +119,48 @@ fn a_region_that_loses_all_agents_notifies_once_without_false_outages() {
 
 #[test]
 fn an_outage_that_began_during_coordinator_downtime_is_notified() {
-    let mut fixture = Scene::with_email();
+    let mut fixture = Fixture::with_email();
     let agents = ["sa-east", "af-south"].map(|region| Agent::start(&fixture.up, region));
     let target = Target::start();
-    fixture.watch("site", &target.url(), &["--regions", "sa-east,af-south"]);
+    fixture.add_monitor("site", &target.url(), &["--regions", "sa-east,af-south"]);
 
     fixture.up.process().kill();
     target.behave(Behaviour::status(503));
-    target.wait_for_hits(&["sa-east", "af-south"], 3, EVERY * 20);
+    target.wait_for_hits(&["sa-east", "af-south"], 3, CHECK_INTERVAL * 20);
     fixture.restart();
-    let timeout = RECONNECTS_WITHIN + SOON;
+    let timeout = RECONNECT_TIMEOUT + WAIT_TIMEOUT;
     let opened = fixture
         .receiver
         .wait_for(HOOK, "the alert", timeout, |notification| {
             notification.kind() == "incident.opened" && notification.monitor() == "site"
         });
     assert_eq!(opened.regions("failing"), ["af-south", "sa-east"]);
-    fixture.let_slots_pass(3);
-    assert_eq!(fixture.told("site"), ["incident.opened"]);
+    fixture.wait_for_checks(3);
+    assert_eq!(fixture.webhook_events("site"), ["incident.opened"]);
 
     let results = ["monitor", "results", "site", "--since", "10m"];
-    wait::until_a_command_says("what they saw meanwhile is sent later", SOON, || {
-        let results = fixture.cli.rows(&results);
-        let failed = results.iter().filter(|row| row["outcome"] == "down");
-        failed.count() >= 6
-    });
+    wait::until_a_command_says(
+        "what they saw meanwhile is sent later",
+        WAIT_TIMEOUT,
+        || {
+            let results = fixture.cli.rows(&results);
+            let failed = results.iter().filter(|row| row["outcome"] == "down");
+            failed.count() >= 6
+        },
+    );
     drop(agents);
 }
 
 #[test]
-fn a_revoked_agent_is_disconnected() {
-    let fixture = Scene::start();
+fn an_agent_with_a_revoked_token_is_disconnected_and_cannot_reconnect() {
+    let fixture = Fixture::start();
     let mut agent = Agent::start(&fixture.up, REGION);
     let of_region = || {
         let agents = fixture.cli.rows(&["agent", "list"]);
         agents.into_iter().find(|row| row["region"] == REGION)
     };
-    let row = wait::until("the agent is listed", SOON, of_region);
-    wait::until_a_command_says("it is connected", SOON, || {
+    let row = wait::until("the agent is listed", WAIT_TIMEOUT, of_region);
+    wait::until_a_command_says("it is connected", WAIT_TIMEOUT, || {
         of_region().is_some_and(|row| row["state"] == "connected")
     });
 
@@ -165,11 +172,11 @@ fn a_revoked_agent_is_disconnected() {
     fixture
         .cli
         .ok(&["agent", "token", "revoke", token["id"].as_str().unwrap()]);
-    wait::until_a_command_says("it is out", SOON, || {
+    wait::until_a_command_says("it is out", WAIT_TIMEOUT, || {
         of_region().is_none_or(|now| now["state"] != "connected")
     });
     agent.start_again();
-    fixture.let_slots_pass(5);
+    fixture.wait_for_checks(5);
     assert!(
         of_region().is_none_or(|now| now["state"] != "connected"),
         "{row:#}"
@@ -182,7 +189,7 @@ fn an_agent_that_is_stopped_during_a_check_and_continued_reports_no_outage() {
     const TIMEOUT: Duration = Duration::from_secs(5);
     /// Marks the one request that gets no response.
     const HELD: u16 = 202;
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let mut agent = Agent::start(&fixture.up, REGION);
     let target = Target::start();
     let (url, timeout) = (target.url(), format!("{}s", TIMEOUT.as_secs()));
@@ -207,10 +214,12 @@ fn an_agent_that_is_stopped_during_a_check_and_continued_reports_no_outage() {
         ..Behaviour::silent()
     };
     target.behave_once_in(REGION, held);
-    let requested_at = wait::until("a check is under way", SOON, || first_answer(&target, HELD));
+    let requested_at = wait::until("a check is under way", WAIT_TIMEOUT, || {
+        first_response_at(&target, HELD)
+    });
     agent.process().signal(Signal::STOP);
-    wait::until_true("its timeout has passed", SOON, || {
-        requested_at.elapsed() > TIMEOUT + EVERY
+    wait::until_true("its timeout has passed", WAIT_TIMEOUT, || {
+        requested_at.elapsed() > TIMEOUT + CHECK_INTERVAL
     });
     agent.process().signal(Signal::CONT);
 
@@ -219,26 +228,26 @@ fn an_agent_that_is_stopped_during_a_check_and_continued_reports_no_outage() {
             .cli
             .rows(&["monitor", "results", "site", "--since", "10m"])
     };
-    wait::until_a_command_says("the agent reports its pause", SOON, || {
+    wait::until_a_command_says("the agent reports its pause", WAIT_TIMEOUT, || {
         results().iter().any(|row| {
             let text = row["reason"]["text"].as_str().unwrap_or_default();
             row["outcome"] == "inconclusive" && text.contains("the agent stalled")
         })
     });
-    target.wait_for_hits(&[REGION], 1, SOON);
+    target.wait_for_hits(&[REGION], 1, WAIT_TIMEOUT);
     fixture.wait_for_status("site", "up");
     let rows = results();
     assert!(rows.iter().all(|row| row["outcome"] != "down"), "{rows:#?}");
-    assert_eq!(fixture.told("site"), Vec::<String>::new());
+    assert_eq!(fixture.webhook_events("site"), Vec::<String>::new());
 }
 
 #[test]
 fn monitors_are_checked_and_outages_are_notified_after_a_rollout_under_new_names() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let start = |n: usize| {
         let name = format!("pod-{n}");
         let agent = Agent::start_with(&fixture.up, REGION, &[("VIGILMON_NAME", &name)]);
-        wait::until_a_command_says("the new agent is connected", SOON, || {
+        wait::until_a_command_says("the new agent is connected", WAIT_TIMEOUT, || {
             let agents = fixture.cli.rows(&["agent", "list"]);
             let mut named = agents.iter().filter(|row| row["name"] == name.as_str());
             named.any(|row| row["state"] == "connected")
@@ -258,26 +267,28 @@ fn monitors_are_checked_and_outages_are_notified_after_a_rollout_under_new_names
     for (n, signal) in (1..).zip([Signal::TERM, Signal::KILL, Signal::TERM, Signal::KILL]) {
         let mut old = std::mem::replace(&mut agent, start(n));
         old.process().signal(signal);
-        old.process().wait(SOON);
+        old.process().wait(WAIT_TIMEOUT);
     }
     target.behave(Behaviour::status(503));
     for name in monitors {
         fixture.wait_for("incident.opened", name);
-        assert_eq!(fixture.told(name), ["incident.opened"]);
+        assert_eq!(fixture.webhook_events(name), ["incident.opened"]);
     }
 }
 
 #[test]
 fn doctor_reports_agents_that_share_a_name_and_token() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let mut agent = Agent::start_with(&fixture.up, REGION, &[("VIGILMON_NAME", "twin")]);
-    wait::until_true("the first process is connected", SOON, || {
+    wait::until_true("the first process is connected", WAIT_TIMEOUT, || {
         agent.process().log().contains("session established")
     });
     for _ in 0..3 {
         let twin = agent.duplicate();
         // The displaced process exits, and its supervisor would start another.
-        std::mem::replace(&mut agent, twin).process().wait(SOON);
+        std::mem::replace(&mut agent, twin)
+            .process()
+            .wait(WAIT_TIMEOUT);
     }
     let report = fixture.cli.run(&["doctor"]).out;
     assert!(

@@ -7,8 +7,8 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::scene::{SOON, Scene};
-use crate::visit::Visit;
+use crate::fixture::{Fixture, WAIT_TIMEOUT};
+use crate::visit::DashboardSession;
 
 const DESCRIPTION: &str = "@oncall: <b>zebra</b> checkout\nRestart the workers.";
 const RUNBOOK: &str = "https://wiki.example.com/zebra?a=1&b=2";
@@ -20,8 +20,8 @@ fn annotations(object: &Value) -> [Option<&str>; 2] {
 
 #[test]
 fn annotations_reach_incidents_and_notifications_but_not_status_pages() {
-    let (mut fixture, site) = (Scene::with_email(), Target::start());
-    fixture.watch("shop", &site.url(), &FLAGS);
+    let (mut fixture, site) = (Fixture::with_email(), Target::start());
+    fixture.add_monitor("shop", &site.url(), &FLAGS);
     let job = ["heartbeat", "add", "job", "--every", "1h"];
     let ping = fixture.cli.ok(&[&job[..], &FLAGS].concat());
     fixture.cli.ok(&[
@@ -60,7 +60,7 @@ fn annotations_reach_incidents_and_notifications_but_not_status_pages() {
     );
 
     let page = fixture.up.url("/status/acme");
-    wait::until_true("the status page shows the outages", SOON, || {
+    wait::until_true("the status page shows the outages", WAIT_TIMEOUT, || {
         let feed = get(&format!("{page}/feed.atom")).unwrap().body;
         feed.contains("shop") && feed.contains("job")
     });
@@ -74,7 +74,7 @@ fn annotations_reach_incidents_and_notifications_but_not_status_pages() {
         fixture
             .cli
             .ok(&[kind, "edit", name, "--description", "Edited"]);
-        wait::until_a_command_says("the open incident follows the edit", SOON, || {
+        wait::until_a_command_says("the open incident follows the edit", WAIT_TIMEOUT, || {
             let shown = fixture.cli.json(&["incident", "show", incident]);
             shown["monitor"]["description"] == "Edited"
         });
@@ -82,9 +82,9 @@ fn annotations_reach_incidents_and_notifications_but_not_status_pages() {
         fixture.cli.ok(&[kind, "remove", name]);
     }
     fixture.restart();
-    let viewer = Visit::begin(&fixture.up, "viewer");
+    let viewer = DashboardSession::sign_in(&fixture.up, "viewer");
     for (_, _, incident) in &incidents {
-        let page = viewer.look(&format!("/incidents/{incident}")).body;
+        let page = viewer.get(&format!("/incidents/{incident}")).body;
         assert!(page.contains(">Edited<") && page.contains("wiki.example.com/zebra"));
         let shown = fixture.cli.json(&["incident", "show", incident]);
         assert_eq!(
@@ -102,7 +102,7 @@ fn every_interface_sets_keeps_and_clears_annotations() {
     cli.ok(&[&["monitor", "add", "shop", "--http", &url][..], &FLAGS].concat());
     cli.ok(&[&["heartbeat", "add", "job", "--every", "1h"][..], &FLAGS].concat());
     up.start_again(&options);
-    let (rest, editor) = (Rest::admin(&up), Visit::begin(&up, "editor"));
+    let (rest, editor) = (Rest::admin(&up), DashboardSession::sign_in(&up, "editor"));
     let apply = |yaml: &str| {
         std::fs::write(up.folder().join("wanted.yaml"), yaml).unwrap();
         cli.ok(&["apply", "-f", "wanted.yaml"])
@@ -147,7 +147,8 @@ fn every_interface_sets_keeps_and_clears_annotations() {
         expect(both);
 
         let form = format!("{path}/edit");
-        let submit = |fields: &[(&str, &str)]| editor.send_form(&form, &editor.look(&form), fields);
+        let submit =
+            |fields: &[(&str, &str)]| editor.submit_form(&form, &editor.get(&form), fields);
         let etag = rest.get(&path).data(200)["etag"].clone();
         let as_a_browser_sends_it = DESCRIPTION.replace('\n', "\r\n");
         assert_eq!(
@@ -186,7 +187,7 @@ fn every_interface_sets_keeps_and_clears_annotations() {
 
     apply(&exported);
     for path in ["/monitors/shop", "/heartbeats/job"] {
-        let page = editor.look(path).body;
+        let page = editor.get(path).body;
         assert!(
             page.contains("&#60;b&#62;zebra") && page.contains("href=\"https://wiki.example.com/")
         );

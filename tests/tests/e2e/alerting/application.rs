@@ -6,7 +6,9 @@ use vigilmon_tests::application::{Application, Databases};
 use vigilmon_tests::receiver::Delivery;
 use vigilmon_tests::wait;
 
-use crate::scene::{EVERY, SOON, Scene, close, duration, place};
+use crate::fixture::{
+    CHECK_INTERVAL, Fixture, WAIT_TIMEOUT, assert_close, duration, without_scheme,
+};
 
 /// The endpoints that depend on the database and the cache.
 const DEPENDENT: [&str; 2] = ["/health", "/health/ready"];
@@ -29,7 +31,7 @@ impl Applications {
     }
 
     /// Returns a monitor name and URL for each path of each application.
-    fn places(&self, paths: &[&str]) -> Vec<(String, String)> {
+    fn endpoints(&self, paths: &[&str]) -> Vec<(String, String)> {
         let each = self.named.iter();
         each.flat_map(|(name, application)| {
             let place = |path: &&str| {
@@ -48,15 +50,15 @@ impl Applications {
         for (name, application) in &self.named {
             for path in DEPENDENT {
                 let what = format!("{path} of {name} answers {status} {health}");
-                wait::until_true(&what, SOON, || {
+                wait::until_true(&what, WAIT_TIMEOUT, || {
                     let response = application.get(path);
                     let response = response.expect("it answers within its own timeouts");
-                    response.status == status && says(&response.body, health)
+                    response.status == status && has_status(&response.body, health)
                 });
             }
             let report = application.get("/health/report").unwrap();
             assert!(
-                report.status == 200 && says(&report.body, health),
+                report.status == 200 && has_status(&report.body, health),
                 "{report:?}"
             );
             assert_eq!(application.get("/health/live").unwrap().status, 200);
@@ -64,7 +66,7 @@ impl Applications {
     }
 }
 
-fn says(body: &str, health: &str) -> bool {
+fn has_status(body: &str, health: &str) -> bool {
     body.contains(&format!(r#""status":"{health}""#))
 }
 
@@ -102,27 +104,27 @@ fn a_stopped_cache_causes_one_alert_and_one_recovery_per_channel() {
 
 fn outage(break_it: fn(&mut Databases), mend_it: fn(&mut Databases)) {
     let mut applications = Applications::start();
-    let fixture = Scene::with_email();
-    let dependent = applications.places(&DEPENDENT);
-    let live = applications.places(&["/health/live"]);
+    let fixture = Fixture::with_email();
+    let dependent = applications.endpoints(&DEPENDENT);
+    let live = applications.endpoints(&["/health/live"]);
     for (name, url) in dependent.iter().chain(&live) {
-        fixture.watch(name, url, &[]);
+        fixture.add_monitor(name, url, &[]);
     }
-    fixture.let_slots_pass(2);
-    assert_eq!(fixture.messages(), 0, "all is well so far");
+    fixture.wait_for_checks(2);
+    assert_eq!(fixture.notification_count(), 0, "all is well so far");
 
     let broken = Instant::now();
     break_it(&mut applications.databases);
     for (name, url) in &dependent {
-        it_says_what_is_down(&fixture.wait_for("incident.opened", name));
-        let mail = fixture.wait_for_mail("DOWN: ", &place(url));
+        assert_outage_details(&fixture.wait_for("incident.opened", name));
+        let mail = fixture.wait_for_mail("DOWN: ", &without_scheme(url));
         let text = mail.text.unwrap();
         assert!(text.contains("503 Service Unavailable"), "{text}");
         assert!(text.contains("of 3"), "how many regions agree: {text}");
     }
     // Wait over ten seconds. Otherwise the recoveries would form a storm with these emails and be
     // sent as a digest.
-    fixture.let_slots_pass(12);
+    fixture.wait_for_checks(12);
 
     mend_it(&mut applications.databases);
     let restored = Instant::now();
@@ -130,25 +132,29 @@ fn outage(break_it: fn(&mut Databases), mend_it: fn(&mut Databases)) {
         let resolved = fixture.wait_for("incident.resolved", name);
         assert_eq!(resolved.body["data"]["incident"]["resolution"], "recovered");
         let real = restored.duration_since(broken);
-        close(
+        assert_close(
             duration(&resolved),
             real,
-            EVERY * 2 + Duration::from_secs(1),
+            CHECK_INTERVAL * 2 + Duration::from_secs(1),
         );
-        fixture.wait_for_mail("UP: ", &place(url));
+        fixture.wait_for_mail("UP: ", &without_scheme(url));
     }
 
-    fixture.let_slots_pass(3);
+    fixture.wait_for_checks(3);
     for (name, url) in &dependent {
-        let events = fixture.told(name);
+        let events = fixture.webhook_events(name);
         assert_eq!(events, ["incident.opened", "incident.resolved"], "{name}");
         // `/health` also matches the emails about `/health/ready`.
         let expected = if url.ends_with("/health") { 4 } else { 2 };
-        let mailed = fixture.mailed(&place(url));
+        let mailed = fixture.email_subjects(&without_scheme(url));
         assert_eq!(mailed.len(), expected, "{mailed:?}");
     }
     for (name, _) in &live {
-        assert_eq!(fixture.told(name), [""; 0], "it never depended on them");
+        assert_eq!(
+            fixture.webhook_events(name),
+            [""; 0],
+            "it never depended on them"
+        );
         assert_eq!(fixture.monitor(name)["status"], "up");
     }
     let open = fixture.cli.rows(&["incident", "list", "--open"]);
@@ -156,7 +162,7 @@ fn outage(break_it: fn(&mut Databases), mend_it: fn(&mut Databases)) {
 }
 
 #[track_caller]
-fn it_says_what_is_down(opened: &Delivery) {
+fn assert_outage_details(opened: &Delivery) {
     let data = &opened.body["data"];
     assert_eq!(data["incident"]["scope"], "global");
     assert_eq!(data["incident"]["status"], "open");

@@ -7,7 +7,7 @@ use vigilmon_tests::services::{
 };
 use vigilmon_tests::up::{Options, Up};
 
-use crate::scene::{SOON, Scene};
+use crate::fixture::{Fixture, WAIT_TIMEOUT};
 
 /// Runs `vigilmon channel LINE`, in which `''` is an empty argument. Returns the exit code and all output.
 fn channel(cli: &Cli, line: &str) -> (i32, String) {
@@ -97,7 +97,8 @@ fn an_edit_changes_only_what_is_given_and_a_new_host_needs_the_secrets_again() {
 
 #[test]
 fn webhook_email_and_telegram_channels_can_be_edited_and_change_their_type() {
-    let (fixture, receiver, services) = (Scene::with_email(), Receiver::start(), Services::start());
+    let (fixture, receiver, services) =
+        (Fixture::with_email(), Receiver::start(), Services::start());
     let cli = &fixture.cli;
     let (old, new) = (receiver.url("old"), receiver.url("new"));
     let header = format!("--header Authorization:{CANARY}");
@@ -143,7 +144,7 @@ fn webhook_email_and_telegram_channels_can_be_edited_and_change_their_type() {
     );
     assert!(!ok(cli, "test x").contains("moved"));
     assert_eq!(
-        services.wait_for("telegram", 1, SOON)[0]["message_thread_id"],
+        services.wait_for("telegram", 1, WAIT_TIMEOUT)[0]["message_thread_id"],
         42
     );
 

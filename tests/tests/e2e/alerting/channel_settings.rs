@@ -8,8 +8,8 @@ use vigilmon_tests::tls_server::TlsServer;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::scene::{HOOK, SOON, Scene};
-use crate::visit::{Visit, value};
+use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
+use crate::visit::{DashboardSession, value};
 
 #[test]
 fn the_time_zone_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restart() {
@@ -38,7 +38,9 @@ fn the_time_zone_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restar
     up.stop();
     up.start_again(&Options::new());
     cli.ok(&["channel", "test", "local"]);
-    let body = receiver.wait_for("local", "the test", SOON, |_| true).body;
+    let body = receiver
+        .wait_for("local", "the test", WAIT_TIMEOUT, |_| true)
+        .body;
     assert!(body["text"].as_str().unwrap().ends_with(" JST"), "{body}");
     assert!(body["at"].as_str().unwrap().ends_with('Z'), "{body}");
 
@@ -53,9 +55,12 @@ fn the_time_zone_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restar
     assert!(apply("Europe/Oslo").out.contains("Europe/Oslo"));
     assert_eq!(stored(), "Europe/Oslo");
 
-    let (editor, form) = (Visit::begin(&up, "editor"), "/alerts/channels/local/edit");
-    assert_eq!(value(&editor.look(form), "tz"), "Europe/Oslo");
-    let save = |zone| editor.send_form(form, &editor.look(form), &[("tz", zone)]);
+    let (editor, form) = (
+        DashboardSession::sign_in(&up, "editor"),
+        "/alerts/channels/local/edit",
+    );
+    assert_eq!(value(&editor.get(form), "tz"), "Europe/Oslo");
+    let save = |zone| editor.submit_form(form, &editor.get(form), &[("tz", zone)]);
     assert!(save("Oslo").body.contains("Europe/Berlin or UTC"));
     assert_eq!(save("").status, 303);
     assert_eq!(stored(), Value::Null);
@@ -85,7 +90,7 @@ fn a_template_is_escaped_for_the_content_type_of_its_channel() {
         0
     );
     cli.ok(&["channel", "test", "sms"]);
-    let sent = receiver.wait_for("sms", "the test", SOON, |_| true);
+    let sent = receiver.wait_for("sms", "the test", WAIT_TIMEOUT, |_| true);
     assert_eq!(sent.raw, "a=TEST%3A%20&b=1%262");
 }
 
@@ -124,8 +129,8 @@ fn the_hint_for_a_private_ca_leads_to_a_trusted_connection() {
 
 #[test]
 fn removing_a_channel_lists_the_open_incidents_that_it_was_notified_of() {
-    let (fixture, target) = (Scene::start(), Target::start());
-    fixture.watch("shop", &target.url(), &[]);
+    let (fixture, target) = (Fixture::start(), Target::start());
+    fixture.add_monitor("shop", &target.url(), &[]);
     target.behave(Behaviour::status(503));
     fixture.wait_for("incident.opened", "shop");
     let removed = fixture.cli.run(&["channel", "remove", HOOK]);
@@ -152,7 +157,7 @@ fn the_alive_url_uses_the_ca_file_and_the_error_messages_of_channels() {
     // The server does not speak HTTP, so the second error shows that the handshake succeeded.
     for (options, error) in [(alive(), "is not trusted"), (trusting, "not valid HTTP")] {
         let mut up = Up::start(&options);
-        wait::until_true(error, SOON, || up.process().log().contains(error));
+        wait::until_true(error, WAIT_TIMEOUT, || up.process().log().contains(error));
         assert!(!up.process().log().contains("hunter2"));
     }
 }

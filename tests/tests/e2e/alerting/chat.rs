@@ -11,12 +11,12 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::scene::{SOON, Scene, place};
+use crate::fixture::{Fixture, WAIT_TIMEOUT, without_scheme};
 
 /// Part of every secret of the two mocks.
 const CANARY: &str = "canary5f1c";
 /// Longer than any back-off after a first failure.
-const LIMIT: Duration = Duration::from_secs(12);
+const RETRY_AFTER: Duration = Duration::from_secs(12);
 
 /// A running Vigilmon with one Slack and one Discord channel.
 struct Chat {
@@ -45,7 +45,7 @@ impl Chat {
         let add = ["monitor", "add", "site", "--http", &url];
         chat.cli
             .ok(&[&add[..], &["--every", "1s", "--timeout", "1s"]].concat());
-        wait::until_a_command_says("the site is up", SOON, || {
+        wait::until_a_command_says("the site is up", WAIT_TIMEOUT, || {
             chat.cli.json(&["monitor", "show", "site"])["status"] == "up"
         });
         chat
@@ -58,7 +58,7 @@ impl Chat {
 
     /// Asserts that both services accepted every request.
     #[track_caller]
-    fn nothing_was_refused(&self) {
+    fn assert_all_accepted(&self) {
         for post in self.slack.posts() {
             assert!(post.status == 200, "{post:?}");
         }
@@ -72,8 +72,8 @@ impl Chat {
 fn an_incident_and_its_resolution_arrive_with_their_details() {
     let mut chat = Chat::start();
     chat.fail();
-    let place = place(&chat.target.url());
-    let slack = chat.slack.wait_for("🔴 DOWN: ", SOON);
+    let place = without_scheme(&chat.target.url());
+    let slack = chat.slack.wait_for("🔴 DOWN: ", WAIT_TIMEOUT);
     let content = slack.blocks();
     let incident = chat.cli.rows(&["incident", "list"]);
     let link = chat.up.url(&format!(
@@ -88,7 +88,7 @@ fn an_incident_and_its_resolution_arrive_with_their_details() {
     let regions = ["US-East", "EU-West", "AP-Southeast"].into_iter();
     let failing = regions.filter(|region| content.contains(region)).count();
     assert!(failing >= 2, "{content}");
-    let discord = chat.discord.wait_for("🔴 DOWN: ", SOON);
+    let discord = chat.discord.wait_for("🔴 DOWN: ", WAIT_TIMEOUT);
     assert!(discord.title().contains(&place), "{discord:?}");
     assert_eq!(discord.field("Reason"), "503 Service Unavailable");
     assert!(discord.field("Failing").ends_with(" of 3"), "{discord:?}");
@@ -98,12 +98,12 @@ fn an_incident_and_its_resolution_arrive_with_their_details() {
     let note = "<!channel> @everyone @all **[x](https://evil.example)** ".repeat(35);
     let id = incident[0]["id"].as_str().unwrap();
     chat.cli.ok(&["incident", "ack", id, "--note", &note]);
-    let slack = chat.slack.wait_for("⚪ ACKNOWLEDGED: ", SOON);
+    let slack = chat.slack.wait_for("⚪ ACKNOWLEDGED: ", WAIT_TIMEOUT);
     for markup in ["<!channel>", "@everyone", "@all", "]("] {
         assert!(!slack.blocks().contains(markup), "{slack:?}");
         assert!(!slack.text().contains(markup), "{slack:?}");
     }
-    let discord = chat.discord.wait_for("⚪ ACKNOWLEDGED: ", SOON);
+    let discord = chat.discord.wait_for("⚪ ACKNOWLEDGED: ", WAIT_TIMEOUT);
     assert!(
         discord.body["allowed_mentions"]["parse"]
             .as_array()
@@ -112,11 +112,11 @@ fn an_incident_and_its_resolution_arrive_with_their_details() {
     );
 
     chat.target.behave(Behaviour::status(200));
-    let slack = chat.slack.wait_for("🟢 UP: ", SOON);
+    let slack = chat.slack.wait_for("🟢 UP: ", WAIT_TIMEOUT);
     assert!(slack.blocks().contains("*Down for:* "), "{slack:?}");
-    let discord = chat.discord.wait_for("🟢 UP: ", SOON);
+    let discord = chat.discord.wait_for("🟢 UP: ", WAIT_TIMEOUT);
     assert!(!discord.field("Down for").is_empty(), "{discord:?}");
-    chat.nothing_was_refused();
+    chat.assert_all_accepted();
 
     let shown = [
         chat.cli.ok(&["channel", "list"]),
@@ -132,15 +132,15 @@ fn an_incident_and_its_resolution_arrive_with_their_details() {
 fn retry_after_from_a_chat_service_is_respected() {
     let chat = Chat::start();
     chat.slack
-        .refuse(429, "rate_limited", Some(LIMIT.as_secs()));
-    chat.discord.limit(LIMIT.as_secs_f64() + 0.25);
+        .refuse(429, "rate_limited", Some(RETRY_AFTER.as_secs()));
+    chat.discord.limit(RETRY_AFTER.as_secs_f64() + 0.25);
     chat.fail();
-    wait::until_true("both were asked", SOON, || {
+    wait::until_true("both were asked", WAIT_TIMEOUT, || {
         !chat.slack.posts().is_empty() && !chat.discord.posts().is_empty()
     });
     wait::until_a_command_says(
         "the first attempt is listed, and that it waits",
-        LIMIT,
+        RETRY_AFTER,
         || {
             let deliveries = chat.cli.rows(&["channel", "deliveries", "team"]);
             let says = |row: usize, field: &str, text: &str| {
@@ -149,11 +149,12 @@ fn retry_after_from_a_chat_service_is_respected() {
             says(0, "result", "waiting") && says(1, "detail", "HTTP 429: rate_limited")
         },
     );
-    chat.slack.wait_for("🔴 DOWN: ", LIMIT + SOON);
-    chat.discord.wait_for("🔴 DOWN: ", LIMIT + SOON);
+    chat.slack.wait_for("🔴 DOWN: ", RETRY_AFTER + WAIT_TIMEOUT);
+    chat.discord
+        .wait_for("🔴 DOWN: ", RETRY_AFTER + WAIT_TIMEOUT);
     let (slack, discord) = (chat.slack.posts(), chat.discord.posts());
-    assert!(slack[1].at - slack[0].at >= LIMIT, "{slack:?}");
-    assert!(discord[1].at - discord[0].at >= LIMIT, "{discord:?}");
+    assert!(slack[1].at - slack[0].at >= RETRY_AFTER, "{slack:?}");
+    assert!(discord[1].at - discord[0].at >= RETRY_AFTER, "{discord:?}");
     assert_eq!(slack[0].body, slack[1].body);
     assert_eq!(discord[0].body, discord[1].body);
 }
@@ -167,12 +168,16 @@ fn discord_retry_delays_are_correct_in_every_api_version() {
     chat.discord.limit(1.3);
     chat.discord.limit(1.3);
     chat.fail();
-    wait::until_true("both channels have the message", LIMIT + SOON, || {
-        let posts = chat.discord.posts();
-        let accepted = posts.iter().filter(|post| post.status == 200);
-        let versions: Vec<Option<u32>> = accepted.map(|post| post.version).collect();
-        versions.contains(&None) && versions.contains(&Some(10))
-    });
+    wait::until_true(
+        "both channels have the message",
+        RETRY_AFTER + WAIT_TIMEOUT,
+        || {
+            let posts = chat.discord.posts();
+            let accepted = posts.iter().filter(|post| post.status == 200);
+            let versions: Vec<Option<u32>> = accepted.map(|post| post.version).collect();
+            versions.contains(&None) && versions.contains(&Some(10))
+        },
+    );
 }
 
 #[test]
@@ -180,7 +185,7 @@ fn a_deleted_webhook_disables_its_channel() {
     let chat = Chat::start();
     chat.discord.delete();
     chat.fail();
-    wait::until_a_command_says("the channel is off, and why", SOON, || {
+    wait::until_a_command_says("the channel is off, and why", WAIT_TIMEOUT, || {
         let shown = chat.cli.json(&["channel", "show", "guild"]);
         let reason = shown["disabled"].as_str().unwrap_or_default();
         reason.contains("Unknown Webhook (code 10015)")
@@ -237,7 +242,7 @@ fn an_undeliverable_slack_notification_goes_to_the_fallback() {
         chat.slack.refuse(400, "invalid_blocks", None);
     }
     chat.fail();
-    let copy = chat.discord.wait_for("🔴 DOWN: ", SOON);
+    let copy = chat.discord.wait_for("🔴 DOWN: ", WAIT_TIMEOUT);
     assert_eq!(
         copy.field("Copy"),
         "gone could not deliver this notification"
@@ -246,7 +251,7 @@ fn an_undeliverable_slack_notification_goes_to_the_fallback() {
 
 #[test]
 fn the_documented_channel_examples_work() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let (slack, discord) = (Slack::start(), Discord::start());
     let reader = Reader::new();
     reader.link(&fixture.up.data(), "vigilmon-data");

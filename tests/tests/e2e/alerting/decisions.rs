@@ -8,20 +8,22 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
-use crate::scene::{EVERY, HOOK, SOON, Scene, close, duration, options, place};
+use crate::fixture::{
+    CHECK_INTERVAL, Fixture, HOOK, WAIT_TIMEOUT, assert_close, duration, options, without_scheme,
+};
 
 #[test]
 fn eight_outages_of_a_flapping_site_send_seven_notifications_across_a_restart() {
     const HOLD: [&str; 2] = ["--flap-hold", "15s"];
-    let mut fixture = Scene::with_email_and(|options, _| options.args(&HOLD));
+    let mut fixture = Fixture::with_email_and(|options, _| options.args(&HOLD));
     let site = Target::start();
-    fixture.watch("site", &site.url(), &[]);
+    fixture.add_monitor("site", &site.url(), &[]);
     let mut changed_at = Vec::new();
     for outage in 1..=8 {
         for (status, vote) in [(503, "down"), (200, "up")] {
             site.behave(Behaviour::status(status));
             changed_at.push(Instant::now());
-            wait::until_a_command_says("all regions see it", SOON, || {
+            wait::until_a_command_says("all regions see it", WAIT_TIMEOUT, || {
                 let shown = fixture.monitor("site");
                 shown["regions"]
                     .as_array()
@@ -29,7 +31,7 @@ fn eight_outages_of_a_flapping_site_send_seven_notifications_across_a_restart() 
                     .iter()
                     .all(|region| region["vote"] == vote)
             });
-            fixture.let_slots_pass(2);
+            fixture.wait_for_checks(2);
         }
         if outage == 5 {
             fixture.up.process().kill();
@@ -59,7 +61,7 @@ fn eight_outages_of_a_flapping_site_send_seven_notifications_across_a_restart() 
 
     let end = fixture
         .receiver
-        .wait_for(HOOK, "the last end", SOON * 2, |delivery| {
+        .wait_for(HOOK, "the last end", WAIT_TIMEOUT * 2, |delivery| {
             delivery.body["data"]["incident"]["up_seconds"].is_number()
         });
     let messages = fixture.receiver.messages(HOOK);
@@ -74,14 +76,18 @@ fn eight_outages_of_a_flapping_site_send_seven_notifications_across_a_restart() 
         ]
     );
     assert!(end.at >= changed_at[15] + Duration::from_secs(15));
-    close(duration(&end), changed_at[15] - changed_at[4], EVERY * 2);
+    assert_close(
+        duration(&end),
+        changed_at[15] - changed_at[4],
+        CHECK_INTERVAL * 2,
+    );
     let up = end.body["data"]["incident"]["up_seconds"].as_f64().unwrap();
     let actual_up = changed_at[5..]
         .chunks_exact(2)
         .map(|pair| pair[1] - pair[0])
         .sum();
-    close(Duration::from_secs_f64(up), actual_up, EVERY * 3);
-    let mail = wait::until("the last mail", SOON, || {
+    assert_close(Duration::from_secs_f64(up), actual_up, CHECK_INTERVAL * 3);
+    let mail = wait::until("the last mail", WAIT_TIMEOUT, || {
         let mut texts = fixture
             .mail()
             .messages()
@@ -97,7 +103,7 @@ fn eight_outages_of_a_flapping_site_send_seven_notifications_across_a_restart() 
 
 #[test]
 fn a_region_that_fails_alone_notifies_once_and_hides_no_real_outage() {
-    let mut fixture = Scene::with_email();
+    let mut fixture = Fixture::with_email();
     fixture.cli.ok(&[
         "route",
         "add",
@@ -108,7 +114,7 @@ fn a_region_that_fails_alone_notifies_once_and_hides_no_real_outage() {
         HOOK,
     ]);
     let sites = Target::start();
-    let place = place(&sites.url());
+    let place = without_scheme(&sites.url());
     let address = place.split('/').next().unwrap();
     let names = ["a", "b", "c", "d", "e"];
     for name in names {
@@ -121,13 +127,13 @@ fn a_region_that_fails_alone_notifies_once_and_hides_no_real_outage() {
             "--quorum",
             quorum,
         ];
-        fixture.watch(name, &format!("http://{name}.example.com/"), &flags);
+        fixture.add_monitor(name, &format!("http://{name}.example.com/"), &flags);
     }
 
     sites.behave_in("us-east", Behaviour::status(403));
     let delivery = fixture
         .receiver
-        .wait_for(HOOK, "a quarantine", SOON, |_| true);
+        .wait_for(HOOK, "a quarantine", WAIT_TIMEOUT, |_| true);
     assert_eq!(
         delivery.body["data"]["reason"]["code"],
         "region_quarantined"
@@ -137,7 +143,7 @@ fn a_region_that_fails_alone_notifies_once_and_hides_no_real_outage() {
         serde_json::json!(names)
     );
     fixture.restart();
-    fixture.let_slots_pass(12);
+    fixture.wait_for_checks(12);
     let shown = fixture.cli.ok(&["monitor", "show", "a"]);
     assert!(shown.contains("the region is quarantined"), "{shown}");
     let agents = Visitor::operator(&fixture.up).get("/agents");
@@ -170,13 +176,13 @@ fn a_region_that_fails_alone_notifies_once_and_hides_no_real_outage() {
 
 #[test]
 fn advice_and_detection_time_are_printed_as_documented() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let site = Target::start();
     let added = fixture
         .cli
         .run(&["monitor", "add", "shop", "--http", &site.url()]);
     assert_eq!(added.err, "");
-    wait::until_a_command_says("the promise", SOON, || {
+    wait::until_a_command_says("the promise", WAIT_TIMEOUT, || {
         fixture
             .cli
             .ok(&["monitor", "show", "shop"])

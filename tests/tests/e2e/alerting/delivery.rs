@@ -9,17 +9,19 @@ use vigilmon_tests::receiver::Manner;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::wait;
 
-use crate::scene::{EVERY, HOOK, MAIL, SOON, Scene, first_answer, wall};
+use crate::fixture::{
+    CHECK_INTERVAL, Fixture, HOOK, MAIL, WAIT_TIMEOUT, first_response_at, wall_time,
+};
 
 #[test]
 fn a_failed_delivery_is_retried_with_the_same_notification() {
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     fixture.receiver.behave(HOOK, Manner::Status(500));
 
     target.behave(Behaviour::status(503));
-    wait::until_true("a first attempt", SOON, || {
+    wait::until_true("a first attempt", WAIT_TIMEOUT, || {
         !fixture.receiver.attempts(HOOK).is_empty()
     });
     fixture.receiver.behave(HOOK, Manner::Accept);
@@ -34,40 +36,42 @@ fn a_failed_delivery_is_retried_with_the_same_notification() {
 
 #[test]
 fn a_redirect_is_not_followed() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     fixture.receiver.behave(HOOK, Manner::Redirect);
 
     target.behave(Behaviour::status(503));
-    wait::until_true("a first attempt", SOON, || {
+    wait::until_true("a first attempt", WAIT_TIMEOUT, || {
         !fixture.receiver.attempts(HOOK).is_empty()
     });
-    fixture.let_slots_pass(3);
+    fixture.wait_for_checks(3);
     assert!(fixture.receiver.attempts("elsewhere").is_empty());
 }
 
 #[test]
 fn a_channel_that_hangs_does_not_hold_up_the_other() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     fixture.receiver.behave(HOOK, Manner::Hang);
 
     target.behave(Behaviour::status(503));
-    let mail = fixture.wait_for_mail("DOWN: ", &crate::scene::place(&target.url()));
-    let broken = wall(first_answer(&target, 503).unwrap());
+    let mail = fixture.wait_for_mail("DOWN: ", &crate::fixture::without_scheme(&target.url()));
+    let broken = wall_time(first_response_at(&target, 503).unwrap());
     let took = mail.received_at - broken.as_secs_f64();
-    assert!(took < (EVERY * 8).as_secs_f64(), "{took} s");
+    assert!(took < (CHECK_INTERVAL * 8).as_secs_f64(), "{took} s");
 }
 
 #[test]
 fn a_test_message_reaches_the_channel_and_opens_no_incident() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     fixture.cli.ok(&["channel", "test", HOOK]);
     let message = fixture
         .receiver
-        .wait_for(HOOK, "a test", SOON, |delivery| delivery.kind() == "test");
+        .wait_for(HOOK, "a test", WAIT_TIMEOUT, |delivery| {
+            delivery.kind() == "test"
+        });
     assert!(message.body["data"]["incident"].is_null());
     assert_eq!(fixture.cli.rows(&["incident", "list"]).len(), 0);
 }
@@ -75,20 +79,20 @@ fn a_test_message_reaches_the_channel_and_opens_no_incident() {
 #[test]
 fn retry_after_from_a_webhook_is_respected() {
     const WAIT: u64 = 12;
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     fixture.receiver.behave(HOOK, Manner::Busy(WAIT));
 
     target.behave(Behaviour::status(503));
-    wait::until_true("a first attempt", SOON, || {
+    wait::until_true("a first attempt", WAIT_TIMEOUT, || {
         !fixture.receiver.attempts(HOOK).is_empty()
     });
     fixture.receiver.behave(HOOK, Manner::Accept);
     let limit = Duration::from_secs(WAIT);
     fixture
         .receiver
-        .wait_for(HOOK, "the message", limit + SOON, |delivery| {
+        .wait_for(HOOK, "the message", limit + WAIT_TIMEOUT, |delivery| {
             delivery.kind() == "incident.opened"
         });
     let attempts = fixture.receiver.attempts(HOOK);
@@ -102,25 +106,25 @@ fn retry_after_from_a_webhook_is_respected() {
 
 #[test]
 fn a_webhook_that_is_gone_is_disabled_and_reported() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     fixture.receiver.behave(HOOK, Manner::Status(410));
 
     target.behave(Behaviour::status(503));
-    wait::until_a_command_says("the channel is off", SOON, || {
+    wait::until_a_command_says("the channel is off", WAIT_TIMEOUT, || {
         let state = fixture.cli.json(&["channel", "show", HOOK])["disabled"].to_string();
         state.contains("HTTP 410")
     });
-    fixture.wait_for_mail("DOWN: ", &crate::scene::place(&target.url()));
+    fixture.wait_for_mail("DOWN: ", &crate::fixture::without_scheme(&target.url()));
     target.behave(Behaviour::status(200));
-    fixture.wait_for_mail("UP: ", &crate::scene::place(&target.url()));
+    fixture.wait_for_mail("UP: ", &crate::fixture::without_scheme(&target.url()));
     assert_eq!(
         fixture.receiver.attempts(HOOK).len(),
         1,
         "nothing more is sent"
     );
-    wait::until_a_command_says("the end is suppressed", SOON, || {
+    wait::until_a_command_says("the end is suppressed", WAIT_TIMEOUT, || {
         let deliveries = fixture.cli.rows(&["channel", "deliveries", HOOK]);
         let results = deliveries.iter().map(|row| row["result"].as_str().unwrap());
         results.collect::<Vec<_>>() == ["suppressed", "dead"]
@@ -129,7 +133,7 @@ fn a_webhook_that_is_gone_is_disabled_and_reported() {
 
 #[test]
 fn an_endless_response_is_evaluated_by_its_status() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     fixture.receiver.behave(HOOK, Manner::Endless);
     let done = fixture.cli.ok(&["channel", "test", HOOK]);
     assert!(done.contains("200 OK"), "{done}");
@@ -138,7 +142,7 @@ fn an_endless_response_is_evaluated_by_its_status() {
 
 #[test]
 fn a_delivery_times_out_after_twenty_seconds() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     fixture.receiver.behave(HOOK, Manner::Hang);
     let done = fixture.cli.run(&["channel", "test", HOOK]);
     assert_eq!(done.code, 1, "{done:#?}");
@@ -147,14 +151,14 @@ fn a_delivery_times_out_after_twenty_seconds() {
 
 #[test]
 fn a_resent_notification_is_identical() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
     let opened = fixture.wait_for("incident.opened", "site");
     let delivery = wait_until_sent(&fixture, HOOK);
     assert_eq!(delivery["key"], opened.id);
-    let place = crate::scene::place(&target.url());
+    let place = crate::fixture::without_scheme(&target.url());
     assert!(
         delivery["subject"].as_str().unwrap().contains(&place),
         "{delivery:?}"
@@ -194,10 +198,10 @@ fn a_resent_notification_is_identical() {
 
 /// Waits until the channel's newest delivery is sent, and returns it.
 #[track_caller]
-fn wait_until_sent(fixture: &Scene, channel: &str) -> Value {
+fn wait_until_sent(fixture: &Fixture, channel: &str) -> Value {
     let mut newest = Value::Null;
     let what = format!("the newest message to {channel} is sent");
-    wait::until_a_command_says(&what, SOON, || {
+    wait::until_a_command_says(&what, WAIT_TIMEOUT, || {
         let deliveries = fixture.cli.rows(&["channel", "deliveries", channel]);
         newest = deliveries.into_iter().next().unwrap_or_default();
         newest["result"] == "sent"
@@ -207,16 +211,16 @@ fn wait_until_sent(fixture: &Scene, channel: &str) -> Value {
 
 #[test]
 fn doctor_reports_a_channel_while_its_deliveries_fail() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     let is_reported = || {
         let findings = fixture.cli.run(&["doctor", "-o", "json"]).out;
         findings.contains(&format!("{HOOK} has 1 undelivered notification"))
     };
     fixture.receiver.behave(HOOK, Manner::Status(500));
     target.behave(Behaviour::status(503));
-    wait::until_true("doctor reports the channel", SOON, is_reported);
+    wait::until_true("doctor reports the channel", WAIT_TIMEOUT, is_reported);
     fixture.receiver.behave(HOOK, Manner::Accept);
-    wait::until_true("the report ends", SOON * 2, || !is_reported());
+    wait::until_true("the report ends", WAIT_TIMEOUT * 2, || !is_reported());
 }

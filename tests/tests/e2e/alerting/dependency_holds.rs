@@ -4,10 +4,10 @@ use vigilmon_tests::receiver::SECRET;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::wait;
 
-use crate::scene::{HOOK, SOON, Scene};
+use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
 
 /// Adds a monitor that notices a change only through a requested check.
-fn add_hourly(fixture: &Scene, name: &str, target: &Target) {
+fn add_hourly(fixture: &Fixture, name: &str, target: &Target) {
     let url = target.url();
     let add = ["monitor", "add", name, "--http", &url, "--every", "1h"];
     fixture.cli.ok(&add);
@@ -15,8 +15,8 @@ fn add_hourly(fixture: &Scene, name: &str, target: &Target) {
 }
 
 #[track_caller]
-fn wait_for_delivery(fixture: &Scene, result: &str, detail: &str) {
-    wait::until_a_command_says(&format!("a delivery is {result}"), SOON, || {
+fn wait_for_delivery(fixture: &Fixture, result: &str, detail: &str) {
+    wait::until_a_command_says(&format!("a delivery is {result}"), WAIT_TIMEOUT, || {
         let rows = fixture.cli.rows(&["channel", "deliveries", HOOK]);
         let mut rows = rows.iter();
         rows.any(|row| row["result"] == result && row["detail"] == detail)
@@ -25,11 +25,11 @@ fn wait_for_delivery(fixture: &Scene, result: &str, detail: &str) {
 
 #[test]
 fn only_the_root_cause_is_notified_until_it_stops_holding() {
-    let mut fixture = Scene::start();
+    let mut fixture = Fixture::start();
     let [router, web, shop] = [(); 3].map(|()| Target::start());
     add_hourly(&fixture, "router", &router);
-    fixture.watch("web", &web.url(), &["--depends-on", "router"]);
-    fixture.watch("shop", &shop.url(), &["--depends-on", "router"]);
+    fixture.add_monitor("web", &web.url(), &["--depends-on", "router"]);
+    fixture.add_monitor("shop", &shop.url(), &["--depends-on", "router"]);
     for target in [&router, &web, &shop] {
         target.behave(Behaviour::status(503));
     }
@@ -47,7 +47,7 @@ fn only_the_root_cause_is_notified_until_it_stops_holding() {
     shop.behave(Behaviour::well());
     let detail = format!("{held}; the incident was resolved before the hold ended");
     wait_for_delivery(&fixture, "suppressed", &detail);
-    assert_eq!(fixture.told("web"), [""; 0]);
+    assert_eq!(fixture.webhook_events("web"), [""; 0]);
 
     let explained = fixture.cli.json(&["route", "explain", "web"]);
     assert_eq!(explained["scopes"][0]["heard"][0]["held"], held);
@@ -57,13 +57,13 @@ fn only_the_root_cause_is_notified_until_it_stops_holding() {
         "{warning}"
     );
     fixture.wait_for("incident.opened", "web");
-    assert_eq!(fixture.told("shop"), [""; 0]);
+    assert_eq!(fixture.webhook_events("shop"), [""; 0]);
 }
 
 #[test]
 fn a_channel_whose_template_skips_the_ancestor_is_not_held() {
     const FILTERED: &str = "filtered";
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     let url = fixture.receiver.url(FILTERED);
     let add = ["channel", "add", FILTERED, "--webhook", &url];
     let template = r#"{% if data.monitor.name != "router" %}{"data": {{ data }}}{% endif %}"#;
@@ -71,26 +71,29 @@ fn a_channel_whose_template_skips_the_ancestor_is_not_held() {
     fixture.cli.ok(&[&add[..], &options].concat());
     let target = Target::start();
     add_hourly(&fixture, "router", &target);
-    fixture.watch("web", &target.url(), &["--depends-on", "router"]);
+    fixture.add_monitor("web", &target.url(), &["--depends-on", "router"]);
     target.behave(Behaviour::status(503));
     let receiver = &fixture.receiver;
-    receiver.wait_for(FILTERED, "the dependent's alert", SOON, |delivery| {
-        delivery.monitor() == "web"
-    });
+    receiver.wait_for(
+        FILTERED,
+        "the dependent's alert",
+        WAIT_TIMEOUT,
+        |delivery| delivery.monitor() == "web",
+    );
     wait_for_delivery(&fixture, "waiting", "held by dependency `router` (outage)");
-    assert_eq!(fixture.told("web"), [""; 0]);
+    assert_eq!(fixture.webhook_events("web"), [""; 0]);
 }
 
 #[test]
 fn a_dependent_of_a_healthy_monitor_is_notified() {
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     let (router, web) = (Target::start(), Target::start());
     add_hourly(&fixture, "router", &router);
-    fixture.watch("web", &web.url(), &["--depends-on", "router"]);
+    fixture.add_monitor("web", &web.url(), &["--depends-on", "router"]);
     web.behave(Behaviour::status(503));
     let alert = fixture.wait_for("incident.opened", "web");
     assert!(alert.body["data"]["monitor"].get("dependents").is_none());
     web.behave(Behaviour::well());
     fixture.wait_for("incident.resolved", "web");
-    assert_eq!(fixture.told("router"), [""; 0]);
+    assert_eq!(fixture.webhook_events("router"), [""; 0]);
 }

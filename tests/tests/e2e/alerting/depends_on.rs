@@ -8,8 +8,8 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::scene::{HOOK, SOON, Scene};
-use crate::visit::{Visit, value};
+use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
+use crate::visit::{DashboardSession, value};
 
 fn run(cli: &Cli, line: &str) -> Done {
     cli.run(&line.split(' ').collect::<Vec<_>>())
@@ -152,7 +152,11 @@ fn apply_validates_the_final_graph() {
 #[test]
 fn the_api_and_forms_set_keep_and_clear_dependencies() {
     let (up, site) = (Up::start(&Options::new()), Target::start());
-    let (cli, rest, editor) = (up.cli(), Rest::admin(&up), Visit::begin(&up, "editor"));
+    let (cli, rest, editor) = (
+        up.cli(),
+        Rest::admin(&up),
+        DashboardSession::sign_in(&up, "editor"),
+    );
     ok(&cli, "heartbeat add router --every 1h");
     for (kind, name, mut spec) in [
         ("monitor", "shop", json!({"http": {"url": site.url()}})),
@@ -171,12 +175,12 @@ fn the_api_and_forms_set_keep_and_clear_dependencies() {
         // A client that does not know the field replaces the whole specification.
         replace(&spec);
         assert_eq!(stored(), json!(["router"]));
-        assert!(editor.look(&path).body.contains("<dt>Depends on</dt>"));
+        assert!(editor.get(&path).body.contains("<dt>Depends on</dt>"));
 
         let form = format!("{path}/edit");
-        assert_eq!(value(&editor.look(&form), "depends_on").trim(), "router");
+        assert_eq!(value(&editor.get(&form), "depends_on").trim(), "router");
         let submit =
-            |text: &str| editor.send_form(&form, &editor.look(&form), &[("depends_on", text)]);
+            |text: &str| editor.submit_form(&form, &editor.get(&form), &[("depends_on", text)]);
         assert!(submit("ruoter").body.contains("did you mean `router`?"));
         assert_eq!(submit("").status, 303);
         assert_eq!(stored(), json!([]));
@@ -188,7 +192,7 @@ fn the_api_and_forms_set_keep_and_clear_dependencies() {
         assert_eq!(stored(), json!([]));
         patch(json!(["router"])).data(200);
     }
-    let copy = editor.look("/monitors/shop/duplicate");
+    let copy = editor.get("/monitors/shop/duplicate");
     assert_eq!(value(&copy, "depends_on").trim(), "router");
 
     ok(&cli, "project add other");
@@ -201,24 +205,24 @@ fn the_api_and_forms_set_keep_and_clear_dependencies() {
 
 #[test]
 fn commands_and_pages_name_the_ancestor_that_is_down() {
-    let (fixture, site) = (Scene::start(), Target::start());
+    let (fixture, site) = (Fixture::start(), Target::start());
     let cli = &fixture.cli;
-    fixture.watch("router", &site.url(), &[]);
-    fixture.watch("api", &site.url(), &["--depends-on", "router"]);
-    fixture.watch("unrelated", &site.url(), &[]);
+    fixture.add_monitor("router", &site.url(), &[]);
+    fixture.add_monitor("api", &site.url(), &["--depends-on", "router"]);
+    fixture.add_monitor("unrelated", &site.url(), &[]);
     let ping = ok(cli, "heartbeat add job --every 1h --depends-on api").out;
     site.behave(Behaviour::status(503));
     let outage = fixture.wait_for("incident.opened", "router");
     fixture.wait_for_status("api", "down");
     fixture.wait_for_status("unrelated", "down");
     assert_eq!(get(&format!("{}/fail", ping.trim())).unwrap().status, 200);
-    let incident = wait::until("the job has an incident", SOON, || {
+    let incident = wait::until("the job has an incident", WAIT_TIMEOUT, || {
         let job = cli.json(&["heartbeat", "show", "job"]);
         job["incident"].as_str().map(str::to_owned)
     });
 
     for command in [["incident", "why", &incident], ["route", "explain", "job"]] {
-        let root = wait::until("the root cause holds the channel", SOON, || {
+        let root = wait::until("the root cause holds the channel", WAIT_TIMEOUT, || {
             let root = cli.json(&command)["down_ancestors"][0].clone();
             let held = root["held_channels"].as_array()?.contains(&json!(HOOK));
             held.then_some(root)
@@ -230,18 +234,18 @@ fn commands_and_pages_name_the_ancestor_that_is_down() {
     let shown = cli.json(&["incident", "show", outage.incident()]);
     assert_eq!(shown["affected_dependents"], json!(["api", "job"]));
 
-    let viewer = Visit::begin(&fixture.up, "viewer");
-    let page = viewer.look(&format!("/incidents/{incident}")).body;
+    let viewer = DashboardSession::sign_in(&fixture.up, "viewer");
+    let page = viewer.get(&format!("/incidents/{incident}")).body;
     assert!(
         page.contains("<strong>router</strong>, which is down"),
         "{page}"
     );
     let page = viewer
-        .look(&format!("/incidents/{}", outage.incident()))
+        .get(&format!("/incidents/{}", outage.incident()))
         .body;
     assert!(page.contains("Affected dependents") && page.contains(">job</a>"));
 
-    let overview = viewer.look("/").body;
+    let overview = viewer.get("/").body;
     let rows: Vec<&str> = overview.split("<li id=\"m-").skip(1).collect();
     let router = rows
         .iter()

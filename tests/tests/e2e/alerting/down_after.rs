@@ -8,11 +8,11 @@ use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::wait;
 
+use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
 use crate::heartbeats::time;
-use crate::scene::{HOOK, SOON, Scene};
 
 /// Adds a daily monitor, so that only requested checks can decide.
-fn add(fixture: &Scene, name: &str, target: &Target, flags: &str) {
+fn add(fixture: &Fixture, name: &str, target: &Target, flags: &str) {
     ok(
         &fixture.cli,
         &format!(
@@ -24,10 +24,10 @@ fn add(fixture: &Scene, name: &str, target: &Target, flags: &str) {
 }
 
 /// Makes the target fail, and returns the monitor once its delay has started.
-fn begin_outage(fixture: &Scene, name: &str, target: &Target) -> Value {
+fn begin_outage(fixture: &Fixture, name: &str, target: &Target) -> Value {
     target.behave(Behaviour::status(503));
     fails(&fixture.cli, &format!("monitor check {name}"), 1);
-    wait::until_a_command_says("the wait begins", SOON, || {
+    wait::until_a_command_says("the wait begins", WAIT_TIMEOUT, || {
         !fixture.monitor(name)["alert_at"].is_null()
     });
     fixture.monitor(name)
@@ -35,11 +35,11 @@ fn begin_outage(fixture: &Scene, name: &str, target: &Target) -> Value {
 
 #[test]
 fn a_short_outage_is_ignored_and_a_long_one_alerts_despite_a_restart() {
-    let (mut fixture, target) = (Scene::start(), Target::start());
+    let (mut fixture, target) = (Fixture::start(), Target::start());
     add(&fixture, "app", &target, "--down-after 20s");
     begin_outage(&fixture, "app", &target);
     target.behave(Behaviour::well());
-    wait::until_a_command_says("the wait ends", SOON * 2, || {
+    wait::until_a_command_says("the wait ends", WAIT_TIMEOUT * 2, || {
         fixture.monitor("app")["reason"].is_null()
     });
     assert!(fixture.cli.rows(&["incident", "list"]).is_empty());
@@ -54,7 +54,9 @@ fn a_short_outage_is_ignored_and_a_long_one_alerts_despite_a_restart() {
     fixture.restart();
     let opened = fixture
         .receiver
-        .wait_for(HOOK, "the alert", SOON * 2, |it| it.monitor() == "app");
+        .wait_for(HOOK, "the alert", WAIT_TIMEOUT * 2, |it| {
+            it.monitor() == "app"
+        });
     let (incident, after) = (&opened.body["data"]["incident"], Duration::from_secs(20));
     assert!(opened.at >= began + after);
     assert!(
@@ -65,7 +67,7 @@ fn a_short_outage_is_ignored_and_a_long_one_alerts_despite_a_restart() {
 
 #[test]
 fn a_parent_with_the_same_delay_holds_a_dependent_that_failed_first() {
-    let (fixture, target) = (Scene::start(), Target::start());
+    let (fixture, target) = (Fixture::start(), Target::start());
     add(&fixture, "router", &target, "--down-after 30s");
     add(
         &fixture,
@@ -76,15 +78,17 @@ fn a_parent_with_the_same_delay_holds_a_dependent_that_failed_first() {
     begin_outage(&fixture, "shop", &target);
     fixture
         .receiver
-        .wait_for(HOOK, "the alert", SOON * 3, |it| it.monitor() == "router");
+        .wait_for(HOOK, "the alert", WAIT_TIMEOUT * 3, |it| {
+            it.monitor() == "router"
+        });
     fixture.wait_for_status("shop", "down");
-    fixture.let_slots_pass(3);
-    assert!(fixture.told("shop").is_empty());
+    fixture.wait_for_checks(3);
+    assert!(fixture.webhook_events("shop").is_empty());
 }
 
 #[test]
 fn the_setting_is_validated_exported_kept_and_cleared() {
-    let (fixture, target) = (Scene::start(), Target::start());
+    let (fixture, target) = (Fixture::start(), Target::start());
     add(&fixture, "app", &target, "--down-after 3m");
     let stored = || fixture.monitor("app")["down_after_seconds"].clone();
     assert!(fails(&fixture.cli, "monitor edit app --down-after 25h", 1).contains("use 0s to 24h"));

@@ -6,9 +6,9 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::operations::secrets::clean_folder;
-use crate::scene::{SOON, Scene};
-use crate::visit::Visit;
+use crate::fixture::{Fixture, WAIT_TIMEOUT};
+use crate::operations::secrets::assert_no_secret_in_directory;
+use crate::visit::DashboardSession;
 
 fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
@@ -16,7 +16,7 @@ fn words(line: &str) -> Vec<&str> {
 
 #[test]
 fn each_service_follows_an_incident_and_an_invalid_recipient_disables_its_channel() {
-    let (mut fixture, site) = (Scene::start(), Target::start());
+    let (mut fixture, site) = (Fixture::start(), Target::start());
     let cli = fixture.up.cli();
     let (push, sms) = (Mock::start(pushover::respond), Mock::start(twilio::respond));
     let alerts = Mock::start(jira::respond);
@@ -52,9 +52,9 @@ fn each_service_follows_an_incident_and_an_invalid_recipient_disables_its_channe
     cli.ok(&words("route add system --event system --to hook"));
     assert!(apply(&cli.ok(&["export"])).contains("no changes"));
 
-    fixture.watch("api", &site.url(), &[]);
+    fixture.add_monitor("api", &site.url(), &[]);
     site.behave(Behaviour::status(503));
-    let text = sms.wait_for(1, SOON).remove(0);
+    let text = sms.wait_for(1, WAIT_TIMEOUT).remove(0);
     assert_eq!(text.text("/From"), "+15551234567");
     assert_eq!(text.text("/To"), "+15557654321");
     let text = text.text("/Body");
@@ -62,17 +62,17 @@ fn each_service_follows_an_incident_and_an_invalid_recipient_disables_its_channe
     for part in ["DOWN: ", "503", "/ack/"] {
         assert!(text.contains(part), "{text}");
     }
-    let alert = alerts.wait_for(1, SOON).remove(0);
+    let alert = alerts.wait_for(1, WAIT_TIMEOUT).remove(0);
     assert_eq!(alert.text("/priority"), "P1");
     let id = alert.text("/alias");
-    let emergency = push.wait_for(1, SOON).remove(0).body;
+    let emergency = push.wait_for(1, WAIT_TIMEOUT).remove(0).body;
     assert_eq!(
         json!(["priority", "retry", "expire", "tags"].map(|name| &emergency[name])),
         json!([2, 60, 3600, id])
     );
 
     for (name, reason) in [("unknown-user", "user identifier"), ("opted-out", "21610")] {
-        wait::until_a_command_says("the channel is disabled", SOON, || {
+        wait::until_a_command_says("the channel is disabled", WAIT_TIMEOUT, || {
             let channel = cli.json(&["channel", "show", name]);
             channel["disabled"].to_string().contains(reason)
         });
@@ -92,23 +92,23 @@ fn each_service_follows_an_incident_and_an_invalid_recipient_disables_its_channe
     };
     let update = |verb| format!("{}/v2/alerts/{id}/{verb}?identifierType=alias", jira::BASE);
     assert_eq!(
-        targets(alerts.wait_for(3, SOON)),
+        targets(alerts.wait_for(3, WAIT_TIMEOUT)),
         ["acknowledge", "close"].map(update)
     );
     let cancel = format!("/1/receipts/cancel_by_tag/{id}.json");
     assert_eq!(
-        targets(push.wait_for(5, SOON)),
+        targets(push.wait_for(5, WAIT_TIMEOUT)),
         [cancel.as_str(), "/1/messages.json"].repeat(2)
     );
 
     for name in ["push", "sms", "jira"] {
         cli.ok(&["channel", "test", name]);
     }
-    let test = alerts.wait_for(5, SOON).split_off(3);
+    let test = alerts.wait_for(5, WAIT_TIMEOUT).split_off(3);
     let closed = format!("/{}/close", test[0].text("/alias"));
     assert!(test[1].path().ends_with(&closed), "{test:?}");
 
-    let page = Visit::begin(&fixture.up, "viewer").look("/alerts/channels/sms");
+    let page = DashboardSession::sign_in(&fixture.up, "viewer").get("/alerts/channels/sms");
     let recipient = "<dt>To</dt><dd>+15557654321</dd>";
     assert!(page.body.contains(recipient), "{}", page.body);
 
@@ -118,7 +118,7 @@ fn each_service_follows_an_incident_and_an_invalid_recipient_disables_its_channe
     }
     assert!(!shown.contains(CANARY), "{shown}");
     fixture.up.stop();
-    clean_folder(&fixture.up.data(), CANARY);
+    assert_no_secret_in_directory(&fixture.up.data(), CANARY);
 }
 
 #[test]

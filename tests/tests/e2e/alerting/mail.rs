@@ -9,19 +9,19 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 const USER: &str = "vigilmon@example.com";
 /// Has characters that a URL must escape.
 const PASSWORD: &str = "p@ss/w:rd canary5f1c";
 
 /// A running Vigilmon with an email channel.
-struct Office {
+struct MailFixture {
     up: Up,
     cli: Cli,
 }
 
-impl Office {
+impl MailFixture {
     /// Starts with this SMTP server, and trusts its CA through `VIGILMON_SMTP_CA_FILE`.
     fn start(smtp: &MailServer, url: &str) -> Self {
         let options = Options::new()
@@ -43,14 +43,14 @@ impl Office {
 
     /// Sends a test email that must arrive.
     #[track_caller]
-    fn sends(&self, smtp: &MailServer) -> Mail {
+    fn assert_test_succeeds(&self, smtp: &MailServer) -> Mail {
         self.cli.ok(&["channel", "test", "mail"]);
         smtp.messages().pop().expect("the relay took it")
     }
 
     /// Sends a test email that must fail without leaking the password. Returns the error detail.
     #[track_caller]
-    fn fails(&mut self, smtp: &MailServer) -> String {
+    fn assert_test_fails(&mut self, smtp: &MailServer) -> String {
         let done = self.cli.run(&["channel", "test", "mail"]);
         assert_eq!(done.code, 1, "{done:#?}");
         assert!(smtp.messages().is_empty());
@@ -72,8 +72,8 @@ impl Office {
 fn email_is_sent_with_authentication_over_starttls_and_implicit_tls() {
     for protection in [Protection::StartTls, Protection::Wrapped] {
         let smtp = MailServer::start_with(protection, Some((USER, PASSWORD)));
-        let fixture = Office::start(&smtp, &smtp.url_for(Some((USER, PASSWORD))));
-        let mail = fixture.sends(&smtp);
+        let fixture = MailFixture::start(&smtp, &smtp.url_for(Some((USER, PASSWORD))));
+        let mail = fixture.assert_test_succeeds(&smtp);
         assert!(mail.encrypted, "{mail:?}");
         assert_eq!(mail.login.as_deref(), Some(USER), "{mail:?}");
         assert_eq!(mail.to, ["ops@example.com"]);
@@ -83,8 +83,8 @@ fn email_is_sent_with_authentication_over_starttls_and_implicit_tls() {
 #[test]
 fn a_wrong_password_is_reported_but_not_shown() {
     let smtp = MailServer::start_with(Protection::StartTls, Some((USER, "another one")));
-    let mut fixture = Office::start(&smtp, &smtp.url_for(Some((USER, PASSWORD))));
-    let error = fixture.fails(&smtp);
+    let mut fixture = MailFixture::start(&smtp, &smtp.url_for(Some((USER, PASSWORD))));
+    let error = fixture.assert_test_fails(&smtp);
     assert!(
         error.contains("535") && error.contains("username and password"),
         "{error}"
@@ -94,8 +94,8 @@ fn a_wrong_password_is_reported_but_not_shown() {
 #[test]
 fn missing_smtp_credentials_are_reported_with_the_fix() {
     let smtp = MailServer::start_with(Protection::StartTls, Some((USER, PASSWORD)));
-    let mut fixture = Office::start(&smtp, &smtp.url_for(None));
-    let error = fixture.fails(&smtp);
+    let mut fixture = MailFixture::start(&smtp, &smtp.url_for(None));
+    let error = fixture.assert_test_fails(&smtp);
     assert!(
         error.contains("530") && error.contains("username and password"),
         "{error}"
@@ -110,7 +110,7 @@ fn an_smtp_server_with_an_untrusted_ca_receives_nothing() {
         let options = Options::new()
             .env("VIGILMON_SMTP_URL", &url)
             .env("VIGILMON_SMTP_FROM", "vigilmon@example.com");
-        let error = Office::with(&options).fails(&smtp);
+        let error = MailFixture::with(&options).assert_test_fails(&smtp);
         assert!(
             error.contains("certificate is not trusted") && error.contains("--smtp-ca-file"),
             "{error}"
@@ -122,32 +122,32 @@ fn an_smtp_server_with_an_untrusted_ca_receives_nothing() {
 fn plaintext_smtp_is_used_only_if_allowed() {
     let smtp = MailServer::start();
     let required = smtp.url().replace("tls=none", "tls=required");
-    let mut fixture = Office::start(&smtp, &required);
-    let error = fixture.fails(&smtp);
+    let mut fixture = MailFixture::start(&smtp, &required);
+    let error = fixture.assert_test_fails(&smtp);
     assert!(error.contains("STARTTLS"), "{error}");
 
     let opportunistic = smtp.url().replace("tls=none", "tls=opportunistic");
-    let mail = Office::start(&smtp, &opportunistic).sends(&smtp);
+    let mail = MailFixture::start(&smtp, &opportunistic).assert_test_succeeds(&smtp);
     assert!(!mail.encrypted, "{mail:?}");
 
     let smtp = MailServer::start_with(Protection::StartTls, None);
     let opportunistic = smtp.url_for(None).replace("required", "opportunistic");
-    let mail = Office::start(&smtp, &opportunistic).sends(&smtp);
+    let mail = MailFixture::start(&smtp, &opportunistic).assert_test_succeeds(&smtp);
     assert!(mail.encrypted, "where it is offered it is taken: {mail:?}");
 }
 
 /// Long enough for a third and a fourth attempt.
-const RETRIED_WITHIN: Duration = Duration::from_secs(90);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(90);
 const OPS: &str = "ops@example.com";
 const GONE: &str = "gone@example.com";
 const FULL: &str = "full@example.com";
-const REFUSALS: [(&str, &str); 2] = [
+const REJECTIONS: [(&str, &str); 2] = [
     (GONE, "550 5.1.1 User unknown"),
     (FULL, "452 4.2.2 Mailbox full"),
 ];
 
 /// Returns each rejected recipient, the reason, and whether the rejection is permanent.
-fn refused(delivery: &Value) -> Vec<(&str, &str, bool)> {
+fn rejected_recipients(delivery: &Value) -> Vec<(&str, &str, bool)> {
     let rejections = delivery["refusals"].as_array().unwrap().iter();
     rejections
         .map(|entry| {
@@ -161,25 +161,29 @@ fn refused(delivery: &Value) -> Vec<(&str, &str, bool)> {
 #[test]
 fn only_deferred_recipients_are_retried_and_in_order() {
     let smtp = MailServer::start_as(&["--strict"]);
-    smtp.refuse(&REFUSALS);
-    let fixture = Office::start(&smtp, &smtp.url());
+    smtp.refuse(&REJECTIONS);
+    let fixture = MailFixture::start(&smtp, &smtp.url());
     let all = [OPS, GONE, FULL].join(",");
     fixture.cli.ok(&["channel", "add", "team", "--email", &all]);
 
     let done = fixture.cli.ok(&["channel", "test", "team"]);
-    for (recipient, reply) in REFUSALS {
+    for (recipient, reply) in REJECTIONS {
         assert!(done.contains(&format!("{recipient}: {reply}")), "{done}");
     }
     let deliveries = fixture.cli.rows(&["channel", "deliveries", "team"]);
-    let expected = [(GONE, REFUSALS[0].1, true), (FULL, REFUSALS[1].1, true)];
-    assert_eq!(refused(&deliveries[0]), expected, "a test is tried once");
+    let expected = [(GONE, REJECTIONS[0].1, true), (FULL, REJECTIONS[1].1, true)];
+    assert_eq!(
+        rejected_recipients(&deliveries[0]),
+        expected,
+        "a test is tried once"
+    );
 
     fixture.cli.ok(&["route", "add", "all", "--to", "team"]);
     let target = Target::start();
     let url = target.url();
     let add = ["monitor", "add", "site", "--http", &url, "--every", "1s"];
     fixture.cli.ok(&add);
-    wait::until_a_command_says("the site is up", SOON, || {
+    wait::until_a_command_says("the site is up", WAIT_TIMEOUT, || {
         fixture.cli.json(&["monitor", "show", "site"])["status"] == "up"
     });
     target.behave(Behaviour::status(503));
@@ -190,9 +194,11 @@ fn only_deferred_recipients_are_retried_and_in_order() {
             .filter(|prefix| prefix != "TEST")
             .collect::<Vec<_>>()
     };
-    wait::until_true("ops hears that it is down", SOON, || heard(OPS) == ["DOWN"]);
+    wait::until_true("ops hears that it is down", WAIT_TIMEOUT, || {
+        heard(OPS) == ["DOWN"]
+    });
     target.behave(Behaviour::status(200));
-    wait::until_true("ops hears that it is up", SOON, || {
+    wait::until_true("ops hears that it is up", WAIT_TIMEOUT, || {
         heard(OPS) == ["DOWN", "UP"]
     });
     assert!(heard(FULL).is_empty());
@@ -200,13 +206,11 @@ fn only_deferred_recipients_are_retried_and_in_order() {
     let deferred = waiting.iter().filter(|entry| entry["receiver"] == FULL);
     assert!(deferred.count() >= 2, "{waiting:#?}");
 
-    smtp.refuse(&REFUSALS[..1]);
-    wait::until_true(
-        "the full mailbox gets both in order",
-        RETRIED_WITHIN,
-        || heard(FULL) == ["DOWN", "UP"],
-    );
-    wait::until_a_command_says("nothing waits any more", SOON, || {
+    smtp.refuse(&REJECTIONS[..1]);
+    wait::until_true("the full mailbox gets both in order", RETRY_TIMEOUT, || {
+        heard(FULL) == ["DOWN", "UP"]
+    });
+    wait::until_a_command_says("nothing waits any more", WAIT_TIMEOUT, || {
         let remaining = fixture.cli.rows(&["channel", "deliveries", "team"]);
         remaining
             .iter()
@@ -219,7 +223,7 @@ fn only_deferred_recipients_are_retried_and_in_order() {
 #[test]
 fn a_slow_smtp_server_receives_the_email_once() {
     let smtp = MailServer::start_as(&["--slow", "35"]);
-    let fixture = Office::start(&smtp, &smtp.url());
+    let fixture = MailFixture::start(&smtp, &smtp.url());
     let done = fixture.cli.run(&["channel", "test", "mail"]);
     assert!(done.err.contains("no response yet"), "{done:#?}");
     wait::until_a_command_says("the mail is sent", Duration::from_secs(60), || {
@@ -236,20 +240,20 @@ fn a_rejected_ehlo_name_is_reported_with_the_setting_to_fix() {
         .env("VIGILMON_SMTP_URL", &smtp.url())
         .env("VIGILMON_SMTP_FROM", "vigilmon@example.com")
         .env("VIGILMON_SMTP_HELLO", "monitor");
-    let error = Office::with(&options).fails(&smtp);
+    let error = MailFixture::with(&options).assert_test_fails(&smtp);
     assert!(
         error.contains("504 ") && error.contains("--smtp-hello"),
         "{error}"
     );
     let options = options.env("VIGILMON_SMTP_HELLO", "monitor.example.com");
-    let mail = Office::with(&options).sends(&smtp);
+    let mail = MailFixture::with(&options).assert_test_succeeds(&smtp);
     assert_eq!(mail.hello, "monitor.example.com");
 }
 
 #[test]
 fn internationalized_addresses_work_if_the_server_supports_them() {
     let smtp = MailServer::start();
-    let fixture = Office::start(&smtp, &smtp.url());
+    let fixture = MailFixture::start(&smtp, &smtp.url());
     let to = "käthe@bücher.example,ops@bücher.example";
     fixture.cli.ok(&["channel", "add", "books", "--email", to]);
     fixture.cli.ok(&["channel", "test", "books"]);
@@ -265,7 +269,7 @@ fn internationalized_addresses_work_if_the_server_supports_them() {
     );
 
     let smtp = MailServer::start_as(&["--ascii"]);
-    let fixture = Office::start(&smtp, &smtp.url());
+    let fixture = MailFixture::start(&smtp, &smtp.url());
     let add = |to| fixture.cli.run(&["channel", "add", "books", "--email", to]);
     let rejected = add("käthe@example.com");
     assert_ne!(rejected.code, 0, "{rejected:#?}");

@@ -10,15 +10,15 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::{background, wait};
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 /// A status page with two heartbeats that are up.
-struct Scene {
+struct MaintenanceFixture {
     up: Up,
     ping_urls: [String; 2],
 }
 
-impl Scene {
+impl MaintenanceFixture {
     fn start() -> Self {
         let up = Up::start(&Options::coordinator());
         let ping_urls = ["billing", "search"].map(|name| {
@@ -51,7 +51,7 @@ impl Scene {
     }
 
     fn wait_for_status(&self, status: &str) -> Value {
-        wait::until(&format!("the page is {status}"), SOON, || {
+        wait::until(&format!("the page is {status}"), WAIT_TIMEOUT, || {
             Some(self.summary()).filter(|summary| summary["status"] == status)
         })
     }
@@ -72,7 +72,7 @@ fn time(value: &Value) -> Time {
 
 #[test]
 fn a_failure_during_a_window_is_maintenance_until_the_window_ends() {
-    let fixture = Scene::start();
+    let fixture = MaintenanceFixture::start();
     let add =
         "maintenance add secret-name --monitor billing --for 1h --reason secret-reason --announce";
     let add: Vec<_> = add.split(' ').chain(["New <b>database</b>"]).collect();
@@ -128,12 +128,12 @@ fn a_failure_during_a_window_is_maintenance_until_the_window_ends() {
 
 #[test]
 fn a_short_window_is_counted_exactly_and_survives_a_restart() {
-    let mut fixture = Scene::start();
+    let mut fixture = MaintenanceFixture::start();
     // Neither of these is planned downtime.
     fixture.ok("silence add --for 1h");
     fixture.ok("maintenance add quiet --severity info --for 1h");
     fixture.ok("maintenance add short --monitor billing --for 2s");
-    wait::until_a_command_says("the window has ended", SOON, || {
+    wait::until_a_command_says("the window has ended", WAIT_TIMEOUT, || {
         !fixture.ok("maintenance list").contains("short")
     });
     assert_eq!(fixture.summary()["maintenance"], json!([]));
@@ -162,16 +162,16 @@ fn a_short_window_is_counted_exactly_and_survives_a_restart() {
 
 #[test]
 fn the_live_stream_reports_the_end_of_a_window() {
-    let fixture = Scene::start();
+    let fixture = MaintenanceFixture::start();
     let url = fixture.up.url("");
     let mut stream = TcpStream::connect(url.trim_start_matches("http://")).unwrap();
-    stream.set_read_timeout(Some(SOON)).unwrap();
+    stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
     let request = "GET /status/acme/live HTTP/1.0\r\nhost: 127.0.0.1\r\n\r\n";
     stream.write_all(request.as_bytes()).unwrap();
     fixture.ok("maintenance add short --for 2s");
     // The page is requested only after an event. Each keep-alive line counts toward the deadline.
     let mut lines = BufReader::new(stream).lines();
-    wait::until_true("an event follows the end", SOON, || {
+    wait::until_true("an event follows the end", WAIT_TIMEOUT, || {
         lines.next().unwrap().unwrap().starts_with("data:")
             && fixture.get("/feed.atom").contains("Maintenance completed")
     });
@@ -179,7 +179,7 @@ fn the_live_stream_reports_the_end_of_a_window() {
 
 #[test]
 fn applying_a_file_announces_a_window_and_cannot_backdate_it() {
-    let fixture = Scene::start();
+    let fixture = MaintenanceFixture::start();
     let daily = "maintenance:\n  - {name: nightly, at: '03:00', every: daily, for: 1s";
     fixture.apply(&format!(
         "{daily}, monitor: search, announce: Reindexing}}\n"
@@ -220,7 +220,7 @@ fn applying_a_file_announces_a_window_and_cannot_backdate_it() {
 
 #[test]
 fn an_announcement_that_cannot_be_shown_is_rejected_with_the_reason() {
-    let fixture = Scene::start();
+    let fixture = MaintenanceFixture::start();
     let long = "x".repeat(1001);
     for (command, text, reason) in [
         ("silence add", "Soon", "only maintenance windows"),
@@ -249,7 +249,7 @@ fn an_announcement_that_cannot_be_shown_is_rejected_with_the_reason() {
 
 #[test]
 fn the_dashboard_announces_a_window_and_silences_a_heartbeat() {
-    let fixture = Scene::start();
+    let fixture = MaintenanceFixture::start();
     let visitor = Visitor::operator(&fixture.up);
     visitor.get("/new/maintenance").shows("name=\"announce\"");
     assert!(

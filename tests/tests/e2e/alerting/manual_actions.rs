@@ -4,13 +4,13 @@ use vigilmon_tests::background;
 use vigilmon_tests::command_line::{fails, ok};
 use vigilmon_tests::target::{Behaviour, Target};
 
-use crate::heartbeats::{Ward, ping};
-use crate::scene::Scene;
-use crate::visit::Visit;
+use crate::fixture::Fixture;
+use crate::heartbeats::{HeartbeatFixture, ping};
+use crate::visit::DashboardSession;
 
 #[test]
 fn a_manual_check_updates_a_monitor_in_both_directions() {
-    let (fixture, target) = (Scene::start(), Target::start());
+    let (fixture, target) = (Fixture::start(), Target::start());
     ok(
         &fixture.cli,
         &format!(
@@ -29,8 +29,8 @@ fn a_manual_check_updates_a_monitor_in_both_directions() {
 
 #[test]
 fn a_monitor_stays_down_after_a_forced_resolution_until_a_check_passes() {
-    let (mut fixture, target) = (Scene::start(), Target::start());
-    fixture.watch("shop", &target.url(), &[]);
+    let (mut fixture, target) = (Fixture::start(), Target::start());
+    fixture.add_monitor("shop", &target.url(), &[]);
     ok(
         &fixture.cli,
         "status-page add public --title Shop --monitors shop",
@@ -46,8 +46,8 @@ fn a_monitor_stays_down_after_a_forced_resolution_until_a_check_passes() {
     for text in [
         ok(&fixture.cli, "monitor list"),
         fixture.cli.run(&["doctor"]).out,
-        Visit::begin(&fixture.up, "viewer")
-            .look("/monitors/shop")
+        DashboardSession::sign_in(&fixture.up, "viewer")
+            .get("/monitors/shop")
             .body,
     ] {
         assert!(text.contains("cannot alert"), "{text}");
@@ -60,14 +60,14 @@ fn a_monitor_stays_down_after_a_forced_resolution_until_a_check_passes() {
     target.behave(Behaviour::well());
     fixture.wait_for_status("shop", "up");
     assert_eq!(
-        fixture.told("shop"),
+        fixture.webhook_events("shop"),
         ["incident.opened", "incident.resolved"]
     );
 }
 
 #[test]
 fn a_failed_job_stays_down_after_a_forced_resolution_until_its_next_ping() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let url = fixture.add("job", &["--every", "1h"]);
     ping(&format!("{url}/fail"));
     let opened = fixture.wait_for("incident.opened", "job");

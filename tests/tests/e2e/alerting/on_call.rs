@@ -8,8 +8,8 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::heartbeats::{Ward, pass, ping};
-use crate::scene::{HOOK, SOON};
+use crate::fixture::{HOOK, WAIT_TIMEOUT};
+use crate::heartbeats::{HeartbeatFixture, ping, wait_elapsed};
 
 #[test]
 fn the_documented_drill_reaches_every_channel_or_fails() {
@@ -47,16 +47,16 @@ fn the_documented_drill_reaches_every_channel_or_fails() {
 
 #[test]
 fn reminders_have_distinct_keys_survive_a_restart_and_stop_on_acknowledgment() {
-    let mut fixture = Ward::start();
+    let mut fixture = HeartbeatFixture::start();
     fixture
         .cli
         .ok(&["route", "add", "all", "--to", HOOK, "--remind", "1s"]);
     ping(&format!("{}/fail", fixture.add("job", &["--every", "1h"])));
     let first = fixture.wait_for("incident.reminder", "job");
     fixture.up.start_again(&Options::coordinator());
-    let before = fixture.told("job").len();
-    wait::until_true("another one comes", SOON, || {
-        fixture.told("job").len() > before
+    let before = fixture.webhook_events("job").len();
+    wait::until_true("another one comes", WAIT_TIMEOUT, || {
+        fixture.webhook_events("job").len() > before
     });
 
     fixture.cli.ok(&["incident", "ack", first.incident()]);
@@ -67,11 +67,14 @@ fn reminders_have_distinct_keys_survive_a_restart_and_stop_on_acknowledgment() {
             .json(&["channel", "deliveries", HOOK])
             .to_string()
     };
-    wait::until_a_command_says("the next is withdrawn", SOON * 2, || {
+    wait::until_a_command_says("the next is withdrawn", WAIT_TIMEOUT * 2, || {
         deliveries().contains("before this reminder was due")
     });
     assert!(deliveries().contains("STILL DOWN: job heartbeat, for "));
-    assert_eq!(fixture.told("job").last().unwrap(), "incident.updated");
+    assert_eq!(
+        fixture.webhook_events("job").last().unwrap(),
+        "incident.updated"
+    );
     assert!(
         fixture
             .cli
@@ -82,24 +85,24 @@ fn reminders_have_distinct_keys_survive_a_restart_and_stop_on_acknowledgment() {
 
 #[test]
 fn the_dead_mans_switch_detects_a_running_coordinator_that_cannot_store() {
-    let (watcher, mut postgres) = (Ward::start(), Postgres::start());
+    let (watcher, mut postgres) = (HeartbeatFixture::start(), Postgres::start());
     let url = watcher.add("vigilmon", &["--every", "1h"]);
     let pings = || watcher.show("vigilmon")["pings"].as_u64().unwrap();
     let options = Options::coordinator()
         .embedded()
         .args(&["--store", &postgres.url()]);
     let mut up = Up::start(&options.args(&["--alive-url", &url, "--alive-every", "1s"]));
-    wait::until_a_command_says("it pings", SOON, || pings() >= 2);
+    wait::until_a_command_says("it pings", WAIT_TIMEOUT, || pings() >= 2);
 
     postgres.stop();
     let before = pings();
-    pass(Instant::now(), Duration::from_secs(4));
+    wait_elapsed(Instant::now(), Duration::from_secs(4));
     assert!(pings() <= before + 1, "only one that was under way");
     postgres.start_again();
-    wait::until_a_command_says("it pings again", SOON, || pings() > before + 1);
+    wait::until_a_command_says("it pings again", WAIT_TIMEOUT, || pings() > before + 1);
 
     drop(watcher);
-    wait::until_true("a failure is logged", SOON, || {
+    wait::until_true("a failure is logged", WAIT_TIMEOUT, || {
         up.process().log().contains("alive URL request failed")
     });
     assert!(!up.process().log().contains(url.rsplit('/').next().unwrap()));

@@ -7,8 +7,8 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::Options;
 use vigilmon_tests::wait;
 
-use crate::heartbeats::{Ward, ping};
-use crate::scene::{HOOK, SOON, Scene, place};
+use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT, without_scheme};
+use crate::heartbeats::{HeartbeatFixture, ping};
 
 const PAGER: &str = "pager";
 const MANAGER: &str = "manager";
@@ -27,7 +27,9 @@ fn add_channel(cli: &Cli, receiver: &Receiver, name: &str) {
 
 #[track_caller]
 fn wait_for(receiver: &Receiver, channel: &str, event: &str) -> Delivery {
-    receiver.wait_for(channel, event, SOON, |delivery| delivery.kind() == event)
+    receiver.wait_for(channel, event, WAIT_TIMEOUT, |delivery| {
+        delivery.kind() == event
+    })
 }
 
 fn data(delivery: &Delivery) -> &Value {
@@ -36,9 +38,9 @@ fn data(delivery: &Delivery) -> &Value {
 
 #[test]
 fn the_recovery_names_the_new_target_and_check_type() {
-    let (fixture, old, new) = (Scene::with_email(), Target::start(), Target::start());
-    fixture.watch("shop", &old.url(), &[]);
-    fixture.watch("port", &old.url(), &[]);
+    let (fixture, old, new) = (Fixture::with_email(), Target::start(), Target::start());
+    fixture.add_monitor("shop", &old.url(), &[]);
+    fixture.add_monitor("port", &old.url(), &[]);
     old.behave(Behaviour::status(410));
     fixture.wait_for("incident.opened", "shop");
     fixture.wait_for("incident.opened", "port");
@@ -47,9 +49,9 @@ fn the_recovery_names_the_new_target_and_check_type() {
         &fixture.cli,
         &format!("monitor edit shop --http {}", new.url()),
     );
-    fixture.wait_for_mail("UP: ", &format!("{} (shop)", place(&new.url())));
+    fixture.wait_for_mail("UP: ", &format!("{} (shop)", without_scheme(&new.url())));
 
-    let url = place(&new.url());
+    let url = without_scheme(&new.url());
     let address = url.split('/').next().unwrap();
     run(&fixture.cli, &format!("monitor edit port --tcp {address}"));
     let resolved = fixture.wait_for("incident.resolved", "port");
@@ -62,7 +64,7 @@ fn the_recovery_names_the_new_target_and_check_type() {
 
 #[test]
 fn reminders_steps_and_held_notifications_have_the_current_reason_after_a_restart() {
-    let (mut fixture, site) = (Scene::with_email(), Target::start());
+    let (mut fixture, site) = (Fixture::with_email(), Target::start());
     add_channel(&fixture.cli, &fixture.receiver, PAGER);
     add_channel(&fixture.cli, &fixture.receiver, MANAGER);
     run(
@@ -73,11 +75,11 @@ fn reminders_steps_and_held_notifications_have_the_current_reason_after_a_restar
         &fixture.cli,
         "maintenance add quiet --channel pager --for 1h",
     );
-    fixture.watch("shop", &site.url(), &[]);
+    fixture.add_monitor("shop", &site.url(), &[]);
     site.behave(Behaviour::status(502));
     let opened = fixture.wait_for("incident.opened", "shop");
     site.behave(Behaviour::status(429));
-    wait::until_a_command_says("the incident has the new reason", SOON, || {
+    wait::until_a_command_says("the incident has the new reason", WAIT_TIMEOUT, || {
         let shown = fixture.cli.json(&["incident", "show", opened.incident()]);
         shown["latest_reason"]["status_code"] == 429
     });
@@ -101,7 +103,7 @@ fn reminders_steps_and_held_notifications_have_the_current_reason_after_a_restar
 
 #[test]
 fn raising_the_severity_notifies_new_routes_and_leaves_quiet_hours() {
-    let (fixture, site) = (Scene::with_email(), Target::start());
+    let (fixture, site) = (Fixture::with_email(), Target::start());
     let (cli, receiver) = (&fixture.cli, &fixture.receiver);
     add_channel(cli, receiver, PAGER);
     add_channel(cli, receiver, MANAGER);
@@ -111,7 +113,7 @@ fn raising_the_severity_notifies_new_routes_and_leaves_quiet_hours() {
         cli,
         "silence add --severity warning --channel manager --for 1h",
     );
-    fixture.watch("shop", &site.url(), &["--severity", "warning"]);
+    fixture.add_monitor("shop", &site.url(), &["--severity", "warning"]);
     site.behave(Behaviour::status(500));
     let opened = fixture.wait_for("incident.opened", "shop");
 
@@ -132,7 +134,7 @@ fn raising_the_severity_notifies_new_routes_and_leaves_quiet_hours() {
 
 #[test]
 fn a_heartbeat_incident_follows_new_failures_labels_and_channels() {
-    let mut fixture = Ward::start();
+    let mut fixture = HeartbeatFixture::start();
     add_channel(&fixture.cli, &fixture.receiver, PAGER);
     add_channel(&fixture.cli, &fixture.receiver, MANAGER);
     run(&fixture.cli, "route add all --to hook");
@@ -160,7 +162,7 @@ fn a_heartbeat_incident_follows_new_failures_labels_and_channels() {
         wait_for(&fixture.receiver, channel, "incident.resolved");
     }
     assert_eq!(
-        fixture.told("export"),
+        fixture.webhook_events("export"),
         ["incident.opened", "incident.resolved"]
     );
 }

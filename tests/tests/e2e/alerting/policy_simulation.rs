@@ -5,8 +5,8 @@ use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 
-use crate::scene::Scene;
-use crate::visit::{Visit, value};
+use crate::fixture::Fixture;
+use crate::visit::{DashboardSession, value};
 
 /// The fields that a simulated incident shares with a stored one, oldest incident first.
 fn periods(incidents: &[Value]) -> Vec<Value> {
@@ -24,9 +24,9 @@ fn periods(incidents: &[Value]) -> Vec<Value> {
 
 #[test]
 fn an_unchanged_policy_reproduces_the_stored_incident_and_a_stricter_one_drops_it() {
-    let (fixture, target) = (Scene::with_email(), Target::start());
+    let (fixture, target) = (Fixture::with_email(), Target::start());
     // With one region, the order in which results arrive cannot affect the incident's times.
-    fixture.watch("api", &target.url(), &["--regions", "eu-west"]);
+    fixture.add_monitor("api", &target.url(), &["--regions", "eu-west"]);
     fixture.wait_for_status("api", "up");
     target.behave(Behaviour::status(503));
     fixture.wait_for("incident.opened", "api");
@@ -66,13 +66,16 @@ fn an_unchanged_policy_reproduces_the_stored_incident_and_a_stricter_one_drops_i
         .data(200);
     assert_eq!(rest["comparison"], report["comparison"]);
 
-    let (editor, form) = (Visit::begin(&fixture.up, "editor"), "/monitors/api/edit");
+    let (editor, form) = (
+        DashboardSession::sign_in(&fixture.up, "editor"),
+        "/monitors/api/edit",
+    );
     let fields = [
         ("failures", "255"),
         ("description", "Unsaved"),
         ("do", "preview"),
     ];
-    let page = editor.send_form(form, &editor.look(form), &fields);
+    let page = editor.submit_form(form, &editor.get(form), &fields);
     assert_eq!(page.status, 200, "{}", page.body);
     for expected in [report["comparison"].as_str().unwrap(), "Unsaved"] {
         assert!(page.body.contains(expected), "{}", page.body);

@@ -6,17 +6,20 @@ use std::time::{Duration, Instant};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::REGIONS;
 
-use crate::scene::{ALERT_WITHIN, EVERY, HOOK, MAIL, SOON, Scene, first_answer, place};
+use crate::fixture::{
+    ALERT_WITHIN, CHECK_INTERVAL, Fixture, HOOK, MAIL, WAIT_TIMEOUT, first_response_at,
+    without_scheme,
+};
 
 /// Time limit from an outage to its alert, at a one-minute interval.
-const WITHIN_TWO_MINUTES: Duration = Duration::from_secs(120);
+const DETECTION_TIMEOUT: Duration = Duration::from_secs(120);
 
 #[test]
 fn a_non_2xx_response_or_a_timeout_is_a_failure() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let (broken, silent) = (Target::start(), Target::start());
-    fixture.watch("broken", &broken.url(), &[]);
-    fixture.watch("silent", &silent.url(), &[]);
+    fixture.add_monitor("broken", &broken.url(), &[]);
+    fixture.add_monitor("silent", &silent.url(), &[]);
     broken.behave(Behaviour::status(500));
     silent.behave(Behaviour::silent());
     for (monitor, code, text) in [
@@ -32,7 +35,7 @@ fn a_non_2xx_response_or_a_timeout_is_a_failure() {
 
 #[test]
 fn the_expected_status_can_be_a_code_a_list_or_a_range() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
     let url = target.url();
     for (status, expected, code) in [
@@ -55,34 +58,38 @@ fn the_expected_status_can_be_a_code_a_list_or_a_range() {
 
 #[test]
 fn a_lasting_regional_failure_is_notified_if_a_route_matches() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
     fixture.cli.ok(&["route", "add", "whole", "--to", HOOK]);
     let part = ["route", "add", "parts", "--scope", "regional", "--to", MAIL];
     fixture.cli.ok(&part);
-    fixture.watch("site", &target.url(), &["--regional-after", "2s"]);
+    fixture.add_monitor("site", &target.url(), &["--regional-after", "2s"]);
 
     target.behave_in("us-east", Behaviour::status(503));
-    let mail = fixture.wait_for_mail("REGIONAL: ", &place(&target.url()));
+    let mail = fixture.wait_for_mail("REGIONAL: ", &without_scheme(&target.url()));
     let text = mail.text.unwrap();
     assert!(text.contains("US-East — 1 of 3"), "{text}");
     assert_eq!(fixture.monitor("site")["status"], "up");
     target.behave(Behaviour::well());
-    fixture.wait_for_mail("UP: ", &place(&target.url()));
-    assert_eq!(fixture.told("site"), [""; 0], "the quorum never agreed");
+    fixture.wait_for_mail("UP: ", &without_scheme(&target.url()));
+    assert_eq!(
+        fixture.webhook_events("site"),
+        [""; 0],
+        "the quorum never agreed"
+    );
 }
 
 #[test]
-fn consecutive_failures_are_checked_a_second_apart_regardless_of_the_interval() {
-    let fixture = Scene::with_email();
+fn consecutive_failures_are_confirmed_without_waiting_for_the_interval() {
+    let fixture = Fixture::with_email();
     let target = Target::start();
     slow_monitor(&fixture, &target, &["--every", "30s", "--failures", "3"]);
 
     target.behave(Behaviour::status(503));
     let opened = fixture
         .receiver
-        .wait_for(HOOK, "the alert", SOON * 2, |_| true);
-    let first = first_answer(&target, 503).unwrap();
+        .wait_for(HOOK, "the alert", WAIT_TIMEOUT * 2, |_| true);
+    let first = first_response_at(&target, 503).unwrap();
     let took = opened.at.duration_since(first);
     assert!(
         took <= ALERT_WITHIN,
@@ -99,7 +106,7 @@ fn consecutive_failures_are_checked_a_second_apart_regardless_of_the_interval() 
 
 #[test]
 fn a_one_minute_monitor_alerts_within_two_minutes_and_seconds_after_the_first_failure() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
     slow_monitor(&fixture, &target, &["--every", "60s"]);
 
@@ -107,10 +114,10 @@ fn a_one_minute_monitor_alerts_within_two_minutes_and_seconds_after_the_first_fa
     target.behave(Behaviour::status(503));
     let opened = fixture
         .receiver
-        .wait_for(HOOK, "the alert", WITHIN_TWO_MINUTES, |_| true);
+        .wait_for(HOOK, "the alert", DETECTION_TIMEOUT, |_| true);
     let latency = opened
         .at
-        .duration_since(first_answer(&target, 503).unwrap());
+        .duration_since(first_response_at(&target, 503).unwrap());
     assert!(
         latency <= ALERT_WITHIN,
         "{latency:?} after the first failing answer"
@@ -122,35 +129,38 @@ fn a_one_minute_monitor_alerts_within_two_minutes_and_seconds_after_the_first_fa
 }
 
 /// Adds a monitor with a long interval, and waits for a successful check in every region.
-fn slow_monitor(fixture: &Scene, target: &Target, flags: &[&str]) {
+fn slow_monitor(fixture: &Fixture, target: &Target, flags: &[&str]) {
     let url = target.url();
     let add = ["monitor", "add", "slow", "--http", &url, "--timeout", "2s"];
     fixture.cli.ok(&[&add, flags].concat());
     fixture.wait_for_status("slow", "up");
-    vigilmon_tests::wait::until_true("every region has checked", SOON, || {
+    vigilmon_tests::wait::until_true("every region has checked", WAIT_TIMEOUT, || {
         REGIONS.iter().all(|region| target.hits_from(region) > 0)
     });
 }
 
 #[test]
 fn sixty_failed_checks_send_one_notification_per_channel() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
     fixture.wait_for("incident.opened", "site");
 
-    target.wait_for_hits(&REGIONS, 20, EVERY * 60);
-    assert_eq!(fixture.told("site"), ["incident.opened"]);
-    assert_eq!(fixture.mailed(&place(&target.url())).len(), 1);
+    target.wait_for_hits(&REGIONS, 20, CHECK_INTERVAL * 60);
+    assert_eq!(fixture.webhook_events("site"), ["incident.opened"]);
+    assert_eq!(
+        fixture.email_subjects(&without_scheme(&target.url())).len(),
+        1
+    );
 }
 
 #[test]
 fn a_slow_target_is_degraded_and_opens_no_incident() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
     let limits = ["--degraded-latency", "200ms,800ms"];
-    fixture.watch("site", &target.url(), &limits);
+    fixture.add_monitor("site", &target.url(), &limits);
     target.behave(Behaviour {
         after: Duration::from_millis(400),
         ..Behaviour::well()
@@ -163,25 +173,28 @@ fn a_slow_target_is_degraded_and_opens_no_incident() {
     assert_eq!(slow.unwrap()["reason"]["code"], "latency");
     target.behave(Behaviour::well());
     fixture.wait_for_status("site", "up");
-    assert_eq!(fixture.told("site"), ["monitor.degraded"]);
+    assert_eq!(fixture.webhook_events("site"), ["monitor.degraded"]);
     assert_eq!(fixture.cli.rows(&["incident", "list"]).len(), 0);
 }
 
 #[test]
 fn a_route_selects_failure_or_recovery_notifications() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
     for (route, event, to) in [("downs", "opened", HOOK), ("ups", "resolved", MAIL)] {
         fixture
             .cli
             .ok(&["route", "add", route, "--event", event, "--to", to]);
     }
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
     fixture.wait_for("incident.opened", "site");
     target.behave(Behaviour::well());
-    fixture.wait_for_mail("UP: ", &place(&target.url()));
-    fixture.let_slots_pass(2);
-    assert_eq!(fixture.told("site"), ["incident.opened"]);
-    assert_eq!(fixture.mailed(&place(&target.url())).len(), 1);
+    fixture.wait_for_mail("UP: ", &without_scheme(&target.url()));
+    fixture.wait_for_checks(2);
+    assert_eq!(fixture.webhook_events("site"), ["incident.opened"]);
+    assert_eq!(
+        fixture.email_subjects(&without_scheme(&target.url())).len(),
+        1
+    );
 }

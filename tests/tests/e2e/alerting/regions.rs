@@ -6,17 +6,20 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::REGIONS;
 use vigilmon_tests::wait;
 
-use crate::scene::{ALERT_WITHIN, EVERY, SOON, Scene, close, duration, first_answer, place};
+use crate::fixture::{
+    ALERT_WITHIN, CHECK_INTERVAL, Fixture, WAIT_TIMEOUT, assert_close, duration, first_response_at,
+    without_scheme,
+};
 
 #[test]
 fn an_outage_alerts_once_it_reaches_the_quorum_and_again_when_it_ends() {
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
 
     target.behave_in("us-east", Behaviour::status(503));
-    target.wait_for_hits(&REGIONS, 4, SOON);
-    assert!(fixture.told("site").is_empty());
+    target.wait_for_hits(&REGIONS, 4, WAIT_TIMEOUT);
+    assert!(fixture.webhook_events("site").is_empty());
 
     target.behave_in("eu-west", Behaviour::status(503));
     let opened = fixture.wait_for("incident.opened", "site");
@@ -26,21 +29,21 @@ fn an_outage_alerts_once_it_reaches_the_quorum_and_again_when_it_ends() {
     let resolved = fixture.wait_for("incident.resolved", "site");
     assert_eq!(resolved.incident(), opened.incident());
     assert_eq!(
-        fixture.told("site"),
+        fixture.webhook_events("site"),
         ["incident.opened", "incident.resolved"]
     );
 }
 
 #[test]
 fn one_region_of_three_failing_alerts_nobody_and_is_visible() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
 
     target.behave_in("us-east", Behaviour::status(503));
-    target.wait_for_hits(&REGIONS, 8, EVERY * 30);
+    target.wait_for_hits(&REGIONS, 8, CHECK_INTERVAL * 30);
 
-    assert_eq!(fixture.messages(), 0);
+    assert_eq!(fixture.notification_count(), 0);
     let site = fixture.monitor("site");
     assert_eq!(site["status"], "up");
     let regions = site["regions"].as_array().unwrap();
@@ -59,17 +62,17 @@ fn one_region_of_three_failing_alerts_nobody_and_is_visible() {
 
 #[test]
 fn two_regions_of_three_failing_open_one_incident_that_names_them() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
 
     target.behave_in("us-east", Behaviour::status(503));
     target.behave_in("eu-west", Behaviour::status(503));
     let opened = fixture.wait_for("incident.opened", "site");
-    let broken = first_answer(&target, 503).unwrap();
+    let broken = first_response_at(&target, 503).unwrap();
     assert!(opened.at.duration_since(broken) <= ALERT_WITHIN);
     assert_eq!(opened.regions("failing"), ["eu-west", "us-east"]);
-    let mail = fixture.wait_for_mail("DOWN: ", &place(&target.url()));
+    let mail = fixture.wait_for_mail("DOWN: ", &without_scheme(&target.url()));
     let text = mail.text.unwrap();
     assert!(
         text.contains("US-East") && text.contains("EU-West") && text.contains("2 of 3"),
@@ -77,44 +80,47 @@ fn two_regions_of_three_failing_open_one_incident_that_names_them() {
     );
     assert!(!text.contains("AP-Southeast"), "it sees no failure: {text}");
 
-    target.wait_for_hits(&REGIONS, 5, EVERY * 30);
+    target.wait_for_hits(&REGIONS, 5, CHECK_INTERVAL * 30);
     let shown = fixture.monitor("site");
     assert_eq!(shown["status"], "down");
 
     target.behave(Behaviour::well());
     let restored = std::time::Instant::now();
     let resolved = fixture.wait_for("incident.resolved", "site");
-    close(
+    assert_close(
         duration(&resolved),
         restored.duration_since(broken),
-        EVERY * 2,
+        CHECK_INTERVAL * 2,
     );
-    fixture.wait_for_mail("UP: ", &place(&target.url()));
+    fixture.wait_for_mail("UP: ", &without_scheme(&target.url()));
 
-    fixture.let_slots_pass(3);
+    fixture.wait_for_checks(3);
     assert_eq!(
-        fixture.told("site"),
+        fixture.webhook_events("site"),
         ["incident.opened", "incident.resolved"]
     );
-    assert_eq!(fixture.mailed(&place(&target.url())).len(), 2);
+    assert_eq!(
+        fixture.email_subjects(&without_scheme(&target.url())).len(),
+        2
+    );
     assert_eq!(opened.incident(), resolved.incident());
 }
 
 #[test]
-fn quorum_any_alerts_for_one_region_but_not_for_one_lost_packet() {
-    let fixture = Scene::with_email();
+fn quorum_any_alerts_for_one_region_but_not_for_a_single_failed_check() {
+    let fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &["--quorum", "any"]);
+    fixture.add_monitor("site", &target.url(), &["--quorum", "any"]);
 
     // Only one response fails. The confirmation check a second later succeeds.
     target.behave_once_in("us-east", Behaviour::status(503));
-    wait::until_true("us-east saw one failure", EVERY * 10, || {
-        first_answer(&target, 503).is_some()
+    wait::until_true("us-east saw one failure", CHECK_INTERVAL * 10, || {
+        first_response_at(&target, 503).is_some()
     });
-    target.wait_for_hits(&REGIONS, 4, EVERY * 20);
+    target.wait_for_hits(&REGIONS, 4, CHECK_INTERVAL * 20);
     let failures = target.hits().iter().filter(|hit| hit.status == 503).count();
     assert_eq!(failures, 1);
-    assert_eq!(fixture.messages(), 0);
+    assert_eq!(fixture.notification_count(), 0);
 
     target.behave_in("us-east", Behaviour::status(503));
     let opened = fixture.wait_for("incident.opened", "site");
@@ -123,7 +129,7 @@ fn quorum_any_alerts_for_one_region_but_not_for_one_lost_packet() {
 
 #[test]
 fn an_alert_does_not_wait_for_the_interval() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
     let url = target.url();
     fixture.cli.ok(&[
@@ -141,13 +147,13 @@ fn an_alert_does_not_wait_for_the_interval() {
 
     target.behave(Behaviour::status(503));
     let timeout = Duration::from_secs(40);
-    let opened =
-        fixture
-            .receiver
-            .wait_for(crate::scene::HOOK, "incident.opened", timeout, |delivery| {
-                delivery.kind() == "incident.opened"
-            });
-    let broken = first_answer(&target, 503).unwrap();
+    let opened = fixture.receiver.wait_for(
+        crate::fixture::HOOK,
+        "incident.opened",
+        timeout,
+        |delivery| delivery.kind() == "incident.opened",
+    );
+    let broken = first_response_at(&target, 503).unwrap();
     let took = opened.at.duration_since(broken);
     assert!(
         took <= ALERT_WITHIN,
@@ -157,14 +163,14 @@ fn an_alert_does_not_wait_for_the_interval() {
 
 #[test]
 fn a_new_monitor_is_checked_immediately_in_every_region() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
     let url = target.url();
     fixture
         .cli
         .ok(&["monitor", "add", "rare", "--http", &url, "--every", "1d"]);
     let added = std::time::Instant::now();
-    wait::until_true("every region has checked", SOON, || {
+    wait::until_true("every region has checked", WAIT_TIMEOUT, || {
         REGIONS.iter().all(|region| target.hits_from(region) > 0)
     });
     fixture.wait_for_status("rare", "up");

@@ -8,7 +8,7 @@ use vigilmon_tests::application::{Application, Databases};
 use vigilmon_tests::up::REGIONS;
 use vigilmon_tests::wait;
 
-use crate::scene::{EVERY, SOON, Scene};
+use crate::fixture::{CHECK_INTERVAL, Fixture, WAIT_TIMEOUT};
 
 const MONITOR: &str = "flask";
 /// The number of results required from each region after a disruption.
@@ -19,16 +19,16 @@ fn a_rolling_restart_of_the_target_causes_no_alert() {
     let databases = Databases::start();
     let flask = Application::flask(&databases);
     // No request may fail here, so the timeout allows for forking a worker.
-    let fixture = watched(&flask, "2s");
+    let fixture = start_monitoring(&flask, "2s");
     for _ in 0..3 {
         let before = flask.workers();
         assert_eq!(before.len(), 2);
         flask.signal(Signal::HUP);
-        wait::until_true("gunicorn has other workers", SOON, || {
+        wait::until_true("gunicorn has other workers", WAIT_TIMEOUT, || {
             let now = flask.workers();
             now.len() == 2 && !now.iter().any(|id| before.contains(id))
         });
-        nothing_was_heard(&fixture, true);
+        assert_no_alert(&fixture, true);
     }
 }
 
@@ -36,21 +36,21 @@ fn a_rolling_restart_of_the_target_causes_no_alert() {
 fn a_killed_worker_of_the_target_causes_no_alert() {
     let databases = Databases::start();
     let flask = Application::flask(&databases);
-    let fixture = watched(&flask, "1s");
+    let fixture = start_monitoring(&flask, "1s");
     let before = flask.workers();
     let victim = i32::try_from(before[0]).ok().and_then(Pid::from_raw);
     kill_process(victim.unwrap(), Signal::KILL).unwrap();
-    wait::until_true("gunicorn has another worker", SOON, || {
+    wait::until_true("gunicorn has another worker", WAIT_TIMEOUT, || {
         let now = flask.workers();
         now.len() == 2 && !now.contains(&before[0])
     });
     // A request that dies with its worker affects one region, and the confirmation checks succeed.
-    nothing_was_heard(&fixture, false);
+    assert_no_alert(&fixture, false);
 }
 
 /// Monitors the application with `every` as both interval and timeout.
-fn watched(flask: &Application, every: &str) -> Scene {
-    let fixture = Scene::with_email();
+fn start_monitoring(flask: &Application, every: &str) -> Fixture {
+    let fixture = Fixture::with_email();
     let add = ["monitor", "add", MONITOR, "--http", &flask.url("/health")];
     let assertion = ["--json", r#"$.status == "ok""#];
     let times = ["--every", every, "--timeout", every];
@@ -62,26 +62,30 @@ fn watched(flask: &Application, every: &str) -> Scene {
 /// Waits for new results from every region, and asserts that no notification was sent. With
 /// `none_failed`, also asserts that no check ever failed. Inconclusive results are not failures.
 #[track_caller]
-fn nothing_was_heard(fixture: &Scene, none_failed: bool) {
+fn assert_no_alert(fixture: &Fixture, none_failed: bool) {
     let now = SystemTime::now();
     let results = || {
         fixture
             .cli
             .rows(&["monitor", "results", MONITOR, "--since", "10m"])
     };
-    wait::until_a_command_says("every region checks on", SOON + EVERY * 4, || {
-        let results = results();
-        REGIONS.iter().all(|region| {
-            let later = results
-                .iter()
-                .filter(|result| result["region"] == *region && started(result) > now);
-            later.count() >= RESULTS
-        })
-    });
+    wait::until_a_command_says(
+        "every region checks on",
+        WAIT_TIMEOUT + CHECK_INTERVAL * 4,
+        || {
+            let results = results();
+            REGIONS.iter().all(|region| {
+                let later = results
+                    .iter()
+                    .filter(|result| result["region"] == *region && started(result) > now);
+                later.count() >= RESULTS
+            })
+        },
+    );
     let failed = |result: &Value| !["up", "inconclusive"].contains(&outcome(result));
     let failed: Vec<Value> = results().into_iter().filter(failed).collect();
     assert!(failed.is_empty() || !none_failed, "{failed:#?}");
-    assert_eq!(fixture.messages(), 0);
+    assert_eq!(fixture.notification_count(), 0);
     assert_eq!(fixture.cli.rows(&["incident", "list"]).len(), 0);
     assert_eq!(fixture.monitor(MONITOR)["status"], "up");
 }

@@ -7,29 +7,29 @@ use vigilmon_tests::receiver;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::wait;
 
+use crate::fixture::{Fixture, HOOK, MAIL, WAIT_TIMEOUT, wall_time, without_scheme};
 use crate::heartbeats::time;
-use crate::scene::{HOOK, MAIL, SOON, Scene, place, wall};
 
 /// The name of the escalation channel and of its inbox.
-const LATER: &str = "later";
+const ESCALATION: &str = "later";
 
 /// Starts with a route that escalates every incident after the given delay.
-fn escalating(after: &str) -> Scene {
-    let fixture = Scene::start();
-    add_later(&fixture);
-    let step = format!("{after}={LATER}");
+fn escalating(after: &str) -> Fixture {
+    let fixture = Fixture::start();
+    add_escalation_channel(&fixture);
+    let step = format!("{after}={ESCALATION}");
     fixture
         .cli
         .ok(&["route", "add", "all", "--to", HOOK, "--then", &step]);
     fixture
 }
 
-fn add_later(fixture: &Scene) {
-    let (url, secret) = (fixture.receiver.url(LATER), receiver::SECRET);
+fn add_escalation_channel(fixture: &Fixture) {
+    let (url, secret) = (fixture.receiver.url(ESCALATION), receiver::SECRET);
     let add = [
         "channel",
         "add",
-        LATER,
+        ESCALATION,
         "--webhook",
         &url,
         "--secret",
@@ -39,23 +39,25 @@ fn add_later(fixture: &Scene) {
 }
 
 /// The event types that the escalation channel received for a monitor.
-fn told_later(fixture: &Scene, monitor: &str) -> Vec<String> {
-    let messages = fixture.receiver.messages(LATER).into_iter();
+fn escalated_events(fixture: &Fixture, monitor: &str) -> Vec<String> {
+    let messages = fixture.receiver.messages(ESCALATION).into_iter();
     let about = messages.filter(|delivery| delivery.monitor() == monitor);
     about.map(|delivery| delivery.kind().to_owned()).collect()
 }
 
 #[track_caller]
-fn wait_for_later(fixture: &Scene, kind: &str, monitor: &str) -> receiver::Delivery {
+fn wait_for_escalation(fixture: &Fixture, kind: &str, monitor: &str) -> receiver::Delivery {
     let what = format!("{kind} of {monitor}");
-    fixture.receiver.wait_for(LATER, &what, SOON, |delivery| {
-        delivery.kind() == kind && delivery.monitor() == monitor
-    })
+    fixture
+        .receiver
+        .wait_for(ESCALATION, &what, WAIT_TIMEOUT, |delivery| {
+            delivery.kind() == kind && delivery.monitor() == monitor
+        })
 }
 
 #[test]
 fn one_route_sends_only_critical_incidents_to_webhook_and_email() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let to = [HOOK, MAIL].join(",");
     let add = [
         "route",
@@ -68,58 +70,61 @@ fn one_route_sends_only_critical_incidents_to_webhook_and_email() {
     ];
     fixture.cli.ok(&add);
     let (shop, blog) = (Target::start(), Target::start());
-    fixture.watch("shop", &shop.url(), &["--severity", "critical"]);
-    fixture.watch("blog", &blog.url(), &["--severity", "warning"]);
+    fixture.add_monitor("shop", &shop.url(), &["--severity", "critical"]);
+    fixture.add_monitor("blog", &blog.url(), &["--severity", "warning"]);
 
     blog.behave(Behaviour::status(503));
-    wait::until_a_command_says("the blog's incident is open", SOON, || {
+    wait::until_a_command_says("the blog's incident is open", WAIT_TIMEOUT, || {
         fixture.cli.rows(&["incident", "list", "--open"]).len() == 1
     });
     shop.behave(Behaviour::status(503));
     fixture.wait_for("incident.opened", "shop");
-    fixture.wait_for_mail("DOWN: ", &place(&shop.url()));
+    fixture.wait_for_mail("DOWN: ", &without_scheme(&shop.url()));
     shop.behave(Behaviour::well());
     fixture.wait_for("incident.resolved", "shop");
-    fixture.wait_for_mail("UP: ", &place(&shop.url()));
+    fixture.wait_for_mail("UP: ", &without_scheme(&shop.url()));
 
-    assert_eq!(fixture.told("blog"), Vec::<String>::new());
-    assert_eq!(fixture.mailed(&place(&blog.url())), Vec::<String>::new());
+    assert_eq!(fixture.webhook_events("blog"), Vec::<String>::new());
+    assert_eq!(
+        fixture.email_subjects(&without_scheme(&blog.url())),
+        Vec::<String>::new()
+    );
 }
 
 #[test]
 fn a_monitors_channels_are_notified_in_addition_to_routes() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     fixture.cli.ok(&["route", "add", "all", "--to", HOOK]);
     let target = Target::start();
-    fixture.watch("site", &target.url(), &["--notify", MAIL]);
+    fixture.add_monitor("site", &target.url(), &["--notify", MAIL]);
     target.behave(Behaviour::status(503));
     fixture.wait_for("incident.opened", "site");
-    fixture.wait_for_mail("DOWN: ", &place(&target.url()));
+    fixture.wait_for_mail("DOWN: ", &without_scheme(&target.url()));
 }
 
 #[test]
 fn an_escalation_channel_receives_an_unacknowledged_incident_and_its_resolution() {
     let fixture = escalating("2s");
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
     let first = fixture.wait_for("incident.opened", "site");
-    let second = wait_for_later(&fixture, "incident.opened", "site");
+    let second = wait_for_escalation(&fixture, "incident.opened", "site");
 
     assert_eq!(second.incident(), first.incident());
     assert!(first.body["data"]["step"].is_null());
     let step = json!({ "route": "all", "number": 1, "after_seconds": 2 });
     assert_eq!(second.body["data"]["step"], step);
     let decided = time(&first.body["data"]["incident"], "decided_at");
-    let waited = wall(second.at) - Duration::from_millis(decided.as_millis().unsigned_abs());
+    let waited = wall_time(second.at) - Duration::from_millis(decided.as_millis().unsigned_abs());
     assert!(waited >= Duration::from_secs(2), "{waited:?}");
 
     target.behave(Behaviour::well());
     fixture.wait_for("incident.resolved", "site");
-    wait_for_later(&fixture, "incident.resolved", "site");
+    wait_for_escalation(&fixture, "incident.resolved", "site");
     let both = ["incident.opened", "incident.resolved"];
-    assert_eq!(told_later(&fixture, "site"), both);
-    assert_eq!(fixture.told("site"), both);
+    assert_eq!(escalated_events(&fixture, "site"), both);
+    assert_eq!(fixture.webhook_events("site"), both);
 }
 
 /// The escalation of a later incident proves that the acknowledged incident's step was due.
@@ -128,52 +133,52 @@ fn an_acknowledgment_stops_escalation_but_not_the_recovery_notification() {
     let after = Duration::from_secs(15);
     let fixture = escalating("15s");
     let (acknowledged, unacknowledged) = (Target::start(), Target::start());
-    fixture.watch("taken", &acknowledged.url(), &[]);
-    fixture.watch("left", &unacknowledged.url(), &[]);
+    fixture.add_monitor("taken", &acknowledged.url(), &[]);
+    fixture.add_monitor("left", &unacknowledged.url(), &[]);
     acknowledged.behave(Behaviour::status(503));
     let opened = fixture.wait_for("incident.opened", "taken");
     fixture.cli.ok(&["incident", "ack", opened.incident()]);
     unacknowledged.behave(Behaviour::status(503));
-    let timeout = after + SOON;
+    let timeout = after + WAIT_TIMEOUT;
     fixture
         .receiver
-        .wait_for(LATER, "the step", timeout, |notified| {
+        .wait_for(ESCALATION, "the step", timeout, |notified| {
             notified.kind() == "incident.opened" && notified.monitor() == "left"
         });
 
     acknowledged.behave(Behaviour::well());
     fixture.wait_for("incident.resolved", "taken");
     unacknowledged.behave(Behaviour::well());
-    wait_for_later(&fixture, "incident.resolved", "left");
-    assert_eq!(told_later(&fixture, "taken"), Vec::<String>::new());
+    wait_for_escalation(&fixture, "incident.resolved", "left");
+    assert_eq!(escalated_events(&fixture, "taken"), Vec::<String>::new());
     let notified = ["incident.opened", "incident.updated", "incident.resolved"];
-    assert_eq!(fixture.told("taken"), notified);
+    assert_eq!(fixture.webhook_events("taken"), notified);
 }
 
 #[test]
 fn an_escalation_step_survives_a_restart() {
     let mut fixture = escalating("6s");
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
     fixture.wait_for("incident.opened", "site");
-    assert_eq!(told_later(&fixture, "site"), Vec::<String>::new());
+    assert_eq!(escalated_events(&fixture, "site"), Vec::<String>::new());
 
     fixture.restart();
-    wait_for_later(&fixture, "incident.opened", "site");
+    wait_for_escalation(&fixture, "incident.opened", "site");
     target.behave(Behaviour::well());
     fixture.wait_for("incident.resolved", "site");
-    wait_for_later(&fixture, "incident.resolved", "site");
+    wait_for_escalation(&fixture, "incident.resolved", "site");
     let both = ["incident.opened", "incident.resolved"];
-    assert_eq!(told_later(&fixture, "site"), both);
-    assert_eq!(fixture.told("site"), both);
+    assert_eq!(escalated_events(&fixture, "site"), both);
+    assert_eq!(fixture.webhook_events("site"), both);
 }
 
 #[test]
 fn an_explanation_lists_notified_channels_and_why_other_routes_do_not_match() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch(
+    fixture.add_monitor(
         "site",
         &target.url(),
         &["--severity", "critical", "--label", "team=core"],
@@ -184,8 +189,8 @@ fn an_explanation_lists_notified_channels_and_why_other_routes_do_not_match() {
         "{text}"
     );
 
-    add_later(&fixture);
-    let step = format!("5m={LATER}");
+    add_escalation_channel(&fixture);
+    let step = format!("5m={ESCALATION}");
     let routes: [&[&str]; 3] = [
         &[
             "critical",
@@ -231,7 +236,7 @@ regional incidents of site (warning)
     assert_eq!(fixture.cli.ok(&["route", "explain", "site"]), expected);
     let explained = fixture.cli.json(&["route", "explain", "site"]);
     let later = json!({
-        "channel": LATER,
+        "channel": ESCALATION,
         "after_seconds": 300,
         "by": [{ "route": "critical", "step": 1 }],
         "event": [],
@@ -243,9 +248,9 @@ regional incidents of site (warning)
 
 #[test]
 fn a_change_lists_the_monitors_that_it_leaves_unrouted() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("shop", &target.url(), &["--severity", "warning"]);
+    fixture.add_monitor("shop", &target.url(), &["--severity", "warning"]);
     let warned = |words: &[&str], names: &str| {
         let done = fixture.cli.run(words);
         assert_eq!(done.code, 0, "{done:#?}");
@@ -308,9 +313,9 @@ fn a_change_lists_the_monitors_that_it_leaves_unrouted() {
 
 #[test]
 fn a_route_that_matches_nothing_is_saved_with_a_warning() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("shop", &target.url(), &["--label", "team=web"]);
+    fixture.add_monitor("shop", &target.url(), &["--label", "team=web"]);
     let told = |name: &str, label: &str| {
         let add = ["route", "add", name, "--label", label, "--to", HOOK];
         let done = fixture.cli.run(&add);
@@ -337,7 +342,7 @@ fn an_edited_route_keeps_unspecified_fields() {
     fixture.cli.ok(&edit);
     let shown = fixture.cli.json(&["route", "show", "loud"]);
     assert_eq!(shown["severity"], json!(["critical", "warning"]));
-    let then = json!([{ "after_seconds": 300, "to": [LATER] }]);
+    let then = json!([{ "after_seconds": 300, "to": [ESCALATION] }]);
     assert_eq!((&shown["to"], &shown["then"]), (&json!([HOOK]), &then));
     let text = fixture.cli.ok(&["route", "show", "loud"]);
     assert!(text.contains("Escalation    after 5m → later"), "{text}");
@@ -354,11 +359,11 @@ fn an_edited_route_keeps_unspecified_fields() {
 
 #[test]
 fn steps_are_configured_as_code_and_exported() {
-    let fixture = Scene::with_email();
-    add_later(&fixture);
+    let fixture = Fixture::with_email();
+    add_escalation_channel(&fixture);
     let text = format!(
         "routes:
-  - {{name: all, to: {HOOK}, then: [{{after: 5m, to: {LATER}}}, {{after: 1h, to: {MAIL}}}]}}
+  - {{name: all, to: {HOOK}, then: [{{after: 5m, to: {ESCALATION}}}, {{after: 1h, to: {MAIL}}}]}}
 "
     );
     std::fs::write(fixture.up.folder().join("routes.yaml"), text).unwrap();
@@ -367,7 +372,7 @@ fn steps_are_configured_as_code_and_exported() {
     assert_eq!(fixture.cli.ok(&apply), "no changes\n");
     let shown = fixture.cli.json(&["route", "show", "all"]);
     let then = json!([
-        { "after_seconds": 300, "to": [LATER] },
+        { "after_seconds": 300, "to": [ESCALATION] },
         { "after_seconds": 3600, "to": [MAIL] },
     ]);
     assert_eq!(shown["then"], then);

@@ -9,8 +9,8 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::operations::secrets::clean_folder;
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
+use crate::operations::secrets::assert_no_secret_in_directory;
 
 const MARKUP: &str = "<users/all> @room {{ states }}";
 
@@ -86,7 +86,7 @@ fn each_service_receives_an_incident_and_its_resolution_as_plain_text() {
         (&home, "/message"),
     ];
     for (mock, pointer) in texts {
-        let alert = mock.wait_for(1, SOON).remove(0);
+        let alert = mock.wait_for(1, WAIT_TIMEOUT).remove(0);
         assert!(alert.raw.contains("DOWN: "), "{}", alert.raw);
         let text = alert.text(pointer);
         for part in ["503", "users/all", "/incidents/", "/ack/"] {
@@ -97,7 +97,7 @@ fn each_service_receives_an_incident_and_its_resolution_as_plain_text() {
     site.behave(Behaviour::well());
 
     let both = |mock: &Mock, pointer| {
-        let requests = mock.wait_for(2, SOON);
+        let requests = mock.wait_for(2, WAIT_TIMEOUT);
         [0, 1].map(|n| requests[n].body.pointer(pointer).unwrap().clone())
     };
     assert_eq!(both(&relay, "/type"), ["failure", "success"]);
@@ -114,7 +114,7 @@ fn each_service_receives_an_incident_and_its_resolution_as_plain_text() {
     ok(&cli, "channel list -o json");
     assert!(!up.process().log().contains(CANARY));
     up.stop();
-    clean_folder(&up.data(), CANARY);
+    assert_no_secret_in_directory(&up.data(), CANARY);
 }
 
 #[test]
@@ -158,14 +158,18 @@ fn home_assistant_is_disabled_after_one_failed_login_until_its_token_is_replaced
     ok(&cli, &format!("channel add home {flags}"));
     let site = open_incident(&cli);
     let is_disabled = || ok(&cli, "channel show home").contains("disabled");
-    wait::until_a_command_says("the channel is disabled", SOON, is_disabled);
+    wait::until_a_command_says("the channel is disabled", WAIT_TIMEOUT, is_disabled);
     assert_eq!(home.requests().len(), 1);
 
     let token = home_assistant::TOKEN;
     ok(&cli, &format!("channel edit home --access-token {token}"));
     assert!(!is_disabled());
     site.behave(Behaviour::well());
-    assert!(home.wait_for(1, SOON)[0].path().ends_with("/notify/notify"));
+    assert!(
+        home.wait_for(1, WAIT_TIMEOUT)[0]
+            .path()
+            .ends_with("/notify/notify")
+    );
 }
 
 #[test]
@@ -179,7 +183,7 @@ fn signal_sends_plain_text_and_reports_a_captcha_challenge() {
         &format!("channel add phone {}", flags("+1-555-000-2222")),
     );
     ok(&cli, "channel test phone");
-    let sent = server.wait_for(1, SOON).remove(0);
+    let sent = server.wait_for(1, WAIT_TIMEOUT).remove(0);
     assert!(sent.text("/message").contains("TEST: "), "{}", sent.raw);
     assert_eq!(sent.body["text_mode"], "normal");
     assert_test_fails(&cli, &flags("+15550009999"), &["400: Unregistered user"]);
@@ -206,7 +210,7 @@ fn synapse_posts_each_notification_once_and_its_errors_name_the_fix() {
     let _site = open_incident(&cli);
     let deliveries = || cli.rows(&["channel", "deliveries", "room"]);
     let wait_until_sent = |count| {
-        wait::until_a_command_says("the alert is sent", SOON, || {
+        wait::until_a_command_says("the alert is sent", WAIT_TIMEOUT, || {
             let sent = deliveries().into_iter().filter(|it| it["result"] == "sent");
             sent.count() == count
         });

@@ -10,9 +10,9 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::operations::secrets::clean_folder;
-use crate::scene::{HOOK, SOON, Scene};
-use crate::visit::Visit;
+use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
+use crate::operations::secrets::assert_no_secret_in_directory;
+use crate::visit::DashboardSession;
 
 fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
@@ -34,23 +34,23 @@ fn add_all(cli: &Cli, services: &Services) {
 
 #[test]
 fn every_service_is_notified_and_acknowledging_in_ntfy_stops_escalation() {
-    let (mut fixture, services, site) = (Scene::with_email(), Services::start(), Target::start());
+    let (mut fixture, services, site) = (Fixture::with_email(), Services::start(), Target::start());
     let cli = fixture.up.cli();
     add_all(&cli, &services);
     cli.ok(&words(
         "route add all --to pagerduty,telegram,teams,bare,ntfy,mail --then 30s=hook",
     ));
-    fixture.watch("api", &site.url(), &[]);
+    fixture.add_monitor("api", &site.url(), &[]);
     site.behave(Behaviour::status(503));
     for service in ["telegram", "teams", "bare", "ntfy"] {
-        let payload = services.wait_for(service, 1, SOON)[0].to_string();
+        let payload = services.wait_for(service, 1, WAIT_TIMEOUT)[0].to_string();
         for part in ["DOWN: ", "503 Service Unavailable", "/incidents/", "/ack/"] {
             assert!(payload.contains(part), "{service}: {payload}");
         }
     }
     let mail = fixture.wait_for_mail("DOWN: ", "api");
     assert!(mail.text.unwrap().contains("/ack/") && mail.html.unwrap().contains("/ack/"));
-    let push = services.wait_for("ntfy", 1, SOON).remove(0);
+    let push = services.wait_for("ntfy", 1, WAIT_TIMEOUT).remove(0);
     assert_eq!(push["priority"], 5);
     let button = &push["actions"][0];
     assert_eq!([&button["action"], &button["method"]], ["http", "POST"]);
@@ -66,11 +66,11 @@ fn every_service_is_notified_and_acknowledging_in_ntfy_stops_escalation() {
         [200; 2]
     );
     // An escalation step is evaluated only when it is due.
-    wait::until_a_command_says("the step is called off", 3 * SOON, || {
+    wait::until_a_command_says("the step is called off", 3 * WAIT_TIMEOUT, || {
         step() == "suppressed"
     });
     site.behave(Behaviour::well());
-    let events = services.wait_for("pagerduty", 3, SOON);
+    let events = services.wait_for("pagerduty", 3, WAIT_TIMEOUT);
     let actions: Vec<_> = events.iter().map(|event| &event["event_action"]).collect();
     assert_eq!(actions, ["trigger", "acknowledge", "resolve"]);
     let incident = cli.rows(&["incident", "list"]).remove(0);
@@ -111,7 +111,7 @@ fn every_service_is_notified_and_acknowledging_in_ntfy_stops_escalation() {
     fixture.up.stop();
     for secret in [CANARY, link.rsplit_once('/').unwrap().1] {
         assert!(!shown.contains(secret), "{shown}");
-        clean_folder(&fixture.up.data(), secret);
+        assert_no_secret_in_directory(&fixture.up.data(), secret);
     }
 }
 
@@ -123,10 +123,10 @@ fn channels_survive_a_restart_an_export_and_a_form_submission() {
     up.stop();
     up.start_again(&Options::new());
     let exported = cli.ok(&["export"]);
-    let editor = Visit::begin(&up, "editor");
+    let editor = DashboardSession::sign_in(&up, "editor");
     for name in ["pagerduty", "telegram", "bare", "ntfy"] {
         let form = format!("/alerts/channels/{name}/edit");
-        let saved = editor.send_form(&form, &editor.look(&form), &[]);
+        let saved = editor.submit_form(&form, &editor.get(&form), &[]);
         assert_eq!(saved.status, 303, "{}", saved.body);
     }
     let apply = |text: &str| {
@@ -138,7 +138,7 @@ fn channels_survive_a_restart_an_export_and_a_form_submission() {
 
     let test = |name| cli.ok(&["channel", "test", name]);
     test("pagerduty");
-    let events = services.wait_for("pagerduty", 2, SOON);
+    let events = services.wait_for("pagerduty", 2, WAIT_TIMEOUT);
     assert_eq!(
         [&events[0]["event_action"], &events[1]["event_action"]],
         ["trigger", "resolve"]
@@ -146,7 +146,7 @@ fn channels_survive_a_restart_an_export_and_a_form_submission() {
     assert_eq!(events[0]["dedup_key"], events[1]["dedup_key"]);
     assert!(test("teams").contains("202 Accepted; check the workflow's run history"));
     assert!(test("telegram").contains(&SUPERGROUP.to_string()));
-    let posted = services.wait_for("telegram", 1, SOON);
+    let posted = services.wait_for("telegram", 1, WAIT_TIMEOUT);
     assert_eq!(posted[0]["message_thread_id"], 42);
     let telegram = |url: &str| {
         let keys = format!("token: keep, chat: {SUPERGROUP}, url: '{url}'");
@@ -217,7 +217,7 @@ fn invalid_settings_fail_validation_or_report_the_services_error() {
 
 #[test]
 fn changing_a_pagerduty_key_during_an_incident_warns_about_the_open_alert() {
-    let (fixture, services, site) = (Scene::with_email(), Services::start(), Target::start());
+    let (fixture, services, site) = (Fixture::with_email(), Services::start(), Target::start());
     let (file, url) = (
         fixture.up.folder().join("duty.yaml"),
         services.url("/v2/enqueue"),
@@ -232,19 +232,19 @@ fn changing_a_pagerduty_key_during_an_incident_warns_about_the_open_alert() {
     };
     apply("1");
     assert!(!apply("2").contains("PagerDuty"));
-    fixture.watch("api", &site.url(), &[]);
+    fixture.add_monitor("api", &site.url(), &[]);
     site.behave(Behaviour::status(503));
-    services.wait_for("pagerduty", 1, SOON);
-    wait::until_a_command_says("the incident is listed", SOON, || {
+    services.wait_for("pagerduty", 1, WAIT_TIMEOUT);
+    wait::until_a_command_says("the incident is listed", WAIT_TIMEOUT, || {
         !fixture.cli.rows(&["incident", "list"]).is_empty()
     });
 
     let warned = apply("3");
     assert!(warned.contains("warning: duty: PagerDuty"), "{warned}");
 
-    let editor = Visit::begin(&fixture.up, "editor");
+    let editor = DashboardSession::sign_in(&fixture.up, "editor");
     let form = "/alerts/channels/duty/edit";
-    let save = |fields: &[(&str, &str)]| editor.send_form(form, &editor.look(form), fields);
+    let save = |fields: &[(&str, &str)]| editor.submit_form(form, &editor.get(form), fields);
     assert_eq!(save(&[]).status, 303);
     let page = save(&[("pagerduty.key", PAGERDUTY_KEY)]).body;
     assert!(

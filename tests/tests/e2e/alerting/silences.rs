@@ -10,9 +10,9 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::heartbeats::{Ward, ping};
-use crate::scene::{HOOK, MAIL, SOON, Scene};
-use crate::visit::Visit;
+use crate::fixture::{Fixture, HOOK, MAIL, WAIT_TIMEOUT};
+use crate::heartbeats::{HeartbeatFixture, ping};
+use crate::visit::DashboardSession;
 
 fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
@@ -20,8 +20,8 @@ fn words(line: &str) -> Vec<&str> {
 
 /// Waits until the webhook's deliveries have this text.
 #[track_caller]
-fn deliveries_say(fixture: &Scene, text: &str) {
-    wait::until_a_command_says(text, SOON, || {
+fn wait_for_delivery_text(fixture: &Fixture, text: &str) {
+    wait::until_a_command_says(text, WAIT_TIMEOUT, || {
         fixture
             .cli
             .json(&["channel", "deliveries", HOOK])
@@ -61,10 +61,10 @@ fn a_restart_keeps_the_regions_and_does_not_recreate_an_ended_window() {
 
 #[test]
 fn an_outage_that_outlasts_its_maintenance_window_is_notified_afterwards() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let [stays, recovers, earlier] = ["stays", "mends", "earlier"].map(|name| {
         let target = Target::start();
-        fixture.watch(name, &target.url(), &["--label", "team=db"]);
+        fixture.add_monitor(name, &target.url(), &["--label", "team=db"]);
         target
     });
     earlier.behave(Behaviour::status(503));
@@ -81,7 +81,7 @@ fn an_outage_that_outlasts_its_maintenance_window_is_notified_afterwards() {
     }
     recovers.behave(Behaviour::well());
     fixture.wait_for_status("mends", "up");
-    deliveries_say(&fixture, "held by maintenance upgrade (<b>disks)");
+    wait_for_delivery_text(&fixture, "held by maintenance upgrade (<b>disks)");
     for line in [
         "monitor show stays",
         "route explain stays",
@@ -99,23 +99,23 @@ fn an_outage_that_outlasts_its_maintenance_window_is_notified_afterwards() {
             .contains("maintenance")
     );
     let open = &fixture.cli.rows(&words("incident list --open"))[0];
-    let page = Visit::begin(&fixture.up, "viewer")
-        .look(&format!("/incidents/{}", open["id"].as_str().unwrap()))
+    let page = DashboardSession::sign_in(&fixture.up, "viewer")
+        .get(&format!("/incidents/{}", open["id"].as_str().unwrap()))
         .body;
     assert!(
         page.contains("<dt>Silenced</dt>") && !page.contains("<b>disks"),
         "{page}"
     );
-    assert_eq!(fixture.told("stays"), [""; 0]);
+    assert_eq!(fixture.webhook_events("stays"), [""; 0]);
 
     fixture.cli.ok(&words("maintenance remove upgrade"));
     fixture.wait_for("incident.opened", "stays");
-    deliveries_say(&fixture, "the problem ended before the silence did");
-    fixture.let_slots_pass(2);
-    assert_eq!(fixture.told("stays"), ["incident.opened"]);
-    assert_eq!(fixture.told("mends"), [""; 0]);
+    wait_for_delivery_text(&fixture, "the problem ended before the silence did");
+    fixture.wait_for_checks(2);
+    assert_eq!(fixture.webhook_events("stays"), ["incident.opened"]);
+    assert_eq!(fixture.webhook_events("mends"), [""; 0]);
     assert_eq!(
-        fixture.told("earlier"),
+        fixture.webhook_events("earlier"),
         ["incident.opened", "incident.resolved"]
     );
     assert_eq!(fixture.cli.rows(&words("maintenance list")).len(), 0);
@@ -131,14 +131,14 @@ fn an_outage_that_outlasts_its_maintenance_window_is_notified_afterwards() {
 
 #[test]
 fn a_reminder_is_listed_with_its_monitor_until_the_incident_ends() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let url = fixture.add("job", &["--every", "1h"]);
     fixture
         .cli
         .ok(&["route", "add", "all", "--to", HOOK, "--remind", "1h"]);
-    let viewer = Visit::begin(&fixture.up, "viewer");
+    let viewer = DashboardSession::sign_in(&fixture.up, "viewer");
     let deliveries = || {
-        let page = viewer.look(&format!("/alerts/channels/{HOOK}"));
+        let page = viewer.get(&format!("/alerts/channels/{HOOK}"));
         [fixture.cli.ok(&["channel", "deliveries", HOOK]), page.body]
     };
     ping(&format!("{url}/fail"));
@@ -155,7 +155,7 @@ fn a_reminder_is_listed_with_its_monitor_until_the_incident_ends() {
 
 #[test]
 fn a_silence_expires() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let url = fixture.add("job", &["--every", "1h"]);
     fixture.cli.ok(&words("silence add --monitor job --for 8s"));
     ping(&format!("{url}/fail"));
@@ -171,7 +171,7 @@ fn a_silence_expires() {
 
 #[test]
 fn a_held_warning_is_sent_only_if_it_still_applies() {
-    let (fixture, slow) = (Scene::with_email(), Target::start());
+    let (fixture, slow) = (Fixture::with_email(), Target::start());
     slow.behave(Behaviour {
         after: std::time::Duration::from_millis(100),
         ..Behaviour::well()
@@ -185,19 +185,19 @@ fn a_held_warning_is_sent_only_if_it_still_applies() {
         fixture.wait_for_status(name, "degraded");
     }
     fixture.cli.ok(&words("monitor pause paused"));
-    assert_eq!(fixture.messages(), 0);
+    assert_eq!(fixture.notification_count(), 0);
 
     fixture.cli.ok(&words("maintenance remove quiet"));
     fixture.wait_for("monitor.degraded", "slow");
     fixture.cli.ok(&words("monitor pause slow"));
     fixture.wait_for("monitor.degraded_cleared", "slow");
-    deliveries_say(&fixture, "the warning no longer applies");
-    assert_eq!(fixture.told("paused"), [""; 0]);
+    wait_for_delivery_text(&fixture, "the warning no longer applies");
+    assert_eq!(fixture.webhook_events("paused"), [""; 0]);
 }
 
 #[test]
 fn windows_are_shown_in_the_zone_of_the_viewer_and_outlive_a_restart() {
-    let mut fixture = Scene::with_email();
+    let mut fixture = Fixture::with_email();
     let nights = format!(
         "silence add --channel {MAIL} --severity Warning,info --at 2099-01-01T22:00 --until 07:00 --every daily"
     );
@@ -270,11 +270,11 @@ fn no_crash_loses_a_held_notification_or_changes_its_idempotency_key() {
         "before-send",
         "after-send",
     ];
-    let mut fixture = Scene::with_email();
+    let mut fixture = Fixture::with_email();
     let (target, armed) = (Target::start(), fixture.up.folder().join("armed"));
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     for (round, point) in points.into_iter().enumerate() {
-        let options = crate::scene::options(fixture.mail()).args(&["--flap-hold", "0s"]);
+        let options = crate::fixture::options(fixture.mail()).args(&["--flap-hold", "0s"]);
         fixture.up.start_again(
             &options
                 .clone()
@@ -283,30 +283,34 @@ fn no_crash_loses_a_held_notification_or_changes_its_idempotency_key() {
         fixture.cli.ok(&words("maintenance add work --for 1h"));
         target.behave(Behaviour::status(503));
         fixture.wait_for_status("site", "down");
-        assert_eq!(fixture.told("site").len(), 2 * round, "{point}");
+        assert_eq!(fixture.webhook_events("site").len(), 2 * round, "{point}");
 
         fs::write(&armed, "").unwrap();
         let _may_die = fixture.cli.run(&words("maintenance remove work"));
-        fixture.up.process().wait(SOON);
+        fixture.up.process().wait(WAIT_TIMEOUT);
         fs::remove_file(&armed).unwrap();
         fixture.up.start_again(&options);
         let _may_be_done = fixture.cli.run(&words("maintenance remove work"));
-        wait::until_true(point, SOON, || fixture.told("site").len() > 2 * round);
+        wait::until_true(point, WAIT_TIMEOUT, || {
+            fixture.webhook_events("site").len() > 2 * round
+        });
         target.behave(Behaviour::well());
-        wait::until_true(point, SOON, || fixture.told("site").len() > 2 * round + 1);
+        wait::until_true(point, WAIT_TIMEOUT, || {
+            fixture.webhook_events("site").len() > 2 * round + 1
+        });
     }
     assert_eq!(
-        fixture.told("site"),
+        fixture.webhook_events("site"),
         ["incident.opened", "incident.resolved"].repeat(points.len())
     );
 }
 
 #[test]
 fn doctor_and_the_dashboard_show_active_silences() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("shop", &target.url(), &["--label", "team=web"]);
-    fixture.watch("blog", &target.url(), &[]);
+    fixture.add_monitor("shop", &target.url(), &["--label", "team=web"]);
+    fixture.add_monitor("blog", &target.url(), &[]);
     for line in [
         "heartbeat add orders --every 1h --label team=web",
         "maintenance add forgotten --label team=web --for 30d --reason <b>racks",
@@ -328,7 +332,7 @@ fn doctor_and_the_dashboard_show_active_silences() {
         "{doctor}"
     );
 
-    let viewer = Visit::begin(&fixture.up, "viewer");
+    let viewer = DashboardSession::sign_in(&fixture.up, "viewer");
     let banner = format!("Silenced until <time datetime=\"{}", &ends_at[..19]);
     for path in [
         "/",
@@ -338,21 +342,21 @@ fn doctor_and_the_dashboard_show_active_silences() {
         "/alerts/channels",
         "/alerts/routing",
     ] {
-        let page = viewer.look(path).body;
+        let page = viewer.get(path).body;
         assert!(
             page.contains(&banner) && page.contains(scope),
             "{path}: {page}"
         );
         assert!(!page.contains("<b>racks") && !page.contains("maintenance future"));
     }
-    assert!(!viewer.look("/monitors/blog").body.contains("Silenced"));
+    assert!(!viewer.get("/monitors/blog").body.contains("Silenced"));
     fixture.cli.ok(&words("maintenance remove forgotten"));
-    assert!(!viewer.look("/").body.contains("Silenced"));
+    assert!(!viewer.get("/").body.contains("Silenced"));
 }
 
 #[test]
 fn doctor_reports_a_route_but_no_silence_whose_monitors_were_removed() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let add = "heartbeat add orders --every 1h";
     for line in [
         add,
@@ -367,7 +371,9 @@ fn doctor_reports_a_route_but_no_silence_whose_monitors_were_removed() {
         ["route sales matches nothing", "holds notifications"].map(|text| doctor.contains(text))
     };
     assert_eq!(reported(), [true, false]);
-    let overview = Visit::begin(&fixture.up, "viewer").look("/").body;
+    let overview = DashboardSession::sign_in(&fixture.up, "viewer")
+        .get("/")
+        .body;
     assert!(!overview.contains("Silenced"), "{overview}");
     fixture.cli.ok(&words(add));
     assert_eq!(reported(), [false, true]);

@@ -7,13 +7,13 @@ use vigilmon_tests::slack::Slack;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::wait;
 
-use crate::scene::{HOOK, Scene};
+use crate::fixture::{Fixture, HOOK};
 
 const MONITORS: usize = 200;
-const ALL_WITHIN: Duration = Duration::from_secs(90);
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Counts the outages that these titles report, including those in digests.
-fn counted(titles: &[String]) -> usize {
+fn count_outages(titles: &[String]) -> usize {
     let count = |title: &String| match title.split_once("SUMMARY: ") {
         Some((_, counts)) => counts.split_once(" down").unwrap().0.parse().unwrap(),
         None => usize::from(title.contains("DOWN: ")),
@@ -23,7 +23,7 @@ fn counted(titles: &[String]) -> usize {
 
 #[test]
 fn two_hundred_outages_are_grouped_into_at_most_eight_notifications() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let (slack, site) = (Slack::start(), Target::start());
     fixture
         .cli
@@ -48,10 +48,10 @@ fn two_hundred_outages_are_grouped_into_at_most_eight_notifications() {
         let accepted = slack.posts().into_iter().filter(|post| post.status == 200);
         accepted.map(|post| post.text().to_owned()).collect()
     };
-    let mailed = |to| counted(&fixture.mail().subjects_to(to));
-    wait::until_a_command_says("all are told", ALL_WITHIN, || {
+    let mailed = |to| count_outages(&fixture.mail().subjects_to(to));
+    wait::until_a_command_says("all are told", DELIVERY_TIMEOUT, || {
         let hooks = fixture.receiver.messages(HOOK).len();
-        [counted(&texts()), mailed(recipients[0]), hooks] == [MONITORS; 3]
+        [count_outages(&texts()), mailed(recipients[0]), hooks] == [MONITORS; 3]
     });
     let texts = texts();
     assert!(texts.len() <= 8, "{texts:#?}");
@@ -63,7 +63,9 @@ fn two_hundred_outages_are_grouped_into_at_most_eight_notifications() {
 
     assert_eq!(mailed(recipients[1]), 0);
     fixture.mail().refuse(&[]);
-    wait::until_a_command_says("each mailbox has each outage once", ALL_WITHIN, || {
-        recipients.map(mailed) == [MONITORS; 3]
-    });
+    wait::until_a_command_says(
+        "each mailbox has each outage once",
+        DELIVERY_TIMEOUT,
+        || recipients.map(mailed) == [MONITORS; 3],
+    );
 }

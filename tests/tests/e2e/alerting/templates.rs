@@ -9,16 +9,16 @@ use vigilmon_tests::services::CANARY;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::{ports, wait};
 
-use crate::operations::secrets::clean_folder;
-use crate::scene::{SOON, Scene};
-use crate::visit::Visit;
+use crate::fixture::{Fixture, WAIT_TIMEOUT};
+use crate::operations::secrets::assert_no_secret_in_directory;
+use crate::visit::DashboardSession;
 
 const PAGE: &str = "reference/webhooks.md";
 const ALERTMANAGER: &str = "global: {resolve_timeout: 3s}
 route: {receiver: nobody}
 receivers: [{name: nobody}]";
 
-fn add(fixture: &Scene, name: &str, url: &str, template: &str) {
+fn add(fixture: &Fixture, name: &str, url: &str, template: &str) {
     let file = fixture.up.folder().join(name);
     std::fs::write(&file, template).unwrap();
     let (file, header) = (
@@ -33,7 +33,7 @@ fn add(fixture: &Scene, name: &str, url: &str, template: &str) {
 
 #[test]
 fn alertmanager_shows_the_alert_exactly_while_the_incident_is_open() {
-    let (fixture, site) = (Scene::start(), Target::start());
+    let (fixture, site) = (Fixture::start(), Target::start());
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("settings.yml"), ALERTMANAGER).unwrap();
     let address = format!("127.0.0.1:{}", ports::free());
@@ -55,12 +55,12 @@ fn alertmanager_shows_the_alert_exactly_while_the_incident_is_open() {
                 .eq(names.iter().copied())
         })
     };
-    wait::until_true("Alertmanager answers", SOON, || shows(&[]));
+    wait::until_true("Alertmanager answers", WAIT_TIMEOUT, || shows(&[]));
     add(&fixture, "recipe", &url, &blocks(PAGE, "jinja")[0]);
     fixture.cli.ok(&["channel", "test", "recipe"]);
-    fixture.watch("api", &site.url(), &[]);
+    fixture.add_monitor("api", &site.url(), &[]);
     site.behave(Behaviour::status(503));
-    wait::until_true("it shows the alert", SOON, || shows(&["api"]));
+    wait::until_true("it shows the alert", WAIT_TIMEOUT, || shows(&["api"]));
 
     add(
         &fixture,
@@ -69,17 +69,19 @@ fn alertmanager_shows_the_alert_exactly_while_the_incident_is_open() {
         r#"[{"labels": {"alertname": "younger"}}]"#,
     );
     fixture.cli.ok(&["channel", "test", "endless"]);
-    wait::until_true("it outlasts a younger one without an end", SOON, || {
-        shows(&["api"])
-    });
+    wait::until_true(
+        "it outlasts a younger one without an end",
+        WAIT_TIMEOUT,
+        || shows(&["api"]),
+    );
 
     site.behave(Behaviour::well());
-    wait::until_true("it is gone", SOON, || shows(&[]));
+    wait::until_true("it is gone", WAIT_TIMEOUT, || shows(&[]));
 }
 
 #[test]
 fn a_templated_request_is_signed_and_its_template_is_kept_secret() {
-    let (mut fixture, site) = (Scene::start(), Target::start());
+    let (mut fixture, site) = (Fixture::start(), Target::start());
     let template = r#"{% if type != "incident.resolved" %}
         {"token": "TOKEN", "title": {{ title[:250] }}, "url": {{ ack_link or link or "" }}}
         {% endif %}"#;
@@ -89,10 +91,10 @@ fn a_templated_request_is_signed_and_its_template_is_kept_secret() {
     let exported = fixture.cli.ok(&["export"]);
     assert!(!exported.contains(CANARY), "{exported}");
     let (editor, form) = (
-        Visit::begin(&fixture.up, "editor"),
+        DashboardSession::sign_in(&fixture.up, "editor"),
         "/alerts/channels/push/edit",
     );
-    let save = |fields: &[(&str, &str)]| editor.send_form(form, &editor.look(form), fields);
+    let save = |fields: &[(&str, &str)]| editor.submit_form(form, &editor.get(form), fields);
     assert!(
         save(&[("webhook.template", "[\n{{ titel }}]")])
             .body
@@ -108,11 +110,11 @@ fn a_templated_request_is_signed_and_its_template_is_kept_secret() {
             .contains("no changes")
     );
 
-    fixture.watch("api", &site.url(), &[]);
+    fixture.add_monitor("api", &site.url(), &[]);
     site.behave(Behaviour::status(503));
     let delivery = fixture
         .receiver
-        .wait_for("push", "the outage", SOON, |_| true);
+        .wait_for("push", "the outage", WAIT_TIMEOUT, |_| true);
     assert_eq!(delivery.headers["x-gotify-key"], CANARY);
     let push = delivery.body;
     assert!(push["title"].as_str().unwrap().starts_with("DOWN: "));
@@ -125,9 +127,9 @@ fn a_templated_request_is_signed_and_its_template_is_kept_secret() {
     );
 
     site.behave(Behaviour::well());
-    wait::until_a_command_says("a blank body is not sent", SOON, || {
+    wait::until_a_command_says("a blank body is not sent", WAIT_TIMEOUT, || {
         fixture.cli.rows(&["channel", "deliveries", "push"])[0]["result"] == "suppressed"
     });
     fixture.up.stop();
-    clean_folder(&fixture.up.data(), CANARY);
+    assert_no_secret_in_directory(&fixture.up.data(), CANARY);
 }

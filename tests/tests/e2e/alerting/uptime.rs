@@ -10,11 +10,11 @@ use vigilmon_tests::process::{Plan, Process};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{background, ports, programs, wait};
 
-use crate::scene::{SOON, close};
+use crate::fixture::{WAIT_TIMEOUT, assert_close};
 
-const AWAY: &[u8] = b"5";
+const OUTAGE_SECONDS: &[u8] = b"5";
 /// The tolerance between the site's log and the recorded check times.
-const SLACK: Duration = Duration::from_secs(1);
+const TOLERANCE: Duration = Duration::from_secs(1);
 const MINUTE: u64 = 60;
 
 /// A site that logs the time and status of each response.
@@ -32,7 +32,7 @@ impl Site {
             .args([programs::tests().join("apps/deployed/server.py")])
             .args([port.to_string()])
             .start(&folder.path().join("log"));
-        wait::until_true("the site listens", SOON, || {
+        wait::until_true("the site listens", WAIT_TIMEOUT, || {
             server.must_run();
             server.log().contains("listening")
         });
@@ -72,20 +72,24 @@ fn downtime_matches_the_targets_log_and_a_restart_leaves_a_gap() {
     let add = ["monitor", "add", "site", "--http", &site.url];
     cli.ok(&[&add[..], &["--every", "1s", "--timeout", "1s"]].concat());
     let is = |status: &str| {
-        wait::until_a_command_says(&format!("the site is {status}"), SOON, || {
+        wait::until_a_command_says(&format!("the site is {status}"), WAIT_TIMEOUT, || {
             cli.json(&["monitor", "show", "site"])["status"] == status
         });
     };
     is("up");
 
-    let deployed =
-        background::post(&format!("{}/deploy", site.url), &HeaderMap::new(), AWAY).unwrap();
+    let deployed = background::post(
+        &format!("{}/deploy", site.url),
+        &HeaderMap::new(),
+        OUTAGE_SECONDS,
+    )
+    .unwrap();
     assert_eq!(deployed.status, 202);
     // A slow machine can miss the few seconds of `down`; the incident stays.
-    wait::until_a_command_says("the outage is counted", SOON, || {
+    wait::until_a_command_says("the outage is counted", WAIT_TIMEOUT, || {
         uptime(&cli)["outages"] == 1
     });
-    wait::until_a_command_says("the incident is over", SOON, || {
+    wait::until_a_command_says("the incident is over", WAIT_TIMEOUT, || {
         cli.rows(&["incident", "list", "--open"]).is_empty()
     });
     is("up");
@@ -94,7 +98,7 @@ fn downtime_matches_the_targets_log_and_a_restart_leaves_a_gap() {
     assert_eq!(before["down_seconds"], incident["duration_seconds"]);
     assert_eq!(before["outages"], 1);
     let logged = site.outage().unwrap();
-    close(seconds(&before["down_seconds"]), logged, SLACK);
+    assert_close(seconds(&before["down_seconds"]), logged, TOLERANCE);
 
     up.stop();
     let now = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap();

@@ -8,18 +8,18 @@ use vigilmon_tests::nginx::Nginx;
 use vigilmon_tests::ports;
 use vigilmon_tests::target::{Behaviour, Target};
 
-use crate::scene::{HOOK, Scene, place};
+use crate::fixture::{Fixture, HOOK, without_scheme};
 
 const SLOW: &str = "monitor.degraded";
 const FAST: &str = "monitor.degraded_cleared";
 const EXPIRING: &str = "monitor.certificate_expiring";
 const DAY: Duration = Duration::from_secs(86_400);
 /// The warning clears after a minute without slow responses.
-const OVER_WITHIN: Duration = Duration::from_secs(100);
+const CLEAR_TIMEOUT: Duration = Duration::from_secs(100);
 
 #[test]
 fn a_slow_site_warns_once_and_clears_once() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
     let url = target.url();
     let slow = [
@@ -47,7 +47,7 @@ fn a_slow_site_warns_once_and_clears_once() {
     assert_eq!(warning["severity"], "warning");
     assert_eq!(warning["threshold_ms"], 700);
     assert_eq!(warning["reason"]["code"], "latency");
-    let mail = fixture.wait_for_mail("SLOW: ", &place(&url));
+    let mail = fixture.wait_for_mail("SLOW: ", &without_scheme(&url));
     let text = mail.text.unwrap_or_default();
     assert!(text.contains("exceeding 700ms"), "{text}");
     assert_eq!(fixture.monitor("shop")["status"], "degraded");
@@ -55,7 +55,7 @@ fn a_slow_site_warns_once_and_clears_once() {
     target.behave(Behaviour::well());
     let cleared = fixture
         .receiver
-        .wait_for(HOOK, FAST, OVER_WITHIN, |delivery| {
+        .wait_for(HOOK, FAST, CLEAR_TIMEOUT, |delivery| {
             delivery.kind() == FAST && delivery.monitor() == "shop"
         });
     let cleared = &cleared.body["data"]["warning"];
@@ -66,8 +66,8 @@ fn a_slow_site_warns_once_and_clears_once() {
             .is_some_and(|lasted| lasted < 60.0),
         "{cleared}"
     );
-    fixture.wait_for_mail("NO LONGER SLOW: ", &place(&url));
-    assert_eq!(fixture.told("shop"), [SLOW, FAST], "each once");
+    fixture.wait_for_mail("NO LONGER SLOW: ", &without_scheme(&url));
+    assert_eq!(fixture.webhook_events("shop"), [SLOW, FAST], "each once");
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn an_expiring_certificate_warns_once_across_a_restart() {
         key.display()
     );
     let _nginx = Nginx::start(ports::free(), &tls);
-    let mut fixture = Scene::with_email();
+    let mut fixture = Fixture::with_email();
     let url = format!("https://localhost:{port}/");
     let trusting = ["--ip", "4", "--tls-ca", trusted.to_str().unwrap()];
     // The warning is less severe than an outage, so it matches no route.
@@ -103,7 +103,7 @@ fn an_expiring_certificate_warns_once_across_a_restart() {
         "--to",
         "hook,mail",
     ]);
-    fixture.watch("shop", &url, &trusting);
+    fixture.add_monitor("shop", &url, &trusting);
     let explained = fixture.cli.json(&["route", "explain", "shop"]);
     assert_eq!(
         explained["warnings"][0]["heard"][1]["by"][0]["route"],
@@ -130,17 +130,21 @@ fn an_expiring_certificate_warns_once_across_a_restart() {
 
     fixture.restart();
     fixture.wait_for_status("shop", "up");
-    fixture.let_slots_pass(4);
-    assert_eq!(fixture.told("shop"), [EXPIRING], "once a threshold");
+    fixture.wait_for_checks(4);
+    assert_eq!(
+        fixture.webhook_events("shop"),
+        [EXPIRING],
+        "once a threshold"
+    );
 }
 
 #[test]
 fn saving_a_route_lists_the_channels_and_warnings_that_it_leaves_out() {
-    let (fixture, target) = (Scene::start(), Target::start());
+    let (fixture, target) = (Fixture::start(), Target::start());
     fixture
         .cli
         .ok(&["channel", "add", "chat", "--webhook", &target.url()]);
-    fixture.watch("shop", &target.url(), &["--degraded-latency", "900ms"]);
+    fixture.add_monitor("shop", &target.url(), &["--degraded-latency", "900ms"]);
     let saved = fixture.cli.run(&[
         "route",
         "add",

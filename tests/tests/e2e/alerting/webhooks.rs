@@ -12,18 +12,18 @@ use vigilmon_tests::receiver::{Delivery, SECRET};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::{background, ports, wait};
 
-use crate::scene::{HOOK, SOON, Scene};
+use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
 
 const PAGE: &str = "reference/webhooks.md";
 const OTHER_SECRET: &str = "whsec_YW5vdGhlciBzZWNyZXQgb2YgdGhlIHRlc3RzLCBsb25n";
 
 /// A running example receiver from the documentation.
-struct Receiving {
+struct ExampleReceiver {
     process: Process,
     url: String,
 }
 
-impl Receiving {
+impl ExampleReceiver {
     fn python(reader: &Reader, port: u16, secrets: &str) -> Self {
         reader.write("receive.py", &blocks(PAGE, "python").concat());
         Self::start(reader, port, "python", "receive.py", secrets)
@@ -39,7 +39,7 @@ impl Receiving {
         let plan = plan.env("WEBHOOK_SECRETS", secrets);
         let log = reader.folder().join(format!("log-{file}-{port}"));
         let mut process = plan.start(&log);
-        wait::until_true(&format!("{file} listens"), SOON, || {
+        wait::until_true(&format!("{file} listens"), WAIT_TIMEOUT, || {
             process.must_run();
             TcpStream::connect(("127.0.0.1", port)).is_ok()
         });
@@ -55,15 +55,15 @@ impl Receiving {
 
     #[track_caller]
     fn wait_for(&self, event: &str) {
-        wait::until_true(event, SOON, || self.handled(event) == 1);
+        wait::until_true(event, WAIT_TIMEOUT, || self.handled(event) == 1);
     }
 }
 
 #[test]
 fn the_python_receiver_accepts_webhooks_during_secret_rotation() {
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     let reader = Reader::new();
     reader.link(&fixture.up.data(), "vigilmon-data");
     let port = ports::free();
@@ -79,7 +79,7 @@ fn the_python_receiver_accepts_webhooks_during_secret_rotation() {
         .find(|word| word.starts_with("whsec_"));
     let secret = secret.unwrap_or_else(|| panic!("the secret is printed once: {printed}"));
     let both = format!("{OTHER_SECRET} {secret}");
-    let example = Receiving::python(&reader, port, &both);
+    let example = ExampleReceiver::python(&reader, port, &both);
     reader.types(test);
     example.wait_for("test -");
     target.behave(Behaviour::status(503));
@@ -92,7 +92,7 @@ fn the_python_receiver_accepts_webhooks_during_secret_rotation() {
         .unwrap()
         .replace("whsec_YOUR_NEW_SECRET", OTHER_SECRET);
     drop(example);
-    let example = Receiving::python(&reader, port, OTHER_SECRET);
+    let example = ExampleReceiver::python(&reader, port, OTHER_SECRET);
     let before = reader.run("sh", &["-euc", test]);
     assert_ne!(
         before.code, 0,
@@ -106,12 +106,12 @@ fn the_python_receiver_accepts_webhooks_during_secret_rotation() {
 
 #[test]
 fn receivers_deduplicate_and_reject_tampered_stale_and_wrongly_signed_requests() {
-    let (_fixture, _target, opened) = an_opened_incident();
+    let (_fixture, _target, opened) = open_incident();
     let reader = Reader::new();
     let both = format!("{OTHER_SECRET} {SECRET}");
     for example in [
-        Receiving::python(&reader, ports::free(), &both),
-        Receiving::node(&reader, ports::free(), &both),
+        ExampleReceiver::python(&reader, ports::free(), &both),
+        ExampleReceiver::node(&reader, ports::free(), &both),
     ] {
         let send = |headers: &HeaderMap, body: &[u8]| {
             background::post(&example.url, headers, body)
@@ -150,7 +150,7 @@ fn receivers_deduplicate_and_reject_tampered_stale_and_wrongly_signed_requests()
 
 #[test]
 fn a_signature_is_verified_in_a_shell() {
-    let (_fixture, _target, opened) = an_opened_incident();
+    let (_fixture, _target, opened) = open_incident();
     let reader = Reader::new();
     reader.write("verify.sh", &blocks(PAGE, "bash").concat());
     let header = |name: &str| opened.headers[name].to_str().unwrap();
@@ -171,14 +171,16 @@ fn a_signature_is_verified_in_a_shell() {
 
 #[test]
 fn payloads_have_the_documented_shape() {
-    let (fixture, target, opened) = an_opened_incident();
+    let (fixture, target, opened) = open_incident();
     fixture
         .cli
         .ok(&["incident", "ack", opened.incident(), "--note", "on it"]);
     let updated = fixture.wait_for("incident.updated", "site");
     fixture.cli.ok(&["channel", "test", HOOK]);
     let is_test = |delivery: &Delivery| delivery.kind() == "test";
-    let test = fixture.receiver.wait_for(HOOK, "a test", SOON, is_test);
+    let test = fixture
+        .receiver
+        .wait_for(HOOK, "a test", WAIT_TIMEOUT, is_test);
     target.behave(Behaviour::well());
     let resolved = fixture.wait_for("incident.resolved", "site");
     let add = ["heartbeat", "add", "nightly_cleanup", "--every", "1s"];
@@ -238,10 +240,10 @@ fn describe(value: &Value, path: String, shape: &mut BTreeMap<String, &'static s
 }
 
 /// Opens an incident for a labeled monitor, and returns its notification.
-fn an_opened_incident() -> (Scene, Target, Delivery) {
-    let fixture = Scene::start();
+fn open_incident() -> (Fixture, Target, Delivery) {
+    let fixture = Fixture::start();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &["--label", "team=web"]);
+    fixture.add_monitor("site", &target.url(), &["--label", "team=web"]);
     target.behave(Behaviour::status(503));
     let opened = fixture.wait_for("incident.opened", "site");
     (fixture, target, opened)

@@ -6,12 +6,12 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
 use vigilmon_tests::{programs, wait};
 
-use crate::scene::{SOON, Scene};
+use crate::fixture::{Fixture, WAIT_TIMEOUT};
 
 const PAGE: &str = "reference/grpc.md";
 /// Identifies the `sh` block that generates the Python modules. The others use grpcurl.
 const PROTOC: &str = "grpc_tools.protoc";
-const WELL: &str = r#"{"status": "ok"}"#;
+const HEALTHY_BODY: &str = r#"{"status": "ok"}"#;
 
 /// Returns a `Reader` in whose directory the documented client is built.
 fn reader_with_client() -> Reader {
@@ -27,7 +27,7 @@ fn reader_with_client() -> Reader {
 fn the_generated_python_client_works_as_documented() {
     let up = Up::start(&Options::new());
     let target = Target::start();
-    target.behave(Behaviour::body(WELL));
+    target.behave(Behaviour::body(HEALTHY_BODY));
     let reader = reader_with_client();
     let context = up.data().join("context.toml");
     let context = context.to_str().unwrap();
@@ -53,7 +53,7 @@ fn the_generated_python_client_works_as_documented() {
     step("monitors");
     target.behave(Behaviour::status(503));
     step("incident");
-    target.behave(Behaviour::body(WELL));
+    target.behave(Behaviour::body(HEALTHY_BODY));
     step("recovered");
 }
 
@@ -65,9 +65,9 @@ fn driver() -> String {
 
 #[test]
 fn a_python_client_receives_events_once_and_in_order_across_a_crash() {
-    let mut fixture = Scene::start();
+    let mut fixture = Fixture::start();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     let reader = reader_with_client();
     let context = fixture.up.data().join("context.toml");
     let watch = |cursor: &str, log: &str| {
@@ -87,20 +87,22 @@ fn a_python_client_receives_events_once_and_in_order_across_a_crash() {
     let mut first = watch("oldest", "first");
 
     target.behave(Behaviour::status(503));
-    wait::until_true("it hears of the beginning", SOON, || {
+    wait::until_true("it hears of the beginning", WAIT_TIMEOUT, || {
         printed(&first).len() == 1
     });
     fixture.restart();
     target.behave(Behaviour::well());
     fixture.wait_for("incident.resolved", "site");
-    wait::until_true("it hears of the end", SOON, || printed(&first).len() == 2);
+    wait::until_true("it hears of the end", WAIT_TIMEOUT, || {
+        printed(&first).len() == 2
+    });
     first.must_run();
     let events = printed(&first);
     let kinds = [&events[0].0, &events[1].0];
     assert_eq!(kinds, ["incident.opened", "incident.resolved"]);
 
     let second = watch(&events[0].1, "second");
-    wait::until_true("another goes on from there", SOON, || {
+    wait::until_true("another goes on from there", WAIT_TIMEOUT, || {
         printed(&second) == events[1..]
     });
 }

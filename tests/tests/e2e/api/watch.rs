@@ -5,7 +5,7 @@ use vigilmon_tests::process::Process;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::wait;
 
-use crate::scene::{SOON, Scene};
+use crate::fixture::{Fixture, WAIT_TIMEOUT};
 
 /// The events that a running `watch -o json` has printed.
 fn printed(watch: &Process) -> Vec<Value> {
@@ -17,7 +17,7 @@ fn printed(watch: &Process) -> Vec<Value> {
 }
 
 /// The types of a monitor's events, in order.
-fn of(events: &[Value], monitor: &str) -> Vec<String> {
+fn event_types(events: &[Value], monitor: &str) -> Vec<String> {
     let is_for_monitor = |event: &&Value| event["data"]["monitor"]["name"] == monitor;
     let kind = |event: &Value| event["type"].as_str().unwrap().to_owned();
     events.iter().filter(is_for_monitor).map(kind).collect()
@@ -25,9 +25,9 @@ fn of(events: &[Value], monitor: &str) -> Vec<String> {
 
 #[test]
 fn a_watcher_receives_every_transition_once_across_a_crash() {
-    let mut fixture = Scene::start();
+    let mut fixture = Fixture::start();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     let out = fixture.up.folder().join("watch");
     let mut watch = fixture
         .cli
@@ -35,22 +35,24 @@ fn a_watcher_receives_every_transition_once_across_a_crash() {
 
     target.behave(Behaviour::status(503));
     let opened = fixture.wait_for("incident.opened", "site");
-    let told = |count: usize, watch: &Process| of(&printed(watch), "site").len() == count;
-    wait::until_true("the watcher is told of it", SOON, || told(1, &watch));
+    let told = |count: usize, watch: &Process| event_types(&printed(watch), "site").len() == count;
+    wait::until_true("the watcher is told of it", WAIT_TIMEOUT, || {
+        told(1, &watch)
+    });
     fixture.restart();
     fixture.cli.ok(&["incident", "ack", opened.incident()]);
-    wait::until_true("it goes on by itself", SOON, || told(2, &watch));
+    wait::until_true("it goes on by itself", WAIT_TIMEOUT, || told(2, &watch));
     fixture.up.process().kill();
     target.behave(Behaviour::status(200));
     fixture.restart();
     fixture.wait_for("incident.resolved", "site");
-    wait::until_true("it hears the end", SOON, || told(3, &watch));
+    wait::until_true("it hears the end", WAIT_TIMEOUT, || told(3, &watch));
     watch.must_run();
 
     let all = printed(&watch);
     let expected = ["incident.opened", "incident.updated", "incident.resolved"];
-    assert_eq!(of(&all, "site"), expected);
-    let told = fixture.receiver.messages(crate::scene::HOOK);
+    assert_eq!(event_types(&all, "site"), expected);
+    let told = fixture.receiver.messages(crate::fixture::HOOK);
     for event in all
         .iter()
         .filter(|e| e["data"]["monitor"]["name"] == "site")
@@ -67,20 +69,22 @@ fn a_watcher_receives_every_transition_once_across_a_crash() {
         assert_eq!(hook["timestamp"], event["time"]);
     }
 
-    let cursor = all.iter().find(|e| of(&[(*e).clone()], "site").len() == 1);
+    let cursor = all
+        .iter()
+        .find(|e| event_types(&[(*e).clone()], "site").len() == 1);
     let cursor = cursor.unwrap()["cursor"].as_str().unwrap();
     let again = fixture.up.folder().join("again");
     let again = fixture
         .cli
         .start(&["watch", "-o", "json", "--since-cursor", cursor], &again);
-    wait::until_true("the rest is told again", SOON, || {
-        of(&printed(&again), "site") == expected[1..]
+    wait::until_true("the rest is told again", WAIT_TIMEOUT, || {
+        event_types(&printed(&again), "site") == expected[1..]
     });
 }
 
 #[test]
 fn a_foreign_cursor_is_rejected_with_the_oldest_valid_one() {
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     for cursor in ["00000000-1-1", "yesterday"] {
         let rejected = fixture.cli.run(&["watch", "--since-cursor", cursor]);
         assert_eq!(rejected.code, 1, "{rejected:#?}");
@@ -102,14 +106,14 @@ fn a_foreign_cursor_is_rejected_with_the_oldest_valid_one() {
     let secret = viewer["token"].as_str().unwrap();
     let mut watch = fixture.cli.start(&["watch", "--token", secret], &out);
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
-    wait::until_true("a line for people", SOON, || {
+    wait::until_true("a line for people", WAIT_TIMEOUT, || {
         watch
             .log()
             .contains("incident.opened    site: 503 Service Unavailable")
     });
     fixture.cli.ok(&["token", "revoke", "wall"]);
-    let ended = watch.wait(SOON);
+    let ended = watch.wait(WAIT_TIMEOUT);
     assert_eq!(ended.code(), Some(5), "{}", watch.log());
 }

@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use vigilmon_tests::nginx::Nginx;
 use vigilmon_tests::ports;
 
-use crate::scene::Scene;
+use crate::fixture::Fixture;
 
 const EXPIRING: &str = "monitor.certificate_expiring";
 const SERVER: &str = "subjectAltName=DNS:localhost,DNS:sso.localhost";
@@ -92,7 +92,7 @@ fn a_warning_names_the_intermediate_or_the_redirect_target_that_expires() {
         "portal",
         &format!("return 302 https://sso.localhost:{sso}/;"),
     );
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let root = pki.path("root.pem");
     for (monitor, port, name) in [
         (
@@ -102,7 +102,7 @@ fn a_warning_names_the_intermediate_or_the_redirect_target_that_expires() {
         ),
         ("portal", portal, format!("sso.localhost:{sso}")),
     ] {
-        fixture.watch(
+        fixture.add_monitor(
             monitor,
             &url(port),
             &["--ip", "4", "--tls-ca", &root, "--cert-warn", "20d"],
@@ -129,7 +129,7 @@ fn a_warning_names_the_intermediate_or_the_redirect_target_that_expires() {
 fn p521_works_for_certificates_and_for_key_exchange() {
     let pki = Pki::new();
     pki.issue("large", "P-521", "root", 200, SERVER);
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let root = pki.path("root.pem");
     for version in ["TLSv1.2", "TLSv1.3"] {
         for curves in ["auto", "secp521r1"] {
@@ -150,7 +150,7 @@ fn a_directly_trusted_certificate_may_have_only_a_common_name() {
     let pki = Pki::new();
     pki.key("device", "P-256");
     pki.openssl("req -new -key device.key -subj /CN=localhost -out request");
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let own = pki.path("device.pem");
     for command in ["req -x509 -subj /CN=localhost", "x509 -req -in request"] {
         pki.openssl(&format!("{command} -key device.key -out device.pem"));
@@ -170,7 +170,7 @@ fn an_expired_client_certificate_is_reported_only_if_the_server_rejects_it() {
     pki.issue("probe", "P-256", "root", -1, "extendedKeyUsage=clientAuth");
     let [root, certificate, key] =
         ["root.pem", "probe.pem", "probe.key"].map(|file| pki.path(file));
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     for (directives, is_reported) in [
         (
             format!("ssl_verify_client on; ssl_client_certificate {root};"),

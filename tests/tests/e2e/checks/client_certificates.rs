@@ -7,7 +7,7 @@ use vigilmon_tests::authority::Authority;
 use vigilmon_tests::nginx::Nginx;
 use vigilmon_tests::ports;
 
-use crate::scene::Scene;
+use crate::fixture::Fixture;
 
 #[test]
 fn an_mtls_server_is_checked_from_flags_and_files() {
@@ -29,7 +29,7 @@ fn an_mtls_server_is_checked_from_flags_and_files() {
         file("ca.pem")
     );
     let _nginx = Nginx::start(ports::free(), &tls);
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     let url = format!("https://localhost:{port}/");
     let (ca, certificate, key) = (
         file("ca.pem"),
@@ -64,7 +64,7 @@ fn an_mtls_server_is_checked_from_flags_and_files() {
         "--ip",
         "4",
     ];
-    fixture.watch("ledger", &url, &own);
+    fixture.add_monitor("ledger", &url, &own);
     let shown = fixture.monitor("ledger");
     assert_eq!(
         (&shown["http"]["client_cert"], &shown["http"]["tls_ca"]),
@@ -127,7 +127,7 @@ fn a_client_certificate_made_by_plain_openssl_commands_is_accepted() {
         file("ca.pem")
     );
     let _nginx = Nginx::start(ports::free(), &tls);
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     let url = format!("https://127.0.0.1:{port}/");
     let [certificate, key, other] = ["check.pem", "check.key", "ca.key"].map(file);
     let tls_flags = ["--insecure", "--client-cert", &certificate, "--client-key"];
@@ -140,5 +140,5 @@ fn a_client_certificate_made_by_plain_openssl_commands_is_accepted() {
         rejected.err.contains("does not match the certificate"),
         "{rejected:#?}"
     );
-    fixture.watch("ledger", &url, &[&tls_flags[..], &[key.as_str()]].concat());
+    fixture.add_monitor("ledger", &url, &[&tls_flags[..], &[key.as_str()]].concat());
 }

@@ -12,8 +12,8 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{ports, wait};
 
 use super::{Case, assert_cases};
-use crate::scene::SOON;
-use crate::visit::Visit;
+use crate::fixture::WAIT_TIMEOUT;
+use crate::visit::DashboardSession;
 
 /// A password that is invalid in a URL unless it is encoded.
 const PASSWORD: &str = "hunter2@/#?";
@@ -122,7 +122,7 @@ fn postgres_is_checked_directly_and_through_pgbouncer() {
     cases.extend(specific);
     assert_cases(&up.cli(), &cases);
     assert_eq!(postgres.sql("\\c shop\nSELECT count(*) FROM orders"), "0");
-    wait::until_true("the server ends the abandoned query", SOON, || {
+    wait::until_true("the server ends the abandoned query", WAIT_TIMEOUT, || {
         postgres.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") == "0"
     });
 }
@@ -218,7 +218,7 @@ fn redis_is_checked_and_its_password_stays_secret() {
 fn assert_password_lifecycle(mut up: Up, url: &str) {
     let cli = up.cli().env("CACHE_URL", &format!("{url}?timeout=5"));
     let wait_for_result = |name: &str, text: &str| {
-        wait::until_a_command_says(&format!("a check returns {text}"), SOON, || {
+        wait::until_a_command_says(&format!("a check returns {text}"), WAIT_TIMEOUT, || {
             cli.run(&["monitor", "check", name, "-o", "json"])
                 .out
                 .contains(text)
@@ -254,9 +254,12 @@ fn assert_password_lifecycle(mut up: Up, url: &str) {
     output += &cli.ok(&["audit", "-o", "json"]);
 
     // The form's empty password field does not override the URL.
-    let (editor, form) = (Visit::begin(&up, "editor"), "/new/monitor/redis");
+    let (editor, form) = (
+        DashboardSession::sign_in(&up, "editor"),
+        "/new/monitor/redis",
+    );
     let fields = [("name", "web"), ("redis.url", url)];
-    let saved = editor.send_form(form, &editor.look(form), &fields);
+    let saved = editor.submit_form(form, &editor.get(form), &fields);
     assert_eq!(saved.status, 303, "{}", saved.body);
     wait_for_result("web", "\"up\"");
     assert!(!output.contains("hunter"), "{output}");

@@ -9,11 +9,11 @@ use vigilmon_tests::dnsmasq::Dnsmasq;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 const REGION: &str = "us-east";
 /// Enough TXT records to exceed a UDP datagram, which forces a retry over TCP.
-const LONG: usize = 12;
+const LONG_RECORD_COUNT: usize = 12;
 const RECORDS: [&str; 9] = [
     "host-record=shop.example.com,192.0.2.1,2001:db8::1",
     "host-record=shop.example.com,192.0.2.2",
@@ -45,7 +45,7 @@ fn check(cli: &Cli, flags: &[&str]) -> String {
 
 #[test]
 fn a_dns_response_meets_its_assertions_or_the_reason_explains_the_mismatch() {
-    let long: Vec<String> = (0..LONG)
+    let long: Vec<String> = (0..LONG_RECORD_COUNT)
         .map(|n| format!("txt-record=long.example.com,{n}{}", "x".repeat(200)))
         .collect();
     let long: Vec<&str> = long.iter().map(String::as_str).collect();
@@ -53,7 +53,7 @@ fn a_dns_response_meets_its_assertions_or_the_reason_explains_the_mismatch() {
     let address = server.address().to_string();
     let up = up();
     let cli = up.cli();
-    let last = format!("{}{}", LONG - 1, "x".repeat(200));
+    let last = format!("{}{}", LONG_RECORD_COUNT - 1, "x".repeat(200));
     for (question, expected) in [
         (&["shop.example.com"][..], "up"),
         (
@@ -219,7 +219,7 @@ fn a_monitor_from_a_file_detects_a_changed_record() {
     assert_eq!(cli.ok(&apply).trim(), "no changes");
 
     let wait_for = |name: &str, status: &str| {
-        wait::until_a_command_says(&format!("{name} is {status}"), SOON, || {
+        wait::until_a_command_says(&format!("{name} is {status}"), WAIT_TIMEOUT, || {
             cli.json(&["monitor", "show", name])["status"] == status
         });
     };
@@ -233,7 +233,7 @@ fn a_monitor_from_a_file_detects_a_changed_record() {
     wait_for("gone", "down");
     // A check during the server's restart is down for another reason.
     let reason = "example.com has no MX record 10 mail.example.com (got 10 other.example.com)";
-    wait::until_a_command_says(reason, SOON, || {
+    wait::until_a_command_says(reason, WAIT_TIMEOUT, || {
         cli.json(&["monitor", "show", "mail"])["regions"][0]["reason"]["text"] == reason
     });
     server.start_again(&RECORDS);

@@ -9,7 +9,7 @@ use vigilmon_tests::up::REGIONS;
 use vigilmon_tests::wait;
 
 use super::{Case, add_monitor, assert_cases, check};
-use crate::scene::{SOON, Scene};
+use crate::fixture::{Fixture, WAIT_TIMEOUT};
 
 const EXPIRING: &str = "monitor.domain_expiring";
 
@@ -22,9 +22,9 @@ fn registered<'a>(expires: &'a str, status: &'a str) -> Record<'a> {
 
 /// Looks up a domain in every region. On a busy machine, the monitor's own timeout of one second
 /// could fail a lookup for ten minutes.
-fn fill_caches(fixture: &Scene, flags: &[&str]) {
+fn fill_caches(fixture: &Fixture, flags: &[&str]) {
     let command = [&["monitor", "check", "-o", "json"], flags].concat();
-    wait::until_a_command_says("the domain is up in every region", SOON, || {
+    wait::until_a_command_says("the domain is up in every region", WAIT_TIMEOUT, || {
         let rows: Vec<Value> =
             serde_json::from_str(&fixture.cli.run(&command).out).unwrap_or_default();
         rows.iter().filter(|row| row["outcome"] == "up").count() == REGIONS.len()
@@ -62,7 +62,7 @@ fn domains_are_evaluated_cached_and_warned_about_once() {
     let flags = |name, timeout| ["--domain", name, "--rdap-url", &url, "--timeout", timeout];
     let of = |name| flags(name, "10s");
     let with_minimum = |minimum| [&of("soon.example")[..], &["--min-validity", minimum]].concat();
-    let mut fixture = Scene::with_email();
+    let mut fixture = Fixture::with_email();
     assert_cases(
         &fixture.cli,
         &[
@@ -96,13 +96,13 @@ fn domains_are_evaluated_cached_and_warned_about_once() {
     let text = fixture.cli.ok(&["monitor", "show", "soon"]);
     assert!(text.contains("10 days left"), "{text}");
     let lookups = server.lookups("soon.example");
-    fixture.let_slots_pass(2);
+    fixture.wait_for_checks(2);
     assert_eq!(check(&fixture.cli, &of("soon.example"))["outcome"], "up");
     assert_eq!(server.lookups("soon.example"), lookups);
 
     fixture.restart();
     fill_caches(&fixture, &of("soon.example"));
     fixture.wait_for_status("soon", "up");
-    fixture.let_slots_pass(2);
-    assert_eq!(fixture.told("soon"), [EXPIRING]);
+    fixture.wait_for_checks(2);
+    assert_eq!(fixture.webhook_events("soon"), [EXPIRING]);
 }

@@ -9,12 +9,12 @@ use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::Target;
 
 use super::{Case, add_monitor, assert_cases};
-use crate::scene::Scene;
-use crate::visit::Visit;
+use crate::fixture::Fixture;
+use crate::visit::DashboardSession;
 
 #[test]
 fn an_open_port_causes_an_incident_that_shows_the_inversion() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let address = format!("127.0.0.1:{}", ports::free());
     add_monitor(&fixture, "closed", &["--tcp", &address, "--invert"]);
     let site = Target::start();
@@ -44,14 +44,14 @@ fn an_open_port_causes_an_incident_that_shows_the_inversion() {
         let text = fixture.cli.ok(command);
         assert!(text.contains("(inverted)"), "{text}");
     }
-    let viewer = Visit::begin(&fixture.up, "viewer");
-    let page = viewer.look("/monitors/closed").body;
+    let viewer = DashboardSession::sign_in(&fixture.up, "viewer");
+    let page = viewer.get("/monitors/closed").body;
     for text in [page, fixture.cli.ok(&["monitor", "show", "closed"])] {
         assert!(text.contains("Down if"), "{text}");
     }
     let incident = format!("/incidents/{}", opened.incident());
     for path in ["/", "/monitors/closed", &incident] {
-        assert!(viewer.look(path).body.contains(&shown), "{path}");
+        assert!(viewer.get(path).body.contains(&shown), "{path}");
     }
 
     fixture
@@ -62,7 +62,7 @@ fn an_open_port_causes_an_incident_that_shows_the_inversion() {
 
 #[test]
 fn the_inversion_survives_updates_that_do_not_specify_it() {
-    let mut fixture = Scene::with_email();
+    let mut fixture = Fixture::with_email();
     let address = format!("127.0.0.1:{}", ports::free());
     add_monitor(&fixture, "closed", &["--tcp", &address, "--invert"]);
     fixture.restart();
@@ -87,14 +87,14 @@ fn the_inversion_survives_updates_that_do_not_specify_it() {
         .ok(&["monitor", "edit", "closed", "--every", "2s"]);
     assert!(is_inverted());
 
-    let editor = Visit::begin(&fixture.up, "editor");
+    let editor = DashboardSession::sign_in(&fixture.up, "editor");
     let form = "/monitors/closed/edit";
     for (typed, expected) in [
         (("every", "3s"), true),
         (("invert", ""), false),
         (("invert", "true"), true),
     ] {
-        let saved = editor.send_form(form, &editor.look(form), &[typed]);
+        let saved = editor.submit_form(form, &editor.get(form), &[typed]);
         assert_eq!(saved.status, 303, "{}", saved.body);
         assert_eq!(is_inverted(), expected, "{typed:?}");
     }

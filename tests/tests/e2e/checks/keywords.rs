@@ -8,26 +8,26 @@ use serde_json::Value;
 use vigilmon_tests::application::{Application, Databases};
 use vigilmon_tests::up::REGIONS;
 
-use crate::scene::{SOON, Scene};
+use crate::fixture::{Fixture, WAIT_TIMEOUT};
 
 const SPACED: &str = r#""status": "ok""#;
-const BARE: &str = r#""status":"ok""#;
+const COMPACT: &str = r#""status":"ok""#;
 const JSON: &str = r#"$.status == "ok""#;
 
 #[test]
-fn a_keyword_and_a_json_assertion_catch_a_200_that_says_degraded() {
+fn keyword_and_json_assertions_detect_a_degraded_body_with_status_200() {
     let mut databases = Databases::start();
     let applications = [
         ("litestar", Application::litestar(&databases)),
         ("flask", Application::flask(&databases)),
     ];
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     for (name, application) in &applications {
         let url = application.url("/health/report");
         let watch =
-            |what: &str, more: &[&str]| fixture.watch(&format!("{name} {what}"), &url, more);
+            |what: &str, more: &[&str]| fixture.add_monitor(&format!("{name} {what}"), &url, more);
         watch("status", &["--expect-status", "200"]);
-        watch("keyword", &["--contains", BARE]);
+        watch("keyword", &["--contains", COMPACT]);
         watch(
             "json",
             &["--json", JSON, "--json", r#"$.checks.redis == "ok""#],
@@ -47,11 +47,11 @@ fn a_keyword_and_a_json_assertion_catch_a_200_that_says_degraded() {
         let text = reason["text"].as_str().unwrap();
         assert!(text.contains(JSON) && text.contains("degraded"), "{text}");
     }
-    fixture.let_slots_pass(2);
+    fixture.wait_for_checks(2);
     for (name, _) in &applications {
         let status = format!("{name} status");
         assert_eq!(
-            fixture.told(&status),
+            fixture.webhook_events(&status),
             [""; 0],
             "it answered 200 all the time"
         );
@@ -68,28 +68,32 @@ fn a_keyword_and_a_json_assertion_catch_a_200_that_says_degraded() {
 #[test]
 fn a_whitespace_mismatch_is_explained_and_a_json_assertion_is_suggested() {
     let databases = Databases::start();
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let litestar = Application::litestar(&databases);
     let flask = Application::flask(&databases);
     let debug = Application::flask_in_debug(&databases);
     for (application, miss, hit) in [
-        (&litestar, SPACED, BARE),
-        (&flask, SPACED, BARE),
-        (&debug, BARE, SPACED),
+        (&litestar, SPACED, COMPACT),
+        (&flask, SPACED, COMPACT),
+        (&debug, COMPACT, SPACED),
     ] {
         let url = application.url("/health");
-        it_is_explained(&fixture, &url, miss);
+        assert_mismatch_explained(&fixture, &url, miss);
         for flags in [["--contains", hit], ["--json", JSON]] {
             let args = [["monitor", "check"].as_slice(), &[&url], &flags].concat();
             let done = fixture.cli.run(&args);
             assert_eq!(done.code, 0, "{done:#?}");
         }
     }
-    assert_eq!(fixture.messages(), 0, "what is asked by hand alerts nobody");
+    assert_eq!(
+        fixture.notification_count(),
+        0,
+        "what is asked by hand alerts nobody"
+    );
 }
 
 #[track_caller]
-fn it_is_explained(fixture: &Scene, url: &str, keyword: &str) {
+fn assert_mismatch_explained(fixture: &Fixture, url: &str, keyword: &str) {
     let reason = format!("body does not contain `{keyword}` (only the whitespace differs)");
     let args = ["monitor", "check", url, "--contains", keyword];
     let table = fixture.cli.run(&args);
@@ -114,7 +118,7 @@ fn it_is_explained(fixture: &Scene, url: &str, keyword: &str) {
 fn the_notification_explains_a_whitespace_mismatch() {
     let databases = Databases::start();
     let flask = Application::flask(&databases);
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let url = flask.url("/health");
     fixture.cli.ok(&[
         "monitor",
@@ -140,7 +144,7 @@ fn the_notification_explains_a_whitespace_mismatch() {
     fixture
         .cli
         .ok(&["monitor", "edit", "flask", "--contains", "", "--json", JSON]);
-    vigilmon_tests::wait::until_a_command_says("flask is up", SOON, || {
+    vigilmon_tests::wait::until_a_command_says("flask is up", WAIT_TIMEOUT, || {
         fixture.monitor("flask")["status"] == "up"
     });
 }

@@ -15,10 +15,10 @@ use vigilmon_tests::nginx::Nginx;
 use vigilmon_tests::tls_server::TlsServer;
 use vigilmon_tests::{ports, wait};
 
-use crate::scene::{SOON, Scene};
+use crate::fixture::{Fixture, WAIT_TIMEOUT};
 
 /// Adds a monitor that is checked each second, and waits until it is up.
-fn watch(fixture: &Scene, name: &str, flags: &[&str]) {
+fn add_monitor(fixture: &Fixture, name: &str, flags: &[&str]) {
     let add = [
         "monitor",
         "add",
@@ -34,7 +34,7 @@ fn watch(fixture: &Scene, name: &str, flags: &[&str]) {
 
 /// Runs an on-demand check that must fail, and returns the reason code that all regions report.
 #[track_caller]
-fn why(cli: &Cli, flags: &[&str]) -> String {
+fn failure_code(cli: &Cli, flags: &[&str]) -> String {
     let line = [&["monitor", "check", "-o", "json"], flags].concat();
     let done = cli.run(&line);
     assert_eq!(done.code, 1, "{done:#?}");
@@ -47,7 +47,7 @@ fn why(cli: &Cli, flags: &[&str]) -> String {
     codes[0].to_owned()
 }
 
-fn opened_for(fixture: &Scene, name: &str) -> String {
+fn incident_reason_code(fixture: &Fixture, name: &str) -> String {
     let opened = fixture.wait_for("incident.opened", name);
     let code = opened.body["data"]["reason"]["code"].as_str();
     code.unwrap().to_owned()
@@ -55,9 +55,9 @@ fn opened_for(fixture: &Scene, name: &str) -> String {
 
 /// A check that is in flight when the server stops may open the incident with another reason.
 #[track_caller]
-fn wait_until_refused(fixture: &Scene, name: &str) {
+fn wait_until_refused(fixture: &Fixture, name: &str) {
     fixture.wait_for("incident.opened", name);
-    wait::until_a_command_says(&format!("{name} is refused"), SOON, || {
+    wait::until_a_command_says(&format!("{name} is refused"), WAIT_TIMEOUT, || {
         fixture.monitor(name)["regions"][0]["reason"]["code"] == "tcp_refused"
     });
 }
@@ -65,12 +65,12 @@ fn wait_until_refused(fixture: &Scene, name: &str) {
 #[test]
 fn database_ports_are_checked_from_flags_and_files() {
     let mut databases = Databases::start();
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     // Complete connection URLs, not just addresses.
     let (redis, postgres) = (databases.redis.url(), databases.postgres.url());
     let ping = ["--send", r"PING\r\n", "--expect", "+PONG"];
-    watch(&fixture, "cache", &[&["--tcp", &redis], &ping[..]].concat());
-    watch(&fixture, "db", &["--tcp", &postgres]);
+    add_monitor(&fixture, "cache", &[&["--tcp", &redis], &ping[..]].concat());
+    add_monitor(&fixture, "db", &["--tcp", &postgres]);
     let file = format!(
         "monitors:\n- name: cache file\n  every: 1s\n  tcp: {{address: '{redis}', send: \"PING\\r\\n\", \
          expect: '+PONG\\r\\n', max_latency: 800ms}}\n"
@@ -121,7 +121,7 @@ fn certificates_are_checked_on_servers_of_any_protocol() {
         certificate.not_after = date_time_ymd(2020, 3, 1);
     });
     let trusted = trusted.to_str().unwrap().to_owned();
-    let fixture = Scene::start_with(|options, _| options.env("SSL_CERT_FILE", &trusted));
+    let fixture = Fixture::start_with(|options, _| options.env("SSL_CERT_FILE", &trusted));
 
     // nginx runs as `nobody`, and temporary directories are private.
     let all = fs::Permissions::from_mode(0o755);
@@ -134,11 +134,11 @@ fn certificates_are_checked_on_servers_of_any_protocol() {
     let _nginx = Nginx::start(plain, &tls);
     let mut openssl = TlsServer::start(&good);
     let at = |port: u16| format!("localhost:{port}");
-    watch(&fixture, "web", &["--tls", &at(web)]);
-    watch(&fixture, "other", &["--tls", &at(openssl.port())]);
+    add_monitor(&fixture, "web", &["--tls", &at(web)]);
+    add_monitor(&fixture, "other", &["--tls", &at(openssl.port())]);
     let reversed = ["--over-tls", "--send", r"abc\n", "--expect", "cba"];
     let other = at(openssl.port());
-    watch(
+    add_monitor(
         &fixture,
         "answer",
         &[&["--tcp", &other], &reversed[..]].concat(),
@@ -156,14 +156,17 @@ fn certificates_are_checked_on_servers_of_any_protocol() {
     }
     let old = TlsServer::start(&expired);
     assert_eq!(
-        why(&fixture.cli, &["--tls", &at(old.port())]),
+        failure_code(&fixture.cli, &["--tls", &at(old.port())]),
         "tls_expired"
     );
-    assert_eq!(why(&fixture.cli, &["--tls", &at(plain)]), "tls_handshake");
+    assert_eq!(
+        failure_code(&fixture.cli, &["--tls", &at(plain)]),
+        "tls_handshake"
+    );
     let any = ["monitor", "check", "--tls", &at(old.port()), "--insecure"];
     fixture.cli.ok(&any);
     let strict = [&any[2..], &["--cert-min-validity", "72h"]].concat();
-    assert_eq!(why(&fixture.cli, &strict), "tls_min_validity");
+    assert_eq!(failure_code(&fixture.cli, &strict), "tls_min_validity");
 }
 
 #[test]
@@ -173,10 +176,10 @@ fn grpc_servers_are_up_while_they_report_serving() {
     let identity = authority.issue(folder.path(), |_| {});
     let plain = HealthServer::start(None);
     let over_tls = HealthServer::start(Some(&identity));
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     let at = |server: &HealthServer| format!("localhost:{}", server.port());
-    watch(&fixture, "shop", &["--grpc", &at(&plain)]);
-    watch(
+    add_monitor(&fixture, "shop", &["--grpc", &at(&plain)]);
+    add_monitor(
         &fixture,
         "cart",
         &["--grpc", &at(&plain), "--service", "shop.v1.Cart"],
@@ -192,32 +195,32 @@ fn grpc_servers_are_up_while_they_report_serving() {
 
     plain.serve(false);
     for name in ["shop", "cart"] {
-        assert_eq!(opened_for(&fixture, name), "grpc_status");
+        assert_eq!(incident_reason_code(&fixture, name), "grpc_status");
     }
     plain.serve(true);
     for name in ["shop", "cart"] {
         fixture.wait_for("incident.resolved", name);
     }
     let unknown = ["--grpc", &at(&plain), "--service", "shop.v1.Till"];
-    assert_eq!(why(&fixture.cli, &unknown), "grpc_status");
+    assert_eq!(failure_code(&fixture.cli, &unknown), "grpc_status");
     over_tls.serve(false);
-    assert_eq!(opened_for(&fixture, "secured"), "grpc_status");
+    assert_eq!(incident_reason_code(&fixture, "secured"), "grpc_status");
     let untrusted = ["--grpc", &at(&over_tls), "--over-tls"];
-    assert_eq!(why(&fixture.cli, &untrusted), "tls_untrusted");
+    assert_eq!(failure_code(&fixture.cli, &untrusted), "tls_untrusted");
 }
 
 #[test]
 fn an_unresponsive_server_times_out_for_every_check_type() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = silent.local_addr().unwrap().to_string();
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     for flags in [
         &["--tcp", &address, "--expect", "220"][..],
         &["--tls", &address],
         &["--grpc", &address],
     ] {
         let flags = [flags, &["--timeout", "1s"]].concat();
-        assert_eq!(why(&fixture.cli, &flags), "timeout", "{flags:?}");
+        assert_eq!(failure_code(&fixture.cli, &flags), "timeout", "{flags:?}");
     }
     // Without `--expect`, a successful connection is enough.
     fixture.cli.ok(&["monitor", "check", "--tcp", &address]);
@@ -225,7 +228,7 @@ fn an_unresponsive_server_times_out_for_every_check_type() {
 
 #[test]
 fn flags_of_another_check_type_are_reported_with_all_other_errors() {
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     let refused = |line: &[&str]| {
         let done = fixture.cli.run(line);
         assert_ne!(done.code, 0, "{done:#?}");

@@ -10,13 +10,13 @@ use vigilmon_tests::mail::{MailServer, Protection};
 use vigilmon_tests::ports;
 
 use super::{Case, add_monitor, assert_cases};
-use crate::scene::Scene;
+use crate::fixture::Fixture;
 
 #[test]
 fn smtp_servers_are_checked_with_and_without_tls() {
     let mut upgrading = MailServer::start_with(Protection::StartTls, None);
     let implicit = MailServer::start_with(Protection::Wrapped, None);
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let (plain, submission, smtps) = (
         fixture.mail().address(),
         upgrading.address(),
@@ -67,7 +67,7 @@ fn imap_and_pop3_servers_are_checked_and_warn_of_an_expiring_certificate() {
         certificate.not_after = (SystemTime::now() + Duration::from_secs(10 * 86_400)).into();
     });
     let dovecot = Dovecot::start(&identity);
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     fs::write(fixture.up.folder().join("ca.pem"), authority.pem()).unwrap();
     let mut cases = Vec::new();
     for (flag, other, ports) in [

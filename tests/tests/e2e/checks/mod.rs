@@ -25,14 +25,14 @@ use vigilmon_tests::cli::Cli;
 use vigilmon_tests::up::REGIONS;
 use vigilmon_tests::wait;
 
-use crate::scene::Scene;
+use crate::fixture::Fixture;
 
 const CONCURRENT_CASES: usize = 6;
-const RESULT_WITHIN: Duration = Duration::from_secs(60);
+const RESULT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Adds a monitor that is checked every second, and waits until it is up.
 #[track_caller]
-pub(crate) fn add_monitor(fixture: &Scene, name: &str, flags: &[&str]) {
+pub(crate) fn add_monitor(fixture: &Fixture, name: &str, flags: &[&str]) {
     let add = ["monitor", "add", name, "--every", "1s"];
     fixture.cli.ok(&[&add, flags].concat());
     fixture.wait_for_status(name, "up");
@@ -98,7 +98,7 @@ impl Case {
         let flags: Vec<&str> = self.flags.iter().map(String::as_str).collect();
         let mut result = Value::Null;
         // An agent that is short of CPU discards its check, which is no result for the target.
-        wait::until_true("the agent completes the check", RESULT_WITHIN, || {
+        wait::until_true("the agent completes the check", RESULT_TIMEOUT, || {
             result = check(cli, &flags);
             result["reason"]["code"] != "agent_overload"
         });

@@ -6,13 +6,13 @@ use vigilmon_tests::mosquitto::{Mosquitto, PASSWORD, USER};
 use vigilmon_tests::ports;
 
 use super::{Case, add_monitor, assert_cases};
-use crate::scene::Scene;
+use crate::fixture::Fixture;
 
 #[test]
 fn mqtt_brokers_are_checked_from_flags_and_files() {
     let broker = Mosquitto::start();
     broker.retain("pump/1/status", "online");
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     let open = format!("mqtt://127.0.0.1:{}", broker.open_port);
     let login = |user_info: &str| format!("mqtt://{user_info}127.0.0.1:{}", broker.login_port);
     let user = login(&format!("{USER}@"));

@@ -11,7 +11,7 @@ use vigilmon_tests::websocket::WebSocketServer;
 use vigilmon_tests::{ports, wait};
 
 use super::{Case, assert_cases, check};
-use crate::scene::{SOON, Scene};
+use crate::fixture::{Fixture, WAIT_TIMEOUT};
 
 fn flags<'a>(target: [&'a str; 2], token_url: &'a str, client: &'a str) -> Vec<&'a str> {
     let oauth = ["--oauth-token-url", token_url, "--oauth-client", client];
@@ -29,12 +29,12 @@ fn checks_request_reuse_and_renew_access_tokens() {
         .with_machine_client("body&client", "client_secret_post")
         .with_machine_client("saved", "client_secret_basic");
     provider.start("http://127.0.0.1", Dialect::Userinfo);
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     assert_single_checks(&fixture, &provider);
     assert_saved_monitor(&fixture, &provider);
 }
 
-fn assert_single_checks(fixture: &Scene, provider: &Provider) {
+fn assert_single_checks(fixture: &Fixture, provider: &Provider) {
     let [api, token_url] = ["/api", "/token"].map(|path| provider.issuer() + path);
     let [basic, body] = ["basic client", "body&client"].map(|id| format!("{id}:{CLIENT_SECRET}"));
     let (websocket, proxy) = (WebSocketServer::start(Some(&api)), Proxy::http(true, ""));
@@ -70,7 +70,7 @@ fn assert_single_checks(fixture: &Scene, provider: &Provider) {
     assert!(tokens.iter().all(|it| !failures.contains(it)), "{failures}");
 }
 
-fn assert_saved_monitor(fixture: &Scene, provider: &Provider) {
+fn assert_saved_monitor(fixture: &Fixture, provider: &Provider) {
     let [api, token_url] = ["/api", "/token"].map(|path| provider.issuer() + path);
     let client = format!("saved:{CLIENT_SECRET}");
     let add = ["monitor", "add", "api", "--every", "1s"];
@@ -81,7 +81,9 @@ fn assert_saved_monitor(fixture: &Scene, provider: &Provider) {
     let wait_for_checks = |more: usize| {
         let accepted = || provider.log().matches("accepted saved").count();
         let goal = accepted() + more;
-        wait::until_true("the API accepts tokens", SOON, || accepted() >= goal);
+        wait::until_true("the API accepts tokens", WAIT_TIMEOUT, || {
+            accepted() >= goal
+        });
         issued(provider, "saved").len()
     };
     let tokens = wait_for_checks(1);

@@ -14,11 +14,11 @@ use vigilmon_tests::proxies::{PASSWORD, Proxy};
 use vigilmon_tests::target::{Behaviour, Target};
 
 use super::{Case, add_monitor, assert_cases};
-use crate::scene::Scene;
+use crate::fixture::Fixture;
 
 /// Requires that no output shows `secret`, and that the exported file applies without a change.
 #[track_caller]
-fn assert_hidden_and_exported(fixture: &Scene, name: &str, secret: &str) {
+fn assert_hidden_and_exported(fixture: &Fixture, name: &str, secret: &str) {
     let exported = fixture.cli.ok(&["export"]);
     for output in [
         &exported,
@@ -61,7 +61,7 @@ fn http_checks_go_through_http_and_socks5_proxies() {
     let (http, socks) = (Proxy::http(true, ""), Proxy::socks5(true));
     let (open_http, open_socks) = (Proxy::http(false, ""), Proxy::socks5(false));
     let fixture =
-        Scene::start_with(|options, _| options.env("SSL_CERT_FILE", ca.to_str().unwrap()));
+        Fixture::start_with(|options, _| options.env("SSL_CERT_FILE", ca.to_str().unwrap()));
 
     let site = format!("http://127.0.0.1:{plain}");
     let (moved, private) = (format!("{site}/moved"), format!("{site}/private"));
@@ -114,7 +114,7 @@ fn names_are_resolved_by_the_monitors_own_dns_server() {
     ]);
     let silent = Dnsmasq::start(&[]);
     silent.fall_silent();
-    let (site, health, fixture) = (Target::start(), HealthServer::start(None), Scene::start());
+    let (site, health, fixture) = (Target::start(), HealthServer::start(None), Fixture::start());
     site.behave(Behaviour::body(r#"{"v": "2.1", "items": [1, 2, 3]}"#));
 
     let (udp, tcp) = (

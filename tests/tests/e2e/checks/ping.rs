@@ -11,7 +11,7 @@ use vigilmon_tests::process::Process;
 use vigilmon_tests::up::{Options, launch_in};
 use vigilmon_tests::wait;
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 const REGION: &str = "us-east";
 /// The network namespaces of Vigilmon and of the ping target.
@@ -39,7 +39,7 @@ impl Machine {
         let options = Options::new().args(&["--regions", REGION]).within(&limited);
         let mut process = launch_in(folder.path(), &options);
         let context = folder.path().join("data/context.toml");
-        wait::until_true("it made a context", SOON, || {
+        wait::until_true("it made a context", WAIT_TIMEOUT, || {
             process.must_run();
             context.exists()
         });
@@ -48,7 +48,7 @@ impl Machine {
             folder,
             within,
         };
-        wait::until_a_command_says("its agent is there", SOON, || {
+        wait::until_a_command_says("its agent is there", WAIT_TIMEOUT, || {
             let done = machine.cli().run(&["agent", "list", "-o", "json"]);
             done.out.contains("\"connected\"")
         });
@@ -149,7 +149,7 @@ fn a_host_is_down_when_more_packets_are_lost_than_allowed() {
     cli.ok(&apply);
     assert_eq!(cli.ok(&apply).trim(), "no changes");
     let wait_for = |status: &str| {
-        wait::until_a_command_says(&format!("the host is {status}"), SOON, || {
+        wait::until_a_command_says(&format!("the host is {status}"), WAIT_TIMEOUT, || {
             cli.json(&["monitor", "show", "host"])["status"] == status
         });
     };
@@ -159,7 +159,7 @@ fn a_host_is_down_when_more_packets_are_lost_than_allowed() {
 }
 
 #[test]
-fn an_agent_that_may_not_ping_gets_no_such_monitors() {
+fn ping_checks_require_raw_or_datagram_icmp_sockets() {
     let folder = TempDir::with_prefix("vigilmon-ping-").unwrap();
     let network = Network::of(&MACHINES, &folder.path().join("log"));
     let no_raw_sockets = [
@@ -175,7 +175,7 @@ fn an_agent_that_may_not_ping_gets_no_such_monitors() {
     let added = cli.run(&["monitor", "add", "host", "--ping", HOST]);
     assert_eq!(added.code, 0, "{added:#?}");
     assert!(added.err.contains(REGION), "{added:#?}");
-    wait::until_a_command_says("the region abstains", SOON, || {
+    wait::until_a_command_says("the region abstains", WAIT_TIMEOUT, || {
         let host = cli.json(&["monitor", "show", "host"]);
         host["regions"][0]["reason"]["code"] == "agent_capability"
     });

@@ -10,8 +10,8 @@ use vigilmon_tests::authority::Authority;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::up::{Options, REGIONS, Up};
 
-use crate::operations::secrets::clean_folder;
-use crate::visit::{Visit, fields};
+use crate::operations::secrets::assert_no_secret_in_directory;
+use crate::visit::{DashboardSession, fields};
 
 const SECRET: &str = "hunter2-canary";
 
@@ -79,7 +79,11 @@ fn target(check_type: &str, address: &str) -> String {
 #[test]
 fn every_secret_survives_every_interface_and_is_never_revealed() {
     let mut up = Up::start(&Options::new().args(&["--api-rate", "0"]));
-    let (cli, rest, editor) = (up.cli(), Rest::admin(&up), Visit::begin(&up, "editor"));
+    let (cli, rest, editor) = (
+        up.cli(),
+        Rest::admin(&up),
+        DashboardSession::sign_in(&up, "editor"),
+    );
     let servers = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     let [address, elsewhere] = servers
         .each_ref()
@@ -127,19 +131,19 @@ fn every_secret_survives_every_interface_and_is_never_revealed() {
         spec["interval_seconds"] = json!(3 * 3600);
         rest.patch(&path, &json!({ "spec": spec })).data(200);
 
-        assert_hidden(&editor.look(&path).body);
+        assert_hidden(&editor.get(&path).body);
         let path = format!("{path}/edit");
-        let form = editor.look(&path);
+        let form = editor.get(&path);
         assert_hidden(&form.body);
         let mut moved = fields(&form.body);
         for (_, value) in &mut moved {
             *value = value.replace(&address, &elsewhere);
         }
-        let rejected = editor.send(&path, &moved);
+        let rejected = editor.post(&path, &moved);
         assert_eq!(rejected.status, 422, "{name}");
         assert!(rejected.body.contains(" again"), "{}", rejected.body);
         assert_hidden(&rejected.body);
-        let saved = editor.send_form(&path, &form, &[("every", "1h")]);
+        let saved = editor.submit_form(&path, &form, &[("every", "1h")]);
         assert_eq!(saved.status, 303, "{name}: {}", saved.body);
     }
     assert_eq!(cli.ok(&["export", "--show-secrets"]), complete);
@@ -154,7 +158,7 @@ fn every_secret_survives_every_interface_and_is_never_revealed() {
     run(&["audit", "-o", "json", "--since", "1h"]);
     up.stop();
     for secret in secrets {
-        clean_folder(up.folder(), secret);
+        assert_no_secret_in_directory(up.folder(), secret);
     }
 }
 

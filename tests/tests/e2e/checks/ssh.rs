@@ -5,12 +5,12 @@ use vigilmon_tests::sshd::Sshd;
 use vigilmon_tests::wait;
 
 use super::{Case, assert_cases};
-use crate::scene::{SOON, Scene};
+use crate::fixture::{Fixture, WAIT_TIMEOUT};
 
 #[test]
 fn an_ssh_server_is_up_while_it_identifies_itself() {
     let mut sshd = Sshd::start();
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let (address, smtp) = (sshd.address(), fixture.mail().address());
     assert_cases(
         &fixture.cli,
@@ -25,7 +25,7 @@ fn an_ssh_server_is_up_while_it_identifies_itself() {
             Case::down(&["--ssh", &smtp, "--timeout", "3s"], "ssh_handshake").containing("220 "),
         ],
     );
-    let log = wait::until("sshd has logged the checks", SOON, || {
+    let log = wait::until("sshd has logged the checks", WAIT_TIMEOUT, || {
         Some(sshd.process().log()).filter(|log| log.matches("[preauth]").count() >= 3)
     });
     assert!(!log.contains("error"), "{log}");

@@ -4,7 +4,7 @@ use vigilmon_tests::dnsmasq::Dnsmasq;
 use vigilmon_tests::ports;
 
 use super::{Case, add_monitor, assert_cases};
-use crate::scene::Scene;
+use crate::fixture::Fixture;
 
 /// A DNS query for the TXT records of example.com.
 const QUERY: &str =
@@ -13,7 +13,7 @@ const QUERY: &str =
 #[test]
 fn a_udp_server_is_up_while_it_replies() {
     let dnsmasq = Dnsmasq::start(&["txt-record=example.com,healthy"]);
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     let address = dnsmasq.address().to_string();
     // localhost may also resolve to ::1, where the port is closed.
     let by_name = format!("udp://localhost:{}", dnsmasq.address().port());

@@ -7,13 +7,13 @@ use vigilmon_tests::websocket::WebSocketServer;
 use vigilmon_tests::{ports, wait};
 
 use super::{Case, add_monitor, assert_cases};
-use crate::scene::{SOON, Scene};
+use crate::fixture::{Fixture, WAIT_TIMEOUT};
 
 #[test]
 fn websocket_servers_are_checked_from_flags_and_files() {
     let server = WebSocketServer::start(None);
     let (http_proxy, socks_proxy) = (Proxy::http(true, ""), Proxy::socks5(true));
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     let [echo, page, private, origin, ping, close] =
         ["/echo", "/page", "/private", "/origin", "/ping", "/close"].map(|path| server.url(path));
     let (secure, ca) = (server.tls_url("/echo"), server.ca_file());
@@ -43,7 +43,7 @@ fn websocket_servers_are_checked_from_flags_and_files() {
         Case::down(&["--ws", &echo, "--expect", "hi", "--timeout", "1s"], "timeout"),
         Case::inconclusive(&["--ws", &echo, "--proxy", &http_proxy.url_with("")], "proxy_failed"),
     ]);
-    wait::until_true("a check closes with code 1000", SOON, || {
+    wait::until_true("a check closes with code 1000", WAIT_TIMEOUT, || {
         server.log().contains("closed /ping 1000")
     });
 

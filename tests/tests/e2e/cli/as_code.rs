@@ -13,16 +13,16 @@ use vigilmon_tests::slack::Slack;
 use vigilmon_tests::up::Up;
 use vigilmon_tests::wait;
 
-use crate::scene::{ADDRESS, SOON, options, place};
+use crate::fixture::{ADDRESS, WAIT_TIMEOUT, options, without_scheme};
 
 /// The webhook inbox of the on-call channel.
 const ON_CALL: &str = "on-call";
 
 /// The escalation delay in the configuration file.
-const STEP_AFTER: Duration = Duration::from_secs(15);
+const ESCALATION_DELAY: Duration = Duration::from_secs(15);
 
 /// Two applications with separate databases, a coordinator and all notification receivers.
-struct Operations {
+struct Deployment {
     litestar: Application,
     flask: Application,
     of_litestar: Databases,
@@ -33,7 +33,7 @@ struct Operations {
     on_call: Receiver,
 }
 
-impl Operations {
+impl Deployment {
     fn start() -> Self {
         let (of_litestar, of_flask) = (Databases::start(), Databases::start());
         let mail = MailServer::start();
@@ -83,20 +83,20 @@ impl Operations {
         } else {
             &self.litestar
         };
-        format!("{} ({monitor})", place(&application.url(&path)))
+        format!("{} ({monitor})", without_scheme(&application.url(&path)))
     }
 
     /// Waits for an email and a Slack post with this status for each monitor.
     #[track_caller]
-    fn both_say(&self, status: &str, monitors: [&str; 2]) {
+    fn wait_for_email_and_slack(&self, status: &str, monitors: [&str; 2]) {
         for monitor in monitors {
             let title = format!("{status}: {}", self.title(monitor));
-            let mail = wait::until(&format!("a mail {title}"), SOON, || {
+            let mail = wait::until(&format!("a mail {title}"), WAIT_TIMEOUT, || {
                 let messages = self.mail.messages().into_iter();
                 messages.into_iter().find(|mail| mail.subject == title)
             });
             assert_eq!(mail.to, [ADDRESS]);
-            wait::until_true(&format!("{title} in Slack"), SOON, || {
+            wait::until_true(&format!("{title} in Slack"), WAIT_TIMEOUT, || {
                 let mut posts = self.slack.posts().into_iter();
                 posts.any(|post| post.status == 200 && post.text().contains(&title))
             });
@@ -104,7 +104,7 @@ impl Operations {
     }
 
     /// The event types that the on-call channel received for a monitor, in order.
-    fn on_call_heard(&self, monitor: &str) -> Vec<String> {
+    fn on_call_events(&self, monitor: &str) -> Vec<String> {
         let messages = self.on_call.messages(ON_CALL).into_iter();
         let matching = messages.filter(|message| message.monitor() == monitor);
         matching.map(|message| message.kind().to_owned()).collect()
@@ -113,7 +113,7 @@ impl Operations {
 
 #[test]
 fn one_file_monitors_both_applications_notifies_email_and_slack_and_escalates() {
-    let mut deployment = Operations::start();
+    let mut deployment = Deployment::start();
     let planned = deployment.apply();
     for line in [
         "+ channel ops-slack",
@@ -125,26 +125,26 @@ fn one_file_monitors_both_applications_notifies_email_and_slack_and_escalates() 
     }
     assert_eq!(deployment.apply().trim(), "no changes");
     let cli = deployment.cli();
-    wait::until_a_command_says("all six monitors are up", SOON, || {
+    wait::until_a_command_says("all six monitors are up", WAIT_TIMEOUT, || {
         let rows = cli.rows(&["monitor", "list"]);
         rows.len() == 6 && rows.iter().all(|row| row["status"] == "up")
     });
 
     let litestar = ["litestar", "litestar-report"];
     deployment.of_litestar.postgres.stop();
-    deployment.both_say("DOWN", litestar);
+    deployment.wait_for_email_and_slack("DOWN", litestar);
     for incident in cli.rows(&["incident", "list", "--open"]) {
         cli.ok(&["incident", "ack", incident["id"].as_str().unwrap()]);
     }
-    deployment.both_say("ACKNOWLEDGED", litestar);
+    deployment.wait_for_email_and_slack("ACKNOWLEDGED", litestar);
 
     // Flask fails later, so its escalation proves that Litestar's escalation delay has passed.
     let flask = ["flask", "flask-report"];
     deployment.of_flask.redis.stop();
-    deployment.both_say("DOWN", flask);
+    deployment.wait_for_email_and_slack("DOWN", flask);
     for monitor in flask {
         let what = format!("{monitor} is not taken");
-        let timeout = STEP_AFTER + SOON;
+        let timeout = ESCALATION_DELAY + WAIT_TIMEOUT;
         let step = deployment
             .on_call
             .wait_for(ON_CALL, &what, timeout, |message| {
@@ -156,14 +156,14 @@ fn one_file_monitors_both_applications_notifies_email_and_slack_and_escalates() 
 
     deployment.of_litestar.postgres.start_again();
     deployment.of_flask.redis.start_again();
-    deployment.both_say("UP", litestar);
-    deployment.both_say("UP", flask);
-    let ended = |monitor| deployment.on_call_heard(monitor).len() == 2;
-    wait::until_true("who was called hears the end", SOON, || {
+    deployment.wait_for_email_and_slack("UP", litestar);
+    deployment.wait_for_email_and_slack("UP", flask);
+    let ended = |monitor| deployment.on_call_events(monitor).len() == 2;
+    wait::until_true("who was called hears the end", WAIT_TIMEOUT, || {
         flask.iter().all(|m| ended(m))
     });
     for monitor in flask {
-        let events = deployment.on_call_heard(monitor);
+        let events = deployment.on_call_events(monitor);
         assert_eq!(
             events,
             ["incident.opened", "incident.resolved"],
@@ -172,7 +172,7 @@ fn one_file_monitors_both_applications_notifies_email_and_slack_and_escalates() 
     }
     for monitor in litestar {
         assert_eq!(
-            deployment.on_call_heard(monitor),
+            deployment.on_call_events(monitor),
             [""; 0],
             "somebody took it"
         );

@@ -6,7 +6,7 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::REGIONS;
 use vigilmon_tests::{programs, wait};
 
-use crate::scene::{EVERY, HOOK, SOON, Scene, place};
+use crate::fixture::{CHECK_INTERVAL, Fixture, HOOK, WAIT_TIMEOUT, without_scheme};
 
 /// The maximum width of a table.
 const COLUMNS: usize = 80;
@@ -27,9 +27,9 @@ fn the_version_is_printed_with_the_data_format() {
 
 #[test]
 fn a_monitor_is_added_shown_edited_paused_resumed_and_removed() {
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     let target = Target::start();
-    fixture.watch(
+    fixture.add_monitor(
         "site",
         &target.url(),
         &["--label", "team=web", "--quorum", "all"],
@@ -75,7 +75,7 @@ fn a_monitor_is_added_shown_edited_paused_resumed_and_removed() {
     fixture.cli.ok(&["monitor", "remove", id]);
     assert_eq!(fixture.cli.run(&["monitor", "show", "site"]).code, 3);
     let before = target.hits().len();
-    fixture.let_slots_pass(3);
+    fixture.wait_for_checks(3);
     assert!(
         target.hits().len() <= before + REGIONS.len(),
         "nobody asks it any more"
@@ -84,9 +84,9 @@ fn a_monitor_is_added_shown_edited_paused_resumed_and_removed() {
 
 #[test]
 fn a_manual_check_prints_each_regions_result_and_sets_the_exit_code() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     let rows = fixture.cli.rows(&["monitor", "check", "site"]);
     let mut seen: Vec<&str> = rows
         .iter()
@@ -105,7 +105,7 @@ fn a_manual_check_prints_each_regions_result_and_sets_the_exit_code() {
     assert_eq!(failed.code, 1, "{failed:#?}");
     assert!(failed.out.contains("200"), "{failed:#?}");
     assert_eq!(
-        fixture.messages(),
+        fixture.notification_count(),
         0,
         "what was asked by hand makes no votes"
     );
@@ -113,21 +113,21 @@ fn a_manual_check_prints_each_regions_result_and_sets_the_exit_code() {
 
 #[test]
 fn connect_to_checks_one_backend_with_the_urls_hostname() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let (good, bad) = (Target::start(), Target::start());
     // This hostname does not resolve, and is never looked up.
     let url = "http://shop.example/health";
     for (name, target) in [("good", &good), ("bad", &bad)] {
-        let backend = place(&target.url());
+        let backend = without_scheme(&target.url());
         let backend = backend.trim_end_matches("/health");
-        fixture.watch(name, url, &["--connect-to", backend]);
+        fixture.add_monitor(name, url, &["--connect-to", backend]);
         let shown = fixture.cli.json(&["monitor", "show", name]);
         assert_eq!(shown["http"]["connect_to"], backend, "{shown:#}");
         assert_eq!(target.hits()[0].headers["host"], "shop.example");
     }
     bad.behave(Behaviour::status(503));
     fixture.wait_for("incident.opened", "bad");
-    assert_eq!(fixture.told("good"), [""; 0]);
+    assert_eq!(fixture.webhook_events("good"), [""; 0]);
     let named = fixture
         .cli
         .run(&["monitor", "edit", "good", "--connect-to", "backend-1"]);
@@ -137,7 +137,7 @@ fn connect_to_checks_one_backend_with_the_urls_hostname() {
 
 #[test]
 fn a_manual_check_uses_the_monitors_quorum_or_the_specified_one() {
-    let fixture = Scene::start();
+    let fixture = Fixture::start();
     let target = Target::start();
     target.behave_in("us-east", Behaviour::status(503));
     let url = target.url();
@@ -161,9 +161,9 @@ fn a_manual_check_uses_the_monitors_quorum_or_the_specified_one() {
 
 #[test]
 fn an_incident_can_be_acknowledged_but_not_resolved_while_its_monitor_is_down() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
     let opened = fixture.wait_for("incident.opened", "site");
     let id = opened.incident();
@@ -182,7 +182,7 @@ fn an_incident_can_be_acknowledged_but_not_resolved_while_its_monitor_is_down() 
             .iter()
             .all(|row| row["vote"] == "down")
     };
-    wait::until_a_command_says("all regions see it", SOON, all_down);
+    wait::until_a_command_says("all regions see it", WAIT_TIMEOUT, all_down);
     let rejected = fixture.cli.run(&["incident", "resolve", id]);
     assert_eq!(rejected.code, 1, "{rejected:#?}");
     assert!(
@@ -193,7 +193,7 @@ fn an_incident_can_be_acknowledged_but_not_resolved_while_its_monitor_is_down() 
     fixture.cli.ok(&["incident", "resolve", id, "--force"]);
     let resolved = fixture.wait_for("incident.resolved", "site");
     assert_eq!(resolved.body["data"]["incident"]["resolution"], "forced");
-    target.wait_for_hits(&REGIONS, 3, EVERY * 20);
+    target.wait_for_hits(&REGIONS, 3, CHECK_INTERVAL * 20);
     assert!(
         fixture.cli.rows(&["incident", "list", "--open"]).is_empty(),
         "none opens until it was up"
@@ -202,9 +202,9 @@ fn an_incident_can_be_acknowledged_but_not_resolved_while_its_monitor_is_down() 
 
 #[test]
 fn tables_fit_eighty_columns_and_routes_list_their_channels() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("a-monitor-with-quite-a-long-name", &target.url(), &[]);
+    fixture.add_monitor("a-monitor-with-quite-a-long-name", &target.url(), &[]);
     fixture.cli.ok(&[
         "route",
         "add",

@@ -10,10 +10,10 @@ use vigilmon_tests::docs::blocks;
 use vigilmon_tests::programs;
 use vigilmon_tests::up::{self, Options, Up};
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 /// Validates a YAML or JSON file against a schema file with the `jsonschema` library.
-const VALIDATES: &str = "
+const VALIDATE_SCRIPT: &str = "
 import json, sys, yaml
 from jsonschema import Draft202012Validator
 schema = json.load(open(sys.argv[1]))
@@ -49,9 +49,9 @@ fn monitors(prefix: &str, count: usize, team: &str) -> String {
     text
 }
 
-fn fits_the_schema(schema: &Path, document: &Path) {
+fn assert_matches_schema(schema: &Path, document: &Path) {
     let python = Command::new(programs::python("python"))
-        .args(["-c", VALIDATES])
+        .args(["-c", VALIDATE_SCRIPT])
         .args([schema, document])
         .output()
         .expect("Python can be started");
@@ -82,7 +82,7 @@ fn the_documented_examples_apply_idempotently() {
     for (n, example) in examples.iter().enumerate() {
         let file = format!("{n}.yaml");
         write(&up, &file, example);
-        fits_the_schema(&up.folder().join("schema.json"), &up.folder().join(&file));
+        assert_matches_schema(&up.folder().join("schema.json"), &up.folder().join(&file));
         let first = cli.run(&["apply", "-f", &file]);
         assert!(first.out.contains("applied: "), "{first:#?}");
         let all_are_routed = !first.err.contains("no channel is notified");
@@ -98,7 +98,7 @@ fn the_documented_examples_apply_idempotently() {
     write(&up, "export.yaml", &exported);
     write(&up, "export.json", &cli.ok(&["export", "-o", "json"]));
     for file in ["export.yaml", "export.json"] {
-        fits_the_schema(&up.folder().join("schema.json"), &up.folder().join(file));
+        assert_matches_schema(&up.folder().join("schema.json"), &up.folder().join(file));
         assert_eq!(cli.ok(&["apply", "-f", file]), "no changes\n");
     }
 }
@@ -345,7 +345,7 @@ fn files_from_windows_editors_and_templates_are_accepted() {
 }
 
 #[test]
-fn only_what_the_label_covers_is_pruned_and_a_plan_changes_nothing() {
+fn prune_removes_only_labeled_monitors_and_a_plan_changes_nothing() {
     let up = Up::start(&Options::new());
     let cli = up.cli();
     cli.ok(&["monitor", "add", "by-hand", "--http", "http://127.0.0.1:9/"]);
@@ -373,7 +373,7 @@ fn only_what_the_label_covers_is_pruned_and_a_plan_changes_nothing() {
 }
 
 #[test]
-fn heartbeats_of_a_file_get_urls_that_no_file_shows() {
+fn applied_heartbeats_get_stable_ping_urls_that_are_not_exported() {
     let up = Up::start(&Options::new());
     let cli = up.cli();
     let jobs = "heartbeats:
@@ -503,7 +503,7 @@ fn up_applies_files_at_startup_or_exits_with_their_errors() {
     ] {
         let options = Options::new().args(&["-f", file]);
         let mut process = up::launch_in(folder.path(), &options);
-        let status = process.wait(SOON);
+        let status = process.wait(WAIT_TIMEOUT);
         assert_eq!(status.code(), Some(1), "{}", process.log());
         assert!(process.log().contains(expected), "{}", process.log());
     }
@@ -526,7 +526,7 @@ fn apply_is_atomic_across_a_crash() {
         fs::write(&armed, "").unwrap();
         let done = up.cli().run(&["apply", "-f", "all.yaml"]);
         assert_ne!(done.code, 0, "{done:#?}");
-        up.process().wait(SOON);
+        up.process().wait(WAIT_TIMEOUT);
         up.start_again(&Options::new());
         let count = names(&up.cli()).len();
         assert!(count == 0 || count == 300, "{point}: {count}");

@@ -13,11 +13,11 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
-use crate::scene::{HOOK, SOON, Scene};
+use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
 
 const PAGE: &str = "reference/json-output.md";
 /// Types that have no field table.
-const PLAIN: [&str; 5] = ["string", "number", "boolean", "time", "map"];
+const PRIMITIVE_TYPES: [&str; 5] = ["string", "number", "boolean", "time", "map"];
 
 /// The tables of the page.
 #[derive(Default)]
@@ -29,7 +29,7 @@ struct Documented {
     /// The commands that have been checked so far.
     ran: BTreeSet<String>,
     seen: BTreeSet<String>,
-    faults: BTreeSet<String>,
+    mismatches: BTreeSet<String>,
 }
 
 impl Documented {
@@ -81,7 +81,7 @@ impl Documented {
             .filter(is_match)
             .max_by_key(|one| one.len());
         let Some(command) = command.cloned() else {
-            self.faults.insert(format!(
+            self.mismatches.insert(format!(
                 "what `{}` prints is not documented",
                 line.join(" ")
             ));
@@ -113,20 +113,21 @@ impl Documented {
                 }
                 true
             }
-            (object, Value::Object(fields)) if !PLAIN.contains(&object) => {
+            (object, Value::Object(fields)) if !PRIMITIVE_TYPES.contains(&object) => {
                 self.object(object, fields);
                 true
             }
             _ => false,
         };
         if !is_valid {
-            self.faults.insert(format!("{at} is no {kind}: {value}"));
+            self.mismatches
+                .insert(format!("{at} is no {kind}: {value}"));
         }
     }
 
     fn object(&mut self, object: &str, fields: &serde_json::Map<String, Value>) {
         let Some(documented) = self.objects.get(object).cloned() else {
-            self.faults.insert(format!("`{object}` has no table"));
+            self.mismatches.insert(format!("`{object}` has no table"));
             return;
         };
         self.seen.insert(object.to_owned());
@@ -135,7 +136,7 @@ impl Documented {
                 Some(value) => self.value(&format!("{object}.{field}"), kind, value),
                 None if kind.ends_with('?') => {}
                 None => {
-                    self.faults
+                    self.mismatches
                         .insert(format!("{object}.{field} is documented and missing"));
                 }
             }
@@ -144,25 +145,25 @@ impl Documented {
             .keys()
             .filter(|field| !documented.contains_key(*field));
         let unknown = unknown.map(|field| format!("{object}.{field} is not documented"));
-        self.faults.extend(unknown);
+        self.mismatches.extend(unknown);
     }
 
     /// All mismatches, plus documented commands and objects that were never checked. List items and
     /// optional objects are exempt.
-    fn complaints(&self) -> Vec<String> {
+    fn problems(&self) -> Vec<String> {
         let commands = self.commands.keys();
         let not_run = commands.filter(|one| !self.ran.contains(*one));
         let not_run = not_run.map(|one| format!("`{one}` is documented and was not run"));
         let kinds = self.objects.values().flat_map(BTreeMap::values);
         let required: BTreeSet<&String> = kinds
             .filter(|kind| !kind.ends_with('?') && !kind.starts_with('['))
-            .filter(|kind| !PLAIN.contains(&kind.as_str()))
+            .filter(|kind| !PRIMITIVE_TYPES.contains(&kind.as_str()))
             .collect();
         let unseen = required
             .into_iter()
             .filter(|kind| !self.seen.contains(*kind));
         let unseen = unseen.map(|kind| format!("no `{kind}` was printed"));
-        self.faults
+        self.mismatches
             .iter()
             .cloned()
             .chain(not_run)
@@ -192,7 +193,7 @@ fn alternatives(command: &str) -> Vec<String> {
 
 #[test]
 fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_printed() {
-    let fixture = Scene::with_email_and(|options, _| options.args(&["--demo"]));
+    let fixture = Fixture::with_email_and(|options, _| options.args(&["--demo"]));
     let mut documented = Documented::read();
     let mut run = |line: &[&str]| {
         let printed = fixture.cli.json(line);
@@ -343,7 +344,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
         let all = fixture.cli.rows(&["channel", "deliveries", HOOK]);
         all.into_iter().find(|one| one["can_resend"] == true)
     };
-    let sent = wait::until("a message is settled", SOON, sent);
+    let sent = wait::until("a message is settled", WAIT_TIMEOUT, sent);
     run(&["channel", "deliveries", HOOK]);
     run(&["channel", "deliveries", HOOK, "--resend", &id(&sent)]);
 
@@ -390,14 +391,14 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
     let event = first_event(&fixture, Path::new(&file("watch")));
     documented.check(&["watch"], &event);
 
-    let problems = documented.complaints();
+    let problems = documented.problems();
     assert!(problems.is_empty(), "docs/{PAGE}: {problems:#?}");
 }
 
-fn first_event(fixture: &Scene, out: &Path) -> Value {
+fn first_event(fixture: &Fixture, out: &Path) -> Value {
     let watch = ["watch", "-o", "json", "--since-cursor", "oldest"];
     let watch = fixture.cli.start(&watch, out);
-    wait::until("an event is printed", SOON, || {
+    wait::until("an event is printed", WAIT_TIMEOUT, || {
         let log = watch.log();
         serde_json::from_str(log.lines().find(|line| line.starts_with('{'))?).ok()
     })

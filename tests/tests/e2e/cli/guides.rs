@@ -12,7 +12,7 @@ use vigilmon_tests::docs::{Reader, blocks, page};
 use vigilmon_tests::process::Process;
 use vigilmon_tests::{background, ports, programs, wait};
 
-use crate::scene::{SOON, Scene};
+use crate::fixture::{Fixture, WAIT_TIMEOUT};
 
 const PAGE: &str = "getting-started/flask.md";
 /// The address of the application in the tutorial.
@@ -28,26 +28,26 @@ fn the_tutorial_works_with_flask() {
     for excerpt in blocks(PAGE, "python") {
         assert!(source.contains(&excerpt), "health.py lacks {excerpt}");
     }
-    follow("flask", "flask", Application::flask);
+    follow_tutorial("flask", "flask", Application::flask);
 }
 
 #[test]
 fn the_tutorial_works_with_litestar() {
-    follow("litestar", "uvicorn", Application::litestar);
+    follow_tutorial("litestar", "uvicorn", Application::litestar);
 }
 
-fn follow(name: &str, server: &str, start: fn(&Databases) -> Application) {
+fn follow_tutorial(name: &str, server: &str, start: fn(&Databases) -> Application) {
     let reader = Reader::new();
     write_files(&reader, name);
     let mut databases = Databases::start();
     let application = start(&databases);
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     reader.link(&fixture.up.data(), "vigilmon-data");
     let port = ports::free();
     let receiver = start_receiver(&reader, server, port);
     let notified = |what: &str| {
         let line = format!("notification: {what}\n");
-        wait::until_true(&line, SOON, || receiver.log().contains(&line));
+        wait::until_true(&line, WAIT_TIMEOUT, || receiver.log().contains(&line));
     };
     let here = |lines: &str| {
         let lines = lines.replace(APPLICATION, &application.url(""));
@@ -67,7 +67,7 @@ fn follow(name: &str, server: &str, start: fn(&Databases) -> Application) {
         assert!(listed.contains(monitor), "{listed}");
         fixture.wait_for_status(monitor, "up");
     }
-    assert_eq!(fixture.messages(), 0);
+    assert_eq!(fixture.notification_count(), 0);
 
     databases.redis.stop();
     for monitor in DEPENDENT {
@@ -91,17 +91,17 @@ fn follow(name: &str, server: &str, start: fn(&Databases) -> Application) {
     // Changes the heartbeat to the production schedule.
     run_next();
 
-    near_miss_is_as_shown(&reader, &blocks(PAGE, "console").concat(), here);
+    assert_fails_as_documented(&reader, &blocks(PAGE, "console").concat(), here);
     run_next();
     fixture.wait_for_status("app-report", "up");
     assert_eq!(parts.next(), None, "every line was typed");
     for monitor in DEPENDENT {
         assert_eq!(
-            fixture.told(monitor),
+            fixture.webhook_events(monitor),
             ["incident.opened", "incident.resolved"]
         );
     }
-    assert!(fixture.told("app-live").is_empty());
+    assert!(fixture.webhook_events("app-live").is_empty());
 }
 
 /// Copies the application's files to the reader's directory. The page must link to them.
@@ -125,7 +125,7 @@ fn start_receiver(reader: &Reader, server: &str, port: u16) -> Process {
     let command = command.replace("9000", &port.to_string());
     let plan = reader.plan("sh").args(["-c", command.as_str()]);
     let mut receiver = plan.start(&reader.folder().join("receiver.log"));
-    wait::until_true("the receiver is listening", SOON, || {
+    wait::until_true("the receiver is listening", WAIT_TIMEOUT, || {
         receiver.must_run();
         TcpStream::connect(("127.0.0.1", port)).is_ok()
     });
@@ -134,7 +134,7 @@ fn start_receiver(reader: &Reader, server: &str, port: u16) -> Process {
 
 /// Asserts that the block's command fails with the documented output, ignoring timings.
 #[track_caller]
-fn near_miss_is_as_shown(reader: &Reader, block: &str, here: impl Fn(&str) -> String) {
+fn assert_fails_as_documented(reader: &Reader, block: &str, here: impl Fn(&str) -> String) {
     let (command, shown) = block.split_once('\n').unwrap();
     let done = reader.run("sh", &["-euc", &here(command.strip_prefix("$ ").unwrap())]);
     assert_eq!(done.code, 1, "{done:#?}");

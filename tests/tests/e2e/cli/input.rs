@@ -3,11 +3,11 @@
 use vigilmon_tests::up::{Options, Up};
 
 /// The arguments, the expected exit code, and the strings that stderr must contain.
-type Refused = (&'static [&'static str], i32, &'static [&'static str]);
+type InvalidCase = (&'static [&'static str], i32, &'static [&'static str]);
 
 const URL: &str = "http://127.0.0.1:9/health";
 
-const MONITORS: &[Refused] = &[
+const MONITORS: &[InvalidCase] = &[
     (&["--http", "not a url"], 1, &["url", "not a url"]),
     (&["--http", "ftp://example.com/"], 1, &["ftp", "http"]),
     (&["--http", "http://"], 1, &["url"]),
@@ -78,7 +78,7 @@ const MONITORS: &[Refused] = &[
     (&[], 2, &["--http"]),
 ];
 
-const OTHERS: &[Refused] = &[
+const OTHERS: &[InvalidCase] = &[
     (&["monitor", "show", "nothing"], 3, &["nothing"]),
     (&["monitor", "remove", "nothing"], 3, &["nothing"]),
     (&["incident", "show", "0193"], 3, &["0193"]),

@@ -9,25 +9,25 @@ use vigilmon_tests::receiver;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 
-use crate::scene::{HOOK, MAIL, Scene};
+use crate::fixture::{Fixture, HOOK, MAIL};
 
 /// `Störung` in decomposed form (NFD), as in macOS file names.
-const TYPED_APART: &str = "Sto\u{308}rung";
+const DECOMPOSED: &str = "Sto\u{308}rung";
 
 #[test]
 fn unicode_names_are_preserved_in_notifications_files_pages_and_tables() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
     let hook = fixture.receiver.url(HOOK);
     let channel = ["channel", "add", "Störungsdienst", "--webhook", &hook];
     let channel = [&channel[..], &["--secret", receiver::SECRET]].concat();
     fixture.cli.ok(&channel);
-    let notify = format!("{TYPED_APART}sdienst,{MAIL}");
+    let notify = format!("{DECOMPOSED}sdienst,{MAIL}");
     let more = ["--label", "team=Büro", "--notify", &notify];
-    fixture.watch(TYPED_APART, &target.url(), &more);
+    fixture.add_monitor(DECOMPOSED, &target.url(), &more);
     let add = ["heartbeat", "add", "支付", "--every", "25h"];
     assert_eq!(get(fixture.cli.ok(&add).trim()).unwrap().status, 200);
-    for typed in ["Störung", TYPED_APART] {
+    for typed in ["Störung", DECOMPOSED] {
         assert_eq!(fixture.monitor(typed)["name"], "Störung");
     }
     let twice = ["monitor", "add", "Störung", "--http", &target.url()];
@@ -51,7 +51,7 @@ fn unicode_names_are_preserved_in_notifications_files_pages_and_tables() {
         assert!(exported.contains(line), "{exported}");
     }
     let file = fixture.up.folder().join("names.yaml");
-    for text in [&exported, &exported.replace("Störung", TYPED_APART)] {
+    for text in [&exported, &exported.replace("Störung", DECOMPOSED)] {
         std::fs::write(&file, text).unwrap();
         let apply = ["apply", "-f", file.to_str().unwrap()];
         assert_eq!(fixture.cli.ok(&apply).trim(), "no changes", "{text}");
@@ -62,7 +62,7 @@ fn unicode_names_are_preserved_in_notifications_files_pages_and_tables() {
         ("/?q=ST%C3%96R", "Störung"),
         ("/heartbeats", "支付"),
     ];
-    let cookie = signed_in(&fixture.up);
+    let cookie = session_cookie(&fixture.up);
     for (path, name) in pages {
         let page = ask(Method::GET, &fixture.up.url(path), &[("cookie", &cookie)]).unwrap();
         assert!(
@@ -98,14 +98,14 @@ fn a_ping_finds_its_slug_however_the_url_is_written() {
         "na%CC%88chtliche-sto%CC%88rung",
     ];
     for slug in slugs {
-        let response = raw(&up, &format!("/ping/s/{}/{slug}", key.trim()));
+        let response = raw_get(&up, &format!("/ping/s/{}/{slug}", key.trim()));
         assert!(response.starts_with("HTTP/1.1 200 "), "{slug}: {response}");
     }
     let show = ["heartbeat", "show", "Nächtliche Störung"];
     assert_eq!(cli.json(&show)["pings"], slugs.len());
     assert_eq!(cli.json(&show)["slug"], slugs[0]);
     assert!(cli.ok(&show).contains(slugs[1]), "as URLs have it");
-    let created = raw(
+    let created = raw_get(
         &up,
         &format!("/ping/s/{}/%E6%94%AF%E4%BB%98?create=1", key.trim()),
     );
@@ -135,7 +135,7 @@ fn an_invalid_name_is_rejected_with_the_character_and_the_fix() {
 }
 
 /// Sends a GET with an unencoded path, as curl does. HTTP libraries would encode it.
-fn raw(up: &Up, path: &str) -> String {
+fn raw_get(up: &Up, path: &str) -> String {
     let url = reqwest::Url::parse(&up.url("")).unwrap();
     let mut stream = TcpStream::connect(("127.0.0.1", url.port().unwrap())).unwrap();
     let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
@@ -146,7 +146,7 @@ fn raw(up: &Up, path: &str) -> String {
 }
 
 /// Signs in and returns the session cookie.
-fn signed_in(up: &Up) -> String {
+fn session_cookie(up: &Up) -> String {
     let link = up.cli().ok(&["sign-in"]);
     let mut headers = HeaderMap::new();
     let form = HeaderValue::from_static("application/x-www-form-urlencoded");

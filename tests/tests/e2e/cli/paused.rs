@@ -8,7 +8,7 @@ use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 const OBJECTS: [(&str, &str); 2] = [("monitor", "api"), ("heartbeat", "job")];
 
@@ -35,7 +35,7 @@ heartbeats:
     };
     let status = |kind: &str, name: &str| cli.json(&[kind, "show", name])["status"].clone();
     let wait_for_evaluation = |monitor: &str, heartbeat: &str| {
-        wait::until_a_command_says("both are evaluated", SOON, || {
+        wait::until_a_command_says("both are evaluated", WAIT_TIMEOUT, || {
             !cli.rows(&["monitor", "results", monitor]).is_empty()
                 && status("heartbeat", heartbeat) == "down"
         });

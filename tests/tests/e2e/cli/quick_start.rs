@@ -5,12 +5,12 @@ use vigilmon_tests::docs::{Reader, blocks, page};
 use vigilmon_tests::process::Process;
 use vigilmon_tests::{background, ports, wait};
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 const PAGE: &str = "getting-started/cli-tutorial.md";
 /// The address and data directory of the separate coordinator on that page.
-const ITS_ADDRESS: &str = "192.0.2.10";
-const ITS_DATA: &str = "./vigilmon-data";
+const DOCUMENTED_ADDRESS: &str = "192.0.2.10";
+const DOCUMENTED_DATA_DIR: &str = "./vigilmon-data";
 
 /// A user who follows the tutorial, with free ports instead of the defaults.
 struct Newcomer {
@@ -48,7 +48,7 @@ impl Newcomer {
     fn wait_until_ready(&mut self) {
         let url = format!("http://127.0.0.1:{}/health/ready", self.http);
         let processes = &mut self.started;
-        wait::until_true("the coordinator is ready", SOON, || {
+        wait::until_true("the coordinator is ready", WAIT_TIMEOUT, || {
             processes.iter_mut().for_each(Process::must_run);
             background::get(&url).is_some_and(|response| response.status == 200)
         });
@@ -63,7 +63,7 @@ impl Newcomer {
 
     #[track_caller]
     fn wait_for_status(&self, monitor: &str, status: &str) {
-        wait::until_a_command_says(&format!("{monitor} is {status}"), SOON, || {
+        wait::until_a_command_says(&format!("{monitor} is {status}"), WAIT_TIMEOUT, || {
             self.json(&["monitor", "show", monitor])["status"] == status
         });
     }
@@ -185,7 +185,7 @@ fn the_example_file_applies_idempotently() {
 }
 
 #[test]
-fn regions_on_separate_machines_detect_an_outage() {
+fn the_documented_commands_connect_agents_in_three_regions() {
     let mut newcomer = Newcomer::new();
     let [coordinator, tokens, agent] = section("Run agents in several regions", "sh")
         .try_into()
@@ -193,9 +193,15 @@ fn regions_on_separate_machines_detect_an_outage() {
     let data = newcomer.reader.folder().join("coordinator");
     let (http, grpc) = (newcomer.http, newcomer.grpc);
     let here = |text: &str| {
-        text.replace(&format!("{ITS_ADDRESS}:8441"), &format!("127.0.0.1:{grpc}"))
-            .replace(&format!("{ITS_ADDRESS}:8440"), &format!("127.0.0.1:{http}"))
-            .replace(ITS_DATA, data.to_str().unwrap())
+        text.replace(
+            &format!("{DOCUMENTED_ADDRESS}:8441"),
+            &format!("127.0.0.1:{grpc}"),
+        )
+        .replace(
+            &format!("{DOCUMENTED_ADDRESS}:8440"),
+            &format!("127.0.0.1:{http}"),
+        )
+        .replace(DOCUMENTED_DATA_DIR, data.to_str().unwrap())
     };
     newcomer.start(&here(&coordinator));
     newcomer.wait_until_ready();
@@ -209,7 +215,7 @@ fn regions_on_separate_machines_detect_an_outage() {
         newcomer.start(&here(&agent).replace("eu-west", region));
     }
     let list = format!("{context}vigilmon agent list -o json");
-    wait::until_a_command_says("three agents are connected", SOON, || {
+    wait::until_a_command_says("three agents are connected", WAIT_TIMEOUT, || {
         let agents: Value = serde_json::from_str(&newcomer.reader.types(&list)).unwrap();
         let states = agents.as_array().unwrap().iter();
         states.filter(|agent| agent["state"] == "connected").count() == regions.len()

@@ -5,7 +5,7 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 
 use crate::cli::export::{apply, assert_round_trip, run};
-use crate::scene::{HOOK, Scene};
+use crate::fixture::{Fixture, HOOK};
 
 const FILE: &str = "
 channels:
@@ -43,8 +43,8 @@ fn assert_monitors(up: &Up, kind: &str, name: &str, expected: &[&str]) {
 
 #[test]
 fn a_renamed_monitor_still_notifies_its_route() {
-    let (fixture, target) = (Scene::start(), Target::start());
-    fixture.watch("ledger", &target.url(), &[]);
+    let (fixture, target) = (Fixture::start(), Target::start());
+    fixture.add_monitor("ledger", &target.url(), &[]);
     run(
         &fixture.up,
         &format!("route add pager --monitor ledger --to {HOOK}"),

@@ -7,7 +7,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{Page, Visitor};
 use vigilmon_tests::{programs, wait};
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 /// Stands in for Docker: runs the agent with the variables that `-e` sets.
 const FAKE_DOCKER: &str = r#"docker() {
@@ -31,7 +31,7 @@ fn run_script(up: &Up, script: &str, log: &str) -> Process {
 }
 
 fn wait_for(visitor: &Visitor, path: &str, text: &str) -> Page {
-    wait::until(text, SOON, || {
+    wait::until(text, WAIT_TIMEOUT, || {
         Some(visitor.get(path)).filter(|page| page.body.contains(text))
     })
 }

@@ -10,7 +10,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{Page, Visitor};
 use vigilmon_tests::{background, wait};
 
-const SOON: Duration = Duration::from_secs(30);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Adds a monitor and returns its ID.
 fn add(cli: &Cli, name: &str, target: &Target, flags: &[&str]) -> String {
@@ -219,7 +219,7 @@ fn the_first_steps_are_ticked_off_and_then_disappear() {
     cli.ok(&["channel", "add", "ops", "--webhook", &receiver.url("ops")]);
     editor.get("/").shows("2 of 3 done").shows("Test ops");
     editor.post("/alerts/channels/ops/test", &[]).expect(303);
-    wait::until_true("the checklist is gone", SOON, || {
+    wait::until_true("the checklist is gone", WAIT_TIMEOUT, || {
         !editor.get("/").expect(200).body.contains("first-steps")
     });
 }
@@ -245,7 +245,7 @@ fn the_title_favicon_and_wall_show_what_is_down() {
         "team=ops",
     ]);
     background::get(&format!("{}/fail", ping.trim())).unwrap();
-    wait::until_true("every state is known", SOON, || {
+    wait::until_true("every state is known", WAIT_TIMEOUT, || {
         let wall = visitor.get("/wall").body;
         wall.contains("1 monitor and 1 heartbeat are down") && wall.contains("<b>1</b> up")
     });

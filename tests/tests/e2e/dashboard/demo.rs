@@ -8,7 +8,7 @@ use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 fn run(cli: &Cli, line: &str) -> String {
     cli.ok(&line.split(' ').collect::<Vec<_>>())
@@ -16,7 +16,7 @@ fn run(cli: &Cli, line: &str) -> String {
 
 fn wait_for_banner(up: &mut Up, page: &str) {
     let line = format!("Status page    {}\n", up.url(page));
-    wait::until_true("the banner links to the status page", SOON, || {
+    wait::until_true("the banner links to the status page", WAIT_TIMEOUT, || {
         up.process().log().contains(&line)
     });
 }
@@ -28,7 +28,7 @@ fn the_demo_has_a_status_page_and_several_check_types_and_keeps_edits() {
     wait_for_banner(&mut up, "/status/demo");
     let cli = up.cli();
     let monitors = || cli.rows(&["monitor", "list"]);
-    wait::until_a_command_says("all monitors are up", SOON, || {
+    wait::until_a_command_says("all monitors are up", WAIT_TIMEOUT, || {
         monitors().iter().all(|monitor| monitor["status"] == "up")
     });
     let created = monitors();

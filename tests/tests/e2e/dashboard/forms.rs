@@ -5,7 +5,7 @@ use vigilmon_tests::receiver::Receiver;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
 
-use crate::visit::{Visit, value};
+use crate::visit::{DashboardSession, value};
 
 /// A substring of every secret in these tests.
 const SECRET: &str = "hunter2";
@@ -13,15 +13,15 @@ const SECRET: &str = "hunter2";
 #[test]
 fn the_monitor_form_preserves_all_settings_and_no_page_shows_secrets() {
     let up = Up::start(&Options::new());
-    let editor = Visit::begin(&up, "editor");
+    let editor = DashboardSession::sign_in(&up, "editor");
     // Close to the spec's size limit. Form encoding triples each of these bytes.
     let body = format!("\r\n{{\r\n{}}}", "ä&".repeat(7_900));
     let target = Target::start();
     let url = format!("{}?key={SECRET}1", target.url());
     let new = "/new/monitor/http";
-    let saved = editor.send_form(
+    let saved = editor.submit_form(
         new,
-        &editor.look(new),
+        &editor.get(new),
         &[
             ("name", "shop"),
             ("http.url", &url),
@@ -45,17 +45,17 @@ fn the_monitor_form_preserves_all_settings_and_no_page_shows_secrets() {
 
     // Submitting the unedited form preserves the version, secrets and line endings.
     let form = format!("{page}/edit");
-    let shown = editor.look(&form);
+    let shown = editor.get(&form);
     assert_eq!(value(&shown, "http.url"), format!("{}?key=…", target.url()));
     assert_eq!(value(&shown, "http.basic"), "ann:…");
-    let again = editor.send_form(&form, &shown, &[]);
+    let again = editor.submit_form(&form, &shown, &[]);
     assert_eq!(again.status, 303, "{}", again.body);
     assert_eq!(stored()["etag"], before["etag"]);
 
     // A redacted URL that does not match the stored one must be entered again.
     let moved = format!("{}/y?key=…", target.url());
     let moved = [("http.url", moved.as_str())];
-    let rejected = editor.send_form(&form, &shown, &moved);
+    let rejected = editor.submit_form(&form, &shown, &moved);
     assert_eq!(rejected.status, 422);
     assert!(
         rejected.body.contains("enter the value again"),
@@ -64,7 +64,7 @@ fn the_monitor_form_preserves_all_settings_and_no_page_shows_secrets() {
     );
 
     let duplicate = format!("{page}/duplicate");
-    let copy = editor.look(&duplicate);
+    let copy = editor.get(&duplicate);
     assert_eq!(value(&copy, "name"), "shop copy");
 
     // Changing the URL never sends stored credentials to another host, on save or on test.
@@ -76,7 +76,7 @@ fn the_monitor_form_preserves_all_settings_and_no_page_shows_secrets() {
                 .into_iter()
                 .chain(more)
                 .collect();
-            let rejected = editor.send_form(path, filled, &typed);
+            let rejected = editor.submit_form(path, filled, &typed);
             assert_eq!(rejected.status, 422, "{path}");
             for error_id in ["http-header-wrong", "http-basic-wrong"] {
                 assert!(
@@ -89,11 +89,11 @@ fn the_monitor_form_preserves_all_settings_and_no_page_shows_secrets() {
     }
     assert!(other.hits().is_empty());
     let shown = copy;
-    let copied = editor.send_form("/new/monitor/keyword", &shown, &[]);
+    let copied = editor.submit_form("/new/monitor/keyword", &shown, &[]);
     assert_eq!(copied.status, 303, "{}", copied.body);
     let copy = copied.headers["location"].to_str().unwrap();
 
-    let viewer = Visit::begin(&up, "viewer");
+    let viewer = DashboardSession::sign_in(&up, "viewer");
     for path in [
         &page,
         copy,
@@ -103,34 +103,34 @@ fn the_monitor_form_preserves_all_settings_and_no_page_shows_secrets() {
         "/alerts/routing?of=shop",
     ] {
         for session in [&editor, &viewer] {
-            let page = session.look(path);
+            let page = session.get(path);
             assert!(!page.body.contains(SECRET), "{path}: {}", page.body);
         }
     }
     for path in [&form, &duplicate, new] {
-        assert_eq!(viewer.look(path).status, 403, "{path}");
+        assert_eq!(viewer.get(path).status, 403, "{path}");
     }
-    assert_eq!(viewer.send(&form, &[("name", "x")]).status, 403);
-    assert_eq!(editor.look("/monitors").headers["location"], "/");
+    assert_eq!(viewer.post(&form, &[("name", "x")]).status, 403);
+    assert_eq!(editor.get("/monitors").headers["location"], "/");
 
     for action in ["pause", "resume"] {
         let path = format!("{page}/{action}");
-        assert_eq!(editor.send(&path, &[("", "")]).status, 303);
+        assert_eq!(editor.post(&path, &[("", "")]).status, 303);
         assert_eq!(stored()["status"] == "paused", action == "pause");
     }
     let remove = format!("{page}/remove");
-    assert_eq!(editor.send(&remove, &[("sure", "")]).status, 422);
-    assert_eq!(editor.send(&remove, &[("sure", "yes")]).status, 303);
-    assert_eq!(editor.look(&page).status, 404);
+    assert_eq!(editor.post(&remove, &[("sure", "")]).status, 422);
+    assert_eq!(editor.post(&remove, &[("sure", "yes")]).status, 303);
+    assert_eq!(editor.get(&page).status, 404);
 }
 
 #[test]
 fn an_invalid_monitor_form_lists_all_errors_and_a_stale_one_shows_the_conflict() {
     let up = Up::start(&Options::new());
-    let editor = Visit::begin(&up, "editor");
+    let editor = DashboardSession::sign_in(&up, "editor");
     let new = "/new/monitor/keyword";
     let typed = [("name", "-"), ("http.url", "nowhere"), ("every", "soon")];
-    let rejected = editor.send_form(new, &editor.look(new), &typed);
+    let rejected = editor.submit_form(new, &editor.get(new), &typed);
     assert_eq!(rejected.status, 422);
     for invalid_field in ["name", "http-url", "every", "http-contains"] {
         assert!(
@@ -151,9 +151,9 @@ fn an_invalid_monitor_form_lists_all_errors_and_a_stale_one_shows_the_conflict()
     let add = ["monitor", "add", "api", "--http", &url];
     up.cli().ok(&add);
     let form = "/monitors/api/edit";
-    let shown = editor.look(form);
+    let shown = editor.get(form);
     up.cli().ok(&["monitor", "edit", "api", "--every", "45s"]);
-    let stale = editor.send_form(form, &shown, &[("quorum", "any")]);
+    let stale = editor.submit_form(form, &shown, &[("quorum", "any")]);
     assert_eq!(stale.status, 409);
     for change in [
         "<span>45s</span> → <strong>30s</strong>",
@@ -162,15 +162,17 @@ fn an_invalid_monitor_form_lists_all_errors_and_a_stale_one_shows_the_conflict()
         assert!(stale.body.contains(change), "{change}: {}", stale.body);
     }
     assert_eq!(value(&stale, "quorum"), "any", "what was typed stays");
-    assert_eq!(editor.send_form(form, &stale, &[]).status, 303);
+    assert_eq!(editor.submit_form(form, &stale, &[]).status, 303);
     let stored = up.cli().json(&["monitor", "show", "api"]);
     assert_eq!(stored["interval_seconds"], 30);
     // An unreadable field is not compared as if it were empty.
     let typed = [("quorum", "any"), ("every", "soon")];
-    assert_eq!(editor.send_form(form, &shown, &typed).status, 422);
+    assert_eq!(editor.submit_form(form, &shown, &typed).status, 422);
     // A stale form that matches the stored values is not a conflict.
     assert_eq!(
-        editor.send_form(form, &shown, &[("quorum", "any")]).status,
+        editor
+            .submit_form(form, &shown, &[("quorum", "any")])
+            .status,
         303
     );
 }
@@ -180,14 +182,14 @@ fn a_copied_monitor_is_tested_with_the_originals_secrets_without_saving() {
     let up = Up::start(&Options::new());
     let target = Target::start();
     target.behave(Behaviour::body("{\"status\":\"ok\"}"));
-    let editor = Visit::begin(&up, "editor");
+    let editor = DashboardSession::sign_in(&up, "editor");
     let url = format!("{}?key={SECRET}", target.url());
     up.cli()
         .ok(&["monitor", "add", "api", "--http", &url, "--every", "1h"]);
     let new = "/new/monitor/keyword";
-    let shown = editor.look("/monitors/api/duplicate");
+    let shown = editor.get("/monitors/api/duplicate");
     let keyword = ("http.contains", "\"status\": \"ok\"");
-    let tried = editor.send_form(new, &shown, &[keyword, ("do", "try")]);
+    let tried = editor.submit_form(new, &shown, &[keyword, ("do", "try")]);
     assert_eq!(tried.status, 200, "{}", tried.body);
     assert_eq!(
         tried.body.matches("<li class=\"down\">").count(),
@@ -196,7 +198,7 @@ fn a_copied_monitor_is_tested_with_the_originals_secrets_without_saving() {
     let offer = "name=\"instead\" value=\"$.status == &#34;ok&#34;\"";
     assert_eq!(tried.body.matches(offer).count(), 1, "{}", tried.body);
 
-    let tried = editor.send_form(new, &tried, &[("instead", "$.status == \"ok\"")]);
+    let tried = editor.submit_form(new, &tried, &[("instead", "$.status == \"ok\"")]);
     assert_eq!(
         tried.body.matches("<li class=\"up\">").count(),
         REGIONS.len()
@@ -211,11 +213,11 @@ fn a_copied_monitor_is_tested_with_the_originals_secrets_without_saving() {
 fn a_channel_shows_its_generated_secret_once_and_cannot_be_removed_while_routed() {
     let up = Up::start(&Options::new());
     let receiver = Receiver::start();
-    let editor = Visit::begin(&up, "editor");
+    let editor = DashboardSession::sign_in(&up, "editor");
     let new = "/new/channel/webhook";
     let url = receiver.url(SECRET);
     let typed = [("name", "hook"), ("webhook.url", url.as_str())];
-    let created = editor.send_form(new, &editor.look(new), &typed);
+    let created = editor.submit_form(new, &editor.get(new), &typed);
     assert_eq!(created.status, 200, "{}", created.body);
     let (_, secret) = created
         .body
@@ -229,11 +231,11 @@ fn a_channel_shows_its_generated_secret_once_and_cannot_be_removed_while_routed(
 
     let page = "/alerts/channels/hook";
     let form = format!("{page}/edit");
-    let shown = editor.look(&form);
-    let renamed = editor.send_form(&form, &shown, &[("name", "ops")]);
+    let shown = editor.get(&form);
+    let renamed = editor.submit_form(&form, &shown, &[("name", "ops")]);
     assert_eq!(renamed.status, 303, "{}", renamed.body);
     let page = "/alerts/channels/ops";
-    let stale = editor.send_form(&format!("{page}/edit"), &shown, &[("name", "on-call")]);
+    let stale = editor.submit_form(&format!("{page}/edit"), &shown, &[("name", "on-call")]);
     assert_eq!(stale.status, 409);
     assert!(
         stale
@@ -243,8 +245,8 @@ fn a_channel_shows_its_generated_secret_once_and_cannot_be_removed_while_routed(
         stale.body
     );
 
-    let route = editor.look("/new/route");
-    let rejected = editor.send_form(
+    let route = editor.get("/new/route");
+    let rejected = editor.submit_form(
         "/new/route",
         &route,
         &[("name", "all"), ("then.after", "soon"), ("then.to", "ops")],
@@ -265,14 +267,14 @@ fn a_channel_shows_its_generated_secret_once_and_cannot_be_removed_while_routed(
         ("to", id.as_str().unwrap()),
         ("severity", "critical"),
     ];
-    let saved = editor.send_form("/new/route", &route, &typed);
+    let saved = editor.submit_form("/new/route", &route, &typed);
     assert_eq!(saved.status, 303, "{}", saved.body);
 
     let remove = format!("{page}/remove");
-    let rejected = editor.send(&remove, &[("sure", "yes")]);
+    let rejected = editor.post(&remove, &[("sure", "yes")]);
     assert_eq!(rejected.status, 409);
     assert!(rejected.body.contains("route `all`"), "{}", rejected.body);
-    let viewer = Visit::begin(&up, "viewer");
+    let viewer = DashboardSession::sign_in(&up, "viewer");
     for path in [
         "/alerts/channels",
         page,
@@ -280,21 +282,21 @@ fn a_channel_shows_its_generated_secret_once_and_cannot_be_removed_while_routed(
         "/alerts/routing",
     ] {
         for session in [&editor, &viewer] {
-            let shown = session.look(path).body;
+            let shown = session.get(path).body;
             assert!(
                 !shown.contains(SECRET) && !shown.contains(&secret),
                 "{path}: {shown}"
             );
         }
     }
-    assert_eq!(viewer.send(&remove, &[("sure", "yes")]).status, 403);
+    assert_eq!(viewer.post(&remove, &[("sure", "yes")]).status, 403);
     assert_eq!(
         editor
-            .send("/alerts/routing/all/remove", &[("sure", "yes")])
+            .post("/alerts/routing/all/remove", &[("sure", "yes")])
             .status,
         303
     );
-    assert_eq!(editor.send(&remove, &[("sure", "yes")]).status, 303);
+    assert_eq!(editor.post(&remove, &[("sure", "yes")]).status, 303);
 }
 
 /// Values that a form cannot represent exactly.
@@ -338,7 +340,7 @@ fn untouched_fields_keep_their_values_and_an_untouched_form_saves_nothing() {
     std::fs::write(up.folder().join("awkward.yaml"), file).unwrap();
     cli.ok(&["apply", "-f", "awkward.yaml"]);
     let exported = cli.json(&["export"]);
-    let editor = Visit::begin(&up, "editor");
+    let editor = DashboardSession::sign_in(&up, "editor");
     for (list, name) in [
         ("/monitors", "web"),
         ("/monitors", "socket"),
@@ -351,10 +353,10 @@ fn untouched_fields_keep_their_values_and_an_untouched_form_saves_nothing() {
     ] {
         let submit = |name: &str, typed: &[(&str, &str)]| {
             let form = format!("{list}/{name}/edit");
-            let saved = editor.send_form(&form, &editor.look(&form), typed);
+            let saved = editor.submit_form(&form, &editor.get(&form), typed);
             assert_eq!(saved.status, 303, "{form}: {}", saved.body);
         };
-        let version = || value(&editor.look(&format!("{list}/{name}/edit")), "version");
+        let version = || value(&editor.get(&format!("{list}/{name}/edit")), "version");
         let before = version();
         submit(name, &[]);
         assert_eq!(version(), before, "{name}");
@@ -375,7 +377,7 @@ fn untouched_fields_keep_their_values_and_an_untouched_form_saves_nothing() {
         "/publish/pages/acme",
     ] {
         let form = format!("{object}/edit");
-        let rejected = editor.send_form(&form, &editor.look(&form), &[("name", " ")]);
+        let rejected = editor.submit_form(&form, &editor.get(&form), &[("name", " ")]);
         assert_eq!(rejected.status, 422, "{form}");
         assert!(rejected.body.contains("id=\"name-wrong\""), "{form}");
     }
@@ -383,11 +385,11 @@ fn untouched_fields_keep_their_values_and_an_untouched_form_saves_nothing() {
 
     // As in the API, a route that matches a deleted monitor can still be edited.
     for object in ["/publish/pages/acme", "/monitors/web", "/heartbeats/job"] {
-        let deleted = editor.send(&format!("{object}/remove"), &[("sure", "yes")]);
+        let deleted = editor.post(&format!("{object}/remove"), &[("sure", "yes")]);
         assert_eq!(deleted.status, 303, "{}", deleted.body);
     }
-    assert!(editor.look("/alerts/routing").body.contains("removed: "));
+    assert!(editor.get("/alerts/routing").body.contains("removed: "));
     let form = "/alerts/routing/pager/edit";
-    let saved = editor.send_form(form, &editor.look(form), &[("name", "renamed")]);
+    let saved = editor.submit_form(form, &editor.get(form), &[("name", "renamed")]);
     assert_eq!(saved.status, 303, "{}", saved.body);
 }

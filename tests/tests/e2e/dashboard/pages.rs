@@ -6,12 +6,12 @@ use vigilmon_tests::background::{Answer, ask, get, post, wait_for};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 /// The demo's HTTP monitors.
 const MONITORS: [&str; 2] = ["demo-api", "demo-shop"];
 /// The CSRF header that the demo page sends.
-const DEED: (&str, &str) = ("x-vigilmon-demo", "1");
+const DEMO_HEADER: (&str, &str) = ("x-vigilmon-demo", "1");
 
 #[test]
 fn the_demo_page_shows_an_outage_and_its_recovery() {
@@ -25,36 +25,46 @@ fn the_demo_page_shows_an_outage_and_its_recovery() {
         let monitors = state(&up)["monitors"].as_array().unwrap().clone();
         monitors.len() == 2 && monitors.iter().all(|monitor| monitor["status"] == status)
     };
-    wait::until_true("both monitors are up", SOON, || monitors_are("up"));
+    wait::until_true("both monitors are up", WAIT_TIMEOUT, || monitors_are("up"));
 
     let cross_site = ask(Method::POST, &up.url("/demo/break"), &[]).unwrap();
     assert_eq!(cross_site.status, 403, "another site's form breaks nothing");
     assert_eq!(
-        ask(Method::POST, &up.url("/demo/break"), &[DEED])
+        ask(Method::POST, &up.url("/demo/break"), &[DEMO_HEADER])
             .unwrap()
             .status,
         204
     );
-    wait::until_true("both monitors are down", SOON, || monitors_are("down"));
-    wait::until_true("the inbox says so", SOON, || {
-        of_monitors(&up, "DOWN: ") == 2
+    wait::until_true("both monitors are down", WAIT_TIMEOUT, || {
+        monitors_are("down")
     });
-    wait::until_true("so does the job, by its silence", SOON, || {
+    wait::until_true("the inbox says so", WAIT_TIMEOUT, || {
+        monitor_subject_count(&up, "DOWN: ") == 2
+    });
+    wait::until_true("so does the job, by its silence", WAIT_TIMEOUT, || {
         subjects(&up, "MISSED: ") == ["MISSED: demo-job heartbeat"]
     });
 
     assert_eq!(
-        ask(Method::POST, &up.url("/demo/mend"), &[DEED])
+        ask(Method::POST, &up.url("/demo/mend"), &[DEMO_HEADER])
             .unwrap()
             .status,
         204
     );
-    wait::until_true("both monitors are up again", SOON, || monitors_are("up"));
-    wait::until_true("the inbox says so", SOON, || of_monitors(&up, "UP: ") == 2);
-    wait::until_true("the job pings again", SOON, || {
+    wait::until_true("both monitors are up again", WAIT_TIMEOUT, || {
+        monitors_are("up")
+    });
+    wait::until_true("the inbox says so", WAIT_TIMEOUT, || {
+        monitor_subject_count(&up, "UP: ") == 2
+    });
+    wait::until_true("the job pings again", WAIT_TIMEOUT, || {
         subjects(&up, "UP: demo-job ") == ["UP: demo-job heartbeat"]
     });
-    assert_eq!(of_monitors(&up, "DOWN: "), 2, "nothing was said twice");
+    assert_eq!(
+        monitor_subject_count(&up, "DOWN: "),
+        2,
+        "nothing was said twice"
+    );
     assert_eq!(subjects(&up, "MISSED: ").len(), 1);
 }
 
@@ -62,14 +72,16 @@ fn the_demo_page_shows_an_outage_and_its_recovery() {
 fn the_demo_job_keeps_pinging_while_the_site_is_broken_for_one_region() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     let job = || state(&up)["heartbeats"][0].clone();
-    wait::until_true("the job has pinged", SOON, || job()["status"] == "up");
+    wait::until_true("the job has pinged", WAIT_TIMEOUT, || {
+        job()["status"] == "up"
+    });
     let broken = up.url("/demo/break?region=us-east");
-    let response = ask(Method::POST, &broken, &[DEED]).unwrap();
+    let response = ask(Method::POST, &broken, &[DEMO_HEADER]).unwrap();
     assert_eq!(response.status, 204);
     // Three pings take longer than the heartbeat's allowed time.
     for _ in 0..3 {
         let last = job()["last_ping_at"].clone();
-        wait::until_true("it pings", SOON, || job()["last_ping_at"] != last);
+        wait::until_true("it pings", WAIT_TIMEOUT, || job()["last_ping_at"] != last);
     }
     let now = state(&up);
     assert_eq!(now["heartbeats"][0]["name"], "demo-job");
@@ -104,7 +116,7 @@ fn live_updates_work_over_http_2() {
         (Version::HTTP_2, 200)
     );
     let mut hears = |what: &str| {
-        let chunk = wait_for(async { tokio::time::timeout(SOON, live.chunk()).await });
+        let chunk = wait_for(async { tokio::time::timeout(WAIT_TIMEOUT, live.chunk()).await });
         let chunk = chunk.expect(what).unwrap().expect("it stays open");
         String::from_utf8(chunk.to_vec()).unwrap()
     };
@@ -135,7 +147,7 @@ fn subjects(up: &Up, prefix: &str) -> Vec<String> {
 }
 
 /// Counts the subjects that start with `prefix` and mention one of `MONITORS`.
-fn of_monitors(up: &Up, prefix: &str) -> usize {
+fn monitor_subject_count(up: &Up, prefix: &str) -> usize {
     let subjects = subjects(up, prefix).into_iter();
     let mentions_monitor = |subject: &String| MONITORS.iter().any(|name| subject.contains(name));
     subjects.filter(mentions_monitor).count()
@@ -171,7 +183,7 @@ fn failed_sign_ins_are_throttled_but_a_valid_token_is_accepted() {
     }
     // All sign-in methods share one failure counter.
     for (way, failed) in attempts {
-        let throttled = wait::until("the wait", SOON, || {
+        let throttled = wait::until("the wait", WAIT_TIMEOUT, || {
             let response = way();
             assert!([failed, 429].contains(&response.status), "{response:?}");
             (response.status == 429).then_some(response)
@@ -186,7 +198,7 @@ fn failed_sign_ins_are_throttled_but_a_valid_token_is_accepted() {
 }
 
 #[test]
-fn a_graceful_shutdown_preserves_the_state() {
+fn a_restart_preserves_the_context_file() {
     let mut up = Up::start(&Options::new());
     let context = std::fs::read_to_string(up.data().join("context.toml")).unwrap();
     assert_eq!(get(&up.url("/health/live")).unwrap().status, 200);

@@ -10,7 +10,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{Page, Visitor};
 use vigilmon_tests::wait;
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 /// Adds a heartbeat and returns its ping URL.
 fn add_heartbeat(cli: &Cli, name: &str, label: &str) -> String {
@@ -52,7 +52,7 @@ fn the_dashboard_and_the_cli_filter_incidents_alike() {
     ping(&backup, 0);
     ping(&add_heartbeat(&cli, "import", "team=db"), 1);
     ping(&add_heartbeat(&cli, "mailer", "team=web"), 1);
-    wait::until_a_command_says("the incidents exist", SOON, || {
+    wait::until_a_command_says("the incidents exist", WAIT_TIMEOUT, || {
         cli.rows(&words("incident list")).len() == 3
             && cli.rows(&words("incident list --open")).len() == 2
     });
@@ -125,7 +125,7 @@ fn paging_keeps_the_filters() {
             1,
         );
     }
-    wait::until_a_command_says("the incidents exist", SOON, || {
+    wait::until_a_command_says("the incidents exist", WAIT_TIMEOUT, || {
         cli.rows(&words("incident list")).len() == 52
     });
 
@@ -152,7 +152,7 @@ fn the_uptime_report_ranks_outages_first_and_explains_months_without_data() {
         .shows("No monitors or heartbeats yet");
     add_heartbeat(&cli, "idle", "team=web");
     ping(&add_heartbeat(&cli, "nightly", "team=db"), 1);
-    let incident = wait::until("the incident opens", SOON, || {
+    let incident = wait::until("the incident opens", WAIT_TIMEOUT, || {
         cli.rows(&words("incident list")).pop()
     });
     let month: Month = incident["started_at"].as_str().unwrap()[..7]
@@ -218,10 +218,14 @@ fn the_uptime_report_ranks_outages_first_and_explains_months_without_data() {
         ask(Method::GET, &url, &headers).unwrap()
     };
     let mut added = 0;
-    wait::until_true("a change does not invalidate the report", SOON, || {
-        let first = update("");
-        added += 1;
-        add_heartbeat(&cli, &format!("job-{added}"), &format!("number={added}"));
-        update(first.headers["etag"].to_str().unwrap()).status == 304
-    });
+    wait::until_true(
+        "a change does not invalidate the report",
+        WAIT_TIMEOUT,
+        || {
+            let first = update("");
+            added += 1;
+            add_heartbeat(&cli, &format!("job-{added}"), &format!("number={added}"));
+            update(first.headers["etag"].to_str().unwrap()).status == 304
+        },
+    );
 }

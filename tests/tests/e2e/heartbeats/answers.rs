@@ -3,15 +3,15 @@
 use vigilmon_tests::cli::Done;
 use vigilmon_tests::wait;
 
-use super::{Ward, asked, ping};
-use crate::scene::SOON;
+use super::{HeartbeatFixture, http_get, ping};
+use crate::fixture::WAIT_TIMEOUT;
 
 /// The output width without a terminal.
 const COLUMNS: usize = 80;
 
 /// Asserts the exit code, and returns the field or flag of each error.
 #[track_caller]
-fn named(rejected: &Done, code: i32) -> Vec<&str> {
+fn invalid_fields(rejected: &Done, code: i32) -> Vec<&str> {
     assert_eq!(rejected.code, code, "{rejected:#?}");
     let errors = rejected.err.lines();
     let errors = errors.filter_map(|line| line.strip_prefix("error: "));
@@ -22,7 +22,7 @@ fn named(rejected: &Done, code: i32) -> Vec<&str> {
 
 #[test]
 fn client_and_server_flag_errors_are_reported_together() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let invalid_flags = [
         "--grace",
         "900d",
@@ -36,7 +36,7 @@ fn client_and_server_flag_errors_are_reported_together() {
     let add = ["heartbeat", "add", "bad/name", "--every", "0s"];
     let rejected = fixture.cli.run(&[&add[..], &invalid_flags].concat());
     assert_eq!(
-        named(&rejected, 1),
+        invalid_fields(&rejected, 1),
         [
             "--severity",
             "--label",
@@ -63,7 +63,7 @@ fn client_and_server_flag_errors_are_reported_together() {
     .concat();
     let rejected = fixture.cli.run(&edit);
     assert_eq!(
-        named(&rejected, 1),
+        invalid_fields(&rejected, 1),
         [
             "--tz",
             "--severity",
@@ -76,7 +76,7 @@ fn client_and_server_flag_errors_are_reported_together() {
         "{rejected:#?}"
     );
     let zone = fixture.cli.run(&["heartbeat", "edit", "job", "--tz", ""]);
-    assert_eq!(named(&zone, 2), ["--tz"], "{zone:#?}");
+    assert_eq!(invalid_fields(&zone, 2), ["--tz"], "{zone:#?}");
     assert_eq!(fixture.show("job")["cron"], "0 2 * * *");
 
     let add = ["monitor", "add", "bad/name", "--http", "x", "--header", "a"];
@@ -86,7 +86,7 @@ fn client_and_server_flag_errors_are_reported_together() {
     ]
     .concat();
     let rejected = fixture.cli.run(&add);
-    let names = named(&rejected, 1);
+    let names = invalid_fields(&rejected, 1);
     for name in ["--label", "--header", "name", "--every"] {
         assert!(names.contains(&name), "{name}: {rejected:#?}");
     }
@@ -94,13 +94,13 @@ fn client_and_server_flag_errors_are_reported_together() {
 
 #[test]
 fn the_incident_list_shows_subject_and_reason_in_80_columns() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let missed = fixture.add("reports_of_the_day", &["--every", "1s"]);
     let failed = fixture.add("nightly_cleanup", &["--every", "1h"]);
     let overrun = fixture.add("db backup", &["--every", "1h", "--max-run", "1s"]);
     ping(&missed);
-    assert_eq!(asked(&format!("{failed}/3")).status, 200);
-    assert_eq!(asked(&format!("{overrun}/start")).status, 200);
+    assert_eq!(http_get(&format!("{failed}/3")).status, 200);
+    assert_eq!(http_get(&format!("{overrun}/start")).status, 200);
     for name in ["reports_of_the_day", "nightly_cleanup", "db backup"] {
         fixture.wait_for("incident.opened", name);
     }
@@ -124,7 +124,7 @@ fn the_incident_list_shows_subject_and_reason_in_80_columns() {
 
 #[test]
 fn the_list_shows_due_times_and_overdue_pings() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let quick = fixture.add("quick", &["--every", "10s"]);
     let missed = fixture.add("missed", &["--every", "1s"]);
     fixture.add("new", &["--every", "1h"]);
@@ -144,7 +144,7 @@ fn the_list_shows_due_times_and_overdue_pings() {
     };
     let first = left(&next("quick")).unwrap_or_else(|| panic!("{list}"));
     assert!(first <= 10, "{list}");
-    wait::until_a_command_says("its time comes nearer, or is over", SOON, || {
+    wait::until_a_command_says("its time comes nearer, or is over", WAIT_TIMEOUT, || {
         let list = fixture.cli.ok(&["heartbeat", "list"]);
         let mut lines = list.lines();
         let quick = lines.find(|line| line.starts_with("quick")).unwrap();
@@ -154,7 +154,7 @@ fn the_list_shows_due_times_and_overdue_pings() {
 
 #[test]
 fn an_invalid_argument_is_a_usage_error_with_a_hint() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     fixture.add("job", &["--every", "1h"]);
     let show = ["heartbeat", "show", "job"];
     for (more, hint) in [

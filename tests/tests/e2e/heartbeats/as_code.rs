@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::{Ward, ping};
+use super::{HeartbeatFixture, ping};
 
 const FILE: &str = "\
 heartbeats:
@@ -20,7 +20,7 @@ heartbeats:
 
 #[test]
 fn an_export_matches_the_applied_file_and_preserves_ping_urls() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let file = fixture.up.folder().join("heartbeats.yaml");
     fs::write(&file, FILE).unwrap();
     let apply = ["apply", "-f", file.to_str().unwrap()];

@@ -11,63 +11,65 @@ use vigilmon_tests::crowd::{Crowd, Seen};
 use vigilmon_tests::up::Options;
 use vigilmon_tests::wait;
 
-use super::{Ward, pass, ping, pings, time};
-use crate::scene::SOON;
+use super::{HeartbeatFixture, ping, pings, time, wait_elapsed};
+use crate::fixture::WAIT_TIMEOUT;
 
 /// The number of jobs that ping concurrently.
 const JOBS: usize = 24;
 /// The heartbeat interval: longer than the pause in which the test inspects all jobs, and shorter
 /// than the whole load.
-const EVERY: Duration = Duration::from_secs(30);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(30);
 /// The delay between a job's pings. Keeps the rate below the coalescing threshold.
-const PACE: Duration = Duration::from_millis(14);
+const PING_DELAY: Duration = Duration::from_millis(14);
 /// The number of times that the coordinator is killed.
 const KILLS: usize = 4;
 /// The number of pings that a heartbeat retains.
-const KEPT: usize = 100;
+const RETAINED_PINGS: usize = 100;
 
 #[test]
 fn acknowledged_pings_survive_crashes_under_load_without_false_alerts() {
-    let mut fixture = Ward::start();
+    let mut fixture = HeartbeatFixture::start();
     let name = |job: usize| format!("job-{job:02}");
-    let every = format!("{}s", EVERY.as_secs());
+    let every = format!("{}s", HEARTBEAT_INTERVAL.as_secs());
     let urls: Vec<String> = (0..JOBS)
         .map(|job| fixture.add(&name(job), &["--every", &every]))
         .collect();
-    let crowd = Crowd::start(&urls, PACE);
+    let crowd = Crowd::start(&urls, PING_DELAY);
     let started = Instant::now();
     for kill in 1..=KILLS {
         let before = crowd.answered();
         let load = JOBS * 10;
-        wait::until_true("the load is there again", SOON, || {
+        wait::until_true("the load is there again", WAIT_TIMEOUT, || {
             crowd.answered() >= before + load
         });
-        pass(Instant::now(), moment());
+        wait_elapsed(Instant::now(), random_delay());
         fixture.up.process().kill();
         let paused = crowd.pause();
         fixture.up.start_again(&Options::coordinator());
         for (job, seen) in crowd.seen().iter().enumerate() {
             let shown = fixture.show(&name(job));
-            all_are_there(&fixture, &shown, seen);
+            assert_pings_stored(&fixture, &shown, seen);
             assert_eq!(shown["status"], "up", "kill {kill}: {shown:#}");
         }
         drop(paused);
     }
-    wait::until_true("it lasts longer than the interval", EVERY + SOON, || {
-        started.elapsed() > EVERY
-    });
+    wait::until_true(
+        "it lasts longer than the interval",
+        HEARTBEAT_INTERVAL + WAIT_TIMEOUT,
+        || started.elapsed() > HEARTBEAT_INTERVAL,
+    );
     let before = crowd.answered();
-    wait::until_true("all still ping", SOON, || {
+    wait::until_true("all still ping", WAIT_TIMEOUT, || {
         crowd.answered() >= before + 10 * JOBS
     });
     drop(crowd);
-    assert_eq!(fixture.receiver.messages(crate::scene::HOOK).len(), 0);
+    assert_eq!(fixture.receiver.messages(crate::fixture::HOOK).len(), 0);
     let incidents = fixture.cli.rows(&["incident", "list"]);
     assert!(incidents.is_empty(), "{incidents:#?}");
 }
 
 /// A delay below 200 ms that varies between runs.
-fn moment() -> Duration {
+fn random_delay() -> Duration {
     let clock = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     Duration::from_millis(u64::from(clock.unwrap().subsec_micros() % 200))
 }
@@ -75,7 +77,7 @@ fn moment() -> Duration {
 /// Asserts that the retained history lacks no acknowledged ping, and that the stored count is
 /// between the acknowledged and sent counts.
 #[track_caller]
-fn all_are_there(fixture: &Ward, shown: &Value, seen: &Seen) {
+fn assert_pings_stored(fixture: &HeartbeatFixture, shown: &Value, seen: &Seen) {
     let number = |ping: &Value| ping["rid"].as_str().unwrap().parse::<u64>().unwrap();
     let rows = fixture
         .cli
@@ -88,7 +90,7 @@ fn all_are_there(fixture: &Ward, shown: &Value, seen: &Seen) {
         "{stored} are stored, {acknowledged} were answered, {} were sent: {shown:#}",
         seen.sent
     );
-    let oldest = match kept.len() < KEPT {
+    let oldest = match kept.len() < RETAINED_PINGS {
         true => 0,
         false => *kept.first().expect("there are a hundred"),
     };
@@ -116,7 +118,7 @@ pinged_at! {
 }
 
 fn acknowledged_pings_survive_a_crash_at(point: &str, is_stored: bool) {
-    let mut fixture = Ward::start_with(|options, folder| {
+    let mut fixture = HeartbeatFixture::start_with(|options, folder| {
         let armed = folder.join("armed");
         options.fault(&format!("{point}:0@{}", armed.display()))
     });
@@ -125,7 +127,7 @@ fn acknowledged_pings_survive_a_crash_at(point: &str, is_stored: bool) {
     fs::write(fixture.up.folder().join("armed"), "").unwrap();
     let lost = background::get(&format!("{url}?rid=unanswered"));
     assert!(lost.is_none(), "nothing is said of what is not settled");
-    assert!(!fixture.up.process().wait(SOON).success());
+    assert!(!fixture.up.process().wait(WAIT_TIMEOUT).success());
     fixture.up.start_again(&Options::coordinator());
     let shown = fixture.show("job");
     let stored = pings(&shown);
@@ -154,7 +156,7 @@ missed_at! {
 fn a_miss_is_notified_once_despite_a_crash_at(point: &str) {
     // Long enough to ping and arm the fault first. The fault must not hit the ping's own commit.
     let every = Duration::from_secs(5);
-    let mut fixture = Ward::start_with(|options, folder| {
+    let mut fixture = HeartbeatFixture::start_with(|options, folder| {
         let armed = folder.join("armed");
         options.fault(&format!("{point}:0@{}", armed.display()))
     });
@@ -162,14 +164,14 @@ fn a_miss_is_notified_once_despite_a_crash_at(point: &str) {
     ping(&url);
     let last = time(&fixture.show("job"), "last_ping_at");
     fs::write(fixture.up.folder().join("armed"), "").unwrap();
-    assert!(!fixture.up.process().wait(SOON).success());
+    assert!(!fixture.up.process().wait(WAIT_TIMEOUT).success());
 
     fixture.up.start_again(&Options::coordinator());
     let opened = fixture.wait_for("incident.opened", "job");
     let started = time(&opened.body["data"]["incident"], "started_at");
     assert!(started.since(last) >= every, "{started:?} {last:?}");
-    pass(opened.at, every / 2);
-    assert_eq!(fixture.told("job"), ["incident.opened"]);
+    wait_elapsed(opened.at, every / 2);
+    assert_eq!(fixture.webhook_events("job"), ["incident.opened"]);
     ping(&url);
     let resolved = fixture.wait_for("incident.resolved", "job");
     assert_eq!(resolved.incident(), opened.incident());

@@ -7,18 +7,18 @@ use serde_json::Value;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use super::{Ward, pass, ping, time};
+use super::{HeartbeatFixture, ping, time, wait_elapsed};
+use crate::fixture::{ALERT_WITHIN, HOOK, WAIT_TIMEOUT};
 use crate::operations::backups::restore;
-use crate::scene::{ALERT_WITHIN, HOOK, SOON};
 
 /// A shorter downtime postpones deadlines. A longer one marks due pings as unobserved.
-const SHORT: Duration = Duration::from_secs(30);
+const SHORT_DOWNTIME_MAX: Duration = Duration::from_secs(30);
 /// The coordinator stores a liveness timestamp at least this often.
-const MARK: Duration = Duration::from_secs(5);
+const ALIVE_MARK_INTERVAL: Duration = Duration::from_secs(5);
 
 #[test]
 fn a_ping_due_in_a_long_downtime_is_listed_without_an_alert_and_the_next_is_required() {
-    let mut fixture = Ward::start();
+    let mut fixture = HeartbeatFixture::start();
     let every = Duration::from_secs(6);
     let silent = fixture.add("silent", &["--every", "1s"]);
     // Both are due during the downtime. Only `backup` is due again during the test.
@@ -29,13 +29,13 @@ fn a_ping_due_in_a_long_downtime_is_listed_without_an_alert_and_the_next_is_requ
     let missed = fixture.wait_for("incident.opened", "silent");
     due.iter().chain([&later]).for_each(|url| ping(url));
     fixture.up.process().kill();
-    pass(Instant::now(), SHORT + Duration::from_secs(1));
+    wait_elapsed(Instant::now(), SHORT_DOWNTIME_MAX + Duration::from_secs(1));
     fixture.up.start_again(&Options::coordinator());
     let restarted = Instant::now();
 
     let system = fixture
         .receiver
-        .wait_for(HOOK, "own_downtime", SOON, |message| {
+        .wait_for(HOOK, "own_downtime", WAIT_TIMEOUT, |message| {
             message.kind() == "system.opened"
         });
     let content = system.body.to_string();
@@ -67,18 +67,20 @@ fn a_ping_due_in_a_long_downtime_is_listed_without_an_alert_and_the_next_is_requ
     ping(&due[0]);
     let opened = fixture.wait_for("incident.opened", "backup");
     let silent_for = opened.at.duration_since(restarted);
-    assert!(silent_for >= every - MARK, "{silent_for:?}");
+    assert!(silent_for >= every - ALIVE_MARK_INTERVAL, "{silent_for:?}");
     assert!(silent_for <= every + ALERT_WITHIN, "{silent_for:?}");
     ping(&due[0]);
     ping(&due[1]);
     fixture.wait_for("incident.resolved", "backup");
-    fixture.receiver.wait_for(HOOK, "its end", SOON, |message| {
-        message.kind() == "system.resolved" && message.incident() == system.incident()
-    });
-    assert_eq!(fixture.told("reports"), [""; 0]);
-    assert_eq!(fixture.told("later"), [""; 0]);
+    fixture
+        .receiver
+        .wait_for(HOOK, "its end", WAIT_TIMEOUT, |message| {
+            message.kind() == "system.resolved" && message.incident() == system.incident()
+        });
+    assert_eq!(fixture.webhook_events("reports"), [""; 0]);
+    assert_eq!(fixture.webhook_events("later"), [""; 0]);
     assert_eq!(
-        fixture.told("silent"),
+        fixture.webhook_events("silent"),
         ["incident.opened"],
         "told before, once"
     );
@@ -89,16 +91,16 @@ fn a_ping_due_in_a_long_downtime_is_listed_without_an_alert_and_the_next_is_requ
 
 #[test]
 fn a_restore_does_not_report_downtime_from_before_the_backup_again() {
-    let mut fixture = Ward::start();
+    let mut fixture = HeartbeatFixture::start();
     let url = fixture.add("reports", &["--every", "10s"]);
     ping(&url);
     fixture.up.process().kill();
-    pass(Instant::now(), SHORT + Duration::from_secs(1));
+    wait_elapsed(Instant::now(), SHORT_DOWNTIME_MAX + Duration::from_secs(1));
     fixture.up.start_again(&Options::coordinator());
     let of_system = |kind: &'static str| {
         fixture
             .receiver
-            .wait_for(HOOK, kind, SOON, |received| received.kind() == kind)
+            .wait_for(HOOK, kind, WAIT_TIMEOUT, |received| received.kind() == kind)
     };
     let opened = of_system("system.opened");
     ping(&url);
@@ -124,7 +126,7 @@ fn a_restore_does_not_report_downtime_from_before_the_backup_again() {
 
 #[test]
 fn a_short_downtime_moves_the_deadline_by_its_length() {
-    let mut fixture = Ward::start();
+    let mut fixture = HeartbeatFixture::start();
     let every = Duration::from_secs(5);
     let url = fixture.add("job", &["--every", "5s"]);
     let down = Duration::from_secs(4);
@@ -132,13 +134,13 @@ fn a_short_downtime_moves_the_deadline_by_its_length() {
     ping(&url);
     fixture.up.process().kill();
     let killed = Instant::now();
-    pass(killed, down);
+    wait_elapsed(killed, down);
     fixture.up.start_again(&Options::coordinator());
     let downtime = killed.elapsed();
     let opened = fixture.wait_for("incident.opened", "job");
     let allowed = opened.at.duration_since(before);
     assert!(allowed >= every + down, "{allowed:?}");
-    let latest = every + downtime + MARK + ALERT_WITHIN;
+    let latest = every + downtime + ALIVE_MARK_INTERVAL + ALERT_WITHIN;
     assert!(
         opened.at <= killed + latest,
         "{allowed:?}, away {downtime:?}"
@@ -149,7 +151,7 @@ fn a_short_downtime_moves_the_deadline_by_its_length() {
 
 #[test]
 fn no_ping_counts_as_missed_while_the_coordinator_is_frozen() {
-    let mut fixture = Ward::start();
+    let mut fixture = HeartbeatFixture::start();
     let every = Duration::from_secs(5);
     let url = fixture.add("job", &["--every", "5s"]);
     // Freeze the coordinator in normal operation, not right after startup.
@@ -159,7 +161,7 @@ fn no_ping_counts_as_missed_while_the_coordinator_is_frozen() {
     fixture.wait_for("incident.resolved", "job");
     let pinged = Instant::now();
     fixture.up.process().signal(Signal::STOP);
-    pass(pinged, every * 3);
+    wait_elapsed(pinged, every * 3);
     fixture.up.process().signal(Signal::CONT);
     let shown = fixture.show("job");
     let deadline = time(&shown, "deadline_at").since(time(&shown, "last_ping_at"));
@@ -167,41 +169,43 @@ fn no_ping_counts_as_missed_while_the_coordinator_is_frozen() {
     ping(&url);
     assert_eq!(fixture.show("job")["status"], "up");
     let expected = ["incident.opened", "incident.resolved"];
-    assert_eq!(fixture.told("job"), expected, "nobody was woken");
+    assert_eq!(fixture.webhook_events("job"), expected, "nobody was woken");
     // A ping that is missed after the freeze still alerts.
-    wait::until_true("it is missed", SOON, || fixture.told("job").len() == 3);
+    wait::until_true("it is missed", WAIT_TIMEOUT, || {
+        fixture.webhook_events("job").len() == 3
+    });
     assert!(system_incidents(&fixture).is_empty());
 }
 
 #[test]
 fn a_ping_that_is_queued_during_a_brief_freeze_is_not_missed() {
-    let mut fixture = Ward::start();
+    let mut fixture = HeartbeatFixture::start();
     let every = Duration::from_secs(2);
     let url = fixture.add("job", &["--every", "2s"]);
     for stall in [600, 1_000, 1_700, 2_500, 3_100].map(Duration::from_millis) {
         ping(&url);
         let pinged = Instant::now();
         // The deadline falls in the middle of the freeze.
-        pass(pinged, every - stall / 2);
+        wait_elapsed(pinged, every - stall / 2);
         fixture.up.process().signal(Signal::STOP);
         let stopped = Instant::now();
         let pinger = std::thread::spawn({
             let url = url.clone();
             move || ping(&url)
         });
-        pass(stopped, stall);
+        wait_elapsed(stopped, stall);
         fixture.up.process().signal(Signal::CONT);
         pinger.join().expect("it was answered");
     }
-    assert_eq!(fixture.told("job"), [""; 0], "it came in time");
+    assert_eq!(fixture.webhook_events("job"), [""; 0], "it came in time");
     // A ping that is never sent is still missed.
     fixture.up.process().signal(Signal::STOP);
-    pass(Instant::now(), every);
+    wait_elapsed(Instant::now(), every);
     fixture.up.process().signal(Signal::CONT);
     fixture.wait_for("incident.opened", "job");
 }
 
-fn system_incidents(fixture: &Ward) -> Vec<Value> {
+fn system_incidents(fixture: &HeartbeatFixture) -> Vec<Value> {
     let incidents = fixture.cli.rows(&["incident", "list"]);
     let is_system = |incident: &Value| incident["scope"] == "system";
     incidents.into_iter().filter(is_system).collect()

@@ -9,35 +9,37 @@ use vigilmon_tests::crowd::Crowd;
 use vigilmon_tests::up::Options;
 use vigilmon_tests::wait;
 
-use super::{Ward, pings};
-use crate::scene::SOON;
+use super::{HeartbeatFixture, pings};
+use crate::fixture::WAIT_TIMEOUT;
 
 /// The number of clients that ping concurrently, without a delay.
 const CLIENTS: usize = 24;
 /// The number of acknowledged pings to wait for before inspecting the history.
-const ENOUGH: usize = 5000;
+const MIN_PINGS: usize = 5000;
 /// The maximum rows per second: individual pings, one coalesced row per signal type, and an end and
 /// a new start for each open run.
-const ROWS_A_SECOND: u64 = STORED_A_SECOND as u64 + 4 + 2 * RUNS_MAX as u64;
+const MAX_ROWS_PER_SECOND: u64 = STORED_A_SECOND as u64 + 4 + 2 * RUNS_MAX as u64;
 
 #[test]
 fn pings_above_a_hundred_per_second_are_coalesced_and_survive_a_crash() {
-    let mut fixture = Ward::start();
+    let mut fixture = HeartbeatFixture::start();
     let url = fixture.add("busy", &["--every", "1h", "--max-run", "30m"]);
     let suffixes = ["", "/start", "/0", "/log"];
     let urls: Vec<String> = suffixes.map(|suffix| format!("{url}{suffix}")).into();
     let urls: Vec<String> = urls.into_iter().cycle().take(CLIENTS).collect();
     let started = Instant::now();
     let crowd = Crowd::start(&urls, Duration::ZERO);
-    wait::until_true("many are answered", SOON, || crowd.answered() >= ENOUGH);
-    wait::until_a_command_says("the newest rows are shared", SOON, || {
+    wait::until_true("many are answered", WAIT_TIMEOUT, || {
+        crowd.answered() >= MIN_PINGS
+    });
+    wait::until_a_command_says("the newest rows are shared", WAIT_TIMEOUT, || {
         let rows = pings(&fixture.show("busy"));
         rows.iter().any(|row| row["count"].as_u64() > Some(1))
     });
     let _paused = crowd.pause();
     let acknowledged = u64::try_from(crowd.answered()).unwrap();
     // The first and last seconds may be partial.
-    let max_rows = (started.elapsed().as_secs() + 2) * ROWS_A_SECOND;
+    let max_rows = (started.elapsed().as_secs() + 2) * MAX_ROWS_PER_SECOND;
     let before = fixture.show("busy");
     assert_eq!(before["pings"], acknowledged, "{before:#}");
     let rows = pings(&before);
@@ -65,12 +67,12 @@ fn pings_above_a_hundred_per_second_are_coalesced_and_survive_a_crash() {
     ] {
         assert_eq!(after[field], before[field], "{field}");
     }
-    assert_eq!(fixture.receiver.messages(crate::scene::HOOK).len(), 0);
+    assert_eq!(fixture.receiver.messages(crate::fixture::HOOK).len(), 0);
 }
 
 /// Scrapes `/metrics`.
 #[track_caller]
-fn metrics(fixture: &Ward) -> String {
+fn metrics(fixture: &HeartbeatFixture) -> String {
     let add = ["token", "add", "--role", "viewer", "--label", "metrics"];
     let token = fixture.cli.ok(&add);
     let bearer = format!("Bearer {}", token.trim());

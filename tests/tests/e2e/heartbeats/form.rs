@@ -2,11 +2,11 @@
 
 use vigilmon_tests::background::Answer;
 
-use super::Ward;
-use crate::visit::Visit;
+use super::HeartbeatFixture;
+use crate::visit::DashboardSession;
 
 /// The edit form's fields for the heartbeat `job`, with the overrides in `typed`.
-fn filled<'a>(version: &'a str, typed: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
+fn form_fields<'a>(version: &'a str, typed: &[(&'a str, &'a str)]) -> Vec<(&'a str, &'a str)> {
     let stored = [
         ("version", version),
         ("name", "job"),
@@ -34,19 +34,14 @@ fn value<'a>(page: &'a Answer, field: &str) -> &'a str {
 
 #[test]
 fn every_heartbeat_setting_is_editable_without_javascript_and_audited() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     fixture.add("job", &["--every", "25h"]);
     let page = fixture.show("job")["id"].as_str().unwrap().to_owned();
     let page = format!("/heartbeats/{page}");
     let form = format!("{page}/edit");
-    let editor = Visit::begin(&fixture.up, "editor");
-    assert!(
-        editor
-            .look(&page)
-            .body
-            .contains(&format!("href=\"{form}\""))
-    );
-    let shown = editor.look(&form);
+    let editor = DashboardSession::sign_in(&fixture.up, "editor");
+    assert!(editor.get(&page).body.contains(&format!("href=\"{form}\"")));
+    let shown = editor.get(&form);
     assert_eq!(
         (value(&shown, "name"), value(&shown, "every")),
         ("job", "25h")
@@ -54,7 +49,7 @@ fn every_heartbeat_setting_is_editable_without_javascript_and_audited() {
     let channel = value(&shown, "notify").to_owned();
 
     let version = value(&shown, "version");
-    let saved = editor.send(
+    let saved = editor.post(
         &form,
         &[
             ("version", version),
@@ -84,7 +79,7 @@ fn every_heartbeat_setting_is_editable_without_javascript_and_audited() {
         ("alarm_before_first_ping", true.into()),
         ("post_only", true.into()),
         ("labels", serde_json::json!({ "team": "data", "tier": "1" })),
-        ("notify", serde_json::json!([crate::scene::HOOK])),
+        ("notify", serde_json::json!([crate::fixture::HOOK])),
     ] {
         assert_eq!(stored[field], expected, "{field}");
     }
@@ -98,15 +93,15 @@ fn every_heartbeat_setting_is_editable_without_javascript_and_audited() {
 
     // Revoking a previous URL that is still valid requires confirmation.
     let rotate = format!("{page}/rotate");
-    assert_eq!(editor.send(&rotate, &[("overlap", "1h")]).status, 303);
+    assert_eq!(editor.post(&rotate, &[("overlap", "1h")]).status, 303);
     let end = [("overlap", "0"), ("sure", "yes")];
-    assert_eq!(editor.send(&rotate, &end[..1]).status, 422);
-    assert_eq!(editor.send(&rotate, &end).status, 303);
+    assert_eq!(editor.post(&rotate, &end[..1]).status, 422);
+    assert_eq!(editor.post(&rotate, &end).status, 303);
 
     // An empty field resets its setting to the default, or clears its list.
-    let shown = editor.look(&form);
+    let shown = editor.get(&form);
     let version = value(&shown, "version");
-    let saved = editor.send(&form, &filled(version, &[]));
+    let saved = editor.post(&form, &form_fields(version, &[]));
     assert_eq!(saved.status, 303, "{}", saved.body);
     let stored = fixture.show("job");
     assert_eq!(stored["every_seconds"], 90_000);
@@ -118,15 +113,15 @@ fn every_heartbeat_setting_is_editable_without_javascript_and_audited() {
 
 #[test]
 fn a_rejected_edit_keeps_the_input_and_lists_all_errors() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     fixture.add("job", &["--every", "25h"]);
     fixture.add("other", &["--every", "1h"]);
-    let editor = Visit::begin(&fixture.up, "editor");
+    let editor = DashboardSession::sign_in(&fixture.up, "editor");
     let form = "/heartbeats/job/edit";
-    let shown = editor.look(form);
+    let shown = editor.get(form);
     let version = value(&shown, "version");
     let typed = [("name", "other"), ("every", "often"), ("labels", "team")];
-    let rejected = editor.send(form, &filled(version, &typed));
+    let rejected = editor.post(form, &form_fields(version, &typed));
     assert_eq!(rejected.status, 422);
     assert_eq!(
         (value(&rejected, "name"), value(&rejected, "every")),
@@ -137,7 +132,7 @@ fn a_rejected_edit_keeps_the_input_and_lists_all_errors() {
     for error_id in ["every-wrong", "labels-wrong"] {
         assert!(rejected.body.contains(error_id), "{}", rejected.body);
     }
-    let taken = editor.send(form, &filled(version, &[("name", "other")]));
+    let taken = editor.post(form, &form_fields(version, &[("name", "other")]));
     assert_eq!(taken.status, 422);
     assert!(
         taken
@@ -146,28 +141,28 @@ fn a_rejected_edit_keeps_the_input_and_lists_all_errors() {
     );
     // No such channel.
     let unknown_channel = ("notify", "0199f2c4-77a0-7d51-9b3e-6a1f0c2d4e58");
-    let rejected = editor.send(form, &filled(version, &[unknown_channel]));
+    let rejected = editor.post(form, &form_fields(version, &[unknown_channel]));
     assert_eq!(rejected.status, 422);
     assert!(rejected.body.contains("notify-wrong"), "{}", rejected.body);
     assert_eq!(fixture.show("job")["etag"], version, "nothing was saved");
 
-    let viewer = Visit::begin(&fixture.up, "viewer");
-    assert_eq!(viewer.look(form).status, 403);
-    let rejected = viewer.send(form, &filled(version, &[("every", "1h")]));
+    let viewer = DashboardSession::sign_in(&fixture.up, "viewer");
+    assert_eq!(viewer.get(form).status, 403);
+    let rejected = viewer.post(form, &form_fields(version, &[("every", "1h")]));
     assert_eq!(rejected.status, 403);
-    let anonymous = Visit::stranger(&fixture.up);
-    assert_eq!(anonymous.send(form, &filled(version, &[])).status, 401);
-    assert_eq!(editor.look("/heartbeats/nobody/edit").status, 404);
+    let anonymous = DashboardSession::anonymous(&fixture.up);
+    assert_eq!(anonymous.post(form, &form_fields(version, &[])).status, 401);
+    assert_eq!(editor.get("/heartbeats/nobody/edit").status, 404);
     assert_eq!(fixture.show("job")["etag"], version);
 }
 
 #[test]
 fn a_conflicting_edit_shows_what_it_would_overwrite() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     fixture.add("job", &["--every", "25h"]);
-    let editor = Visit::begin(&fixture.up, "editor");
+    let editor = DashboardSession::sign_in(&fixture.up, "editor");
     let form = "/heartbeats/job/edit";
-    let shown = editor.look(form);
+    let shown = editor.get(form);
     let version = value(&shown, "version");
     fixture.cli.ok(&[
         "heartbeat",
@@ -179,8 +174,8 @@ fn a_conflicting_edit_shows_what_it_would_overwrite() {
         "5m",
     ]);
 
-    let typed = filled(version, &[("every", "27h")]);
-    let stale = editor.send(form, &typed);
+    let typed = form_fields(version, &[("every", "27h")]);
+    let stale = editor.post(form, &typed);
     assert_eq!(stale.status, 409);
     assert!(stale.body.contains("someone else changed these settings"));
     for change in [
@@ -196,9 +191,9 @@ fn a_conflicting_edit_shows_what_it_would_overwrite() {
         "and nothing was saved"
     );
 
-    let again = filled(value(&stale, "version"), &[("every", "27h")]);
-    assert_eq!(editor.send(form, &again).status, 303);
+    let again = form_fields(value(&stale, "version"), &[("every", "27h")]);
+    assert_eq!(editor.post(form, &again).status, 303);
     assert_eq!(fixture.show("job")["every_seconds"], 27 * 3600);
     // A stale form that matches the stored values is not a conflict.
-    assert_eq!(editor.send(form, &typed).status, 303);
+    assert_eq!(editor.post(form, &typed).status, 303);
 }

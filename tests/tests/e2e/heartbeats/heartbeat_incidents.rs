@@ -7,23 +7,26 @@ use serde_json::Value;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::wait;
 
-use crate::heartbeats::{pass, ping, time};
-use crate::scene::{ALERT_WITHIN, EVERY, HOOK, MAIL, SOON, Scene, close, duration, place};
+use crate::fixture::{
+    ALERT_WITHIN, CHECK_INTERVAL, Fixture, HOOK, MAIL, WAIT_TIMEOUT, assert_close, duration,
+    without_scheme,
+};
+use crate::heartbeats::{ping, time, wait_elapsed};
 
-fn add(fixture: &Scene, name: &str, more: &[&str]) -> String {
+fn add(fixture: &Fixture, name: &str, more: &[&str]) -> String {
     let url = fixture
         .cli
         .ok(&[&["heartbeat", "add", name], more].concat());
     url.trim().to_owned()
 }
 
-fn status(fixture: &Scene, name: &str) -> Value {
+fn status(fixture: &Fixture, name: &str) -> Value {
     fixture.cli.json(&["heartbeat", "show", name])["status"].clone()
 }
 
 #[test]
 fn a_failure_notifies_once_immediately_and_the_next_success_resolves_it() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let url = add(
         &fixture,
         "import",
@@ -49,17 +52,17 @@ fn a_failure_notifies_once_immediately_and_the_next_success_resolves_it() {
     let lasted = failed.elapsed();
     ping(&format!("{url}/0"));
     let resolved = fixture.wait_for("incident.resolved", "import");
-    close(duration(&resolved), lasted, Duration::from_secs(2));
-    fixture.let_slots_pass(1);
+    assert_close(duration(&resolved), lasted, Duration::from_secs(2));
+    fixture.wait_for_checks(1);
     assert_eq!(
-        fixture.told("import"),
+        fixture.webhook_events("import"),
         ["incident.opened", "incident.resolved"]
     );
 }
 
 #[test]
 fn an_overrun_notifies_while_running_and_resolves_on_completion() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let limit = Duration::from_secs(2);
     let url = add(&fixture, "export", &["--every", "1h", "--max-run", "2s"]);
     ping(&format!("{url}/start?rid=quick"));
@@ -78,19 +81,19 @@ fn an_overrun_notifies_while_running_and_resolves_on_completion() {
     let resolved = fixture.wait_for("incident.resolved", "export");
     assert_eq!(resolved.body["data"]["incident"]["resolution"], "recovered");
     assert_eq!(
-        fixture.told("export"),
+        fixture.webhook_events("export"),
         ["incident.opened", "incident.resolved"]
     );
 }
 
 #[test]
 fn a_job_that_starts_but_never_finishes_is_missed_with_that_reason() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let url = add(&fixture, "rotate", &["--every", "4s"]);
     ping(&url);
     // Each run has its own ID, as in the snippets.
     let mut run = 0;
-    wait::until_a_command_says("it is missed though it begins", SOON, || {
+    wait::until_a_command_says("it is missed though it begins", WAIT_TIMEOUT, || {
         run += 1;
         ping(&format!("{url}/start?rid=k{run}"));
         status(&fixture, "rotate") == "down"
@@ -117,7 +120,7 @@ fn a_job_that_starts_but_never_finishes_is_missed_with_that_reason() {
 
 #[test]
 fn a_heartbeat_incident_is_acknowledged_explained_and_resolved_manually() {
-    let mut fixture = Scene::with_email();
+    let mut fixture = Fixture::with_email();
     let url = add(&fixture, "backup", &["--every", "1s"]);
     ping(&url);
     let opened = fixture.wait_for("incident.opened", "backup");
@@ -137,7 +140,7 @@ fn a_heartbeat_incident_is_acknowledged_explained_and_resolved_manually() {
     fixture.cli.ok(&["incident", "resolve", id, "--force"]);
     let resolved = fixture.wait_for("incident.resolved", "backup");
     assert_eq!(resolved.body["data"]["incident"]["resolution"], "forced");
-    pass(Instant::now(), EVERY * 2);
+    wait_elapsed(Instant::now(), CHECK_INTERVAL * 2);
     let open = fixture.cli.rows(&["incident", "list", "--open"]);
     assert!(open.is_empty(), "none opens until it pinged: {open:?}");
 
@@ -156,11 +159,11 @@ fn a_heartbeat_incident_is_acknowledged_explained_and_resolved_manually() {
 
 #[test]
 fn heartbeats_and_monitors_share_routes_and_one_namespace() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
     let route = ["route", "add", "jobs", "--label", "team=jobs", "--to", MAIL];
     fixture.cli.ok(&route);
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     let route = ["route", "add", "sites", "--monitor", "site", "--to", HOOK];
     fixture.cli.ok(&route);
     let labelled = ["--every", "1s", "--label", "team=jobs"];
@@ -184,8 +187,15 @@ fn heartbeats_and_monitors_share_routes_and_one_namespace() {
     target.behave(Behaviour::status(503));
     fixture.wait_for_mail("MISSED: reports heartbeat", "reports");
     fixture.wait_for("incident.opened", "site");
-    assert_eq!(fixture.told("reports"), [""; 0], "no route takes it there");
-    assert_eq!(fixture.mailed(&place(&target.url())), [""; 0]);
+    assert_eq!(
+        fixture.webhook_events("reports"),
+        [""; 0],
+        "no route takes it there"
+    );
+    assert_eq!(
+        fixture.email_subjects(&without_scheme(&target.url())),
+        [""; 0]
+    );
     let open = fixture.cli.rows(&["incident", "list", "--open"]);
     assert_eq!(open.len(), 2, "{open:#?}");
     let last = time(

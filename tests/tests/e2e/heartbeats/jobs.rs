@@ -13,24 +13,24 @@ use vigilmon_tests::slack::Slack;
 use vigilmon_tests::wait;
 
 use super::time;
-use crate::scene::{ALERT_WITHIN, SOON, Scene};
+use crate::fixture::{ALERT_WITHIN, Fixture, WAIT_TIMEOUT};
 
 /// How often a ping is expected.
-const EVERY: Duration = Duration::from_secs(8);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(8);
 
 /// An application with a scheduled job, and email, Slack, Discord and webhook channels.
-struct Night {
-    scene: Scene,
+struct JobFixture {
+    scene: Fixture,
     slack: Slack,
     discord: Discord,
     application: Application,
     name: &'static str,
 }
 
-impl Night {
+impl JobFixture {
     /// Starts all components. `path` is the ping URL's path prefix in the tutorial.
     fn start(name: &'static str, path: &str, start: fn(&str) -> Application) -> Self {
-        let scene = Scene::with_email();
+        let scene = Fixture::with_email();
         let (slack, discord) = (Slack::start(), Discord::start());
         let cli = &scene.cli;
         cli.ok(&["channel", "add", "team", "--slack", &slack.url()]);
@@ -45,26 +45,26 @@ impl Night {
             application,
             name,
         };
-        fixture.it_pings();
+        fixture.wait_for_pings();
         fixture
     }
 
-    fn pinged(&self) -> u64 {
+    fn ping_count(&self) -> u64 {
         let shown = self.scene.cli.json(&["heartbeat", "show", self.name]);
         shown["pings"].as_u64().unwrap()
     }
 
     /// Waits for three more pings.
     #[track_caller]
-    fn it_pings(&self) {
-        let before = self.pinged();
+    fn wait_for_pings(&self) {
+        let before = self.ping_count();
         let what = format!("the job of {} pings", self.name);
-        wait::until_a_command_says(&what, SOON, || self.pinged() >= before + 3);
+        wait::until_a_command_says(&what, WAIT_TIMEOUT, || self.ping_count() >= before + 3);
     }
 
     /// The number of notifications with this title that email, Slack and Discord accepted.
-    fn people_heard(&self, title: &str) -> [usize; 3] {
-        let mailed = self.scene.mailed(title).len();
+    fn notification_counts(&self, title: &str) -> [usize; 3] {
+        let mailed = self.scene.email_subjects(title).len();
         let posts = self.slack.posts().into_iter();
         let slack = posts.filter(|post| post.status == 200 && post.text().contains(title));
         let posts = self.discord.posts().into_iter();
@@ -77,17 +77,20 @@ impl Night {
     /// Breaks the job and asserts that each channel is notified once. `times` counts the outages,
     /// including this one.
     #[track_caller]
-    fn goes_silent(&self, behavior: Manner, times: usize) {
+    fn break_job(&self, behavior: Manner, times: usize) {
         let broken_at = Instant::now();
         self.application.job(behavior);
-        let opened = self.told(times * 2 - 1);
+        let opened = self.wait_for_webhook(times * 2 - 1);
         assert_eq!(opened.kind(), "incident.opened");
         let took = opened.at.duration_since(broken_at);
-        assert!(took <= EVERY + ALERT_WITHIN, "{took:?} after it went ill");
-        self.says_what_is_missing(&opened);
+        assert!(
+            took <= HEARTBEAT_INTERVAL + ALERT_WITHIN,
+            "{took:?} after it went ill"
+        );
+        self.assert_missed_payload(&opened);
         let title = format!("MISSED: {} heartbeat", self.name);
-        wait::until_true(&format!("people are told {title}"), SOON, || {
-            self.people_heard(&title) == [times; 3]
+        wait::until_true(&format!("people are told {title}"), WAIT_TIMEOUT, || {
+            self.notification_counts(&title) == [times; 3]
         });
         let mail = self.scene.wait_for_mail("MISSED: ", self.name);
         let text = mail.text.unwrap();
@@ -95,39 +98,39 @@ impl Night {
             assert!(text.contains(fact), "{fact}: {text}");
         }
         // Further missed pings cause no notification.
-        super::pass(opened.at, EVERY / 4);
-        assert_eq!(self.scene.told(self.name).len(), times * 2 - 1);
-        assert_eq!(self.people_heard(&title), [times; 3]);
+        super::wait_elapsed(opened.at, HEARTBEAT_INTERVAL / 4);
+        assert_eq!(self.scene.webhook_events(self.name).len(), times * 2 - 1);
+        assert_eq!(self.notification_counts(&title), [times; 3]);
     }
 
     /// Fixes the job and asserts that each channel is notified once.
     #[track_caller]
-    fn recovers(&self, times: usize) {
+    fn fix_job(&self, times: usize) {
         self.application.job(Manner::Well);
-        let resolved = self.told(times * 2);
+        let resolved = self.wait_for_webhook(times * 2);
         assert_eq!(resolved.kind(), "incident.resolved");
         assert_eq!(resolved.body["data"]["incident"]["resolution"], "recovered");
         assert_eq!(resolved.body["data"]["heartbeat"]["state"], "up");
         let title = format!("UP: {} heartbeat", self.name);
-        wait::until_true(&format!("people are told {title}"), SOON, || {
-            self.people_heard(&title) == [times; 3]
+        wait::until_true(&format!("people are told {title}"), WAIT_TIMEOUT, || {
+            self.notification_counts(&title) == [times; 3]
         });
-        self.it_pings();
+        self.wait_for_pings();
     }
 
     /// Waits for the heartbeat's nth webhook, counted from 1.
     #[track_caller]
-    fn told(&self, number: usize) -> Delivery {
+    fn wait_for_webhook(&self, number: usize) -> Delivery {
         let what = format!("message {number} about {}", self.name);
-        wait::until(&what, SOON, || {
-            let messages = self.scene.receiver.messages(crate::scene::HOOK);
+        wait::until(&what, WAIT_TIMEOUT, || {
+            let messages = self.scene.receiver.messages(crate::fixture::HOOK);
             let mut matching = messages.into_iter().filter(|m| m.monitor() == self.name);
             matching.nth(number - 1)
         })
     }
 
     #[track_caller]
-    fn says_what_is_missing(&self, opened: &Delivery) {
+    fn assert_missed_payload(&self, opened: &Delivery) {
         let data = &opened.body["data"];
         assert_eq!(data["monitor"]["kind"], "heartbeat");
         assert!(data["monitor"]["target"].is_null() && data["regions"].is_null());
@@ -141,26 +144,33 @@ impl Night {
         assert!(heartbeat["late_seconds"].as_f64().unwrap() < ALERT_WITHIN.as_secs_f64());
         let last = time(heartbeat, "last_ping_at");
         let started = time(&data["incident"], "started_at");
-        assert_eq!(started.since(last), EVERY, "silent since it was due");
+        assert_eq!(
+            started.since(last),
+            HEARTBEAT_INTERVAL,
+            "silent since it was due"
+        );
     }
 }
 
-fn assert_alerts_on_failure_and_hang(fixture: &Night) {
-    assert_eq!(fixture.scene.messages(), 0, "all is well so far");
-    fixture.goes_silent(Manner::Fails, 1);
+fn assert_alerts_on_failure_and_hang(fixture: &JobFixture) {
+    assert_eq!(fixture.scene.notification_count(), 0, "all is well so far");
+    fixture.break_job(Manner::Fails, 1);
     assert!(fixture.application.log().contains("RuntimeError"));
-    fixture.recovers(1);
-    fixture.goes_silent(Manner::Hangs, 2);
-    fixture.recovers(2);
+    fixture.fix_job(1);
+    fixture.break_job(Manner::Hangs, 2);
+    fixture.fix_job(2);
     let kinds = ["incident.opened", "incident.resolved"];
-    assert_eq!(fixture.scene.told(fixture.name), [kinds, kinds].concat());
+    assert_eq!(
+        fixture.scene.webhook_events(fixture.name),
+        [kinds, kinds].concat()
+    );
     let open = fixture.scene.cli.rows(&["incident", "list", "--open"]);
     assert!(open.is_empty(), "{open:?}");
 }
 
 #[test]
 fn a_litestar_job_that_raises_or_hangs_causes_an_alert() {
-    let fixture = Night::start(
+    let fixture = JobFixture::start(
         "nightly_cleanup",
         "/api/heartbeat/",
         Application::litestar_with_a_job,
@@ -170,6 +180,6 @@ fn a_litestar_job_that_raises_or_hangs_causes_an_alert() {
 
 #[test]
 fn a_flask_job_that_raises_or_hangs_causes_an_alert() {
-    let fixture = Night::start("sync_inventory", "/ping/", Application::flask_with_a_job);
+    let fixture = JobFixture::start("sync_inventory", "/ping/", Application::flask_with_a_job);
     assert_alerts_on_failure_and_hang(&fixture);
 }

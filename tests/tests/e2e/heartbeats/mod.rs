@@ -14,7 +14,7 @@ use vigilmon_tests::receiver::{self, Delivery, Receiver};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::scene::{HOOK, SOON};
+use crate::fixture::{HOOK, WAIT_TIMEOUT};
 
 mod answers;
 mod as_code;
@@ -34,13 +34,13 @@ mod tokens;
 mod urls;
 
 /// A coordinator without agents, and a webhook channel that receives all notifications.
-pub(crate) struct Ward {
+pub(crate) struct HeartbeatFixture {
     pub(crate) up: Up,
     pub(crate) cli: Cli,
     pub(crate) receiver: Receiver,
 }
 
-impl Ward {
+impl HeartbeatFixture {
     pub(crate) fn start() -> Self {
         Self::start_with(|options, _| options)
     }
@@ -79,7 +79,7 @@ impl Ward {
     /// Waits for a heartbeat's status.
     #[track_caller]
     pub(crate) fn wait_for_status(&self, name: &str, status: &str) {
-        wait::until_a_command_says(&format!("{name} is {status}"), SOON, || {
+        wait::until_a_command_says(&format!("{name} is {status}"), WAIT_TIMEOUT, || {
             self.show(name)["status"] == status
         });
     }
@@ -88,14 +88,15 @@ impl Ward {
     #[track_caller]
     pub(crate) fn wait_for(&self, kind: &str, name: &str) -> Delivery {
         let what = format!("{kind} of {name}");
-        self.receiver.wait_for(HOOK, &what, SOON, |delivery| {
-            delivery.kind() == kind && delivery.monitor() == name
-        })
+        self.receiver
+            .wait_for(HOOK, &what, WAIT_TIMEOUT, |delivery| {
+                delivery.kind() == kind && delivery.monitor() == name
+            })
     }
 
     /// The event types of a heartbeat's webhooks, in order of arrival.
     #[track_caller]
-    pub(crate) fn told(&self, name: &str) -> Vec<String> {
+    pub(crate) fn webhook_events(&self, name: &str) -> Vec<String> {
         let messages = self.receiver.messages(HOOK).into_iter();
         let matching = messages.filter(|delivery| delivery.monitor() == name);
         matching
@@ -107,7 +108,7 @@ impl Ward {
 /// Sends a ping and asserts a `200 OK` response.
 #[track_caller]
 pub(crate) fn ping(url: &str) {
-    let response = asked(url);
+    let response = http_get(url);
     assert_eq!(
         (response.status, response.body.as_str()),
         (200, "OK"),
@@ -117,13 +118,15 @@ pub(crate) fn ping(url: &str) {
 
 /// Sends a GET request. Panics if there is no response.
 #[track_caller]
-pub(crate) fn asked(url: &str) -> Answer {
+pub(crate) fn http_get(url: &str) -> Answer {
     background::get(url).unwrap_or_else(|| panic!("{url} answers"))
 }
 
 /// Waits until `time` has elapsed after `since`. Use only if there is no condition to wait for.
-pub(crate) fn pass(since: Instant, time: Duration) {
-    wait::until_true("time passes", time + SOON, || since.elapsed() >= time);
+pub(crate) fn wait_elapsed(since: Instant, time: Duration) {
+    wait::until_true("time passes", time + WAIT_TIMEOUT, || {
+        since.elapsed() >= time
+    });
 }
 
 /// A heartbeat's last ten pings, the newest first.

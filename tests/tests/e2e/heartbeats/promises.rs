@@ -7,15 +7,15 @@ use vigilmon_tests::background::{self, send};
 use vigilmon_tests::crowd::Crowd;
 use vigilmon_tests::wait;
 
-use super::{Ward, pass, ping, pings, time};
-use crate::scene::{ALERT_WITHIN, SOON, Scene};
+use super::{HeartbeatFixture, ping, pings, time, wait_elapsed};
+use crate::fixture::{ALERT_WITHIN, Fixture, WAIT_TIMEOUT};
 
 /// The request timeout of the clients in the tutorials.
-const CLIENT_WAITS: Duration = Duration::from_secs(5);
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[test]
 fn a_missed_heartbeat_notifies_once_after_its_interval_and_not_before() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let every = Duration::from_secs(6);
     let url = fixture.add("sync_inventory", &["--every", "6s"]);
     assert_eq!(fixture.show("sync_inventory")["status"], "new");
@@ -24,8 +24,8 @@ fn a_missed_heartbeat_notifies_once_after_its_interval_and_not_before() {
     for round in 0..8 {
         before = Instant::now();
         ping(&url);
-        pass(before, every / 6);
-        let events = fixture.told("sync_inventory");
+        wait_elapsed(before, every / 6);
+        let events = fixture.webhook_events("sync_inventory");
         assert_eq!(events, [""; 0], "after {} pings in time", round + 1);
     }
     let opened = fixture.wait_for("incident.opened", "sync_inventory");
@@ -33,8 +33,11 @@ fn a_missed_heartbeat_notifies_once_after_its_interval_and_not_before() {
     assert!(silent >= every, "{silent:?}");
     assert!(silent <= every + ALERT_WITHIN, "{silent:?}");
     // Longer than another interval.
-    pass(opened.at, every + every / 2);
-    assert_eq!(fixture.told("sync_inventory"), ["incident.opened"]);
+    wait_elapsed(opened.at, every + every / 2);
+    assert_eq!(
+        fixture.webhook_events("sync_inventory"),
+        ["incident.opened"]
+    );
     assert_eq!(fixture.show("sync_inventory")["status"], "down");
 
     ping(&url);
@@ -43,7 +46,7 @@ fn a_missed_heartbeat_notifies_once_after_its_interval_and_not_before() {
 
 #[test]
 fn an_interval_has_no_default_grace_period_and_25h_tolerates_a_daily_job() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     for (name, flags, due, deadline) in [
         ("daily", &["--every", "25h"][..], 25 * 3600, 25 * 3600),
         ("often", &["--every", "5m"][..], 300, 300),
@@ -66,7 +69,7 @@ fn an_interval_has_no_default_grace_period_and_25h_tolerates_a_daily_job() {
 
 #[test]
 fn a_missed_ping_alert_shows_the_interval_and_the_age_of_the_last_ping() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let cli = &fixture.cli;
     let url = cli.ok(&["heartbeat", "add", "nightly_cleanup", "--every", "3s"]);
     ping(url.trim());
@@ -90,7 +93,7 @@ fn a_missed_ping_alert_shows_the_interval_and_the_age_of_the_last_ping() {
 
 #[test]
 fn get_head_post_and_put_count_with_any_body_and_content_type_at_every_url() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let url = fixture.add("job", &["--every", "1h"]);
     let bodies: [(&str, &[u8]); 5] = [
         ("text/plain; charset=utf-8", b"3 rows deleted"),
@@ -140,11 +143,11 @@ fn get_head_post_and_put_count_with_any_body_and_content_type_at_every_url() {
 
 #[test]
 fn ping_latency_under_load_stays_far_below_client_timeouts() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let url = fixture.add("busy", &["--every", "1h"]);
     let crowd = Crowd::start(&vec![url; 64], Duration::ZERO);
     let min_pings = 1_000;
-    wait::until_true("a thousand are answered", SOON * 2, || {
+    wait::until_true("a thousand are answered", WAIT_TIMEOUT * 2, || {
         crowd.answered() >= min_pings
     });
     let paused = crowd.pause();
@@ -153,7 +156,7 @@ fn ping_latency_under_load_stays_far_below_client_timeouts() {
     drop(crowd);
     for job in &seen {
         assert_eq!(job.sent, job.answered.len() as u64, "{:?}", job.refused);
-        assert!(job.slowest < CLIENT_WAITS, "{:?}", job.slowest);
+        assert!(job.slowest < CLIENT_TIMEOUT, "{:?}", job.slowest);
     }
     assert_eq!(fixture.show("busy")["status"], "up");
 }

@@ -4,7 +4,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use super::{Ward, pings, signals};
+use super::{HeartbeatFixture, pings, signals};
 
 /// Runs curl and returns its standard output.
 #[track_caller]
@@ -21,7 +21,7 @@ fn curl(arguments: &[&str]) -> String {
 
 #[test]
 fn pings_written_for_other_tools_keep_their_meaning() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let url = fixture.add("job", &["--every", "1h"]);
     let json = "Content-Type: application/json";
     let report = r#"{"status": "down", "msg": "disk full"}"#;
@@ -70,7 +70,7 @@ fn pings_written_for_other_tools_keep_their_meaning() {
 
 #[test]
 fn a_failure_ping_alerts_and_its_message_is_shown() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let url = fixture.add("disk check", &["--every", "1h"]);
     curl(&[&format!("{url}?status=down&msg=disk%20full&ping=")]);
     fixture.wait_for("incident.opened", "disk check");
@@ -97,7 +97,7 @@ fn a_failure_ping_alerts_and_its_message_is_shown() {
 
 #[test]
 fn a_badly_joined_or_pasted_url_loses_no_ping() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let url = fixture.add("job", &["--every", "1h"]);
     let (base, token) = url.split_once("/ping/").unwrap();
     let key = fixture.cli.ok(&["heartbeat", "key"]);

@@ -2,11 +2,11 @@
 
 use std::fs;
 
-use super::Ward;
+use super::HeartbeatFixture;
 
 #[test]
 fn a_pasted_schedule_gets_a_hint_with_the_equivalent_flags_or_keys() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let file = fixture.up.folder().join("heartbeats.yaml");
     for (line, cause, flags, keys) in [
         (
@@ -63,7 +63,7 @@ fn a_pasted_schedule_gets_a_hint_with_the_equivalent_flags_or_keys() {
 
 #[test]
 fn the_next_three_run_times_are_shown_before_the_first_ping() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let add = ["heartbeat", "add", "job", "--cron", "0 2 * * *"];
     let added = fixture
         .cli

@@ -10,16 +10,16 @@ use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::slack::Slack;
 use vigilmon_tests::wait;
 
-use super::{Ward, asked, ping};
-use crate::scene::{ADDRESS, HOOK, MAIL, SOON};
+use super::{HeartbeatFixture, http_get, ping};
+use crate::fixture::{ADDRESS, HOOK, MAIL, WAIT_TIMEOUT};
 
 /// The notification title in email, Slack and Discord.
 const MISSED: &str = "MISSED: job heartbeat";
 
 #[test]
 fn a_ping_token_appears_in_no_log_notification_export_or_viewer_page() {
-    let channels = People::start();
-    let mut fixture = Ward::start_with(|options, _| {
+    let channels = Channels::start();
+    let mut fixture = HeartbeatFixture::start_with(|options, _| {
         let options = options.args(&["--log-filter", "debug"]);
         let options = options.env("VIGILMON_SMTP_URL", &channels.mail.url());
         options.env("VIGILMON_SMTP_FROM", "vigilmon@example.com")
@@ -28,7 +28,7 @@ fn a_ping_token_appears_in_no_log_notification_export_or_viewer_page() {
     let second = fixture.cli.ok(&["heartbeat", "rotate", "job"]);
     let key = fixture.cli.ok(&["heartbeat", "key"]);
     let slug = fixture.up.url(&format!("/ping/s/{}/job", key.trim()));
-    let secrets = Secrets::of(&[&first, second.trim(), &slug]);
+    let secrets = Secrets::from_urls(&[&first, second.trim(), &slug]);
     for url in [&*first, second.trim(), &slug] {
         for end in [
             "",
@@ -45,7 +45,7 @@ fn a_ping_token_appears_in_no_log_notification_export_or_viewer_page() {
     }
     // Add the channels last. After so many failures and recoveries, they would receive the miss in
     // a digest.
-    channels.are_told_by(&fixture);
+    channels.add_to(&fixture);
     ping(&first);
     ping(&format!("{first}/7"));
     ping(&first);
@@ -67,39 +67,39 @@ fn a_ping_token_appears_in_no_log_notification_export_or_viewer_page() {
     ];
     for command in commands {
         let by_viewer = [command, &["--token", viewer]].concat();
-        secrets.not_in(&command.join(" "), &fixture.cli.ok(&by_viewer));
+        secrets.assert_not_in(&command.join(" "), &fixture.cli.ok(&by_viewer));
     }
     let rejected = fixture
         .cli
         .run(&["heartbeat", "show", "job", "--snippets", "--token", viewer]);
-    secrets.not_in("what a viewer is refused", &format!("{rejected:?}"));
+    secrets.assert_not_in("what a viewer is refused", &format!("{rejected:?}"));
     assert_eq!(rejected.code, 5, "{rejected:#?}");
     for command in [&["export"][..], &["audit", "-o", "json"]] {
-        secrets.not_in(&command.join(" "), &fixture.cli.ok(command));
+        secrets.assert_not_in(&command.join(" "), &fixture.cli.ok(command));
     }
     let bearer = format!("Bearer {viewer}");
     let headers = [("authorization", bearer.as_str())];
     let metrics = ask(Method::GET, &fixture.up.url("/metrics"), &headers).unwrap();
     assert!(metrics.body.contains("vigilmon_heartbeat"), "{metrics:?}");
-    secrets.not_in("the metrics", &metrics.body);
-    events(&fixture, viewer, &secrets);
-    pages(&fixture, viewer, opened.incident(), &secrets);
-    channels.heard_no(&secrets);
+    secrets.assert_not_in("the metrics", &metrics.body);
+    assert_events_hide_secrets(&fixture, viewer, &secrets);
+    assert_pages_hide_secrets(&fixture, viewer, opened.incident(), &secrets);
+    channels.assert_no_secrets(&secrets);
     for message in fixture.receiver.messages(HOOK) {
-        secrets.not_in("a webhook", &String::from_utf8_lossy(&message.raw));
+        secrets.assert_not_in("a webhook", &String::from_utf8_lossy(&message.raw));
     }
     fixture.up.stop();
-    secrets.not_in("the log", &fixture.up.process().log());
-    secrets.not_below(&fixture.up.data());
+    secrets.assert_not_in("the log", &fixture.up.process().log());
+    secrets.assert_not_in_directory(&fixture.up.data());
 }
 
-struct People {
+struct Channels {
     mail: MailServer,
     slack: Slack,
     discord: Discord,
 }
 
-impl People {
+impl Channels {
     fn start() -> Self {
         Self {
             mail: MailServer::start(),
@@ -108,7 +108,7 @@ impl People {
         }
     }
 
-    fn are_told_by(&self, fixture: &Ward) {
+    fn add_to(&self, fixture: &HeartbeatFixture) {
         let (slack, discord) = (self.slack.url(), self.discord.url());
         for channel in [
             [MAIL, "--email", ADDRESS],
@@ -124,8 +124,8 @@ impl People {
     /// Waits until every channel is notified of the miss, and asserts that no notification contains
     /// a secret.
     #[track_caller]
-    fn heard_no(&self, secrets: &Secrets) {
-        wait::until_true("people hear of the miss", SOON, || {
+    fn assert_no_secrets(&self, secrets: &Secrets) {
+        wait::until_true("people hear of the miss", WAIT_TIMEOUT, || {
             let mut mails = self.mail.messages().into_iter();
             let mut slack = self.slack.posts().into_iter();
             let mut discord = self.discord.posts().into_iter();
@@ -134,13 +134,13 @@ impl People {
                 && discord.any(|post| post.title().contains(MISSED))
         });
         for mail in self.mail.messages() {
-            secrets.not_in("a mail", &format!("{mail:?}"));
+            secrets.assert_not_in("a mail", &format!("{mail:?}"));
         }
         for post in self.slack.posts() {
-            secrets.not_in("a message to Slack", &post.body.to_string());
+            secrets.assert_not_in("a message to Slack", &post.body.to_string());
         }
         for post in self.discord.posts() {
-            secrets.not_in("a message to Discord", &post.body.to_string());
+            secrets.assert_not_in("a message to Discord", &post.body.to_string());
         }
     }
 }
@@ -150,7 +150,7 @@ struct Secrets(Vec<String>);
 
 impl Secrets {
     /// The tokens and keys of these URLs.
-    fn of(urls: &[&str]) -> Self {
+    fn from_urls(urls: &[&str]) -> Self {
         let parts = urls.iter().flat_map(|url| url.split('/'));
         let secrets: Vec<String> = parts
             .filter(|part| part.len() >= 22)
@@ -161,18 +161,18 @@ impl Secrets {
     }
 
     #[track_caller]
-    fn not_in(&self, what: &str, text: &str) {
+    fn assert_not_in(&self, what: &str, text: &str) {
         for secret in &self.0 {
             assert!(!text.contains(secret), "{what} shows a secret: {text}");
         }
     }
 
     /// Asserts that no file under `folder` contains a secret in plaintext.
-    fn not_below(&self, folder: &Path) {
+    fn assert_not_in_directory(&self, folder: &Path) {
         for entry in fs::read_dir(folder).unwrap().flatten() {
             let path = entry.path();
             if path.is_dir() {
-                self.not_below(&path);
+                self.assert_not_in_directory(&path);
                 continue;
             }
             let bytes = fs::read(&path).unwrap();
@@ -186,21 +186,26 @@ impl Secrets {
 }
 
 /// Checks a viewer's event stream, from the oldest event.
-fn events(fixture: &Ward, viewer: &str, secrets: &Secrets) {
+fn assert_events_hide_secrets(fixture: &HeartbeatFixture, viewer: &str, secrets: &Secrets) {
     for format in ["table", "json"] {
         let out = fixture.up.folder().join(format!("watch-{format}"));
         let watch = ["watch", "--since-cursor", "oldest", "--token", viewer];
         let watch = [&watch[..], &["-o", format]].concat();
         let watch = fixture.cli.start(&watch, &out);
-        wait::until_true("the miss is told", SOON, || {
+        wait::until_true("the miss is told", WAIT_TIMEOUT, || {
             watch.log().contains("no ping since")
         });
-        secrets.not_in("watch", &watch.log());
+        secrets.assert_not_in("watch", &watch.log());
     }
 }
 
 /// Checks the pages that a viewer can open.
-fn pages(fixture: &Ward, viewer: &str, incident: &str, secrets: &Secrets) {
+fn assert_pages_hide_secrets(
+    fixture: &HeartbeatFixture,
+    viewer: &str,
+    incident: &str,
+    secrets: &Secrets,
+) {
     let mut headers = HeaderMap::new();
     let form = HeaderValue::from_static("application/x-www-form-urlencoded");
     headers.insert(header::CONTENT_TYPE, form);
@@ -220,8 +225,8 @@ fn pages(fixture: &Ward, viewer: &str, incident: &str, secrets: &Secrets) {
     ] {
         let page = ask(Method::GET, &fixture.up.url(path), &[("cookie", &cookie)]).unwrap();
         assert_eq!(page.status, 200, "{path}");
-        secrets.not_in(path, &page.body);
+        secrets.assert_not_in(path, &page.body);
     }
-    let heartbeat = asked(&fixture.up.url("/heartbeats/job"));
+    let heartbeat = http_get(&fixture.up.url("/heartbeats/job"));
     assert_ne!(heartbeat.status, 200, "strangers see nothing");
 }

@@ -9,34 +9,31 @@ use vigilmon_tests::cli::Done;
 use vigilmon_tests::docs::Reader;
 use vigilmon_tests::programs;
 
-use super::{Ward, pings, signals};
+use super::{HeartbeatFixture, pings, signals};
 
 /// The job's placeholder path in snippets.
 const JOB: &str = "/usr/local/bin/nightly-cleanup";
 
 /// A heartbeat, and a directory in which its snippets run.
-pub(super) struct Desk {
-    pub(super) ward: Ward,
+pub(super) struct SnippetFixture {
+    pub(super) heartbeats: HeartbeatFixture,
     pub(super) reader: Reader,
 }
 
-impl Desk {
+impl SnippetFixture {
     /// Starts a coordinator and adds a heartbeat with these flags.
     pub(super) fn start(more: &[&str]) -> Self {
-        let heartbeats = Ward::start();
+        let heartbeats = HeartbeatFixture::start();
         heartbeats.add("nightly cleanup", more);
         let reader = Reader::new();
-        Self {
-            ward: heartbeats,
-            reader,
-        }
+        Self { heartbeats, reader }
     }
 
     /// The snippet for `tool`, with `job` as its command.
     #[track_caller]
     pub(super) fn snippet(&self, tool: &str, job: &str) -> String {
         let show = ["heartbeat", "show", "nightly cleanup", "--snippets"];
-        let all = self.ward.cli.json(&show);
+        let all = self.heartbeats.cli.json(&show);
         let all = all["snippets"].as_array().expect("there are some").clone();
         let found = all.iter().find(|snippet| snippet["tool"] == tool);
         let found = found.unwrap_or_else(|| panic!("none for {tool}"));
@@ -55,8 +52,8 @@ impl Desk {
 
     /// Asserts that the latest pings have these signals, newest first, and share a run ID.
     #[track_caller]
-    fn heard(&self, expected: &[&str]) {
-        let shown = self.ward.show("nightly cleanup");
+    fn assert_signals(&self, expected: &[&str]) {
+        let shown = self.heartbeats.show("nightly cleanup");
         assert_eq!(signals(&shown)[..expected.len()], *expected, "{shown:#}");
         let rid = |ping: &Value| ping["rid"].clone();
         let rids: Vec<Value> = pings(&shown)[..expected.len()].iter().map(rid).collect();
@@ -82,13 +79,13 @@ fn yaml(reader: &Reader, text: &str) -> Vec<Value> {
 
 #[test]
 fn the_shell_and_crontab_snippets_report_the_exit_status() {
-    let snippets = Desk::start(&["--cron", "0 2 * * *"]);
+    let snippets = SnippetFixture::start(&["--cron", "0 2 * * *"]);
     snippets.copy("shell", "true", "heartbeat.sh");
     assert_eq!(snippets.run("sh", &["heartbeat.sh", "true"]).code, 0);
-    snippets.heard(&["exit 0", "start"]);
+    snippets.assert_signals(&["exit 0", "start"]);
     let failed = snippets.run("sh", &["heartbeat.sh", "sh", "-c", "exit 3"]);
     assert_eq!(failed.code, 3, "the job's own exit code: {failed:#?}");
-    snippets.heard(&["exit 3", "start"]);
+    snippets.assert_signals(&["exit 3", "start"]);
 
     for (job, expected) in [("true", "exit 0"), ("false", "exit 1")] {
         let crontab = snippets.snippet("cron", job);
@@ -106,13 +103,13 @@ fn the_shell_and_crontab_snippets_report_the_exit_status() {
         let exports = variables.iter().map(|line| format!("export {line}\n"));
         let script = exports.collect::<String>() + command;
         let _ = snippets.run("sh", &["-c", &script]);
-        snippets.heard(&[expected, "start"]);
+        snippets.assert_signals(&[expected, "start"]);
     }
 }
 
 #[test]
 fn cron_accepts_every_generated_line() {
-    let snippets = Desk::start(&["--every", "25h"]);
+    let snippets = SnippetFixture::start(&["--every", "25h"]);
     let odd = [
         "*/15 7/4 * * fri-sun",
         "5/60 */24 1,15/9 JAN *",
@@ -128,7 +125,7 @@ fn cron_accepts_every_generated_line() {
     schedules.extend(["2m", "1h", "25h", "8d", "400d"].map(|every| vec!["--every", every]));
     for schedule in schedules {
         let edit = ["heartbeat", "edit", "nightly cleanup"];
-        snippets.ward.cli.ok(&[&edit[..], &schedule].concat());
+        snippets.heartbeats.cli.ok(&[&edit[..], &schedule].concat());
         snippets.copy("cron", "true", "crontab");
         // A dry run: it checks the file and installs nothing.
         let checked = snippets.run("crontab", &["-n", "crontab"]);
@@ -141,7 +138,7 @@ fn cron_accepts_every_generated_line() {
 
 #[test]
 fn the_systemd_units_are_valid_and_report_the_exit_status() {
-    let snippets = Desk::start(&["--every", "25h", "--max-run", "2h"]);
+    let snippets = SnippetFixture::start(&["--every", "25h", "--max-run", "2h"]);
     let text = snippets.snippet("systemd", "/bin/true");
     let units = units(&text);
     assert_eq!(units.len(), 2, "a service and a timer");
@@ -203,13 +200,13 @@ fn the_systemd_units_are_valid_and_report_the_exit_status() {
         };
         run(&line("ExecStartPre="));
         run(&line("ExecStopPost="));
-        snippets.heard(&[reported, "start"]);
+        snippets.assert_signals(&[reported, "start"]);
     }
 }
 
 #[test]
 fn the_kubernetes_job_is_valid_and_reports_the_exit_status() {
-    let snippets = Desk::start(&["--cron", "0 2 * * 1-5", "--tz", "Europe/Berlin"]);
+    let snippets = SnippetFixture::start(&["--cron", "0 2 * * 1-5", "--tz", "Europe/Berlin"]);
     for (job, code) in [("true", 0), ("exit_with 3", 3)] {
         let objects = yaml(&snippets.reader, &snippets.snippet("kubernetes", job));
         let [secret, cron_job] = &objects[..] else {
@@ -247,13 +244,13 @@ fn the_kubernetes_job_is_valid_and_reports_the_exit_status() {
             format!("pod-{code}"),
         );
         assert_eq!(plan.command().status().unwrap().code(), Some(code));
-        snippets.heard(&[&format!("exit {code}"), "start"]);
+        snippets.assert_signals(&[&format!("exit {code}"), "start"]);
     }
 }
 
 #[test]
 fn the_github_workflow_is_valid_and_its_commands_ping() {
-    let snippets = Desk::start(&["--cron", "0 2 * * *"]);
+    let snippets = SnippetFixture::start(&["--cron", "0 2 * * *"]);
     let text = snippets.snippet("github-actions", "true");
     let workflow = yaml(&snippets.reader, &text).remove(0);
     // YAML 1.1 parses the key `on` as a boolean.
@@ -275,7 +272,7 @@ fn the_github_workflow_is_valid_and_its_commands_ping() {
             .env("VIGILMON", &url);
         assert!(plan.env("RID", "1-1").command().status().unwrap().success());
     }
-    snippets.heard(&["fail", "success", "start"]);
+    snippets.assert_signals(&["fail", "success", "start"]);
     let ends: Vec<&str> = steps
         .iter()
         .filter_map(|step| step["if"].as_str())
@@ -284,23 +281,23 @@ fn the_github_workflow_is_valid_and_its_commands_ping() {
 }
 
 /// Makes the job of a Python snippet fail.
-const FAILS: &str = "\ndef job() -> None:\n    raise RuntimeError('out of space')\n";
+const FAILING_JOB: &str = "\ndef job() -> None:\n    raise RuntimeError('out of space')\n";
 
 #[test]
 fn the_python_snippets_ping_on_success_and_failure() {
-    let snippets = Desk::start(&["--every", "25h"]);
+    let snippets = SnippetFixture::start(&["--every", "25h"]);
     for tool in ["httpx", "requests"] {
         snippets.copy(tool, "true", "job.py");
         let done = snippets.run("python", &["job.py"]);
         assert_eq!(done.code, 0, "{done:#?}");
-        snippets.heard(&["success", "start"]);
+        snippets.assert_signals(&["success", "start"]);
         let (program, main) = split_at_main(&snippets.snippet(tool, "true"));
         snippets
             .reader
-            .write("job.py", &format!("{program}{FAILS}{main}"));
+            .write("job.py", &format!("{program}{FAILING_JOB}{main}"));
         let done = snippets.run("python", &["job.py"]);
         assert_eq!(done.code, 1, "the error goes on: {done:#?}");
-        snippets.heard(&["fail", "start"]);
+        snippets.assert_signals(&["fail", "start"]);
     }
 }
 
@@ -310,7 +307,7 @@ fn split_at_main(program: &str) -> (String, String) {
 }
 
 /// Runs the APScheduler job of `job.py` immediately, then stops the scheduler.
-const RUNS_NOW: &str = "
+const RUN_APSCHEDULER_JOB: &str = "
 import datetime, threading
 from apscheduler import events
 from job import scheduler
@@ -322,7 +319,7 @@ scheduler.start()
 ";
 
 /// Looks up the Celery task that `job.py` schedules, and runs it in-process.
-const RUNS_HERE: &str = "
+const RUN_CELERY_TASK: &str = "
 import job
 (entry,) = job.app.conf.beat_schedule.values()
 task = job.app.tasks[entry['task']]
@@ -332,40 +329,43 @@ task.apply(throw=True)
 
 #[test]
 fn the_python_scheduler_snippets_run_the_job_and_ping() {
-    let snippets = Desk::start(&["--cron", "*/5 8-18 * * 1-5", "--tz", "Europe/Berlin"]);
-    for (tool, script) in [("apscheduler", RUNS_NOW), ("celery", RUNS_HERE)] {
+    let snippets = SnippetFixture::start(&["--cron", "*/5 8-18 * * 1-5", "--tz", "Europe/Berlin"]);
+    for (tool, script) in [
+        ("apscheduler", RUN_APSCHEDULER_JOB),
+        ("celery", RUN_CELERY_TASK),
+    ] {
         snippets.copy(tool, "true", "job.py");
         let done = snippets.run("python", &["-c", script]);
         assert_eq!(done.code, 0, "{tool}: {done:#?}");
-        snippets.heard(&["success", "start"]);
+        snippets.assert_signals(&["success", "start"]);
         let failing = snippets.snippet(tool, "true").replace(
             "print(\"Replace this with your job.\")",
             "raise RuntimeError('out of space')",
         );
         snippets.reader.write("job.py", &failing);
         let _ = snippets.run("python", &["-c", script]);
-        snippets.heard(&["fail", "start"]);
+        snippets.assert_signals(&["fail", "start"]);
     }
 }
 
 #[test]
 fn the_javascript_snippet_pings_on_success_and_failure() {
-    let snippets = Desk::start(&["--every", "25h", "--post-only"]);
+    let snippets = SnippetFixture::start(&["--every", "25h", "--post-only"]);
     snippets.copy("node", "true", "heartbeat.mjs");
     let done = snippets.run("node", &["heartbeat.mjs"]);
     assert_eq!(done.code, 0, "{done:#?}");
-    snippets.heard(&["success", "start"]);
+    snippets.assert_signals(&["success", "start"]);
     let failing = snippets.snippet("node", "true").replace(
         "console.log(\"Replace this with your job.\");",
         "throw new Error(\"out of space\");",
     );
     snippets.reader.write("heartbeat.mjs", &failing);
     assert_eq!(snippets.run("node", &["heartbeat.mjs"]).code, 1);
-    snippets.heard(&["fail", "start"]);
+    snippets.assert_signals(&["fail", "start"]);
 }
 
 /// Fails unless `main.go` is syntactically valid.
-const PARSES_GO: &str = "
+const CHECK_GO_SYNTAX: &str = "
 import sys, tree_sitter, tree_sitter_go
 parser = tree_sitter.Parser(tree_sitter.Language(tree_sitter_go.language()))
 sys.exit('no Go' if parser.parse(open('main.go', 'rb').read()).root_node.has_error else 0)
@@ -373,20 +373,20 @@ sys.exit('no Go' if parser.parse(open('main.go', 'rb').read()).root_node.has_err
 
 #[test]
 fn the_go_snippet_is_valid() {
-    let snippets = Desk::start(&["--every", "25h"]);
+    let snippets = SnippetFixture::start(&["--every", "25h"]);
     snippets.copy("go", "true", "main.go");
-    snippets.reader.must("python", &["-c", PARSES_GO]);
+    snippets.reader.must("python", &["-c", CHECK_GO_SYNTAX]);
     let broken = snippets
         .snippet("go", "true")
         .replacen("func main() {", "func main( {", 1);
     snippets.reader.write("main.go", &broken);
-    assert_eq!(snippets.run("python", &["-c", PARSES_GO]).code, 1);
+    assert_eq!(snippets.run("python", &["-c", CHECK_GO_SYNTAX]).code, 1);
 }
 
 #[test]
 fn the_rust_snippet_pings_on_success_and_failure() {
-    let snippets = Desk::start(&["--every", "25h"]);
-    let crates = Crates::of_this_suite();
+    let snippets = SnippetFixture::start(&["--every", "25h"]);
+    let crates = Crates::from_workspace_build();
     let works = snippets.snippet("rust", "true");
     let fails = works.replace(
         "    Ok(())\n}\n\n#[tokio",
@@ -403,7 +403,7 @@ fn the_rust_snippet_pings_on_success_and_failure() {
         let program = snippets.reader.folder().join(name);
         let done = Command::new(program).output().unwrap();
         assert_eq!(done.status.code(), Some(code), "{done:?}");
-        snippets.heard(&expected);
+        snippets.assert_signals(&expected);
     }
 }
 
@@ -411,7 +411,7 @@ fn the_rust_snippet_pings_on_success_and_failure() {
 struct Crates(Vec<(String, String)>);
 
 impl Crates {
-    fn of_this_suite() -> Self {
+    fn from_workspace_build() -> Self {
         let messages = std::fs::read_to_string(programs::build_messages()).unwrap();
         let messages = messages
             .lines()

@@ -8,14 +8,14 @@ use vigilmon_tests::command_line::{add_project, words};
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::up::Options;
 
-use super::{Ward, asked, ping, signals};
+use super::{HeartbeatFixture, http_get, ping, signals};
 
 const FIRST: &str = "Ab3dEf7hIj";
 const SECOND: &str = "Zy9xWv8uTs7rQp6oNm5lKj4iHg3fEd2c";
 const IN_USE: &str = "the ping token is already in use";
 
 /// Runs a command on a file of heartbeats with these names and tokens.
-fn run(fixture: &Ward, cli: &Cli, command: &str, tokens: &[(&str, &str)]) -> Done {
+fn run(fixture: &HeartbeatFixture, cli: &Cli, command: &str, tokens: &[(&str, &str)]) -> Done {
     let entry = |(name, token): &(&str, &str)| json!({ "name": name, "every": "1h", "token": token, "labels": { "set": "a" } });
     let file = json!({ "heartbeats": tokens.iter().map(entry).collect::<Vec<_>>() });
     fs::write(fixture.up.folder().join("jobs.json"), file.to_string()).unwrap();
@@ -30,7 +30,7 @@ fn run(fixture: &Ward, cli: &Cli, command: &str, tokens: &[(&str, &str)]) -> Don
 }
 
 #[track_caller]
-fn apply(fixture: &Ward, cli: &Cli, tokens: &[(&str, &str)]) -> Done {
+fn apply(fixture: &HeartbeatFixture, cli: &Cli, tokens: &[(&str, &str)]) -> Done {
     let done = run(fixture, cli, "apply", tokens);
     assert_eq!(done.code, 0, "{done:#?}");
     done
@@ -41,13 +41,13 @@ fn assert_rejected(done: &Done, cause: &str) {
     assert!(done.code != 0 && done.err.contains(cause), "{done:#?}");
 }
 
-fn url(fixture: &Ward, token: &str) -> String {
+fn url(fixture: &HeartbeatFixture, token: &str) -> String {
     fixture.up.url(&format!("/ping/{token}"))
 }
 
 #[test]
 fn a_chosen_token_accepts_kuma_pushes_and_follows_the_file() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let (cli, both) = (&fixture.cli, [("backup", FIRST), ("report", SECOND)]);
     apply(&fixture, cli, &both);
     assert_eq!(apply(&fixture, cli, &both).out, "no changes\n");
@@ -63,12 +63,12 @@ fn a_chosen_token_accepts_kuma_pushes_and_follows_the_file() {
             ("?status=pending", "fail"),
             ("?status=&s=1", "success"),
         ] {
-            let response = asked(&fixture.up.url(&format!("/api/push/{token}{query}")));
+            let response = http_get(&fixture.up.url(&format!("/api/push/{token}{query}")));
             assert_eq!((response.status, &*response.body), (200, r#"{"ok":true}"#));
             assert_eq!(signals(&fixture.show(name))[0], signal, "{query}");
         }
     }
-    let unknown = asked(&fixture.up.url("/api/push/0123456789"));
+    let unknown = http_get(&fixture.up.url("/api/push/0123456789"));
     assert!(unknown.status == 404 && unknown.body.contains(r#""ok":false"#));
 
     // The file overrides a rotation, with a warning.
@@ -79,12 +79,12 @@ fn a_chosen_token_accepts_kuma_pushes_and_follows_the_file() {
         restored.err.contains("invalidates the current ping URL"),
         "{restored:#?}"
     );
-    assert_eq!(asked(rotated.trim()).status, 404);
+    assert_eq!(http_get(rotated.trim()).status, 404);
     ping(&url(&fixture, FIRST));
 
     cli.ok(&words("heartbeat edit backup --ping-token edited.token"));
     ping(&url(&fixture, "edited.token"));
-    assert_eq!(asked(&url(&fixture, FIRST)).status, 404);
+    assert_eq!(http_get(&url(&fixture, FIRST)).status, 404);
     let added = fixture.add("sync", &["--every", "1h", "--ping-token", FIRST]);
     assert_eq!(added, url(&fixture, FIRST));
 
@@ -115,7 +115,7 @@ fn a_chosen_token_accepts_kuma_pushes_and_follows_the_file() {
 
 #[test]
 fn a_token_belongs_to_one_heartbeat_in_all_projects() {
-    let mut fixture = Ward::start();
+    let mut fixture = HeartbeatFixture::start();
     let api_token = add_project(&fixture.cli, "acme", "");
     let acme = fixture.up.cli().env("VIGILMON_TOKEN", &api_token);
     apply(&fixture, &fixture.cli, &[("payroll", "default-token")]);

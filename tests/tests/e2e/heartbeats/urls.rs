@@ -4,11 +4,11 @@ use http::Method;
 use vigilmon_tests::background::{ask, send};
 use vigilmon_tests::up::Options;
 
-use super::{Ward, asked, ping, pings, signals};
+use super::{HeartbeatFixture, http_get, ping, pings, signals};
 
 #[test]
 fn a_rotation_keeps_the_old_url_temporarily_or_revokes_it() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let first = fixture.add("job", &["--every", "1h"]);
     let second = fixture.cli.ok(&["heartbeat", "rotate", "job"]);
     let second = second.trim();
@@ -28,7 +28,7 @@ fn a_rotation_keeps_the_old_url_temporarily_or_revokes_it() {
     let third = third.trim();
     ping(third);
     for former in [&*first, second] {
-        let response = asked(former);
+        let response = http_get(former);
         assert_eq!((response.status, response.body.trim()), (404, "not found"));
     }
     assert_eq!(fixture.show("job")["pings"], 4);
@@ -36,16 +36,16 @@ fn a_rotation_keeps_the_old_url_temporarily_or_revokes_it() {
 
 #[test]
 fn an_unknown_token_returns_404_and_is_not_echoed() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let url = fixture.add("job", &["--every", "1h"]);
     let token = url.rsplit('/').next().unwrap();
     assert!((22..=43).contains(&token.len()), "{token}");
     let unknown_token = "canary5f1cAAAAAAAAAAAAAAAAAA";
-    let response = asked(&fixture.up.url(&format!("/ping/{unknown_token}")));
+    let response = http_get(&fixture.up.url(&format!("/ping/{unknown_token}")));
     assert_eq!(response.status, 404);
     assert!(!response.body.contains(unknown_token), "{}", response.body);
     for suffix in ["/done", "/256", "/-1"] {
-        let response = asked(&format!("{url}{suffix}"));
+        let response = http_get(&format!("{url}{suffix}"));
         assert!(
             (400..500).contains(&response.status),
             "{suffix}: {response:?}"
@@ -63,7 +63,7 @@ fn an_unknown_token_returns_404_and_is_not_echoed() {
 
 #[test]
 fn a_post_only_heartbeat_does_not_count_get_requests() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let url = fixture.add("job", &["--every", "1h", "--post-only"]);
     for method in [Method::GET, Method::HEAD, Method::PUT] {
         let response = ask(method.clone(), &url, &[]).unwrap();
@@ -78,7 +78,7 @@ fn a_post_only_heartbeat_does_not_count_get_requests() {
 
 #[test]
 fn pings_of_a_paused_heartbeat_are_recorded_and_do_not_resume_it() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let url = fixture.add("job", &["--every", "1s"]);
     ping(&url);
     fixture.wait_for("incident.opened", "job");
@@ -98,14 +98,14 @@ fn pings_of_a_paused_heartbeat_are_recorded_and_do_not_resume_it() {
     ping(&url);
     fixture.wait_for_status("job", "up");
     let opened = |events: Vec<String>| events.iter().filter(|t| *t == "incident.opened").count();
-    vigilmon_tests::wait::until_true("it alarms again", crate::scene::SOON, || {
-        opened(fixture.told("job")) == 2
+    vigilmon_tests::wait::until_true("it alarms again", crate::fixture::WAIT_TIMEOUT, || {
+        opened(fixture.webhook_events("job")) == 2
     });
 }
 
 #[test]
 fn a_slug_url_pings_and_can_create_its_heartbeat() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let key = fixture.cli.ok(&["heartbeat", "key"]);
     let key = key.trim();
     assert!(key.starts_with("pk_"), "{key}");
@@ -115,8 +115,8 @@ fn a_slug_url_pings_and_can_create_its_heartbeat() {
     ping(&url("nightly-cleanup-2/start"));
     assert_eq!(fixture.show("Nightly cleanup.2")["pings"], 2);
 
-    assert_eq!(asked(&url("reports")).status, 404);
-    let created = asked(&url("reports?create=1"));
+    assert_eq!(http_get(&url("reports")).status, 404);
+    let created = http_get(&url("reports?create=1"));
     assert_eq!((created.status, created.body.trim()), (201, "Created"));
     ping(&url("reports?create=1"));
     let shown = fixture.show("reports");
@@ -127,12 +127,12 @@ fn a_slug_url_pings_and_can_create_its_heartbeat() {
     let actors = fixture.cli.rows(&["audit"]);
     assert!(actors.iter().any(|row| row["actor"] == "slug ping"));
     let unknown_key_url = fixture.up.url("/ping/s/pk_AAAAAAAAAAAAAAAAAAAAAA/reports");
-    assert_eq!(asked(&unknown_key_url).status, 404);
+    assert_eq!(http_get(&unknown_key_url).status, 404);
 }
 
 #[test]
 fn a_slug_url_never_moves_to_another_heartbeat_silently() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     fixture.add("db backup", &["--every", "25h"]);
     let key = fixture.cli.ok(&["heartbeat", "key"]);
     let key = key.trim();
@@ -156,14 +156,14 @@ fn a_slug_url_never_moves_to_another_heartbeat_silently() {
     let hint =
         "hint: the slug has changed; replace /db-backup with /db-dump in slug-based ping URLs";
     assert!(renamed.err.contains(hint), "{renamed:#?}");
-    assert_eq!(asked(&url("db-backup")).status, 404);
+    assert_eq!(http_get(&url("db-backup")).status, 404);
     ping(&url("db-dump"));
     assert_eq!(fixture.show("db dump")["pings"], 3);
 }
 
 #[test]
 fn a_wrong_secret_key_is_reported_and_pings_still_count() {
-    let mut fixture = Ward::start_with(|options, _| options.embedded());
+    let mut fixture = HeartbeatFixture::start_with(|options, _| options.embedded());
     let url = fixture.add("job", &["--every", "1h"]);
     let key = fixture.cli.ok(&["heartbeat", "key"]);
     fixture.up.stop();
@@ -208,7 +208,7 @@ fn a_wrong_secret_key_is_reported_and_pings_still_count() {
 
 #[test]
 fn the_ping_history_shows_signals_and_run_durations() {
-    let fixture = Ward::start();
+    let fixture = HeartbeatFixture::start();
     let url = fixture.add("job", &["--every", "1h"]);
     ping(&format!("{url}/start?rid=a"));
     ping(&format!("{url}/start?rid=b"));

@@ -15,7 +15,7 @@ use vigilmon_tests::wait;
 
 use crate::alerting::annotations;
 use crate::alerting::comparison::{compared_incident, fail_in_two_regions};
-use crate::scene::{HOOK, SOON, Scene};
+use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
 
 /// The names in a list.
 fn names(rows: &[Value]) -> Vec<&str> {
@@ -41,10 +41,10 @@ pub(crate) fn restore(file: &Path, data: &Path, keys: Option<&Path>) -> (i32, St
 
 #[test]
 fn a_restored_coordinator_resumes_from_the_backed_up_state() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let (site, other) = (Target::start(), Target::start());
-    fixture.watch("site", &site.url(), &[]);
-    fixture.watch("other", &other.url(), &annotations::FLAGS);
+    fixture.add_monitor("site", &site.url(), &[]);
+    fixture.add_monitor("other", &other.url(), &annotations::FLAGS);
     fail_in_two_regions(&other);
     let past = compared_incident(&fixture.cli, "other");
     other.behave(Behaviour::well());
@@ -103,11 +103,11 @@ fn a_restored_coordinator_resumes_from_the_backed_up_state() {
     }
     let open = cli.rows(&["incident", "list", "--open"]);
     assert_eq!(open[0]["id"], opened.incident());
-    other.wait_for_hits(&REGIONS, 1, SOON);
+    other.wait_for_hits(&REGIONS, 1, WAIT_TIMEOUT);
     site.behave(Behaviour::status(200));
     let resolved = fixture
         .receiver
-        .wait_for(HOOK, "its end", SOON, |delivery| {
+        .wait_for(HOOK, "its end", WAIT_TIMEOUT, |delivery| {
             delivery.kind() == "incident.resolved" && delivery.monitor() == "site"
         });
     assert_eq!(resolved.incident(), opened.incident());
@@ -169,7 +169,7 @@ fn a_backup_that_is_incomplete_or_lacks_its_key_is_rejected_without_writing() {
 
 #[test]
 fn doctor_reports_problems_and_sets_the_exit_code() {
-    let mut fixture = Scene::with_email();
+    let mut fixture = Fixture::with_email();
     let healthy = fixture.cli.run(&["doctor"]);
     assert_eq!(healthy.code, 0, "{healthy:#?}");
     assert!(
@@ -199,7 +199,7 @@ fn doctor_reports_problems_and_sets_the_exit_code() {
         assert_eq!(done.code, 1, "{done:#?}");
         serde_json::from_str(&done.out).unwrap()
     };
-    wait::until_a_command_says("the relay is gone", SOON, || {
+    wait::until_a_command_says("the relay is gone", WAIT_TIMEOUT, || {
         found()
             .iter()
             .any(|row| row["check"] == "mail" && row["level"] == "fail")

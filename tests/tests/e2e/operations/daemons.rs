@@ -19,9 +19,9 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{REGIONS, Up};
 use vigilmon_tests::wait;
 
-use crate::scene::{HOOK, SOON};
+use crate::fixture::{HOOK, WAIT_TIMEOUT};
 
-const ENDS_WITHIN: Duration = Duration::from_secs(20);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(20);
 
 fn folder() -> TempDir {
     TempDir::with_prefix("vigilmon-daemons-").unwrap()
@@ -79,10 +79,10 @@ fn daemons_with_config_files_detect_an_outage_in_three_regions() {
         "--timeout",
         "1s",
     ]);
-    target.wait_for_hits(&REGIONS, 2, SOON);
+    target.wait_for_hits(&REGIONS, 2, WAIT_TIMEOUT);
 
     target.behave_in("us-east", Behaviour::status(503));
-    wait::until_a_command_says("one region of three says down", SOON, || {
+    wait::until_a_command_says("one region of three says down", WAIT_TIMEOUT, || {
         let site = cli.json(&["monitor", "show", "site"]);
         let regions = site["regions"].as_array().unwrap();
         regions.iter().any(|row| row["vote"] == "down") && site["status"] == "up"
@@ -92,13 +92,13 @@ fn daemons_with_config_files_detect_an_outage_in_three_regions() {
         "one region is no quorum"
     );
     target.behave(Behaviour::status(503));
-    let opened = receiver.wait_for(HOOK, "the alert", SOON, |message| {
+    let opened = receiver.wait_for(HOOK, "the alert", WAIT_TIMEOUT, |message| {
         message.kind() == "incident.opened"
     });
     let link = opened.body["data"]["incident"]["url"].as_str().unwrap();
     assert!(link.starts_with("https://status.example.org/"), "{link}");
     target.behave(Behaviour::well());
-    receiver.wait_for(HOOK, "the recovery", SOON, |message| {
+    receiver.wait_for(HOOK, "the recovery", WAIT_TIMEOUT, |message| {
         message.kind() == "incident.resolved"
     });
 
@@ -110,8 +110,8 @@ fn daemons_with_config_files_detect_an_outage_in_three_regions() {
         "{regions:#?}"
     );
     agents[0].process().signal(Signal::TERM);
-    assert_eq!(agents[0].process().wait(ENDS_WITHIN).code(), Some(0));
-    wait::until_a_command_says("the agent is away", SOON, || {
+    assert_eq!(agents[0].process().wait(EXIT_TIMEOUT).code(), Some(0));
+    wait::until_a_command_says("the agent is away", WAIT_TIMEOUT, || {
         let rows = cli.rows(&["agent", "list"]);
         let stopped = rows.iter().find(|row| row["region"] == "us-east");
         stopped.is_some_and(|row| row["state"] != "connected")
@@ -191,7 +191,7 @@ fn write_certificate(folder: &Path, name: &str) -> reqwest::Certificate {
 }
 
 /// Whether the server on `port` presents a certificate for `name` that chains to `trusted`.
-fn shows(port: u16, name: &str, trusted: &reqwest::Certificate) -> bool {
+fn serves_certificate(port: u16, name: &str, trusted: &reqwest::Certificate) -> bool {
     let client = reqwest::Client::builder()
         .tls_certs_only([trusted.clone()])
         .no_proxy()
@@ -224,15 +224,15 @@ fn sighup_reloads_certificates_and_the_log_filter_unless_a_file_is_invalid() {
     let first = write_certificate(folder.path(), name);
     fs::write(&file, settings("info")).unwrap();
     let mut process = coordinator(&file);
-    wait::until_true("pages are served by TLS", SOON, || {
+    wait::until_true("pages are served by TLS", WAIT_TIMEOUT, || {
         process.must_run();
-        shows(http, name, &first)
+        serves_certificate(http, name, &first)
     });
-    assert!(shows(grpc, name, &first), "agents see it too");
+    assert!(serves_certificate(grpc, name, &first), "agents see it too");
     let internal_ca = fs::read(folder.path().join("data/ca.pem")).unwrap();
     let internal_ca = reqwest::Certificate::from_pem(&internal_ca).unwrap();
     assert!(
-        shows(grpc, "localhost", &internal_ca),
+        serves_certificate(grpc, "localhost", &internal_ca),
         "and others the coordinator's own"
     );
     let config = file.to_str().unwrap();
@@ -244,17 +244,17 @@ fn sighup_reloads_certificates_and_the_log_filter_unless_a_file_is_invalid() {
     let second = write_certificate(folder.path(), name);
     fs::write(&file, settings("warn")).unwrap();
     process.signal(Signal::HUP);
-    wait::until_true("the new certificate is shown", SOON, || {
-        shows(http, name, &second)
+    wait::until_true("the new certificate is shown", WAIT_TIMEOUT, || {
+        serves_certificate(http, name, &second)
     });
-    assert!(shows(grpc, name, &second) && !shows(http, name, &first));
+    assert!(serves_certificate(grpc, name, &second) && !serves_certificate(http, name, &first));
     // The reloaded filter suppresses this `info` message.
     assert!(!process.log().contains("reloaded"), "{}", process.log());
 
     fs::write(folder.path().join("cert.pem"), "no certificate").unwrap();
     process.signal(Signal::HUP);
     let reload_error = "reload failed, keeping the current settings";
-    wait::until_true("the bad file is refused", SOON, || {
+    wait::until_true("the bad file is refused", WAIT_TIMEOUT, || {
         process.log().contains(reload_error)
     });
     assert!(
@@ -262,9 +262,9 @@ fn sighup_reloads_certificates_and_the_log_filter_unless_a_file_is_invalid() {
         "{}",
         process.log()
     );
-    assert!(shows(http, name, &second) && shows(grpc, name, &second));
+    assert!(serves_certificate(http, name, &second) && serves_certificate(grpc, name, &second));
     process.signal(Signal::TERM);
-    assert_eq!(process.wait(ENDS_WITHIN).code(), Some(0));
+    assert_eq!(process.wait(EXIT_TIMEOUT).code(), Some(0));
     assert_eq!(
         run("vigilmon-coordinator", &["--config", config, "--health"]).0,
         Some(2)
@@ -291,7 +291,7 @@ fn expiring_certificates_of_both_ports_are_reported_until_they_are_reloaded() {
         .folder(folder.path())
         .start(&file.with_extension("log"));
     let wait_for = |findings: &[&str]| {
-        wait::until_a_command_says("doctor has the expected findings", SOON, || {
+        wait::until_a_command_says("doctor has the expected findings", WAIT_TIMEOUT, || {
             let doctor = run_without_context(
                 folder.path(),
                 &[
@@ -351,7 +351,7 @@ fn an_agent_reports_its_status_and_reloads_its_token_on_sighup() {
         background::get(&format!("http://127.0.0.1:{metrics}{path}"))
             .map(|response| response.status)
     };
-    wait::until_true("it is refused", SOON, || {
+    wait::until_true("it is refused", WAIT_TIMEOUT, || {
         process.must_run();
         process.log().contains("coordinator rejected this agent")
     });
@@ -378,5 +378,5 @@ fn an_agent_reports_its_status_and_reloads_its_token_on_sighup() {
         assert!(text.contains(line), "{line} in {text}");
     }
     process.signal(Signal::TERM);
-    assert_eq!(process.wait(ENDS_WITHIN).code(), Some(0));
+    assert_eq!(process.wait(EXIT_TIMEOUT).code(), Some(0));
 }

@@ -44,7 +44,7 @@ fn help_of(name: &str, subcommand: &[&str]) -> String {
 }
 
 #[track_caller]
-fn checks(name: &str, file: &Path) {
+fn assert_valid_config(name: &str, file: &Path) {
     let done = Plan::new(program(name))
         .args([Path::new("--check-config"), Path::new("--config"), file])
         .command()
@@ -56,7 +56,7 @@ fn checks(name: &str, file: &Path) {
 
 /// Uncomments the settings of a sample file: `#key = …` and `#[section]`. Prose comments have a
 /// space after the `#`.
-fn in_full(example: &str) -> String {
+fn uncomment_settings(example: &str) -> String {
     let lines = example.lines().map(|line| match line.strip_prefix('#') {
         Some(setting) if setting.starts_with(|c: char| c == '[' || c.is_ascii_lowercase()) => {
             setting
@@ -91,11 +91,11 @@ fn sample_config_files_are_valid_as_shipped_and_uncommented() {
         ("vigilmon-agent", "deploy/config/agent.toml"),
     ] {
         let example = read(example);
-        let full = in_full(&example);
+        let full = uncomment_settings(&example);
         assert_ne!(example, full);
         for text in [example, full] {
             write("settings.toml", &text);
-            checks(name, &folder.path().join("settings.toml"));
+            assert_valid_config(name, &folder.path().join("settings.toml"));
         }
     }
 }

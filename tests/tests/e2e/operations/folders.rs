@@ -12,12 +12,12 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up, launch_in};
 use vigilmon_tests::wait;
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 mod disk_alerts;
 
 /// In bytes: enough to start, and quick to fill.
-const SMALL: u64 = 256 << 20;
+const SMALL_DISK_BYTES: u64 = 256 << 20;
 
 #[test]
 fn a_port_in_use_is_reported() {
@@ -26,7 +26,7 @@ fn a_port_in_use_is_reported() {
     let folder = tempfile::tempdir().unwrap();
     for flag in ["--http", "--grpc"] {
         let options = Options::new().args(&[flag, &address]);
-        fails(launch_in(folder.path(), &options), &[&address]);
+        assert_exits_with_error(launch_in(folder.path(), &options), &[&address]);
     }
 }
 
@@ -35,7 +35,7 @@ fn a_data_path_that_is_not_a_directory_is_rejected() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("data");
     fs::write(&file, "a letter").unwrap();
-    fails(launch_in(folder.path(), &Options::new()), &[&text(&file)]);
+    assert_exits_with_error(launch_in(folder.path(), &Options::new()), &[&text(&file)]);
     assert_eq!(fs::read_to_string(&file).unwrap(), "a letter");
 }
 
@@ -44,7 +44,7 @@ fn a_data_directory_that_cannot_be_created_is_reported() {
     // Not even root can create directories in `/sys`.
     let options = Options::new().args(&["--data", "/sys/vigilmon-data"]);
     let folder = tempfile::tempdir().unwrap();
-    fails(launch_in(folder.path(), &options), &["/sys/vigilmon-data"]);
+    assert_exits_with_error(launch_in(folder.path(), &options), &["/sys/vigilmon-data"]);
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn a_full_disk_stops_the_coordinator_with_a_clear_error_and_loses_nothing() {
     let mounted = folder.path().join("data");
     fs::create_dir(&mounted).unwrap();
     let log = folder.path().join("disk");
-    let disk = SmallDisk::mount(&mounted, SMALL, &log);
+    let disk = SmallDisk::mount(&mounted, SMALL_DISK_BYTES, &log);
     let options = Options::new().within(&disk.enter());
     let mut up = Up::start_in(folder, &options);
     let cli = up.cli().within(&disk.enter());
@@ -69,10 +69,10 @@ fn a_full_disk_stops_the_coordinator_with_a_clear_error_and_loses_nothing() {
         "--timeout",
         "1s",
     ]);
-    target.wait_for_hits(&REGIONS, 3, SOON);
+    target.wait_for_hits(&REGIONS, 3, WAIT_TIMEOUT);
 
     disk.fill();
-    let status = up.process().wait(SOON * 2);
+    let status = up.process().wait(WAIT_TIMEOUT * 2);
     let log = up.process().log();
     assert!(
         status.code().is_some_and(|code| code != 0),
@@ -84,7 +84,7 @@ fn a_full_disk_stops_the_coordinator_with_a_clear_error_and_loses_nothing() {
     disk.make_room();
     up.start_again(&options);
     assert_eq!(cli.rows(&["monitor", "list"]).len(), 1);
-    wait::until_a_command_says("the monitor is up again", SOON, || {
+    wait::until_a_command_says("the monitor is up again", WAIT_TIMEOUT, || {
         cli.json(&["monitor", "show", "site"])["status"] == "up"
     });
     assert!(!cli.rows(&["monitor", "results", "site"]).is_empty());
@@ -95,7 +95,7 @@ fn a_second_coordinator_on_the_same_directory_is_rejected() {
     let mut up = Up::start(&Options::new());
     let folder = up.data();
     let second = launch_in(folder.parent().unwrap(), &Options::new());
-    fails(second, &[&text(&folder)]);
+    assert_exits_with_error(second, &[&text(&folder)]);
     up.process().must_run();
     up.wait_until_ready();
 }
@@ -125,7 +125,7 @@ fn a_damaged_store_aborts_startup_and_is_not_modified() {
     fs::write(&database, &damaged).unwrap();
 
     let folder = up.data();
-    fails(
+    assert_exits_with_error(
         launch_in(folder.parent().unwrap(), &Options::new()),
         &[&text(&folder)],
     );
@@ -180,7 +180,7 @@ fn a_missing_ca_is_replaced_only_on_request() {
         fs::remove_file(data.join(name)).unwrap();
         let key = text(&data.join("ca.key"));
         let expected = [key.as_str(), "delete server.pem"];
-        fails(launch_in(up.folder(), &Options::new()), &expected);
+        assert_exits_with_error(launch_in(up.folder(), &Options::new()), &expected);
         assert!(!data.join("ca.key").exists());
     }
 
@@ -200,7 +200,7 @@ fn monitoring_continues_after_the_history_is_lost() {
     let add = ["monitor", "add", "site", "--http", &target.url()];
     cli.ok(&[&add[..], &["--every", "1s", "--timeout", "1s"]].concat());
     let wait_for_status = |status: &str| {
-        wait::until_a_command_says("the monitor has the expected status", SOON, || {
+        wait::until_a_command_says("the monitor has the expected status", WAIT_TIMEOUT, || {
             cli.json(&["monitor", "show", "site"])["status"] == status
         });
     };
@@ -208,7 +208,7 @@ fn monitoring_continues_after_the_history_is_lost() {
     up.stop();
     fs::remove_dir_all(up.data().join("history")).unwrap();
     let flag = "--allow-missing-history";
-    fails(launch_in(up.folder(), &Options::new()), &[flag]);
+    assert_exits_with_error(launch_in(up.folder(), &Options::new()), &[flag]);
 
     target.behave(Behaviour::status(503));
     up.start_again(&Options::new().args(&[flag]));
@@ -236,19 +236,19 @@ fn monitoring_continues_after_recovering_a_state_that_is_older_than_the_history(
     let older = fs::read(&database).unwrap();
     let audit = cli.rows(&["audit"]);
     cli.ok(&["monitor", "add", "later", "--http", &target.url()]);
-    wait::until_a_command_says("the history has a later result", SOON, || {
+    wait::until_a_command_says("the history has a later result", WAIT_TIMEOUT, || {
         !cli.rows(&["monitor", "results", "later"]).is_empty()
     });
     up.stop();
     fs::write(&database, older).unwrap();
-    fails(
+    assert_exits_with_error(
         launch_in(up.folder(), &Options::new()),
         &["is incomplete", "--recover"],
     );
 
     target.behave(Behaviour::status(503));
     up.start_again(&Options::new().args(&["--recover"]));
-    wait::until_a_command_says("the monitor is down", SOON, || {
+    wait::until_a_command_says("the monitor is down", WAIT_TIMEOUT, || {
         cli.json(&["monitor", "show", "site"])["status"] == "down"
     });
     assert!(cli.rows(&["audit"]).contains(&audit[0]));
@@ -275,8 +275,8 @@ fn a_lost_context_file_gets_a_token_with_a_distinct_label() {
 
 /// Asserts that the process exits with an error, without a panic, and logs every `expected` string.
 #[track_caller]
-fn fails(mut process: Process, expected: &[&str]) {
-    let status = process.wait(SOON + Duration::from_secs(10));
+fn assert_exits_with_error(mut process: Process, expected: &[&str]) {
+    let status = process.wait(WAIT_TIMEOUT + Duration::from_secs(10));
     let log = process.log();
     assert!(
         status.code().is_some_and(|code| code != 0),

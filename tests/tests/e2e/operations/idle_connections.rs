@@ -14,7 +14,7 @@ use vigilmon_tests::receiver::{self, Receiver};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{background, ports, programs, wait};
 
-use crate::scene::{HOOK, SOON};
+use crate::fixture::{HOOK, WAIT_TIMEOUT};
 
 /// Idle connections per port: as many as the coordinator has descriptors.
 const CONNECTIONS: usize = 256;
@@ -37,7 +37,7 @@ fn idle_grpc_connections(up: &Up) -> Vec<TcpStream> {
     let config = Arc::new(config);
     let connect = |index: usize| {
         let mut socket = TcpStream::connect(up.grpc()).unwrap();
-        socket.set_read_timeout(Some(SOON)).unwrap();
+        socket.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
         if !index.is_multiple_of(3) {
             let name = "localhost".try_into().unwrap();
             let mut tls = ClientConnection::new(Arc::clone(&config), name).unwrap();
@@ -68,7 +68,7 @@ fn pings_health_checks_alerts_and_agents_get_past_idle_connections() {
     ]);
     let ping = cli.ok(&["heartbeat", "add", "job", "--every", "1s"]);
     let wait_for_agents = |count: usize| {
-        wait::until_a_command_says("the agents are connected", SOON, || {
+        wait::until_a_command_says("the agents are connected", WAIT_TIMEOUT, || {
             let rows = cli.rows(&["agent", "list"]);
             rows.iter()
                 .filter(|row| row["state"] == "connected")
@@ -90,9 +90,12 @@ fn pings_health_checks_alerts_and_agents_get_past_idle_connections() {
     let get = |url: &str| background::get(url).expect("the server responds").status;
     assert_eq!(get(&up.url("/health/ready")), 200);
     assert_eq!(get(ping.trim()), 200);
-    receiver.wait_for(HOOK, "the alert for the missed ping", SOON, |delivery| {
-        delivery.kind() == "incident.opened" && delivery.monitor() == "job"
-    });
+    receiver.wait_for(
+        HOOK,
+        "the alert for the missed ping",
+        WAIT_TIMEOUT,
+        |delivery| delivery.kind() == "incident.opened" && delivery.monitor() == "job",
+    );
     let _second = Agent::start(&up, "eu-west");
     wait_for_agents(2);
     let agents = cli.rows(&["agent", "list"]);
@@ -127,7 +130,7 @@ fn https_and_metrics_requests_get_past_idle_connections() {
         .tls_certs_only([reqwest::Certificate::from_pem(certificate.as_bytes()).unwrap()])
         .no_proxy()
         .pool_max_idle_per_host(0)
-        .timeout(SOON)
+        .timeout(WAIT_TIMEOUT)
         .build()
         .unwrap();
     let is_ready = || {
@@ -135,7 +138,7 @@ fn https_and_metrics_requests_get_past_idle_connections() {
         let response = background::wait_for(async { client.get(url).send().await });
         response.is_ok_and(|response| response.status() == 200)
     };
-    wait::until_true("the coordinator is ready", SOON, || {
+    wait::until_true("the coordinator is ready", WAIT_TIMEOUT, || {
         process.must_run();
         is_ready()
     });
@@ -143,7 +146,7 @@ fn https_and_metrics_requests_get_past_idle_connections() {
     let connect = |address: &str| TcpStream::connect(address).unwrap();
     let _idle_https: Vec<_> = (0..CONNECTIONS).map(|_| connect(&https)).collect();
     let _idle_metrics: Vec<_> = (0..12).map(|_| connect(&metrics)).collect();
-    wait::until_true("HTTPS requests get through", SOON, is_ready);
+    wait::until_true("HTTPS requests get through", WAIT_TIMEOUT, is_ready);
     let page = background::get(&format!("http://{metrics}/metrics")).unwrap();
     let prefix = "vigilmon_http_cut_off_total{reason=\"evicted\"} ";
     let evicted = page.body.lines().find_map(|line| line.strip_prefix(prefix));

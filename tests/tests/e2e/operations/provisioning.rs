@@ -20,7 +20,7 @@ use vigilmon_tests::{ports, programs, wait};
 
 mod volumes;
 
-const WITHIN: Duration = Duration::from_secs(30);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 const ADDRESS: &str = "monitor.example.org:8441";
 
 fn coordinator() -> Plan {
@@ -193,7 +193,7 @@ fn the_documented_commands_connect_an_agent_without_any_api_call() {
         .start(&reader.folder().join("agent.log"));
 
     let cli = as_admin(&up, &keys);
-    wait::until_a_command_says("the agent connects", WITHIN, || {
+    wait::until_a_command_says("the agent connects", WAIT_TIMEOUT, || {
         agent.must_run();
         column(&cli, &["agent", "list"], "state") == ["connected"]
     });
@@ -227,7 +227,7 @@ fn revoked_tokens_and_removed_regions_do_not_return_after_a_restart() {
     fs::remove_file(keys.join("admin.token")).unwrap();
     fs::remove_file(keys.join("us.token")).unwrap();
     init(keys, "us");
-    wait::until_a_command_says("the region returns", WITHIN, || {
+    wait::until_a_command_says("the region returns", WAIT_TIMEOUT, || {
         regions(&cli) == ["eu", "us"]
     });
     as_admin(&up, keys).ok(&["region", "list"]);
@@ -243,7 +243,7 @@ fn an_invalid_file_does_not_disturb_a_running_coordinator() {
     let mut up = Up::start(&options);
     fs::create_dir(tokens.path().join("bad.token")).unwrap();
     let error = "cannot provision a token";
-    wait::until_true(error, WITHIN, || up.process().log().contains(error));
+    wait::until_true(error, WAIT_TIMEOUT, || up.process().log().contains(error));
 
     let mut command = init_command(up.folder(), "eu", ADDRESS);
     let output = command.arg("--keys").arg(up.data()).output().unwrap();
@@ -251,10 +251,14 @@ fn an_invalid_file_does_not_disturb_a_running_coordinator() {
     assert!(!up.folder().join("ca.key").exists());
     fs::rename(up.folder().join("eu.token"), tokens.path().join("eu.token")).unwrap();
     up.process().signal(Signal::HUP);
-    wait::until_true("the token is added and the reload succeeds", WITHIN, || {
-        let log = up.process().log();
-        log.contains("token provisioned") && log.contains("reloaded")
-    });
+    wait::until_true(
+        "the token is added and the reload succeeds",
+        WAIT_TIMEOUT,
+        || {
+            let log = up.process().log();
+            log.contains("token provisioned") && log.contains("reloaded")
+        },
+    );
     assert_eq!(regions(&up.cli()), ["eu"]);
     assert_eq!(up.process().log().matches(error).count(), 1);
     let http = up.url("").replace("http://", "");
@@ -337,7 +341,7 @@ fn replicas_without_a_persistent_directory_share_tokens_and_add_none() {
     init(&keys, "us");
     cluster.leader_among(&[1]);
     let cli = cluster.nodes[1].cli();
-    wait::until_a_command_says("the new leader adds the region", WITHIN, || {
+    wait::until_a_command_says("the new leader adds the region", WAIT_TIMEOUT, || {
         regions(&cli) == ["eu", "us"]
     });
 

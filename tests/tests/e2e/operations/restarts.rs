@@ -5,7 +5,7 @@ use std::fs;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::REGIONS;
 
-use crate::scene::{EVERY, SOON, Scene};
+use crate::fixture::{CHECK_INTERVAL, Fixture, WAIT_TIMEOUT};
 
 /// Defines a test for each fault point between a result and its notification. A repository check
 /// compares this list with the code.
@@ -36,46 +36,46 @@ killed_at! {
 
 #[test]
 fn a_restart_with_all_monitors_up_sends_no_notification() {
-    let mut fixture = Scene::with_email();
+    let mut fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
 
     fixture.restart();
     fixture.wait_for_status("site", "up");
-    fixture.let_slots_pass(5);
+    fixture.wait_for_checks(5);
 
-    assert_eq!(fixture.messages(), 0);
+    assert_eq!(fixture.notification_count(), 0);
     assert_eq!(fixture.cli.rows(&["incident", "list"]).len(), 0);
 }
 
 #[test]
 fn a_restart_during_an_incident_repeats_no_alert_and_the_recovery_is_notified() {
-    let mut fixture = Scene::start();
+    let mut fixture = Fixture::start();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
     let opened = fixture.wait_for("incident.opened", "site");
 
     fixture.restart();
-    target.wait_for_hits(&REGIONS, 5, EVERY * 40);
-    assert_eq!(fixture.told("site"), ["incident.opened"]);
+    target.wait_for_hits(&REGIONS, 5, CHECK_INTERVAL * 40);
+    assert_eq!(fixture.webhook_events("site"), ["incident.opened"]);
     assert_eq!(fixture.cli.rows(&["incident", "list", "--open"]).len(), 1);
 
     target.behave(Behaviour::well());
     let resolved = fixture.wait_for("incident.resolved", "site");
     assert_eq!(resolved.incident(), opened.incident());
-    fixture.let_slots_pass(3);
+    fixture.wait_for_checks(3);
     assert_eq!(
-        fixture.told("site"),
+        fixture.webhook_events("site"),
         ["incident.opened", "incident.resolved"]
     );
 }
 
 #[test]
 fn an_incidents_explanation_is_unchanged_by_a_restart_and_an_edit() {
-    let mut fixture = Scene::with_email();
+    let mut fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
+    fixture.add_monitor("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
     let opened = fixture.wait_for("incident.opened", "site");
     target.behave(Behaviour::well());
@@ -100,12 +100,12 @@ fn an_incidents_explanation_is_unchanged_by_a_restart_and_an_edit() {
 
 fn the_alert_arrives_once_despite_a_crash_at(point: &str, passages: &[u32]) {
     for passages in passages {
-        let fixture = &mut Scene::with_email_and(|options, folder| {
+        let fixture = &mut Fixture::with_email_and(|options, folder| {
             let armed = folder.join("armed");
             options.fault(&format!("{point}:{passages}@{}", armed.display()))
         });
         let target = Target::start();
-        fixture.watch("site", &target.url(), &[]);
+        fixture.add_monitor("site", &target.url(), &[]);
 
         let armed = fixture.up.folder().join("armed");
         // Send points are reached only after the failure, so arm them first. All other points are
@@ -118,18 +118,18 @@ fn the_alert_arrives_once_despite_a_crash_at(point: &str, passages: &[u32]) {
         if !is_send_point {
             fs::write(&armed, "").unwrap();
         }
-        let status = fixture.up.process().wait(SOON);
+        let status = fixture.up.process().wait(WAIT_TIMEOUT);
         assert!(!status.success(), "{status}");
 
         fixture.restart();
         let opened = fixture.wait_for("incident.opened", "site");
-        target.wait_for_hits(&REGIONS, 4, EVERY * 30);
+        target.wait_for_hits(&REGIONS, 4, CHECK_INTERVAL * 30);
         target.behave(Behaviour::well());
         let resolved = fixture.wait_for("incident.resolved", "site");
         assert_eq!(resolved.incident(), opened.incident());
-        fixture.let_slots_pass(3);
+        fixture.wait_for_checks(3);
         assert_eq!(
-            fixture.told("site"),
+            fixture.webhook_events("site"),
             ["incident.opened", "incident.resolved"]
         );
     }

@@ -6,19 +6,19 @@ use std::path::Path;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::REGIONS;
 
-use crate::scene::{HOOK, SOON, Scene};
+use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
 
 /// A substring of every secret, which reveals leaks.
 const CANARY: &str = "canary5f1c";
 
 #[test]
 fn a_secret_is_used_and_never_shown() {
-    let mut fixture = Scene::with_email();
+    let mut fixture = Fixture::with_email();
     let target = Target::start();
     let host = target.url().trim_start_matches("http://").to_owned();
     let url = format!("http://user:{CANARY}-password@{host}?key={CANARY}-query");
     let header = format!("X-Key: {CANARY}-header");
-    fixture.watch("site", &url, &["--header", &header]);
+    fixture.add_monitor("site", &url, &["--header", &header]);
     fixture.cli.ok(&[
         "channel",
         "add",
@@ -54,41 +54,41 @@ fn a_secret_is_used_and_never_shown() {
         &["agent", "list", "-o", "json"],
     ];
     for command in commands {
-        clean(&command.join(" "), &fixture.cli.ok(command));
+        assert_no_canary(&command.join(" "), &fixture.cli.ok(command));
     }
     let results = fixture
         .cli
         .ok(&["monitor", "results", "site", "-o", "json"]);
     assert!(results.contains("rejected …, … and …"), "{results}");
     for message in fixture.receiver.messages(HOOK) {
-        clean("a webhook", &String::from_utf8_lossy(&message.raw));
+        assert_no_canary("a webhook", &String::from_utf8_lossy(&message.raw));
     }
     for mail in fixture.mail().messages() {
-        clean("a mail", &format!("{mail:?}"));
+        assert_no_canary("a mail", &format!("{mail:?}"));
     }
-    clean("the log", &fixture.up.process().log());
+    assert_no_canary("the log", &fixture.up.process().log());
     fixture.up.stop();
-    clean_folder(&fixture.up.data(), CANARY);
+    assert_no_secret_in_directory(&fixture.up.data(), CANARY);
 }
 
 #[test]
 fn an_admin_is_warned_when_an_edit_moves_a_stored_secret() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let (old, new) = (Target::start(), Target::start());
-    fixture.watch("site", &old.url(), &["--bearer", CANARY]);
+    fixture.add_monitor("site", &old.url(), &["--bearer", CANARY]);
     let moved = fixture
         .cli
         .run(&["monitor", "edit", "site", "--http", &new.url()]);
     assert_eq!(moved.code, 0, "{}", moved.err);
     let warning = "the port changes, and the stored secrets (bearer)";
     assert!(moved.err.contains(warning), "{}", moved.err);
-    clean("the warning", &moved.err);
+    assert_no_canary("the warning", &moved.err);
 }
 
 #[test]
 fn only_the_owner_can_access_the_data_directory() {
     use std::os::unix::fs::PermissionsExt;
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let data = fixture.up.data();
     let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
     assert_eq!(mode(&data), 0o700);
@@ -103,10 +103,10 @@ fn only_the_owner_can_access_the_data_directory() {
 
 #[test]
 fn the_user_agent_identifies_vigilmon_and_the_region() {
-    let fixture = Scene::with_email();
+    let fixture = Fixture::with_email();
     let target = Target::start();
-    fixture.watch("site", &target.url(), &[]);
-    target.wait_for_hits(&REGIONS, 1, SOON);
+    fixture.add_monitor("site", &target.url(), &[]);
+    target.wait_for_hits(&REGIONS, 1, WAIT_TIMEOUT);
     for hit in target.hits() {
         let agent = hit.headers["user-agent"].to_str().unwrap();
         assert!(
@@ -117,16 +117,16 @@ fn the_user_agent_identifies_vigilmon_and_the_region() {
 }
 
 #[track_caller]
-fn clean(what: &str, text: &str) {
+fn assert_no_canary(what: &str, text: &str) {
     assert!(!text.contains(CANARY), "{what} shows a secret: {text}");
 }
 
 /// Asserts that no file under `folder` contains `secret` in plaintext.
-pub(crate) fn clean_folder(folder: &Path, secret: &str) {
+pub(crate) fn assert_no_secret_in_directory(folder: &Path, secret: &str) {
     for entry in fs::read_dir(folder).unwrap().flatten() {
         let path = entry.path();
         if path.is_dir() {
-            clean_folder(&path, secret);
+            assert_no_secret_in_directory(&path, secret);
         } else {
             let bytes = fs::read(&path).unwrap();
             let found = bytes

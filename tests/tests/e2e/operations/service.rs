@@ -10,7 +10,7 @@ use vigilmon_tests::ports;
 use vigilmon_tests::process::{Plan, Process};
 use vigilmon_tests::programs;
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 /// The service manager's watchdog timeout.
 const WATCHDOG: Duration = Duration::from_secs(8);
@@ -27,7 +27,7 @@ impl Manager {
     }
 
     /// Receives the next message. At least a keepalive must arrive within the watchdog timeout.
-    fn hear(&self) -> String {
+    fn receive(&self) -> String {
         let mut buffer = [0; 4096];
         let read = self.socket.recv(&mut buffer);
         let length = read.expect("a sign of life comes in time");
@@ -38,17 +38,17 @@ impl Manager {
     fn wait_for(&self, prefix: &str) -> String {
         let start = Instant::now();
         loop {
-            let message = self.hear();
+            let message = self.receive();
             if message.starts_with(prefix) {
                 return message;
             }
             assert_eq!(message.trim(), "WATCHDOG=1", "while waiting for {prefix}");
-            assert!(start.elapsed() < SOON, "{prefix} does not come");
+            assert!(start.elapsed() < WAIT_TIMEOUT, "{prefix} does not come");
         }
     }
 }
 
-fn watched(program: &str, folder: &Path, arguments: &[&str]) -> (Process, Manager) {
+fn start_as_service(program: &str, folder: &Path, arguments: &[&str]) -> (Process, Manager) {
     let socket = folder.join("notify");
     let manager = Manager::listen(&socket);
     let process = Plan::new(programs::vigilmon(program))
@@ -58,13 +58,13 @@ fn watched(program: &str, folder: &Path, arguments: &[&str]) -> (Process, Manage
         .folder(folder)
         .start(&folder.join("log"));
     // Startup may take longer than the watchdog timeout.
-    manager.socket.set_read_timeout(Some(SOON)).unwrap();
-    assert_eq!(manager.hear().trim(), "READY=1");
+    manager.socket.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
+    assert_eq!(manager.receive().trim(), "READY=1");
     manager.socket.set_read_timeout(Some(WATCHDOG)).unwrap();
     (process, manager)
 }
 
-fn lives_reloads_and_stops(mut process: Process, manager: &Manager) {
+fn assert_lifecycle(mut process: Process, manager: &Manager) {
     // One keepalive arrives immediately, and the next after half of the timeout.
     for _ in 0..2 {
         manager.wait_for("WATCHDOG=1");
@@ -75,7 +75,7 @@ fn lives_reloads_and_stops(mut process: Process, manager: &Manager) {
     manager.wait_for("READY=1");
     process.signal(Signal::TERM);
     manager.wait_for("STOPPING=1");
-    assert_eq!(process.wait(SOON).code(), Some(0));
+    assert_eq!(process.wait(WAIT_TIMEOUT).code(), Some(0));
 }
 
 #[test]
@@ -83,8 +83,8 @@ fn a_coordinator_reports_its_lifecycle_to_the_service_manager() {
     let folder = TempDir::with_prefix("vigilmon-service-").unwrap();
     let [http, grpc] = [ports::free(), ports::free()].map(|port| format!("127.0.0.1:{port}"));
     let arguments = ["--data", "data", "--http", &http, "--grpc", &grpc];
-    let (process, manager) = watched("vigilmon-coordinator", folder.path(), &arguments);
-    lives_reloads_and_stops(process, &manager);
+    let (process, manager) = start_as_service("vigilmon-coordinator", folder.path(), &arguments);
+    assert_lifecycle(process, &manager);
 }
 
 #[test]
@@ -102,6 +102,6 @@ fn an_agent_reports_its_lifecycle_to_the_service_manager() {
         "--token-file",
         "token",
     ];
-    let (process, manager) = watched("vigilmon-agent", folder.path(), &arguments);
-    lives_reloads_and_stops(process, &manager);
+    let (process, manager) = start_as_service("vigilmon-agent", folder.path(), &arguments);
+    assert_lifecycle(process, &manager);
 }

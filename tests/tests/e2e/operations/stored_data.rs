@@ -42,7 +42,7 @@ fn sample(format: u32, name: &str) -> PathBuf {
     samples.join(format!("format-{format}")).join(name)
 }
 
-fn said(format: u32) -> Value {
+fn recorded_output(format: u32) -> Value {
     let text = std::fs::read_to_string(sample(format, "said.json")).expect("the sample is there");
     serde_json::from_str(&text).expect("it is JSON")
 }
@@ -59,29 +59,31 @@ fn unpacked(format: u32) -> TempDir {
 }
 
 /// Whether `now` has all values of `before`. Later versions may add fields.
-fn holds(before: &Value, now: &Value) -> bool {
+fn is_subset(before: &Value, now: &Value) -> bool {
     match before {
-        Value::Object(fields) => fields.iter().all(|(name, value)| holds(value, &now[name])),
+        Value::Object(fields) => fields
+            .iter()
+            .all(|(name, value)| is_subset(value, &now[name])),
         other => other == now,
     }
 }
 
 /// Asserts that every object still exists and is unchanged, except for the `LIVE` fields.
 #[track_caller]
-fn same_objects(before: &Value, now: &[Value]) {
+fn assert_same_objects(before: &Value, now: &[Value]) {
     for row in before.as_array().unwrap() {
         let found = now.iter().find(|object| object["id"] == row["id"]);
         let found = found.unwrap_or_else(|| panic!("{} is gone", row["id"]));
         for (field, value) in row.as_object().unwrap() {
             if !LIVE.contains(&field.as_str()) {
-                assert!(holds(value, &found[field]), "{field} of {row}: {found}");
+                assert!(is_subset(value, &found[field]), "{field} of {row}: {found}");
             }
         }
     }
 }
 
 #[track_caller]
-fn same_settings(recorded: &Value, cli: &Cli) {
+fn assert_same_settings(recorded: &Value, cli: &Cli) {
     // Older versions did not export `paused`.
     let exported = cli.json(&["export"]);
     for monitor in recorded["monitors"].as_array().unwrap() {
@@ -107,18 +109,18 @@ fn same_settings(recorded: &Value, cli: &Cli) {
         ("channels", "channel"),
         ("routes", "route"),
     ] {
-        same_objects(&recorded[list], &cli.rows(&[command, "list"]));
+        assert_same_objects(&recorded[list], &cli.rows(&[command, "list"]));
     }
 }
 
 /// Opens the sample's data directory and compares what all formats have.
-fn opens_whole(format: u32) -> Up {
-    let said = said(format);
+fn open_and_verify(format: u32) -> Up {
+    let said = recorded_output(format);
     let up = Up::start_in(unpacked(format), &Options::new());
     let cli = up.cli();
-    same_settings(&said, &cli);
-    same_objects(&said["heartbeats"], &cli.rows(&["heartbeat", "list"]));
-    same_objects(&said["incidents"], &cli.rows(&["incident", "list"]));
+    assert_same_settings(&said, &cli);
+    assert_same_objects(&said["heartbeats"], &cli.rows(&["heartbeat", "list"]));
+    assert_same_objects(&said["incidents"], &cli.rows(&["incident", "list"]));
     for (incident, why) in said["why"].as_object().unwrap() {
         // The stored evidence is unchanged. Releases before 0.2.0 printed its labels in lower case.
         let why = why.as_str().unwrap().replace("  rule  ", "  Rule  ");
@@ -138,15 +140,15 @@ fn opens_whole(format: u32) -> Up {
 }
 
 #[track_caller]
-fn same_silences_and_status_page(recorded: &Value, cli: &Cli) {
-    same_objects(&recorded["silences"], &cli.rows(&["silence", "list"]));
+fn assert_same_silences_and_status_page(recorded: &Value, cli: &Cli) {
+    assert_same_objects(&recorded["silences"], &cli.rows(&["silence", "list"]));
     let page = cli.json(&["status-page", "show", "acme"]);
-    same_objects(&json!([recorded["status_page"]]), &[page]);
+    assert_same_objects(&json!([recorded["status_page"]]), &[page]);
 }
 
 #[test]
 fn a_data_directory_of_format_1_opens_without_loss() {
-    let up = opens_whole(1);
+    let up = open_and_verify(1);
     let cli = up.cli();
     // Format 1 did not record observed time, so there are outages but no uptime percentage.
     let day = ["--since", "2026-12-17", "--until", "2026-12-17 20:33"];
@@ -159,7 +161,7 @@ fn a_data_directory_of_format_1_opens_without_loss() {
 
 #[test]
 fn a_data_directory_of_format_4_opens_without_loss() {
-    same_silences_and_status_page(&said(4), &opens_whole(4).cli());
+    assert_same_silences_and_status_page(&recorded_output(4), &open_and_verify(4).cli());
 }
 
 #[test]
@@ -169,7 +171,7 @@ fn data_from_before_projects_belongs_to_default() {
     up.stop();
     up.start_again(&Options::new());
     let cli = up.cli();
-    same_settings(&said(4), &cli);
+    assert_same_settings(&recorded_output(4), &cli);
     for list in ["monitor", "heartbeat", "channel", "incident", "token"] {
         assert_ne!(cli.rows(&[list, "list"]).len(), 0, "{list}");
         assert_eq!(
@@ -182,9 +184,9 @@ fn data_from_before_projects_belongs_to_default() {
 
 #[track_caller]
 fn agent_tokens_of_format_5_admit_any_name(up: &Up) {
-    let said = said(5);
+    let said = recorded_output(5);
     let tokens = up.cli().rows(&["agent", "token", "list"]);
-    same_objects(&said["agent_tokens"], &tokens);
+    assert_same_objects(&said["agent_tokens"], &tokens);
     assert!(tokens.iter().all(|token| token["agent_name"].is_null()));
     let _agent = start_named(up, said["agent_token"].as_str().unwrap(), "eu-1");
     connected(&up.cli(), 1);
@@ -208,7 +210,7 @@ fn a_database_of_format_5_keeps_its_agent_tokens() {
 }
 
 /// Restores the sample's backup and compares its settings.
-fn is_restored_whole(format: u32) -> Up {
+fn restore_and_verify(format: u32) -> Up {
     let folder = TempDir::with_prefix("vigilmon-up-").unwrap();
     let data = folder.path().join("data");
     let original = unpacked(format);
@@ -227,34 +229,34 @@ fn is_restored_whole(format: u32) -> Up {
     std::fs::copy(keys.join("context.toml"), data.join("context.toml")).unwrap();
 
     let up = Up::start_in(folder, &Options::new());
-    same_settings(&said(format), &up.cli());
+    assert_same_settings(&recorded_output(format), &up.cli());
     up
 }
 
 #[test]
 fn a_backup_of_format_1_is_restored_without_loss() {
-    is_restored_whole(1);
+    restore_and_verify(1);
 }
 
 #[test]
 fn a_backup_of_format_4_is_restored_without_loss() {
-    same_silences_and_status_page(&said(4), &is_restored_whole(4).cli());
+    assert_same_silences_and_status_page(&recorded_output(4), &restore_and_verify(4).cli());
 }
 
 #[test]
 fn a_data_directory_and_a_backup_of_format_12_keep_all_projects() {
-    for open in [opens_whole, is_restored_whole] {
+    for open in [open_and_verify, restore_and_verify] {
         let up = open(12);
         assert_eq!(
             up.cli().ok(&["--project", "acme", "export"]),
-            said(12)["acme_export"]
+            recorded_output(12)["acme_export"]
         );
     }
 }
 
 #[test]
 fn every_flag_of_format_1_still_exists() {
-    let said = said(1);
+    let said = recorded_output(1);
     let folder = TempDir::new().unwrap();
     for (command, help) in said["help"].as_object().unwrap() {
         let arguments: Vec<&str> = command.split(' ').chain(["--help"]).collect();

@@ -16,7 +16,7 @@ use vigilmon_tests::process::{Plan, Process};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{background, ports, programs, wait};
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 /// The variables that the image sets.
 const IMAGE: [(&str, &str); 4] = [
@@ -92,7 +92,7 @@ impl Container {
 /// Waits for the end of the summary that `up` prints.
 #[track_caller]
 fn ready(mut process: Process) -> Process {
-    wait::until_true("the summary is printed", SOON, || {
+    wait::until_true("the summary is printed", WAIT_TIMEOUT, || {
         process.must_run();
         process.log().contains("vigilmon monitor list")
     });
@@ -188,7 +188,7 @@ fn a_container_stops_on_sigterm_and_checks_private_targets_only_if_allowed() {
     let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", server.id()));
     let pid_1 = Pid::from_raw(children.unwrap().trim().parse().unwrap());
     kill_process(pid_1.unwrap(), Signal::TERM).unwrap();
-    assert!(server.wait(SOON).success());
+    assert!(server.wait(WAIT_TIMEOUT).success());
     unhealthy();
 
     let _server = container.start("up --allow-net 192.0.2.0/24,Private");
@@ -241,7 +241,7 @@ fn the_terminal_of_a_container_gets_no_sign_in_link() {
 #[test]
 fn the_demo_logs_no_secrets() {
     let mut up = Up::start(&Options::new().args(&["--demo", "--log-filter", "debug"]));
-    wait::until_a_command_says("the demo job has pinged", SOON, || {
+    wait::until_a_command_says("the demo job has pinged", WAIT_TIMEOUT, || {
         up.cli().json(&["heartbeat", "show", "demo-job"])["status"] == "up"
     });
     up.stop();
@@ -262,7 +262,7 @@ fn a_region_that_joined_later_survives_a_restart() {
         .env("VIGILMON_AGENT_TOKEN", token.trim())
         .start(&up.folder().join("agent.log"));
     let wait_for_agents = |cli: Cli| {
-        wait::until_a_command_says("both agents are connected", SOON, || {
+        wait::until_a_command_says("both agents are connected", WAIT_TIMEOUT, || {
             let agents = cli.rows(&["agent", "list"]);
             agents
                 .iter()
@@ -391,12 +391,14 @@ fn only_sign_in_waits_for_a_server_that_is_starting() {
         let mut sign_in = container
             .plan(&[], &format!("{context} sign-in"))
             .start(&log);
-        wait::until_true("sign-in waits", SOON, || sign_in.log().contains("waiting"));
+        wait::until_true("sign-in waits", WAIT_TIMEOUT, || {
+            sign_in.log().contains("waiting")
+        });
         // While it is suspended, a slow start cannot use up its attempts.
         sign_in.signal(Signal::STOP);
         let mut server = ready(container.plan(&[], "up").start(&log.with_extension("up")));
         sign_in.signal(Signal::CONT);
-        assert!(sign_in.wait(SOON).success(), "{}", sign_in.log());
+        assert!(sign_in.wait(WAIT_TIMEOUT).success(), "{}", sign_in.log());
         assert_contains(&sign_in.log(), &["/sign-in/"]);
         assert_eq!(sign_in.log().matches("waiting").count(), 1);
         server.kill();
@@ -413,10 +415,10 @@ fn a_coordinator_that_cannot_write_its_log_keeps_running_and_stops_on_sigterm() 
         .folder(directory.path())
         .within(&full_log)
         .start(&directory.path().join("log"));
-    wait::until_true("the coordinator is ready", SOON, || {
+    wait::until_true("the coordinator is ready", WAIT_TIMEOUT, || {
         server.must_run();
         background::get(&format!("http://{http}/health/ready")).is_some_and(|it| it.status == 200)
     });
     server.signal(Signal::TERM);
-    assert!(server.wait(SOON).success());
+    assert!(server.wait(WAIT_TIMEOUT).success());
 }

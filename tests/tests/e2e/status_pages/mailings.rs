@@ -12,7 +12,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{background, wait};
 
 /// Longer than the first retry delays.
-const WITHIN: Duration = Duration::from_secs(90);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A coordinator with the page `acme`, which shows two heartbeats.
 struct Acme {
@@ -96,7 +96,7 @@ impl Acme {
     /// Waits for an email to a subscriber. The one with the index 0 is the confirmation.
     #[track_caller]
     fn received(&self, subscriber: usize, index: usize) -> Mail {
-        wait::until("the email arrives", WITHIN, || {
+        wait::until("the email arrives", WAIT_TIMEOUT, || {
             self.inbox(subscriber).into_iter().nth(index)
         })
     }
@@ -113,7 +113,7 @@ impl Acme {
     #[track_caller]
     fn queue(&self, what: &str, condition: impl Fn(&Value) -> bool) -> Value {
         let mut queue = Value::Null;
-        wait::until_a_command_says(what, WITHIN, || {
+        wait::until_a_command_says(what, WAIT_TIMEOUT, || {
             queue = json(&self.cli, "status-page show acme")["mailings"].take();
             condition(&queue)
         });
@@ -280,7 +280,7 @@ fn an_exhausted_provider_quota_delays_alerts_and_mailings_without_losing_them() 
     acme.post("News");
     background::get(&format!("{}/fail", acme.ping_urls[0])).unwrap();
     assert_eq!(acme.wait_for_error(QUOTA)["pending"][0]["remaining"], 2);
-    wait::until_a_command_says("the alert is rejected", WITHIN, || {
+    wait::until_a_command_says("the alert is rejected", WAIT_TIMEOUT, || {
         let deliveries = json(&acme.cli, "channel deliveries ops");
         deliveries.to_string().contains(QUOTA)
     });

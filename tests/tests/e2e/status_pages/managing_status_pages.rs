@@ -26,7 +26,7 @@ fn start() -> (Up, Cli, Target) {
 }
 
 /// A page's JSON without the fields that differ between coordinators.
-fn lasting(cli: &Cli, name: &str) -> Value {
+fn portable_fields(cli: &Cli, name: &str) -> Value {
     let mut page = cli.json(&["status-page", "show", name]);
     for field in ["id", "url", "created_at", "etag"] {
         let removed = page.as_object_mut().unwrap().remove(field);
@@ -104,7 +104,7 @@ fn a_page_is_created_edited_and_removed_with_flags() {
         "notify_after_seconds": 300,
         "posts": [],
     });
-    assert_eq!(lasting(&cli, "acme"), expected);
+    assert_eq!(portable_fields(&cli, "acme"), expected);
 
     cli.ok(&["monitor", "remove", "api"]);
     cli.ok(&[
@@ -116,7 +116,7 @@ fn a_page_is_created_edited_and_removed_with_flags() {
         "--title",
         "Acme Inc.",
     ]);
-    let edited = lasting(&cli, "acme");
+    let edited = portable_fields(&cli, "acme");
     assert_eq!(edited["entries"].as_array().unwrap().len(), 2, "{edited}");
     assert_eq!(
         (&edited["logo"], &edited["accent"]),
@@ -188,7 +188,7 @@ fn posts_are_read_from_arguments_files_and_standard_input() {
     assert!(shown.contains("\n         @all: es läuft\n"), "{shown}");
     let removed = cli.ok(&[&post[..], &["--remove", "1"]].concat());
     assert_eq!(removed, "removed post 1 from acme\n");
-    let posts = &lasting(&cli, "acme")["posts"];
+    let posts = &portable_fields(&cli, "acme")["posts"];
     let texts: Vec<_> = posts
         .as_array()
         .unwrap()
@@ -281,7 +281,10 @@ fn a_page_in_a_file_is_applied_exported_and_the_same_on_another_coordinator() {
         other.cli().ok(&["apply", "-f", "export.yaml"]),
         "no changes\n"
     );
-    assert_eq!(lasting(&other.cli(), "acme"), lasting(&cli, "acme"));
+    assert_eq!(
+        portable_fields(&other.cli(), "acme"),
+        portable_fields(&cli, "acme")
+    );
     let logo = |cli: &Cli| cli.json(&["export"])["status_pages"][0]["logo"].clone();
     assert!(logo(&cli).is_string());
     assert_eq!(logo(&other.cli()), logo(&cli));
@@ -359,10 +362,10 @@ fn public_names_can_contain_separators_in_flags_files_and_the_form() {
     assert_eq!(cli.json(&["status-page", "show", "acme"]), before);
 
     expected[2] = "nightly=Import, export";
-    let editor = crate::visit::Visit::begin(&up, "editor");
+    let editor = crate::visit::DashboardSession::sign_in(&up, "editor");
     let form = "/publish/pages/acme/edit";
     let typed = expected.join("\r\n");
-    let saved = editor.send_form(form, &editor.look(form), &[("monitors", &typed)]);
+    let saved = editor.submit_form(form, &editor.get(form), &[("monitors", &typed)]);
     assert_eq!(saved.status, 303, "{}", saved.body);
     assert_eq!(exported(), json!(expected));
 }

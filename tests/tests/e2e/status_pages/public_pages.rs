@@ -13,7 +13,7 @@ use vigilmon_tests::nginx::Nginx;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{docs, ports, wait};
 
-const SOON: Duration = Duration::from_secs(20);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 const READERS: usize = 1_500;
 const JOBS: usize = 20;
 const HOST: &str = "status.example.com";
@@ -86,7 +86,7 @@ fn heavy_status_page_traffic_loses_no_ping() {
     };
     let urls: Vec<String> = names.iter().map(url).collect();
     let crowd = Crowd::start(&urls, Duration::from_millis(500));
-    wait::until_true("all have pinged", SOON, || {
+    wait::until_true("all have pinged", WAIT_TIMEOUT, || {
         crowd.seen().iter().all(|seen| !seen.answered.is_empty())
     });
 
@@ -189,7 +189,7 @@ fn nginx_caches_the_page_and_refreshes_it_promptly() {
         &up,
         "status_pages:\n  - {name: acme, title: Acme Cloud, monitors: [demo-api]}\n",
     );
-    wait::until_true("nginx has the new page", SOON, || {
+    wait::until_true("nginx has the new page", WAIT_TIMEOUT, || {
         get(&url).unwrap().body.contains("Acme Cloud")
     });
 }

@@ -12,7 +12,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::{background, wait};
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 const READER: &str = "reader+status@example.com";
 const LIST: &str = "status-page subscribers acme";
@@ -47,7 +47,7 @@ fn listed(cli: &Cli) -> Vec<String> {
 /// Waits for an email to `address` with a link that contains `part`, and returns the link's path.
 #[track_caller]
 fn link(mail: &MailServer, address: &str, part: &str) -> String {
-    wait::until("the email with the link arrives", SOON, || {
+    wait::until("the email with the link arrives", WAIT_TIMEOUT, || {
         let received = mail.messages().into_iter().filter(|it| it.to == [address]);
         let texts: Vec<String> = received.filter_map(|it| it.text).collect();
         let mut words = texts.iter().flat_map(|text| text.split_whitespace());

@@ -3,24 +3,27 @@ use serde_json::json;
 
 use super::*;
 
-fn held(text: &str, document: &Value) -> Held {
+fn evaluate(text: &str, document: &Value) -> Held {
     JsonAssertion::parse(text).unwrap().judge(document)
 }
 
 fn holds(text: &str, document: &Value) -> bool {
-    held(text, document) == Held::Yes
+    evaluate(text, document) == Held::Yes
 }
 
 #[test]
 fn at_least_one_node_must_be_selected_and_all_must_pass() {
     let document = json!({"checks": [{"up": true}, {"up": false}], "none": []});
     assert_eq!(
-        held("$.checks[*].up == true", &document),
+        evaluate("$.checks[*].up == true", &document),
         Held::Was("false".into())
     );
     assert!(holds("$.checks[0].up == true", &document));
-    assert_eq!(held("$.none[*] == true", &document), Held::NothingSelected);
-    assert_eq!(held("$.missing != 1", &document), Held::NothingSelected);
+    assert_eq!(
+        evaluate("$.none[*] == true", &document),
+        Held::NothingSelected
+    );
+    assert_eq!(evaluate("$.missing != 1", &document), Held::NothingSelected);
 }
 
 #[test]

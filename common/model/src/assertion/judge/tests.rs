@@ -18,7 +18,7 @@ fn spec(http: HttpDraft) -> HttpSpec {
     kind.http().unwrap().clone()
 }
 
-fn answer(status: u16, body: &str) -> Answer<'_> {
+fn response(status: u16, body: &str) -> Answer<'_> {
     Answer {
         status,
         phrase: if status == 503 {
@@ -60,7 +60,7 @@ fn a_passing_response_is_up_without_evidence() {
         ..HttpDraft::default()
     });
     let body = r#"{"status": "ok", "checks": [{"up": true}, {"up": true}]}"#;
-    let verdict = judge(&spec, &answer(200, body));
+    let verdict = judge(&spec, &response(200, body));
     assert_eq!(
         verdict,
         Verdict {
@@ -78,7 +78,7 @@ fn the_first_failure_is_the_reason_and_all_are_in_the_evidence() {
         json: list(&["$.status == \"ok\"", "$.status exists"]),
         ..HttpDraft::default()
     });
-    let verdict = judge(&spec, &answer(503, r#"{"status":"degraded"}"#));
+    let verdict = judge(&spec, &response(503, r#"{"status":"degraded"}"#));
     assert_eq!(
         down(&verdict),
         (ReasonCode::HttpStatus, "503 Service Unavailable")
@@ -101,7 +101,7 @@ fn a_whitespace_mismatch_suggests_a_json_assertion() {
         contains: list(&[r#""status":"ok""#]),
         ..HttpDraft::default()
     });
-    let verdict = judge(&spec, &answer(200, r#"{"app": "x", "status": "ok"}"#));
+    let verdict = judge(&spec, &response(200, r#"{"app": "x", "status": "ok"}"#));
     let (code, text) = down(&verdict);
     assert_eq!(code, ReasonCode::HttpBody);
     assert!(text.contains("whitespace"), "{text}");
@@ -127,7 +127,7 @@ fn the_suggested_json_assertion_passes() {
             contains: list(&[keyword]),
             ..HttpDraft::default()
         });
-        let verdict = judge(&near_miss, &answer(200, body));
+        let verdict = judge(&near_miss, &response(200, body));
         assert!(
             verdict.hint.contains(&format!("--json '{expected}'")),
             "{}",
@@ -137,7 +137,7 @@ fn the_suggested_json_assertion_passes() {
             json: list(&[expected]),
             ..HttpDraft::default()
         });
-        assert_eq!(judge(&corrected, &answer(200, body)).outcome, Outcome::Up);
+        assert_eq!(judge(&corrected, &response(200, body)).outcome, Outcome::Up);
     }
 }
 
@@ -147,7 +147,7 @@ fn a_non_json_body_gets_no_whitespace_hint() {
         contains: list(&["all good"]),
         ..HttpDraft::default()
     });
-    let verdict = judge(&spec, &answer(200, "<p>allgood</p>"));
+    let verdict = judge(&spec, &response(200, "<p>allgood</p>"));
     assert_eq!(
         down(&verdict),
         (ReasonCode::HttpBody, "body does not contain `all good`")
@@ -159,7 +159,7 @@ fn a_non_json_body_gets_no_whitespace_hint() {
 fn an_unmet_assertion_on_a_partial_body_fails_as_truncated() {
     let cut = Answer {
         truncated: true,
-        ..answer(200, r#"{"status": "o"#)
+        ..response(200, r#"{"status": "o"#)
     };
     for http in [
         HttpDraft {
@@ -194,8 +194,11 @@ fn a_body_that_matches_a_forbidden_pattern_is_down() {
         not_matches: list(&["fatal", r"(?i)error \d+"]),
         ..HttpDraft::default()
     });
-    assert_eq!(judge(&spec, &answer(200, "no error")).outcome, Outcome::Up);
-    let verdict = judge(&spec, &answer(200, "Error 42"));
+    assert_eq!(
+        judge(&spec, &response(200, "no error")).outcome,
+        Outcome::Up
+    );
+    let verdict = judge(&spec, &response(200, "Error 42"));
     let reason = r"body matches `(?i)error \d+`";
     assert_eq!(down(&verdict), (ReasonCode::HttpBody, reason));
     assert_eq!(verdict.assertions[1], "not_matches fatal: ok");
@@ -257,8 +260,8 @@ fn the_body_is_needed_only_for_body_or_latency_assertions() {
     ]);
     for (http, expected) in cases {
         let spec = spec(http);
-        assert_eq!(needed(&spec, &answer(200, "")), expected);
-        assert_eq!(needed(&spec, &answer(500, "")), Needed::Failed);
+        assert_eq!(needed(&spec, &response(200, "")), expected);
+        assert_eq!(needed(&spec, &response(500, "")), Needed::Failed);
     }
 }
 
@@ -269,7 +272,7 @@ fn headers_match_with_or_without_parameters() {
             expect_header: list(&[header]),
             ..HttpDraft::default()
         };
-        judge(&spec(http), &answer(200, ""))
+        judge(&spec(http), &response(200, ""))
     };
     for met in [
         "Content-Type: application/json",
@@ -297,7 +300,7 @@ fn the_value_of_a_secret_header_is_in_no_evidence() {
         expect_header: list(&["Set-Cookie: id=2"]),
         ..HttpDraft::default()
     };
-    let verdict = judge(&spec(http), &answer(200, ""));
+    let verdict = judge(&spec(http), &response(200, ""));
     assert!(!format!("{verdict:?}").contains("id="), "{verdict:?}");
 }
 
@@ -314,7 +317,7 @@ fn latency_degrades_before_it_fails() {
             &spec,
             &Answer {
                 took,
-                ..answer(200, "")
+                ..response(200, "")
             },
         )
         .outcome
@@ -336,7 +339,7 @@ fn a_wrong_status_takes_precedence_over_latency() {
         ..HttpDraft::default()
     };
     assert_eq!(
-        down(&judge(&spec(http), &answer(503, ""))).0,
+        down(&judge(&spec(http), &response(503, ""))).0,
         ReasonCode::HttpStatus
     );
 }
@@ -348,7 +351,7 @@ fn a_json_assertion_fails_on_a_non_json_body() {
         ..HttpDraft::default()
     };
     let (code, text) = {
-        let verdict = judge(&spec(http), &answer(200, "<html>"));
+        let verdict = judge(&spec(http), &response(200, "<html>"));
         let (code, text) = down(&verdict);
         (code, text.to_owned())
     };
@@ -362,7 +365,7 @@ fn non_finite_numbers_are_accepted_and_syntax_errors_have_a_position() {
         json: list(&["$.lag < 5"]),
         ..HttpDraft::default()
     });
-    let verdict = |body| judge(&spec, &answer(200, body));
+    let verdict = |body| judge(&spec, &response(200, body));
     assert_eq!(
         verdict(r#"{"mean": NaN, "max": 1e999, "lag": "0.5"}"#).outcome,
         Outcome::Up

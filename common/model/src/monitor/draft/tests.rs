@@ -230,7 +230,7 @@ fn an_unreachable_quorum_is_rejected() {
 }
 
 #[test]
-fn a_specification_fits_into_one_stored_value() {
+fn an_oversized_specification_is_rejected() {
     let large = HttpDraft {
         body: Some("x".repeat(SPEC_MAX)),
         ..HttpDraft::default()

@@ -438,7 +438,7 @@ mod tests {
     use super::*;
 
     #[track_caller]
-    fn refused(text: &str) -> String {
+    fn parse_error(text: &str) -> String {
         let AddressError { message, remedy } =
             HostPort::parse(text, AddressUse::tcp(true)).unwrap_err();
         format!("{message}; {remedy}")
@@ -501,11 +501,11 @@ mod tests {
             ),
             ("exa\u{ad}mple.com:80", "a soft hyphen"),
         ] {
-            let refused = refused(input);
+            let refused = parse_error(input);
             assert!(refused.contains(expected), "{input}: {refused}");
         }
-        assert!(refused(&"a".repeat(5000)).contains("5000 bytes"));
-        assert!(refused(&format!("{}:80", "a".repeat(64))).contains("malformed hostname"));
+        assert!(parse_error(&"a".repeat(5000)).contains("5000 bytes"));
+        assert!(parse_error(&format!("{}:80", "a".repeat(64))).contains("malformed hostname"));
     }
 
     #[test]
@@ -516,7 +516,7 @@ mod tests {
             "me:hunter2@:5432",
             "redis://:hunter2/@cache:6379",
         ] {
-            assert!(!refused(input).contains("hunter2"), "{input}");
+            assert!(!parse_error(input).contains("hunter2"), "{input}");
         }
     }
 }

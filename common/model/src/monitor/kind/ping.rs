@@ -248,7 +248,7 @@ mod tests {
             .unwrap_or_else(|e| panic!("{input:?}: {e}"))
     }
 
-    fn to(host: &str) -> PingDraft {
+    fn ping_draft(host: &str) -> PingDraft {
         PingDraft {
             host: Some(host.to_owned()),
             ..PingDraft::default()
@@ -270,9 +270,9 @@ mod tests {
             ("2001:DB8::1", "2001:db8::1"),
             ("[2001:db8::1]", "2001:db8::1"),
         ] {
-            let spec = spec(to(input));
+            let spec = spec(ping_draft(input));
             assert_eq!(spec.target(), target, "{input}");
-            assert_eq!(to(&spec.target()).check(None), Ok(spec), "{input}");
+            assert_eq!(ping_draft(&spec.target()).check(None), Ok(spec), "{input}");
         }
     }
 
@@ -281,7 +281,7 @@ mod tests {
         let draft = PingDraft {
             packets: Some(0),
             max_loss: Some("half".to_owned()),
-            ..to("example.com:443")
+            ..ping_draft("example.com:443")
         };
         let summary = draft.check(None).unwrap_err().to_string();
         for part in [
@@ -314,7 +314,7 @@ mod tests {
         }
         let always_up = PingDraft {
             max_loss: Some("100%".to_owned()),
-            ..to("example.com")
+            ..ping_draft("example.com")
         };
         assert!(always_up.check(None).is_err());
     }
@@ -334,7 +334,7 @@ mod tests {
         ] {
             let spec = spec(PingDraft {
                 max_loss: Some(max_loss.to_owned()),
-                ..to("example.com")
+                ..ping_draft("example.com")
             });
             let outcome = spec.judge(&millis(&vec![10; replies])).outcome;
             assert_eq!(
@@ -347,7 +347,7 @@ mod tests {
 
     #[test]
     fn latency_limits_apply_to_the_mean_round_trip_time() {
-        let mut draft = to("example.com");
+        let mut draft = ping_draft("example.com");
         draft.options.max_latency = Some(Duration::from_millis(30));
         let judge = |trips: &[u64]| spec(draft.clone()).judge(&millis(trips)).outcome;
         assert_eq!(judge(&[10, 10, 70]), Outcome::Up);

@@ -106,7 +106,7 @@ fn hashes_of_mail_and_port_checks_never_change() {
 }
 
 #[test]
-fn hashes_of_newer_check_types_never_change() {
+fn hashes_of_tcp_tls_and_grpc_checks_never_change() {
     let address = || Some("db.example:5432".to_owned());
     let options = OptionsDraft {
         ip: Some("4".into()),
@@ -150,7 +150,7 @@ fn hashes_of_newer_check_types_never_change() {
         .0
     };
     let seen = [minimal.into(), tcp.into(), tls.into(), grpc.into()].map(meaning);
-    assert_eq!(seen, YOUNGER, "{seen:#x?}");
+    assert_eq!(seen, TCP_TLS_AND_GRPC, "{seen:#x?}");
 }
 
 #[test]
@@ -406,7 +406,7 @@ fn string_boundaries_affect_the_hash() {
 const PLAIN: u64 = 0x6df4_b8e2_28c1_5956;
 const FULL: u64 = 0x8b34_d611_2946_b4ce;
 /// The hashes of a minimal `tcp`, a full `tcp`, a minimal `tls` and a full `grpc` check.
-const YOUNGER: [u64; 4] = [
+const TCP_TLS_AND_GRPC: [u64; 4] = [
     0xdc6c_3013_20f2_5709,
     0x2e1c_1863_224e_e88b,
     0x6914_0427_8224_a27d,
@@ -513,12 +513,12 @@ fn hashes_of_ping_and_dns_checks_never_change() {
         gone.into(),
     ];
     let seen = all.map(meaning);
-    assert_eq!(seen, PINGS_AND_QUESTIONS, "{seen:#x?}");
+    assert_eq!(seen, PING_AND_DNS, "{seen:#x?}");
 }
 
 /// The hashes of a minimal and a full `ping` check, and of a minimal, a full and an NXDOMAIN `dns`
 /// check.
-const PINGS_AND_QUESTIONS: [u64; 5] = [
+const PING_AND_DNS: [u64; 5] = [
     0xe0d8_8534_425d_a25e,
     0xc4bf_5bb8_ca62_3ba1,
     0x9b7e_b5ee_1799_76af,

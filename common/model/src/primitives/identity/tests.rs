@@ -122,7 +122,7 @@ fn notification_keys_match_golden_values() {
     let fallback = copy_key(&notice, channel(2));
     assert_eq!(fallback, GOLDEN_FALLBACK);
     let per_recipient = receiver_key(&notice, "ops@example.com");
-    assert_eq!(per_recipient, GOLDEN_TO_ONE);
+    assert_eq!(per_recipient, GOLDEN_PER_RECIPIENT);
 }
 
 #[test]
@@ -172,5 +172,5 @@ const GOLDEN_INCIDENT: &str = "caa7562b-92ca-88f9-96b2-a0ae3fb2ed21";
 const GOLDEN_NONCE: u64 = 0xaaf0_2fd8_6292_baa3;
 const GOLDEN_NOTICE: &str = "msg_5658e321713b10015b5048079873c891";
 const GOLDEN_FALLBACK: &str = "msg_d7eed0e7c10e8791f65c9cc526b3a258";
-const GOLDEN_TO_ONE: &str = "msg_44e6a325e0a172e2b79671697f6edbb2";
+const GOLDEN_PER_RECIPIENT: &str = "msg_44e6a325e0a172e2b79671697f6edbb2";
 const GOLDEN_SPEC: u64 = 0xd540_6004_ddfd_63dc;

@@ -10,7 +10,7 @@ fn steady(interval: Duration) -> World {
     world.on(Input::Assign(
         (0..N).map(|n| assignment(n, interval)).collect(),
     ));
-    world.pass(interval * 3);
+    world.advance(interval * 3);
     world
 }
 
@@ -24,7 +24,7 @@ fn missed_slots_are_skipped_and_reported_not_replayed() {
     assert_eq!(world.starts.len(), before, "nothing starts in a burst");
     let reported: u64 = world.missed.iter().map(|(_, _, _, count)| count).sum();
     assert!((u64::from(N) * 59..=u64::from(N) * 61).contains(&reported));
-    world.pass(secs(10));
+    world.advance(secs(10));
     assert!(world.starts_between(woke, woke + secs(10)) <= usize::from(N));
     for n in 0..N {
         assert!(
@@ -42,7 +42,7 @@ fn a_wall_clock_step_causes_no_burst_and_no_future_slot() {
         world.step_wall(step);
         world.on(Input::Tick);
         // `World` asserts that no started slot is in the future.
-        world.pass(secs(40));
+        world.advance(secs(40));
         for second in 0..40 {
             let from = before + secs(second);
             let starts = world.starts_between(from, from + secs(1));
@@ -69,7 +69,7 @@ fn lateness_uses_the_monotonic_clock() {
     let mut world = steady(secs(10));
     world.step_wall(5_000);
     world.starts.clear();
-    world.pass(secs(30));
+    world.advance(secs(30));
     let most = START_STEP + millis(2);
     assert!(world.starts.iter().all(|start| start.lateness <= most));
 }

@@ -8,23 +8,23 @@ use crate::schedule::scheduler::START_STEP;
 
 /// A site with a typical rate limit: 10 requests per second, with a burst of 20.
 struct Site {
-    left: f64,
+    tokens: f64,
     last: Duration,
 }
 
 impl Site {
-    fn answers(&mut self, at: Duration) -> bool {
+    fn admits(&mut self, at: Duration) -> bool {
         let refilled = (at - self.last).as_secs_f64() * 10.0;
         self.last = at;
-        self.left = (self.left + refilled).min(20.0);
-        let admitted = self.left >= 1.0;
-        self.left -= f64::from(u8::from(admitted));
+        self.tokens = (self.tokens + refilled).min(20.0);
+        let admitted = self.tokens >= 1.0;
+        self.tokens -= f64::from(u8::from(admitted));
         admitted
     }
 }
 
 /// Returns the first checks, which run outside the regular slots.
-fn beside_slots(world: &World, interval: Duration) -> Vec<Started> {
+fn first_checks(world: &World, interval: Duration) -> Vec<Started> {
     let mut first: Vec<_> = world.starts.clone();
     first.retain(|start| {
         let Run::Slot(slot) = start.run else {
@@ -56,15 +56,15 @@ fn forty_monitors_of_one_site_stay_within_a_typical_rate_limit() {
                 ..on_host(batch * 40 + n, secs(30), "site.example.org")
             });
             world.on(Input::Assign(pages.collect()));
-            world.pass(secs(90));
+            world.advance(secs(90));
             requests.extend(world.starts.iter().map(|start| start.at));
         }
         requests.sort_unstable();
         let mut site = Site {
-            left: 20.0,
+            tokens: 20.0,
             last: requests[0],
         };
-        assert!(requests.into_iter().all(|at| site.answers(at)), "{batch}");
+        assert!(requests.into_iter().all(|at| site.admits(at)), "{batch}");
     }
 }
 
@@ -73,9 +73,9 @@ fn a_monitor_added_while_hundreds_wait_is_checked_immediately() {
     let mut world = World::new(Limits::default());
     let many = (1..=600).map(|n| assignment(n, secs(300)));
     world.on(Input::Assign(many.collect()));
-    world.pass(secs(20));
+    world.advance(secs(20));
     world.on(Input::Assign(vec![assignment(0, secs(300))]));
-    world.pass(SPACING);
+    world.advance(SPACING);
     assert_eq!(world.starts_of(0).len(), 1);
 }
 
@@ -84,7 +84,7 @@ fn monitors_with_long_intervals_do_not_wait_for_their_slots() {
     let mut world = World::new(Limits::default());
     let pages = (0..40).map(|n| on_host(n, secs(3600), "site.example.org"));
     world.on(Input::Assign(pages.collect()));
-    world.pass(HOST_SPACING * 40);
+    world.advance(HOST_SPACING * 40);
     let checked: HashSet<_> = world.starts.iter().map(|start| start.monitor).collect();
     assert_eq!(checked.len(), 40);
 }
@@ -94,14 +94,14 @@ fn an_interval_change_keeps_a_pending_first_check() {
     let mut world = World::new(Limits::default());
     let pages = (0..40).map(|n| on_host(n, secs(3600), "site.example.org"));
     world.on(Input::Assign(pages.collect()));
-    world.pass(secs(5));
+    world.advance(secs(5));
     let waits = (0..40).find(|&n| world.starts_of(n).is_empty()).unwrap();
     world.on(Input::Assign(vec![on_host(
         waits,
         secs(7200),
         "site.example.org",
     )]));
-    world.pass(secs(5));
+    world.advance(secs(5));
     assert_eq!(world.starts_of(waits).len(), 1);
 }
 
@@ -111,7 +111,7 @@ fn all_agents_check_a_batch_in_the_same_order() {
         let mut world = World::new(Limits::default());
         let list = monitors.into_iter().map(|n| assignment(n, secs(3600)));
         world.on(Input::Assign(list.collect()));
-        world.pass(secs(5));
+        world.advance(secs(5));
         let first = world.starts.iter().take(6).map(|start| start.monitor);
         first.collect::<HashSet<_>>()
     };
@@ -127,14 +127,14 @@ fn a_slot_at_the_end_of_the_first_interval_starts_at_the_next_start_step() {
         interval,
         "site.example.org",
     )]));
-    world.pass(millis(777));
+    world.advance(millis(777));
     let end = world.now.monotonic + interval;
     let batch = (1..28).map(|n| on_host(n, interval, "site.example.org"));
     world.on(Input::Assign(batch.collect()));
     // A newer batch goes first, so monitor 7 waits for its slot.
     let batch = (28..65).map(|n| on_host(n, interval, "site.example.org"));
     world.on(Input::Assign(batch.collect()));
-    world.pass(interval + START_STEP);
+    world.advance(interval + START_STEP);
     let first = world.starts_of(7)[0];
     assert_eq!(first.at - first.lateness, end - millis(1));
     assert_eq!(first.at, end + millis(3));
@@ -151,7 +151,7 @@ proptest! {
     ) {
         let interval = secs(interval);
         let mut world = World::new(Limits::default());
-        world.lasts = millis(1);
+        world.check_duration = millis(1);
         let host = |n: u16| format!("h{}.example.org", n % hosts);
         let (mut known, mut added) = (0, Vec::new());
         for (count, pause) in batches {
@@ -160,14 +160,14 @@ proptest! {
             added.extend(batch.clone().map(|n| (n, world.now.monotonic)));
             let batch = batch.map(|n| on_host(n, interval, &host(n)));
             world.on(Input::Assign(batch.collect()));
-            world.pass(millis(pause));
+            world.advance(millis(pause));
         }
-        world.pass(interval + START_STEP);
+        world.advance(interval + START_STEP);
         for (n, at) in added {
             // The slot is within the interval, and starts at the next step.
             prop_assert!(world.starts_of(n)[0].at < at + interval + START_STEP);
         }
-        let beside = beside_slots(&world, interval);
+        let beside = first_checks(&world, interval);
         let times = |of: Option<u16>| -> Vec<_> {
             let here = |start: &&Started| {
                 let n = u16::from_be_bytes([start.monitor.as_bytes()[0], start.monitor.as_bytes()[1]]);
@@ -189,9 +189,9 @@ proptest! {
         let mut world = World::new(Limits::default());
         let batch = (0..count).map(|n| on_host(n, secs(interval), "h.example.org"));
         world.on(Input::Assign(batch.collect()));
-        world.pass(secs(51));
+        world.advance(secs(51));
         prop_assert_eq!(world.planned_slots().len(), usize::from(count));
-        let first = beside_slots(&world, secs(interval));
+        let first = first_checks(&world, secs(interval));
         prop_assert!(first.len() <= usize::from(count));
         let per_second = usize::from(count.div_ceil(50)) + BURST as usize + 1;
         prop_assert!(first.windows(per_second + 1).all(|it| it[per_second].at - it[0].at >= secs(1)));
@@ -201,7 +201,7 @@ proptest! {
     fn one_added_monitor_is_checked_immediately(others in 0..200u16, interval in 1..4000u64) {
         let mut world = World::new(Limits::default());
         world.on(Input::Assign((1..=others).map(|n| on_host(n, secs(20), "h.example.org")).collect()));
-        world.pass(secs(30));
+        world.advance(secs(30));
         world.on(Input::Assign(vec![on_host(0, secs(interval), "h.example.org")]));
         prop_assert_eq!(world.starts_of(0).len(), 1);
         let mut edited = on_host(0, secs(interval), "h.example.org");

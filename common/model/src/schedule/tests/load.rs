@@ -13,11 +13,11 @@ fn limits(checks: u32, per_destination: u32) -> Limits {
 #[test]
 fn the_concurrency_limit_is_never_exceeded() {
     let mut world = World::new(limits(2, 10));
-    world.lasts = millis(100);
+    world.check_duration = millis(100);
     world.on(Input::Assign(
         (0..50).map(|n| assignment(n, secs(10))).collect(),
     ));
-    world.pass(secs(60));
+    world.advance(secs(60));
     assert_eq!(world.peak, 2);
     assert!(world.overloaded.is_empty(), "there is time enough for all");
     assert!(world.starts.iter().any(|start| start.lateness > millis(50)));
@@ -27,13 +27,13 @@ fn the_concurrency_limit_is_never_exceeded() {
 #[test]
 fn one_slow_host_holds_up_only_its_own_monitors() {
     let mut world = World::new(limits(100, 2));
-    world.lasts = secs(3);
+    world.check_duration = secs(3);
     let slow = (0..20).map(|n| on_host(n, secs(10), "slow.example.org"));
     let others = (20..40).map(|n| assignment(n, secs(10)));
     world.on(Input::Assign(slow.chain(others).collect()));
-    world.pass(secs(30));
+    world.advance(secs(30));
     let concurrent = |start: &Started| {
-        let during = start.at..start.at + world.lasts;
+        let during = start.at..start.at + world.check_duration;
         let slow = world.starts.iter().filter(|other| other.monitor < id(20));
         slow.filter(|other| during.contains(&other.at)).count()
     };
@@ -52,12 +52,12 @@ fn one_slow_host_holds_up_only_its_own_monitors() {
 #[test]
 fn a_check_that_cannot_start_in_time_ends_as_overload() {
     let mut world = World::new(limits(1, 10));
-    world.lasts = secs(60);
+    world.check_duration = secs(60);
     world.on(Input::Assign(vec![
         assignment(1, secs(10)),
         assignment(2, secs(10)),
     ]));
-    world.pass(secs(59));
+    world.advance(secs(59));
     assert_eq!(world.starts_of(1).len(), 1);
     assert_eq!(world.starts_of(2).len(), 0);
     let of_second = world.overloaded.iter().filter(|run| run.monitor == id(2));
@@ -70,17 +70,17 @@ fn a_check_that_cannot_start_in_time_ends_as_overload() {
 }
 
 #[test]
-fn every_slot_ends_as_a_start_an_overload_or_a_report() {
+fn every_slot_is_started_or_reported_as_overloaded_or_missed() {
     let mut world = World::new(limits(2, 10));
-    world.lasts = millis(700);
+    world.check_duration = millis(700);
     let begin = world.now.wall;
     world.on(Input::Assign(
         (0..12).map(|n| assignment(n, secs(3))).collect(),
     ));
-    world.pass(secs(20));
+    world.advance(secs(20));
     world.sleep(secs(17));
     world.on(Input::Tick);
-    world.pass(secs(31));
+    world.advance(secs(31));
     let end = world.now.wall - secs(5);
     for n in 0..12 {
         let mut seen: Vec<_> = world.planned_slots()[&id(n)].iter().copied().collect();
@@ -108,9 +108,9 @@ fn every_slot_ends_as_a_start_an_overload_or_a_report() {
 }
 
 #[test]
-fn a_thousand_edits_while_waiting_do_not_accumulate_stale_entries() {
+fn edits_of_a_waiting_monitor_do_not_accumulate_stale_entries() {
     let mut world = World::new(limits(1, 1));
-    world.lasts = secs(3600);
+    world.check_duration = secs(3600);
     world.on(Input::Assign(vec![assignment(1, secs(3600))]));
     for n in 0..10_000 {
         let mut edited = assignment(2, secs(3600));

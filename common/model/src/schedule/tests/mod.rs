@@ -83,13 +83,13 @@ pub(super) struct World {
     pub(super) scheduler: Scheduler,
     pub(super) now: Now,
     /// How long every check lasts.
-    pub(super) lasts: Duration,
+    pub(super) check_duration: Duration,
     /// The monitors with a lower number instead fail after [`HANG`].
     pub(super) hanging_below: u16,
     pub(super) starts: Vec<Started>,
     pub(super) overloaded: Vec<DueRun>,
     pub(super) missed: Vec<(MonitorId, Time, Time, u64)>,
-    pub(super) refused: Vec<(u64, Refusal)>,
+    pub(super) rejected: Vec<(u64, Refusal)>,
     pub(super) peak: usize,
     /// The highest number of concurrent checks of one monitor.
     pub(super) overlap: usize,
@@ -105,12 +105,12 @@ impl World {
                 wall: Time::from_millis(1_772_359_323_004),
                 monotonic: secs(100),
             },
-            lasts: millis(50),
+            check_duration: millis(50),
             hanging_below: 0,
             starts: Vec::new(),
             overloaded: Vec::new(),
             missed: Vec::new(),
-            refused: Vec::new(),
+            rejected: Vec::new(),
             peak: 0,
             overlap: 0,
             running: BTreeMap::new(),
@@ -131,7 +131,7 @@ impl World {
                     last,
                     count,
                 } => self.missed.push((monitor, first, last, count)),
-                Effect::Refused { nonce, refusal, .. } => self.refused.push((nonce, refusal)),
+                Effect::Refused { nonce, refusal, .. } => self.rejected.push((nonce, refusal)),
             }
         }
     }
@@ -143,7 +143,7 @@ impl World {
         self.counter += 1;
         let (outcome, lasts) = match run.monitor < id(self.hanging_below) {
             true => (Outcome::Down(Reason::new(ReasonCode::Timeout, "")), HANG),
-            false => (Outcome::Up, self.lasts),
+            false => (Outcome::Up, self.check_duration),
         };
         ticket.record(&outcome);
         let end = (self.now.monotonic + lasts, self.counter);
@@ -172,7 +172,7 @@ impl World {
     }
 
     /// Advances time by `span`, firing timers and finishing checks when they are due.
-    pub(super) fn pass(&mut self, span: Duration) {
+    pub(super) fn advance(&mut self, span: Duration) {
         let until = self.now.monotonic + span;
         loop {
             let ends = self.running.keys().next().map(|(end, _)| *end);

@@ -14,7 +14,7 @@ fn outage(checks: u32, monitors: impl Iterator<Item = Assignment>) -> World {
         ..Limits::default()
     });
     world.on(Input::Assign(monitors.collect()));
-    world.pass(EVERY);
+    world.advance(EVERY);
     world.starts.clear();
     world.hanging_below = HEALTHY;
     world
@@ -40,7 +40,7 @@ fn request(nonce: u64, target: Target) -> Input {
 #[test]
 fn hanging_checks_of_one_host_delay_no_check() {
     let mut world = outage(512, (800..1200).map(|n| on_host(n, EVERY, HOST)));
-    world.pass(EVERY * 4);
+    world.advance(EVERY * 4);
     assert!((800..1200).all(|n| punctual_starts(&world, n) == 4));
     assert_eq!(world.scheduler.overload(world.now), None);
 }
@@ -52,7 +52,7 @@ fn one_host_cannot_take_the_whole_capacity() {
     for _ in 0..12 {
         let nonce = world.now.monotonic.as_secs();
         (0..50).for_each(|n| world.on(request(nonce, Target::Assigned(id(n)))));
-        world.pass(HANG);
+        world.advance(HANG);
     }
     assert_eq!(punctual_starts(&world, HEALTHY), 4);
 }
@@ -64,7 +64,7 @@ fn one_project_cannot_take_the_whole_capacity() {
         ..assignment(HEALTHY, EVERY)
     };
     let mut world = outage(30, (0..600).map(|n| assignment(n, EVERY)).chain([other]));
-    world.pass(EVERY * 4 + HANG);
+    world.advance(EVERY * 4 + HANG);
     assert!(world.starts_of(HEALTHY).len() >= 4);
     assert!(
         world
@@ -77,9 +77,9 @@ fn one_project_cannot_take_the_whole_capacity() {
 #[test]
 fn failing_monitors_yield_to_healthy_ones_and_take_turns() {
     let mut world = outage(30, (800..=HEALTHY).map(|n| on_host(n, EVERY, HOST)));
-    world.pass(EVERY * 10);
+    world.advance(EVERY * 10);
     world.starts.clear();
-    world.pass(EVERY * 6);
+    world.advance(EVERY * 6);
     assert_eq!(punctual_starts(&world, HEALTHY), 6);
     assert_eq!(world.planned_slots().len(), 201);
 }
@@ -87,9 +87,9 @@ fn failing_monitors_yield_to_healthy_ones_and_take_turns() {
 #[test]
 fn slow_healthy_monitors_do_not_starve_a_failing_one() {
     let mut world = outage(30, (999..1300).map(|n| on_host(n, EVERY, HOST)));
-    world.pass(EVERY * 3);
-    world.lasts = secs(9);
-    world.pass(EVERY * 3 + HANG);
+    world.advance(EVERY * 3);
+    world.check_duration = secs(9);
+    world.advance(EVERY * 3 + HANG);
     assert!(world.starts_of(999).len() >= 6);
 }
 
@@ -97,10 +97,10 @@ fn slow_healthy_monitors_do_not_starve_a_failing_one() {
 fn an_overload_is_reported_while_it_lasts() {
     let mut world = outage(30, (0..300).map(|n| assignment(n, EVERY)));
     assert_eq!(world.scheduler.overload(world.now), None);
-    world.pass(EVERY);
+    world.advance(EVERY);
     assert!(world.scheduler.overload(world.now).is_some());
     world.hanging_below = 0;
-    world.pass(EVERY * 3);
+    world.advance(EVERY * 3);
     assert_eq!(world.scheduler.overload(world.now), None);
 }
 
@@ -115,14 +115,14 @@ fn every_monitor_can_be_confirmed_at_the_same_time() {
 fn manual_checks_are_limited_per_host() {
     let mut world = World::new(Limits::default());
     (0..30).for_each(|nonce| world.on(request(nonce, Target::Inline(check(HOST)))));
-    world.pass(secs(1));
+    world.advance(secs(1));
     assert_eq!((world.peak, world.starts.len()), (10, 30));
 }
 
 #[test]
 fn running_out_of_descriptors_reduces_the_capacity_for_a_minute() {
     let mut world = outage(512, (0..300).map(|n| assignment(n, EVERY)));
-    world.pass(HANG);
+    world.advance(HANG);
     let (_, (mut ticket, _)) = world.running.pop_last().unwrap();
     let exhausted_at = world.running.len();
     ticket.record(&Outcome::Inconclusive(Reason::new(
@@ -130,9 +130,9 @@ fn running_out_of_descriptors_reduces_the_capacity_for_a_minute() {
         "",
     )));
     world.on(Input::Finished(ticket));
-    world.pass(EVERY);
+    world.advance(EVERY);
     assert!(world.running.len() <= exhausted_at * 3 / 4);
-    world.pass(EVERY * 3);
+    world.advance(EVERY * 3);
     assert!(world.running.len() >= exhausted_at);
 }
 
@@ -147,7 +147,7 @@ fn a_confirmation_that_adds_a_vote_goes_before_a_repeated_one() {
         (4, 2, secs(5)),
     ] {
         world.on(request(nonce, Target::Assigned(id(n))));
-        world.pass(wait);
+        world.advance(wait);
     }
     let order: Vec<_> = world.starts.iter().map(|start| start.monitor).collect();
     assert_eq!(order, [id(0), id(1), id(2)]);

@@ -7,27 +7,27 @@ use crate::schedule::scheduler::START_STEP;
 
 #[derive(Clone, Debug)]
 enum Event {
-    Pass(u64),
+    Advance(u64),
     Sleep(u64),
     Step(i64),
     Assign(u16, u64, u64),
     Unassign(u16),
     Swap(Vec<u16>),
-    Ask(u16, u32),
-    Last(u64),
+    Request(u16, u32),
+    SetCheckDuration(u64),
 }
 
 fn events() -> impl Strategy<Value = Vec<Event>> {
     let monitor = 0..12u16;
     let event = prop_oneof![
-        6 => (1..20_000u64).prop_map(Event::Pass),
+        6 => (1..20_000u64).prop_map(Event::Advance),
         1 => (1..120_000u64).prop_map(Event::Sleep),
         1 => (-90_000..90_000i64).prop_map(Event::Step),
         4 => (monitor.clone(), 0..3u64, 1..8u64).prop_map(|(m, v, i)| Event::Assign(m, v, i)),
         1 => monitor.clone().prop_map(Event::Unassign),
         1 => proptest::collection::vec(monitor.clone(), 0..12).prop_map(Event::Swap),
-        2 => (monitor, 1..4u32).prop_map(|(m, n)| Event::Ask(m, n)),
-        1 => (1..3_000u64).prop_map(Event::Last),
+        2 => (monitor, 1..4u32).prop_map(|(m, n)| Event::Request(m, n)),
+        1 => (1..3_000u64).prop_map(Event::SetCheckDuration),
     ];
     proptest::collection::vec(event, 1..60)
 }
@@ -41,7 +41,7 @@ fn play(events: &[Event], world: &mut World) -> Touched {
     for event in events {
         let now = world.now.monotonic;
         match event {
-            Event::Pass(span) => world.pass(millis(*span)),
+            Event::Advance(span) => world.advance(millis(*span)),
             Event::Sleep(span) => {
                 world.sleep(millis(*span));
                 world.on(Input::Tick);
@@ -65,7 +65,7 @@ fn play(events: &[Event], world: &mut World) -> Touched {
                     .map(|n| on_host(*n, secs(2), "h.example.org"));
                 world.on(Input::Swap(list.collect()));
             }
-            Event::Ask(n, count) => {
+            Event::Request(n, count) => {
                 nonce += 1;
                 world.on(Input::Ask(Ask {
                     nonce,
@@ -77,7 +77,7 @@ fn play(events: &[Event], world: &mut World) -> Touched {
                     answer_only: false,
                 }));
             }
-            Event::Last(span) => world.lasts = millis(*span),
+            Event::SetCheckDuration(span) => world.check_duration = millis(*span),
         }
     }
     touched
@@ -111,13 +111,13 @@ proptest! {
     }
 
     #[test]
-    fn every_monitor_runs_on_its_grid_in_the_steady_state(events in events()) {
+    fn every_monitor_runs_and_none_waits_in_the_steady_state(events in events()) {
         let mut world = World::new(Limits::default());
         play(&events, &mut world);
-        world.lasts = millis(20);
-        world.pass(secs(30));
+        world.check_duration = millis(20);
+        world.advance(secs(30));
         let quiet = world.now.monotonic;
-        world.pass(secs(8));
+        world.advance(secs(8));
         let monitors = world.scheduler.monitors();
         let since: HashSet<_> = world
             .starts
@@ -134,13 +134,13 @@ proptest! {
     fn a_pause_is_followed_by_no_more_starts_than_monitors(more in 0..100_000u64, interval in 1..9u64) {
         let mut world = World::new(Limits::default());
         world.on(Input::Assign((0..50).map(|n| assignment(n, secs(interval))).collect()));
-        world.pass(secs(20));
+        world.advance(secs(20));
         // The scheduler detects a pause when a start is over a second late, and a start is due
         // within every interval.
         world.sleep(secs(1 + interval) + START_STEP + millis(more + 1));
         world.on(Input::Tick);
         let woke = world.now.monotonic;
-        world.pass(secs(interval));
+        world.advance(secs(interval));
         prop_assert!(world.starts_between(woke, woke + secs(interval)) <= 50);
     }
 }

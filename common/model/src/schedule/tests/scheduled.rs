@@ -9,7 +9,7 @@ fn a_new_monitor_is_checked_immediately_and_then_on_schedule() {
     let begin = world.now;
     world.on(Input::Assign(vec![assignment(1, secs(30))]));
     assert_eq!(world.starts_of(1).len(), 1);
-    world.pass(secs(90));
+    world.advance(secs(90));
     let starts = world.starts_of(1);
     let grid = grid(1, secs(30));
     assert_eq!(starts[0].run, Run::Slot(begin.wall));
@@ -30,10 +30,10 @@ fn a_first_check_does_not_delay_or_replace_the_next_slot() {
     for n in 0..50 {
         for duration in [millis(20), secs(29)] {
             let mut world = World::new(Limits::default());
-            world.lasts = duration;
+            world.check_duration = duration;
             let slot = grid(n, secs(30)).after(world.now.wall);
             world.on(Input::Swap(vec![assignment(n, secs(30))]));
-            world.pass(secs(31));
+            world.advance(secs(31));
             let second = world.starts_of(n)[1];
             assert_eq!(second.run, Run::Slot(slot), "monitor {n}");
             assert!(second.lateness <= START_STEP + millis(1), "{second:?}");
@@ -51,9 +51,9 @@ fn a_new_phase_does_not_postpone_the_next_check() {
     for moved_after in 31..61 {
         let mut world = World::new(Limits::default());
         world.on(Input::Assign(vec![replica(1)]));
-        world.pass(secs(moved_after));
+        world.advance(secs(moved_after));
         world.on(Input::Assign(vec![replica(0)]));
-        world.pass(secs(90));
+        world.advance(secs(90));
         for pair in world.starts_of(1).windows(2) {
             let gap = pair[1].at.saturating_sub(pair[0].at);
             assert!(gap <= secs(30) + START_STEP, "{pair:?}");
@@ -69,7 +69,7 @@ fn many_new_monitors_are_spread_over_at_most_one_interval() {
         (0..3000).map(|n| assignment(n, secs(5))).collect(),
     ));
     assert!(world.starts.len() < 10);
-    world.pass(secs(5));
+    world.advance(secs(5));
     let first: HashSet<_> = world.starts.iter().map(|start| start.monitor).collect();
     assert_eq!(first.len(), 3000);
     assert!(world.starts_between(begin, begin + millis(100)) <= 100);
@@ -81,9 +81,9 @@ fn scheduled_runs_are_coalesced_and_never_early() {
     world.on(Input::Assign(
         (0..3000).map(|n| assignment(n, secs(5))).collect(),
     ));
-    world.pass(secs(5));
+    world.advance(secs(5));
     world.starts.clear();
-    world.pass(secs(5));
+    world.advance(secs(5));
     let times: HashSet<_> = world.starts.iter().map(|start| start.at).collect();
     assert!(
         world.starts.len() >= 3000 && times.len() <= 1000,
@@ -102,10 +102,10 @@ fn restart_and_failover_do_not_move_the_slots() {
     let mut first = World::new(Limits::default());
     let mut second = World::new(Limits::default());
     first.on(Input::Assign(vec![assignment(1, secs(10))]));
-    first.pass(secs(60));
+    first.advance(secs(60));
     second.sleep(millis(23_456));
     second.on(Input::Assign(vec![assignment(1, secs(10))]));
-    second.pass(secs(40));
+    second.advance(secs(40));
     let slots = |world: &World| world.planned_slots()[&id(1)].clone();
     let common = slots(&first).intersection(&slots(&second)).count();
     assert!(common >= 2, "both see the same grid");
@@ -115,7 +115,7 @@ fn restart_and_failover_do_not_move_the_slots() {
 fn an_edit_that_keeps_the_check_hash_and_grid_does_not_affect_the_schedule() {
     let mut world = World::new(Limits::default());
     world.on(Input::Assign(vec![assignment(1, secs(10))]));
-    world.pass(secs(25));
+    world.advance(secs(25));
     let before = world.starts.len();
     let wake = world.scheduler.next_wake();
     let mut edited = assignment(1, secs(10));
@@ -129,9 +129,9 @@ fn an_edit_that_keeps_the_check_hash_and_grid_does_not_affect_the_schedule() {
 #[test]
 fn a_new_check_hash_triggers_an_immediate_check() {
     let mut world = World::new(Limits::default());
-    world.lasts = secs(5);
+    world.check_duration = secs(5);
     world.on(Input::Assign(vec![assignment(1, secs(60))]));
-    world.pass(secs(1));
+    world.advance(secs(1));
     let mut edited = assignment(1, secs(60));
     edited.meaning = Meaning(2);
     world.on(Input::Assign(vec![edited]));
@@ -144,10 +144,10 @@ fn a_new_check_hash_triggers_an_immediate_check() {
 fn another_interval_takes_effect_with_the_next_slot() {
     let mut world = World::new(Limits::default());
     world.on(Input::Assign(vec![assignment(1, secs(3600))]));
-    world.pass(secs(10));
+    world.advance(secs(10));
     world.on(Input::Assign(vec![assignment(1, secs(10))]));
     assert_eq!(world.starts_of(1).len(), 1, "its meaning is the same");
-    world.pass(secs(20));
+    world.advance(secs(20));
     assert_eq!(world.starts_of(1).len(), 3);
 }
 
@@ -158,10 +158,10 @@ fn an_unassigned_monitor_stops_and_is_checked_immediately_when_reassigned() {
         assignment(1, secs(10)),
         assignment(2, secs(10)),
     ]));
-    world.pass(secs(1));
+    world.advance(secs(1));
     world.on(Input::Swap(vec![assignment(2, secs(10))]));
     assert_eq!(world.scheduler.monitors(), 1);
-    world.pass(secs(60));
+    world.advance(secs(60));
     assert_eq!(world.starts_of(1).len(), 1);
     world.on(Input::Assign(vec![assignment(1, secs(10))]));
     assert_eq!(world.starts_of(1).len(), 2);
@@ -177,7 +177,7 @@ fn regions_are_spread_evenly_over_the_interval() {
         let mut one = assignment(1, secs(30));
         one.place = Place::new(rank, 3, 0, 1).unwrap();
         world.on(Input::Assign(vec![one]));
-        world.pass(secs(75));
+        world.advance(secs(75));
         let last = world.starts_of(1).last().unwrap().wall.as_millis();
         slots.push(last.rem_euclid(30_000) / 10);
     }

@@ -16,12 +16,12 @@ mod requests;
 mod results;
 mod saved;
 
-struct Bench {
+struct Fixture {
     end: AgentEnd,
     out: Vec<Effect>,
 }
 
-impl Bench {
+impl Fixture {
     fn new(settings: Settings) -> Self {
         let end = AgentEnd::new(settings, at(0));
         let out = Vec::new();
@@ -29,10 +29,10 @@ impl Bench {
     }
 
     /// An established session with monitors 1 and 2 at revision 10.
-    fn up() -> Self {
+    fn connected() -> Self {
         let mut fixture = Self::new(settings());
         fixture.connect(at(0), welcome(Sync::Snapshot, 4096));
-        fixture.hold(&[assigned(1, 1), assigned(2, 1)], at(0));
+        fixture.assign(&[assigned(1, 1), assigned(2, 1)], at(0));
         fixture.out.clear();
         fixture
     }
@@ -42,7 +42,7 @@ impl Bench {
         std::mem::take(&mut self.out)
     }
 
-    fn hear(&mut self, message: CoordinatorMessage, now: Time) -> Vec<Effect> {
+    fn receive(&mut self, message: CoordinatorMessage, now: Time) -> Vec<Effect> {
         self.on(Input::Received(message), now)
     }
 
@@ -51,18 +51,18 @@ impl Bench {
         self.on(Input::Tick, now);
         let hello = self.on(Input::Connected, now);
         assert!(matches!(hello[..], [Effect::Send(AgentMessage::Hello(_))]));
-        self.hear(CoordinatorMessage::Welcome(welcome), now)
+        self.receive(CoordinatorMessage::Welcome(welcome), now)
     }
 
-    fn hold(&mut self, monitors: &[Assigned], now: Time) -> Vec<Effect> {
+    fn assign(&mut self, monitors: &[Assigned], now: Time) -> Vec<Effect> {
         let messages = transfer(&snapshot(10, monitors));
         messages
             .into_iter()
-            .flat_map(|m| self.hear(m, now))
+            .flat_map(|m| self.receive(m, now))
             .collect()
     }
 
-    fn cut(&mut self, now: Time) -> Vec<Effect> {
+    fn disconnect(&mut self, now: Time) -> Vec<Effect> {
         let jitter = 0.0;
         let refused = false;
         self.on(Input::Disconnected { refused, jitter }, now)
@@ -73,7 +73,7 @@ impl Bench {
     }
 
     fn ack(&mut self, seq: u64, now: Time) -> Vec<Effect> {
-        self.hear(CoordinatorMessage::Ack(ack(seq, 4096)), now)
+        self.receive(CoordinatorMessage::Ack(ack(seq, 4096)), now)
     }
 }
 
@@ -96,7 +96,7 @@ fn batches(effects: &[Effect]) -> Vec<(u64, usize)> {
     effects.iter().filter_map(results).collect()
 }
 
-fn filled_back(effects: &[Effect]) -> usize {
+fn backfilled(effects: &[Effect]) -> usize {
     let results = |effect: &Effect| {
         if let Effect::SendBackfill(batch) = effect {
             batch.results.len()
@@ -117,6 +117,6 @@ fn change(effects: &[Effect]) -> Option<&Change> {
     })
 }
 
-fn asks_for_snapshot(effects: &[Effect]) -> bool {
+fn requests_snapshot(effects: &[Effect]) -> bool {
     effects.contains(&Effect::Send(AgentMessage::AskSnapshot))
 }

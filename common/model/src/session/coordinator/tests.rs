@@ -6,12 +6,12 @@ use crate::session::testing::{
     snapshot,
 };
 
-struct Bench {
+struct Fixture {
     end: CoordinatorEnd,
     out: Vec<Effect>,
 }
 
-fn held() -> [Assigned; 2] {
+fn initial_monitors() -> [Assigned; 2] {
     [assigned(1, 1), assigned(2, 1)]
 }
 
@@ -30,22 +30,22 @@ fn hello(have: Option<Position>) -> Hello {
     }
 }
 
-impl Bench {
+impl Fixture {
     /// A session opened at time 0 with monitors 1 and 2, at revision 10.
     fn open(have: Option<Position>) -> Self {
         let admitted = Admitted {
             agent: agent(),
             session: session(1),
             protocol: 1,
-            assignment: snapshot(10, &held()),
+            assignment: snapshot(10, &initial_monitors()),
         };
         let mut out = Vec::new();
         let end = CoordinatorEnd::open(&hello(have), admitted, at(0), &mut out);
         Self { end, out }
     }
 
-    fn up() -> Self {
-        let mut fixture = Self::open(Some(position(10, &held())));
+    fn connected() -> Self {
+        let mut fixture = Self::open(Some(position(10, &initial_monitors())));
         fixture.out.clear();
         fixture
     }
@@ -55,12 +55,12 @@ impl Bench {
         std::mem::take(&mut self.out)
     }
 
-    fn hear(&mut self, message: AgentMessage, now: Time) -> Vec<Effect> {
+    fn receive(&mut self, message: AgentMessage, now: Time) -> Vec<Effect> {
         self.on(Input::Received(message), now)
     }
 
     fn results(&mut self, first_seq: u64, results: Vec<CheckResult>, now: Time) -> Vec<Effect> {
-        self.hear(AgentMessage::Results(batch(first_seq, now, results)), now)
+        self.receive(AgentMessage::Results(batch(first_seq, now, results)), now)
     }
 
     fn pulse(&mut self, have: Position, now: Time) -> Vec<Effect> {
@@ -69,7 +69,7 @@ impl Bench {
             have: Some(have),
             health: Health::default(),
         };
-        self.hear(AgentMessage::Pulse(pulse), now)
+        self.receive(AgentMessage::Pulse(pulse), now)
     }
 }
 
@@ -126,18 +126,18 @@ fn closed(effects: &[Effect]) -> Option<Closed> {
 
 #[test]
 fn a_session_resumes_only_if_epoch_revision_and_digest_agree() {
-    let right = position(10, &held());
-    let resumed = Bench::open(Some(right));
+    let right = position(10, &initial_monitors());
+    let resumed = Fixture::open(Some(right));
     assert_eq!(welcome(&resumed.out).sync, Sync::Resume);
     assert_eq!(snapshots(&resumed.out), 0);
     let mut other_epoch = right;
     other_epoch.epoch = crate::session::testing::epoch(2);
     let mut other_revision = right;
     other_revision.revision = 11;
-    let other_digest = position(10, &held()[..1]);
+    let other_digest = position(10, &initial_monitors()[..1]);
     let others = [other_epoch, other_revision, other_digest].map(Some);
     for have in others.into_iter().chain([None]) {
-        let fixture = Bench::open(have);
+        let fixture = Fixture::open(have);
         assert_eq!(welcome(&fixture.out).sync, Sync::Snapshot);
         assert_eq!(snapshots(&fixture.out), 1);
     }
@@ -145,8 +145,8 @@ fn a_session_resumes_only_if_epoch_revision_and_digest_agree() {
 
 #[test]
 fn a_digest_mismatch_triggers_an_immediate_snapshot() {
-    let mut fixture = Bench::up();
-    let mismatched = position(10, &held()[..1]);
+    let mut fixture = Fixture::connected();
+    let mismatched = position(10, &initial_monitors()[..1]);
     assert!(
         fixture
             .pulse(mismatched, at(5))
@@ -158,20 +158,20 @@ fn a_digest_mismatch_triggers_an_immediate_snapshot() {
             .contains(&Effect::WantSnapshot),
         "it is on its way"
     );
-    let effects = fixture.on(Input::Snapshot(snapshot(10, &held())), at(6));
+    let effects = fixture.on(Input::Snapshot(snapshot(10, &initial_monitors())), at(6));
     assert_eq!(snapshots(&effects), 1);
 }
 
 #[test]
 fn a_lost_delta_is_detected_at_the_second_keepalive() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     let after = [assigned(1, 2), assigned(2, 1)];
     let delta = delta(10, &after[..1], &[], &after);
     assert!(matches!(
         fixture.on(Input::Delta(delta), at(1))[..],
         [Effect::Send(CoordinatorMessage::Delta(_))]
     ));
-    let before = position(10, &held());
+    let before = position(10, &initial_monitors());
     assert!(!fixture.pulse(before, at(5)).contains(&Effect::WantSnapshot));
     assert!(
         fixture
@@ -182,8 +182,8 @@ fn a_lost_delta_is_detected_at_the_second_keepalive() {
 
 #[test]
 fn a_delta_that_a_snapshot_has_overtaken_is_not_sent() {
-    let mut fixture = Bench::up();
-    fixture.hear(AgentMessage::AskSnapshot, at(1));
+    let mut fixture = Fixture::connected();
+    fixture.receive(AgentMessage::AskSnapshot, at(1));
     let after = [assigned(1, 2)];
     fixture.on(Input::Snapshot(snapshot(12, &after)), at(2));
     let late = delta(10, &after, &[2], &after);
@@ -192,17 +192,17 @@ fn a_delta_that_a_snapshot_has_overtaken_is_not_sent() {
 
 #[test]
 fn a_snapshot_that_a_delta_has_overtaken_is_fetched_again() {
-    let mut fixture = Bench::up();
-    fixture.hear(AgentMessage::AskSnapshot, at(1));
+    let mut fixture = Fixture::connected();
+    fixture.receive(AgentMessage::AskSnapshot, at(1));
     let after = [assigned(1, 2), assigned(2, 1)];
     fixture.on(Input::Delta(delta(10, &after[..1], &[], &after)), at(2));
-    let effects = fixture.on(Input::Snapshot(snapshot(10, &held())), at(2));
+    let effects = fixture.on(Input::Snapshot(snapshot(10, &initial_monitors())), at(2));
     assert_eq!(effects, [Effect::WantSnapshot]);
 }
 
 #[test]
 fn a_gap_between_deltas_triggers_a_snapshot() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     let after = [assigned(1, 2), assigned(2, 1)];
     let effects = fixture.on(Input::Delta(delta(11, &after[..1], &[], &after)), at(1));
     assert_eq!(effects, [Effect::WantSnapshot]);
@@ -211,7 +211,7 @@ fn a_gap_between_deltas_triggers_a_snapshot() {
 #[test]
 fn a_delta_with_too_many_removals_is_replaced_by_a_snapshot() {
     let removes = vec![1; super::sync::REMOVES_MAX + 1];
-    let effects = Bench::up().on(Input::Delta(delta(10, &[], &removes, &[])), at(1));
+    let effects = Fixture::connected().on(Input::Delta(delta(10, &[], &removes, &[])), at(1));
     assert_eq!(effects, [Effect::WantSnapshot]);
 }
 
@@ -220,7 +220,7 @@ fn an_oversized_delta_is_replaced_by_a_snapshot() {
     let many: Vec<_> = (0..=u8::try_from(SNAPSHOT_PART).unwrap())
         .map(|n| assigned(n, 1))
         .collect();
-    let effects = Bench::up().on(Input::Delta(delta(10, &many, &[], &many)), at(1));
+    let effects = Fixture::connected().on(Input::Delta(delta(10, &many, &[], &many)), at(1));
     assert_eq!(effects, [Effect::WantSnapshot]);
 }
 
@@ -239,18 +239,18 @@ fn a_delta_collects_its_monitors_only_if_they_fit_in_one_message() {
     assert_eq!(built, whole);
     let (_, built) = new(&many);
     assert_eq!(built.upserts, []);
-    let effects = Bench::up().on(Input::Delta(built), at(1));
+    let effects = Fixture::connected().on(Input::Delta(built), at(1));
     assert_eq!(effects, [Effect::WantSnapshot]);
 }
 
 // ---- results
 
 #[test]
-fn results_get_the_agents_id_and_our_clock() {
-    let mut fixture = Bench::up();
+fn results_get_the_agent_id_and_are_converted_to_coordinator_time() {
+    let mut fixture = Fixture::connected();
     let agent_now = at(3600);
     let started = agent_now - Duration::from_secs(2);
-    let effects = fixture.hear(
+    let effects = fixture.receive(
         AgentMessage::Results(batch(1, agent_now, vec![result(1, down(), started)])),
         at(1),
     );
@@ -258,7 +258,7 @@ fn results_get_the_agents_id_and_our_clock() {
     assert!(stored(&effects).is_empty());
     let mut planned = result(1, down(), started);
     planned.run = crate::result::Run::Slot(at(0));
-    let effects = fixture.hear(
+    let effects = fixture.receive(
         AgentMessage::Results(batch(2, agent_now, vec![planned])),
         at(1),
     );
@@ -270,7 +270,7 @@ fn results_get_the_agents_id_and_our_clock() {
 
 #[test]
 fn rejected_results_are_acked_with_a_reason() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     let week_old = at(1) - KEPT_FOR - Duration::from_secs(1);
     let results = vec![
         result(9, down(), at(1)),
@@ -298,14 +298,14 @@ fn rejected_results_are_acked_with_a_reason() {
 
 #[test]
 fn an_undecodable_result_is_rejected_by_sequence_number() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     let mut received = batch(
         1,
         at(1),
         vec![result(1, down(), at(1)), result(9, down(), at(1))],
     );
     received.unreadable = vec![1, 3, 5];
-    let effects = fixture.hear(AgentMessage::Results(received), at(1));
+    let effects = fixture.receive(AgentMessage::Results(received), at(1));
     assert_eq!(stored(&effects).len(), 1);
     let [ack] = &acks(&fixture.on(Input::Durable(5), at(1)))[..] else {
         panic!("everything is settled")
@@ -318,7 +318,7 @@ fn an_undecodable_result_is_rejected_by_sequence_number() {
 
 #[test]
 fn a_coordinator_clock_step_does_not_end_the_session() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     fixture.end.clock_stepped(3_600_000);
     assert_eq!(fixture.end.next_wake(), Some(at(3605)));
     assert_eq!(closed(&fixture.on(Input::Tick, at(3605))), None);
@@ -326,7 +326,7 @@ fn a_coordinator_clock_step_does_not_end_the_session() {
 
 #[test]
 fn a_fully_rejected_batch_is_still_acked() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     let effects = fixture.results(1, vec![result(9, down(), at(1))], at(1));
     assert_eq!(
         effects,
@@ -340,7 +340,7 @@ fn a_fully_rejected_batch_is_still_acked() {
 
 #[test]
 fn acks_are_cumulative_and_wait_for_the_disk() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     for seq in 1..=3 {
         let effects = fixture.results(seq, vec![result(1, down(), at(1))], at(1));
         assert!(acks(&effects).is_empty());
@@ -354,7 +354,7 @@ fn acks_are_cumulative_and_wait_for_the_disk() {
 
 #[test]
 fn exceeding_the_credits_ends_the_session() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     let many = |count: u32| {
         (0..count)
             .map(|_| result(1, down(), at(1)))
@@ -368,7 +368,7 @@ fn exceeding_the_credits_ends_the_session() {
 
 #[test]
 fn results_out_of_order_end_the_session() {
-    let effects = Bench::up().results(5, vec![result(1, down(), at(1))], at(1));
+    let effects = Fixture::connected().results(5, vec![result(1, down(), at(1))], at(1));
     let why = Closed::OutOfOrder {
         came: 5,
         expected: 1,
@@ -378,8 +378,11 @@ fn results_out_of_order_end_the_session() {
 
 #[test]
 fn results_of_a_monitor_removed_by_a_delta_are_rejected() {
-    let mut fixture = Bench::up();
-    fixture.on(Input::Delta(delta(10, &[], &[1], &held()[1..])), at(1));
+    let mut fixture = Fixture::connected();
+    fixture.on(
+        Input::Delta(delta(10, &[], &[1], &initial_monitors()[1..])),
+        at(1),
+    );
     let effects = fixture.results(
         1,
         vec![result(1, down(), at(1)), result(2, down(), at(1))],
@@ -404,7 +407,7 @@ fn a_summary_of_unassigned_monitors_is_ignored() {
         last: true,
         ask: 0,
     };
-    let effects = Bench::up().hear(message, at(1));
+    let effects = Fixture::connected().receive(message, at(1));
     assert_eq!(effects, [Effect::Summary(vec![entry(1)])]);
 }
 
@@ -413,7 +416,7 @@ fn a_summary_of_unassigned_monitors_is_ignored() {
 #[test]
 fn a_fenced_session_changes_nothing() {
     for why in [Leave::Replaced, Leave::Revoked] {
-        let mut fixture = Bench::up();
+        let mut fixture = Fixture::connected();
         let effects = fixture.on(Input::Leave(why), at(1));
         assert_eq!(closed(&effects), Some(Closed::Left(why)));
         assert!(
@@ -421,7 +424,11 @@ fn a_fenced_session_changes_nothing() {
                 .results(1, vec![result(1, down(), at(2))], at(2))
                 .is_empty()
         );
-        assert!(fixture.pulse(position(10, &held()), at(2)).is_empty());
+        assert!(
+            fixture
+                .pulse(position(10, &initial_monitors()), at(2))
+                .is_empty()
+        );
         assert!(fixture.on(Input::Durable(1), at(2)).is_empty());
         assert_eq!(fixture.end.next_wake(), None);
     }
@@ -429,7 +436,7 @@ fn a_fenced_session_changes_nothing() {
 
 #[test]
 fn three_missed_keepalives_end_the_session() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     for now in [5, 10] {
         let effects = fixture.on(Input::Tick, at(now));
         assert!(matches!(
@@ -445,7 +452,7 @@ fn three_missed_keepalives_end_the_session() {
 
 #[test]
 fn a_draining_session_still_acks_results() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     fixture.results(1, vec![result(1, down(), at(1))], at(1));
     let effects = fixture.on(Input::Leave(Leave::Drain), at(1));
     assert_eq!(closed(&effects), None);
@@ -454,15 +461,15 @@ fn a_draining_session_still_acks_results() {
 
 #[test]
 fn clock_skew_is_reported_once() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     let ahead = |now: i64| {
         AgentMessage::Pulse(Pulse {
             clock: at(now + 60),
-            have: Some(position(10, &held())),
+            have: Some(position(10, &initial_monitors())),
             health: Health::default(),
         })
     };
     let marked = Effect::ClockOff(Some(60_000));
-    assert!(fixture.hear(ahead(5), at(5)).contains(&marked));
-    assert!(!fixture.hear(ahead(10), at(10)).contains(&marked));
+    assert!(fixture.receive(ahead(5), at(5)).contains(&marked));
+    assert!(!fixture.receive(ahead(10), at(10)).contains(&marked));
 }

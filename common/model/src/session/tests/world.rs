@@ -36,7 +36,7 @@ pub(super) enum Step {
     /// Monitor `n` is saved, and the delta is lost on the wire.
     LoseDelta(u8),
     /// An on-demand check of monitor `n` is requested.
-    Ask(u8),
+    RequestCheck(u8),
     /// The connection drops.
     Cut,
     /// The coordinator is restarted.
@@ -58,7 +58,7 @@ pub(super) fn step() -> impl Strategy<Value = Step> {
         12 => (1..20u8).prop_map(Step::Deliver),
         6 => Just(Step::Sync),
         1 => n.clone().prop_map(Step::LoseDelta),
-        2 => n.prop_map(Step::Ask),
+        2 => n.prop_map(Step::RequestCheck),
         2 => Just(Step::Cut),
         1 => Just(Step::Restart),
         1 => Just(Step::Restore),
@@ -78,15 +78,15 @@ pub(super) struct World {
     epoch: u8,
     revision: u64,
     pub(super) fleet: BTreeMap<u8, Assigned>,
-    handed_over: Vec<(Vec<Key>, u64)>,
+    pending_writes: Vec<(Vec<Key>, u64)>,
     pub(super) durable: BTreeSet<Key>,
     pub(super) acked: BTreeSet<Key>,
     pub(super) refused: usize,
     /// The monitors that the agent has applied to its scheduler.
-    pub(super) in_force: BTreeMap<MonitorId, Assigned>,
-    pub(super) made: u64,
+    pub(super) applied: BTreeMap<MonitorId, Assigned>,
+    pub(super) produced: u64,
     slots: i64,
-    asked: u64,
+    last_nonce: u64,
     ran: BTreeSet<u64>,
 }
 
@@ -111,14 +111,14 @@ impl World {
             epoch: 1,
             revision: 1,
             fleet: BTreeMap::new(),
-            handed_over: Vec::new(),
+            pending_writes: Vec::new(),
             durable: BTreeSet::new(),
             acked: BTreeSet::new(),
             refused: 0,
-            in_force: BTreeMap::new(),
-            made: 0,
+            applied: BTreeMap::new(),
+            produced: 0,
             slots: 0,
-            asked: 0,
+            last_nonce: 0,
             ran: BTreeSet::new(),
         }
     }
@@ -131,7 +131,7 @@ impl World {
             Step::Check { n, fails } => self.check(n, fails),
             Step::Deliver(most) => (0..most).for_each(|_| self.deliver()),
             Step::Sync => self.sync(),
-            Step::Ask(n) => self.ask(n),
+            Step::RequestCheck(n) => self.request_check(n),
             Step::Cut => self.cut(),
             Step::Restart => self.restart(),
             Step::Restore => self.restore(),
@@ -187,13 +187,13 @@ impl World {
             upserts,
             removes,
         };
-        self.tell_coordinator(coordinator::Input::Delta(delta));
+        self.drive_coordinator(coordinator::Input::Delta(delta));
     }
 
-    fn ask(&mut self, n: u8) {
-        self.asked += 1;
+    fn request_check(&mut self, n: u8) {
+        self.last_nonce += 1;
         let request = CheckNow {
-            nonce: self.asked,
+            nonce: self.last_nonce,
             count: 1,
             spacing: Duration::from_secs(1),
             delay: Duration::ZERO,
@@ -204,7 +204,7 @@ impl World {
             },
             answer: false,
         };
-        self.tell_coordinator(coordinator::Input::CheckNow(request));
+        self.drive_coordinator(coordinator::Input::CheckNow(request));
     }
 
     // ---- the agent's checks
@@ -215,28 +215,28 @@ impl World {
         let outcome = if fails { down() } else { Outcome::Up };
         let mut produced = result(n, outcome, self.now);
         produced.run = Run::Slot(slot);
-        if self.in_force.contains_key(&produced.monitor) {
-            self.made += 1;
+        if self.applied.contains_key(&produced.monitor) {
+            self.produced += 1;
         }
-        self.tell_agent(agent::Input::Produced(produced));
+        self.drive_agent(agent::Input::Produced(produced));
     }
 
     // ---- the ends
 
-    fn tell_agent(&mut self, input: agent::Input) {
+    fn drive_agent(&mut self, input: agent::Input) {
         let mut effects = Vec::new();
         self.agent.on(input, self.now, &mut effects);
         for effect in effects {
-            self.agent_wants(effect);
+            self.handle_agent_effect(effect);
         }
     }
 
-    fn agent_wants(&mut self, effect: agent::Effect) {
+    fn handle_agent_effect(&mut self, effect: agent::Effect) {
         match effect {
             agent::Effect::Connect => {
                 // Fence the previous session if the coordinator still considers it open.
                 self.coordinator = None;
-                self.tell_agent(agent::Input::Connected);
+                self.drive_agent(agent::Input::Connected);
             }
             agent::Effect::Disconnect => self.cut(),
             agent::Effect::Send(message) => self.to_coordinator.push_back(message),
@@ -263,42 +263,42 @@ impl World {
 
     fn apply(&mut self, change: agent::Change) {
         for monitor in &change.removes {
-            self.in_force.remove(monitor);
+            self.applied.remove(monitor);
         }
         for upsert in change.upserts {
             let item = Assigned::Known(upsert.assignment);
-            self.in_force.insert(item.monitor(), item);
+            self.applied.insert(item.monitor(), item);
         }
         if let Some(position) = change.position {
             assert_eq!(
-                digest(self.in_force.values()),
+                digest(self.applied.values()),
                 position.digest,
                 "whole or not at all"
             );
             let rejects = change.rejects;
-            self.tell_agent(agent::Input::Applied { position, rejects });
+            self.drive_agent(agent::Input::Applied { position, rejects });
         }
     }
 
-    fn tell_coordinator(&mut self, input: coordinator::Input) {
+    fn drive_coordinator(&mut self, input: coordinator::Input) {
         let Some(end) = &mut self.coordinator else {
             return;
         };
         let mut effects = Vec::new();
         end.on(input, self.now, &mut effects);
-        self.coordinator_wants(effects);
+        self.handle_coordinator_effects(effects);
     }
 
-    fn coordinator_wants(&mut self, effects: Vec<coordinator::Effect>) {
+    fn handle_coordinator_effects(&mut self, effects: Vec<coordinator::Effect>) {
         for effect in effects {
             match effect {
                 coordinator::Effect::Send(message) => self.to_agent.push_back(message),
                 coordinator::Effect::Results { results, seq } => {
-                    self.handed_over.push((keys(&results), seq));
+                    self.pending_writes.push((keys(&results), seq));
                 }
                 coordinator::Effect::WantSnapshot => {
                     let snapshot = self.snapshot();
-                    self.tell_coordinator(coordinator::Input::Snapshot(snapshot));
+                    self.drive_coordinator(coordinator::Input::Snapshot(snapshot));
                 }
                 coordinator::Effect::Close(coordinator::Closed::Silent) => self.cut(),
                 coordinator::Effect::Close(why) => panic!("the agent kept to the rules: {why}"),
@@ -320,7 +320,7 @@ impl World {
         }
         if let Some(message) = self.to_agent.pop_front() {
             self.note_acks(&message);
-            self.tell_agent(agent::Input::Received(message));
+            self.drive_agent(agent::Input::Received(message));
         }
         self.deliver_backfill();
     }
@@ -336,10 +336,10 @@ impl World {
             let mut effects = Vec::new();
             let end = CoordinatorEnd::open(hello, admitted, self.now, &mut effects);
             self.coordinator = Some(end);
-            self.coordinator_wants(effects);
+            self.handle_coordinator_effects(effects);
             return;
         }
-        self.tell_coordinator(coordinator::Input::Received(message));
+        self.drive_coordinator(coordinator::Input::Received(message));
     }
 
     fn deliver_backfill(&mut self) {
@@ -361,7 +361,7 @@ impl World {
             });
         }
         if let Some(ack) = backfill.acks.pop_front() {
-            self.tell_agent(agent::Input::BackfillAcked(ack));
+            self.drive_agent(agent::Input::BackfillAcked(ack));
         }
     }
 
@@ -372,23 +372,23 @@ impl World {
     }
 
     fn sync(&mut self) {
-        for (keys, seq) in std::mem::take(&mut self.handed_over) {
+        for (keys, seq) in std::mem::take(&mut self.pending_writes) {
             self.durable.extend(keys.iter().copied());
             self.acked.extend(keys);
-            self.tell_coordinator(coordinator::Input::Durable(seq));
+            self.drive_coordinator(coordinator::Input::Durable(seq));
         }
     }
 
     fn cut(&mut self) {
         // Pending writes still become durable. Only their acks are lost.
-        for (keys, _) in std::mem::take(&mut self.handed_over) {
+        for (keys, _) in std::mem::take(&mut self.pending_writes) {
             self.durable.extend(keys);
         }
         self.disconnect();
     }
 
     fn restart(&mut self) {
-        self.handed_over.clear();
+        self.pending_writes.clear();
         self.disconnect();
     }
 
@@ -406,23 +406,23 @@ impl World {
         self.backfill = None;
         let refused = false;
         let jitter = 0.3;
-        self.tell_agent(agent::Input::Disconnected { refused, jitter });
+        self.drive_agent(agent::Input::Disconnected { refused, jitter });
     }
 
     fn cut_backfill(&mut self) {
         if self.backfill.take().is_some() {
-            self.tell_agent(agent::Input::BackfillEnded { jitter: 0.5 });
+            self.drive_agent(agent::Input::BackfillEnded { jitter: 0.5 });
         }
     }
 
     pub(super) fn wait(&mut self, span: Duration) {
         self.now = self.now + span;
-        self.tell_agent(agent::Input::Tick);
-        self.tell_coordinator(coordinator::Input::Tick);
+        self.drive_agent(agent::Input::Tick);
+        self.drive_coordinator(coordinator::Input::Tick);
     }
 
     /// Runs for two minutes without faults or new events.
-    pub(super) fn quiet(&mut self) {
+    pub(super) fn settle(&mut self) {
         for _ in 0..240 {
             self.wait(Duration::from_millis(500));
             for _ in 0..40 {

@@ -23,7 +23,7 @@ pub(super) enum Event {
     /// An agent's vote summary reaches the coordinator.
     Summary { at: usize, session: u32 },
     /// A disconnected agent reconnects.
-    Return(usize),
+    Reconnect(usize),
 }
 
 /// The local state of an agent.
@@ -72,15 +72,15 @@ impl SimAgent {
 }
 
 impl Sim {
-    pub(super) fn happen(&mut self, event: Event) {
+    pub(super) fn handle_event(&mut self, event: Event) {
         match event {
             Event::Slot(at) => {
                 let _ = self.check(at, Run::Slot(self.world.now));
-                self.later(self.world.monitor.spec.interval, Event::Slot(at));
+                self.schedule(self.world.monitor.spec.interval, Event::Slot(at));
             }
             Event::Run { at, nonce, n, more } => {
                 // The next run starts after 1 s or when this one ends, whichever is later.
-                let took = self.check(at, asked(nonce, n));
+                let took = self.check(at, on_demand_run(nonce, n));
                 if more > 0 {
                     let next = Event::Run {
                         at,
@@ -88,7 +88,7 @@ impl Sim {
                         n: n + 1,
                         more: more - 1,
                     };
-                    self.later(took.max(secs(1)), next);
+                    self.schedule(took.max(secs(1)), next);
                 }
             }
             Event::Arrive {
@@ -104,21 +104,22 @@ impl Sim {
                 {
                     let agent = agent.id;
                     let before = self.world.votes().0;
-                    self.oracle.heard_summary(agent);
-                    self.give(Input::Summary { agent, entry });
+                    self.oracle.record_summary(agent);
+                    self.apply(Input::Summary { agent, entry });
                     if self.world.votes().0 > before {
-                        self.coverage.met("a summary turned a vote down");
+                        self.coverage.record("a summary turned a vote down");
                     }
                 }
             }
-            Event::Return(at) => self.connect(at),
+            Event::Reconnect(at) => self.connect(at),
         }
     }
 
     fn arrive(&mut self, at: usize, session: u32, result: &CheckResult) {
         let agent = &self.agents[at];
         if !agent.connected || session != agent.session {
-            self.coverage.met("a result of a broken session was lost");
+            self.coverage
+                .record("a result of a broken session was lost");
             return;
         }
         let known = self.world.state.voter_of(result.agent).and_then(|voter| {
@@ -128,7 +129,7 @@ impl Sim {
                 .map(|streak| streak.started)
         });
         if known.is_some_and(|newest| newest > result.started) {
-            self.coverage.met("a result came after a newer one");
+            self.coverage.record("a result came after a newer one");
         }
         // Due timers fire before the result is applied, so run them before the oracle records it.
         if self
@@ -137,14 +138,15 @@ impl Sim {
             .next_wake()
             .is_some_and(|wake| wake <= self.world.now)
         {
-            self.give(Input::Tick);
+            self.apply(Input::Tick);
         }
         let assigned = &self.world.monitor.spec.regions;
         if !assigned.contains(&region(region_of(result.agent))) {
-            return self.give(Input::Result(result));
+            return self.apply(Input::Result(result));
         }
-        self.oracle.heard(result, self.world.state.rules.check_hash);
-        self.give(Input::Result(result));
+        self.oracle
+            .record_result(result, self.world.state.rules.check_hash);
+        self.apply(Input::Result(result));
     }
 
     /// Runs a check, schedules the arrival of its result, and returns its duration.
@@ -155,9 +157,9 @@ impl Sim {
         if self.world.monitor.paused || agent.seen.last().is_some_and(|seen| seen.0 == started) {
             return secs(0);
         }
-        let spurious = !self.healed && self.weather == Weather::Storm && self.dice.one_in(40);
-        let is_down = self.truth[agent.region()] != spurious;
-        let is_inconclusive = !self.healed && self.dice.one_in(30);
+        let spurious = !self.healed && self.faults == FaultMode::All && self.rng.one_in(40);
+        let is_down = self.target_down[agent.region()] != spurious;
+        let is_inconclusive = !self.healed && self.rng.one_in(30);
         let outcome = match (is_inconclusive, is_down) {
             (true, _) => inconclusive(),
             (false, true) => down(),
@@ -168,22 +170,22 @@ impl Sim {
         }
         let (id, session, connected) = (agent.id, agent.session, agent.connected);
         let timeout = u64::try_from(self.world.monitor.spec.timeout.as_millis()).unwrap();
-        let took = match is_down && self.dice.one_in(2) {
+        let took = match is_down && self.rng.one_in(2) {
             true => timeout,
-            false => 20 + self.dice.below(200),
+            false => 20 + self.rng.below(200),
         };
         let took = Duration::from_millis(took);
         if !connected {
             return took;
         }
         // While faults are active, some results are delayed enough to arrive out of order.
-        let latency = match (self.healed, self.dice.one_in(20)) {
+        let latency = match (self.healed, self.rng.one_in(20)) {
             (true, _) => 20,
-            (false, true) => self.dice.below(20_000),
-            (false, false) => 5 + self.dice.below(100),
+            (false, true) => self.rng.below(20_000),
+            (false, false) => 5 + self.rng.below(100),
         };
         let result = Box::new(self.world.result(id, started, run, &outcome));
-        self.later(
+        self.schedule(
             took + Duration::from_millis(latency),
             Event::Arrive {
                 at,
@@ -194,7 +196,7 @@ impl Sim {
         took
     }
 
-    pub(super) fn asked(&mut self, check: &CheckNow) {
+    pub(super) fn handle_request(&mut self, check: &CheckNow) {
         let at = self
             .agents
             .iter()
@@ -205,12 +207,12 @@ impl Sim {
             "asked an agent without a session"
         );
         // Simulate a request that a budget rejects. Scheduled checks must then suffice.
-        if !self.healed && self.dice.one_in(10) {
+        if !self.healed && self.rng.one_in(10) {
             return;
         }
-        let wait = check.delay + Duration::from_millis(5 + self.dice.below(100));
+        let wait = check.delay + Duration::from_millis(5 + self.rng.below(100));
         let (nonce, more) = (check.nonce, check.count - 1);
-        self.later(
+        self.schedule(
             wait,
             Event::Run {
                 at,
@@ -230,13 +232,13 @@ impl Sim {
         agent.session += 1;
         let (id, session) = (agent.id, agent.session);
         let region = region(region_of(id));
-        self.give(Input::Agent {
+        self.apply(Input::Agent {
             agent: id,
             region,
             status: AgentStatus::Connected,
         });
-        let wait = Duration::from_millis(self.dice.below(500));
-        self.later(wait, Event::Summary { at, session });
+        let wait = Duration::from_millis(self.rng.below(500));
+        self.schedule(wait, Event::Summary { at, session });
     }
 
     pub(super) fn disconnect(&mut self, at: usize) {
@@ -247,7 +249,7 @@ impl Sim {
         agent.connected = false;
         let (id, now) = (agent.id, self.world.now);
         let region = region(region_of(id));
-        self.give(Input::Agent {
+        self.apply(Input::Agent {
             agent: id,
             region,
             status: AgentStatus::Lost(now),
@@ -257,18 +259,18 @@ impl Sim {
     /// Restarts the coordinator, which keeps only the durable state.
     fn restart(&mut self) {
         if self.world.state.incident().is_some() {
-            self.coverage.met("a start with an incident open");
+            self.coverage.record("a start with an incident open");
         }
         if self.world.state.round.is_some() {
-            self.coverage.met("a start while a round ran");
+            self.coverage.record("a start while a round ran");
         }
         self.world.restart();
         self.oracle.forget();
         for at in 0..self.agents.len() {
             let was_connected = std::mem::take(&mut self.agents[at].connected);
             if was_connected {
-                let wait = Duration::from_millis(self.dice.below(5000));
-                self.later(wait, Event::Return(at));
+                let wait = Duration::from_millis(self.rng.below(5000));
+                self.schedule(wait, Event::Reconnect(at));
             }
         }
     }
@@ -277,7 +279,7 @@ impl Sim {
         change(&mut self.world.monitor);
         let monitor = self.world.monitor.clone();
         let before = (self.world.state.rules.check_hash, self.world.state.activity);
-        self.give(Input::Saved(&monitor));
+        self.apply(Input::Saved(&monitor));
         if before != (self.world.state.rules.check_hash, self.world.state.activity) {
             self.oracle.forget();
             self.agents.iter_mut().for_each(|agent| agent.seen.clear());
@@ -286,40 +288,42 @@ impl Sim {
     }
 
     /// Applies a random fault, recovery, edit or operator action.
-    pub(super) fn misfortune(&mut self) {
-        let regions = self.truth.len();
-        let r = usize::try_from(self.dice.below(regions as u64)).unwrap();
-        let at = usize::try_from(self.dice.below(self.agents.len() as u64)).unwrap();
+    pub(super) fn inject_any_fault(&mut self) {
+        let regions = self.target_down.len();
+        let r = usize::try_from(self.rng.below(regions as u64)).unwrap();
+        let at = usize::try_from(self.rng.below(self.agents.len() as u64)).unwrap();
         let by = "ann".to_owned();
-        match self.dice.below(21) {
-            0..3 => self.truth[r] = !self.truth[r],
-            3 | 4 => self.truth.fill(true),
-            5..8 => self.truth.fill(false),
+        match self.rng.below(21) {
+            0..3 => self.target_down[r] = !self.target_down[r],
+            3 | 4 => self.target_down.fill(true),
+            5..8 => self.target_down.fill(false),
             8..11 => self.disconnect(at),
             11..14 => self.connect(at),
             14 => self.restart(),
             15 => {
-                let force = self.dice.one_in(2);
-                self.give(Input::Action(by, ActionKind::Resolve { force }));
+                let force = self.rng.one_in(2);
+                self.apply(Input::Action(by, ActionKind::Resolve { force }));
             }
-            16 => self.give(Input::Action(by, ActionKind::Acknowledge(String::new()))),
+            16 => self.apply(Input::Action(by, ActionKind::Acknowledge(String::new()))),
             17 => {
-                let paused = !self.world.monitor.paused && self.dice.one_in(2);
+                let paused = !self.world.monitor.paused && self.rng.one_in(2);
                 self.save(|monitor| monitor.paused = paused);
             }
             18 => {
-                let timeout = secs(2 + self.dice.below(8));
+                let timeout = secs(2 + self.rng.below(8));
                 self.save(|monitor| monitor.spec.timeout = timeout);
             }
             19 => {
-                let keep = self.dice.roll();
+                let keep = self.rng.next_u64();
                 self.save(|monitor| {
                     let regions = (0..regions).filter(|r| keep >> r & 1 == 1 || *r == 0);
                     monitor.spec.regions = regions.map(region).collect();
                 });
             }
             _ => {
-                let policy = self.dice.of(&[Policy::Majority, Policy::All, Policy::Any]);
+                let policy = self
+                    .rng
+                    .choose(&[Policy::Majority, Policy::All, Policy::Any]);
                 self.save(|monitor| monitor.spec.quorum = policy);
             }
         }
@@ -327,10 +331,10 @@ impl Sim {
 
     /// Toggles the false failure of region 0, disconnects or reconnects an agent, or restarts the
     /// coordinator.
-    pub(super) fn lie(&mut self) {
-        let at = usize::try_from(self.dice.below(self.agents.len() as u64)).unwrap();
-        match self.dice.below(10) {
-            0..4 => self.truth[0] = !self.truth[0],
+    pub(super) fn inject_false_failure(&mut self) {
+        let at = usize::try_from(self.rng.below(self.agents.len() as u64)).unwrap();
+        match self.rng.below(10) {
+            0..4 => self.target_down[0] = !self.target_down[0],
             4..6 => self.disconnect(at),
             6..9 => self.connect(at),
             _ => self.restart(),
@@ -340,11 +344,11 @@ impl Sim {
     /// Stops all faults and brings the target up.
     pub(super) fn heal(&mut self) {
         self.healed = true;
-        self.truth.fill(false);
+        self.target_down.fill(false);
         for at in 0..self.agents.len() {
             self.connect(at);
         }
-        let regions = 0..self.truth.len();
+        let regions = 0..self.target_down.len();
         self.save(|monitor| {
             monitor.paused = false;
             monitor.spec.regions = regions.map(region).collect();

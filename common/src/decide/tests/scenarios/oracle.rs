@@ -9,7 +9,7 @@ use vigilmon_model::id::IncidentId;
 use super::*;
 
 #[derive(Clone, Debug)]
-struct Heard {
+struct LiveResult {
     started: Time,
     outcome: Outcome,
 }
@@ -18,7 +18,7 @@ struct Heard {
 /// incidents.
 #[derive(Debug, Default)]
 pub(super) struct Oracle {
-    live: BTreeMap<AgentId, Vec<Heard>>,
+    live: BTreeMap<AgentId, Vec<LiveResult>>,
     /// Agents that sent a summary. Their streak may include results that the oracle did not see.
     summarised: BTreeSet<AgentId>,
     recovered: BTreeSet<usize>,
@@ -43,11 +43,11 @@ impl Oracle {
             .retain(|&agent, _| regions.contains(&region(region_of(agent))));
     }
 
-    pub(super) fn heard_summary(&mut self, agent: AgentId) {
+    pub(super) fn record_summary(&mut self, agent: AgentId) {
         self.summarised.insert(agent);
     }
 
-    pub(super) fn heard(
+    pub(super) fn record_result(
         &mut self,
         result: &CheckResult,
         check_hash: vigilmon_model::monitor::Meaning,
@@ -56,24 +56,24 @@ impl Oracle {
         let newer = live.last().is_none_or(|last| last.started < result.started);
         if newer && result.meaning == check_hash && result.outcome.is_conclusive() {
             let (started, outcome) = (result.started, result.outcome.clone());
-            live.push(Heard { started, outcome });
+            live.push(LiveResult { started, outcome });
         }
     }
 
-    pub(super) fn judge(&mut self, world: &World, agents: &[SimAgent], incident: &Incident) {
+    pub(super) fn verify(&mut self, world: &World, agents: &[SimAgent], incident: &Incident) {
         let last = incident.transitions.last().unwrap();
         match last.kind {
             TransitionKind::Opened => {
                 assert!(self.ids.insert(incident.id), "an id came twice");
                 let after = self.last_end.is_none_or(|end| incident.started_at >= end);
                 assert!(after, "incidents overlap");
-                self.judge_votes(world, agents, incident);
+                self.verify_votes(world, agents, incident);
             }
-            TransitionKind::Widened => self.judge_votes(world, agents, incident),
+            TransitionKind::Widened => self.verify_votes(world, agents, incident),
             TransitionKind::Resolved => {
                 self.last_end = incident.ended_at;
                 if incident.resolution == Some(Resolution::Recovered) {
-                    self.judge_recovery(world, agents, incident);
+                    self.verify_recovery(world, agents, incident);
                 }
             }
             TransitionKind::Narrowed
@@ -85,7 +85,7 @@ impl Oracle {
 
     /// Asserts that enough regions have an agent whose newest live result is Down and fresh. A
     /// region that fails alone must have failed twice.
-    fn judge_votes(&self, world: &World, agents: &[SimAgent], incident: &Incident) {
+    fn verify_votes(&self, world: &World, agents: &[SimAgent], incident: &Incident) {
         let rules = &world.state.rules;
         let fails = |agent: &&SimAgent| {
             let newest = self.live.get(&agent.id).and_then(|live| live.last());
@@ -123,7 +123,7 @@ impl Oracle {
     }
 
     /// Asserts that every affected region that is still assigned reported a live Up result.
-    fn judge_recovery(&self, world: &World, agents: &[SimAgent], incident: &Incident) {
+    fn verify_recovery(&self, world: &World, agents: &[SimAgent], incident: &Incident) {
         for affected in &incident.named {
             if !world.monitor.spec.regions.contains(affected) {
                 continue;

@@ -8,24 +8,24 @@ use super::*;
 
 /// How a channel's endpoint currently responds.
 #[derive(Clone, Copy, Debug)]
-enum Mood {
-    Takes,
-    Refuses(u16),
-    RefusesForGood,
+enum Behavior {
+    Accepts,
+    Rejects(u16),
+    RejectsPermanently,
     /// Reports a configuration error, such as a wrong SMTP password.
-    Doubts,
+    Misconfigured,
     /// Accepts the notification, but the response is lost.
-    TakesSilently,
-    AsksForTime(u64),
+    LosesResponse,
+    RetryAfter(u64),
 }
 
 /// The recipients of channel 1, an email channel.
-const PEOPLE: [&str; 3] = ["ann", "bob", "cem"];
+const RECIPIENTS: [&str; 3] = ["ann", "bob", "cem"];
 
 /// The current state of a recipient's mailbox.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Mailbox {
-    Takes,
+    Accepts,
     IsFull,
     IsGone,
 }
@@ -34,7 +34,7 @@ enum Mailbox {
 enum Event {
     /// Notifies channels 1 and 3 of the incident's next transition. Both fall back to channel 2.
     Transition(u8),
-    Mood(u8, Mood),
+    Behavior(u8, Behavior),
     Mailbox(usize, Mailbox),
     Wait(u64),
     /// Completes the in-flight attempt with this index.
@@ -50,18 +50,18 @@ enum Event {
 
 fn event() -> impl Strategy<Value = Event> {
     let behavior = prop_oneof![
-        3 => Just(Mood::Takes),
-        2 => prop::sample::select(vec![500, 503, 429, 404, 400, 302, 410]).prop_map(Mood::Refuses),
-        1 => Just(Mood::RefusesForGood),
-        1 => Just(Mood::Doubts),
-        1 => Just(Mood::TakesSilently),
-        1 => (1..4_000u64).prop_map(Mood::AsksForTime),
+        3 => Just(Behavior::Accepts),
+        2 => prop::sample::select(vec![500, 503, 429, 404, 400, 302, 410]).prop_map(Behavior::Rejects),
+        1 => Just(Behavior::RejectsPermanently),
+        1 => Just(Behavior::Misconfigured),
+        1 => Just(Behavior::LosesResponse),
+        1 => (1..4_000u64).prop_map(Behavior::RetryAfter),
     ];
-    let mailbox = prop::sample::select(vec![Mailbox::Takes, Mailbox::IsFull, Mailbox::IsGone]);
+    let mailbox = prop::sample::select(vec![Mailbox::Accepts, Mailbox::IsFull, Mailbox::IsGone]);
     prop_oneof![
         3 => (0..4u8).prop_map(Event::Transition),
-        2 => (0..PEOPLE.len(), mailbox).prop_map(|(who, mailbox)| Event::Mailbox(who, mailbox)),
-        3 => (1..4u8, behavior).prop_map(|(channel, behavior)| Event::Mood(channel, behavior)),
+        2 => (0..RECIPIENTS.len(), mailbox).prop_map(|(who, mailbox)| Event::Mailbox(who, mailbox)),
+        3 => (1..4u8, behavior).prop_map(|(channel, behavior)| Event::Behavior(channel, behavior)),
         3 => prop_oneof![0..10u64, 0..200u64, 0..8_000u64].prop_map(Event::Wait),
         8 => any::<usize>().prop_map(Event::Answer),
         1 => any::<bool>().prop_map(Event::Crash),
@@ -72,18 +72,18 @@ fn event() -> impl Strategy<Value = Event> {
 }
 
 struct World {
-    desk: Desk,
-    moods: BTreeMap<ChannelId, Mood>,
-    mailboxes: [Mailbox; PEOPLE.len()],
+    fixture: Fixture,
+    behaviors: BTreeMap<ChannelId, Behavior>,
+    mailboxes: [Mailbox; RECIPIENTS.len()],
     /// The emails that recipients received, in order.
     mails: Vec<(RowSubject, &'static str, u32)>,
     /// The permanent rejections, by notification and recipient.
     refused: BTreeSet<(RowSubject, &'static str, u32)>,
     /// Notifications that may be duplicated because of a crash or a lost response.
     repeated: BTreeSet<(RowSubject, u32)>,
-    under_way: Vec<Row>,
+    in_flight: Vec<Row>,
     /// The number of transitions of each incident. The third resolves it.
-    told: [u32; 4],
+    transitions: [u32; 4],
     acknowledged: [bool; 4],
     /// The incidents that were escalated to channel 4.
     escalated: [bool; 4],
@@ -92,12 +92,12 @@ struct World {
     next_row: u64,
     notices: u64,
     /// The entries that endpoints accepted, in order.
-    taken: Vec<Row>,
+    accepted: Vec<Row>,
     /// Idempotency keys that may be sent twice because of a crash or a lost response.
-    excused: BTreeSet<String>,
+    repeatable_keys: BTreeSet<String>,
     /// Queues in which a crash or a lost response hid the delivery of a fallback copy. If that copy
     /// is abandoned, the copies from another channel may repeat it or arrive out of order.
-    shaken: BTreeSet<(RowSubject, ChannelId)>,
+    unconfirmed: BTreeSet<(RowSubject, ChannelId)>,
     bodies: BTreeMap<String, String>,
     tried_at: BTreeMap<u64, Time>,
     held_until: BTreeMap<Destination, Time>,
@@ -106,22 +106,22 @@ struct World {
 impl World {
     fn new() -> Self {
         Self {
-            desk: Desk::new(),
-            moods: BTreeMap::new(),
-            mailboxes: [Mailbox::Takes; PEOPLE.len()],
+            fixture: Fixture::new(),
+            behaviors: BTreeMap::new(),
+            mailboxes: [Mailbox::Accepts; RECIPIENTS.len()],
             mails: Vec::new(),
             refused: BTreeSet::new(),
             repeated: BTreeSet::new(),
-            under_way: Vec::new(),
-            told: [0; 4],
+            in_flight: Vec::new(),
+            transitions: [0; 4],
             acknowledged: [false; 4],
             escalated: [false; 4],
             missed: false,
             next_row: 0,
             notices: 0,
-            taken: Vec::new(),
-            excused: BTreeSet::new(),
-            shaken: BTreeSet::new(),
+            accepted: Vec::new(),
+            repeatable_keys: BTreeSet::new(),
+            unconfirmed: BTreeSet::new(),
             bodies: BTreeMap::new(),
             tried_at: BTreeMap::new(),
             held_until: BTreeMap::new(),
@@ -129,8 +129,8 @@ impl World {
     }
 
     fn input(&mut self, input: Input) {
-        let now = self.desk.now;
-        for row in self.desk.on(input) {
+        let now = self.fixture.now;
+        for row in self.fixture.on(input) {
             assert!(
                 !row.body.is_empty(),
                 "a step was tried before it was decided"
@@ -146,35 +146,35 @@ impl World {
             }
             let same_line =
                 |o: &Row| o.subject == row.subject && Destination::of(o) == Destination::of(&row);
-            let alone = !self.under_way.iter().any(same_line);
+            let alone = !self.in_flight.iter().any(same_line);
             assert!(alone, "two of one line at once");
-            self.under_way.push(row);
+            self.in_flight.push(row);
         }
     }
 
-    fn take(&mut self, row: &Row) {
-        let again = self.taken.iter().any(|t| t.key == row.key);
-        let may_repeat = self.excused.contains(&row.key);
+    fn accept(&mut self, row: &Row) {
+        let again = self.accepted.iter().any(|t| t.key == row.key);
+        let may_repeat = self.repeatable_keys.contains(&row.key);
         assert!(!again || may_repeat, "sent twice without need");
-        self.taken.push(row.clone());
+        self.accepted.push(row.clone());
     }
 
     /// Records that this entry may have been delivered without confirmation.
-    fn note_hidden(&mut self, row: &Row) {
+    fn mark_unconfirmed(&mut self, row: &Row) {
         if matches!(row.purpose, Purpose::Fallback(_)) {
-            self.shaken.insert((row.subject.clone(), row.channel));
+            self.unconfirmed.insert((row.subject.clone(), row.channel));
         }
     }
 
     /// Delivers the entry to its channel and returns the response.
-    fn reach(&mut self, row: &Row) -> Answer {
+    fn deliver(&mut self, row: &Row) -> Answer {
         if row.channel != channel_id(1) {
-            self.take(row);
+            self.accept(row);
             return Answer::Delivered;
         }
         let mut refusals = Vec::new();
         let mut reached = false;
-        for (recipient, mailbox) in PEOPLE.into_iter().zip(self.mailboxes) {
+        for (recipient, mailbox) in RECIPIENTS.into_iter().zip(self.mailboxes) {
             let is_addressed = match &row.recipients.only {
                 Some(only) => only == recipient,
                 None => !row
@@ -186,7 +186,7 @@ impl World {
             let mail = (row.subject.clone(), recipient, row.seq);
             let failure = match mailbox {
                 _ if !is_addressed => continue,
-                Mailbox::Takes => {
+                Mailbox::Accepts => {
                     reached = true;
                     self.mails.push(mail);
                     continue;
@@ -203,7 +203,7 @@ impl World {
             refusals.push(Refusal { receiver, failure });
         }
         if reached {
-            self.take(row);
+            self.accept(row);
         }
         match (reached, refusals.as_slice()) {
             (true, []) => Answer::Delivered,
@@ -212,26 +212,32 @@ impl World {
     }
 
     fn answer(&mut self, index: usize) {
-        if self.under_way.is_empty() {
+        if self.in_flight.is_empty() {
             return;
         }
-        let row = self.under_way.remove(index % self.under_way.len());
-        let behavior = self.moods.get(&row.channel).copied().unwrap_or(Mood::Takes);
+        let row = self.in_flight.remove(index % self.in_flight.len());
+        let behavior = self
+            .behaviors
+            .get(&row.channel)
+            .copied()
+            .unwrap_or(Behavior::Accepts);
         let answer = match behavior {
-            Mood::Takes => self.reach(&row),
-            Mood::Refuses(status) => Answer::of_status(status, None),
-            Mood::RefusesForGood => refused_for_good(),
-            Mood::Doubts => Answer::Failed(Failure::new(FailureKind::Doubtful, "wrong password")),
-            Mood::TakesSilently => {
-                self.reach(&row);
-                self.excused.insert(row.key.clone());
+            Behavior::Accepts => self.deliver(&row),
+            Behavior::Rejects(status) => Answer::of_status(status, None),
+            Behavior::RejectsPermanently => permanent_failure(),
+            Behavior::Misconfigured => {
+                Answer::Failed(Failure::new(FailureKind::Doubtful, "wrong password"))
+            }
+            Behavior::LosesResponse => {
+                self.deliver(&row);
+                self.repeatable_keys.insert(row.key.clone());
                 self.repeated.insert((row.subject.clone(), row.seq));
-                self.note_hidden(&row);
+                self.mark_unconfirmed(&row);
                 Answer::Failed(Failure::transient("no answer within 10 s"))
             }
-            Mood::AsksForTime(seconds) => {
+            Behavior::RetryAfter(seconds) => {
                 let wait = Duration::from_secs(seconds);
-                let until = self.desk.now + wait;
+                let until = self.fixture.now + wait;
                 let held = self
                     .held_until
                     .entry(Destination::of(&row))
@@ -249,12 +255,12 @@ impl World {
     }
 
     fn transition(&mut self, incident: u8) {
-        let seq = self.told[usize::from(incident)] + 1;
+        let seq = self.transitions[usize::from(incident)] + 1;
         let events = ["incident.opened", "incident.updated", "incident.resolved"];
         let Some(event) = events.get(seq as usize - 1) else {
             return;
         };
-        self.told[usize::from(incident)] = seq;
+        self.transitions[usize::from(incident)] = seq;
         let mut rows = Vec::new();
         let escalated = self.escalated[usize::from(incident)].then_some(4);
         for channel in [1, 3].into_iter().chain(escalated) {
@@ -273,7 +279,7 @@ impl World {
             );
             step.purpose = Purpose::Step;
             step.body.clear();
-            step.next_at = self.desk.now + Duration::from_secs(100);
+            step.next_at = self.fixture.now + Duration::from_secs(100);
             rows.push(step);
         }
         self.commit(rows, true);
@@ -282,7 +288,7 @@ impl World {
     /// Stores the entries and then optionally notifies the outbox, as an owner does.
     fn commit(&mut self, rows: Vec<Row>, notify: bool) {
         let stored = rows.iter().map(|r| (r.id, r.clone()));
-        self.desk.stored.extend(stored);
+        self.fixture.stored.extend(stored);
         self.missed |= !notify;
         if !self.missed {
             self.input(Input::Added(rows));
@@ -292,23 +298,26 @@ impl World {
     fn new_row(&mut self, incident: u8, seq: u32, channel: u8, event: &str) -> Row {
         self.next_row += 1;
         let mut row = row(self.next_row, incident, seq, channel, event);
-        row.created_at = self.desk.now;
-        row.next_at = self.desk.now;
+        row.created_at = self.fixture.now;
+        row.next_at = self.fixture.now;
         row.fallback = Some(channel_id(B));
         row
     }
 
     /// Decides a dispatched step, as the incident's owner does.
     fn decide(&mut self, index: usize, notify: bool) {
-        if self.desk.asked.is_empty() {
+        if self.fixture.dispatched.is_empty() {
             return;
         }
-        let mut row = self.desk.asked.remove(index % self.desk.asked.len());
+        let mut row = self
+            .fixture
+            .dispatched
+            .remove(index % self.fixture.dispatched.len());
         let RowSubject::Incident(id) = &row.subject else {
             panic!("a step is about an incident");
         };
         let incident = usize::from(id.as_bytes()[0]);
-        if self.acknowledged[incident] || self.told[incident] == 3 {
+        if self.acknowledged[incident] || self.transitions[incident] == 3 {
             row.state = RowState::Suppressed("taken, or over".to_owned());
         } else {
             assert!(
@@ -316,45 +325,48 @@ impl World {
                 "asked about again after it fired"
             );
             self.escalated[incident] = true;
-            row.body = format!("as of {}", self.told[incident]);
-            row.created_at = self.desk.now;
-            row.next_at = self.desk.now;
+            row.body = format!("as of {}", self.transitions[incident]);
+            row.created_at = self.fixture.now;
+            row.next_at = self.fixture.now;
         }
         self.commit(vec![row], notify);
     }
 
     fn reload(&mut self) {
         self.missed = false;
-        let rows = self.desk.stored.values().cloned().collect();
+        let rows = self.fixture.stored.values().cloned().collect();
         self.input(Input::Added(rows));
     }
 
     fn crash(&mut self, reached: bool) {
-        for row in std::mem::take(&mut self.under_way) {
-            let accepts = matches!(self.moods.get(&row.channel), None | Some(Mood::Takes));
+        for row in std::mem::take(&mut self.in_flight) {
+            let accepts = matches!(
+                self.behaviors.get(&row.channel),
+                None | Some(Behavior::Accepts)
+            );
             if reached && accepts {
-                self.reach(&row);
+                self.deliver(&row);
             }
             self.repeated.insert((row.subject.clone(), row.seq));
-            self.excused.insert(row.key.clone());
-            self.note_hidden(&row);
+            self.repeatable_keys.insert(row.key.clone());
+            self.mark_unconfirmed(&row);
         }
         self.tried_at.clear();
         self.held_until.clear();
-        self.desk.asked.clear();
-        self.desk.machine = Delivery::new(Limits::default());
+        self.fixture.dispatched.clear();
+        self.fixture.machine = Delivery::new(Limits::default());
         self.reload();
     }
 
     fn step(&mut self, event: Event) {
         match event {
             Event::Transition(incident) => self.transition(incident),
-            Event::Mood(channel, behavior) => {
-                self.moods.insert(channel_id(channel), behavior);
+            Event::Behavior(channel, behavior) => {
+                self.behaviors.insert(channel_id(channel), behavior);
             }
             Event::Mailbox(recipient, mailbox) => self.mailboxes[recipient] = mailbox,
             Event::Wait(seconds) => {
-                self.desk.now = self.desk.now + Duration::from_secs(seconds);
+                self.fixture.now = self.fixture.now + Duration::from_secs(seconds);
                 self.input(Input::Tick);
             }
             Event::Answer(index) => self.answer(index),
@@ -366,32 +378,32 @@ impl World {
     }
 
     /// Makes all endpoints healthy, resolves all incidents and drains the outbox.
-    fn calm(&mut self) {
-        self.moods.clear();
-        self.mailboxes = [Mailbox::Takes; PEOPLE.len()];
+    fn recover_and_drain(&mut self) {
+        self.behaviors.clear();
+        self.mailboxes = [Mailbox::Accepts; RECIPIENTS.len()];
         self.reload();
         for incident in 0..4 {
-            while (1..3).contains(&self.told[usize::from(incident)]) {
+            while (1..3).contains(&self.transitions[usize::from(incident)]) {
                 self.transition(incident);
             }
         }
         loop {
-            while !self.under_way.is_empty() || !self.desk.asked.is_empty() {
+            while !self.in_flight.is_empty() || !self.fixture.dispatched.is_empty() {
                 self.answer(0);
                 self.decide(0, true);
             }
-            let Some(wake) = self.desk.machine.next_wake() else {
+            let Some(wake) = self.fixture.machine.next_wake() else {
                 break;
             };
-            self.desk.now = self.desk.now.max(wake);
+            self.fixture.now = self.fixture.now.max(wake);
             self.input(Input::Tick);
         }
     }
 
     fn check(&self) {
-        let left: Vec<&Row> = self.desk.stored.values().collect();
+        let left: Vec<&Row> = self.fixture.stored.values().collect();
         assert!(left.is_empty(), "left over: {left:?}");
-        let log: Vec<&Row> = self.desk.log.values().collect();
+        let log: Vec<&Row> = self.fixture.log.values().collect();
         let keys: BTreeSet<&String> = log.iter().map(|row| &row.key).collect();
         assert_eq!(keys.len(), log.len(), "two rows share a key");
         let notices = log
@@ -400,16 +412,16 @@ impl World {
         let notices = notices.count() as u64;
         assert_eq!(notices, self.notices, "every row that was due has an end");
         let steps = log.iter().filter(|row| row.purpose == Purpose::Step);
-        let begun = self.told.iter().filter(|count| **count > 0).count();
+        let begun = self.transitions.iter().filter(|count| **count > 0).count();
         assert_eq!(steps.count(), begun, "every step has an end");
         for row in &log {
-            let accepted = self.taken.iter().any(|t| t.key == row.key);
+            let accepted = self.accepted.iter().any(|t| t.key == row.key);
             match &row.state {
                 RowState::Pending => panic!("a settled row is pending: {row:?}"),
                 RowState::Sent(_) => assert!(accepted, "sent, but not taken: {row:?}"),
                 RowState::Superseded(by) => {
                     assert_eq!(row.attempts, 0);
-                    assert!(self.taken.iter().any(|t| t.key == *by));
+                    assert!(self.accepted.iter().any(|t| t.key == *by));
                 }
                 RowState::Dead(_) => check_copied(row, &log),
                 RowState::Suppressed(_) => {
@@ -428,7 +440,7 @@ impl World {
 
     /// Checks that each recipient of a sent email received it once and in order, or rejected it.
     fn check_mails(&self, log: &[&Row]) {
-        for recipient in PEOPLE {
+        for recipient in RECIPIENTS {
             let mut received: BTreeMap<&RowSubject, Vec<u32>> = BTreeMap::new();
             for (subject, _, seq) in self.mails.iter().filter(|(_, to, _)| *to == recipient) {
                 received.entry(subject).or_default().push(*seq);
@@ -468,14 +480,14 @@ impl World {
     fn check_order(&self) {
         let mut received: BTreeMap<(&RowSubject, Destination), Vec<u32>> = BTreeMap::new();
         let mut keys = BTreeSet::new();
-        for row in self.taken.iter().filter(|row| keys.insert(&row.key)) {
+        for row in self.accepted.iter().filter(|row| keys.insert(&row.key)) {
             let line = received
                 .entry((&row.subject, Destination::of(row)))
                 .or_default();
             line.push(row.seq);
         }
         for ((subject, Destination { channel, .. }), seqs) in received {
-            let is_unconfirmed = self.shaken.contains(&(subject.clone(), channel));
+            let is_unconfirmed = self.unconfirmed.contains(&(subject.clone(), channel));
             let rising = is_unconfirmed || seqs.windows(2).all(|pair| pair[0] < pair[1]);
             assert!(rising, "{subject:?} to {channel} out of order: {seqs:?}");
         }
@@ -505,7 +517,7 @@ proptest! {
         for event in events {
             world.step(event);
         }
-        world.calm();
+        world.recover_and_drain();
         world.check();
     }
 }

@@ -10,9 +10,9 @@ use crate::notify::testkit::service_channel;
 /// Opens an incident after each gap (in seconds) and delivers everything. Returns the second at
 /// which each message was sent. The wall clock jumps by `clock_step` seconds before each incident.
 fn send_times(service: &'static Service, gaps: &[u64], clock_step: i64) -> Vec<u64> {
-    let (mut fixture, channel) = (Desk::new(), service_channel(A, service));
+    let (mut fixture, channel) = (Fixture::new(), service_channel(A, service));
     let (mut times, mut second) = (Vec::new(), 0);
-    let mut deliver = |fixture: &mut Desk, mut started: Vec<u64>, second| {
+    let mut deliver = |fixture: &mut Fixture, mut started: Vec<u64>, second| {
         while let Some(id) = started.pop().or_else(|| Some(fixture.digests.pop()?[0])) {
             times.push(second);
             started.extend(fixture.deliver(id));

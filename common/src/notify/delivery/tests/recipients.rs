@@ -2,14 +2,14 @@
 
 use super::*;
 
-fn refusal(receiver: &str, kind: FailureKind, text: &str) -> Refusal {
+fn rejection(receiver: &str, kind: FailureKind, text: &str) -> Refusal {
     Refusal {
         receiver: receiver.to_owned(),
         failure: Failure::new(kind, text),
     }
 }
 
-fn reached_but(refusals: Vec<Refusal>) -> Answer {
+fn delivered_except(refusals: Vec<Refusal>) -> Answer {
     Answer::ByReceiver {
         reached: true,
         refusals,
@@ -17,26 +17,26 @@ fn reached_but(refusals: Vec<Refusal>) -> Answer {
 }
 
 fn full(receiver: &str) -> Refusal {
-    refusal(receiver, FailureKind::Transient, "452 mailbox full")
+    rejection(receiver, FailureKind::Transient, "452 mailbox full")
 }
 
 fn gone(receiver: &str) -> Refusal {
-    refusal(receiver, FailureKind::Permanent, "550 no such mailbox")
+    rejection(receiver, FailureKind::Permanent, "550 no such mailbox")
 }
 
 /// The ID of the first entry that a fixture creates, such as a per-recipient retry.
-const APART: u64 = 1_001;
+const FIRST_CREATED: u64 = 1_001;
 
 #[test]
 fn only_temporarily_rejected_recipients_are_retried() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
     assert_eq!(
-        fixture.finish(1, reached_but(vec![gone("ann"), full("bob")])),
+        fixture.finish(1, delivered_except(vec![gone("ann"), full("bob")])),
         NONE
     );
     assert_eq!(fixture.state(1), &RowState::Sent(START));
-    let individual = fixture.stored[&APART].clone();
+    let individual = fixture.stored[&FIRST_CREATED].clone();
     assert_eq!(individual.recipients.only.as_deref(), Some("bob"));
     assert_eq!(
         (individual.attempts, individual.last_error.as_str()),
@@ -44,16 +44,16 @@ fn only_temporarily_rejected_recipients_are_retried() {
     );
     assert_ne!(individual.key, fixture.log[&1].key);
     assert_eq!(fixture.stored.len(), 1);
-    assert_eq!(fixture.wait(5), [APART]);
-    fixture.deliver(APART);
+    assert_eq!(fixture.wait(5), [FIRST_CREATED]);
+    fixture.deliver(FIRST_CREATED);
     assert!(fixture.stored.is_empty());
 }
 
 #[test]
 fn one_rejected_recipient_affects_neither_channel_health_nor_the_fallback() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
-    fixture.finish(1, reached_but(vec![full("bob")]));
+    fixture.finish(1, delivered_except(vec![full("bob")]));
     while fixture.now.since(START) < FAILING_AFTER + FAILING_AFTER {
         fixture
             .wait(5)
@@ -62,14 +62,17 @@ fn one_rejected_recipient_affects_neither_channel_health_nor_the_fallback() {
     }
     let channel = channel_id(A);
     assert_eq!(fixture.reports, [Report::Working { channel }]);
-    assert_eq!(fixture.stored.keys().copied().collect::<Vec<_>>(), [APART]);
+    assert_eq!(
+        fixture.stored.keys().copied().collect::<Vec<_>>(),
+        [FIRST_CREATED]
+    );
 }
 
 #[test]
 fn a_delayed_recipient_gets_the_resolution_in_order_without_delaying_others() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
-    fixture.finish(1, reached_but(vec![full("bob")]));
+    fixture.finish(1, delivered_except(vec![full("bob")]));
     assert_eq!(fixture.add(vec![resolved(2, 1, A)]), [2]);
     assert_eq!(fixture.stored[&2].recipients.without, ["bob"]);
     fixture.deliver(2);
@@ -78,17 +81,17 @@ fn a_delayed_recipient_gets_the_resolution_in_order_without_delaying_others() {
         NONE,
         "bob is asked again when that is due"
     );
-    assert_eq!(fixture.wait(5), [APART]);
-    assert_eq!(fixture.deliver(APART), [APART + 1]);
-    let end = &fixture.stored[&(APART + 1)];
+    assert_eq!(fixture.wait(5), [FIRST_CREATED]);
+    assert_eq!(fixture.deliver(FIRST_CREATED), [FIRST_CREATED + 1]);
+    let end = &fixture.stored[&(FIRST_CREATED + 1)];
     assert_eq!((end.seq, end.recipients.only.as_deref()), (2, Some("bob")));
-    fixture.deliver(APART + 1);
+    fixture.deliver(FIRST_CREATED + 1);
     assert!(fixture.stored.is_empty(), "all is forgotten with the end");
 }
 
 #[test]
 fn if_all_recipients_fail_the_retry_omits_permanent_rejections() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
     let refusals = vec![full("bob"), gone("ann")];
     let reached = false;
@@ -104,10 +107,10 @@ fn if_all_recipients_fail_the_retry_omits_permanent_rejections() {
     let refusals = vec![gone("bob")];
     assert_eq!(
         fixture.finish(1, Answer::ByReceiver { reached, refusals }),
-        [APART]
+        [FIRST_CREATED]
     );
     assert!(matches!(fixture.state(1), RowState::Dead(_)));
-    let copy = &fixture.stored[&APART];
+    let copy = &fixture.stored[&FIRST_CREATED];
     assert_eq!(copy.purpose, Purpose::Fallback(channel_id(A)));
     assert_eq!(
         copy.recipients,
@@ -118,12 +121,12 @@ fn if_all_recipients_fail_the_retry_omits_permanent_rejections() {
 
 #[test]
 fn a_configuration_error_does_not_end_retries_of_temporary_rejections() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
     let rejected = Answer::ByReceiver {
         reached: false,
         refusals: vec![
-            refusal("ann", FailureKind::Doubtful, "504 Helo command rejected"),
+            rejection("ann", FailureKind::Doubtful, "504 Helo command rejected"),
             full("bob"),
         ],
     };
@@ -135,21 +138,21 @@ fn a_configuration_error_does_not_end_retries_of_temporary_rejections() {
 
 #[test]
 fn a_test_is_not_retried_after_a_temporary_rejection() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     let test = crate::notify::plan::test_row(channel_id(B), "one", 1, START);
     fixture.add(vec![test]);
-    fixture.finish(1, reached_but(vec![full("bob")]));
+    fixture.finish(1, delivered_except(vec![full("bob")]));
     assert!(fixture.stored.is_empty());
 }
 
 #[test]
 fn the_backlog_of_one_recipient_does_not_block_the_channel() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     let rows: Vec<Row> = (0..20).map(|n| opened(n, n as u8, B)).collect();
     let mut tried = fixture.add(rows);
     while let Some(row) = tried.pop() {
         let refusals = (0..12).map(|n| full(&n.to_string())).collect();
-        tried.extend(fixture.finish(row, reached_but(refusals)));
+        tried.extend(fixture.finish(row, delivered_except(refusals)));
     }
     let individual = fixture.wait(60);
     assert_eq!(individual.len(), Limits::default().per_channel);

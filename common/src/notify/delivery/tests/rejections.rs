@@ -5,7 +5,7 @@ use crate::notify::service::slack::SLACK;
 use crate::notify::testkit::service_channel;
 
 /// Adds one notification to channel `B` for each incident, at the current time.
-fn open(fixture: &mut Desk, incidents: impl IntoIterator<Item = u8>) -> Vec<u64> {
+fn open(fixture: &mut Fixture, incidents: impl IntoIterator<Item = u8>) -> Vec<u64> {
     let now = fixture.now;
     let row = |n: u8| Row {
         created_at: now,
@@ -16,7 +16,7 @@ fn open(fixture: &mut Desk, incidents: impl IntoIterator<Item = u8>) -> Vec<u64>
 }
 
 /// Responds to every request for `seconds` with `status`. Returns the number of requests.
-fn respond(fixture: &mut Desk, mut started: Vec<u64>, status: u16, seconds: u64) -> usize {
+fn respond(fixture: &mut Fixture, mut started: Vec<u64>, status: u16, seconds: u64) -> usize {
     let mut requests = 0;
     for second in 0..=seconds {
         started.extend(fixture.wait(second.min(1)));
@@ -29,8 +29,8 @@ fn respond(fixture: &mut Desk, mut started: Vec<u64>, status: u16, seconds: u64)
 }
 
 /// A channel that has rejected 40 notifications for an hour.
-fn backed_off() -> Desk {
-    let mut fixture = Desk::new();
+fn backed_off() -> Fixture {
+    let mut fixture = Fixture::new();
     let started = open(&mut fixture, 1..=40);
     respond(&mut fixture, started, 400, 3_600);
     fixture
@@ -39,7 +39,7 @@ fn backed_off() -> Desk {
 #[test]
 fn repeated_4xx_responses_back_off_the_whole_channel() {
     for status in [400, 401, 403, 404, 429] {
-        let mut fixture = Desk::new();
+        let mut fixture = Fixture::new();
         let started = open(&mut fixture, 1..=40);
         let first = respond(&mut fixture, started, status, 127);
         assert!((9..=20).contains(&first), "{status}: {first}");
@@ -52,7 +52,7 @@ fn repeated_4xx_responses_back_off_the_whole_channel() {
 #[test]
 fn server_errors_and_timeouts_do_not_back_off_the_channel() {
     for status in [408, 425, 503] {
-        let mut fixture = Desk::new();
+        let mut fixture = Fixture::new();
         let started = open(&mut fixture, 1..=40);
         assert_eq!(respond(&mut fixture, started, status, 0), 40, "{status}");
     }
@@ -84,7 +84,7 @@ fn a_test_is_sent_during_the_backoff_and_ends_it_only_if_it_succeeds() {
 
 #[test]
 fn one_rejected_notification_never_delays_another() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     let started = open(&mut fixture, [1]);
     assert!(respond(&mut fixture, started, 400, 60) > 3);
     assert_eq!(open(&mut fixture, [2]), [2]);
@@ -102,7 +102,7 @@ fn retries_of_rejected_notifications_do_not_delay_a_new_one() {
 
 #[test]
 fn the_newest_notification_goes_first_during_the_backoff() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     let started = open(&mut fixture, 1..=40);
     respond(&mut fixture, started, 400, 0);
     assert_eq!(open(&mut fixture, [41]), NONE);
@@ -137,7 +137,7 @@ fn new_notifications_do_not_starve_an_older_one() {
 
 #[test]
 fn the_fallback_gets_its_copies_during_the_backoff() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     let mut started = fixture.add((1..=40).map(|n| opened(n.into(), n, A)).collect());
     for seconds in [0, COPY_AFTER.as_secs()] {
         started.extend(fixture.wait(seconds));
@@ -174,7 +174,7 @@ fn a_pushover_channel_uses_two_connections() {
             headers: BTreeMap::new(),
         };
         let (mut fixture, channel) = (
-            Desk::new(),
+            Fixture::new(),
             Channel {
                 kind,
                 ..service_channel(B, &SLACK)

@@ -32,18 +32,18 @@ fn suppressed(row: Row) -> Row {
     crate::notify::steps::withdraw(row, "ada acknowledged it")
 }
 
-impl Desk {
+impl Fixture {
     /// Advances the clock and returns the steps that were dispatched to their owners.
-    fn asks(&mut self, seconds: u64) -> Vec<u64> {
-        self.asked.clear();
+    fn dispatched_after(&mut self, seconds: u64) -> Vec<u64> {
+        self.dispatched.clear();
         self.wait(seconds);
-        ids(self.asked.clone())
+        ids(self.dispatched.clone())
     }
 }
 
 #[test]
 fn a_step_is_dispatched_to_its_owner_once_before_any_attempt() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     assert_eq!(
         fixture.add(vec![opened(1, 1, A), step_row(2, 1, 1, 300)]),
         [1]
@@ -59,18 +59,18 @@ fn a_step_is_dispatched_to_its_owner_once_before_any_attempt() {
         .map(|w| w.0.id)
         .collect();
     assert_eq!(waiting, [2]);
-    assert_eq!(fixture.asks(299), NONE);
-    assert_eq!(fixture.asks(1), [2]);
-    assert_eq!(fixture.asks(1_000), NONE);
+    assert_eq!(fixture.dispatched_after(299), NONE);
+    assert_eq!(fixture.dispatched_after(1), [2]);
+    assert_eq!(fixture.dispatched_after(1_000), NONE);
     assert_eq!(fixture.machine.next_wake(), None);
 }
 
 #[test]
 fn a_fired_step_precedes_the_resolution_and_expires_a_day_after_firing() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     let step = step_row(1, 1, 1, 2 * 86_400);
     fixture.add(vec![step.clone()]);
-    fixture.asks(2 * 86_400);
+    fixture.dispatched_after(2 * 86_400);
     let now = fixture.now;
     assert_eq!(fixture.add(vec![fired(step, now)]), [1]);
     assert_eq!(fixture.add(vec![resolved(2, 1, B)]), NONE);
@@ -84,10 +84,10 @@ fn a_fired_step_precedes_the_resolution_and_expires_a_day_after_firing() {
 
 #[test]
 fn a_step_that_its_owner_withholds_leaves_the_outbox_with_the_reason() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     let step = step_row(1, 1, 1, 60);
     fixture.add(vec![step.clone()]);
-    fixture.asks(60);
+    fixture.dispatched_after(60);
     assert_eq!(fixture.add(vec![suppressed(step)]), NONE);
     let reason = RowState::Suppressed("ada acknowledged it".to_owned());
     assert_eq!(fixture.state(1), &reason);
@@ -96,62 +96,66 @@ fn a_step_that_its_owner_withholds_leaves_the_outbox_with_the_reason() {
 
 #[test]
 fn a_postponed_step_is_dispatched_again() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     let step = step_row(1, 1, 1, 60);
     fixture.add(vec![step.clone()]);
-    assert_eq!(fixture.asks(60), [1]);
+    assert_eq!(fixture.dispatched_after(60), [1]);
     fixture.add(vec![step]);
-    assert_eq!(fixture.asks(100), NONE, "the store said nothing new");
+    assert_eq!(
+        fixture.dispatched_after(100),
+        NONE,
+        "the store said nothing new"
+    );
     fixture.add(vec![step_row(1, 1, 1, 300)]);
-    assert_eq!(fixture.asks(139), NONE);
-    assert_eq!(fixture.asks(1), [1]);
+    assert_eq!(fixture.dispatched_after(139), NONE);
+    assert_eq!(fixture.dispatched_after(1), [1]);
 }
 
 #[test]
 fn a_newer_step_supersedes_a_waiting_one() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     fixture.add(vec![step_row(1, 1, 1, 60), step_row(2, 2, 1, 60)]);
     let newer = step_row(3, 1, 2, 120);
     let key = newer.key.clone();
     fixture.add(vec![newer]);
     assert_eq!(fixture.state(1), &RowState::Superseded(key));
-    assert_eq!(fixture.asks(60), [2]);
-    assert_eq!(fixture.asks(60), [3]);
+    assert_eq!(fixture.dispatched_after(60), [2]);
+    assert_eq!(fixture.dispatched_after(60), [3]);
 }
 
 #[test]
 fn a_dispatched_step_is_not_superseded() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     let step = step_row(1, 1, 1, 60);
     fixture.add(vec![step.clone()]);
-    assert_eq!(fixture.asks(60), [1]);
+    assert_eq!(fixture.dispatched_after(60), [1]);
     fixture.add(vec![step_row(2, 1, 2, 120)]);
     assert_eq!(fixture.state(1), &RowState::Pending);
     fixture.add(vec![suppressed(step)]);
     assert!(matches!(fixture.state(1), RowState::Suppressed(_)));
-    assert_eq!(fixture.asks(60), [2]);
+    assert_eq!(fixture.dispatched_after(60), [2]);
 }
 
 #[test]
 fn a_restart_dispatches_waiting_steps_again_and_settles_decided_ones() {
-    let mut fixture = Desk::new();
+    let mut fixture = Fixture::new();
     let withheld = step_row(2, 2, 1, 60);
     let sent = step_row(3, 3, 1, 60);
     fixture.add(vec![step_row(1, 1, 1, 60), withheld.clone(), sent.clone()]);
-    assert_eq!(fixture.asks(60), [1, 2, 3]);
+    assert_eq!(fixture.dispatched_after(60), [1, 2, 3]);
     let now = fixture.now;
     fixture.stored.insert(2, suppressed(withheld));
     fixture.stored.insert(3, fired(sent, now));
-    fixture.asked.clear();
+    fixture.dispatched.clear();
     assert_eq!(fixture.restart(), [3]);
-    assert_eq!(ids(fixture.asked.clone()), [1]);
+    assert_eq!(ids(fixture.dispatched.clone()), [1]);
     assert!(matches!(fixture.state(2), RowState::Suppressed(_)));
 }
 
 #[test]
 fn a_clock_jump_does_not_change_the_delay_of_a_step() {
     for by in [-600, 600] {
-        let mut fixture = Desk::new();
+        let mut fixture = Fixture::new();
         let step = step_row(2, 1, 1, 300);
         fixture.add(vec![opened(1, 1, A), step.clone()]);
         fixture.fail(1);
@@ -161,7 +165,7 @@ fn a_clock_jump_does_not_change_the_delay_of_a_step() {
             step.next_at.moved(by * 1000),
             "it holds over a restart"
         );
-        assert_eq!(fixture.asks(299), NONE);
-        assert_eq!(fixture.asks(1), [2]);
+        assert_eq!(fixture.dispatched_after(299), NONE);
+        assert_eq!(fixture.dispatched_after(1), [2]);
     }
 }

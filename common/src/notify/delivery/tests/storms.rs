@@ -2,8 +2,8 @@ use super::*;
 use crate::notify::delivery::digests::DIGEST_MAX;
 
 /// Entries 1 to 5 were sent immediately, and 6 to 9 wait for a digest.
-fn storm() -> Desk {
-    let mut fixture = Desk::new();
+fn storm() -> Fixture {
+    let mut fixture = Fixture::new();
     fixture.machine.set_takes_digests(channel_id(A), true);
     let rows = (1..=9).map(|n: u8| opened(n.into(), n, A)).collect();
     assert_eq!(fixture.add(rows), [1, 2, 3, 4, 5]);
@@ -13,7 +13,7 @@ fn storm() -> Desk {
     fixture
 }
 
-fn open_now(fixture: &mut Desk, n: u8) -> Vec<u64> {
+fn open_now(fixture: &mut Fixture, n: u8) -> Vec<u64> {
     let (created_at, next_at) = (fixture.now, fixture.now);
     fixture.add(vec![Row {
         created_at,

@@ -7,7 +7,7 @@ use crate::incident::{Scope, TransitionKind};
 use crate::notify::body::Body;
 use crate::notify::testkit::{hostile, incident, step};
 
-fn of(reason: &str, kinds: &[TransitionKind]) -> Value {
+fn incident_payload(reason: &str, kinds: &[TransitionKind]) -> Value {
     let mut incident = incident(Scope::Global);
     reason.clone_into(&mut incident.reason.text);
     kinds.iter().for_each(|kind| step(&mut incident, *kind));
@@ -38,13 +38,13 @@ fn up_is_a_green_embed_with_a_field_for_each_fact() {
         "allowed_mentions": { "parse": [] },
     });
     let kinds = [TransitionKind::Opened, TransitionKind::Resolved];
-    assert_eq!(of("", &kinds), expected);
+    assert_eq!(incident_payload("", &kinds), expected);
 }
 
 #[test]
 fn markup_in_a_target_response_is_escaped() {
     let response = "@everyone <@123> [click](https://evil.example) **bold** `x` \\";
-    let payload = of(response, &[TransitionKind::Opened]);
+    let payload = incident_payload(response, &[TransitionKind::Opened]);
     assert_eq!(
         payload["embeds"][0]["fields"][0]["value"],
         "@\u{200b}everyone \\<\u{200b}@\u{200b}123\\> \\[click\\]\u{200b}\\(https\\://evil.example\\) \
@@ -55,7 +55,7 @@ fn markup_in_a_target_response_is_escaped() {
 
 #[test]
 fn a_blank_fact_does_not_produce_an_empty_field() {
-    let payload = of(" \n\u{202e} ", &[TransitionKind::Opened]);
+    let payload = incident_payload(" \n\u{202e} ", &[TransitionKind::Opened]);
     assert_eq!(payload["embeds"][0]["fields"][0]["value"], "–");
 }
 

@@ -7,7 +7,7 @@ use crate::incident::{Scope, TransitionKind};
 use crate::notify::body::Body;
 use crate::notify::testkit::{hostile, incident, step};
 
-fn of(scope: Scope, kinds: &[TransitionKind]) -> Value {
+fn incident_payload(scope: Scope, kinds: &[TransitionKind]) -> Value {
     let mut incident = incident(scope);
     kinds.iter().for_each(|kind| step(&mut incident, *kind));
     let body = Body::of_incident("x", &incident, "https://mon.example.org").unwrap();
@@ -50,7 +50,10 @@ fn down_is_a_heading_and_facts_beside_a_red_bar() {
             ],
         }],
     });
-    assert_eq!(of(Scope::Global, &[TransitionKind::Opened]), expected);
+    assert_eq!(
+        incident_payload(Scope::Global, &[TransitionKind::Opened]),
+        expected
+    );
 }
 
 #[test]
@@ -62,7 +65,7 @@ fn the_bar_color_matches_the_event() {
         (Scope::Global, &[Opened, Resolved], "#2e8b57", "🟢 UP"),
         (Scope::Global, &[Opened, Acknowledged], "#7a8494", "⚪ ACK"),
     ] {
-        let payload = of(scope, kinds);
+        let payload = incident_payload(scope, kinds);
         assert_eq!(payload["attachments"][0]["color"], color);
         assert!(payload["text"].as_str().unwrap().starts_with(sign));
     }
@@ -88,7 +91,7 @@ fn a_test_has_no_link_and_no_empty_attachment() {
     assert!(read(&bare).get("attachments").is_none());
 }
 
-fn saying(reason: &str) -> Value {
+fn payload_with_reason(reason: &str) -> Value {
     let mut incident = incident(Scope::Global);
     reason.clone_into(&mut incident.reason.text);
     step(&mut incident, TransitionKind::Opened);
@@ -98,7 +101,7 @@ fn saying(reason: &str) -> Value {
 
 /// Whether the text contains a mention. Mattermost recognizes `@` at the start of a word,
 /// Rocket.Chat after whitespace, and both recognize Slack's syntax.
-fn calls(text: &str) -> bool {
+fn has_mention(text: &str) -> bool {
     let text = text.replace("&lt;", "<").replace("&gt;", ">");
     let is_name = |c: char| c.is_alphanumeric() || ".-_".contains(c);
     let mut chars = text.char_indices();
@@ -112,9 +115,9 @@ fn calls(text: &str) -> bool {
 #[test]
 fn a_target_response_creates_no_mention_on_any_compatible_service() {
     let response = "@all @channel @here @everyone @ada.l <!channel> <@U123> <!subteam^S1> -@all";
-    let payload = saying(response);
+    let payload = payload_with_reason(response);
     for (text, _) in texts(&payload) {
-        assert!(!calls(&text), "{text}");
+        assert!(!has_mention(&text), "{text}");
     }
     let shown = payload["text"].as_str().unwrap().replace(chat::BREAK, "");
     let shown = shown.replace("&lt;", "<").replace("&gt;", ">");
@@ -125,7 +128,7 @@ fn a_target_response_creates_no_mention_on_any_compatible_service() {
 fn a_target_response_creates_no_link() {
     let response =
         "<https://evil.example|click> [bank](https://evil.example) & https://evil.example";
-    let payload = saying(response);
+    let payload = payload_with_reason(response);
     let text = payload["text"].as_str().unwrap();
     let (response, own) = text.rsplit_once('\n').unwrap();
     assert!(own.starts_with("https://mon.example.org/incidents/"));
@@ -142,7 +145,9 @@ fn a_target_response_creates_no_link() {
 
 #[test]
 fn facts_with_formatting_are_sent_as_plain_text() {
-    let reason = |response: &str| saying(response)["attachments"][0]["blocks"][0]["text"].clone();
+    let reason = |response: &str| {
+        payload_with_reason(response)["attachments"][0]["blocks"][0]["text"].clone()
+    };
     for response in [
         "*bold*",
         "a _b c_ d",

@@ -39,7 +39,7 @@ pub(crate) async fn run(
         Format::Json | Format::Yaml => {
             output::data(format, &all.iter().map(to_json).collect::<Value>());
         }
-        Format::Table => output::whole_table(
+        Format::Table => output::unabridged_table(
             ["ID", "TIME", "SUBJECT…", "RESULT", "DETAIL…"],
             all.iter().flat_map(rows).collect(),
         ),
@@ -212,11 +212,11 @@ fn to_json(delivery: &v1::Delivery) -> Value {
         "next_attempt_at": format::time_json(delivery.next_attempt_time.as_ref()),
         "can_resend": delivery.can_resend,
         "receiver": format::text(&delivery.receiver),
-        "refusals": delivery.refusals.iter().map(refusal_to_json).collect::<Value>(),
+        "refusals": delivery.refusals.iter().map(rejection_to_json).collect::<Value>(),
     })
 }
 
-fn refusal_to_json(rejection: &v1::DeliveryRefusal) -> Value {
+fn rejection_to_json(rejection: &v1::DeliveryRefusal) -> Value {
     json!({
         "receiver": rejection.receiver,
         "detail": rejection.detail,

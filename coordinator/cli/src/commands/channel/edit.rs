@@ -42,7 +42,7 @@ pub(super) async fn run(args: &EditArgs, client: &Client, format: Format) -> Res
     }
     let channel = match args.flags.kind() {
         // The stored type determines which setting a shared flag such as `--url` refers to.
-        None if args.flags.is_about_a_kind() => of_kind(kind(&before)).ok_or_else(|| {
+        None if args.flags.has_type_specific_flag() => of_kind(kind(&before)).ok_or_else(|| {
             let name = kind(&before);
             let message = format!("this version does not support the channel type `{name}`");
             Failure::new(exit::FAILED, message, "upgrade the `vigilmon` CLI")

@@ -18,7 +18,7 @@ use crate::output::{self, Format};
 const KILO: u64 = 1_000;
 
 /// The columns of a table of pings.
-pub(super) const HEAD: [&str; 7] = ["#", "TIME (UTC)", "SIGNAL", "RUN", "BODY", "RID…", "FROM…"];
+pub(super) const HEADERS: [&str; 7] = ["#", "TIME (UTC)", "SIGNAL", "RUN", "BODY", "RID…", "FROM…"];
 
 /// Prints all pings that are kept.
 pub(super) async fn run(name: &str, client: &Client, format: Format) -> Result<u8, Failure> {
@@ -27,7 +27,7 @@ pub(super) async fn run(name: &str, client: &Client, format: Format) -> Result<u
         Format::Json | Format::Yaml => {
             output::data(format, &pings.iter().map(to_json).collect::<Value>());
         }
-        Format::Table => output::table(HEAD, pings.iter().map(row).collect()),
+        Format::Table => output::table(HEADERS, pings.iter().map(row).collect()),
     }
     Ok(exit::DONE)
 }
@@ -51,7 +51,7 @@ pub(super) fn row(ping: &v1::Ping) -> [String; 7] {
         count => format!("{} x{count}", ping.signal),
     };
     let run = match format::span(ping.run.as_ref()) {
-        Some(run) => format::lasting(run),
+        Some(run) => format::elapsed_text(run),
         None if ping.never_finished => "unfinished".to_owned(),
         None => "-".to_owned(),
     };
@@ -110,7 +110,7 @@ fn first_line(data: &[u8]) -> Option<String> {
         .lines()
         .map(str::trim)
         .find(|line| !line.is_empty())?;
-    Some(harmless(line))
+    Some(sanitize(line))
 }
 
 /// Prints the request body of a ping.
@@ -133,7 +133,7 @@ pub(super) async fn body(args: &BodyArgs, client: &Client, format: Format) -> Re
         }
         // Job output can contain terminal escape sequences.
         Format::Table if std::io::stdout().is_terminal() => {
-            output::lines(&[harmless(&String::from_utf8_lossy(&data))]);
+            output::lines(&[sanitize(&String::from_utf8_lossy(&data))]);
         }
         Format::Table => output::bytes(&data),
     }
@@ -149,7 +149,7 @@ fn body_json(number: u64, data: &[u8]) -> Value {
 }
 
 /// Replaces all control characters except newlines and tabs.
-fn harmless(text: &str) -> String {
+fn sanitize(text: &str) -> String {
     let shown = |c: char| {
         if c.is_control() && c != '\n' && c != '\t' {
             '\u{fffd}'
@@ -247,8 +247,8 @@ mod tests {
 
     #[test]
     fn terminal_escapes_in_a_body_are_replaced() {
-        assert_eq!(harmless("a\tb\r\n\u{1b}[31mred\n"), "a\tb\n\u{fffd}[31mred");
-        assert_eq!(harmless("\u{9b}31mred\u{7f}"), "\u{fffd}31mred\u{fffd}");
+        assert_eq!(sanitize("a\tb\r\n\u{1b}[31mred\n"), "a\tb\n\u{fffd}[31mred");
+        assert_eq!(sanitize("\u{9b}31mred\u{7f}"), "\u{fffd}31mred\u{fffd}");
     }
 
     #[test]

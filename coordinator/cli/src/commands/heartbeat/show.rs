@@ -11,7 +11,7 @@ use vigilmon_common::time::Time;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::heartbeat_spec::Schedule;
 
-use super::urls::Seen;
+use super::urls::UrlLookup;
 use super::{marks, pings, urls};
 use crate::client::Client;
 use crate::commands::silence::Silences;
@@ -28,7 +28,7 @@ const NEXT_SHOWN: usize = 3;
 /// Prints one heartbeat.
 pub(super) async fn run(name: &str, client: &Client, format: Format) -> Result<u8, Failure> {
     let heartbeat = client.heartbeat(name).await?;
-    let url = urls::seen(client, &heartbeat.id).await?;
+    let url = urls::lookup(client, &heartbeat.id).await?;
     let pings = pings::last(client, &heartbeat.id).await?;
     let message = match pings.first() {
         Some(newest) if newest.body_kept > 0 => {
@@ -41,9 +41,9 @@ pub(super) async fn run(name: &str, client: &Client, format: Format) -> Result<u
         Format::Json | Format::Yaml => {
             let mut value = silences.added_to(json(&heartbeat));
             value["ping_url"] = match &url {
-                Seen::Url(url) => json!(url.url),
-                Seen::Hidden => Value::Null,
-                Seen::Unreadable(failure) => {
+                UrlLookup::Url(url) => json!(url.url),
+                UrlLookup::Hidden => Value::Null,
+                UrlLookup::Unreadable(failure) => {
                     output::note(&unreadable(failure));
                     Value::Null
                 }
@@ -56,10 +56,10 @@ pub(super) async fn run(name: &str, client: &Client, format: Format) -> Result<u
         Format::Table => {
             output::lines(&lines(&heartbeat, &url, message.as_deref(), format::now()));
             output::lines(&silences.lines());
-            output::lines(&marked(&pings));
+            output::lines(&symbol_lines(&pings));
             if !pings.is_empty() {
                 let last = pings.iter().take(PINGS_LISTED);
-                output::table(pings::HEAD, last.map(pings::row).collect());
+                output::table(pings::HEADERS, last.map(pings::row).collect());
             }
         }
     }
@@ -102,7 +102,7 @@ pub(super) fn json(heartbeat: &v1::Heartbeat) -> Value {
         "last_success_at": time(&state.last_success_time),
         "last_run_seconds": seconds(&state.last_run),
         "next_expected_at": time(&state.due_time),
-        "next_times": coming(&spec, &state, format::now())
+        "next_times": next_times(&spec, &state, format::now())
             .into_iter()
             .map(Time::to_rfc3339)
             .collect::<Value>(),
@@ -161,9 +161,15 @@ pub(super) fn row(heartbeat: &v1::Heartbeat, now: Time) -> [String; 5] {
 fn due(state: &v1::HeartbeatState, now: Time) -> String {
     match format::time(state.due_time.as_ref()) {
         None => "-".to_owned(),
-        Some(at) if at >= now => format!("in {}", format::lasting(rough(at.since(now)))),
+        Some(at) if at >= now => format!(
+            "in {}",
+            format::elapsed_text(round_for_display(at.since(now)))
+        ),
         Some(at) if is_overdue(state) => {
-            format!("{} overdue", format::lasting(rough(now.since(at))))
+            format!(
+                "{} overdue",
+                format::elapsed_text(round_for_display(now.since(at)))
+            )
         }
         Some(_) if !state.runs.is_empty() => "running".to_owned(),
         Some(_) => "now".to_owned(),
@@ -194,7 +200,12 @@ fn status(state: &v1::HeartbeatState) -> String {
     format::word(state.status().as_str_name(), "HEARTBEAT_STATUS_")
 }
 
-fn lines(heartbeat: &v1::Heartbeat, url: &Seen, message: Option<&str>, now: Time) -> Vec<String> {
+fn lines(
+    heartbeat: &v1::Heartbeat,
+    url: &UrlLookup,
+    message: Option<&str>,
+    now: Time,
+) -> Vec<String> {
     let spec = heartbeat.spec.clone().unwrap_or_default();
     let state = heartbeat.state.clone().unwrap_or_default();
     let mut lines = vec![
@@ -219,7 +230,7 @@ fn lines(heartbeat: &v1::Heartbeat, url: &Seen, message: Option<&str>, now: Time
         lines.extend(words("", &state.reason));
     }
     lines.extend(next(&spec, &state, now));
-    lines.extend(heard(&state, message, now));
+    lines.extend(activity_lines(&state, message, now));
     lines.extend(uptime::recent_lines(&heartbeat.uptime));
     lines.push(field("Severity", &format::severity(spec.severity)));
     if !spec.labels.is_empty() {
@@ -253,19 +264,19 @@ fn lines(heartbeat: &v1::Heartbeat, url: &Seen, message: Option<&str>, now: Time
 }
 
 /// The ping URL, or why it is unavailable.
-fn ping_url(url: &Seen) -> Vec<String> {
+fn ping_url(url: &UrlLookup) -> Vec<String> {
     match url {
-        Seen::Url(url) => {
+        UrlLookup::Url(url) => {
             let former = url.former_until_time.is_some();
             let former = former.then(|| field("", &urls::former(url)));
             let present = field("Ping URL", &url.url);
             std::iter::once(present).chain(former).collect()
         }
-        Seen::Hidden => vec![field(
+        UrlLookup::Hidden => vec![field(
             "Ping URL",
             "hidden (requires the editor or admin role)",
         )],
-        Seen::Unreadable(failure) => words("Ping URL", &unreadable(failure)),
+        UrlLookup::Unreadable(failure) => words("Ping URL", &unreadable(failure)),
     }
 }
 
@@ -274,7 +285,7 @@ fn unreadable(failure: &Failure) -> String {
 }
 
 /// The next expected ping times. An interval schedule has only one, and none before the first ping.
-fn coming(spec: &v1::HeartbeatSpec, state: &v1::HeartbeatState, now: Time) -> Vec<Time> {
+fn next_times(spec: &v1::HeartbeatSpec, state: &v1::HeartbeatState, now: Time) -> Vec<Time> {
     let due = format::time(state.due_time.as_ref());
     let Some(cron) = cron(spec) else {
         return due.into_iter().collect();
@@ -297,7 +308,7 @@ fn cron(spec: &v1::HeartbeatSpec) -> Option<Cron> {
 /// The lines for the next pings. Cron times are shown even before the first ping, to reveal a wrong
 /// expression.
 fn next(spec: &v1::HeartbeatSpec, state: &v1::HeartbeatState, now: Time) -> Vec<String> {
-    let times = coming(spec, state, now);
+    let times = next_times(spec, state, now);
     let Some(first) = times.first().copied() else {
         let text = match state.status() {
             v1::HeartbeatStatus::Paused => "not expected while paused",
@@ -308,12 +319,21 @@ fn next(spec: &v1::HeartbeatSpec, state: &v1::HeartbeatState, now: Time) -> Vec<
     let (overdue, when) = if first >= now {
         (
             "",
-            format!("in {}", format::lasting(rough(first.since(now)))),
+            format!(
+                "in {}",
+                format::elapsed_text(round_for_display(first.since(now)))
+            ),
         )
     } else if is_overdue(state) {
-        ("overdue: ", format::age_text(Some(rough(now.since(first)))))
+        (
+            "overdue: ",
+            format::age_text(Some(round_for_display(now.since(first)))),
+        )
     } else {
-        ("", format::age_text(Some(rough(now.since(first)))))
+        (
+            "",
+            format::age_text(Some(round_for_display(now.since(first)))),
+        )
     };
     let Some(cron) = cron(spec) else {
         let due = format::time_text(state.due_time.as_ref());
@@ -339,7 +359,7 @@ pub(super) fn upcoming(heartbeat: &v1::Heartbeat) -> Vec<String> {
     let state = heartbeat.state.clone().unwrap_or_default();
     let now = format::now();
     let zone = cron.time_zone();
-    let times = coming(&spec, &state, now).into_iter().enumerate();
+    let times = next_times(&spec, &state, now).into_iter().enumerate();
     times
         .map(|(index, time)| match index {
             0 => format!("next ping: {} {zone}", local(time, zone)),
@@ -359,7 +379,7 @@ fn local(time: Time, zone: &str) -> String {
 }
 
 /// The lines for the last ping, the last success and the runs.
-fn heard(state: &v1::HeartbeatState, message: Option<&str>, now: Time) -> Vec<String> {
+fn activity_lines(state: &v1::HeartbeatState, message: Option<&str>, now: Time) -> Vec<String> {
     let mut lines = Vec::new();
     let last = match &state.last_ping_time {
         Some(at) => {
@@ -384,7 +404,7 @@ fn heard(state: &v1::HeartbeatState, message: Option<&str>, now: Time) -> Vec<St
     if let Some(took) = format::span(state.last_run.as_ref()) {
         lines.push(field(
             "Last run",
-            &format!("took {}", format::lasting(took)),
+            &format!("took {}", format::elapsed_text(took)),
         ));
     }
     for run in state.runs.iter().take(RUNS_MAX) {
@@ -395,7 +415,7 @@ fn heard(state: &v1::HeartbeatState, message: Option<&str>, now: Time) -> Vec<St
         };
         let since = format::time_text(run.start_time.as_ref());
         let so_far = format::time(run.start_time.as_ref()).map(|at| now.since(at));
-        let so_far = format::lasting(rough(so_far.unwrap_or(Duration::ZERO)));
+        let so_far = format::elapsed_text(round_for_display(so_far.unwrap_or(Duration::ZERO)));
         let over = if run.overrun { " (too long)" } else { "" };
         let text = format!("{rid}since {since} UTC, {so_far}{over}");
         lines.extend(words("Running", &text));
@@ -413,7 +433,7 @@ fn heard(state: &v1::HeartbeatState, message: Option<&str>, now: Time) -> Vec<St
 }
 
 /// The line of ping symbols and its legend.
-fn marked(pings: &[v1::Ping]) -> Vec<String> {
+fn symbol_lines(pings: &[v1::Ping]) -> Vec<String> {
     let is_ascii = marks::is_ascii(|name| std::env::var(name).ok());
     let width = output::width().saturating_sub(INDENT).max(1);
     let (marks, legend) = marks::line(pings, width, is_ascii);
@@ -435,12 +455,12 @@ fn words(label: &str, text: &str) -> Vec<String> {
 fn age(at: Option<&prost_types::Timestamp>, now: Time) -> String {
     match format::time(at) {
         None => "never".to_owned(),
-        Some(at) => format::age_text(Some(rough(now.since(at)))),
+        Some(at) => format::age_text(Some(round_for_display(now.since(at)))),
     }
 }
 
 /// Rounds down, more coarsely for longer durations: `3d`, `2h10m`, `12m5s`.
-fn rough(span: Duration) -> Duration {
+fn round_for_display(span: Duration) -> Duration {
     let seconds = span.as_secs();
     let step = match seconds {
         0..3_600 => 1,

@@ -8,7 +8,7 @@ use vigilmon_proto::convert::heartbeat::draft_from_wire;
 use vigilmon_proto::v1;
 
 use super::urls;
-use super::urls::Seen;
+use super::urls::UrlLookup;
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::output::{self, Format};
@@ -21,14 +21,14 @@ pub(super) async fn run(
     format: Format,
 ) -> Result<u8, Failure> {
     let heartbeat = client.heartbeat(name).await?;
-    let url = match urls::seen(client, &heartbeat.id).await? {
-        Seen::Url(url) => url,
-        Seen::Hidden => {
+    let url = match urls::lookup(client, &heartbeat.id).await? {
+        UrlLookup::Url(url) => url,
+        UrlLookup::Hidden => {
             let message = "permission denied: snippets contain the ping URL";
             let hint = "use a token with the editor or admin role";
             return Err(Failure::new(exit::DENIED, message, hint));
         }
-        Seen::Unreadable(failure) => return Err(failure),
+        UrlLookup::Unreadable(failure) => return Err(failure),
     };
     let mut all = snippets::all(&url.url, &spec(&heartbeat)?);
     if !tool.is_empty() {

@@ -13,7 +13,7 @@ use crate::format;
 use crate::output::{self, Format};
 
 /// The result of fetching a ping URL.
-pub(super) enum Seen {
+pub(super) enum UrlLookup {
     Url(v1::PingUrl),
     /// The caller lacks permission.
     Hidden,
@@ -22,12 +22,12 @@ pub(super) enum Seen {
 }
 
 /// Fetches a ping URL, tolerating permission and decryption errors.
-pub(super) async fn seen(client: &Client, name: &str) -> Result<Seen, Failure> {
+pub(super) async fn lookup(client: &Client, name: &str) -> Result<UrlLookup, Failure> {
     match url(client, name).await {
-        Ok(url) => Ok(Seen::Url(url)),
-        Err(status) if status.code() == Code::PermissionDenied => Ok(Seen::Hidden),
+        Ok(url) => Ok(UrlLookup::Url(url)),
+        Err(status) if status.code() == Code::PermissionDenied => Ok(UrlLookup::Hidden),
         Err(status) if status.code() == Code::FailedPrecondition => {
-            Ok(Seen::Unreadable(status.into()))
+            Ok(UrlLookup::Unreadable(status.into()))
         }
         Err(status) => Err(status.into()),
     }
@@ -55,7 +55,7 @@ pub(super) fn former(url: &v1::PingUrl) -> String {
 }
 
 /// Prints a hint if an edit changed the slug-based ping URLs.
-pub(super) fn renamed(saved: &v1::Heartbeat) {
+pub(super) fn hint_slug_change(saved: &v1::Heartbeat) {
     if saved.former_slug.is_empty() {
         return;
     }

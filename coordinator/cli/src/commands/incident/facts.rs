@@ -41,7 +41,7 @@ pub(super) fn last_ping(facts: &v1::HeartbeatFacts) -> String {
 pub(super) fn due(facts: &v1::HeartbeatFacts) -> Option<String> {
     let due = format::time_text(Some(facts.due_time.as_ref()?));
     let late = format::span(facts.late.as_ref()).filter(|late| late.as_secs() > 0);
-    let late = late.map(|late| format!(", {} late", format::lasting(late)));
+    let late = late.map(|late| format!(", {} late", format::elapsed_text(late)));
     Some(format!("{due} UTC{}", late.unwrap_or_default()))
 }
 

@@ -10,24 +10,25 @@ use crate::output::{self, GAP};
 /// The reason column is omitted below this width.
 const REASON_MIN: usize = 10;
 
-const HEAD: [&str; 4] = ["ID", "STATUS", "STARTED (UTC)", "SUBJECT…"];
+const HEADERS: [&str; 4] = ["ID", "STATUS", "STARTED (UTC)", "SUBJECT…"];
 
 pub(super) fn print(all: &[v1::Incident]) {
-    let id_length = format::id_shown(all.iter().map(|incident| incident.id.as_str()).collect());
+    let id_length =
+        format::unique_prefix_len(all.iter().map(|incident| incident.id.as_str()).collect());
     let row = |incident: &v1::Incident| {
         [
             incident.id.chars().take(id_length).collect(),
             status(incident),
             format::minute_text(incident.start_time.as_ref()),
-            what(incident),
+            subject_text(incident),
         ]
     };
     let rows: Vec<[String; 4]> = all.iter().map(row).collect();
-    let room = room(&rows, output::width());
+    let room = reason_width(&rows, output::width());
     if room < REASON_MIN {
-        return output::table(HEAD, rows);
+        return output::table(HEADERS, rows);
     }
-    let [id, state, started, subject] = HEAD;
+    let [id, state, started, subject] = HEADERS;
     let reasons = all.iter().map(|incident| {
         let reason = format::reason_text(super::current_reason(incident));
         output::cut(&reason, room)
@@ -40,20 +41,20 @@ pub(super) fn print(all: &[v1::Incident]) {
 }
 
 /// The width left for the reason column. The other columns take priority.
-fn room(rows: &[[String; 4]], width: usize) -> usize {
+fn reason_width(rows: &[[String; 4]], width: usize) -> usize {
     let widest = |column: usize| {
         let cells = rows.iter().map(|row| output::columns(&row[column]));
-        let head = HEAD[column].trim_end_matches('…').len();
+        let head = HEADERS[column].trim_end_matches('…').len();
         cells.chain([head]).max().unwrap_or_default()
     };
-    let taken: usize = (0..HEAD.len())
+    let taken: usize = (0..HEADERS.len())
         .map(|column| widest(column) + usize::from(GAP))
         .sum();
     width.saturating_sub(taken)
 }
 
 /// The subject, worded as in notifications: `MISSED nightly_cleanup`.
-fn what(incident: &v1::Incident) -> String {
+fn subject_text(incident: &v1::Incident) -> String {
     let Some(v1::incident::Subject::Monitor(_)) = incident.subject else {
         return name(incident);
     };
@@ -78,8 +79,8 @@ mod tests {
     fn the_reason_gets_the_remaining_width() {
         let row = ["36cc48ca", "resolved", "2026-11-27 01:06", "MISSED job"].map(str::to_owned);
         let rows = [row];
-        assert_eq!(room(&rows, 80), 80 - 8 - 8 - 16 - 10 - 8);
-        assert_eq!(room(&rows, 40), 0);
+        assert_eq!(reason_width(&rows, 80), 80 - 8 - 8 - 16 - 10 - 8);
+        assert_eq!(reason_width(&rows, 40), 0);
     }
 
     #[test]
@@ -89,7 +90,7 @@ mod tests {
                 name: "job".to_owned(),
                 ..Default::default()
             };
-            what(&v1::Incident {
+            subject_text(&v1::Incident {
                 scope: scope.into(),
                 subject: Some(v1::incident::Subject::Monitor(facts)),
                 reason: Some(v1::Reason {

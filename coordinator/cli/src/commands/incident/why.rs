@@ -91,7 +91,7 @@ fn votes(region: &v1::RegionEvidence, width: usize) -> Vec<String> {
         .agents
         .iter()
         .flat_map(|agent| {
-            let seen = seen(agent, vote);
+            let seen = agent_result(agent, vote);
             let because = if region.because.is_empty() {
                 String::new()
             } else {
@@ -102,7 +102,7 @@ fn votes(region: &v1::RegionEvidence, width: usize) -> Vec<String> {
                 length => format!(", {length} in a row"),
             };
             let age = format::span(agent.age.as_ref())
-                .map(|age| format!("{} old{run}", format::lasting(age)));
+                .map(|age| format!("{} old{run}", format::elapsed_text(age)));
             let details: Vec<String> = seen.into_iter().chain(age).collect();
             let text = format!("{vote}{confirmed}{because}: {}", details.join("; "));
             format::wrapped(&prefix, &text)
@@ -111,7 +111,7 @@ fn votes(region: &v1::RegionEvidence, width: usize) -> Vec<String> {
 }
 
 /// An agent's outcome and reason. The outcome is omitted if it equals the region's vote.
-fn seen(agent: &v1::AgentEvidence, vote: &str) -> Option<String> {
+fn agent_result(agent: &v1::AgentEvidence, vote: &str) -> Option<String> {
     let outcome = match agent.outcome {
         0 => "no result yet",
         outcome => format::outcome(outcome),

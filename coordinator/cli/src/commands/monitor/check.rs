@@ -66,7 +66,7 @@ pub(super) async fn run(args: &CheckArgs, client: &Client, format: Format) -> Re
     let (required, target) = match saved_name {
         Some(name) => {
             let target = v1::check_monitor_request::Target::Ref(name.to_owned());
-            (saved(client, name).await?, target)
+            (saved_quorum(client, name).await?, target)
         }
         None => {
             for warning in warnings(&spec) {
@@ -106,7 +106,7 @@ fn warnings(spec: &v1::MonitorSpec) -> Vec<String> {
 }
 
 /// Fetches the quorum of a saved monitor.
-async fn saved(client: &Client, name: &str) -> Result<Required, Failure> {
+async fn saved_quorum(client: &Client, name: &str) -> Result<Required, Failure> {
     let request = v1::GetStateRequest {
         project: client.project.clone(),
         r#ref: name.to_owned(),
@@ -131,7 +131,7 @@ enum Verdict {
 fn verdict(rows: &[v1::CheckRow], required: &Required) -> Verdict {
     let required = match required {
         Required::Known(required) => *required,
-        Required::Rule(word) => by_rule(word, rows.len()),
+        Required::Rule(word) => required_by_policy(word, rows.len()),
     };
     let saw = |words: &[&str]| {
         let outcomes = rows.iter().map(|row| format::outcome(row.outcome));
@@ -147,7 +147,7 @@ fn verdict(rows: &[v1::CheckRow], required: &Required) -> Verdict {
 
 /// The number of regions that a policy requires. Returns 0 for an invalid policy, which the
 /// coordinator rejects.
-fn by_rule(word: &str, regions: usize) -> usize {
+fn required_by_policy(word: &str, regions: usize) -> usize {
     let policy = match word {
         "" => Ok(Policy::Majority),
         word => word.parse(),
@@ -174,7 +174,7 @@ fn print(rows: &[v1::CheckRow]) {
         let reason = reason(row.reason.as_ref(), row.observation.as_ref());
         [region, outcome, took, dns, connect, tls, first_byte, reason]
     };
-    let [region, outcome, took, dns, connect, tls, first_byte] = HEAD;
+    let [region, outcome, took, dns, connect, tls, first_byte] = HEADERS;
     let headers = [
         region, outcome, took, dns, connect, tls, first_byte, "REASON",
     ];
@@ -182,7 +182,7 @@ fn print(rows: &[v1::CheckRow]) {
     if output::fits(&headers, &table) {
         output::table(headers, table);
     } else {
-        output::table(HEAD, rows.iter().map(phases).collect());
+        output::table(HEADERS, rows.iter().map(phases).collect());
         output::lines(&reasons(rows));
     }
     output::lines(earliest_certificate(rows).as_slice());
@@ -228,7 +228,7 @@ fn reason(reason: Option<&v1::Reason>, observation: Option<&v1::Observation>) ->
     }
 }
 
-const HEAD: [&str; 7] = [
+const HEADERS: [&str; 7] = [
     "REGION", "OUTCOME", "LATENCY", "DNS", "CONNECT", "TLS", "TTFB",
 ];
 
@@ -298,14 +298,14 @@ pub(super) fn result_json(result: &v1::CheckResult) -> Value {
 /// table.
 pub(super) fn print_results(all: &[v1::CheckResult]) {
     let rows: Vec<_> = all.iter().map(result_row).collect();
-    if output::fits(&RESULTS_HEAD, &rows) {
-        return output::table(RESULTS_HEAD, rows);
+    if output::fits(&RESULTS_HEADERS, &rows) {
+        return output::table(RESULTS_HEADERS, rows);
     }
     let brief = rows.into_iter().zip(all).map(|(mut row, result)| {
         row[4] = format::reason_text(result.reason.as_ref());
         row
     });
-    output::table(RESULTS_HEAD, brief.collect());
+    output::table(RESULTS_HEADERS, brief.collect());
     for hop in hops(all).into_iter().take(HOPS_MAX) {
         output::note(&format!("the check failed after a redirect to {hop}"));
     }
@@ -323,7 +323,7 @@ fn hops(all: &[v1::CheckResult]) -> Vec<&str> {
     hops
 }
 
-const RESULTS_HEAD: [&str; 5] = ["STARTED (UTC)", "REGION…", "OUTCOME", "LATENCY", "REASON…"];
+const RESULTS_HEADERS: [&str; 5] = ["STARTED (UTC)", "REGION…", "OUTCOME", "LATENCY", "REASON…"];
 /// The maximum number of redirect targets listed below a table.
 const HOPS_MAX: usize = 5;
 

@@ -14,7 +14,7 @@ use crate::output::{self, Format};
 
 /// Returns the exit code.
 pub(super) async fn run(monitor: &str, client: &Client, format: Format) -> Result<u8, Failure> {
-    let response = ask(monitor, client).await?;
+    let response = fetch(monitor, client).await?;
     let silences = Silences::of(monitor, client).await?;
     match format {
         Format::Table => output::lines(&[lines(&response), silences.lines()].concat()),
@@ -23,7 +23,7 @@ pub(super) async fn run(monitor: &str, client: &Client, format: Format) -> Resul
     Ok(exit::DONE)
 }
 
-pub(super) async fn ask(monitor: &str, client: &Client) -> Result<v1::ExplainResponse, Failure> {
+pub(super) async fn fetch(monitor: &str, client: &Client) -> Result<v1::ExplainResponse, Failure> {
     let request = v1::ExplainRequest {
         project: client.project.clone(),
         monitor: monitor.to_owned(),
@@ -55,8 +55,8 @@ fn lines(response: &v1::ExplainResponse) -> Vec<String> {
             let padding = " ".repeat(width - output::columns(channel));
             lines.push(format!(
                 "  {:<12} {channel}{padding}  {}",
-                when(notified),
-                why(notified)
+                delay_text(notified),
+                reason_text(notified)
             ));
             if !notified.held.is_empty() {
                 lines.push(format!("{:15}{}", "", notified.held));
@@ -72,14 +72,14 @@ fn lines(response: &v1::ExplainResponse) -> Vec<String> {
     lines
 }
 
-fn when(notified: &v1::HeardBy) -> String {
+fn delay_text(notified: &v1::HeardBy) -> String {
     match &notified.after {
         None => "immediately".to_owned(),
         after => format!("after {}", format::span_text(after.as_ref())),
     }
 }
 
-fn why(notified: &v1::HeardBy) -> String {
+fn reason_text(notified: &v1::HeardBy) -> String {
     let by: Vec<String> = notified.by.iter().filter_map(picker).collect();
     let mut text = by.join(", ");
     if !notified.events.is_empty() {

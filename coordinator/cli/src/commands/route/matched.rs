@@ -9,7 +9,7 @@ use crate::output;
 
 /// The maximum number of monitors, and of heartbeats, to examine. If more have the route's labels,
 /// the route is assumed to match.
-const LOOKED_AT: i32 = 1000;
+const EXAMINED_MAX: i32 = 1000;
 
 /// Warns on stderr if the route currently matches nothing. The route is already saved, so a failed
 /// query is ignored.
@@ -17,8 +17,8 @@ pub(super) async fn warn(route: &v1::Route, client: &Client) {
     let matches_all =
         route.labels.is_empty() && route.severities.is_empty() && route.monitors.is_empty();
     if matches_all
-        || tells_of_system_alone(route)
-        || !matches!(fits_something(route, client).await, Ok(false))
+        || is_system_only(route)
+        || !matches!(matches_anything(route, client).await, Ok(false))
     {
         return;
     }
@@ -32,24 +32,24 @@ pub(super) async fn warn(route: &v1::Route, client: &Client) {
     ));
 }
 
-async fn fits_something(route: &v1::Route, client: &Client) -> Result<bool, Failure> {
+async fn matches_anything(route: &v1::Route, client: &Client) -> Result<bool, Failure> {
     let request = v1::ListMonitorsRequest {
         project: client.project.clone(),
-        page_size: LOOKED_AT,
+        page_size: EXAMINED_MAX,
         labels: route.labels.clone(),
         ..Default::default()
     };
     let page = client.monitors().list_monitors(request).await?.into_inner();
     let is_match = |one: &v1::Monitor| {
         let severity = one.spec.as_ref().map(|spec| spec.severity);
-        takes(route, &one.name, severity)
+        route_matches(route, &one.name, severity)
     };
     if !page.next_page_token.is_empty() || page.monitors.iter().any(is_match) {
         return Ok(true);
     }
     let request = v1::ListHeartbeatsRequest {
         project: client.project.clone(),
-        page_size: LOOKED_AT,
+        page_size: EXAMINED_MAX,
         labels: route.labels.clone(),
         ..Default::default()
     };
@@ -57,20 +57,20 @@ async fn fits_something(route: &v1::Route, client: &Client) -> Result<bool, Fail
     let page = page.into_inner();
     let is_match = |one: &v1::Heartbeat| {
         let severity = one.spec.as_ref().map(|spec| spec.severity);
-        takes(route, &one.name, severity)
+        route_matches(route, &one.name, severity)
     };
     Ok(!page.next_page_token.is_empty() || page.heartbeats.iter().any(is_match))
 }
 
 /// Whether the name and severity match. The caller has already filtered by labels.
-fn takes(route: &v1::Route, name: &str, severity: Option<i32>) -> bool {
+fn route_matches(route: &v1::Route, name: &str, severity: Option<i32>) -> bool {
     let is_named = route.monitors.is_empty() || route.monitors.iter().any(|one| one == name);
     let severities = &route.severities;
     is_named && (severities.is_empty() || severity.is_some_and(|one| severities.contains(&one)))
 }
 
 /// System incidents have no monitor to match.
-fn tells_of_system_alone(route: &v1::Route) -> bool {
+fn is_system_only(route: &v1::Route) -> bool {
     !route.events.is_empty() && route.events.iter().all(|event| event == "system")
 }
 
@@ -86,9 +86,13 @@ mod tests {
             severities: vec![critical],
             ..Default::default()
         };
-        assert!(takes(&route, "api", Some(critical)));
-        assert!(!takes(&route, "api", Some(v1::Severity::Info.into())));
-        assert!(!takes(&route, "web", Some(critical)));
-        assert!(takes(&v1::Route::default(), "web", None));
+        assert!(route_matches(&route, "api", Some(critical)));
+        assert!(!route_matches(
+            &route,
+            "api",
+            Some(v1::Severity::Info.into())
+        ));
+        assert!(!route_matches(&route, "web", Some(critical)));
+        assert!(route_matches(&v1::Route::default(), "web", None));
     }
 }

@@ -11,18 +11,18 @@ pub(super) fn row(route: &v1::Route) -> [String; 4] {
         route.name.clone(),
         matches(route),
         route.to.join(", "),
-        later(route).join("; "),
+        escalation(route).join("; "),
     ]
 }
 
 /// A one-line summary of the matchers, channels and escalation.
-pub(super) fn sentence(route: &v1::Route) -> String {
+pub(super) fn summary(route: &v1::Route) -> String {
     let first = format!("{} → {}", matches(route), route.to.join(", "));
-    [vec![first], later(route)].concat().join("; ")
+    [vec![first], escalation(route)].concat().join("; ")
 }
 
 /// The escalation steps and the reminder.
-fn later(route: &v1::Route) -> Vec<String> {
+fn escalation(route: &v1::Route) -> Vec<String> {
     let remind = |after| format!("reminder after {}", format::span_text(Some(after)));
     let steps = route.then.iter().map(step);
     steps.chain(route.remind.as_ref().map(remind)).collect()

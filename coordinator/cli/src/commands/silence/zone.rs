@@ -45,7 +45,7 @@ pub(super) fn use_local(request: &mut v1::CreateSilenceRequest) -> Result<(), Fa
         Err(problems) => {
             for problem in problems.as_slice() {
                 let failure = Failure::of_field(&problem.field, &problem.message, &problem.remedy);
-                errors.note::<()>(Err(failure));
+                errors.record::<()>(Err(failure));
             }
         }
     }

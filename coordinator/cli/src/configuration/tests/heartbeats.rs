@@ -11,7 +11,7 @@ fn seconds(span: Option<prost_types::Duration>) -> i64 {
 
 #[test]
 fn every_key_of_a_heartbeat_is_read() {
-    let read = right(
+    let read = parse_valid(
         "
 heartbeats:
   - {name: nightly_cleanup, every: 25h}
@@ -59,7 +59,7 @@ heartbeats:
 
 #[test]
 fn schedule_errors_are_reported_with_their_locations() {
-    let errors = wrong(
+    let errors = parse_errors(
         "heartbeats:
   - name: both
     every: 25h
@@ -126,7 +126,7 @@ fn coordinator_errors_about_heartbeats_are_mapped_to_source_locations() {
         message: message.to_owned(),
         remedy: String::new(),
     };
-    read.problems.take_coordinators(vec![
+    read.problems.add_from_coordinator(vec![
         problem("heartbeats[0].name", "`api` is a monitor"),
         problem(
             "heartbeats[0].cron",
@@ -148,7 +148,7 @@ fn coordinator_errors_about_heartbeats_are_mapped_to_source_locations() {
 
 #[test]
 fn default_values_are_not_exported() {
-    let original = right(
+    let original = parse_valid(
         "
 heartbeats:
   - {name: plain, every: 25h, grace: 0s, max_run: 0s, severity: critical, post_only: false}
@@ -171,7 +171,7 @@ heartbeats:
             },
         ]})
     );
-    let again = right(&text);
+    let again = parse_valid(&text);
     assert_eq!(specs(&again)[2], specs(&original)[2], "{text}");
 }
 

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn alternative_value_formats_are_accepted() {
-    let read = right(
+    let read = parse_valid(
         "
 channels:
   name: hook
@@ -47,7 +47,7 @@ heartbeats:
 
 #[test]
 fn a_map_of_names_is_rejected_in_place_of_a_list() {
-    let errors = wrong("monitors:\n  api: {http: {url: x}}\n");
+    let errors = parse_errors("monitors:\n  api: {http: {url: x}}\n");
     let expected = "a.yaml:2:3: monitors: expected a list; start each item with `- name:`";
     assert_eq!(errors, [expected]);
 }
@@ -84,7 +84,7 @@ fn an_empty_secret_variable_is_rejected_and_errors_omit_secrets() {
         "{errors:?}"
     );
     assert!(!errors.concat().contains("hunter"), "{errors:?}");
-    let http = |index: usize| match read.wanted.monitors[index].spec.clone().unwrap().kind {
+    let http = |index: usize| match read.desired.monitors[index].spec.clone().unwrap().kind {
         Some(v1::monitor_spec::Kind::Http(http)) => http,
         other => panic!("{other:?}"),
     };
@@ -138,18 +138,18 @@ fn a_lookalike_character_is_reported_with_its_location() {
             "replace it with `-`",
         ),
     ] {
-        let errors = wrong(text).join("\n");
+        let errors = parse_errors(text).join("\n");
         assert!(
             errors.contains(&format!("found {description} at {location}: {remedy}")),
             "{text:?}: {errors}"
         );
     }
-    let errors = wrong("heartbeats:\n  - name: a # “nightly”\n    evry: 25h\n").join("\n");
+    let errors = parse_errors("heartbeats:\n  - name: a # “nightly”\n    evry: 25h\n").join("\n");
     assert!(
         !errors.contains("quote"),
         "a comment breaks nothing: {errors}"
     );
-    let errors = wrong("heartbeats:\n\t- name: a\n").join("\n");
+    let errors = parse_errors("heartbeats:\n\t- name: a\n").join("\n");
     assert!(errors.contains("2:") && errors.contains("tab"), "{errors}");
 }
 
@@ -160,19 +160,19 @@ fn an_unrendered_template_is_reported() {
         "heartbeats:\n  {% for s in all %}\n  - name: a\n    every: 25h\n",
         "heartbeats:\n  - name: a\n    every: \"{{ every }}\"\n",
     ] {
-        let errors = wrong(text).join("\n");
+        let errors = parse_errors(text).join("\n");
         let expected = "looks like an unrendered template: render it first";
         assert!(errors.contains(expected), "{text:?}: {errors}");
     }
-    let errors = wrong("heartbeats:\n  - name: a # {{ s }}\n    evry: 25h\n").join("\n");
+    let errors = parse_errors("heartbeats:\n  - name: a # {{ s }}\n    evry: 25h\n").join("\n");
     assert!(!errors.contains("template"), "{errors}");
 }
 
 /// The errors that are reported when the coordinator rejects this monitor URL.
-fn refused_url(url: &str, message: &str, remedy: &str) -> Vec<String> {
+fn url_errors(url: &str, message: &str, remedy: &str) -> Vec<String> {
     let text = format!("monitors:\n  - name: a\n    http: {{url: {url}}}\n");
     let mut read = texts(&[("a.yaml", &text)]);
-    read.problems.take_coordinators(vec![v1::ConfigProblem {
+    read.problems.add_from_coordinator(vec![v1::ConfigProblem {
         field: "monitors[0].http.url".to_owned(),
         message: message.to_owned(),
         remedy: remedy.to_owned(),
@@ -182,7 +182,7 @@ fn refused_url(url: &str, message: &str, remedy: &str) -> Vec<String> {
 
 #[test]
 fn an_unset_variable_is_reported_once() {
-    let errors = refused_url(
+    let errors = url_errors(
         "\"${SHOP_URL}\"",
         "`${SHOP_URL}` is not a valid URL",
         "use https://…",
@@ -192,7 +192,7 @@ fn an_unset_variable_is_reported_once() {
         errors[0].contains("environment variable SHOP_URL is not set"),
         "{errors:?}"
     );
-    let errors = refused_url("\"$${x}\"", "`${x}` is not a valid URL", "use https://…");
+    let errors = url_errors("\"$${x}\"", "`${x}` is not a valid URL", "use https://…");
     assert!(
         errors.len() == 1 && errors[0].contains("is not a valid URL"),
         "{errors:?}"
@@ -201,7 +201,7 @@ fn an_unset_variable_is_reported_once() {
 
 #[test]
 fn a_character_quoted_in_an_error_gets_no_second_hint() {
-    let errors = refused_url("Ana’s", "wrong", "remove `’`");
+    let errors = url_errors("Ana’s", "wrong", "remove `’`");
     assert!(
         errors.len() == 1 && !errors[0].contains("U+2019"),
         "{errors:?}"
@@ -212,7 +212,7 @@ fn a_character_quoted_in_an_error_gets_no_second_hint() {
 fn prune_rejects_files_that_define_nothing() {
     let refused = |files: &[(&str, &str)]| {
         let mut read = texts(files);
-        read.refuse_silent();
+        read.reject_empty_files();
         read.problems.lines()
     };
     let one = "monitors: [{name: a, http: {url: x}}]";
@@ -253,7 +253,7 @@ fn objects_in_an_unparsable_file_are_not_reported_as_missing() {
     ];
     let mut read = texts(&files);
     let before = read.problems.lines();
-    read.problems.take_coordinators(vec![v1::ConfigProblem {
+    read.problems.add_from_coordinator(vec![v1::ConfigProblem {
         field: "routes[0].to".to_owned(),
         message: "channel `ops` does not exist".to_owned(),
         remedy: String::new(),

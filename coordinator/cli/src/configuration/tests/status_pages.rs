@@ -5,9 +5,9 @@ use super::*;
 const SVG: &str = "<svg xmlns=\"http://www.w3.org/2000/svg\"/>";
 
 /// Parses `text` as a file in the given directory.
-fn read_in(directory: &Path, text: &str) -> Read {
+fn read_in(directory: &Path, text: &str) -> ParsedFiles {
     let file = File {
-        folder: directory.to_owned(),
+        directory: directory.to_owned(),
         ..file("conf/a.yaml", text)
     };
     read_texts(vec![file], &|_| None)
@@ -15,7 +15,7 @@ fn read_in(directory: &Path, text: &str) -> Read {
 
 #[test]
 fn a_page_round_trips() {
-    let original = right(
+    let original = parse_valid(
         "
 status_pages:
   - {name: acme, title: Acme, monitors: ['Core/api=Public API', shop], accent: '#1f5f8b',
@@ -31,7 +31,7 @@ status_pages:
     assert_eq!(small.monitors, ["api"]);
     let text = serde_saphyr::to_string(&document(&original)).unwrap();
     assert!(!text.contains("language: en"), "{text}");
-    let again = right(&text);
+    let again = parse_valid(&text);
     assert_eq!(again.status_pages[0], *acme);
 }
 
@@ -40,7 +40,7 @@ fn the_documentation_example_is_valid() {
     let page = include_str!("../../../../../docs/web-ui/status-pages.md");
     let (_, example) = page.split_once("```yaml\n").unwrap();
     let (example, _) = example.split_once("```").unwrap();
-    let read = right(example);
+    let read = parse_valid(example);
     assert_eq!(
         read.status_pages[0].monitors,
         ["Core/api=Public API", "shop"]
@@ -55,10 +55,10 @@ fn a_logo_path_is_relative_to_its_configuration_file() {
     let page = "status_pages: [{name: acme, title: Acme, monitors: [api], logo: images/logo.svg}]";
     let read = read_in(directory.path(), page);
     assert_eq!(read.problems.lines(), [""; 0]);
-    let logo = &read.wanted.status_pages[0].logo;
+    let logo = &read.desired.status_pages[0].logo;
     assert!(logo.starts_with("data:image/svg+xml;base64,"), "{logo}");
-    let written = serde_saphyr::to_string(&document(&read.wanted)).unwrap();
-    let elsewhere = right(&written);
+    let written = serde_saphyr::to_string(&document(&read.desired)).unwrap();
+    let elsewhere = parse_valid(&written);
     assert_eq!(&elsewhere.status_pages[0].logo, logo, "{written}");
 }
 
@@ -77,7 +77,7 @@ fn an_invalid_logo_is_reported_once_with_its_location() {
   - {name: c, title: C, monitors: [api], logo: [x]}
 ",
     );
-    read.problems.take_coordinators(vec![v1::ConfigProblem {
+    read.problems.add_from_coordinator(vec![v1::ConfigProblem {
         field: "status_pages[0].logo".to_owned(),
         message: "is missing".to_owned(),
         remedy: String::new(),
@@ -122,7 +122,7 @@ fn an_unknown_entry_is_mapped_to_its_source_location() {
       - Core/shpo=Shop
 ",
     )]);
-    read.problems.take_coordinators(vec![v1::ConfigProblem {
+    read.problems.add_from_coordinator(vec![v1::ConfigProblem {
         field: "status_pages[0].monitors".to_owned(),
         message: "monitor or heartbeat `shpo` does not exist".to_owned(),
         remedy: "add it first".to_owned(),

@@ -43,14 +43,14 @@ impl Network {
     }
 
     fn incident_of(&self, name: &str) -> IncidentId {
-        let open = self.scene.engine.incidents(true);
+        let open = self.fixture.engine.incidents(true);
         let mut open = open.iter();
         let found = open.find(|it| matches!(&it.subject, Subject::Monitor(m) if m.name == name));
         found.unwrap().id
     }
 
     async fn route(&self, draft: RouteDraft) {
-        let saved = self.scene.engine.save_route(by(), draft, None);
+        let saved = self.fixture.engine.save_route(by(), draft, None);
         saved.await.unwrap();
     }
 
@@ -71,7 +71,7 @@ impl Network {
 
     /// Acknowledges a monitor's open incident, if it has one.
     async fn acknowledge(&self, name: &str, note: &str) {
-        let engine = &self.scene.engine;
+        let engine = &self.fixture.engine;
         for incident in engine.incidents(true) {
             if matches!(&incident.subject, Subject::Monitor(it) if it.name == name) {
                 engine
@@ -87,7 +87,7 @@ impl Network {
     }
 
     async fn maintenance(&self, monitors: &[&str], seconds: u64) {
-        let name = format!("work-{}", self.scene.now().as_millis());
+        let name = format!("work-{}", self.fixture.now().as_millis());
         self.mute(Some(name), monitors, seconds).await;
     }
 
@@ -98,7 +98,11 @@ impl Network {
             span: Some(secs(seconds)),
             ..SilenceDraft::default()
         };
-        self.scene.engine.create_silence(by(), draft).await.unwrap();
+        self.fixture
+            .engine
+            .create_silence(by(), draft)
+            .await
+            .unwrap();
     }
 }
 
@@ -123,11 +127,11 @@ async fn dependents_that_fail_first_share_one_round_and_cannot_exhaust_its_budge
     network.down.extend(names);
     network.fail(&["router"]);
     network.pass(60).await;
-    assert_eq!(network.scene.engine.incidents(true).len(), 41);
+    assert_eq!(network.fixture.engine.incidents(true).len(), 41);
     assert_eq!(network.sent(), ["ops: router opened"]);
-    let router = network.scene.engine.monitor("router").unwrap().id;
+    let router = network.fixture.engine.monitor("router").unwrap().id;
     assert_eq!(network.requested[&router], 1 + 3);
-    let rows = network.scene.rows();
+    let rows = network.fixture.rows();
     assert!(rows.iter().any(|it| it.body.contains(r#""dependents":40"#)));
 }
 
@@ -164,7 +168,7 @@ async fn an_ancestor_holds_through_a_healthy_parent_and_after_an_acknowledgment(
     let mut network = Network::start(drafts).await;
     network.fail(&["router", "web"]);
     network.pass(20).await;
-    let (engine, incident) = (&network.scene.engine, network.incident_of("router"));
+    let (engine, incident) = (&network.fixture.engine, network.incident_of("router"));
     let acknowledged = engine.acknowledge(by(), incident, String::new());
     acknowledged.await.unwrap();
     network.pass(60).await;
@@ -184,7 +188,7 @@ async fn a_dependent_is_checked_at_the_recovery_and_again_after_the_grace_period
         }
         network.recover("router").await;
         network.pass(recovers_after).await;
-        let open = network.scene.engine.incidents(true).len();
+        let open = network.fixture.engine.incidents(true).len();
         assert_eq!(open, usize::from(recovers_after > 0));
         network.fix(&["web"]);
         network.pass(15).await;
@@ -199,7 +203,7 @@ async fn a_dependent_is_checked_at_the_recovery_and_again_after_the_grace_period
 #[tokio::test]
 async fn an_outage_that_outlasts_its_ancestor_is_notified_and_escalates_from_then() {
     let mut network = Network::start([draft("router", &[]), draft("web", &["router"])]).await;
-    network.scene.channel("manager").await;
+    network.fixture.channel("manager").await;
     let step = StepDraft {
         after: secs(20),
         to: vec!["manager".to_owned()],
@@ -242,7 +246,7 @@ async fn the_next_root_cause_is_notified_when_the_first_recovers() {
 async fn an_ancestor_that_ends_without_a_recovery_releases_its_dependents_promptly() {
     for how in ["paused", "removed", "resolved", "detached"] {
         let mut network = Network::outage().await;
-        let (engine, incident) = (&network.scene.engine, network.incident_of("router"));
+        let (engine, incident) = (&network.fixture.engine, network.incident_of("router"));
         let detach = |_: &_| Ok(draft("web", &[]));
         match how {
             "paused" => engine.pause_monitor(by(), "router", true).await.map(drop),
@@ -278,7 +282,7 @@ async fn an_ancestor_keeps_holding_while_its_new_target_is_checked() {
         name: Some("router".to_owned()),
         ..draft("elsewhere", &[])
     };
-    let engine = &network.scene.engine;
+    let engine = &network.fixture.engine;
     let edited = engine.update_monitor(by(), "router", None, |_| Ok(moved));
     edited.await.unwrap();
     network.pass(120).await;
@@ -288,7 +292,7 @@ async fn an_ancestor_keeps_holding_while_its_new_target_is_checked() {
 #[tokio::test]
 async fn a_channel_that_does_not_receive_the_ancestor_is_not_held() {
     let mut network = Network::outage().await;
-    network.scene.channel("team").await;
+    network.fixture.channel("team").await;
     let own = RouteDraft {
         monitors: vec!["web".to_owned()],
         ..route("team")
@@ -297,7 +301,7 @@ async fn a_channel_that_does_not_receive_the_ancestor_is_not_held() {
     network.pass(2).await;
     assert_eq!(network.sent(), ["team: web opened"]);
     // A new route for both notifies the root cause only.
-    network.scene.channel("all").await;
+    network.fixture.channel("all").await;
     network.route(route("all")).await;
     network.pass(2).await;
     assert_eq!(network.sent(), ["all: router opened"]);
@@ -352,9 +356,9 @@ async fn a_heartbeat_waits_for_its_ancestor() {
         depends_on: Some(vec!["router".to_owned()]),
         ..every(3_600)
     };
-    let job = network.scene.create("job", job).await;
+    let job = network.fixture.create("job", job).await;
     network.fail(&["router"]);
-    network.scene.ping(job, Signal::Fail).await;
+    network.fixture.ping(job, Signal::Fail).await;
     network.pass(60).await;
     network.recover("router").await;
     let expected = ["ops: router opened", "ops: router resolved"];
@@ -365,7 +369,7 @@ async fn a_heartbeat_waits_for_its_ancestor() {
 #[tokio::test]
 async fn a_heartbeat_holds_its_dependents_only_while_it_is_down() {
     let mut network = Network::start([]).await;
-    let job = network.scene.create("job", every(3_600)).await;
+    let job = network.fixture.create("job", every(3_600)).await;
     network.add(draft("first", &["job"])).await;
     network.add(draft("second", &["job"])).await;
     network.pass(1).await;
@@ -373,10 +377,10 @@ async fn a_heartbeat_holds_its_dependents_only_while_it_is_down() {
     network.check_next("first");
     network.pass(0).await;
     assert_eq!(network.sent(), ["ops: first opened"]);
-    network.scene.ping(job, Signal::Fail).await;
+    network.fixture.ping(job, Signal::Fail).await;
     network.fail(&["second"]);
     network.pass(60).await;
-    network.scene.ping(job, Signal::Success).await;
+    network.fixture.ping(job, Signal::Success).await;
     network.pass(0).await;
     assert_eq!(network.sent(), ["ops: job opened", "ops: job resolved"]);
     network

@@ -32,12 +32,12 @@ async fn a_restart_completes_an_interrupted_change_but_an_upgrade_sends_nothing(
     for (is_upgrade, expected) in [(false, 1), (true, 0)] {
         let mut world = World::start(MonitorDraft::default()).await;
         let failing = [down(), down(), down()];
-        world.pass_seeing(secs(120), &failing).await;
-        store_channel(&world.scene, is_upgrade).await;
+        world.report_for(secs(120), &failing).await;
+        store_channel(&world.fixture, is_upgrade).await;
         for _ in 0..2 {
             world = world.restart().await;
-            world.pass_seeing(secs(120), &failing).await;
-            assert_eq!(openings(&world.scene), expected);
+            world.report_for(secs(120), &failing).await;
+            assert_eq!(openings(&world.fixture), expected);
         }
     }
 }
@@ -64,12 +64,12 @@ async fn readers_see_a_reason_that_is_not_stored_yet() {
         text = format!("refused after {n} ms");
         let outcome = Outcome::Down(Reason::new(ReasonCode::TcpRefused, &text));
         let failing = [outcome.clone(), outcome.clone(), outcome];
-        world.pass_seeing(secs(30), &failing).await;
+        world.report_for(secs(30), &failing).await;
     }
     // The reply follows the publication of the last result.
     world.status().await;
-    let shown = world.scene.only_incident();
+    let shown = world.fixture.only_incident();
     assert_eq!(shown.current_reason().text, text);
-    let state = world.scene.stores.state.load().await.unwrap();
+    let state = world.fixture.stores.state.load().await.unwrap();
     assert_ne!(state.incidents[&shown.id].current_reason().text, text);
 }

@@ -12,7 +12,7 @@ impl World {
     }
 
     async fn recent_history(&self) -> MonitorHistory {
-        let histories = self.scene.engine.recent_history(&[self.monitor]).await;
+        let histories = self.fixture.engine.recent_history(&[self.monitor]).await;
         histories.unwrap().remove(&self.monitor).unwrap_or_default()
     }
 
@@ -26,15 +26,15 @@ impl World {
     async fn check_for_two_minutes(&self, outcomes: &[Outcome]) {
         for _ in 0..4 {
             for (agent, outcome) in outcomes.iter().enumerate() {
-                self.hear(agent, outcome).await;
+                self.report(agent, outcome).await;
             }
-            mark(&self.scene.engine.context).await.unwrap();
-            self.scene.clock.advance(secs(30));
+            mark(&self.fixture.engine.context).await.unwrap();
+            self.fixture.clock.advance(secs(30));
         }
     }
 
     fn response_time(&self) -> Option<Duration> {
-        let readings = self.scene.engine.readings().read();
+        let readings = self.fixture.engine.readings().read();
         readings.get(&self.monitor)?.response_time
     }
 }
@@ -48,16 +48,16 @@ async fn the_history_and_the_response_time_do_not_need_stored_results() {
     assert_eq!(world.response_time(), Some(Duration::ZERO));
     world.check_for_two_minutes(&[down(), down(), UP]).await;
     assert_eq!(world.response_time(), None);
-    let paused = world.scene.engine.pause_monitor(by(), "api", true);
+    let paused = world.fixture.engine.pause_monitor(by(), "api", true);
     paused.await.unwrap();
     world.status().await;
     world.check_for_two_minutes(&[]).await;
 
-    let history = &world.scene.engine.context.stores.history;
-    let next_week = world.scene.now() + secs(7 * 86_400);
+    let history = &world.fixture.engine.context.stores.history;
+    let next_week = world.fixture.now() + secs(7 * 86_400);
     history.drop_before(next_week).await.unwrap();
     assert_eq!(world.states().await, [Up, Failing, Down, Paused]);
-    world.scene.stop().await;
+    world.fixture.stop().await;
 }
 
 #[tokio::test]
@@ -68,7 +68,7 @@ async fn a_restart_keeps_outages_with_their_reason_and_shows_the_gap() {
         let outcomes = [outcome.clone(), outcome.clone(), outcome];
         world.check_for_two_minutes(&outcomes).await;
     }
-    world.scene.clock.advance(secs(180));
+    world.fixture.clock.advance(secs(180));
     let world = world.restart().await;
     world.check_for_two_minutes(&[UP, UP, UP]).await;
 
@@ -84,5 +84,5 @@ async fn a_restart_keeps_outages_with_their_reason_and_shows_the_gap() {
         let cause = &segment.causes.as_slice()[0];
         assert_eq!(cause.reason.as_deref(), Some("refused"));
     }
-    world.scene.stop().await;
+    world.fixture.stop().await;
 }

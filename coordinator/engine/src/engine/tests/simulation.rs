@@ -35,12 +35,12 @@ impl Checker {
             for region in REGIONS {
                 world
                     .agents
-                    .push(connect(&world.scene, region, number).await);
+                    .push(connect(&world.fixture, region, number).await);
             }
         }
-        world.scene.channel("ops").await;
-        world.scene.channel("chat").await;
-        let now = world.scene.now();
+        world.fixture.channel("ops").await;
+        world.fixture.channel("chat").await;
+        let now = world.fixture.now();
         let slots = (0..world.agents.len()).zip((1..).map(|n| now + secs(4 * n)));
         let due = slots.map(|(agent, at)| (at, agent, true)).collect();
         Self { world, due }
@@ -48,24 +48,24 @@ impl Checker {
 
     /// Lets time pass. Bit `n` of `failing` is set if the target is down in region `n`.
     async fn run(&mut self, span: Duration, failing: u64) {
-        let until = self.world.scene.now() + span;
+        let until = self.world.fixture.now() + span;
         while self.due.first().is_some_and(|(at, ..)| *at < until) {
             let (at, agent, is_scheduled) = self.due.pop_first().unwrap();
             // The order of results with the same time is not stored, so each has its own.
             let wait = at
-                .since(self.world.scene.now())
+                .since(self.world.fixture.now())
                 .max(Duration::from_millis(1));
-            self.world.scene.clock.advance(wait);
+            self.world.fixture.clock.advance(wait);
             let is_down = (failing >> (agent % REGIONS.len())) & 1 == 1;
             self.world
-                .hear(agent, &if is_down { down() } else { UP })
+                .report(agent, &if is_down { down() } else { UP })
                 .await;
             if is_scheduled {
                 self.due.insert((at + INTERVAL, agent, true));
             }
-            let now = self.world.scene.now();
+            let now = self.world.fixture.now();
             for (index, agent) in self.world.agents.iter_mut().enumerate() {
-                for check in agent.asked() {
+                for check in agent.take_requests() {
                     let starts = (0..check.count).map(|n| now + check.delay + check.spacing * n);
                     self.due.extend(starts.map(|at| (at, index, false)));
                 }
@@ -74,9 +74,9 @@ impl Checker {
     }
 
     async fn simulate(&self, from: Time) -> Report {
-        let engine = &self.world.scene.engine;
+        let engine = &self.world.fixture.engine;
         let monitor = engine.monitor("api").unwrap();
-        let to = self.world.scene.now() + Duration::from_millis(1);
+        let to = self.world.fixture.now() + Duration::from_millis(1);
         let proposed = monitor.spec.clone();
         let permit = engine.admit_simulation().await.unwrap();
         let report = engine.simulate_policy(permit, &monitor, proposed, Span { from, to });
@@ -85,7 +85,7 @@ impl Checker {
 
     /// Returns the number of incidents.
     async fn assert_reproduced(&self, case: &str) -> usize {
-        let fixture = &self.world.scene;
+        let fixture = &self.world.fixture;
         let mut stored = fixture.engine.incidents(false);
         stored.retain(|one| one.scope != Scope::System);
         let stored = stored.iter().rev();
@@ -122,7 +122,7 @@ async fn an_unchanged_policy_reproduces_the_incidents_of_random_outages() {
                 checker.run(secs(5 + random.below(400)), failing).await;
             }
         }
-        let fixture = &checker.world.scene;
+        let fixture = &checker.world.fixture;
         let history = &fixture.stores.history;
         history.seal(history.last(), fixture.now()).await.unwrap();
         incidents += checker.assert_reproduced(&format!("seed {seed}")).await;
@@ -136,7 +136,7 @@ async fn an_unchanged_policy_reproduces_incidents_across_a_pause_and_a_long_outa
     checker.run(secs(120), 0).await;
     checker.run(secs(120), 7).await;
     for paused in [true, false] {
-        let fixture = &checker.world.scene;
+        let fixture = &checker.world.fixture;
         fixture.clock.advance(secs(1));
         fixture
             .engine
@@ -149,8 +149,10 @@ async fn an_unchanged_policy_reproduces_incidents_across_a_pause_and_a_long_outa
     checker.run(secs(5 * 3600), 7).await;
     assert_eq!(checker.assert_reproduced("pause").await, 2);
 
-    let last_minute = checker.simulate(checker.world.scene.now() - secs(60)).await;
-    let stored = &checker.world.scene.engine.incidents(true)[0];
+    let last_minute = checker
+        .simulate(checker.world.fixture.now() - secs(60))
+        .await;
+    let stored = &checker.world.fixture.engine.incidents(true)[0];
     let starts = last_minute
         .current
         .incidents

@@ -14,18 +14,18 @@ const STEP: Duration = secs(30);
 impl World {
     /// Advances the clock by `span`. Every 30 s, the agents report and an uptime mark is stored.
     async fn observe(&self, span: Duration, outcomes: &[Outcome]) {
-        let until = self.scene.now() + span;
-        while self.scene.now() < until {
+        let until = self.fixture.now() + span;
+        while self.fixture.now() < until {
             for (agent, outcome) in outcomes.iter().enumerate() {
-                self.hear(agent, outcome).await;
+                self.report(agent, outcome).await;
             }
             self.mark().await;
-            self.scene.clock.advance(STEP);
+            self.fixture.clock.advance(STEP);
         }
     }
 
     async fn mark(&self) {
-        let engine = &self.scene.engine;
+        let engine = &self.fixture.engine;
         mark(&engine.context).await.unwrap();
     }
 
@@ -33,22 +33,22 @@ impl World {
     async fn uptime(&self) -> Uptime {
         let span = Span {
             from: Time::EPOCH,
-            to: self.scene.now(),
+            to: self.fixture.now(),
         };
-        let watched = self.scene.engine.watched("api").unwrap();
-        let uptimes = self.scene.engine.uptime(&[watched], span).await;
+        let watched = self.fixture.engine.watched("api").unwrap();
+        let uptimes = self.fixture.engine.uptime(&[watched], span).await;
         uptimes.unwrap()[0]
     }
 
     /// Restarts the coordinator after a downtime of `span`.
-    async fn away(self, span: Duration) -> Self {
-        let fixture = self.scene.restart(span).await;
+    async fn restart_after(self, span: Duration) -> Self {
+        let fixture = self.fixture.restart(span).await;
         let mut agents = Vec::new();
         for region in REGIONS {
             agents.push(connect(&fixture, region, 1).await);
         }
         Self {
-            scene: fixture,
+            fixture,
             agents,
             ..self
         }
@@ -62,53 +62,53 @@ fn minute(time: Time) -> Time {
 #[tokio::test]
 async fn downtime_equals_the_incident_duration_and_a_restart_leaves_a_gap() {
     let world = World::start(MonitorDraft::default()).await;
-    let created_at = world.scene.now();
+    let created_at = world.fixture.now();
     world.observe(secs(600), &[UP, UP, UP]).await;
     world.observe(secs(300), &[down(), down(), down()]).await;
     world.observe(secs(60), &[UP, UP, UP]).await;
-    let lasted = world.scene.only_incident().duration().unwrap();
+    let lasted = world.fixture.only_incident().duration().unwrap();
     let uptime = world.uptime().await;
     assert_eq!(uptime.span.from, created_at);
     assert_eq!((uptime.observed, uptime.down), (secs(960), lasted));
     assert_eq!(uptime.coverage().unwrap().to_string(), "100%");
 
     world.observe(secs(60), &[down(), down(), down()]).await;
-    let last_mark = world.scene.now() - STEP;
-    let world = world.away(secs(3600)).await;
-    let gap = minute(world.scene.now()).since(minute(last_mark) + secs(60));
+    let last_mark = world.fixture.now() - STEP;
+    let world = world.restart_after(secs(3600)).await;
+    let gap = minute(world.fixture.now()).since(minute(last_mark) + secs(60));
     world.observe(secs(60), &[down(), down(), down()]).await;
     world.observe(secs(60), &[UP, UP, UP]).await;
-    let second = world.scene.engine.incidents(false)[0].duration().unwrap();
+    let second = world.fixture.engine.incidents(false)[0].duration().unwrap();
     assert!(second > secs(3600), "it never saw the site up meanwhile");
     let uptime = world.uptime().await;
     assert_eq!(uptime.span.length() - uptime.observed, gap);
     assert_eq!(uptime.down, lasted + second - gap);
     assert_eq!(uptime.outages, 2);
-    world.scene.stop().await;
+    world.fixture.stop().await;
 }
 
 #[tokio::test]
 async fn a_restart_keeps_an_outage_that_followed_a_mark_without_votes() {
     let world = World::start(MonitorDraft::default()).await;
-    let now = world.scene.now();
-    world.scene.clock.advance(next_mark(now).since(now));
+    let now = world.fixture.now();
+    world.fixture.clock.advance(next_mark(now).since(now));
     assert_eq!(world.status().await.0, Status::Unknown);
     world.mark().await;
     for outcome in [UP, down(), down(), UP, UP] {
-        world.scene.clock.advance(secs(5));
+        world.fixture.clock.advance(secs(5));
         for agent in 0..REGIONS.len() {
-            world.hear(agent, &outcome).await;
+            world.report(agent, &outcome).await;
         }
     }
     assert_eq!(world.status().await.0, Status::Up);
-    let lasted = world.scene.only_incident().duration().unwrap();
+    let lasted = world.fixture.only_incident().duration().unwrap();
     assert!(!lasted.is_zero());
     assert_eq!(world.uptime().await.down, lasted);
 
-    let world = world.away(secs(300)).await;
+    let world = world.restart_after(secs(300)).await;
     world.observe(secs(60), &[UP, UP, UP]).await;
     assert_eq!(world.uptime().await.down, lasted);
-    world.scene.stop().await;
+    world.fixture.stop().await;
 }
 
 #[tokio::test]
@@ -121,21 +121,21 @@ async fn a_period_keeps_its_figures_after_it_has_left_memory() {
     assert_eq!(before.outages, 1);
     world.observe(secs(120), &[UP, UP, UP]).await;
 
-    let world = world.away(Duration::from_hours(120 * 24)).await;
+    let world = world.restart_after(Duration::from_hours(120 * 24)).await;
     world.observe(secs(60), &[UP, UP, UP]).await;
-    let engine = &world.scene.engine;
+    let engine = &world.fixture.engine;
     let watched = engine.watched("api").unwrap();
     let after = engine.uptime(&[watched], before.span).await.unwrap();
     assert_eq!(after, [before]);
-    world.scene.stop().await;
+    world.fixture.stop().await;
 }
 
 #[tokio::test]
 async fn the_commit_that_creates_a_monitor_is_not_observed_time() {
     let world = World::start(MonitorDraft::default()).await;
-    let engine = &world.scene.engine;
+    let engine = &world.fixture.engine;
     world.mark().await;
-    world.scene.state.commit_takes(3);
+    world.fixture.state.commit_takes(3);
     let http = HttpDraft {
         url: Some("https://web.example.com/".to_owned()),
         ..HttpDraft::default()
@@ -146,14 +146,14 @@ async fn the_commit_that_creates_a_monitor_is_not_observed_time() {
         ..MonitorDraft::default()
     };
     let id = engine.create_monitor(by(), draft).await.unwrap().id;
-    world.scene.state.commit_takes(0);
+    world.fixture.state.commit_takes(0);
     let views = engine.views(Some(&[id])).await.unwrap();
     assert_eq!(views[&id].status, Status::Unknown);
-    world.scene.clock.advance(secs(1));
+    world.fixture.clock.advance(secs(1));
     let [uptime, ..] = engine.uptime_lately(&[id])[&id];
     assert!(uptime.span.length() >= secs(4), "{uptime:?}");
     assert_eq!(uptime.observed, Duration::ZERO);
-    world.scene.stop().await;
+    world.fixture.stop().await;
 }
 
 #[tokio::test]
@@ -161,7 +161,7 @@ async fn paused_time_is_not_observed_time() {
     let world = World::start(MonitorDraft::default()).await;
     world.observe(secs(300), &[UP, UP, UP]).await;
     let pause = async |paused| {
-        let paused = world.scene.engine.pause_monitor(by(), "api", paused);
+        let paused = world.fixture.engine.pause_monitor(by(), "api", paused);
         paused.await.unwrap();
         // The owner has published the new status once it responds.
         world.status().await
@@ -175,22 +175,22 @@ async fn paused_time_is_not_observed_time() {
     let uptime = world.uptime().await;
     assert_eq!(uptime.observed, secs(600) + STEP, "from the last mark on");
     assert_eq!(uptime.uptime().unwrap().to_string(), "100%");
-    let recent = world.scene.engine.uptime_lately(&[world.monitor]);
+    let recent = world.fixture.engine.uptime_lately(&[world.monitor]);
     assert_eq!(recent[&world.monitor], [uptime; 4]);
-    world.scene.stop().await;
+    world.fixture.stop().await;
 }
 
 /// Otherwise a concurrent reader, such as a status page, could cache the status without the outage.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn an_outage_is_known_before_its_monitor_is_shown_as_down() {
     let world = World::start(MonitorDraft::default()).await;
-    world.pass_seeing(secs(60), &[UP, UP, UP]).await;
-    let (engine, monitor) = (world.scene.engine.clone(), world.monitor);
+    world.report_for(secs(60), &[UP, UP, UP]).await;
+    let (engine, monitor) = (world.fixture.engine.clone(), world.monitor);
     let is_down = move || {
         let standing = engine.standing(&[monitor])[0];
         standing.is_some_and(|one| one.status == PublicStatus::Down)
     };
-    let (engine, is_shown) = (world.scene.engine.clone(), is_down.clone());
+    let (engine, is_shown) = (world.fixture.engine.clone(), is_down.clone());
     let (held, is_held) = std::sync::mpsc::channel();
     let reader = std::thread::spawn(move || {
         let _no_outage_can_be_entered = engine.context.uptime.read();
@@ -201,12 +201,10 @@ async fn an_outage_is_known_before_its_monitor_is_shown_as_down() {
         })
     });
     is_held.recv().unwrap();
-    world
-        .pass_seeing(secs(120), &[down(), down(), down()])
-        .await;
+    world.report_for(secs(120), &[down(), down(), down()]).await;
     assert!(!reader.join().unwrap());
     assert!(is_down());
-    world.scene.stop().await;
+    world.fixture.stop().await;
 }
 
 #[tokio::test]

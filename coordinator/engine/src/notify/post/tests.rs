@@ -111,7 +111,7 @@ async fn an_unreachable_server_is_a_transient_failure() {
 }
 
 /// Posts to a server that reads the request, responds with these bytes and disconnects.
-async fn answered(response: &[u8]) -> Attempted {
+async fn send_with_response(response: &[u8]) -> Attempted {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}/", listener.local_addr().unwrap());
@@ -128,10 +128,10 @@ async fn answered(response: &[u8]) -> Attempted {
 
 #[tokio::test]
 async fn a_truncated_response_is_classified_by_its_status() {
-    let cut_off = answered(b"HTTP/1.1 200 OK\r\ncontent-length: 99\r\n\r\nhalf an").await;
+    let cut_off = send_with_response(b"HTTP/1.1 200 OK\r\ncontent-length: 99\r\n\r\nhalf an").await;
     assert_eq!(cut_off, Attempted::delivered("200 OK"));
     for response in [&b""[..], b"HTTP/1.1 20"] {
-        let error = failure(answered(response).await);
+        let error = failure(send_with_response(response).await);
         assert_eq!(error.kind, FailureKind::Transient);
         assert!(
             error.text.starts_with("request failed: the server closed "),

@@ -17,14 +17,14 @@ use crate::notify::testkit::{self, Planned, Receiver, channel_id, key, row, wait
 
 /// In-memory channels that record the worker's reports.
 #[derive(Default)]
-struct Known {
+struct FakeChannels {
     channels: Mutex<BTreeMap<ChannelId, Channel>>,
     reports: Mutex<Vec<String>>,
     next: AtomicU64,
 }
 
 #[async_trait]
-impl Channels for Known {
+impl Channels for FakeChannels {
     fn channel(&self, id: ChannelId) -> Option<Channel> {
         self.channels.lock().unwrap().get(&id).cloned()
     }
@@ -54,20 +54,20 @@ impl Channels for Known {
 }
 
 /// A worker with an in-memory store.
-struct Bench {
+struct Fixture {
     stores: Stores,
-    known: Arc<Known>,
+    channels: Arc<FakeChannels>,
     inbox: Inbox,
     sender: Sender,
     stop: CancellationToken,
     running: JoinSet<anyhow::Result<()>>,
 }
 
-impl Bench {
+impl Fixture {
     async fn start(channels: Vec<Channel>, rows: Vec<Row>) -> Self {
         vigilmon_runtime::tls::install_provider();
         let stores = store::memory::stores(Epoch::from_bytes([1; 16]));
-        let fake_channels = Arc::new(Known::default());
+        let fake_channels = Arc::new(FakeChannels::default());
         fake_channels
             .channels
             .lock()
@@ -76,7 +76,7 @@ impl Bench {
         put(&stores, &rows).await;
         let mut bench = Self {
             stores,
-            known: fake_channels,
+            channels: fake_channels,
             inbox: Inbox::default(),
             sender: channel().0,
             stop: CancellationToken::new(),
@@ -88,13 +88,13 @@ impl Bench {
 
     /// Starts a worker on the stored outbox.
     fn run(&mut self) {
-        self.run_under(None);
+        self.run_with_lease(None);
     }
 
-    fn run_under(&mut self, lease: Option<Arc<Lease>>) {
+    fn run_with_lease(&mut self, lease: Option<Arc<Lease>>) {
         let senders =
             Senders::new(key(), AddressPolicy::local(), None, self.inbox.clone()).unwrap();
-        let fake_channels: Arc<Known> = Arc::clone(&self.known);
+        let fake_channels: Arc<FakeChannels> = Arc::clone(&self.channels);
         let worker = Worker::new(Options {
             outbox: Arc::clone(&self.stores.state),
             channels: fake_channels,
@@ -139,7 +139,7 @@ impl Bench {
     }
 
     fn reports(&self) -> Vec<String> {
-        self.known.reports.lock().unwrap().clone()
+        self.channels.reports.lock().unwrap().clone()
     }
 }
 
@@ -160,7 +160,7 @@ fn results(log: &[DeliveryRecord]) -> Vec<DeliveryResult> {
 async fn a_committed_entry_is_delivered_and_leaves_the_outbox() {
     let receiver = Receiver::start().await;
     let channel = testkit::webhook_channel(1, &receiver.url());
-    let bench = Bench::start(vec![channel], Vec::new()).await;
+    let bench = Fixture::start(vec![channel], Vec::new()).await;
     bench.add(vec![row(1, 1)]).await;
     let log = bench.log(1).await;
     assert_eq!(results(&log), [DeliveryResult::Sent]);
@@ -177,7 +177,7 @@ async fn a_committed_entry_is_delivered_and_leaves_the_outbox() {
 async fn entries_stored_before_startup_are_delivered() {
     let receiver = Receiver::start().await;
     let channel = testkit::webhook_channel(1, &receiver.url());
-    let bench = Bench::start(vec![channel], vec![row(1, 1), row(2, 1)]).await;
+    let bench = Fixture::start(vec![channel], vec![row(1, 1), row(2, 1)]).await;
     assert_eq!(bench.log(1).await.len(), 2);
     assert_eq!(receiver.received().len(), 2);
 }
@@ -187,7 +187,7 @@ async fn a_failed_attempt_is_recorded_and_retried_with_the_same_key_and_body() {
     let receiver = Receiver::start().await;
     receiver.plan([Planned::status(503)]);
     let channel = testkit::webhook_channel(1, &receiver.url());
-    let bench = Bench::start(vec![channel.clone()], vec![row(1, 1)]).await;
+    let bench = Fixture::start(vec![channel.clone()], vec![row(1, 1)]).await;
     wait_for("the first attempt", || {
         (!receiver.received().is_empty()).then_some(())
     })
@@ -211,7 +211,7 @@ async fn shutdown_finishes_the_attempt_in_flight_without_duplicates() {
         ..Planned::status(204)
     }]);
     let channel = testkit::webhook_channel(1, &receiver.url());
-    let mut bench = Bench::start(vec![channel], vec![row(1, 1)]).await;
+    let mut bench = Fixture::start(vec![channel], vec![row(1, 1)]).await;
     wait_for("the attempt", || {
         (!receiver.received().is_empty()).then_some(())
     })
@@ -235,7 +235,7 @@ async fn a_hanging_channel_delays_only_its_own_notifications() {
         testkit::webhook_channel(1, &slow.url()),
         testkit::webhook_channel(2, &fast.url()),
     ];
-    let bench = Bench::start(channels, (1..=20).map(|id| row(id, 1)).collect()).await;
+    let bench = Fixture::start(channels, (1..=20).map(|id| row(id, 1)).collect()).await;
     wait_for("hanging attempts", || {
         (slow.received().len() >= 8).then_some(())
     })
@@ -258,7 +258,7 @@ async fn a_gone_endpoint_disables_its_channel_and_notifies_the_fallback() {
         testkit::webhook_channel(1, &receiver.url()),
         testkit::channel(2, ChannelKind::Inbox),
     ];
-    let bench = Bench::start(channels, Vec::new()).await;
+    let bench = Fixture::start(channels, Vec::new()).await;
     let with_fallback = |id| Row {
         fallback: Some(channel_id(2)),
         ..row(id, 1)
@@ -293,7 +293,7 @@ async fn a_gone_endpoint_disables_its_channel_and_notifies_the_fallback() {
 
 #[tokio::test]
 async fn an_entry_for_a_removed_channel_is_suppressed_with_the_reason() {
-    let bench = Bench::start(Vec::new(), vec![row(1, 1)]).await;
+    let bench = Fixture::start(Vec::new(), vec![row(1, 1)]).await;
     let log = bench.log(1).await;
     assert_eq!(results(&log), [DeliveryResult::Suppressed]);
     assert_eq!(
@@ -304,7 +304,7 @@ async fn an_entry_for_a_removed_channel_is_suppressed_with_the_reason() {
 
 #[tokio::test]
 async fn a_mailbox_overflow_reloads_entries_from_the_store() {
-    let bench = Bench::start(vec![testkit::channel(1, ChannelKind::Inbox)], Vec::new()).await;
+    let bench = Fixture::start(vec![testkit::channel(1, ChannelKind::Inbox)], Vec::new()).await;
     put(&bench.stores, &[row(1, 1), row(2, 1)]).await;
     bench.sender.overflow.set();
     assert_eq!(bench.log(1).await.len(), 2);
@@ -318,7 +318,7 @@ async fn an_undecryptable_secret_leaves_the_entry_pending() {
     if let ChannelKind::Webhook { url, .. } = &mut channel.kind {
         url.0 = other.seal(b"http://127.0.0.1:9/");
     }
-    let bench = Bench::start(vec![channel], vec![row(1, 1)]).await;
+    let bench = Fixture::start(vec![channel], vec![row(1, 1)]).await;
     let stored = loop {
         let rows = bench.stores.state.load().await.unwrap().rows;
         if rows[&1].attempts >= 1 {
@@ -336,7 +336,7 @@ async fn an_undecryptable_secret_leaves_the_entry_pending() {
 
 #[tokio::test]
 async fn a_store_failure_stops_the_worker() {
-    let mut bench = Bench::start(vec![testkit::channel(1, ChannelKind::Inbox)], Vec::new()).await;
+    let mut bench = Fixture::start(vec![testkit::channel(1, ChannelKind::Inbox)], Vec::new()).await;
     bench.add(vec![row(1, 1)]).await;
     bench.log(1).await;
     bench.stores.state.close().await.unwrap();
@@ -357,7 +357,7 @@ async fn pending_entries_are_listed_earliest_first() {
         next_at: testkit::now() + Duration::from_secs(3_600),
         ..row(2, 1)
     };
-    let bench = Bench::start(channels, vec![later, row(1, 1)]).await;
+    let bench = Fixture::start(channels, vec![later, row(1, 1)]).await;
     wait_for("the attempt", || {
         (!receiver.received().is_empty()).then_some(())
     })
@@ -385,7 +385,7 @@ async fn the_final_record_contains_the_data_for_a_resend() {
         body: format!("{}{}", row(2, 1).body, " ".repeat(20_000)),
         ..row(2, 1)
     };
-    let bench = Bench::start(channels, vec![row(1, 1)]).await;
+    let bench = Fixture::start(channels, vec![row(1, 1)]).await;
     wait_for("the refusal", || {
         (!receiver.received().is_empty()).then_some(())
     })
@@ -410,7 +410,7 @@ async fn a_due_escalation_step_is_passed_to_its_owner_instead_of_sent() {
     step.purpose = Purpose::Step;
     let body = std::mem::take(&mut step.body);
     let inbox = testkit::channel(1, ChannelKind::Inbox);
-    let mut bench = Bench::start(vec![inbox], vec![step.clone()]).await;
+    let mut bench = Fixture::start(vec![inbox], vec![step.clone()]).await;
     let step_reported = || (bench.reports() == ["step 1"]).then_some(());
     wait_for("the question", step_reported).await;
     assert!(bench.inbox.messages().is_empty());
@@ -425,14 +425,14 @@ async fn a_due_escalation_step_is_passed_to_its_owner_instead_of_sent() {
 async fn a_worker_with_an_expired_lease_leaves_entries_to_the_next_leader() {
     let receiver = Receiver::start().await;
     let channel = testkit::webhook_channel(1, &receiver.url());
-    let mut bench = Bench::start(vec![channel], Vec::new()).await;
+    let mut bench = Fixture::start(vec![channel], Vec::new()).await;
     bench.stop().await;
     put(&bench.stores, &[row(1, 1)]).await;
     let long_ago = vigilmon_common::cluster::Moment {
         wall: Time::EPOCH,
         monotonic: Duration::ZERO,
     };
-    bench.run_under(Some(Arc::new(Lease::new(
+    bench.run_with_lease(Some(Arc::new(Lease::new(
         1,
         None,
         long_ago,

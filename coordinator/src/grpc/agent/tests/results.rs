@@ -4,7 +4,7 @@ use super::*;
 
 #[tokio::test]
 async fn results_of_assigned_monitors_are_readable_once_they_are_acked() {
-    let fixture = House::build().await;
+    let fixture = Fixture::build().await;
     let (_, token) = fixture.token("us-east").await;
     let monitor = fixture.monitor(&["us-east"]).await;
     let (mut agent, welcome) = fixture.agent(&token, "us-east", boot(1)).await;
@@ -27,7 +27,7 @@ async fn results_of_assigned_monitors_are_readable_once_they_are_acked() {
 
 #[tokio::test]
 async fn the_first_failing_result_makes_the_other_regions_check_now() {
-    let fixture = House::build().await;
+    let fixture = Fixture::build().await;
     let (_, east) = fixture.token("us-east").await;
     let (_, west) = fixture.token("eu-west").await;
     let monitor = fixture.monitor(&["us-east", "eu-west"]).await;
@@ -60,15 +60,15 @@ async fn backfill(agent: &mut Agent, welcome: &Welcome, results: Vec<CheckResult
     let messages = messages.map(|message| v1::BackfillMessage {
         message: Some(message),
     });
-    let request = bearing(&agent.token, tokio_stream::iter(messages));
+    let request = with_bearer_token(&agent.token, tokio_stream::iter(messages));
     let mut acks = agent.client.backfill(request).await.unwrap().into_inner();
-    let ack = tokio::time::timeout(PATIENCE, acks.message()).await;
+    let ack = tokio::time::timeout(TEST_TIMEOUT, acks.message()).await;
     ack.unwrap().unwrap().unwrap()
 }
 
 #[tokio::test]
 async fn a_backfill_may_contain_any_monitor_of_the_agents_region_and_no_other() {
-    let fixture = House::build().await;
+    let fixture = Fixture::build().await;
     let mut tokens = Vec::new();
     for region in ["us-east", "us-east", "us-east", "eu-west"] {
         tokens.push((region, fixture.token(region).await.1));
@@ -99,7 +99,7 @@ async fn a_backfill_may_contain_any_monitor_of_the_agents_region_and_no_other() 
 
 #[tokio::test]
 async fn a_backfill_is_stored_and_acked_and_changes_no_vote() {
-    let fixture = House::build().await;
+    let fixture = Fixture::build().await;
     let (_, token) = fixture.token("us-east").await;
     let monitor = fixture.monitor(&["us-east"]).await;
     let (mut agent, welcome) = fixture.agent(&token, "us-east", boot(1)).await;
@@ -114,14 +114,14 @@ async fn a_backfill_is_stored_and_acked_and_changes_no_vote() {
     let view = fixture.engine.view(monitor).await.unwrap();
     assert!(view.failing_since.is_none() && view.regions[0].outcome.is_none());
     // After a restart, the result is beyond the applied position but is still not treated as live.
-    let next = House::build_on(fixture.engine.stores().clone()).await;
+    let next = Fixture::build_on(fixture.engine.stores().clone()).await;
     let view = next.engine.view(monitor).await.unwrap();
     assert!(view.failing_since.is_none() && view.regions[0].outcome.is_none());
 }
 
 #[tokio::test]
 async fn a_backfill_without_its_live_session_is_rejected() {
-    let fixture = House::build().await;
+    let fixture = Fixture::build().await;
     let (_, token) = fixture.token("us-east").await;
     let (mut agent, _) = fixture.agent(&token, "us-east", boot(1)).await;
     let open = v1::BackfillMessage {
@@ -129,9 +129,9 @@ async fn a_backfill_without_its_live_session_is_rejected() {
             session: vec![3; 16].into(),
         })),
     };
-    let request = bearing(&agent.token, tokio_stream::iter([open]));
+    let request = with_bearer_token(&agent.token, tokio_stream::iter([open]));
     let mut acks = agent.client.backfill(request).await.unwrap().into_inner();
-    let rejected = tokio::time::timeout(PATIENCE, acks.message())
+    let rejected = tokio::time::timeout(TEST_TIMEOUT, acks.message())
         .await
         .unwrap();
     assert_eq!(rejected.unwrap_err().code(), Code::FailedPrecondition);

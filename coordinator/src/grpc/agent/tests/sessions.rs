@@ -4,7 +4,7 @@ use super::*;
 
 #[tokio::test]
 async fn an_invalid_token_is_rejected() {
-    let fixture = House::build().await;
+    let fixture = Fixture::build().await;
     for token in ["vta_guessed", "vtk_of_the_api", ""] {
         let status = fixture.dial(token).await.err().unwrap();
         assert_eq!(status.code(), Code::Unauthenticated, "{token}");
@@ -13,27 +13,27 @@ async fn an_invalid_token_is_rejected() {
 
 #[tokio::test]
 async fn a_token_of_another_region_is_rejected_with_a_remedy() {
-    let fixture = House::build().await;
+    let fixture = Fixture::build().await;
     let (_, token) = fixture.token("us-east").await;
     let mut agent = fixture.dial(&token).await.unwrap();
     agent.hello("eu-west", boot(1)).await;
-    let status = agent.refusal().await;
+    let status = agent.rejection().await;
     assert_eq!(status.code(), Code::PermissionDenied);
     assert!(status.message().contains("--region us-east"), "{status}");
 }
 
 #[tokio::test]
 async fn the_first_message_must_be_hello() {
-    let fixture = House::build().await;
+    let fixture = Fixture::build().await;
     let (_, token) = fixture.token("us-east").await;
     let mut agent = fixture.dial(&token).await.unwrap();
-    agent.say(&AgentMessage::AskSnapshot).await;
-    assert_eq!(agent.refusal().await.code(), Code::InvalidArgument);
+    agent.send(&AgentMessage::AskSnapshot).await;
+    assert_eq!(agent.rejection().await.code(), Code::InvalidArgument);
 }
 
 #[tokio::test]
 async fn a_monitor_that_is_added_reaches_the_agent_as_a_delta() {
-    let fixture = House::build().await;
+    let fixture = Fixture::build().await;
     let (_, token) = fixture.token("us-east").await;
     let (mut agent, _) = fixture.agent(&token, "us-east", boot(1)).await;
     assert!(agent.assignment().await.is_empty());
@@ -49,7 +49,7 @@ async fn a_monitor_that_is_added_reaches_the_agent_as_a_delta() {
 
 #[tokio::test]
 async fn a_revoked_token_closes_its_open_streams() {
-    let fixture = House::build().await;
+    let fixture = Fixture::build().await;
     let (record, token) = fixture.token("us-east").await;
     let (mut agent, _) = fixture.agent(&token, "us-east", boot(1)).await;
     let actor = Actor::coordinator();
@@ -63,7 +63,7 @@ async fn a_revoked_token_closes_its_open_streams() {
 
 #[tokio::test]
 async fn a_newer_process_permanently_replaces_the_older() {
-    let fixture = House::build().await;
+    let fixture = Fixture::build().await;
     let (_, token) = fixture.token("us-east").await;
     let (mut older, first) = fixture.agent(&token, "us-east", boot(1)).await;
     let (_newer, second) = fixture.agent(&token, "us-east", boot(2)).await;
@@ -71,12 +71,15 @@ async fn a_newer_process_permanently_replaces_the_older() {
     assert_eq!(older.until(leave).await, Leave::Replaced);
     let mut reconnected = fixture.dial(&token).await.unwrap();
     reconnected.hello("us-east", boot(1)).await;
-    assert_eq!(reconnected.refusal().await.code(), Code::FailedPrecondition);
+    assert_eq!(
+        reconnected.rejection().await.code(),
+        Code::FailedPrecondition
+    );
 }
 
 #[tokio::test]
 async fn drained_sessions_acknowledge_results_before_closing() {
-    let fixture = House::build().await;
+    let fixture = Fixture::build().await;
     let (_, token) = fixture.token("us-east").await;
     let monitor = fixture.monitor(&["us-east"]).await;
     let (mut agent, _) = fixture.agent(&token, "us-east", boot(1)).await;
@@ -91,7 +94,7 @@ async fn drained_sessions_acknowledge_results_before_closing() {
 
 #[tokio::test]
 async fn shutdown_acknowledges_received_results_and_sends_go_away() {
-    let fixture = House::build().await;
+    let fixture = Fixture::build().await;
     let (_, token) = fixture.token("us-east").await;
     let monitor = fixture.monitor(&["us-east"]).await;
     let (mut agent, _) = fixture.agent(&token, "us-east", boot(1)).await;
@@ -100,7 +103,7 @@ async fn shutdown_acknowledges_received_results_and_sends_go_away() {
         .results(1, vec![agent.result(monitor, Outcome::Up)])
         .await;
     assert_eq!(agent.until(ack).await.seq, 1);
-    assert!(fixture.servers.shut_down(PATIENCE).await);
+    assert!(fixture.servers.shut_down(TEST_TIMEOUT).await);
     assert_eq!(agent.until(leave).await, Leave::Drain);
     assert!(agent.try_next().await.unwrap().is_none(), "the stream ends");
 }

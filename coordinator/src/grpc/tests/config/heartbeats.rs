@@ -24,8 +24,8 @@ fn heartbeat(name: &str) -> v1::Heartbeat {
     }
 }
 
-fn with(heartbeats: Vec<v1::Heartbeat>) -> v1::Configuration {
-    let mut configuration = whole();
+fn with_heartbeats(heartbeats: Vec<v1::Heartbeat>) -> v1::Configuration {
+    let mut configuration = full_configuration();
     configuration.routes[0].monitors = heartbeats.iter().map(|h| h.name.clone()).collect();
     configuration.heartbeats = heartbeats;
     configuration
@@ -37,7 +37,7 @@ fn stored(fixture: &Fixture) -> Vec<Arc<Heartbeat>> {
 }
 
 /// Describes each heartbeat step, for example `create heartbeat nightly`.
-fn said(steps: &[v1::ConfigStep]) -> Vec<String> {
+fn describe_steps(steps: &[v1::ConfigStep]) -> Vec<String> {
     let line = |step: &v1::ConfigStep| {
         let action = step.action().as_str_name().to_lowercase();
         let action = action.trim_start_matches("config_action_").to_owned();
@@ -54,10 +54,10 @@ fn said(steps: &[v1::ConfigStep]) -> Vec<String> {
 async fn heartbeats_are_created_once_and_keep_their_tokens() {
     let fixture = Fixture::start().await;
     let mut client = client(&fixture);
-    let wanted = || with(vec![heartbeat("nightly"), heartbeat("weekly")]);
+    let wanted = || with_heartbeats(vec![heartbeat("nightly"), heartbeat("weekly")]);
     let first = client.apply(apply(wanted())).await.unwrap().into_inner();
     assert_eq!(
-        said(&first.steps),
+        describe_steps(&first.steps),
         ["create heartbeat nightly", "create heartbeat weekly"]
     );
     let created = stored(&fixture);
@@ -73,7 +73,7 @@ async fn heartbeats_are_created_once_and_keep_their_tokens() {
     spec.post_only = true;
     let changed = client.apply(apply(changed)).await.unwrap().into_inner();
     assert_eq!(
-        said(&changed.steps),
+        describe_steps(&changed.steps),
         ["update heartbeat nightly every: 25h -> 1h post_only: false -> true"]
     );
     assert_eq!(stored(&fixture)[0].tokens, created[0].tokens);
@@ -84,7 +84,7 @@ async fn heartbeats_are_created_once_and_keep_their_tokens() {
 async fn exported_heartbeats_omit_tokens_and_match_the_stored_ones() {
     let fixture = Fixture::start().await;
     let mut client = client(&fixture);
-    let desired = with(vec![heartbeat("nightly")]);
+    let desired = with_heartbeats(vec![heartbeat("nightly")]);
     client.apply(apply(desired)).await.unwrap();
     let exported = exported(&mut client).await;
     let [nightly] = &exported.heartbeats[..] else {
@@ -110,7 +110,7 @@ async fn thousands_of_heartbeats_are_exported_in_parts() {
         spec.labels.extend((0..10).map(label));
         one
     });
-    let mut configuration = whole();
+    let mut configuration = full_configuration();
     configuration.heartbeats = all.collect();
     client.apply(apply(configuration)).await.unwrap();
     let parts = client.export(v1::ExportRequest::default()).await.unwrap();
@@ -130,7 +130,7 @@ async fn an_invalid_heartbeat_changes_nothing() {
     let mut client = client(&fixture);
     let mut none = heartbeat("none");
     none.spec.as_mut().unwrap().schedule = None;
-    let configuration = with(vec![heartbeat("nightly"), none, heartbeat("api")]);
+    let configuration = with_heartbeats(vec![heartbeat("nightly"), none, heartbeat("api")]);
     let rejected = client.apply(apply(configuration.clone())).await;
     assert_eq!(rejected.unwrap_err().code(), Code::InvalidArgument);
     let planned = client.plan(plan(configuration)).await.unwrap().into_inner();
@@ -144,13 +144,18 @@ async fn an_invalid_heartbeat_changes_nothing() {
 async fn a_heartbeat_change_invalidates_a_plan() {
     let fixture = Fixture::start().await;
     let mut client = client(&fixture);
-    client.apply(apply(whole())).await.unwrap();
-    let etag = client.plan(plan(whole())).await.unwrap().into_inner().etag;
-    let other = apply(with(vec![heartbeat("nightly")]));
+    client.apply(apply(full_configuration())).await.unwrap();
+    let etag = client
+        .plan(plan(full_configuration()))
+        .await
+        .unwrap()
+        .into_inner()
+        .etag;
+    let other = apply(with_heartbeats(vec![heartbeat("nightly")]));
     client.apply(other).await.unwrap();
     let late = v1::ApplyRequest {
         etag,
-        ..apply(with(vec![heartbeat("weekly")]))
+        ..apply(with_heartbeats(vec![heartbeat("weekly")]))
     };
     let rejected = client.apply(late).await.unwrap_err();
     assert_eq!(rejected.code(), Code::Aborted);
@@ -162,16 +167,16 @@ async fn a_heartbeat_change_invalidates_a_plan() {
 async fn heartbeats_are_pruned_by_label_and_each_change_is_audited() {
     let fixture = Fixture::start().await;
     let mut client = client(&fixture);
-    let both = with(vec![heartbeat("nightly"), heartbeat("weekly")]);
+    let both = with_heartbeats(vec![heartbeat("nightly"), heartbeat("weekly")]);
     client.apply(apply(both)).await.unwrap();
     let prune = v1::ApplyRequest {
         prune: Some(v1::Prune {
             labels: [("team".to_owned(), "web".to_owned())].into(),
         }),
-        ..apply(with(vec![heartbeat("weekly")]))
+        ..apply(with_heartbeats(vec![heartbeat("weekly")]))
     };
     let done = client.apply(prune).await.unwrap().into_inner();
-    assert_eq!(said(&done.steps), ["delete heartbeat nightly"]);
+    assert_eq!(describe_steps(&done.steps), ["delete heartbeat nightly"]);
     let left = stored(&fixture);
     assert_eq!(left.len(), 1);
     assert_eq!(left[0].spec.name.as_str(), "weekly");

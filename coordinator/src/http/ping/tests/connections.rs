@@ -9,7 +9,7 @@ use vigilmon_runtime::clock::by_timers;
 
 use crate::http::testkit::{CONNECTION_LIMIT, Fixture, TEST_TIMEOUT, TestResponse};
 
-async fn whole(stream: &mut TcpStream) -> String {
+async fn read_until_eof(stream: &mut TcpStream) -> String {
     let mut text = String::new();
     let read = stream.read_to_string(&mut text);
     tokio::time::timeout(TEST_TIMEOUT, read)
@@ -34,7 +34,7 @@ async fn a_half_closed_connection_receives_its_response() {
         stream.write_all(request.as_bytes()).await.unwrap();
         stream.shutdown().await.unwrap();
         // The server closes the connection too, despite keep-alive.
-        let response = TestResponse::read(&whole(&mut stream).await);
+        let response = TestResponse::read(&read_until_eof(&mut stream).await);
         assert_eq!((response.status, &*response.body), (200, "OK"), "{request}");
     }
     assert_eq!(fixture.pings(heartbeat.id).await.len(), 4);
@@ -55,7 +55,7 @@ async fn one_connection_can_send_many_pings() {
         .write_all(format!("{old}{new}{new}{last}").as_bytes())
         .await
         .unwrap();
-    let text = whole(&mut stream).await;
+    let text = read_until_eof(&mut stream).await;
     assert_eq!(text.matches(" 200 OK").count(), 4, "{text}");
     assert_eq!(fixture.pings(heartbeat.id).await.len(), 4);
     fixture.stop().await;

@@ -10,9 +10,9 @@ use vigilmon_store::token;
 use crate::http::testkit::Fixture;
 
 #[derive(Clone, Default)]
-struct Written(Arc<Mutex<Vec<u8>>>);
+struct CapturedLog(Arc<Mutex<Vec<u8>>>);
 
-impl Write for Written {
+impl Write for CapturedLog {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.0.lock().unwrap().extend_from_slice(bytes);
         Ok(bytes.len())
@@ -23,7 +23,7 @@ impl Write for Written {
     }
 }
 
-impl<'a> MakeWriter<'a> for Written {
+impl<'a> MakeWriter<'a> for CapturedLog {
     type Writer = Self;
     fn make_writer(&'a self) -> Self {
         self.clone()
@@ -32,7 +32,7 @@ impl<'a> MakeWriter<'a> for Written {
 
 #[tokio::test]
 async fn no_token_is_logged_at_any_level() {
-    let captured = Written::default();
+    let captured = CapturedLog::default();
     let subscriber = tracing_subscriber::fmt()
         .with_max_level(tracing::Level::TRACE)
         .with_writer(captured.clone())

@@ -8,7 +8,7 @@ use vigilmon_common::incident::Subject;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::Span;
 
-use super::super::bed::Bed;
+use super::super::bed::Fixture;
 use super::super::samples::{self, DAY_START};
 use super::on_every_engine;
 use crate::{
@@ -52,11 +52,11 @@ fn query(monitor: u64) -> ResultQuery {
     }
 }
 
-async fn read(fixture: &Bed, query: &ResultQuery) -> Vec<RegionResult> {
+async fn read(fixture: &Fixture, query: &ResultQuery) -> Vec<RegionResult> {
     fixture.stores.history.results(query).await.unwrap()
 }
 
-async fn backfilled_results_are_distinguished_before_and_after_sealing(fixture: &mut Bed) {
+async fn backfilled_results_are_distinguished_before_and_after_sealing(fixture: &mut Fixture) {
     let history = &fixture.stores.history;
     let up = |seconds| samples::up(1, 1, at(seconds));
     let other_monitor = samples::up(2, 1, at(4000));
@@ -84,7 +84,7 @@ async fn backfilled_results_are_distinguished_before_and_after_sealing(fixture: 
     }
 }
 
-async fn sealing_several_partitions_keeps_every_result(fixture: &mut Bed) {
+async fn sealing_several_partitions_keeps_every_result(fixture: &mut Fixture) {
     let history = &fixture.stores.history;
     let result = |monitor: u64, minute: u64| match minute == monitor * 4 {
         true => samples::down(monitor, 1, at(minute * 60)),
@@ -103,7 +103,7 @@ async fn sealing_several_partitions_keeps_every_result(fixture: &mut Bed) {
     }
 }
 
-async fn a_query_of_sealed_results_respects_hour_and_day_boundaries(fixture: &mut Bed) {
+async fn a_query_of_sealed_results_respects_hour_and_day_boundaries(fixture: &mut Fixture) {
     let history = &fixture.stores.history;
     let times = [90_000, 86_401, 86_400, 86_399, 3601, 3600, 3599, 0].map(at);
     let all = times.map(|time| samples::up(1, 1, time));
@@ -125,7 +125,7 @@ async fn a_query_of_sealed_results_respects_hour_and_day_boundaries(fixture: &mu
     }
 }
 
-async fn groups_are_numbered_and_replayed_in_order(fixture: &mut Bed) {
+async fn groups_are_numbered_and_replayed_in_order(fixture: &mut Fixture) {
     let history = &fixture.stores.history;
     for n in 1..=5 {
         let group = [samples::up(n, 1, at(n)), samples::down(n, 2, at(n))];
@@ -148,7 +148,7 @@ async fn groups_are_numbered_and_replayed_in_order(fixture: &mut Bed) {
     assert_eq!(next, HistoryNo(6));
 }
 
-async fn a_group_that_was_back_filled_stays_marked(fixture: &mut Bed) {
+async fn a_group_that_was_back_filled_stays_marked(fixture: &mut Fixture) {
     let history = &fixture.stores.history;
     let group = [samples::down(1, 1, at(1))];
     history.append(&group).await.unwrap();
@@ -165,7 +165,7 @@ async fn a_group_that_was_back_filled_stays_marked(fixture: &mut Bed) {
     assert_eq!(chunks[1].results, group);
 }
 
-async fn concurrent_appends_get_unique_numbers(fixture: &mut Bed) {
+async fn concurrent_appends_get_unique_numbers(fixture: &mut Fixture) {
     let append = |n| {
         let history = fixture.stores.history.clone();
         async move { history.append(&[samples::up(n, 1, at(n))]).await }
@@ -189,7 +189,7 @@ async fn concurrent_appends_get_unique_numbers(fixture: &mut Bed) {
     }
 }
 
-async fn a_result_stored_twice_is_read_once(fixture: &mut Bed) {
+async fn a_result_stored_twice_is_read_once(fixture: &mut Fixture) {
     let result = samples::up(1, 1, at(1));
     let history = &fixture.stores.history;
     history
@@ -211,7 +211,7 @@ async fn a_result_stored_twice_is_read_once(fixture: &mut Bed) {
     assert_eq!(read(fixture, &query(1)).await, [result]);
 }
 
-async fn results_are_newest_first_by_region_time_and_limit(fixture: &mut Bed) {
+async fn results_are_newest_first_by_region_time_and_limit(fixture: &mut Fixture) {
     let mut all = Vec::new();
     for n in 0..240_u64 {
         // Six hours of results from two agents, interleaved with those of another monitor.
@@ -260,7 +260,7 @@ async fn results_are_newest_first_by_region_time_and_limit(fixture: &mut Bed) {
     }
 }
 
-async fn sealing_changes_no_answer(fixture: &mut Bed) {
+async fn sealing_changes_no_answer(fixture: &mut Fixture) {
     for n in 0..50_u64 {
         let group: Vec<_> = (0..20)
             .map(|m| samples::up(m, n % 3, at(n * 3600 + m)))
@@ -296,7 +296,7 @@ async fn sealing_changes_no_answer(fixture: &mut Bed) {
     assert_eq!(fixture.stores.history.last(), HistoryNo(50));
 }
 
-async fn only_old_applied_groups_are_sealed(fixture: &mut Bed) {
+async fn only_old_applied_groups_are_sealed(fixture: &mut Fixture) {
     for n in 1..=4 {
         fixture
             .stores
@@ -325,7 +325,7 @@ async fn only_old_applied_groups_are_sealed(fixture: &mut Bed) {
     assert_eq!(left.iter().map(|c| c.no.0).collect::<Vec<_>>(), [4]);
 }
 
-async fn a_late_result_joins_those_sealed_before(fixture: &mut Bed) {
+async fn a_late_result_joins_those_sealed_before(fixture: &mut Fixture) {
     let results: Vec<_> = (0..10).map(|n| samples::up(1, 1, at(n * 60))).collect();
     let (late, in_time): (Vec<_>, Vec<_>) = results
         .iter()
@@ -352,7 +352,7 @@ async fn a_late_result_joins_those_sealed_before(fixture: &mut Bed) {
     assert_eq!(read(fixture, &query(1)).await, sorted);
 }
 
-async fn days_are_dropped_whole(fixture: &mut Bed) {
+async fn days_are_dropped_whole(fixture: &mut Fixture) {
     let days: Vec<_> = (0..4)
         .map(|day| samples::up(1, 1, DAY_START + DAY * day))
         .collect();
@@ -386,12 +386,12 @@ async fn days_are_dropped_whole(fixture: &mut Bed) {
 }
 
 /// The names in the audit entries before a position.
-async fn audit(fixture: &Bed, before: (Time, PendingId), limit: usize) -> Vec<String> {
+async fn audit(fixture: &Fixture, before: (Time, PendingId), limit: usize) -> Vec<String> {
     let found = fixture.stores.audit(before, limit).await.unwrap();
     found.into_iter().map(|entry| entry.name).collect()
 }
 
-async fn the_records_of_a_large_commit_keep_their_order_across_restarts(fixture: &mut Bed) {
+async fn the_records_of_a_large_commit_keep_their_order_across_restarts(fixture: &mut Fixture) {
     let entry = |n: u64| AuditEntry {
         at: samples::audit(0).at,
         ..samples::audit(n)
@@ -415,7 +415,7 @@ async fn the_records_of_a_large_commit_keep_their_order_across_restarts(fixture:
     assert_eq!(audit(fixture, newest, 2000).await, all);
 }
 
-async fn records_reach_the_history_once(fixture: &mut Bed) {
+async fn records_reach_the_history_once(fixture: &mut Fixture) {
     // Three entries share each timestamp. They are ordered by commit and position within it.
     let action = |n: u64| AuditEntry {
         at: samples::audit(n / 3).at,
@@ -473,7 +473,7 @@ async fn records_reach_the_history_once(fixture: &mut Bed) {
     assert!(between.is_empty());
 }
 
-async fn incidents_can_be_filtered_by_monitor(fixture: &mut Bed) {
+async fn incidents_can_be_filtered_by_monitor(fixture: &mut Fixture) {
     let records = (1..=3).map(|n| HistoryRecord::Incident(Box::new(samples::incident(n, 10))));
     fixture
         .stores
@@ -498,7 +498,7 @@ async fn incidents_can_be_filtered_by_monitor(fixture: &mut Bed) {
     assert_eq!(of_one, [samples::incident(2, 10)]);
 }
 
-async fn each_project_reads_only_its_own_records(fixture: &mut Bed) {
+async fn each_project_reads_only_its_own_records(fixture: &mut Fixture) {
     let projects = [[0; 16], [1; 16], [0xff; 16]].map(ProjectId::from_bytes);
     let project = |n: u64| projects[usize::try_from(n % 3).unwrap()];
     let entry = |n| AuditEntry {
@@ -556,7 +556,7 @@ async fn each_project_reads_only_its_own_records(fixture: &mut Bed) {
     }
 }
 
-async fn a_closed_store_says_so(fixture: &mut Bed) {
+async fn a_closed_store_says_so(fixture: &mut Fixture) {
     fixture.stores.close().await.unwrap();
     let error = fixture.stores.state.commit(Vec::new()).await.unwrap_err();
     assert_eq!(error, StoreError::Closed { store: "state" });

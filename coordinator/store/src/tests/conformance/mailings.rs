@@ -7,7 +7,7 @@ use vigilmon_common::status_page::mailing::{
 };
 use vigilmon_common::time::Time;
 
-use super::super::bed::Bed;
+use super::super::bed::Fixture;
 use super::super::samples;
 use super::on_every_engine;
 use crate::Change;
@@ -61,7 +61,7 @@ fn mailings() -> Mailings {
     }
 }
 
-async fn mailings_and_their_cursor_are_stored_until_they_are_removed(fixture: &mut Bed) {
+async fn mailings_and_their_cursor_are_stored_until_they_are_removed(fixture: &mut Fixture) {
     let progress = Progress {
         job: 2,
         subscriber: 3,

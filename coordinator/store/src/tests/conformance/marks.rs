@@ -5,7 +5,7 @@ use std::time::Duration;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Marked};
 
-use super::super::bed::Bed;
+use super::super::bed::Fixture;
 use super::super::samples::{self, DAY_START};
 use super::on_every_engine;
 use crate::HistoryRecord;
@@ -28,11 +28,13 @@ fn mark(what: Marked, from: u64, to: Option<u64>) -> Mark {
     }
 }
 
-async fn marks(fixture: &Bed, since: Time) -> Vec<Mark> {
+async fn marks(fixture: &Fixture, since: Time) -> Vec<Mark> {
     fixture.stores.history.marks(since).await.unwrap()
 }
 
-async fn marks_are_deduplicated_and_ongoing_marks_are_replaced_when_they_end(fixture: &mut Bed) {
+async fn marks_are_deduplicated_and_ongoing_marks_are_replaced_when_they_end(
+    fixture: &mut Fixture,
+) {
     let unjudged = Marked::Unjudged(samples::monitor_id(1));
     let other = Marked::Unjudged(samples::monitor_id(2));
     let short = Marked::Unjudged(samples::monitor_id(3));
@@ -58,7 +60,7 @@ async fn marks_are_deduplicated_and_ongoing_marks_are_replaced_when_they_end(fix
     assert_eq!(marks(fixture, Time::EPOCH).await, expected);
 }
 
-async fn a_scan_returns_marks_that_ended_later_and_old_marks_expire(fixture: &mut Bed) {
+async fn a_scan_returns_marks_that_ended_later_and_old_marks_expire(fixture: &mut Fixture) {
     let unjudged = |n| Marked::Unjudged(samples::monitor_id(n));
     let hours = |n: u64| n * 60;
     let all = [
@@ -77,7 +79,7 @@ async fn a_scan_returns_marks_that_ended_later_and_old_marks_expire(fixture: &mu
     assert_eq!(marks(fixture, Time::EPOCH).await, all[1..]);
 }
 
-async fn archiving_an_incident_stores_its_outages(fixture: &mut Bed) {
+async fn archiving_an_incident_stores_its_outages(fixture: &mut Fixture) {
     let incident = samples::incident(7, 1);
     let record = HistoryRecord::Incident(Box::new(incident.clone()));
     let history = &fixture.stores.history;
@@ -93,7 +95,7 @@ async fn archiving_an_incident_stores_its_outages(fixture: &mut Bed) {
 
 #[tokio::test]
 async fn outages_that_predate_marks_are_backfilled_at_startup() {
-    let mut fixture = Bed::disk().await;
+    let mut fixture = Fixture::disk().await;
     let incidents = (0..3).map(|n| HistoryRecord::Incident(Box::new(samples::incident(n, 1))));
     let history = &fixture.stores.history;
     history.record(incidents.collect()).await.unwrap();

@@ -13,19 +13,19 @@ macro_rules! on_every_engine {
         mod memory {
             $(#[tokio::test]
             async fn $name() {
-                super::$name(&mut crate::tests::bed::Bed::memory().await).await;
+                super::$name(&mut crate::tests::bed::Fixture::memory().await).await;
             })*
         }
         mod with_postgres {
             $(#[tokio::test]
             async fn $name() {
-                super::$name(&mut crate::tests::bed::Bed::postgres().await).await;
+                super::$name(&mut crate::tests::bed::Fixture::postgres().await).await;
             })*
         }
         mod disk {
             $(#[tokio::test]
             async fn $name() {
-                super::$name(&mut crate::tests::bed::Bed::disk().await).await;
+                super::$name(&mut crate::tests::bed::Fixture::disk().await).await;
             })*
         }
     };

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use vigilmon_common::heartbeat::Ping;
 
-use super::super::bed::Bed;
+use super::super::bed::Fixture;
 use super::super::samples;
 use super::on_every_engine;
 use crate::{StoreError, StoredPing};
@@ -23,19 +23,19 @@ on_every_engine! {
 
 /// Appends a group of pings for one heartbeat. `numbers` are both their global and per-heartbeat
 /// numbers.
-async fn append(fixture: &Bed, heartbeat: u64, numbers: std::ops::RangeInclusive<u64>) {
+async fn append(fixture: &Fixture, heartbeat: u64, numbers: std::ops::RangeInclusive<u64>) {
     let pings = numbers.map(|n| samples::stored_ping(heartbeat, n, n));
     let stored = fixture.stores.history.append_pings(pings.collect(), vec![]);
     stored.await.unwrap();
 }
 
-async fn of(fixture: &Bed, heartbeat: u64) -> Vec<Ping> {
+async fn pings_of(fixture: &Fixture, heartbeat: u64) -> Vec<Ping> {
     let history = &fixture.stores.history;
     let read = history.pings(samples::monitor_id(heartbeat), usize::MAX);
     read.await.unwrap()
 }
 
-async fn replayed(fixture: &Bed, after: u64, limit: usize) -> Vec<u64> {
+async fn replayed(fixture: &Fixture, after: u64, limit: usize) -> Vec<u64> {
     let pings = fixture
         .stores
         .history
@@ -45,12 +45,12 @@ async fn replayed(fixture: &Bed, after: u64, limit: usize) -> Vec<u64> {
     pings.iter().map(|ping| ping.seq).collect()
 }
 
-async fn body(fixture: &Bed, seq: u64) -> Option<String> {
+async fn body(fixture: &Fixture, seq: u64) -> Option<String> {
     let body = fixture.stores.history.ping_body(seq).await.unwrap();
     body.map(|body| String::from_utf8(body.to_vec()).unwrap())
 }
 
-async fn pings_are_replayed_in_order_from_the_middle_of_a_group(fixture: &mut Bed) {
+async fn pings_are_replayed_in_order_from_the_middle_of_a_group(fixture: &mut Fixture) {
     assert_eq!(fixture.stores.history.last_ping(), 0);
     assert!(replayed(fixture, 0, 9).await.is_empty());
     for numbers in [1..=3, 4..=4, 5..=9] {
@@ -74,7 +74,7 @@ async fn pings_are_replayed_in_order_from_the_middle_of_a_group(fixture: &mut Be
     assert_eq!(history.replay_pings(0, 9).await.unwrap(), expected);
 }
 
-async fn the_last_pings_of_a_heartbeat_are_read_newest_first(fixture: &mut Bed) {
+async fn the_last_pings_of_a_heartbeat_are_read_newest_first(fixture: &mut Fixture) {
     let mixed = (1..=20).map(|seq| samples::stored_ping(seq % 2, seq, seq.div_ceil(2)));
     let stored = fixture.stores.history.append_pings(mixed.collect(), vec![]);
     stored.await.unwrap();
@@ -84,29 +84,33 @@ async fn the_last_pings_of_a_heartbeat_are_read_newest_first(fixture: &mut Bed) 
             .iter()
             .map(|seq| samples::ping(1, *seq, seq.div_ceil(2)));
         let odd: Vec<_> = odd.collect();
-        assert_eq!(of(fixture, 1).await, odd);
+        assert_eq!(pings_of(fixture, 1).await, odd);
         let history = &fixture.stores.history;
         let three = history.pings(samples::monitor_id(1), 3).await.unwrap();
         assert_eq!(three, odd[..3]);
-        assert_eq!(of(fixture, 0).await.len(), 10);
-        assert!(of(fixture, 2).await.is_empty());
+        assert_eq!(pings_of(fixture, 0).await.len(), 10);
+        assert!(pings_of(fixture, 2).await.is_empty());
         fixture.reopen().await;
     }
 }
 
-async fn the_ring_keeps_100_pings_even_if_one_group_wraps_around(fixture: &mut Bed) {
+async fn the_ring_keeps_100_pings_even_if_one_group_wraps_around(fixture: &mut Fixture) {
     append(fixture, 1, 1..=70).await;
     append(fixture, 2, 71..=71).await;
     append(fixture, 1, 72..=150).await;
     let newest: Vec<_> = (72..=150).rev().collect();
     let numbers = |pings: Vec<Ping>| pings.iter().map(|p| p.n).collect::<Vec<_>>();
     let expected: Vec<_> = newest.into_iter().chain((51..=70).rev()).collect();
-    assert_eq!(numbers(of(fixture, 1).await), expected, "71 was another's");
+    assert_eq!(
+        numbers(pings_of(fixture, 1).await),
+        expected,
+        "71 was another's"
+    );
     append(fixture, 1, 151..=600).await;
     for _ in 0..2 {
         let last: Vec<_> = (501..=600).rev().collect();
-        assert_eq!(numbers(of(fixture, 1).await), last);
-        assert_eq!(numbers(of(fixture, 2).await), [71]);
+        assert_eq!(numbers(pings_of(fixture, 1).await), last);
+        assert_eq!(numbers(pings_of(fixture, 2).await), [71]);
         fixture.reopen().await;
     }
     assert_eq!(
@@ -116,7 +120,7 @@ async fn the_ring_keeps_100_pings_even_if_one_group_wraps_around(fixture: &mut B
     );
 }
 
-async fn bodies_are_kept_until_they_are_dropped(fixture: &mut Bed) {
+async fn bodies_are_kept_until_they_are_dropped(fixture: &mut Fixture) {
     append(fixture, 1, 1..=3).await;
     let mut pings: Vec<_> = (4..=6).map(|n| samples::stored_ping(1, n, n)).collect();
     pings[1].body = None;
@@ -133,10 +137,14 @@ async fn bodies_are_kept_until_they_are_dropped(fixture: &mut Bed) {
         assert_eq!(body(fixture, 6).await.as_deref(), Some(""));
         fixture.reopen().await;
     }
-    assert_eq!(of(fixture, 1).await.len(), 6, "the pings themselves stay");
+    assert_eq!(
+        pings_of(fixture, 1).await.len(),
+        6,
+        "the pings themselves stay"
+    );
 }
 
-async fn a_group_without_pings_drops_bodies(fixture: &mut Bed) {
+async fn a_group_without_pings_drops_bodies(fixture: &mut Fixture) {
     append(fixture, 1, 1..=3).await;
     let history = &fixture.stores.history;
     history.append_pings(vec![], vec![1, 2]).await.unwrap();
@@ -148,11 +156,11 @@ async fn a_group_without_pings_drops_bodies(fixture: &mut Bed) {
     assert_eq!(replayed(fixture, 0, 9).await, [1, 2, 3]);
 }
 
-async fn log_truncation_removes_whole_groups_and_keeps_the_newest(fixture: &mut Bed) {
+async fn log_truncation_removes_whole_groups_and_keeps_the_newest(fixture: &mut Fixture) {
     for numbers in [1..=3, 4..=6, 7..=9, 12..=14] {
         append(fixture, 1, numbers).await;
     }
-    let forget = async |fixture: &Bed, up_to| {
+    let forget = async |fixture: &Fixture, up_to| {
         fixture.stores.history.forget_pings(up_to).await.unwrap();
         replayed(fixture, 0, usize::MAX).await
     };
@@ -176,11 +184,11 @@ async fn log_truncation_removes_whole_groups_and_keeps_the_newest(fixture: &mut 
     assert_eq!(replayed(fixture, 13, 9).await, [14]);
     append(fixture, 1, 15..=15).await;
     assert_eq!(forget(fixture, 14).await, [15]);
-    assert_eq!(of(fixture, 1).await.len(), 13, "the ring stays");
+    assert_eq!(pings_of(fixture, 1).await.len(), 13, "the ring stays");
     assert_eq!(body(fixture, 1).await.as_deref(), Some("1"));
 }
 
-async fn pings_of_a_removed_heartbeat_are_gone(fixture: &mut Bed) {
+async fn pings_of_a_removed_heartbeat_are_gone(fixture: &mut Fixture) {
     append(fixture, 1, 1..=120).await;
     append(fixture, 2, 121..=130).await;
     let first = samples::monitor_id(1);
@@ -188,10 +196,10 @@ async fn pings_of_a_removed_heartbeat_are_gone(fixture: &mut Bed) {
     history.remove_pings(first, vec![119, 120]).await.unwrap();
     history.remove_pings(first, vec![]).await.unwrap();
     for _ in 0..2 {
-        assert!(of(fixture, 1).await.is_empty());
+        assert!(pings_of(fixture, 1).await.is_empty());
         assert_eq!(body(fixture, 120).await, None);
         assert_eq!(body(fixture, 121).await.as_deref(), Some("121"));
-        assert_eq!(of(fixture, 2).await.len(), 10);
+        assert_eq!(pings_of(fixture, 2).await.len(), 10);
         fixture.reopen().await;
     }
     assert_eq!(
@@ -200,10 +208,10 @@ async fn pings_of_a_removed_heartbeat_are_gone(fixture: &mut Bed) {
         "the log is as it was"
     );
     append(fixture, 1, 131..=131).await;
-    assert_eq!(of(fixture, 1).await, [samples::ping(1, 131, 131)]);
+    assert_eq!(pings_of(fixture, 1).await, [samples::ping(1, 131, 131)]);
 }
 
-async fn concurrent_pings_and_results_are_all_stored(fixture: &mut Bed) {
+async fn concurrent_pings_and_results_are_all_stored(fixture: &mut Fixture) {
     let history = &fixture.stores.history;
     let results = (0..100).map(|n| {
         let at = samples::DAY_START + Duration::from_secs(n);
@@ -225,7 +233,7 @@ async fn concurrent_pings_and_results_are_all_stored(fixture: &mut Bed) {
     assert_eq!(replayed(fixture, 0, usize::MAX).await, left);
 }
 
-async fn a_closed_store_rejects_pings(fixture: &mut Bed) {
+async fn a_closed_store_rejects_pings(fixture: &mut Fixture) {
     fixture.stores.close().await.unwrap();
     let closed = StoreError::Closed { store: "history" };
     let history = &fixture.stores.history;

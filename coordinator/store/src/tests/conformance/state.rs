@@ -8,7 +8,7 @@ use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::status_page::subscriber::Subscribers;
 
-use super::super::bed::Bed;
+use super::super::bed::Fixture;
 use super::super::samples::{self, EPOCH};
 use super::on_every_engine;
 use crate::{Change, CommitNo, HistoryNo, StoreError};
@@ -27,7 +27,7 @@ on_every_engine! {
     an_open_incident_is_loaded_with_its_heartbeat
 }
 
-async fn a_new_store_is_empty_and_has_its_epoch(fixture: &mut Bed) {
+async fn a_new_store_is_empty_and_has_its_epoch(fixture: &mut Fixture) {
     let state = fixture.state().await;
     assert_eq!(state.epoch, EPOCH);
     assert_eq!(state.commit, CommitNo(0));
@@ -42,7 +42,7 @@ async fn a_new_store_is_empty_and_has_its_epoch(fixture: &mut Bed) {
     assert!(replayed.is_empty());
 }
 
-async fn records_persist_until_removed(fixture: &mut Bed) {
+async fn records_persist_until_removed(fixture: &mut Fixture) {
     let incident = samples::incident(1, 10);
     let [revision, identity] = samples::maintenance_records();
     let puts = vec![
@@ -134,7 +134,7 @@ async fn records_persist_until_removed(fixture: &mut Bed) {
     assert_eq!(state.epoch, Epoch::from_bytes([1; 16]));
 }
 
-async fn subscribers_are_stored_per_page_until_they_are_cleared(fixture: &mut Bed) {
+async fn subscribers_are_stored_per_page_until_they_are_cleared(fixture: &mut Fixture) {
     let now = samples::DAY_START;
     let mut subscribers = Subscribers::new();
     for (n, address) in (1..).zip(["a@example.com", "büro+x@bücher.example"]) {
@@ -160,7 +160,7 @@ async fn subscribers_are_stored_per_page_until_they_are_cleared(fixture: &mut Be
     assert_eq!(stored, [(second, subscribers)]);
 }
 
-async fn a_commit_is_atomic_and_its_last_write_wins(fixture: &mut Bed) {
+async fn a_commit_is_atomic_and_its_last_write_wins(fixture: &mut Fixture) {
     let mut second = samples::row(1);
     second.attempts = 99;
     let changes = vec![
@@ -177,7 +177,7 @@ async fn a_commit_is_atomic_and_its_last_write_wins(fixture: &mut Bed) {
     assert_eq!(fixture.stores.state.rows().await.unwrap(), rows);
 }
 
-async fn an_email_count_is_removed_with_its_project(fixture: &mut Bed) {
+async fn an_email_count_is_removed_with_its_project(fixture: &mut Fixture) {
     let [kept, removed] = [1, 2].map(|n| ProjectId::from_bytes([n; 16]));
     let count = EmailCount {
         day: samples::DAY_START,
@@ -191,7 +191,7 @@ async fn an_email_count_is_removed_with_its_project(fixture: &mut Bed) {
     assert_eq!(fixture.state().await.email_counts, [(kept, count)].into());
 }
 
-async fn commits_are_numbered_over_reopens(fixture: &mut Bed) {
+async fn commits_are_numbered_over_reopens(fixture: &mut Fixture) {
     for expected in 1..=4 {
         let no = fixture.stores.state.commit(Vec::new()).await.unwrap();
         assert_eq!(no, CommitNo(expected));
@@ -200,7 +200,7 @@ async fn commits_are_numbered_over_reopens(fixture: &mut Bed) {
     }
 }
 
-async fn concurrent_commits_are_all_stored(fixture: &mut Bed) {
+async fn concurrent_commits_are_all_stored(fixture: &mut Fixture) {
     let commit = |n| {
         let state = fixture.stores.state.clone();
         async move {
@@ -218,7 +218,7 @@ async fn concurrent_commits_are_all_stored(fixture: &mut Bed) {
     assert_eq!(fixture.state().await.rows.len(), 300);
 }
 
-async fn a_large_record_grows_and_shrinks(fixture: &mut Bed) {
+async fn a_large_record_grows_and_shrinks(fixture: &mut Fixture) {
     for size in [10, 100_000, 40_000, 16 * 1024, 200_000, 5] {
         let incident = samples::incident(1, size);
         let put = Change::PutIncident(Box::new(incident.clone()));
@@ -235,7 +235,7 @@ async fn a_large_record_grows_and_shrinks(fixture: &mut Bed) {
     assert!(fixture.state().await.incidents.is_empty());
 }
 
-async fn an_open_incident_is_stored_once_and_loaded_with_its_monitor(fixture: &mut Bed) {
+async fn an_open_incident_is_stored_once_and_loaded_with_its_monitor(fixture: &mut Fixture) {
     let first = samples::incident(1, 1);
     let durable = samples::durable(1, Some(first.clone()));
     let changes = vec![
@@ -259,7 +259,7 @@ async fn an_open_incident_is_stored_once_and_loaded_with_its_monitor(fixture: &m
     assert!(matches!(error, StoreError::Unreadable { .. }), "{error}");
 }
 
-async fn heartbeat_records_persist_until_removed(fixture: &mut Bed) {
+async fn heartbeat_records_persist_until_removed(fixture: &mut Fixture) {
     let state = fixture.state().await;
     assert_eq!((state.pinged, state.alive, state.ping_key), (0, None, None));
     // The checkpoints must refer to stored pings.
@@ -309,7 +309,7 @@ async fn heartbeat_records_persist_until_removed(fixture: &mut Bed) {
     assert_eq!(state.monitors.len(), 1, "a monitor is another thing");
 }
 
-async fn an_open_incident_is_loaded_with_its_heartbeat(fixture: &mut Bed) {
+async fn an_open_incident_is_loaded_with_its_heartbeat(fixture: &mut Fixture) {
     // The heartbeat's durable state must not be ahead of the stored pings.
     let pings = vec![samples::stored_ping(1, 5, 1)];
     fixture

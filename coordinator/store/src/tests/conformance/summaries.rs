@@ -5,7 +5,7 @@ use std::time::Duration;
 use vigilmon_common::response_times::{HOUR, Points, SteppedSpan};
 use vigilmon_common::time::Time;
 
-use super::super::bed::Bed;
+use super::super::bed::Fixture;
 use super::super::samples::{self, DAY_START};
 use super::on_every_engine;
 use crate::{HistoryNo, RegionResult, SUMMARY_AGE};
@@ -35,7 +35,7 @@ fn results(count: u64, from: Time) -> Vec<RegionResult> {
     (0..count).map(result).collect()
 }
 
-async fn read(fixture: &Bed, from: Time, results_from: Time) -> Points {
+async fn read(fixture: &Fixture, from: Time, results_from: Time) -> Points {
     let span = SteppedSpan {
         from,
         to: from + DAY,
@@ -48,16 +48,16 @@ async fn read(fixture: &Bed, from: Time, results_from: Time) -> Points {
 }
 
 /// The hourly points of a day, read from summaries.
-async fn summarised(fixture: &Bed, from: Time) -> Points {
+async fn summarised(fixture: &Fixture, from: Time) -> Points {
     read(fixture, from, Time::FAR_FUTURE).await
 }
 
 /// The hourly points of a day, computed from raw results.
-async fn raw(fixture: &Bed, from: Time) -> Points {
+async fn raw(fixture: &Fixture, from: Time) -> Points {
     read(fixture, from, from).await
 }
 
-async fn append_and_seal(fixture: &Bed, results: &[RegionResult], now: Time) -> HistoryNo {
+async fn append_and_seal(fixture: &Fixture, results: &[RegionResult], now: Time) -> HistoryNo {
     let history = &fixture.stores.history;
     let no = history.append(results).await.unwrap();
     history.seal(no, now).await.unwrap();
@@ -68,7 +68,7 @@ fn count(points: &Points) -> u32 {
     points.values().map(|summary| summary.up).sum()
 }
 
-async fn an_hour_is_summarised_once_it_is_over_and_sealed(fixture: &mut Bed) {
+async fn an_hour_is_summarised_once_it_is_over_and_sealed(fixture: &mut Fixture) {
     append_and_seal(fixture, &results(270, at(0)), at(5400 + 600)).await;
     let over = at(3600) + SUMMARY_AGE;
     let history = &fixture.stores.history;
@@ -84,7 +84,7 @@ async fn an_hour_is_summarised_once_it_is_over_and_sealed(fixture: &mut Bed) {
     assert_eq!(both, raw(fixture, at(0)).await);
 }
 
-async fn repeated_and_late_results_count_once(fixture: &mut Bed) {
+async fn repeated_and_late_results_count_once(fixture: &mut Fixture) {
     let all = results(360, at(0));
     let (late, in_time): (Vec<_>, Vec<_>) = all.into_iter().partition(|r| {
         let second = r.result.started.since(DAY_START).as_secs();
@@ -106,7 +106,7 @@ async fn repeated_and_late_results_count_once(fixture: &mut Bed) {
     assert_eq!(points, raw(fixture, at(0)).await);
 }
 
-async fn after_ten_days_offline_results_are_summarized_before_they_expire(fixture: &mut Bed) {
+async fn after_ten_days_offline_results_are_summarized_before_they_expire(fixture: &mut Fixture) {
     append_and_seal(fixture, &results(200, at(0)), at(4600)).await;
     // The newest results are still in the log at shutdown.
     let history = &fixture.stores.history;
@@ -127,7 +127,7 @@ async fn after_ten_days_offline_results_are_summarized_before_they_expire(fixtur
     assert_eq!(summarised(fixture, at(0)).await, before);
 }
 
-async fn a_result_that_comes_after_its_day_was_dropped_replaces_no_summary(fixture: &mut Bed) {
+async fn a_result_that_comes_after_its_day_was_dropped_replaces_no_summary(fixture: &mut Fixture) {
     let now = at(0) + DAY * 9;
     append_and_seal(fixture, &results(180, at(0)), now).await;
     fixture.summarise(now).await;
@@ -144,7 +144,7 @@ async fn a_result_that_comes_after_its_day_was_dropped_replaces_no_summary(fixtu
     assert_eq!(summarised(fixture, at(0)).await, before);
 }
 
-async fn days_merge_from_hours_and_the_last_day_from_results(fixture: &mut Bed) {
+async fn days_merge_from_hours_and_the_last_day_from_results(fixture: &mut Fixture) {
     let now = at(0) + DAY * 8;
     for day in 0..8 {
         append_and_seal(fixture, &results(4000, at(0) + DAY * day), now).await;
@@ -162,7 +162,7 @@ async fn days_merge_from_hours_and_the_last_day_from_results(fixture: &mut Bed) 
     }
 }
 
-async fn summaries_are_dropped_by_the_month(fixture: &mut Bed) {
+async fn summaries_are_dropped_by_the_month(fixture: &mut Fixture) {
     let now = at(0) + DAY * 40;
     // The last day of February, and the first of March.
     append_and_seal(fixture, &results(30, at(0) - DAY), now).await;

@@ -6,7 +6,7 @@ use vigilmon_model::result::EXCERPT_MAX;
 use super::*;
 use crate::check::tests::support::{self, list};
 
-fn typed(content_type: &str) -> HeaderMap {
+fn with_content_type(content_type: &str) -> HeaderMap {
     let mut headers = HeaderMap::new();
     if !content_type.is_empty() {
         headers.insert(CONTENT_TYPE, HeaderValue::from_str(content_type).unwrap());
@@ -62,31 +62,34 @@ fn a_body_is_decoded_with_its_declared_charset() {
         ("text/html; charset=none", "Störung".as_bytes(), "Störung"),
     ];
     for (content_type, body, expected) in cases {
-        let text = decode(&typed(content_type), body);
+        let text = decode(&with_content_type(content_type), body);
         assert!(text.contains(expected), "{content_type}: {text}");
     }
 }
 
 #[test]
 fn mislabeled_utf_8_is_decoded_as_utf_8() {
-    let headers = typed("text/html; charset=iso-8859-1");
+    let headers = with_content_type("text/html; charset=iso-8859-1");
     assert_eq!(decode(&headers, "Störung".as_bytes()), "Störung");
     // Truncated within a character, as can happen at the body size limit.
     assert!(decode(&headers, b"St\xc3\xb6rung \xc3").starts_with("Störung"));
     // One invalid byte, and no charset.
-    assert!(decode(&typed(""), b"St\xc3\xb6rung \xf6!").starts_with("Störung"));
+    assert!(decode(&with_content_type(""), b"St\xc3\xb6rung \xf6!").starts_with("Störung"));
 }
 
 #[test]
 fn a_byte_order_mark_is_stripped() {
-    assert_eq!(decode(&typed("application/json"), b"\xef\xbb\xbf{}"), "{}");
+    assert_eq!(
+        decode(&with_content_type("application/json"), b"\xef\xbb\xbf{}"),
+        "{}"
+    );
 }
 
 #[test]
 fn normalized_utf_8_is_not_copied() {
     for body in ["{\"status\": \"ok\"}", "Störung"] {
         for content_type in ["", "text/html; charset=utf-8", "text/html; charset=latin1"] {
-            let text = decode(&typed(content_type), body.as_bytes());
+            let text = decode(&with_content_type(content_type), body.as_bytes());
             assert!(matches!(text, Cow::Borrowed(_)), "{content_type}");
         }
     }
@@ -95,7 +98,10 @@ fn normalized_utf_8_is_not_copied() {
 #[test]
 fn body_and_expected_text_are_both_normalized() {
     let decomposed = "Sto\u{308}rung";
-    assert_eq!(decode(&typed(""), decomposed.as_bytes()), "Störung");
+    assert_eq!(
+        decode(&with_content_type(""), decomposed.as_bytes()),
+        "Störung"
+    );
     let spec = |http| {
         let kind = support::spec("http://a.example/", http).kind;
         kind.http().unwrap().clone()
@@ -128,7 +134,7 @@ fn an_excerpt_is_bounded_and_cut_between_characters() {
         .flat_map(u16::to_le_bytes)
         .collect();
     let excerpt = excerpt(
-        &typed("text/plain; charset=utf-16le"),
+        &with_content_type("text/plain; charset=utf-16le"),
         &wide,
         false,
         &SentSecrets::default(),
@@ -145,7 +151,7 @@ proptest! {
         bytes in prop::collection::vec(any::<u8>(), 0..40),
         cut in 0..60_usize,
     ) {
-        let headers = typed(&content_type);
+        let headers = with_content_type(&content_type);
         let whole = [page.as_bytes(), &bytes].concat();
         let body = &whole[cut.min(whole.len())..];
         let _ = decode(&headers, body);

@@ -15,7 +15,7 @@ use crate::check::tests::support;
 use crate::probe::Probe;
 
 /// The name server's reaction to a query.
-enum Says {
+enum ScriptedReply {
     /// Those of the addresses that are in the queried family.
     Addresses(Vec<IpAddr>),
     /// A response code: 2 SERVFAIL, 3 NXDOMAIN, 5 REFUSED.
@@ -30,29 +30,29 @@ const NS: u16 = 2;
 
 /// The query timeout if the server responds. It is generous because the server's thread may not be
 /// scheduled for a while.
-const ANSWERED: Duration = Duration::from_secs(5);
+const QUERY_TIMEOUT_LONG: Duration = Duration::from_secs(5);
 /// The query timeout in tests of unresponsive servers.
-const SILENT: Duration = Duration::from_millis(300);
+const QUERY_TIMEOUT_SHORT: Duration = Duration::from_millis(300);
 
 /// A resolver with a scripted name server. The script receives the queried name, without dots, and
 /// the record type.
-fn name_server(script: impl Fn(&str, u16) -> Says + Send + 'static) -> Resolver {
-    resolver_of(server(script), ANSWERED)
+fn name_server(script: impl Fn(&str, u16) -> ScriptedReply + Send + 'static) -> Resolver {
+    resolver_of(server(script), QUERY_TIMEOUT_LONG)
 }
 
 /// Like `name_server`, but with a short query timeout, for scripts that drop queries.
-fn silent_server(script: impl Fn(&str, u16) -> Says + Send + 'static) -> Resolver {
-    resolver_of(server(script), SILENT)
+fn silent_server(script: impl Fn(&str, u16) -> ScriptedReply + Send + 'static) -> Resolver {
+    resolver_of(server(script), QUERY_TIMEOUT_SHORT)
 }
 
-fn server(script: impl Fn(&str, u16) -> Says + Send + 'static) -> SocketAddr {
+fn server(script: impl Fn(&str, u16) -> ScriptedReply + Send + 'static) -> SocketAddr {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     let address = socket.local_addr().unwrap();
     serve(socket, script);
     address
 }
 
-fn serve(socket: UdpSocket, script: impl Fn(&str, u16) -> Says + Send + 'static) {
+fn serve(socket: UdpSocket, script: impl Fn(&str, u16) -> ScriptedReply + Send + 'static) {
     std::thread::spawn(move || {
         let mut buffer = [0; 1500];
         while let Ok((length, from)) = socket.recv_from(&mut buffer) {
@@ -84,7 +84,7 @@ fn source(directory: &Path, resolv_conf: &str, port: u16, query_timeout: Duratio
         port,
         query_timeout: query_timeout,
         retries: 0,
-        next_server: SILENT,
+        next_server: QUERY_TIMEOUT_SHORT,
         poll_interval: Duration::ZERO,
     }
 }
@@ -110,7 +110,7 @@ fn servers<const N: usize>() -> ([UdpSocket; N], String, u16) {
     }
 }
 
-fn respond(question: &[u8], say: &impl Fn(&str, u16) -> Says) -> Option<Vec<u8>> {
+fn respond(question: &[u8], say: &impl Fn(&str, u16) -> ScriptedReply) -> Option<Vec<u8>> {
     let mut end = 12;
     let mut name = String::new();
     while question[end] != 0 {
@@ -120,12 +120,12 @@ fn respond(question: &[u8], say: &impl Fn(&str, u16) -> Says) -> Option<Vec<u8>>
     }
     let kind = u16::from_be_bytes([question[end + 1], question[end + 2]]);
     let (code, addresses) = match say(&name.to_ascii_lowercase(), kind) {
-        Says::Addresses(all) => {
+        ScriptedReply::Addresses(all) => {
             let v4 = kind == A;
             (0, all.into_iter().filter(|ip| ip.is_ipv4() == v4).collect())
         }
-        Says::Code(code) => (code, Vec::new()),
-        Says::Alias(target) => {
+        ScriptedReply::Code(code) => (code, Vec::new()),
+        ScriptedReply::Alias(target) => {
             let header = [0x81, 0x80, 0, 1, 0, 1, 0, 0, 0, 0];
             let length = u8::try_from(target.len()).unwrap();
             let record = [0xc0, 12, 0, 5, 0, 1, 0, 0, 0, 60, 0, length];
@@ -140,7 +140,7 @@ fn respond(question: &[u8], say: &impl Fn(&str, u16) -> Says) -> Option<Vec<u8>>
                 .concat(),
             );
         }
-        Says::Nothing => return None,
+        ScriptedReply::Nothing => return None,
     };
     let count = u8::try_from(addresses.len()).unwrap();
     let mut response = question[..2].to_vec();
@@ -175,10 +175,12 @@ fn ip(text: &str) -> IpAddr {
     text.parse().unwrap()
 }
 
-const WITHIN: Duration = Duration::from_secs(10);
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 async fn resolve(resolver: &Resolver, family: IpFamily) -> Result<Vec<IpAddr>, Outcome> {
-    let found = resolver.resolve("api.example.com", family, WITHIN).await;
+    let found = resolver
+        .resolve("api.example.com", family, RESOLVE_TIMEOUT)
+        .await;
     found.map_err(|failure| failure.outcome)
 }
 
@@ -191,7 +193,7 @@ fn down(found: Result<Vec<IpAddr>, Outcome>) -> ReasonCode {
 }
 
 /// Code of an inconclusive outcome.
-fn ours(found: Result<Vec<IpAddr>, Outcome>) -> ReasonCode {
+fn inconclusive(found: Result<Vec<IpAddr>, Outcome>) -> ReasonCode {
     match found {
         Err(Outcome::Inconclusive(reason)) => reason.code,
         other => panic!("{other:?}"),
@@ -201,7 +203,7 @@ fn ours(found: Result<Vec<IpAddr>, Outcome>) -> ReasonCode {
 #[tokio::test]
 async fn both_families_are_queried_and_ipv6_comes_first() {
     let both = vec![ip("192.0.2.1"), ip("2001:db8::1")];
-    let resolver = name_server(move |_, _| Says::Addresses(both.clone()));
+    let resolver = name_server(move |_, _| ScriptedReply::Addresses(both.clone()));
     assert_eq!(
         resolve(&resolver, IpFamily::Any).await.unwrap(),
         [ip("2001:db8::1"), ip("192.0.2.1")]
@@ -219,10 +221,10 @@ async fn both_families_are_queried_and_ipv6_comes_first() {
 #[tokio::test]
 async fn one_family_is_enough_even_when_the_other_is_not_answered() {
     let resolver = Resolver {
-        resolution_delay: SILENT,
+        resolution_delay: QUERY_TIMEOUT_SHORT,
         ..name_server(|_, kind| match kind {
-            A => Says::Addresses(vec![ip("192.0.2.1")]),
-            _ => Says::Nothing,
+            A => ScriptedReply::Addresses(vec![ip("192.0.2.1")]),
+            _ => ScriptedReply::Nothing,
         })
     };
     assert_eq!(
@@ -233,7 +235,7 @@ async fn one_family_is_enough_even_when_the_other_is_not_answered() {
 
 #[tokio::test]
 async fn a_name_that_does_not_exist_is_the_targets_fault() {
-    let resolver = name_server(|_, _| Says::Code(3));
+    let resolver = name_server(|_, _| ScriptedReply::Code(3));
     assert_eq!(
         down(resolve(&resolver, IpFamily::Any).await),
         ReasonCode::DnsNxdomain
@@ -242,12 +244,12 @@ async fn a_name_that_does_not_exist_is_the_targets_fault() {
 
 #[tokio::test]
 async fn a_name_without_an_address_is_the_targets_fault() {
-    let resolver = name_server(|_, _| Says::Addresses(Vec::new()));
+    let resolver = name_server(|_, _| ScriptedReply::Addresses(Vec::new()));
     assert_eq!(
         down(resolve(&resolver, IpFamily::Any).await),
         ReasonCode::DnsFailure
     );
-    let only_v4 = name_server(|_, _| Says::Addresses(vec![ip("192.0.2.1")]));
+    let only_v4 = name_server(|_, _| ScriptedReply::Addresses(vec![ip("192.0.2.1")]));
     assert_eq!(
         down(resolve(&only_v4, IpFamily::V6).await),
         ReasonCode::DnsFailure
@@ -256,7 +258,7 @@ async fn a_name_without_an_address_is_the_targets_fault() {
 
 #[tokio::test]
 async fn a_failure_that_the_resolver_reports_is_the_targets_fault() {
-    let resolver = name_server(|_, _| Says::Code(2));
+    let resolver = name_server(|_, _| ScriptedReply::Code(2));
     assert_eq!(
         down(resolve(&resolver, IpFamily::Any).await),
         ReasonCode::DnsFailure
@@ -265,25 +267,25 @@ async fn a_failure_that_the_resolver_reports_is_the_targets_fault() {
 
 #[tokio::test]
 async fn a_refused_query_is_the_agents_fault() {
-    let resolver = name_server(|_, _| Says::Code(5));
+    let resolver = name_server(|_, _| ScriptedReply::Code(5));
     assert_eq!(
-        ours(resolve(&resolver, IpFamily::Any).await),
+        inconclusive(resolve(&resolver, IpFamily::Any).await),
         ReasonCode::AgentResolver
     );
 }
 
 #[tokio::test]
 async fn an_unresponsive_resolver_is_the_agents_fault() {
-    let resolver = silent_server(|_, _| Says::Nothing);
+    let resolver = silent_server(|_, _| ScriptedReply::Nothing);
     assert_eq!(
-        ours(resolve(&resolver, IpFamily::Any).await),
+        inconclusive(resolve(&resolver, IpFamily::Any).await),
         ReasonCode::AgentResolver
     );
     // This socket reserves the port and is never read.
     let silent = UdpSocket::bind("127.0.0.1:0").unwrap();
     let closed = silent.local_addr().unwrap();
     assert_eq!(
-        ours(resolve(&resolver_of(closed, SILENT), IpFamily::Any).await),
+        inconclusive(resolve(&resolver_of(closed, QUERY_TIMEOUT_SHORT), IpFamily::Any).await),
         ReasonCode::AgentResolver
     );
 }
@@ -291,8 +293,8 @@ async fn an_unresponsive_resolver_is_the_agents_fault() {
 #[tokio::test]
 async fn a_resolver_that_waits_for_the_targets_servers_is_alive() {
     let address = server(|name, kind| match (name, kind) {
-        ("", NS) => Says::Code(3),
-        _ => Says::Nothing,
+        ("", NS) => ScriptedReply::Code(3),
+        _ => ScriptedReply::Nothing,
     });
     let resolver = resolver_of(address, Duration::from_secs(2));
     assert_eq!(
@@ -303,13 +305,13 @@ async fn a_resolver_that_waits_for_the_targets_servers_is_alive() {
 
 #[tokio::test]
 async fn the_check_timeout_applies_to_resolution() {
-    let resolver = silent_server(|_, _| Says::Nothing);
+    let resolver = silent_server(|_, _| ScriptedReply::Nothing);
     let timeout = Duration::from_millis(100);
     let found = resolver
         .resolve("api.example.com", IpFamily::Any, timeout)
         .await;
     assert_eq!(
-        ours(found.map_err(|failure| failure.outcome)),
+        inconclusive(found.map_err(|failure| failure.outcome)),
         ReasonCode::AgentResolver
     );
 }
@@ -340,7 +342,7 @@ async fn a_check_blames_the_silent_resolver_whatever_its_timeout() {
         let timeout = Duration::from_millis(millis);
         let started = clock::by_timers();
         let checked = checker.check(&spec, timeout).await;
-        let (code, text) = support::ours(&checked);
+        let (code, text) = support::inconclusive(&checked);
         assert_eq!(code, ReasonCode::AgentResolver, "{timeout:?}");
         assert_eq!(
             text, "the agent's DNS resolver did not respond",
@@ -353,13 +355,16 @@ async fn a_check_blames_the_silent_resolver_whatever_its_timeout() {
 
 #[tokio::test]
 async fn localhost_resolves_to_loopback_regardless_of_dns() {
-    let resolver = name_server(|_, _| Says::Addresses(vec![ip("192.0.2.1")]));
+    let resolver = name_server(|_, _| ScriptedReply::Addresses(vec![ip("192.0.2.1")]));
     for host in ["localhost", "app.localhost", "localhost."] {
-        let found = resolver.resolve(host, IpFamily::Any, WITHIN).await.unwrap();
+        let found = resolver
+            .resolve(host, IpFamily::Any, RESOLVE_TIMEOUT)
+            .await
+            .unwrap();
         assert_eq!(found, [ip("127.0.0.1"), ip("::1")], "{host}");
     }
     let found = resolver
-        .resolve("localhost", IpFamily::V6, WITHIN)
+        .resolve("localhost", IpFamily::V6, RESOLVE_TIMEOUT)
         .await
         .unwrap();
     assert_eq!(found, [ip("::1")]);
@@ -368,10 +373,10 @@ async fn localhost_resolves_to_loopback_regardless_of_dns() {
 #[tokio::test]
 async fn many_names_are_resolved_concurrently() {
     // Few enough queries to fit in the server's socket buffer while its thread is not scheduled.
-    let resolver = name_server(|_, _| Says::Addresses(vec![ip("192.0.2.1")]));
+    let resolver = name_server(|_, _| ScriptedReply::Addresses(vec![ip("192.0.2.1")]));
     let lookups = (0..100).map(|n| {
         let (resolver, host) = (&resolver, format!("host-{n}.example.com"));
-        async move { resolver.resolve(&host, IpFamily::V4, WITHIN).await }
+        async move { resolver.resolve(&host, IpFamily::V4, RESOLVE_TIMEOUT).await }
     });
     for found in futures_util::future::join_all(lookups).await {
         assert_eq!(found.unwrap(), [ip("192.0.2.1")]);
@@ -383,17 +388,17 @@ async fn only_the_first_name_server_is_queried_while_it_responds() {
     let ([first, second], conf, port) = servers();
     let queries = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&queries);
-    serve(first, |_, _| Says::Code(3));
+    serve(first, |_, _| ScriptedReply::Code(3));
     serve(second, move |_, _| {
         counted.fetch_add(1, Ordering::Relaxed);
-        Says::Addresses(vec![ip("192.0.2.2")])
+        ScriptedReply::Addresses(vec![ip("192.0.2.2")])
     });
     let directory = tempfile::tempdir().unwrap();
     let source = Source {
-        next_server: ANSWERED,
-        ..source(directory.path(), &conf, port, ANSWERED)
+        next_server: QUERY_TIMEOUT_LONG,
+        ..source(directory.path(), &conf, port, QUERY_TIMEOUT_LONG)
     };
-    let resolver = Resolver::of(source, ANSWERED);
+    let resolver = Resolver::of(source, QUERY_TIMEOUT_LONG);
     let found = resolve(&resolver, IpFamily::Any).await;
     assert_eq!(down(found), ReasonCode::DnsNxdomain);
     assert_eq!(queries.load(Ordering::Relaxed), 0);
@@ -401,13 +406,19 @@ async fn only_the_first_name_server_is_queried_while_it_responds() {
 
 #[tokio::test]
 async fn the_next_name_server_is_queried_after_a_timeout_or_an_error() {
-    for says in [|| Says::Nothing, || Says::Code(2), || Says::Code(5)] {
+    for says in [
+        || ScriptedReply::Nothing,
+        || ScriptedReply::Code(2),
+        || ScriptedReply::Code(5),
+    ] {
         let ([first, second], conf, port) = servers();
         serve(first, move |_, _| says());
-        serve(second, |_, _| Says::Addresses(vec![ip("192.0.2.2")]));
+        serve(second, |_, _| {
+            ScriptedReply::Addresses(vec![ip("192.0.2.2")])
+        });
         let directory = tempfile::tempdir().unwrap();
-        let source = source(directory.path(), &conf, port, ANSWERED);
-        let found = resolve(&Resolver::of(source, SILENT), IpFamily::V4).await;
+        let source = source(directory.path(), &conf, port, QUERY_TIMEOUT_LONG);
+        let found = resolve(&Resolver::of(source, QUERY_TIMEOUT_SHORT), IpFamily::V4).await;
         assert_eq!(found.unwrap(), [ip("192.0.2.2")]);
     }
 }
@@ -416,13 +427,13 @@ async fn the_next_name_server_is_queried_after_a_timeout_or_an_error() {
 async fn a_negative_answer_does_not_override_an_earlier_pending_server() {
     let ([first, second], conf, port) = servers();
     serve(first, |_, _| {
-        std::thread::sleep(3 * SILENT);
-        Says::Addresses(vec![ip("192.0.2.1")])
+        std::thread::sleep(3 * QUERY_TIMEOUT_SHORT);
+        ScriptedReply::Addresses(vec![ip("192.0.2.1")])
     });
-    serve(second, |_, _| Says::Code(3));
+    serve(second, |_, _| ScriptedReply::Code(3));
     let directory = tempfile::tempdir().unwrap();
-    let source = source(directory.path(), &conf, port, ANSWERED);
-    let found = resolve(&Resolver::of(source, SILENT), IpFamily::V4).await;
+    let source = source(directory.path(), &conf, port, QUERY_TIMEOUT_LONG);
+    let found = resolve(&Resolver::of(source, QUERY_TIMEOUT_SHORT), IpFamily::V4).await;
     assert_eq!(found.unwrap(), [ip("192.0.2.1")]);
 }
 
@@ -430,25 +441,33 @@ async fn a_negative_answer_does_not_override_an_earlier_pending_server() {
 async fn the_search_list_counts_only_where_the_name_is_missing_in_both_families() {
     // A corporate search domain with a wildcard record.
     let script = |name: &str, kind: u16| match (name, kind) {
-        ("apiexamplecom", A) => Says::Addresses(vec![ip("192.0.2.1")]),
-        ("apiexamplecom", _) => Says::Code(3),
+        ("apiexamplecom", A) => ScriptedReply::Addresses(vec![ip("192.0.2.1")]),
+        ("apiexamplecom", _) => ScriptedReply::Code(3),
         (name, _) if name.ends_with("corptest") => {
-            Says::Addresses(vec![ip("198.51.100.9"), ip("2001:db8::9")])
+            ScriptedReply::Addresses(vec![ip("198.51.100.9"), ip("2001:db8::9")])
         }
-        _ => Says::Code(3),
+        _ => ScriptedReply::Code(3),
     };
     let ([socket], conf, port) = servers();
     serve(socket, script);
     let directory = tempfile::tempdir().unwrap();
     let conf = format!("{conf}search corp.test\n");
-    let resolver = Resolver::of(source(directory.path(), &conf, port, ANSWERED), ANSWERED);
+    let resolver = Resolver::of(
+        source(directory.path(), &conf, port, QUERY_TIMEOUT_LONG),
+        QUERY_TIMEOUT_LONG,
+    );
     let found = resolve(&resolver, IpFamily::Any).await;
     assert_eq!(found.unwrap(), [ip("192.0.2.1")]);
     for host in ["intranet", "wiki.team"] {
-        let found = resolver.resolve(host, IpFamily::V4, WITHIN).await.unwrap();
+        let found = resolver
+            .resolve(host, IpFamily::V4, RESOLVE_TIMEOUT)
+            .await
+            .unwrap();
         assert_eq!(found, [ip("198.51.100.9")], "{host}");
     }
-    let absolute = resolver.resolve("wiki.team.", IpFamily::V4, WITHIN).await;
+    let absolute = resolver
+        .resolve("wiki.team.", IpFamily::V4, RESOLVE_TIMEOUT)
+        .await;
     assert_eq!(
         down(absolute.map_err(|failure| failure.outcome)),
         ReasonCode::DnsNxdomain
@@ -458,12 +477,16 @@ async fn the_search_list_counts_only_where_the_name_is_missing_in_both_families(
 #[tokio::test]
 async fn changed_files_are_reloaded() {
     let ([first, second], conf, port) = servers();
-    serve(first, |_, _| Says::Addresses(vec![ip("192.0.2.1")]));
-    serve(second, |_, _| Says::Addresses(vec![ip("192.0.2.2")]));
+    serve(first, |_, _| {
+        ScriptedReply::Addresses(vec![ip("192.0.2.1")])
+    });
+    serve(second, |_, _| {
+        ScriptedReply::Addresses(vec![ip("192.0.2.2")])
+    });
     let directory = tempfile::tempdir().unwrap();
-    let source = source(directory.path(), &conf, port, ANSWERED);
+    let source = source(directory.path(), &conf, port, QUERY_TIMEOUT_LONG);
     let (resolv_conf, hosts) = (source.resolv_conf.clone(), source.hosts.clone());
-    let resolver = Resolver::of(source, ANSWERED);
+    let resolver = Resolver::of(source, QUERY_TIMEOUT_LONG);
     let found = async || resolve(&resolver, IpFamily::V4).await.unwrap();
     assert_eq!(found().await, [ip("192.0.2.1")]);
     fs::write(resolv_conf, "nameserver 127.0.0.2\n").unwrap();
@@ -477,41 +500,47 @@ async fn changed_files_are_reloaded() {
 #[tokio::test]
 async fn localhost_has_both_families_even_if_the_hosts_file_lists_one() {
     let directory = tempfile::tempdir().unwrap();
-    let source = source(directory.path(), "", 0, ANSWERED);
+    let source = source(directory.path(), "", 0, QUERY_TIMEOUT_LONG);
     fs::write(
         &source.hosts,
         "127.0.0.1 localhost\n127.0.0.5 own.localhost\n",
     )
     .unwrap();
-    let resolver = Resolver::of(source, ANSWERED);
-    let found = async |host| resolver.resolve(host, IpFamily::Any, WITHIN).await;
+    let resolver = Resolver::of(source, QUERY_TIMEOUT_LONG);
+    let found = async |host| resolver.resolve(host, IpFamily::Any, RESOLVE_TIMEOUT).await;
     let both = [ip("127.0.0.1"), ip("::1")];
     assert_eq!(found("localhost").await.unwrap(), both);
     assert_eq!(found("own.localhost").await.unwrap(), [ip("127.0.0.5")]);
     let failure = found("api.example.com").await.unwrap_err();
-    assert_eq!(ours(Err(failure.outcome)), ReasonCode::AgentResolver);
+    assert_eq!(
+        inconclusive(Err(failure.outcome)),
+        ReasonCode::AgentResolver
+    );
 }
 
 const TARGET: &str = "192.0.2.1";
 const WILDCARD: &str = "198.51.100.9";
 
-fn address(text: &str) -> Says {
-    Says::Addresses(vec![ip(text)])
+fn address(text: &str) -> ScriptedReply {
+    ScriptedReply::Addresses(vec![ip(text)])
 }
 
 /// Resolves `host` with the search list `one.test two.test`.
 async fn search(
     host: &str,
     ndots: u8,
-    say: impl Fn(&str) -> Says + Send + 'static,
+    say: impl Fn(&str) -> ScriptedReply + Send + 'static,
 ) -> Result<Vec<IpAddr>, Failure> {
     let ([socket], conf, port) = servers();
     serve(socket, move |name, _| say(name));
     let directory = tempfile::tempdir().unwrap();
     let conf = format!("{conf}search one.test two.test\noptions ndots:{ndots}\n");
     // A query outlasts the check, so only the fallback gets past an unresponsive domain.
-    let resolver = Resolver::of(source(directory.path(), &conf, port, 2 * WITHIN), ANSWERED);
-    resolver.resolve(host, IpFamily::Any, WITHIN).await
+    let resolver = Resolver::of(
+        source(directory.path(), &conf, port, 2 * RESOLVE_TIMEOUT),
+        QUERY_TIMEOUT_LONG,
+    );
+    resolver.resolve(host, IpFamily::Any, RESOLVE_TIMEOUT).await
 }
 
 fn text(failure: &Failure) -> &str {
@@ -520,10 +549,10 @@ fn text(failure: &Failure) -> &str {
 
 #[tokio::test]
 async fn a_failing_search_domain_does_not_end_the_search() {
-    let failures: [fn() -> Says; 3] = [
-        || Says::Addresses(Vec::new()),
-        || Says::Code(2),
-        || Says::Code(5),
+    let failures: [fn() -> ScriptedReply; 3] = [
+        || ScriptedReply::Addresses(Vec::new()),
+        || ScriptedReply::Code(2),
+        || ScriptedReply::Code(5),
     ];
     for fail in failures {
         for (host, name) in [("api.example", "apiexample"), ("api", "apitwotest")] {
@@ -544,7 +573,7 @@ async fn a_failing_search_domain_does_not_end_the_search() {
 async fn an_unresponsive_search_domain_leaves_time_for_the_literal_name() {
     let script = |name: &str| match name {
         "apiexample" => address(TARGET),
-        _ => Says::Nothing,
+        _ => ScriptedReply::Nothing,
     };
     assert_eq!(
         search("api.example", 5, script).await.unwrap(),
@@ -558,7 +587,7 @@ async fn the_literal_name_is_next_after_a_refusal_but_not_after_servfail() {
         let script = move |name: &str| match name {
             "apiexample" => address(TARGET),
             "apiexampletwotest" => address(WILDCARD),
-            _ => Says::Code(code),
+            _ => ScriptedReply::Code(code),
         };
         assert_eq!(
             search("api.example", 5, script).await.unwrap(),
@@ -570,7 +599,7 @@ async fn the_literal_name_is_next_after_a_refusal_but_not_after_servfail() {
 #[tokio::test]
 async fn a_dotted_name_that_is_queried_first_ends_the_search_only_if_it_exists() {
     let exists = |name: &str| match name {
-        "apiexample" => Says::Addresses(Vec::new()),
+        "apiexample" => ScriptedReply::Addresses(Vec::new()),
         _ => address(WILDCARD),
     };
     let failure = search("api.example", 1, exists).await.unwrap_err();
@@ -578,7 +607,7 @@ async fn a_dotted_name_that_is_queried_first_ends_the_search_only_if_it_exists()
     for code in [2, 5] {
         let script = move |name: &str| match name {
             "dbprodonetest" => address(TARGET),
-            _ => Says::Code(code),
+            _ => ScriptedReply::Code(code),
         };
         assert_eq!(search("db.prod", 1, script).await.unwrap(), [ip(TARGET)]);
     }
@@ -587,9 +616,9 @@ async fn a_dotted_name_that_is_queried_first_ends_the_search_only_if_it_exists()
 #[tokio::test]
 async fn a_failed_search_reports_the_name_that_was_meant() {
     let script = |name: &str| match name {
-        "apiexample" | "api" | "apionetest" => Says::Code(3),
-        "apiexampleonetest" => Says::Addresses(Vec::new()),
-        _ => Says::Code(2),
+        "apiexample" | "api" | "apionetest" => ScriptedReply::Code(3),
+        "apiexampleonetest" => ScriptedReply::Addresses(Vec::new()),
+        _ => ScriptedReply::Code(2),
     };
     let dotted = search("api.example", 5, script).await.unwrap_err();
     assert_eq!(text(&dotted), "api.example does not exist");
@@ -604,8 +633,8 @@ async fn a_failed_search_reports_the_name_that_was_meant() {
 #[tokio::test]
 async fn the_target_of_a_dangling_cname_is_named() {
     let script = |name: &str| match name {
-        "apiexample" => Says::Alias(b"\x04gone\x04test\0"),
-        _ => Says::Code(3),
+        "apiexample" => ScriptedReply::Alias(b"\x04gone\x04test\0"),
+        _ => ScriptedReply::Code(3),
     };
     let failure = search("api.example", 1, script).await.unwrap_err();
     assert_eq!(
@@ -617,16 +646,16 @@ async fn the_target_of_a_dangling_cname_is_named() {
 #[tokio::test]
 async fn a_public_lookup_does_not_reveal_whether_an_internal_name_exists() {
     let mut failures = Vec::new();
-    let responses: [fn() -> Says; 5] = [
-        || Says::Addresses(vec![ip("10.0.0.7")]),
-        || Says::Addresses(vec![ip("64:ff9b::10.0.0.7")]),
-        || Says::Addresses(Vec::new()),
-        || Says::Code(2),
-        || Says::Code(3),
+    let responses: [fn() -> ScriptedReply; 5] = [
+        || ScriptedReply::Addresses(vec![ip("10.0.0.7")]),
+        || ScriptedReply::Addresses(vec![ip("64:ff9b::10.0.0.7")]),
+        || ScriptedReply::Addresses(Vec::new()),
+        || ScriptedReply::Code(2),
+        || ScriptedReply::Code(3),
     ];
     for response in responses {
         let resolver = name_server(move |_, _| response());
-        let found = resolver.resolve_public("db.example.com", IpFamily::Any, WITHIN);
+        let found = resolver.resolve_public("db.example.com", IpFamily::Any, RESOLVE_TIMEOUT);
         failures.push(found.await.unwrap_err());
     }
     failures.dedup();
@@ -645,21 +674,23 @@ async fn a_public_lookup_does_not_reveal_whether_an_internal_name_exists() {
 #[tokio::test]
 async fn a_public_lookup_ignores_the_hosts_file_the_search_list_and_private_addresses() {
     let address = server(|name, _| match name {
-        "apiprodcorpexample" => Says::Addresses(vec![ip("1.1.1.1")]),
-        "mixedexample" => Says::Addresses(vec![ip("10.0.0.7"), ip("1.1.1.1")]),
-        _ => Says::Code(3),
+        "apiprodcorpexample" => ScriptedReply::Addresses(vec![ip("1.1.1.1")]),
+        "mixedexample" => ScriptedReply::Addresses(vec![ip("10.0.0.7"), ip("1.1.1.1")]),
+        _ => ScriptedReply::Code(3),
     });
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("hosts"), "1.1.1.1 listed.example\n").unwrap();
     let conf = "nameserver 127.0.0.1\nsearch corp.example\n";
-    let source = source(directory.path(), conf, address.port(), ANSWERED);
-    let resolver = Resolver::of(source, ANSWERED);
+    let source = source(directory.path(), conf, address.port(), QUERY_TIMEOUT_LONG);
+    let resolver = Resolver::of(source, QUERY_TIMEOUT_LONG);
     for host in ["api.prod", "listed.example"] {
-        let found = resolver.resolve(host, IpFamily::V4, WITHIN).await;
+        let found = resolver.resolve(host, IpFamily::V4, RESOLVE_TIMEOUT).await;
         assert_eq!(found, Ok(vec![ip("1.1.1.1")]), "{host}");
-        let found = resolver.resolve_public(host, IpFamily::V4, WITHIN).await;
+        let found = resolver
+            .resolve_public(host, IpFamily::V4, RESOLVE_TIMEOUT)
+            .await;
         assert!(found.is_err(), "{host}");
     }
-    let found = resolver.resolve_public("mixed.example", IpFamily::V4, WITHIN);
+    let found = resolver.resolve_public("mixed.example", IpFamily::V4, RESOLVE_TIMEOUT);
     assert_eq!(found.await, Ok(vec![ip("1.1.1.1")]));
 }

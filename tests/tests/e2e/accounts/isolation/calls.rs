@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 use vigilmon_proto::json::Rpc;
 
-use super::fixture::Fixture;
+use super::fixture::IsolationFixture;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Outcome {
@@ -25,7 +25,7 @@ impl Call {
     /// Describes what is wrong with a response, if anything.
     pub(super) fn check(
         &self,
-        fixture: &Fixture,
+        fixture: &IsolationFixture,
         via: &str,
         (outcome, response): (Outcome, String),
     ) -> Option<String> {
@@ -43,7 +43,7 @@ impl Call {
 }
 
 /// The table's calls, each preceded by the same call with the victim's project selected.
-pub(super) fn all(fixture: &Fixture) -> Vec<Call> {
+pub(super) fn all(fixture: &IsolationFixture) -> Vec<Call> {
     let rows = include_str!("calls.txt").lines();
     let mut calls = Vec::new();
     for row in rows.filter(|row| !row.is_empty() && !row.starts_with('#')) {

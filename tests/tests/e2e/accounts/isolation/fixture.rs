@@ -12,12 +12,12 @@ use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::{background, wait};
 
 use super::INTRUDER;
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 /// Part of every name and text in the victim project.
 pub(super) const MARKER: &str = "zq7xmark";
 
-pub(super) struct Fixture {
+pub(super) struct IsolationFixture {
     /// The victim project's name.
     pub(super) victim: String,
     /// The values of the placeholders in requests, without the `$`.
@@ -34,7 +34,7 @@ pub(super) struct Fixture {
     _servers: (Target, Receiver, Agent),
 }
 
-impl Fixture {
+impl IsolationFixture {
     pub(super) fn fill(up: &Up, victim: &str) -> Self {
         let operator = Rest::admin(up);
         // Both are trusted, so that no request fails only because its target is on loopback.
@@ -65,7 +65,7 @@ impl Fixture {
         )
         .unwrap();
         let first = |name: &str, path: &str| {
-            let id = wait::until(name, SOON, || {
+            let id = wait::until(name, WAIT_TIMEOUT, || {
                 Some(owner.get(path).data(200).get(0)?["id"].as_str()?.to_owned())
             });
             (name.to_owned(), id)
@@ -77,7 +77,7 @@ impl Fixture {
             first("agent_token", "/agent-tokens"),
             first("token", "/tokens"),
         ]);
-        wait::until_true("the monitor has results", SOON, || {
+        wait::until_true("the monitor has results", WAIT_TIMEOUT, || {
             owner.get("/monitors/zq7xmark-monitor/results").data(200) != json!([])
         });
         let email = format!("{MARKER}@example.org");

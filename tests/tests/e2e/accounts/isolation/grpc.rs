@@ -13,9 +13,9 @@ use vigilmon_tests::background::wait_for;
 use vigilmon_tests::up::Up;
 
 use super::calls::{Call, Outcome};
-use super::fixture::Fixture;
+use super::fixture::IsolationFixture;
 
-pub(super) fn call_all(up: &Up, fixture: &Fixture, calls: &[Call]) -> Vec<String> {
+pub(super) fn call_all(up: &Up, fixture: &IsolationFixture, calls: &[Call]) -> Vec<String> {
     let client = Client::connect(up, fixture.intruder.token());
     let send = |call: &Call| {
         let response = wait_for(async {

@@ -6,7 +6,7 @@ use std::path::Path;
 use vigilmon_tests::visitor::Visitor;
 
 use super::INTRUDER;
-use super::fixture::Fixture;
+use super::fixture::IsolationFixture;
 
 const PAGE_TABLE: &str = include_str!("../../../../../coordinator/web/src/pages/routes.rs");
 
@@ -63,7 +63,7 @@ const FORM: &[(&str, &str)] = &[
     ("role", "viewer"),
 ];
 
-pub(super) fn request_all(visitor: &Visitor, fixture: &Fixture) -> Vec<String> {
+pub(super) fn request_all(visitor: &Visitor, fixture: &IsolationFixture) -> Vec<String> {
     let mut failures = unlisted_routes();
     let own = format!("/projects/{INTRUDER}");
     let foreign = [format!("/projects/{}", fixture.victim), String::new()];

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 use super::calls::{Call, Outcome};
-use super::fixture::Fixture;
+use super::fixture::IsolationFixture;
 
 const ROUTE_TABLE: &str = include_str!("../../../../../coordinator/api/src/rest/routes.rs");
 
@@ -18,7 +18,7 @@ struct Route {
     omitted: &'static str,
 }
 
-pub(super) fn call_all(fixture: &Fixture, calls: &[Call]) -> Vec<String> {
+pub(super) fn call_all(fixture: &IsolationFixture, calls: &[Call]) -> Vec<String> {
     let routes = routes();
     let document = fixture.operator.get("/../openapi.json").json;
     let paths = document["paths"].as_object().unwrap().values();

@@ -6,11 +6,11 @@ use vigilmon_tests::background::{self, wait_for};
 use vigilmon_tests::up::Up;
 
 use super::INTRUDER;
-use super::fixture::{Fixture, text};
+use super::fixture::{IsolationFixture, text};
 use super::grpc::Client;
 
 /// Each stream is read up to an event in the intruder's project, which follows the victim's events.
-pub(super) fn show_only_the_own_project(up: &Up, fixture: &Fixture) {
+pub(super) fn assert_isolated(up: &Up, fixture: &IsolationFixture) {
     let intruder = &fixture.intruder;
     let client = Client::connect(up, intruder.token());
     let streams = ["", "oldest"].map(|cursor| {
@@ -45,7 +45,7 @@ pub(super) fn show_only_the_own_project(up: &Up, fixture: &Fixture) {
     }
 }
 
-fn assert_no_leak(fixture: &Fixture, events: impl Iterator<Item = String>) {
+fn assert_no_leak(fixture: &IsolationFixture, events: impl Iterator<Item = String>) {
     for event in events {
         assert_eq!(fixture.leak("", &event), None);
         if event.contains("own-heartbeat") {
@@ -56,7 +56,7 @@ fn assert_no_leak(fixture: &Fixture, events: impl Iterator<Item = String>) {
 }
 
 /// The first event of the live stream, which contains the project's change counter.
-fn live_mark(up: &Up, fixture: &Fixture) -> String {
+fn live_mark(up: &Up, fixture: &IsolationFixture) -> String {
     let client = reqwest::Client::builder().no_proxy().build().unwrap();
     let request = client.get(up.url(&format!("/projects/{INTRUDER}/live")));
     let request = request.header("cookie", fixture.member.cookie_header());

@@ -9,12 +9,12 @@ use vigilmon_tests::rest::Rest;
 use vigilmon_tests::up::{Options, Up};
 
 use super::{heartbeat, text};
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 /// Sends the headers of a POST and `body`, and only then reads the status line.
 pub(super) fn status_line(up: &Up, headers: &str, body: &[u8]) -> String {
     let mut stream = TcpStream::connect(up.url("").trim_start_matches("http://")).unwrap();
-    stream.set_read_timeout(Some(SOON)).unwrap();
+    stream.set_read_timeout(Some(WAIT_TIMEOUT)).unwrap();
     let head = format!("POST /api/v1/monitors HTTP/1.1\r\nHost: localhost\r\n{headers}\r\n\r\n");
     stream.write_all(head.as_bytes()).unwrap();
     stream.write_all(body).unwrap();

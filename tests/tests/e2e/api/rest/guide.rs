@@ -12,7 +12,7 @@ use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, REGIONS, Up};
 use vigilmon_tests::{background, wait};
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 const PAGE: &str = "reference/rest.md";
 /// The commands that do not call a coordinator.
@@ -41,7 +41,7 @@ fn the_examples_work_in_order_and_print_what_is_shown() {
         .args(&["--smtp-from", "vigilmon@example.com"]);
     let up = Up::start(&options);
     let rest = Rest::admin(&up);
-    wait::until_true("every region has an agent", SOON, || {
+    wait::until_true("every region has an agent", WAIT_TIMEOUT, || {
         let agents = rest.get("/agents").data(200);
         agents.as_array().unwrap().len() == REGIONS.len()
     });
@@ -103,7 +103,9 @@ fn the_table_lists_every_command_that_calls_a_coordinator() {
 
 #[track_caller]
 fn wait_for_row(rest: &Rest, list: &str) {
-    wait::until_true(list, SOON, || !rest.get(list).data(200)[0].is_null());
+    wait::until_true(list, WAIT_TIMEOUT, || {
+        !rest.get(list).data(200)[0].is_null()
+    });
 }
 
 /// The guide, with every host that the coordinator would contact replaced by a local server.

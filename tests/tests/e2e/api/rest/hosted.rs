@@ -7,7 +7,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{background, wait};
 
 use super::{heartbeat, start, text};
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 /// Never requested, because the tests that use it have no agent.
 const URL: &str = "http://127.0.0.1:9/health";
@@ -38,7 +38,7 @@ fn column(list: &Value, key: &str) -> Vec<Value> {
 
 #[track_caller]
 fn wait_for_status(rest: &Rest, path: &str, status: &str) -> Value {
-    wait::until(status, SOON, || {
+    wait::until(status, WAIT_TIMEOUT, || {
         Some(rest.get(path).data(200)).filter(|monitor| monitor["current_status"] == status)
     })
 }
@@ -177,7 +177,7 @@ fn hosted_keys_set_their_fields_and_keep_the_others() {
         json!([true, minimal["spec"]])
     );
     let expected = ["monitor.create", "monitor.pause", "monitor.resume"].map(Value::from);
-    wait::until_true("the audit log has every change", SOON, || {
+    wait::until_true("the audit log has every change", WAIT_TIMEOUT, || {
         let actions = column(&rest.get("/audit").data(200), "action");
         let updates = actions.iter().filter(|action| *action == "monitor.update");
         updates.count() == 3 && expected.iter().all(|action| actions.contains(action))
@@ -415,7 +415,7 @@ fn incidents_have_numbered_pages_and_can_be_listed_by_heartbeat_name() {
     for _ in 0..31 {
         let ping = background::get(&format!("{}/fail", text(&job["ping_url"])));
         assert_eq!(ping.unwrap().status, 200);
-        let id = wait::until("an incident opens", SOON, || {
+        let id = wait::until("an incident opens", WAIT_TIMEOUT, || {
             column(&rest.get("/incidents?open_only=true").data(200), "id").pop()
         });
         ids.insert(0, id);

@@ -7,7 +7,7 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::{background, wait};
 
 use super::{heartbeat, http_monitor, start, text};
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 /// Creates a resource and checks what all collections with PATCH have in common. Returns its path.
 #[track_caller]
@@ -101,13 +101,13 @@ fn every_collection_can_be_managed() {
     assert_eq!(count("/monitors?labels=team=web"), 0);
 
     let unsaved = json!({ "spec": { "http": { "url": site.url() } } });
-    wait::until_true("an agent runs the check", SOON, || {
+    wait::until_true("an agent runs the check", WAIT_TIMEOUT, || {
         rest.post("/checks", &unsaved).json["data"][0]["outcome"] == "up"
     });
     let checked = rest.post(&format!("{monitor}/check"), &none).data(200);
     assert_eq!(checked[0]["region"], "eu-west");
     site.behave(Behaviour::status(503));
-    let incident = wait::until("an incident opens", SOON, || {
+    let incident = wait::until("an incident opens", WAIT_TIMEOUT, || {
         let incidents = rest.get(&format!("{monitor}/incidents")).data(200);
         incidents[0]["id"]
             .as_str()
@@ -153,7 +153,7 @@ fn every_collection_can_be_managed() {
     );
     let post = http::Method::POST;
     background::send(post, text(&rotated["ping_url"]), "text/plain", b"done").unwrap();
-    let number = wait::until("the ping is listed", SOON, || {
+    let number = wait::until("the ping is listed", WAIT_TIMEOUT, || {
         rest.get("/heartbeats/job/pings").data(200)[0]["number"].as_u64()
     });
     let ping_body = rest.get(&format!("/heartbeats/job/pings/{number}/body"));

@@ -26,7 +26,7 @@ use crate::checks::ping::{HOST, MACHINES, Machine};
 const UP: bool = true;
 const DOWN: bool = false;
 const CONCURRENT_CASES: usize = 8;
-const RESULT_WITHIN: Duration = Duration::from_secs(60);
+const RESULT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A module, a target, and whether the target is up.
 type Case = (&'static str, String, bool);
@@ -200,7 +200,7 @@ fn assert_agreement(
 /// Runs the check of a saved monitor.
 fn check(cli: &Cli, name: &str) -> Value {
     // An agent that is short of CPU discards its check, which is no result for the target.
-    wait::until("the agent completes the check", RESULT_WITHIN, || {
+    wait::until("the agent completes the check", RESULT_TIMEOUT, || {
         let done = cli.run(&["monitor", "check", name, "-o", "json"]);
         let rows: Vec<Value> = serde_json::from_str(&done.out).unwrap_or_default();
         assert_eq!(rows.len(), 1, "{done:#?}");

@@ -6,7 +6,7 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{ports, wait};
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 const DOCUMENT: &str =
     r#"{"count": "3", "load": 5.5, "ok": true, "gone": null, "a-b": [{"version": "2.1/x"}]}"#;
@@ -92,7 +92,7 @@ fn imported_endpoints_keep_their_verdicts_and_recipients() {
         .env("BROKEN", &broken.url())
         .env("HOOK", hook.url("").trim_end_matches('/'));
     cli.ok(&["apply", "-f", "imported.yaml"]);
-    wait::until_a_command_says("the verdicts of Gatus", SOON, || {
+    wait::until_a_command_says("the verdicts of Gatus", WAIT_TIMEOUT, || {
         let monitors = cli.rows(&["monitor", "list"]);
         let has = |(name, status): &(String, &str)| {
             let mut monitors = monitors.iter();
@@ -101,7 +101,7 @@ fn imported_endpoints_keep_their_verdicts_and_recipients() {
         expected.iter().all(has)
     });
 
-    let requests = hook.wait_for(2, SOON);
+    let requests = hook.wait_for(2, WAIT_TIMEOUT);
     let line = |it: &Received| format!("{} {}", it.path(), it.text("/text"));
     let mut lines: Vec<_> = requests.iter().map(line).collect();
     lines.sort();

@@ -13,7 +13,7 @@ use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::{ports, wait};
 
 use super::import_paths;
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 const SCHEMA: &str = "
     PRAGMA journal_mode = WAL;
@@ -124,11 +124,11 @@ fn imported_kuma_monitors_keep_their_verdicts_recipients_and_push_urls() {
         ("monitor", "disabled", "paused"),
         ("heartbeat", "backup", "up"),
     ] {
-        wait::until_a_command_says(&format!("{name} is {status}"), SOON, || {
+        wait::until_a_command_says(&format!("{name} is {status}"), WAIT_TIMEOUT, || {
             cli.json(&[kind, "show", name])["status"] == status
         });
     }
-    wait::until_true("the group's notification", SOON, || {
+    wait::until_true("the group's notification", WAIT_TIMEOUT, || {
         !hooks.hits().is_empty()
     });
     let deliveries = |channel: &str| cli.ok(&["channel", "deliveries", channel, "-o", "json"]);

@@ -8,7 +8,7 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 #[test]
 fn imported_kuma_webhooks_keep_their_bodies() {
@@ -38,7 +38,7 @@ fn imported_kuma_webhooks_keep_their_bodies() {
             Some(field) => field.parse().unwrap(),
             None => request.body,
         };
-        wait::until(&format!("{path} receives {prefix}"), SOON, || {
+        wait::until(&format!("{path} receives {prefix}"), WAIT_TIMEOUT, || {
             let requests = receiver.requests().into_iter();
             let mut bodies = requests.filter(|it| it.path() == path).map(body);
             bodies.find(|body: &Value| {

@@ -11,7 +11,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::{ports, wait};
 
-use crate::scene::SOON;
+use crate::fixture::WAIT_TIMEOUT;
 
 async fn sign_in(headers: HeaderMap, body: String) -> StatusCode {
     let has = |name: &str, value: &str| headers.get(name).is_some_and(|it| it == value);
@@ -66,7 +66,7 @@ status-website: {{name: Acme status}}
         ("keyword", "down"),
         ("port", "down"),
     ] {
-        wait::until_a_command_says(&format!("{name} is {status}"), SOON, || {
+        wait::until_a_command_says(&format!("{name} is {status}"), WAIT_TIMEOUT, || {
             cli.json(&["monitor", "show", name])["status"] == status
         });
     }

@@ -12,15 +12,15 @@ use vigilmon_tests::target::Behaviour;
 use vigilmon_tests::up::{Options, Up, launch_in};
 use vigilmon_tests::{ports, wait};
 
-use super::{Scene, curl, says};
-use crate::scene::SOON;
+use super::{ClusterFixture, assert_contains_all, curl};
+use crate::fixture::WAIT_TIMEOUT;
 
 /// Asserts that a coordinator in `folder` exits with `code`, and logs all `parts` but no password.
 #[track_caller]
-pub(super) fn refused(folder: &Path, arguments: &[&str], code: i32, parts: &[&str]) {
+pub(super) fn assert_startup_fails(folder: &Path, arguments: &[&str], code: i32, parts: &[&str]) {
     let mut process = launch_in(folder, &Options::coordinator().args(arguments));
-    assert_eq!(process.wait(SOON).code(), Some(code));
-    says(&process.log(), parts);
+    assert_eq!(process.wait(WAIT_TIMEOUT).code(), Some(code));
+    assert_contains_all(&process.log(), parts);
     assert!(!process.log().contains("hunter"));
 }
 
@@ -34,22 +34,24 @@ fn a_permanent_error_aborts_startup_with_the_fix() {
             postgres.port()
         )
     };
-    let fails = |url: &str, remedy: &str| refused(folder.path(), &["--store", url], 1, &[remedy]);
+    let fails = |url: &str, remedy: &str| {
+        assert_startup_fails(folder.path(), &["--store", url], 1, &[remedy])
+    };
     let good = url("hunter2", "postgres");
 
     for (invalid_url, part) in [
         (good.replacen("postgres", "mysql", 1), "postgres://"),
         (format!("{good}?pool=5"), "`pool`"),
     ] {
-        refused(folder.path(), &["--store", &invalid_url], 2, &[part]);
-        refused(
+        assert_startup_fails(folder.path(), &["--store", &invalid_url], 2, &[part]);
+        assert_startup_fails(
             folder.path(),
             &["--store", &invalid_url, "--check-config"],
             2,
             &[part],
         );
     }
-    refused(
+    assert_startup_fails(
         folder.path(),
         &["--store-file", &good, "--advertise", "0.0.0.0:1"],
         2,
@@ -83,7 +85,7 @@ fn missing_or_mismatched_keys_are_rejected_without_creating_any() {
         tempfile::tempdir().unwrap(),
         ["secret.key", "ca.pem", "ca.key"],
     );
-    refused(folder.path(), &["--store", &url], 1, &files);
+    assert_startup_fails(folder.path(), &["--store", &url], 1, &files);
     assert!(
         !files
             .iter()
@@ -104,7 +106,7 @@ fn missing_or_mismatched_keys_are_rejected_without_creating_any() {
             fs::copy(from.join(file), data.join(file)).unwrap();
         }
         match foreign_file {
-            Some(_) => refused(folder.path(), &["--store", &url], 1, &files),
+            Some(_) => assert_startup_fails(folder.path(), &["--store", &url], 1, &files),
             None => Up::start_in(folder, &Options::coordinator().args(&["--store", &url])).stop(),
         }
     }
@@ -129,7 +131,7 @@ fn coordinators_wait_for_an_empty_database_and_set_it_up_together() {
     });
     let mut all_say = |expected: &str| {
         for (process, http, _) in &mut nodes {
-            wait::until_a_command_says(expected, SOON, || {
+            wait::until_a_command_says(expected, WAIT_TIMEOUT, || {
                 process.must_run();
                 curl(&[&format!("http://{http}/health/ready")]).contains(expected)
             });
@@ -186,7 +188,7 @@ fn each_sslmode_verifies_what_it_promises() {
         );
         let arguments = ["--store", &url, "--keys", &keys];
         if let Some(remedy) = remedy {
-            refused(folder.path(), &arguments, 1, &[remedy]);
+            assert_startup_fails(folder.path(), &arguments, 1, &[remedy]);
             continue;
         }
         let mut up = Up::start(&Options::coordinator().args(&arguments));
@@ -197,7 +199,7 @@ fn each_sslmode_verifies_what_it_promises() {
 }
 
 /// Starts a coordinator, waits until it is ready, and stops it.
-fn connects(url: &str, keys: &Path) {
+fn assert_connects(url: &str, keys: &Path) {
     let keys = keys.display().to_string();
     Up::start(&Options::coordinator().args(&["--store", url, "--keys", &keys])).stop();
 }
@@ -214,7 +216,7 @@ fn a_socket_directory_with_a_port_connects() {
         .sql("SHOW unix_socket_directories")
         .replace('/', "%2F");
     let url = format!("postgres://app@{directory}:{}/postgres", postgres.port());
-    connects(&url, &folder.path().join("keys"));
+    assert_connects(&url, &folder.path().join("keys"));
 }
 
 #[test]
@@ -227,7 +229,7 @@ fn only_optional_tls_falls_back_to_plaintext_for_a_hostnossl_rule() {
     });
     let url = postgres.url();
     for mode in ["allow", "prefer"] {
-        connects(
+        assert_connects(
             &format!("{url}?sslmode={mode}"),
             &folder.path().join("keys"),
         );
@@ -238,7 +240,7 @@ fn only_optional_tls_falls_back_to_plaintext_for_a_hostnossl_rule() {
         ("user=other", "allow the connection in pg_hba.conf"),
         ("dbname=none", "CREATE DATABASE"),
     ] {
-        refused(
+        assert_startup_fails(
             folder.path(),
             &["--store", &format!("{url}?{query}")],
             1,
@@ -290,8 +292,8 @@ fn certificates_created_as_in_the_postgresql_manual_are_accepted() {
                 file(key)
             )
         };
-        connects(&url("mon.key"), &folder.path().join("keys"));
-        refused(
+        assert_connects(&url("mon.key"), &folder.path().join("keys"));
+        assert_startup_fails(
             folder.path(),
             &["--store", &url("ca.key")],
             2,
@@ -304,9 +306,9 @@ fn certificates_created_as_in_the_postgresql_manual_are_accepted() {
 fn transaction_pooling_is_supported() {
     let postgres = Postgres::start();
     let (_pooler, url) = postgres.start_pooler();
-    let mut fixture = Scene::around(Cluster::start(&url, 2));
+    let mut fixture = ClusterFixture::with_cluster(Cluster::start(&url, 2));
     fixture.site.behave(Behaviour::status(503));
     fixture.cluster.nodes[0].stop();
     fixture.end_outage(1);
-    fixture.no_result_is_missing(1);
+    fixture.assert_results_stored(1);
 }

@@ -11,11 +11,11 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{ports, wait};
 
-use super::connecting::refused;
-use super::{curl, says};
+use super::connecting::assert_startup_fails;
+use super::{assert_contains_all, curl};
 use crate::alerting::annotations;
 use crate::alerting::comparison::{compared_incident, fail_in_two_regions};
-use crate::scene::{SOON, Scene};
+use crate::fixture::{Fixture, WAIT_TIMEOUT};
 
 const PAGE: &str = "operations/high-availability.md";
 
@@ -35,15 +35,15 @@ fn digest(output: &str) -> &str {
 
 #[test]
 fn the_documented_migration_to_three_coordinators_and_back_works() {
-    let (mut fixture, site) = (Scene::start(), Target::start());
-    fixture.watch("site", &site.url(), &annotations::FLAGS);
+    let (mut fixture, site) = (Fixture::start(), Target::start());
+    fixture.add_monitor("site", &site.url(), &annotations::FLAGS);
     fail_in_two_regions(&site);
     let opened = fixture.wait_for("incident.opened", "site");
     compared_incident(&fixture.cli, "site");
     site.behave(Behaviour::well());
     fixture.wait_for("incident.resolved", "site");
     fixture.cli.ok(&["monitor", "pause", "site"]);
-    fixture.let_slots_pass(3);
+    fixture.wait_for_checks(3);
     fixture.cli.ok(&["monitor", "remove", "witness"]);
     let past = |cli: &Cli| {
         [
@@ -57,7 +57,7 @@ fn the_documented_migration_to_three_coordinators_and_back_works() {
     let public = Options::coordinator().args(&["--public-url", "https://vigilmon.example.com"]);
     fixture.up.start_again(&public);
     let before = past(&fixture.cli);
-    says(&before[0], &["Region comparison", "Description", "Runbook"]);
+    assert_contains_all(&before[0], &["Region comparison", "Description", "Runbook"]);
     fixture.up.stop();
 
     let (postgres, reader, back) = (
@@ -95,13 +95,13 @@ fn the_documented_migration_to_three_coordinators_and_back_works() {
             .plan("sh")
             .args(["-c", &line])
             .start(&data.with_extension("log"));
-        wait::until_a_command_says("it is ready", SOON, || {
+        wait::until_a_command_says("it is ready", WAIT_TIMEOUT, || {
             curl(&[&format!("http://{http}/health/ready")]).contains("\"ready\"")
         });
         node
     });
     for data in &folders {
-        says(
+        assert_contains_all(
             &reader.types(&here(inspect, data)),
             &["leader", "standby", "cluster"],
         );
@@ -111,10 +111,10 @@ fn the_documented_migration_to_three_coordinators_and_back_works() {
         );
     }
     let copy_out = here(copy_out, &folders[0]);
-    says(&reader.run("sh", &["-c", &copy_out]).err, &["is in use"]);
+    assert_contains_all(&reader.run("sh", &["-c", &copy_out]).err, &["is in use"]);
     for mut node in nodes.into_iter().rev() {
         node.signal(Signal::TERM);
-        assert!(node.wait(SOON).success());
+        assert!(node.wait(WAIT_TIMEOUT).success());
     }
     digest(&reader.types(&copy_out));
     assert_eq!(past(&Up::start_in(back, &public).cli()), before);
@@ -135,17 +135,17 @@ fn a_copy_overwrites_nothing_and_leaves_one_side_that_starts() {
         done.out + &done.err
     };
 
-    says(&copy(&data, &url, &data, 1), &["in use"]);
-    says(&copy("none", &url, &data, 1), &["contains no store"]);
-    says(&copy(&url, "new", &data, 1), &["contains no store"]);
-    says(
+    assert_contains_all(&copy(&data, &url, &data, 1), &["in use"]);
+    assert_contains_all(&copy("none", &url, &data, 1), &["contains no store"]);
+    assert_contains_all(&copy(&url, "new", &data, 1), &["contains no store"]);
+    assert_contains_all(
         &copy(&data, "new", &data, 2),
         &["one data directory and one"],
     );
     assert_eq!(database.sql("SELECT to_regnamespace('vigilmon')"), "");
     up.stop();
     other.stop();
-    refused(
+    assert_startup_fails(
         up.folder(),
         &["--store", &url],
         1,
@@ -154,12 +154,12 @@ fn a_copy_overwrites_nothing_and_leaves_one_side_that_starts() {
 
     // Simulates a copy that was interrupted just before it completed.
     copy(&others, &url, &others, 0);
-    says(&copy(&data, &url, &data, 1), &["is not empty"]);
+    assert_contains_all(&copy(&data, &url, &data, 1), &["is not empty"]);
     database.sql("UPDATE vigilmon.leader SET status = 'copying'");
-    refused(other.folder(), &["--store", &url], 1, &["run it again"]);
+    assert_startup_fails(other.folder(), &["--store", &url], 1, &["run it again"]);
     copy(&others, &url, &others, 0);
     database.sql("UPDATE vigilmon.leader SET status = 'copying'");
-    refused(
+    assert_startup_fails(
         up.folder(),
         &["--keys", "mistyped"],
         1,
@@ -167,20 +167,20 @@ fn a_copy_overwrites_nothing_and_leaves_one_side_that_starts() {
     );
 
     let first_copy = copy(&data, &url, &data, 0);
-    refused(up.folder(), &[], 1, &["start with --store"]);
-    refused(
+    assert_startup_fails(up.folder(), &[], 1, &["start with --store"]);
+    assert_startup_fails(
         up.folder(),
         &["--store", &Database::create().url()],
         1,
         &["it is empty"],
     );
-    says(&copy(&url, &others, &data, 1), &["is not empty"]);
-    says(
+    assert_contains_all(&copy(&url, &others, &data, 1), &["is not empty"]);
+    assert_contains_all(
         &copy(&url, "new", &others, 1),
         &["does not contain the keys"],
     );
     assert_eq!(digest(&copy(&url, "new", &data, 0)), digest(&first_copy));
-    refused(
+    assert_startup_fails(
         up.folder(),
         &["--store", &url],
         1,

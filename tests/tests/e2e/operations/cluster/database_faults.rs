@@ -8,15 +8,15 @@ use vigilmon_tests::target::Behaviour;
 use vigilmon_tests::up::REGIONS;
 use vigilmon_tests::wait;
 
-use super::connecting::refused;
-use super::{Scene, add_job, curl, pinging, says};
-use crate::heartbeats::{pass, ping};
-use crate::scene::SOON;
+use super::connecting::assert_startup_fails;
+use super::{ClusterFixture, add_job, assert_contains_all, curl, ping_during};
+use crate::fixture::WAIT_TIMEOUT;
+use crate::heartbeats::{ping, wait_elapsed};
 
 const EPOCHS: &str = "SELECT count(*) FROM vigilmon.leader WHERE epoch <> ''";
 
 /// A primary with a standby, and coordinators whose URL names the standby first.
-pub(super) fn pair() -> (Postgres, Postgres, Scene) {
+pub(super) fn pair() -> (Postgres, Postgres, ClusterFixture) {
     let primary = Postgres::start();
     let standby = primary.start_standby();
     let url = format!(
@@ -24,7 +24,7 @@ pub(super) fn pair() -> (Postgres, Postgres, Scene) {
         standby.port(),
         primary.port()
     );
-    let fixture = Scene::around(Cluster::start(&url, 3));
+    let fixture = ClusterFixture::with_cluster(Cluster::start(&url, 3));
     (primary, standby, fixture)
 }
 
@@ -32,20 +32,20 @@ pub(super) fn pair() -> (Postgres, Postgres, Scene) {
 fn failover_to_a_synchronous_standby_loses_no_acknowledged_data() {
     let (mut primary, standby, fixture) = pair();
     primary.sql("ALTER SYSTEM SET synchronous_standby_names = '*'; SELECT pg_reload_conf()");
-    wait::until_a_command_says("it is synchronous", SOON, || {
+    wait::until_a_command_says("it is synchronous", WAIT_TIMEOUT, || {
         primary.sql("SELECT sync_state FROM pg_stat_replication") == "sync"
     });
 
-    let pings = pinging(&fixture.cluster.nodes[1].url(&fixture.ping), || {
-        fixture.calm.wait_for_hits(&REGIONS, 2, SOON);
+    let pings = ping_during(&fixture.cluster.nodes[1].url(&fixture.ping), || {
+        fixture.calm.wait_for_hits(&REGIONS, 2, WAIT_TIMEOUT);
         fixture.site.behave(Behaviour::status(503));
         primary.crash();
         standby.sql("SELECT pg_promote()");
         fixture.end_outage(1);
     });
 
-    fixture.no_result_is_missing(0);
-    fixture.no_ping_is_missing(0, &pings);
+    fixture.assert_results_stored(0);
+    fixture.assert_pings_stored(0, &pings);
     assert_eq!(standby.sql(EPOCHS), "0");
 }
 
@@ -53,21 +53,23 @@ fn failover_to_a_synchronous_standby_loses_no_acknowledged_data() {
 fn agents_resend_results_that_an_asynchronous_standby_lacks() {
     let (mut primary, mut standby, fixture) = pair();
     let written = primary.sql("SELECT pg_current_wal_flush_lsn()");
-    wait::until_a_command_says("it has the monitors", SOON, || {
+    wait::until_a_command_says("it has the monitors", WAIT_TIMEOUT, || {
         standby.sql(&format!("SELECT pg_last_wal_replay_lsn() >= '{written}'")) == "t"
     });
     standby.stop();
-    fixture.calm.wait_for_hits(&REGIONS, 4, SOON);
-    fixture.no_result_is_missing(0);
+    fixture.calm.wait_for_hits(&REGIONS, 4, WAIT_TIMEOUT);
+    fixture.assert_results_stored(0);
 
     primary.crash();
     standby.start_again();
     standby.sql("SELECT pg_promote()");
 
-    wait::until_a_command_says("the loss is noticed", SOON, || standby.sql(EPOCHS) == "1");
+    wait::until_a_command_says("the loss is noticed", WAIT_TIMEOUT, || {
+        standby.sql(EPOCHS) == "1"
+    });
     fixture.site.behave(Behaviour::status(503));
     fixture.end_outage(1);
-    fixture.no_result_is_missing(0);
+    fixture.assert_results_stored(0);
 }
 
 #[test]
@@ -86,7 +88,7 @@ fn a_coordinator_does_not_start_while_two_servers_accept_writes() {
         "more than one server accepts writes",
         "stop the former primary",
     ];
-    refused(folder.path(), &["--store", &url], 1, &error);
+    assert_startup_fails(folder.path(), &["--store", &url], 1, &error);
 
     // The running coordinator reconnects to the server that it was using.
     let backends = "FROM pg_stat_activity WHERE application_name = 'vigilmon'";
@@ -94,7 +96,7 @@ fn a_coordinator_does_not_start_while_two_servers_accept_writes() {
         "SELECT pg_terminate_backend(pid, 5000) {backends}"
     ));
     let terminated = primary.sql("SELECT now()");
-    wait::until_a_command_says("the lease is renewed", SOON, || {
+    wait::until_a_command_says("the lease is renewed", WAIT_TIMEOUT, || {
         let renewed = format!("until > timestamptz '{terminated}' + interval '8 s'");
         primary.sql(&format!("SELECT {renewed} FROM vigilmon.leader")) == "t"
     });
@@ -106,34 +108,34 @@ fn a_coordinator_does_not_start_while_two_servers_accept_writes() {
 #[test]
 fn a_one_minute_database_outage_causes_no_exit_and_no_false_alert() {
     let mut postgres = Postgres::start();
-    let mut fixture = Scene::around(Cluster::start(&postgres.url(), 3));
+    let mut fixture = ClusterFixture::with_cluster(Cluster::start(&postgres.url(), 3));
     let often = fixture.cluster.nodes[1].url(&add_job(&fixture.cli(0), "often", "20s"));
     ping(&often);
 
-    pinging(&often, || {
+    ping_during(&often, || {
         postgres.stop();
         let stopped = Instant::now();
         for node in &fixture.cluster.nodes {
-            wait::until_a_command_says("it says why it is not ready", SOON, || {
+            wait::until_a_command_says("it says why it is not ready", WAIT_TIMEOUT, || {
                 let response = curl(&["-i", &node.url("/health/ready")]);
                 ["503", "since 20", "database is not available"]
                     .iter()
                     .all(|part| response.contains(part))
             });
-            says(&curl(&[&node.url("/health/live")]), &["live"]);
+            assert_contains_all(&curl(&[&node.url("/health/live")]), &["live"]);
         }
-        says(
+        assert_contains_all(
             &curl(&["-i", "-m", "20", &often]),
             &["503", "retry-after: 2"],
         );
-        says(
+        assert_contains_all(
             &fixture.cli(0).run(&["monitor", "list"]).err,
             &["no leader is available"],
         );
-        pass(stopped, Duration::from_secs(60));
+        wait_elapsed(stopped, Duration::from_secs(60));
         postgres.start_again();
         fixture.cluster.leader_among(&[0, 1, 2]);
-        fixture.no_result_is_missing(0);
+        fixture.assert_results_stored(0);
         fixture.site.behave(Behaviour::status(503));
         fixture.end_outage(1);
     });
@@ -148,7 +150,7 @@ fn commits_that_wait_for_a_lost_standby_do_not_pile_up_connections() {
     let postgres = Postgres::start();
     let cluster = Cluster::start(&postgres.url(), 3);
     postgres.sql("ALTER SYSTEM SET synchronous_standby_names = 'lost'; SELECT pg_reload_conf()");
-    pass(Instant::now(), Duration::from_secs(20));
+    wait_elapsed(Instant::now(), Duration::from_secs(20));
     let open =
         postgres.sql("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'vigilmon'");
     assert!(open.parse::<u32>().unwrap() <= 12, "{open}");

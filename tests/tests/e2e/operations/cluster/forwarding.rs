@@ -7,8 +7,8 @@ use vigilmon_tests::database::Database;
 use vigilmon_tests::postgres::Postgres;
 use vigilmon_tests::{ports, wait};
 
-use super::{add_job, curl, says};
-use crate::scene::SOON;
+use super::{add_job, assert_contains_all, curl};
+use crate::fixture::WAIT_TIMEOUT;
 
 #[test]
 fn a_standby_serves_pings_pages_and_forms_as_the_leader_does() {
@@ -28,8 +28,8 @@ fn a_standby_serves_pings_pages_and_forms_as_the_leader_does() {
         "OK"
     );
     let pinged = &cli.rows(&["heartbeat", "pings", "job"])[0];
-    says(&pinged.to_string(), &["\"127.0.0.7\"", ":100000"]);
-    says(&curl(&["-I", &ping]), &["200 OK"]);
+    assert_contains_all(&pinged.to_string(), &["\"127.0.0.7\"", ":100000"]);
+    assert_contains_all(&curl(&["-I", &ping]), &["200 OK"]);
     assert_eq!(curl(&["--http1.0", "-H", "Host:", &ping]), "OK");
 
     let jar = standby.folder().join("cookies").display().to_string();
@@ -46,10 +46,10 @@ fn a_standby_serves_pings_pages_and_forms_as_the_leader_does() {
             &standby.url("/sign-in"),
         ])
     };
-    says(&sign_in("http://evil.test"), &["403 Forbidden"]);
-    says(&sign_in(&standby.url("")), &["303 See Other"]);
+    assert_contains_all(&sign_in("http://evil.test"), &["403 Forbidden"]);
+    assert_contains_all(&sign_in(&standby.url("")), &["303 See Other"]);
     let long = format!("X-Long: {}", "x".repeat(40_000));
-    says(
+    assert_contains_all(
         &curl(&[
             "-i",
             "-b",
@@ -60,7 +60,7 @@ fn a_standby_serves_pings_pages_and_forms_as_the_leader_does() {
         ]),
         &["200 OK", "127.0.0.7"],
     );
-    says(
+    assert_contains_all(
         &curl(&["-i", "-H", "Host: evil.test", &standby.url("/")]),
         &["421 Misdirected"],
     );
@@ -77,12 +77,12 @@ fn a_standby_serves_pings_pages_and_forms_as_the_leader_does() {
         "status.test",
     ]);
     let public = |path| curl(&["-i", "-H", "Host: status.test", &standby.url(path)]);
-    says(&public("/"), &["200 OK", "Acme"]);
-    says(&public("/health/ready"), &["404 Not Found"]);
+    assert_contains_all(&public("/"), &["200 OK", "Acme"]);
+    assert_contains_all(&public("/health/ready"), &["404 Not Found"]);
 
     // More concurrent requests than one connection to the leader allows.
     let crowd = Crowd::start(&vec![ping; 100], std::time::Duration::from_millis(200));
-    wait::until_true("each job is answered", SOON, || {
+    wait::until_true("each job is answered", WAIT_TIMEOUT, || {
         crowd.seen().iter().all(|job| !job.answered.is_empty())
     });
     assert!(crowd.seen().iter().all(|job| job.refused.is_empty()));
@@ -98,11 +98,11 @@ fn pages_and_pings_are_not_served_at_the_grpc_port_without_the_key() {
     for node in &cluster.nodes {
         let url = format!("https://{}{ping}", node.grpc());
         let ask = |header| curl(&["-i", "--cacert", &authority, "-H", header, &url]);
-        says(
+        assert_contains_all(
             &ask("vigilmon-forwarded: guess http 10.0.0.1 true 0"),
             &["403"],
         );
-        says(&ask("accept: */*"), &["grpc-status: 16"]);
+        assert_contains_all(&ask("accept: */*"), &["grpc-status: 16"]);
     }
     assert_eq!(cli.json(&["heartbeat", "show", "job"])["pings"], 0);
 }
@@ -122,7 +122,7 @@ fn list_and_doctor_report_the_status_of_the_coordinators() {
         [0, 1].map(|node| cluster.leads(node)),
         [Some(true), Some(false)]
     );
-    wait::until_a_command_says("all is well", SOON, || {
+    wait::until_a_command_says("all is well", WAIT_TIMEOUT, || {
         doctor().contains("2 coordinators, all ready for failover")
     });
 
@@ -145,7 +145,7 @@ fn list_and_doctor_report_the_status_of_the_coordinators() {
             ])
     });
     let findings = doctor();
-    says(
+    assert_contains_all(
         &findings,
         &[
             "cannot be reached",
@@ -157,7 +157,7 @@ fn list_and_doctor_report_the_status_of_the_coordinators() {
     assert!(!findings.contains("hunter2"), "{findings}");
 
     cluster.nodes[2].process().kill();
-    wait::until_a_command_says("it is missed", SOON, || {
+    wait::until_a_command_says("it is missed", WAIT_TIMEOUT, || {
         doctor().contains(&format!("({closed_address}) has been offline"))
     });
     cluster.nodes[0].stop();
@@ -177,7 +177,7 @@ fn a_version_that_does_not_know_the_format_never_leads() {
     cluster.nodes[0].stop();
 
     let ready = cluster.nodes[1].url("/health/ready");
-    wait::until_a_command_says("it says so", SOON, || {
+    wait::until_a_command_says("it says so", WAIT_TIMEOUT, || {
         curl(&[&ready]).contains("upgrade this coordinator")
     });
     assert_eq!(cluster.leads(1), Some(false));
@@ -220,19 +220,19 @@ fn metrics_follow_the_accept_header_and_the_bearer_scheme_is_case_insensitive() 
                 &node.url("/metrics"),
             ])
         };
-        says(
+        assert_contains_all(
             &scrape("accept: */*"),
             &[
                 "text/plain; version=0.0.4",
                 "# TYPE vigilmon_http_full_total counter",
             ],
         );
-        says(
+        assert_contains_all(
             &scrape("accept: application/openmetrics-text"),
             &["application/openmetrics-text; version=1.0.0", "# EOF"],
         );
         let method = "vigilmon.v1.MonitorService/ListMonitors";
-        says(
+        assert_contains_all(
             &call(&cluster, index, method, &authorization),
             &["grpc-status: 0"],
         );
@@ -255,13 +255,13 @@ fn grpc_health_is_not_serving_while_the_database_is_down() {
         )
     };
     for node in 0..2 {
-        says(&check(node), &[SERVING]);
+        assert_contains_all(&check(node), &[SERVING]);
     }
     postgres.stop();
     for node in 0..2 {
-        wait::until_a_command_says("the database error is reported", SOON, || {
+        wait::until_a_command_says("the database error is reported", WAIT_TIMEOUT, || {
             curl(&[&cluster.nodes[node].url("/health/ready")]).contains("database is not available")
         });
-        says(&check(node), &[NOT_SERVING]);
+        assert_contains_all(&check(node), &[NOT_SERVING]);
     }
 }

@@ -15,7 +15,7 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::REGIONS;
 use vigilmon_tests::wait;
 
-use crate::scene::{HOOK, SOON};
+use crate::fixture::{HOOK, WAIT_TIMEOUT};
 
 mod connecting;
 mod copying;
@@ -26,7 +26,7 @@ mod take_over;
 
 /// A cluster with agents, the monitors `site` (which tests break) and `calm` (which stays up), and
 /// the heartbeat `job`.
-struct Scene {
+struct ClusterFixture {
     cluster: Cluster,
     _agents: Vec<Agent>,
     receiver: Receiver,
@@ -36,8 +36,8 @@ struct Scene {
     ping: String,
 }
 
-impl Scene {
-    fn around(cluster: Cluster) -> Self {
+impl ClusterFixture {
+    fn with_cluster(cluster: Cluster) -> Self {
         let agents = cluster.agents();
         let (receiver, site, calm) = (Receiver::start(), Target::start(), Target::start());
         let cli = cluster.nodes.last().unwrap().cli();
@@ -50,7 +50,7 @@ impl Scene {
             "--secret",
             receiver::SECRET,
         ]);
-        wait::until_a_command_says("all agents are there", SOON, || {
+        wait::until_a_command_says("all agents are there", WAIT_TIMEOUT, || {
             cli.rows(&["agent", "list"]).len() == REGIONS.len()
         });
         for (name, target) in [("site", &site), ("calm", &calm)] {
@@ -66,7 +66,7 @@ impl Scene {
                 "2s",
             ]);
         }
-        calm.wait_for_hits(&REGIONS, 1, SOON);
+        calm.wait_for_hits(&REGIONS, 1, WAIT_TIMEOUT);
         let ping = add_job(&cli, "job", "10m");
         Self {
             cluster,
@@ -85,13 +85,13 @@ impl Scene {
     /// Waits for the nth notification, counted from 1.
     #[track_caller]
     fn message(&self, count: usize) -> Delivery {
-        wait::until(&format!("message {count} comes"), SOON, || {
-            self.told().into_iter().nth(count - 1)
+        wait::until(&format!("message {count} comes"), WAIT_TIMEOUT, || {
+            self.notifications().into_iter().nth(count - 1)
         })
     }
 
     /// The notifications about monitors and heartbeats, without system events.
-    fn told(&self) -> Vec<Delivery> {
+    fn notifications(&self) -> Vec<Delivery> {
         let mut all = self.receiver.messages(HOOK);
         all.retain(|message| !message.monitor().is_empty());
         all
@@ -104,8 +104,8 @@ impl Scene {
         let opened = self.message(2 * nth - 1);
         self.site.behave(Behaviour::well());
         assert_eq!(self.message(2 * nth).incident(), opened.incident());
-        self.calm.wait_for_hits(&REGIONS, 2, SOON);
-        let events = self.told();
+        self.calm.wait_for_hits(&REGIONS, 2, WAIT_TIMEOUT);
+        let events = self.notifications();
         let events: Vec<_> = events
             .iter()
             .map(|delivery| (delivery.monitor(), delivery.kind()))
@@ -118,41 +118,45 @@ impl Scene {
 
     /// Waits until every request that `calm` has seen so far is a stored result.
     #[track_caller]
-    fn no_result_is_missing(&self, node: usize) {
+    fn assert_results_stored(&self, node: usize) {
         let seen = REGIONS.map(|region| self.calm.hits_from(region));
         // Later results must not hide lost ones. Agents send times as ages, so allow one second of
         // error.
-        let until = crate::scene::wall(std::time::Instant::now()) + Duration::from_secs(1);
+        let until = crate::fixture::wall_time(std::time::Instant::now()) + Duration::from_secs(1);
         let is_early = |row: &&Value| {
             u128::try_from(crate::heartbeats::time(row, "started_at").as_millis()).unwrap()
                 <= until.as_millis()
         };
-        wait::until_a_command_says(&format!("{seen:?} results are stored"), SOON, || {
-            let rows = self
-                .cli(node)
-                .rows(&["monitor", "results", "calm", "--limit", "1000"]);
-            let stored = |region| {
-                rows.iter()
-                    .filter(is_early)
-                    .filter(|row| row["region"] == region)
-                    .count()
-            };
-            REGIONS
-                .into_iter()
-                .zip(seen)
-                .all(|(region, seen)| stored(region) >= seen)
-        });
+        wait::until_a_command_says(
+            &format!("{seen:?} results are stored"),
+            WAIT_TIMEOUT,
+            || {
+                let rows = self
+                    .cli(node)
+                    .rows(&["monitor", "results", "calm", "--limit", "1000"]);
+                let stored = |region| {
+                    rows.iter()
+                        .filter(is_early)
+                        .filter(|row| row["region"] == region)
+                        .count()
+                };
+                REGIONS
+                    .into_iter()
+                    .zip(seen)
+                    .all(|(region, seen)| stored(region) >= seen)
+            },
+        );
     }
 
     /// Asserts that the acknowledged pings are stored.
     #[track_caller]
-    fn no_ping_is_missing(&self, node: usize, pings: &[Pinged]) {
+    fn assert_pings_stored(&self, node: usize, pings: &[PingAttempt]) {
         let rows = self.cli(node).rows(&["heartbeat", "pings", "job"]);
         let stored: BTreeSet<&str> = rows
             .iter()
             .map(|row| row["rid"].as_str().unwrap())
             .collect();
-        let acknowledged: Vec<_> = pings.iter().filter(|ping| ping.answer == "OK").collect();
+        let acknowledged: Vec<_> = pings.iter().filter(|ping| ping.response == "OK").collect();
         assert!(!acknowledged.is_empty(), "{pings:?}");
         // Only 100 pings are retained, and some are stored twice.
         for ping in acknowledged.into_iter().rev().take(90) {
@@ -171,14 +175,14 @@ fn add_job(cli: &Cli, name: &str, every: &str) -> String {
 }
 
 #[derive(Debug)]
-struct Pinged {
+struct PingAttempt {
     rid: String,
-    answer: String,
+    response: String,
 }
 
 /// Pings with `curl -m 10` about three times per second while `meanwhile` runs, and once
 /// afterwards.
-fn pinging(url: &str, meanwhile: impl FnOnce()) -> Vec<Pinged> {
+fn ping_during(url: &str, meanwhile: impl FnOnce()) -> Vec<PingAttempt> {
     /// Stops the pings even if the test panics.
     struct Done<'a>(&'a AtomicBool);
     impl Drop for Done<'_> {
@@ -188,11 +192,11 @@ fn pinging(url: &str, meanwhile: impl FnOnce()) -> Vec<Pinged> {
     }
     let is_done = AtomicBool::new(false);
     let ping = || {
-        let rid = crate::scene::wall(std::time::Instant::now())
+        let rid = crate::fixture::wall_time(std::time::Instant::now())
             .as_micros()
             .to_string();
-        Pinged {
-            answer: curl(&[&format!("{url}?rid={rid}")]),
+        PingAttempt {
+            response: curl(&[&format!("{url}?rid={rid}")]),
             rid,
         }
     };
@@ -224,7 +228,7 @@ fn curl(arguments: &[&str]) -> String {
 }
 
 #[track_caller]
-fn says(text: &str, parts: &[&str]) {
+fn assert_contains_all(text: &str, parts: &[&str]) {
     for part in parts {
         assert!(text.contains(part), "`{part}` is not in: {text}");
     }

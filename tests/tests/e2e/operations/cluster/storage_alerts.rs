@@ -7,49 +7,51 @@ use vigilmon_tests::up::REGIONS;
 use vigilmon_tests::wait;
 
 use super::database_faults::pair;
-use super::{Scene, add_job, says};
-use crate::scene::{HOOK, SOON};
+use super::{ClusterFixture, add_job, assert_contains_all};
+use crate::fixture::{HOOK, WAIT_TIMEOUT};
 
 /// Waits for a `store_failing` event, and returns its incident ID and its text.
 #[track_caller]
-fn store_event(fixture: &Scene, event: &str) -> (String, String) {
-    let found = fixture.receiver.wait_for(HOOK, event, SOON * 2, |it| {
-        it.kind() == event && it.body["data"]["reason"]["code"] == "store_failing"
-    });
+fn store_event(fixture: &ClusterFixture, event: &str) -> (String, String) {
+    let found = fixture
+        .receiver
+        .wait_for(HOOK, event, WAIT_TIMEOUT * 2, |it| {
+            it.kind() == event && it.body["data"]["reason"]["code"] == "store_failing"
+        });
     let text = found.body["data"]["system"].to_string();
     (found.incident().to_owned(), text)
 }
 
 /// Stops the database until the channel is notified, with a failure of `site` in the meantime.
 /// Calls `meanwhile` before the database starts again, and checks the report.
-fn database_outage(meanwhile: impl FnOnce(&mut Scene)) {
+fn database_outage(meanwhile: impl FnOnce(&mut ClusterFixture)) {
     let mut postgres = Postgres::start();
     let mut cluster = Cluster::start(&postgres.url(), 0);
     for _ in 0..3 {
         cluster.add(|options| options.args(&["--store-alert-after", "10s"]));
     }
-    let mut fixture = Scene::around(cluster);
+    let mut fixture = ClusterFixture::with_cluster(cluster);
     postgres.stop();
-    wait::until_true("the leader steps down", SOON, || {
+    wait::until_true("the leader steps down", WAIT_TIMEOUT, || {
         fixture.cluster.leads(0) == Some(false)
     });
     for behaviour in [Behaviour::status(503), Behaviour::well()] {
         fixture.site.behave(behaviour);
-        fixture.site.wait_for_hits(&REGIONS, 1, SOON);
+        fixture.site.wait_for_hits(&REGIONS, 1, WAIT_TIMEOUT);
     }
     let (stopped, text) = store_event(&fixture, "system.opened");
-    says(&text, &["monitoring has stopped", "database"]);
+    assert_contains_all(&text, &["monitoring has stopped", "database"]);
 
     meanwhile(&mut fixture);
     postgres.start_again();
     let (resumed, text) = store_event(&fixture, "system.resolved");
     assert_eq!(resumed, stopped);
-    says(
+    assert_contains_all(
         &text,
         &["1 monitor had failed checks", "site (failed in 3 regions"],
     );
     assert_eq!(fixture.receiver.attempts(HOOK).len(), 2);
-    fixture.no_result_is_missing(1);
+    fixture.assert_results_stored(1);
 }
 
 #[test]
@@ -66,7 +68,7 @@ fn another_coordinator_resolves_the_outage_if_the_former_leader_is_gone() {
 fn a_promoted_lagging_replica_opens_an_incident_and_resolves_lost_ones() {
     let (mut primary, mut replica, fixture) = pair();
     let written = primary.sql("SELECT pg_current_wal_flush_lsn()");
-    wait::until_a_command_says("the replica has the monitors", SOON, || {
+    wait::until_a_command_says("the replica has the monitors", WAIT_TIMEOUT, || {
         replica.sql(&format!("SELECT pg_last_wal_replay_lsn() >= '{written}'")) == "t"
     });
     replica.stop();
@@ -80,7 +82,7 @@ fn a_promoted_lagging_replica_opens_an_incident_and_resolves_lost_ones() {
     replica.sql("SELECT pg_promote()");
 
     let (id, text) = store_event(&fixture, "system.opened");
-    says(
+    assert_contains_all(
         &text,
         &[
             "lost commits",
@@ -90,11 +92,11 @@ fn a_promoted_lagging_replica_opens_an_incident_and_resolves_lost_ones() {
     );
     fixture
         .receiver
-        .wait_for(HOOK, "the resolution", SOON, |it| {
+        .wait_for(HOOK, "the resolution", WAIT_TIMEOUT, |it| {
             it.kind() == "incident.resolved" && it.incident() == lost.incident()
         });
     fixture.cluster.leader_among(&[0, 1, 2]);
-    fixture.no_result_is_missing(0);
+    fixture.assert_results_stored(0);
     fixture.cli(0).ok(&["incident", "resolve", &id, "--force"]);
     assert_eq!(store_event(&fixture, "system.resolved").0, id);
 }

@@ -13,9 +13,9 @@ use vigilmon_tests::target::Behaviour;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use super::{Scene, pinging};
-use crate::heartbeats::pass;
-use crate::scene::{HOOK, SOON};
+use super::{ClusterFixture, ping_during};
+use crate::fixture::{HOOK, WAIT_TIMEOUT};
+use crate::heartbeats::wait_elapsed;
 
 /// Defines a test for each fault point. A repository check compares this list with the code.
 macro_rules! killed_at {
@@ -49,12 +49,17 @@ fn nothing_is_lost_in_a_crash_at(point: &str) {
     cluster.add(|options| options.fault(&format!("{point}@{}", armed.display())));
     cluster.add(|options| options);
     cluster.add(|options| options);
-    let mut fixture = Scene::around(cluster);
+    let mut fixture = ClusterFixture::with_cluster(cluster);
 
-    let pings = pinging(&fixture.cluster.nodes[1].url(&fixture.ping), || {
+    let pings = ping_during(&fixture.cluster.nodes[1].url(&fixture.ping), || {
         fs::write(&armed, "").unwrap();
         fixture.site.behave(Behaviour::status(503));
-        assert!(!fixture.cluster.nodes[0].process().wait(SOON).success());
+        assert!(
+            !fixture.cluster.nodes[0]
+                .process()
+                .wait(WAIT_TIMEOUT)
+                .success()
+        );
         fixture.cluster.leader_among(&[1, 2]);
         fixture.end_outage(1);
     });
@@ -67,14 +72,14 @@ fn nothing_is_lost_in_a_crash_at(point: &str) {
         "before-send" => assert_eq!(attempts, 2),
         _ => assert!(attempts <= 3, "{attempts}"),
     }
-    fixture.no_result_is_missing(2);
-    fixture.no_ping_is_missing(2, &pings);
+    fixture.assert_results_stored(2);
+    fixture.assert_pings_stored(2, &pings);
 }
 
 #[test]
 fn a_frozen_leader_resumes_as_a_standby_without_writing_or_sending() {
     let database = Database::create();
-    let mut fixture = Scene::around(Cluster::start(&database.url(), 3));
+    let mut fixture = ClusterFixture::with_cluster(Cluster::start(&database.url(), 3));
     let term = database.sql("SELECT term FROM vigilmon.leader");
     let claims = || {
         database.sql(&format!(
@@ -82,7 +87,7 @@ fn a_frozen_leader_resumes_as_a_standby_without_writing_or_sending() {
         ))
     };
 
-    let pings = pinging(&fixture.cluster.nodes[1].url(&fixture.ping), || {
+    let pings = ping_during(&fixture.cluster.nodes[1].url(&fixture.ping), || {
         fixture.cluster.nodes[0].process().signal(Signal::STOP);
         let frozen = Instant::now();
         // Failed results queue up in the frozen leader's sockets.
@@ -90,10 +95,10 @@ fn a_frozen_leader_resumes_as_a_standby_without_writing_or_sending() {
         let leader = fixture.cluster.leader_among(&[1, 2]);
         let before = claims();
         fixture.message(1);
-        pass(frozen, Duration::from_secs(20));
+        wait_elapsed(frozen, Duration::from_secs(20));
         let former_leader = fixture.cluster.nodes[0].process();
         former_leader.signal(Signal::CONT);
-        wait::until_true("it stands by", SOON, || {
+        wait::until_true("it stands by", WAIT_TIMEOUT, || {
             former_leader.log().contains("running as standby")
         });
         assert_eq!(fixture.cluster.leader_among(&[0, 1, 2]), leader);
@@ -102,14 +107,14 @@ fn a_frozen_leader_resumes_as_a_standby_without_writing_or_sending() {
     });
 
     assert_eq!(fixture.receiver.attempts(HOOK).len(), 2);
-    fixture.no_result_is_missing(0);
-    fixture.no_ping_is_missing(0, &pings);
+    fixture.assert_results_stored(0);
+    fixture.assert_pings_stored(0, &pings);
 }
 
 #[test]
 fn a_rolling_restart_loses_no_ping_and_no_event() {
     let database = Database::create();
-    let mut fixture = Scene::around(Cluster::start(&database.url(), 3));
+    let mut fixture = ClusterFixture::with_cluster(Cluster::start(&database.url(), 3));
     let out = fixture.cluster.keys().with_file_name("watched");
     let watch = fixture
         .cli(2)
@@ -117,15 +122,15 @@ fn a_rolling_restart_loses_no_ping_and_no_event() {
 
     for node in 0..3 {
         let other = (node + 1) % 3;
-        let pings = pinging(&fixture.cluster.nodes[other].url(&fixture.ping), || {
+        let pings = ping_during(&fixture.cluster.nodes[other].url(&fixture.ping), || {
             fixture.site.behave(Behaviour::status(503));
             fixture.cluster.nodes[node].stop();
             fixture.cluster.leader_among(&fixture.cluster.others(node));
             fixture.cluster.start_again(node);
             fixture.end_outage(node + 1);
         });
-        assert!(pings.iter().all(|ping| ping.answer == "OK"), "{pings:?}");
-        fixture.no_ping_is_missing(node, &pings);
+        assert!(pings.iter().all(|ping| ping.response == "OK"), "{pings:?}");
+        fixture.assert_pings_stored(node, &pings);
     }
 
     let brief = |event: &Value| {
@@ -135,11 +140,11 @@ fn a_rolling_restart_loses_no_ping_and_no_event() {
         )
     };
     let notified: Vec<_> = fixture
-        .told()
+        .notifications()
         .iter()
         .map(|message| brief(&message.body))
         .collect();
-    let watched = wait::until("watch has all events", SOON, || {
+    let watched = wait::until("watch has all events", WAIT_TIMEOUT, || {
         let log = watch.log();
         let events = log
             .lines()
@@ -148,7 +153,7 @@ fn a_rolling_restart_loses_no_ping_and_no_event() {
             .filter(|all| all.len() >= notified.len())
     });
     assert_eq!(watched, notified);
-    fixture.no_result_is_missing(0);
+    fixture.assert_results_stored(0);
 }
 
 #[test]
@@ -161,7 +166,7 @@ fn a_ping_whose_response_was_lost_goes_to_the_next_leader() {
     let url = cluster.nodes[1].url(&super::add_job(&cli, "job", "1h"));
 
     let ping = std::thread::spawn(move || super::curl(&["-d", "done", &url]));
-    cluster.nodes[0].process().wait(SOON);
+    cluster.nodes[0].process().wait(WAIT_TIMEOUT);
     cluster.start_again(0);
 
     assert_eq!(ping.join().unwrap(), "OK");
@@ -184,7 +189,7 @@ fn a_stream_to_a_restarted_leader_survives_when_the_standby_sees_the_new_term() 
     cluster.leader_among(&[0, 1]);
     // Opened before the standby's next poll of the lease, unless the machine is very slow.
     let mut events = rest.events("/events", &[]);
-    wait::until_true("the standby sees the new term", SOON, || {
+    wait::until_true("the standby sees the new term", WAIT_TIMEOUT, || {
         let log = cluster.nodes[1].process().log();
         log.contains("the leader has started a new term") || cluster.leads(1) == Some(true)
     });
@@ -211,13 +216,13 @@ fn up_applies_its_file_as_a_standby_and_starts_its_agents_when_it_leads() {
         "-f",
         &file,
     ]));
-    wait::until_true("it stands by", SOON, || {
+    wait::until_true("it stands by", WAIT_TIMEOUT, || {
         up.process().log().contains("Vigilmon is on standby")
     });
     up.cli().ok(&["heartbeat", "remove", "job"]);
 
     cluster.nodes[0].stop();
-    wait::until_true("its agents run", SOON, || {
+    wait::until_true("its agents run", WAIT_TIMEOUT, || {
         up.process().log().contains("Vigilmon is ready")
     });
     assert_eq!(up.cli().rows(&["heartbeat", "list"]).len(), 0);

@@ -12,11 +12,11 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up, launch_in};
 use vigilmon_tests::wait;
 
-use super::SMALL;
-use crate::scene::{ADDRESS, HOOK, SOON};
+use super::SMALL_DISK_BYTES;
+use crate::fixture::{ADDRESS, HOOK, WAIT_TIMEOUT};
 
 /// A coordinator on a small disk, with a webhook channel.
-struct Fixture {
+struct DiskFixture {
     up: Up,
     options: Options,
     cli: Cli,
@@ -24,12 +24,12 @@ struct Fixture {
     disk: SmallDisk,
 }
 
-impl Fixture {
+impl DiskFixture {
     fn start(options: Options) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let mounted = folder.path().join("data");
         fs::create_dir(&mounted).unwrap();
-        let disk = SmallDisk::mount(&mounted, SMALL, &folder.path().join("disk"));
+        let disk = SmallDisk::mount(&mounted, SMALL_DISK_BYTES, &folder.path().join("disk"));
         let options = options.embedded().within(&disk.enter());
         let up = Up::start_in(folder, &options);
         let (cli, receiver) = (up.cli().within(&disk.enter()), Receiver::start());
@@ -51,7 +51,7 @@ impl Fixture {
     fn wait_for(&self, event: &str) -> Delivery {
         let found = self
             .receiver
-            .wait_for(HOOK, event, SOON, |it| it.kind() == event);
+            .wait_for(HOOK, event, WAIT_TIMEOUT, |it| it.kind() == event);
         assert_eq!(found.body["data"]["reason"]["code"], "store_failing");
         found
     }
@@ -67,22 +67,22 @@ fn system(delivery: &Delivery) -> String {
 
 #[test]
 fn low_disk_space_alerts_again_after_an_acknowledgment_until_space_is_freed() {
-    let fixture = Fixture::start(Options::coordinator().env("VIGILMON_MIN_FREE_SPACE", "40%"));
-    fixture.disk.occupy(SMALL * 65 / 100);
+    let fixture = DiskFixture::start(Options::coordinator().env("VIGILMON_MIN_FREE_SPACE", "40%"));
+    fixture.disk.occupy(SMALL_DISK_BYTES * 65 / 100);
     let opened = fixture.wait_for("system.opened");
     assert!(system(&opened).contains("almost full"), "{opened:?}");
     run(&fixture.cli, &format!("incident ack {}", opened.incident()));
-    fixture.disk.occupy(SMALL * 28 / 100);
+    fixture.disk.occupy(SMALL_DISK_BYTES * 28 / 100);
     let urgent = fixture
         .receiver
-        .wait_for(HOOK, "a second alert", SOON, |it| {
+        .wait_for(HOOK, "a second alert", WAIT_TIMEOUT, |it| {
             it.kind() == "system.opened" && system(it).contains("about to fill up")
         });
     fixture.disk.make_room();
     for alert in [opened, urgent] {
         fixture
             .receiver
-            .wait_for(HOOK, "its resolution", SOON, |it| {
+            .wait_for(HOOK, "its resolution", WAIT_TIMEOUT, |it| {
                 it.kind() == "system.resolved" && it.incident() == alert.incident()
             });
     }
@@ -96,7 +96,7 @@ fn a_full_disk_is_notified_once_and_failures_are_listed_after_recovery() {
         .args(&["--keys", &keys.path().to_string_lossy()])
         .env("VIGILMON_SMTP_URL", &mail.url())
         .env("VIGILMON_SMTP_FROM", "vigilmon@example.com");
-    let mut fixture = Fixture::start(options);
+    let mut fixture = DiskFixture::start(options);
     // The harness reads this file from outside the disk's mount namespace.
     let data = fixture.up.data();
     fs::copy(
@@ -116,18 +116,18 @@ fn a_full_disk_is_notified_once_and_failures_are_listed_after_recovery() {
     ] {
         run(&fixture.cli, &command);
     }
-    let wait_for_checks = || site.wait_for_hits(&["us-east"], 2, SOON);
+    let wait_for_checks = || site.wait_for_hits(&["us-east"], 2, WAIT_TIMEOUT);
     wait_for_checks();
 
     fixture.disk.fill();
-    assert!(!fixture.up.process().wait(SOON * 2).success());
+    assert!(!fixture.up.process().wait(WAIT_TIMEOUT * 2).success());
     let stopped = fixture.wait_for("system.opened");
     assert!(
         system(&stopped).contains("monitoring has stopped"),
         "{stopped:?}"
     );
     let mut restarted = launch_in(fixture.up.folder(), &fixture.options);
-    assert!(!restarted.wait(SOON).success());
+    assert!(!restarted.wait(WAIT_TIMEOUT).success());
     for behaviour in [Behaviour::status(503), Behaviour::well()] {
         site.behave(behaviour);
         wait_for_checks();
@@ -142,12 +142,12 @@ fn a_full_disk_is_notified_once_and_failures_are_listed_after_recovery() {
         "{resumed:?}"
     );
     assert_eq!(fixture.receiver.attempts(HOOK).len(), 2);
-    let events = services.wait_for("pagerduty", 2, SOON);
+    let events = services.wait_for("pagerduty", 2, WAIT_TIMEOUT);
     for (event, action) in events.iter().zip(["trigger", "resolve"]) {
         assert_eq!(event["event_action"], action);
         assert_eq!(event["dedup_key"], stopped.incident());
     }
-    wait::until_true("both emails arrive", SOON, || {
+    wait::until_true("both emails arrive", WAIT_TIMEOUT, || {
         mail.subjects_to(ADDRESS).len() == 2
     });
 }

@@ -14,7 +14,7 @@ use vigilmon_tests::process::Plan;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{programs, wait};
 
-use super::{WITHIN, as_admin, contents, init, provisioned, regions, text};
+use super::{WAIT_TIMEOUT, as_admin, contents, init, provisioned, regions, text};
 
 const POD_UID: u32 = 10001;
 /// A supplementary group, like `fsGroup`.
@@ -110,7 +110,7 @@ fn a_secret_volume_provides_the_keys_and_tokens_and_can_be_updated() {
     init(source.path(), "us");
     publish(source.path(), secret.path(), "..2");
     let cli = up.cli();
-    wait::until_a_command_says("the region is added", WITHIN, || {
+    wait::until_a_command_says("the region is added", WAIT_TIMEOUT, || {
         regions(&cli) == ["eu", "us"]
     });
     up.start_again(&options);
@@ -174,7 +174,7 @@ fn an_unwritable_volume_is_one_error_with_the_cause_the_uid_and_the_fix() {
 }
 
 #[test]
-fn an_inaccessible_parent_is_named_without_a_command_that_gives_it_away() {
+fn an_inaccessible_parent_is_reported_without_suggesting_a_recursive_chown() {
     let root = accessible_directory();
     let home = root.path().join("home");
     init(&home.join("keys"), "eu");

@@ -4,7 +4,7 @@ use super::*;
 use crate::address::AddressPolicy;
 use crate::monitor::options::OptionsDraft;
 
-fn of(name: &str, record: &str, answers: &[&str]) -> DnsDraft {
+fn dns_draft(name: &str, record: &str, answers: &[&str]) -> DnsDraft {
     DnsDraft {
         name: Some(name.to_owned()),
         record: Some(record.to_owned()),
@@ -14,12 +14,12 @@ fn of(name: &str, record: &str, answers: &[&str]) -> DnsDraft {
 }
 
 #[track_caller]
-fn refused(draft: &DnsDraft, policy: Option<&AddressPolicy>) -> String {
+fn validation_error(draft: &DnsDraft, policy: Option<&AddressPolicy>) -> String {
     draft.check(policy).unwrap_err().to_string()
 }
 
 /// Builds a DNS response with an A record for each address.
-fn answered(rcode: Rcode, ips: &[&str]) -> Answered {
+fn dns_response(rcode: Rcode, ips: &[&str]) -> Answered {
     let data = |ip: &&str| Data::answered(Record::A, vec![(*ip).to_owned()]);
     Answered {
         rcode,
@@ -39,7 +39,7 @@ fn typed_and_pasted_names_are_normalized() {
         ("_sip._tcp.example.com", "_sip._tcp.example.com"),
         (".", "."),
     ] {
-        let spec = of(input, "txt", &[]).check(None).unwrap();
+        let spec = dns_draft(input, "txt", &[]).check(None).unwrap();
         assert_eq!(spec.name, name, "{input}");
         assert_eq!(spec.target(), format!("{name} TXT"));
     }
@@ -47,12 +47,12 @@ fn typed_and_pasted_names_are_normalized() {
 
 #[test]
 fn an_ip_address_becomes_a_reverse_lookup_name() {
-    let spec = of("192.0.2.10", "PTR", &["host.example.com"]);
+    let spec = dns_draft("192.0.2.10", "PTR", &["host.example.com"]);
     assert_eq!(spec.check(None).unwrap().name, "10.2.0.192.in-addr.arpa");
-    let spec = of("2001:db8::567:89ab", "ptr", &[]);
+    let spec = dns_draft("2001:db8::567:89ab", "ptr", &[]);
     let name = "b.a.9.8.7.6.5.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.0.8.b.d.0.1.0.0.2.ip6.arpa";
     assert_eq!(spec.check(None).unwrap().name, name);
-    let error = refused(&of("192.0.2.10", "A", &[]), None);
+    let error = validation_error(&dns_draft("192.0.2.10", "A", &[]), None);
     assert!(error.contains("add --record PTR"), "{error}");
 }
 
@@ -62,9 +62,9 @@ fn all_problems_are_reported_together() {
         server: Some("dns.example.com".to_owned()),
         transport: Some("tls".to_owned()),
         rcode: Some("NOPE".to_owned()),
-        ..of("example.com:53", "A", &["2001:db8::1"])
+        ..dns_draft("example.com:53", "A", &["2001:db8::1"])
     };
-    let error = refused(&draft, None);
+    let error = validation_error(&draft, None);
     for part in [
         "name: `example.com:53`",
         "server: `dns.example.com`",
@@ -74,16 +74,16 @@ fn all_problems_are_reported_together() {
     ] {
         assert!(error.contains(part), "{part}: {error}");
     }
-    let error = refused(&of("", "ANY", &["anything"]), None);
+    let error = validation_error(&dns_draft("", "ANY", &["anything"]), None);
     assert!(
         error.contains("name: ") && error.contains("record: invalid value `ANY`"),
         "{error}"
     );
     let nxdomain = DnsDraft {
         rcode: Some("nxdomain".to_owned()),
-        ..of("example.com", "A", &["192.0.2.1"])
+        ..dns_draft("example.com", "A", &["192.0.2.1"])
     };
-    let error = refused(&nxdomain, None);
+    let error = validation_error(&nxdomain, None);
     assert!(error.contains("NXDOMAIN has no records"), "{error}");
 }
 
@@ -95,7 +95,7 @@ fn the_server_must_be_an_allowed_address_of_the_selected_family() {
             ip: Some(ip.to_owned()),
             ..OptionsDraft::default()
         },
-        ..of("example.com", "A", &[])
+        ..dns_draft("example.com", "A", &[])
     };
     let address = |server: &str| {
         at(server, "any")
@@ -117,12 +117,12 @@ fn the_server_must_be_an_allowed_address_of_the_selected_family() {
     assert_eq!(spec.target(), "example.com A @192.0.2.53:5353");
 
     for server in ["192.0.2.53:0", "192.0.2.53:65536", "192.0.2"] {
-        let error = refused(&at(server, "any"), None);
+        let error = validation_error(&at(server, "any"), None);
         assert!(error.starts_with("server: "), "{error}");
     }
-    assert!(refused(&at("192.0.2.53", "6"), None).contains("not an IPv6 address"));
+    assert!(validation_error(&at("192.0.2.53", "6"), None).contains("not an IPv6 address"));
     let policy = AddressPolicy::default();
-    assert!(refused(&at("10.0.0.53", "any"), Some(&policy)).contains("--allow-net"));
+    assert!(validation_error(&at("10.0.0.53", "any"), Some(&policy)).contains("--allow-net"));
 }
 
 #[test]
@@ -134,7 +134,7 @@ fn a_response_is_evaluated_by_rcode_then_records_then_latency() {
             .reason()
             .map(|reason| (reason.code, reason.text.clone()))
     };
-    let both = of("example.com", "A", &["192.0.2.1", "192.0.2.2"]);
+    let both = dns_draft("example.com", "A", &["192.0.2.1", "192.0.2.2"]);
     let named = DnsDraft {
         server: Some("192.0.2.53".to_owned()),
         ..both.clone()
@@ -148,7 +148,7 @@ fn a_response_is_evaluated_by_rcode_then_records_then_latency() {
     };
     let gone = DnsDraft {
         rcode: Some("NXDOMAIN".to_owned()),
-        ..of("example.com", "A", &[])
+        ..dns_draft("example.com", "A", &[])
     };
     let addresses = ["192.0.2.3", "192.0.2.2", "192.0.2.1"];
     for (draft, rcode, ips, expected) in [
@@ -219,16 +219,19 @@ fn a_response_is_evaluated_by_rcode_then_records_then_latency() {
         ),
     ] {
         let expected = expected.map(|(code, text)| (code, text.to_owned()));
-        assert_eq!(judge(draft, &answered(rcode, ips)), expected);
+        assert_eq!(judge(draft, &dns_response(rcode, ips)), expected);
     }
 }
 
 #[test]
 fn assertions_are_listed_with_their_results() {
-    let spec = of("example.com", "A", &["192.0.2.1", "192.0.2.2"])
+    let spec = dns_draft("example.com", "A", &["192.0.2.1", "192.0.2.2"])
         .check(None)
         .unwrap();
-    let verdict = spec.judge(&answered(Rcode::NOERROR, &["192.0.2.2"]), Duration::ZERO);
+    let verdict = spec.judge(
+        &dns_response(Rcode::NOERROR, &["192.0.2.2"]),
+        Duration::ZERO,
+    );
     let expected = [
         "rcode NOERROR: ok",
         "answer 192.0.2.1: failed, not in the response",
@@ -257,7 +260,7 @@ fn an_address_of_the_other_family_names_its_record_type() {
         ("A", "::1", "or use --record AAAA"),
         ("AAAA", "192.0.2.1", "or use --record A"),
     ] {
-        let error = refused(&of("example.com", record, &[answer]), None);
+        let error = validation_error(&dns_draft("example.com", record, &[answer]), None);
         assert!(error.ends_with(remedy), "{error}");
     }
 }
@@ -267,9 +270,9 @@ fn an_untrusted_project_needs_a_public_server() {
     let policy = AddressPolicy::public_only();
     let at = |server: &str| DnsDraft {
         server: Some(server.to_owned()),
-        ..of("example.com", "A", &[])
+        ..dns_draft("example.com", "A", &[])
     };
-    assert!(refused(&at(""), Some(&policy)).contains(SERVER_REQUIRED));
-    assert!(refused(&at("10.0.0.53"), Some(&policy)).contains("only public addresses"));
+    assert!(validation_error(&at(""), Some(&policy)).contains(SERVER_REQUIRED));
+    assert!(validation_error(&at("10.0.0.53"), Some(&policy)).contains("only public addresses"));
     assert!(at("1.1.1.1").check(Some(&policy)).is_ok());
 }

@@ -4,7 +4,7 @@ use super::super::Name;
 use super::*;
 
 /// Returns the error message for an invalid name.
-fn refusal(text: &str) -> String {
+fn parse_error(text: &str) -> String {
     Name::parse(text).unwrap_err().to_string()
 }
 
@@ -27,11 +27,11 @@ fn names_have_letters_and_digits_of_any_script() {
         assert_eq!(Name::parse(good).unwrap().as_str(), good);
     }
     assert_eq!(
-        refusal("Müller & Söhne"),
+        parse_error("Müller & Söhne"),
         "remove `&`: names can contain only letters, digits, spaces and . _ -"
     );
     for bad in ["a/b", "✅ api", "½", "a\u{20e3}", "\u{e000}a", "\u{378}a"] {
-        assert!(refusal(bad).starts_with("remove `"), "{bad}");
+        assert!(parse_error(bad).starts_with("remove `"), "{bad}");
     }
 }
 
@@ -102,7 +102,7 @@ fn invisible_characters_are_rejected_and_identified() {
         ("eu–west", "replace `–` with `-`"),
         ("eu\u{2212}1", "replace `\u{2212}` with `-`"),
     ] {
-        assert_eq!(refusal(text), expected);
+        assert_eq!(parse_error(text), expected);
     }
 }
 
@@ -124,7 +124,7 @@ fn joiners_are_accepted_where_they_affect_rendering() {
         "م\u{200c}\u{200c}ی",
     ] {
         assert!(
-            refusal(bad).contains("misplaced zero-width joiner"),
+            parse_error(bad).contains("misplaced zero-width joiner"),
             "{bad}"
         );
     }
@@ -140,7 +140,7 @@ fn combining_marks_must_follow_a_letter_and_are_limited() {
         "\u{301}a".to_owned(),
     ] {
         assert!(
-            refusal(&bad).contains("combining marks must follow a letter"),
+            parse_error(&bad).contains("combining marks must follow a letter"),
             "{bad}"
         );
     }

@@ -13,13 +13,13 @@ fn a_delta_of_another_revision_or_epoch_is_not_applied() {
     let mut wrong_digest = matching.clone();
     wrong_digest.position.digest = position(11, &[]).digest;
     for delta in [stale, foreign, wrong_digest] {
-        let mut fixture = Bench::up();
+        let mut fixture = Fixture::connected();
         let before = fixture.end.position();
-        let effects = fixture.hear(CoordinatorMessage::Delta(delta), at(1));
-        assert!(asks_for_snapshot(&effects) && change(&effects).is_none());
+        let effects = fixture.receive(CoordinatorMessage::Delta(delta), at(1));
+        assert!(requests_snapshot(&effects) && change(&effects).is_none());
         assert_eq!(fixture.end.position(), before);
     }
-    let effects = Bench::up().hear(CoordinatorMessage::Delta(matching), at(1));
+    let effects = Fixture::connected().receive(CoordinatorMessage::Delta(matching), at(1));
     let upserts = &change(&effects).unwrap().upserts;
     assert!(
         upserts.len() == 1 && upserts[0].fresh,
@@ -31,13 +31,13 @@ fn a_delta_of_another_revision_or_epoch_is_not_applied() {
 fn a_snapshot_is_applied_atomically() {
     let whole = snapshot(20, &[assigned(3, 1), assigned(4, 1)]);
     for cut_after in 1..=3 {
-        let mut fixture = Bench::up();
+        let mut fixture = Fixture::connected();
         let before = fixture.end.position();
         let mut applied = false;
         for message in transfer(&whole).into_iter().take(cut_after) {
-            applied |= change(&fixture.hear(message, at(1))).is_some();
+            applied |= change(&fixture.receive(message, at(1))).is_some();
         }
-        fixture.cut(at(2));
+        fixture.disconnect(at(2));
         let is_whole = cut_after == 3;
         assert_eq!(applied, is_whole);
         let after = if is_whole {
@@ -51,23 +51,23 @@ fn a_snapshot_is_applied_atomically() {
 
 #[test]
 fn a_mismatched_snapshot_is_requested_again() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     let mut messages = transfer(&snapshot(20, &[assigned(3, 1), assigned(4, 1)]));
     messages[1] = CoordinatorMessage::SnapshotPart(vec![assigned(3, 1), assigned(4, 2)]);
     let effects: Vec<_> = messages
         .into_iter()
-        .flat_map(|m| fixture.hear(m, at(1)))
+        .flat_map(|m| fixture.receive(m, at(1)))
         .collect();
-    assert!(asks_for_snapshot(&effects) && change(&effects).is_none());
+    assert!(requests_snapshot(&effects) && change(&effects).is_none());
 }
 
 #[test]
 fn a_snapshot_restarts_only_what_changed() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     let next = snapshot(20, &[assigned(1, 1), assigned(3, 1)]);
     let effects: Vec<_> = transfer(&next)
         .into_iter()
-        .flat_map(|m| fixture.hear(m, at(1)))
+        .flat_map(|m| fixture.receive(m, at(1)))
         .collect();
     let change = change(&effects).unwrap();
     let upserts: Vec<_> = change
@@ -83,25 +83,25 @@ fn a_snapshot_restarts_only_what_changed() {
 
 #[test]
 fn deltas_are_ignored_while_a_snapshot_is_pending() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     let mut mismatched = delta(10, &[], &[1], &[assigned(2, 1)]);
     mismatched.prev_revision = 3;
-    assert!(asks_for_snapshot(
-        &fixture.hear(CoordinatorMessage::Delta(mismatched.clone()), at(1))
+    assert!(requests_snapshot(
+        &fixture.receive(CoordinatorMessage::Delta(mismatched.clone()), at(1))
     ));
     assert!(
         fixture
-            .hear(CoordinatorMessage::Delta(mismatched), at(1))
+            .receive(CoordinatorMessage::Delta(mismatched), at(1))
             .is_empty()
     );
 }
 
 #[test]
 fn an_unsupported_check_type_is_rejected_but_stays_in_the_digest() {
-    let mut fixture = Bench::new(settings());
+    let mut fixture = Fixture::new(settings());
     fixture.connect(at(0), welcome(Sync::Snapshot, 10));
     let monitors = [assigned(1, 1), unreadable(2)];
-    let effects = fixture.hold(&monitors, at(0));
+    let effects = fixture.assign(&monitors, at(0));
     let change = change(&effects).unwrap();
     assert_eq!(change.upserts.len(), 1);
     assert_eq!(change.rejects[0].why, RejectWhy::Unsupported);
@@ -110,7 +110,7 @@ fn an_unsupported_check_type_is_rejected_but_stays_in_the_digest() {
 
 #[test]
 fn rejections_are_reported_again_in_every_session() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     let denied = Reject {
         monitor: monitor(1),
         why: RejectWhy::AddressDenied,
@@ -119,7 +119,7 @@ fn rejections_are_reported_again_in_every_session() {
     let position = fixture.end.position().unwrap();
     let rejects = vec![denied.clone()];
     fixture.on(Input::Applied { position, rejects }, at(1));
-    fixture.cut(at(2));
+    fixture.disconnect(at(2));
     let effects = fixture.connect(at(10), welcome(Sync::Resume, 4096));
     let expected = Effect::Send(AgentMessage::AssignmentAck {
         applied: position,
@@ -127,7 +127,7 @@ fn rejections_are_reported_again_in_every_session() {
     });
     assert!(effects.contains(&expected));
     let after = [assigned(1, 2), assigned(2, 1)];
-    fixture.hear(
+    fixture.receive(
         CoordinatorMessage::Delta(delta(10, &after[..1], &[], &after)),
         at(11),
     );
@@ -143,12 +143,12 @@ fn rejections_are_reported_again_in_every_session() {
 
 #[test]
 fn an_orphan_agent_stops_probing_after_the_time_to_live() {
-    let mut fixture = Bench::up();
-    fixture.cut(at(100));
+    let mut fixture = Fixture::connected();
+    fixture.disconnect(at(100));
     let ttl = i64::try_from(ASSIGNMENT_TTL.as_secs()).unwrap();
     let before = fixture.on(Input::Tick, at(100 + ttl - 1));
     assert!(change(&before).is_none());
-    fixture.cut(at(100 + ttl - 1));
+    fixture.disconnect(at(100 + ttl - 1));
     let effects = fixture.on(Input::Tick, at(100 + ttl));
     assert_eq!(change(&effects).unwrap().removes, [monitor(1), monitor(2)]);
     assert_eq!(fixture.end.position(), None);
@@ -156,12 +156,12 @@ fn an_orphan_agent_stops_probing_after_the_time_to_live() {
 
 #[test]
 fn a_replaced_agent_stops_checking_and_does_not_reconnect() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     let window = Duration::ZERO;
     let why = Leave::Replaced;
-    let effects = fixture.hear(CoordinatorMessage::GoAway { window, why }, at(1));
+    let effects = fixture.receive(CoordinatorMessage::GoAway { window, why }, at(1));
     assert_eq!(change(&effects).unwrap().removes.len(), 2);
     assert!(effects.contains(&Effect::Stop(why)) && effects.contains(&Effect::Disconnect));
-    fixture.cut(at(2));
+    fixture.disconnect(at(2));
     assert!(fixture.on(Input::Tick, at(100_000)).is_empty() && fixture.end.next_wake().is_none());
 }

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn reconnection_uses_capped_backoff_with_full_jitter() {
-    let mut fixture = Bench::new(settings());
+    let mut fixture = Fixture::new(settings());
     let mut now = at(0);
     for bound in [1, 2, 2, 2, 2] {
         assert_eq!(fixture.on(Input::Tick, now), [Effect::Connect]);
@@ -31,7 +31,7 @@ fn the_reconnections_of_a_thousand_agents_are_staggered() {
     };
     let mut attempts = Vec::new();
     for _ in 0..1000 {
-        let mut fixture = Bench::up();
+        let mut fixture = Fixture::connected();
         let mut now = at(10);
         // The coordinator is unavailable for 30 seconds.
         while now < at(40) {
@@ -56,7 +56,7 @@ fn the_reconnections_of_a_thousand_agents_are_staggered() {
 
 #[test]
 fn a_rejected_agent_does_not_retry_immediately() {
-    let mut fixture = Bench::new(settings());
+    let mut fixture = Fixture::new(settings());
     fixture.on(Input::Tick, at(0));
     let refused = true;
     fixture.on(
@@ -71,10 +71,10 @@ fn a_rejected_agent_does_not_retry_immediately() {
 
 #[test]
 fn the_agent_disconnects_after_missed_keepalives() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     let pulse = fixture.on(Input::Tick, at(5));
     assert!(matches!(&pulse[..], [Effect::Send(AgentMessage::Pulse(_))]));
-    fixture.hear(CoordinatorMessage::Pulse { clock: at(6) }, at(6));
+    fixture.receive(CoordinatorMessage::Pulse { clock: at(6) }, at(6));
     assert!(
         !fixture
             .on(Input::Tick, at(20))
@@ -85,7 +85,7 @@ fn the_agent_disconnects_after_missed_keepalives() {
 
 #[test]
 fn the_agent_disconnects_if_no_welcome_arrives() {
-    let mut fixture = Bench::new(settings());
+    let mut fixture = Fixture::new(settings());
     fixture.on(Input::Tick, at(0));
     fixture.on(Input::Connected, at(0));
     assert_eq!(fixture.end.next_wake(), Some(at(10)));
@@ -94,11 +94,11 @@ fn the_agent_disconnects_if_no_welcome_arrives() {
 
 #[test]
 fn reconnections_are_spread_over_the_drain_window() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     fixture.produce(1, Outcome::Up, at(1));
     let window = Duration::from_secs(8);
     let why = Leave::Drain;
-    let effects = fixture.hear(CoordinatorMessage::GoAway { window, why }, at(1));
+    let effects = fixture.receive(CoordinatorMessage::GoAway { window, why }, at(1));
     assert_eq!(batches(&effects), [(1, 1)], "what waits goes first");
     let refused = false;
     fixture.on(

@@ -20,7 +20,7 @@ fn check_now(revision: u64, delay: Duration) -> CheckNow {
 #[test]
 fn an_on_demand_check_starts_after_its_delay() {
     let request = check_now(10, Duration::from_secs(1));
-    let effects = Bench::up().hear(CoordinatorMessage::CheckNow(request), at(1));
+    let effects = Fixture::connected().receive(CoordinatorMessage::CheckNow(request), at(1));
     let [Effect::Run(run)] = &effects[..] else {
         panic!("{effects:?}")
     };
@@ -32,16 +32,16 @@ fn an_on_demand_check_starts_after_its_delay() {
 
 #[test]
 fn a_request_is_deferred_until_its_revision_arrives() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     let request = check_now(11, Duration::ZERO);
     assert!(
         fixture
-            .hear(CoordinatorMessage::CheckNow(request), at(1))
+            .receive(CoordinatorMessage::CheckNow(request), at(1))
             .is_empty()
     );
     let after = [assigned(1, 2), assigned(2, 1)];
     let delta = delta(10, &after[..1], &[], &after);
-    let effects = fixture.hear(CoordinatorMessage::Delta(delta), at(2));
+    let effects = fixture.receive(CoordinatorMessage::Delta(delta), at(2));
     assert!(matches!(&effects[..], [Effect::Apply(_), Effect::Run(run)] if run.first_at == at(2)));
 }
 
@@ -50,7 +50,7 @@ fn a_waiting_caller_gets_an_error_if_the_check_cannot_run() {
     let mut request = check_now(0, Duration::ZERO);
     request.answer = true;
     request.what = Target::Inline(None);
-    let effects = Bench::up().hear(CoordinatorMessage::CheckNow(request), at(1));
+    let effects = Fixture::connected().receive(CoordinatorMessage::CheckNow(request), at(1));
     assert!(matches!(
         &effects[..],
         [Effect::Send(AgentMessage::Answer {
@@ -62,7 +62,7 @@ fn a_waiting_caller_gets_an_error_if_the_check_cannot_run() {
 
 #[test]
 fn the_summary_has_the_newest_result_its_streak_and_the_result_before_it() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     let inconclusive = Outcome::Inconclusive(Reason::new(
         crate::outcome::ReasonCode::AgentOverload,
         "too many checks",
@@ -80,7 +80,7 @@ fn the_summary_has_the_newest_result_its_streak_and_the_result_before_it() {
         ask: 4,
         monitors: vec![monitor(1), monitor(2)],
     };
-    let effects = fixture.hear(request, at(4));
+    let effects = fixture.receive(request, at(4));
     let [
         Effect::Send(AgentMessage::Summary {
             entries,

@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn changed_outcomes_are_sent_immediately_and_others_are_batched() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     assert!(fixture.produce(1, Outcome::Up, at(1)).is_empty());
     assert_eq!(fixture.end.next_wake(), Some(at(2)));
     assert_eq!(batches(&fixture.produce(1, down(), at(1))), [(1, 2)]);
@@ -21,7 +21,7 @@ fn changed_outcomes_are_sent_immediately_and_others_are_batched() {
 
 #[test]
 fn a_steady_up_result_waits_longer_but_delays_no_other_result() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     for second in [1, 2] {
         fixture.produce(1, Outcome::Up, at(second));
         assert_eq!(batches(&fixture.on(Input::Tick, at(second + 1))).len(), 1);
@@ -40,7 +40,7 @@ fn a_steady_up_result_waits_longer_but_delays_no_other_result() {
 
 #[test]
 fn the_results_of_a_recovery_do_not_wait_longer() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     fixture.produce(1, down(), at(1));
     fixture.produce(1, Outcome::Up, at(2));
     for second in 3..10 {
@@ -51,7 +51,7 @@ fn the_results_of_a_recovery_do_not_wait_longer() {
 
 #[test]
 fn a_stopping_agent_sends_steady_results_immediately() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     for _ in 0..2 {
         fixture.produce(1, Outcome::Up, at(1));
     }
@@ -65,12 +65,12 @@ fn a_stopping_agent_sends_steady_results_immediately() {
 
 #[test]
 fn a_steady_up_result_waits_a_quarter_of_a_short_interval() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     let Assigned::Known(mut frequent) = assigned(1, 1) else {
         unreachable!()
     };
     frequent.interval = Duration::from_secs(8);
-    fixture.hold(&[frequent.into()], at(0));
+    fixture.assign(&[frequent.into()], at(0));
     fixture.produce(1, Outcome::Up, at(1));
     fixture.produce(1, Outcome::Up, at(1));
     assert_eq!(batches(&fixture.on(Input::Tick, at(2))), [(1, 2)]);
@@ -81,7 +81,7 @@ fn a_steady_up_result_waits_a_quarter_of_a_short_interval() {
 
 #[test]
 fn a_full_batch_is_sent_immediately() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     let sent: Vec<_> = (0..260)
         .flat_map(|_| batches(&fixture.produce(1, Outcome::Up, at(1))))
         .collect();
@@ -90,9 +90,9 @@ fn a_full_batch_is_sent_immediately() {
 
 #[test]
 fn results_in_flight_never_exceed_the_credits() {
-    let mut fixture = Bench::new(settings());
+    let mut fixture = Fixture::new(settings());
     fixture.connect(at(0), welcome(Sync::Snapshot, 3));
-    fixture.hold(&[assigned(1, 1)], at(0));
+    fixture.assign(&[assigned(1, 1)], at(0));
     let sent: usize = (1..=5)
         .flat_map(|n| {
             let outcome = if n % 2 == 0 { Outcome::Up } else { down() };
@@ -101,20 +101,20 @@ fn results_in_flight_never_exceed_the_credits() {
         .map(|(_, count)| count)
         .sum();
     assert_eq!(sent, 3);
-    let effects = fixture.hear(CoordinatorMessage::Ack(ack(1, 3)), at(6));
+    let effects = fixture.receive(CoordinatorMessage::Ack(ack(1, 3)), at(6));
     assert_eq!(batches(&effects), [(4, 1)]);
 }
 
 #[test]
 fn unacked_results_of_a_lost_session_are_resent_only_as_backfill() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     fixture.produce(1, down(), at(1));
     fixture.produce(2, down(), at(1));
     fixture.ack(1, at(2));
-    fixture.cut(at(3));
+    fixture.disconnect(at(3));
     fixture.produce(1, down(), at(4));
     let effects = fixture.connect(at(10), welcome(Sync::Resume, 4096));
-    assert!(batches(&effects).is_empty() && filled_back(&effects) == 2);
+    assert!(batches(&effects).is_empty() && backfilled(&effects) == 2);
     assert!(effects.contains(&Effect::OpenBackfill(crate::session::testing::session(1))));
     let effects = fixture.on(Input::BackfillAcked(ack(2, 4096)), at(11));
     assert_eq!(effects, [Effect::CloseBackfill]);
@@ -123,58 +123,58 @@ fn unacked_results_of_a_lost_session_are_resent_only_as_backfill() {
 
 #[test]
 fn a_failed_backfill_is_retried() {
-    let mut fixture = Bench::up();
-    fixture.cut(at(3));
+    let mut fixture = Fixture::connected();
+    fixture.disconnect(at(3));
     fixture.produce(1, down(), at(4));
     fixture.connect(at(10), welcome(Sync::Resume, 4096));
     fixture.on(Input::BackfillEnded { jitter: 0.0 }, at(11));
     let again = fixture.on(Input::Tick, at(16));
-    assert_eq!(filled_back(&again), 1);
+    assert_eq!(backfilled(&again), 1);
 }
 
 #[test]
 fn acked_results_are_sent_again_to_a_store_of_another_epoch() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     fixture.produce(1, down(), at(1));
     fixture.ack(1, at(2));
-    fixture.cut(at(3));
+    fixture.disconnect(at(3));
     let mut restored = welcome(Sync::Snapshot, 4096);
     restored.epoch = epoch(2);
     let effects = fixture.connect(at(10), restored);
-    assert_eq!(filled_back(&effects), 1);
+    assert_eq!(backfilled(&effects), 1);
 }
 
 #[test]
 fn acked_results_are_kept_for_five_minutes_only() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     fixture.produce(1, down(), at(1));
     fixture.ack(1, at(2));
     for now in (10..300).step_by(10) {
-        fixture.hear(CoordinatorMessage::Pulse { clock: at(now) }, at(now));
+        fixture.receive(CoordinatorMessage::Pulse { clock: at(now) }, at(now));
     }
     fixture.produce(1, Outcome::Up, at(302));
     fixture.ack(2, at(302));
-    fixture.cut(at(303));
+    fixture.disconnect(at(303));
     let mut restored = welcome(Sync::Snapshot, 4096);
     restored.epoch = epoch(2);
     let effects = fixture.connect(at(310), restored);
-    assert_eq!(filled_back(&effects), 1, "the second one alone");
+    assert_eq!(backfilled(&effects), 1, "the second one alone");
 }
 
 #[test]
 fn a_rejected_result_is_never_resent() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     fixture.produce(1, down(), at(1));
     let mut rejecting = ack(1, 4096);
     rejecting.refused.push(Refused {
         seq: 1,
         why: RefusedWhy::ClockOff,
     });
-    fixture.hear(CoordinatorMessage::Ack(rejecting), at(2));
-    fixture.cut(at(3));
+    fixture.receive(CoordinatorMessage::Ack(rejecting), at(2));
+    fixture.disconnect(at(3));
     let mut restored = welcome(Sync::Snapshot, 4096);
     restored.epoch = epoch(2);
-    assert_eq!(filled_back(&fixture.connect(at(10), restored)), 0);
+    assert_eq!(backfilled(&fixture.connect(at(10), restored)), 0);
 }
 
 #[test]
@@ -184,10 +184,10 @@ fn an_overflow_drops_the_oldest_successes_and_reports_a_gap() {
         count: 32,
         bytes: usize::MAX,
     };
-    let mut fixture = Bench::new(small);
+    let mut fixture = Fixture::new(small);
     fixture.connect(at(0), welcome(Sync::Snapshot, 4096));
-    fixture.hold(&[assigned(1, 1), assigned(2, 1)], at(0));
-    fixture.cut(at(0));
+    fixture.assign(&[assigned(1, 1), assigned(2, 1)], at(0));
+    fixture.disconnect(at(0));
     fixture.produce(2, down(), at(1));
     for n in 2..=40 {
         fixture.produce(1, Outcome::Up, at(n));
@@ -216,7 +216,7 @@ fn an_overflow_drops_the_oldest_successes_and_reports_a_gap() {
 
 #[test]
 fn a_gap_in_flight_is_resent_after_a_disconnect() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     let gap = Gap {
         monitor: monitor(1),
         from: at(1),
@@ -227,25 +227,25 @@ fn a_gap_in_flight_is_resent_after_a_disconnect() {
     let report = Effect::Send(AgentMessage::Gap(gap.clone()));
     fixture.on(Input::Missed(gap), at(1));
     assert!(fixture.on(Input::Tick, at(2)).contains(&report));
-    fixture.cut(at(3));
+    fixture.disconnect(at(3));
     fixture.connect(at(10), welcome(Sync::Resume, 4096));
     assert!(fixture.produce(1, down(), at(11)).contains(&report));
     fixture.ack(1, at(12));
-    fixture.cut(at(13));
+    fixture.disconnect(at(13));
     fixture.connect(at(20), welcome(Sync::Resume, 4096));
     assert!(!fixture.produce(1, Outcome::Up, at(21)).contains(&report));
 }
 
 #[test]
 fn results_of_an_unassigned_monitor_are_dropped() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     assert!(fixture.produce(9, down(), at(1)).is_empty());
     assert_eq!(fixture.end.unacked(), 0);
 }
 
 #[test]
 fn results_with_response_details_are_sent_in_smaller_batches() {
-    let mut fixture = Bench::up();
+    let mut fixture = Fixture::connected();
     for _ in 0..101 {
         let mut failed = result(1, down(), at(1));
         failed.observation = Some(Box::default());

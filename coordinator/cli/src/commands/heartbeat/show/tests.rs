@@ -10,7 +10,7 @@ fn ago(seconds: i64) -> Option<prost_types::Timestamp> {
     Some(timestamp(Time::from_millis(NOW - seconds * 1_000)))
 }
 
-const fn lasts(seconds: i64) -> Option<prost_types::Duration> {
+const fn proto_duration(seconds: i64) -> Option<prost_types::Duration> {
     Some(prost_types::Duration { seconds, nanos: 0 })
 }
 
@@ -20,8 +20,8 @@ fn nightly() -> v1::Heartbeat {
         name: "nightly_cleanup".to_owned(),
         slug: "nightly-cleanup".to_owned(),
         spec: Some(v1::HeartbeatSpec {
-            schedule: lasts(90_000).map(Schedule::Every),
-            grace: lasts(0),
+            schedule: proto_duration(90_000).map(Schedule::Every),
+            grace: proto_duration(0),
             severity: v1::Severity::Critical.into(),
             ..Default::default()
         }),
@@ -33,7 +33,7 @@ fn nightly() -> v1::Heartbeat {
             last_ping_time: ago(3_600),
             last_signal: "success".to_owned(),
             last_success_time: ago(3_600),
-            last_run: lasts(754),
+            last_run: proto_duration(754),
             pings: 7,
             ..Default::default()
         }),
@@ -48,8 +48,8 @@ fn berlin() -> v1::Heartbeat {
         expression: "0 2 * * *".to_owned(),
         time_zone: "Europe/Berlin".to_owned(),
     }));
-    spec.grace = lasts(600);
-    spec.max_run = lasts(7_200);
+    spec.grace = proto_duration(600);
+    spec.max_run = proto_duration(7_200);
     let state = heartbeat.state.get_or_insert_default();
     // 2026-03-02 02:00 in Berlin.
     state.due_time = Some(timestamp(Time::from_millis(1_772_413_200_000)));
@@ -63,8 +63,8 @@ fn berlin() -> v1::Heartbeat {
 }
 
 fn text(heartbeat: &v1::Heartbeat, url: Option<&str>) -> String {
-    let url = url.map_or(Seen::Hidden, |url| {
-        Seen::Url(v1::PingUrl {
+    let url = url.map_or(UrlLookup::Hidden, |url| {
+        UrlLookup::Url(v1::PingUrl {
             url: url.to_owned(),
             former_until_time: None,
         })
@@ -72,7 +72,7 @@ fn text(heartbeat: &v1::Heartbeat, url: Option<&str>) -> String {
     text_with(heartbeat, &url)
 }
 
-fn text_with(heartbeat: &v1::Heartbeat, url: &Seen) -> String {
+fn text_with(heartbeat: &v1::Heartbeat, url: &UrlLookup) -> String {
     let lines = lines(heartbeat, url, None, Time::from_millis(NOW));
     assert!(
         lines.iter().all(|line| line.chars().count() <= 80),
@@ -125,7 +125,7 @@ fn an_undecryptable_url_shows_the_fix_and_hides_no_other_field() {
     let message = "the ping URL cannot be shown: it was sealed with another key";
     let hint = "pings count all the same; `vigilmon heartbeat rotate` gives it another URL";
     let why = Failure::new(exit::FAILED, message, hint);
-    let text = text_with(&nightly(), &Seen::Unreadable(why));
+    let text = text_with(&nightly(), &UrlLookup::Unreadable(why));
     let output = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let expected = format!("Ping URL {message}; {hint} Slug nightly-cleanup");
     assert!(output.contains(&expected), "{text}");
@@ -168,7 +168,8 @@ fn cron_times_are_shown_before_the_first_ping() {
 #[test]
 fn the_message_of_the_last_ping_is_shown_below_it() {
     let now = Time::from_millis(NOW);
-    let shown = |message: &str| lines(&nightly(), &Seen::Hidden, Some(message), now).join("\n");
+    let shown =
+        |message: &str| lines(&nightly(), &UrlLookup::Hidden, Some(message), now).join("\n");
     let message = "1h ago: success\n                disk full\n";
     assert!(shown("disk full").contains(message));
     let long = shown(&"disk full ".repeat(20));

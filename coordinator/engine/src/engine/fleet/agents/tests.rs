@@ -150,7 +150,7 @@ async fn the_last_agent_of_a_region_takes_over_all_monitors() {
 }
 
 #[tokio::test]
-async fn after_a_restart_the_first_agent_takes_over_only_if_the_others_stay_away() {
+async fn after_a_restart_the_first_agent_takes_over_only_if_the_others_do_not_reconnect() {
     let fixture = Fixture::start().await;
     let token = token(&fixture).await;
     let mut agents = Vec::new();

@@ -31,7 +31,7 @@ struct Agent {
 }
 
 struct World {
-    scene: Fixture,
+    fixture: Fixture,
     /// The connected agents, by region.
     agents: BTreeMap<&'static str, Agent>,
 }
@@ -44,7 +44,7 @@ impl World {
     /// `acme` is untrusted, `team` is trusted, and `idle` never has a monitor.
     async fn start() -> Self {
         let mut world = Self {
-            scene: Fixture::start().await,
+            fixture: Fixture::start().await,
             agents: BTreeMap::new(),
         };
         for (n, name) in (1..).zip(["acme", "team", "idle"]) {
@@ -54,7 +54,7 @@ impl World {
                 trusted: name == "team",
                 ..Project::default_project()
             };
-            let engine = &world.scene.engine;
+            let engine = &world.fixture.engine;
             engine.create_project(by(), project).await.unwrap();
         }
         for name in SHARED {
@@ -64,7 +64,7 @@ impl World {
     }
 
     fn project(&self, name: &str) -> Handle {
-        self.scene.engine.in_project(name).unwrap()
+        self.fixture.engine.in_project(name).unwrap()
     }
 
     async fn add_agent(&mut self, project: &'static str, name: &'static str) {
@@ -105,7 +105,7 @@ impl World {
 
     async fn restart(self) -> Self {
         let mut world = Self {
-            scene: self.scene.restart(secs(5)).await,
+            fixture: self.fixture.restart(secs(5)).await,
             agents: BTreeMap::new(),
         };
         for (name, agent) in self.agents {
@@ -136,22 +136,22 @@ impl World {
         let (engine, name) = (self.project(project), Name::parse(name).unwrap());
         let channel = engine.create_channel(by(), name, ChannelKind::Inbox, None);
         let (id, error) = (channel.await.unwrap().id, format!("{project} error"));
-        Channels::failing(&self.scene.engine, id, Some(error)).await;
+        Channels::failing(&self.fixture.engine, id, Some(error)).await;
         self.tick().await;
     }
 
     async fn repair_channel(&self, project: &str, name: &str) {
         let engine = self.project(project);
         let id = engine.directory().read().channel(name).unwrap().id;
-        Channels::failing(&self.scene.engine, id, None).await;
+        Channels::failing(&self.fixture.engine, id, None).await;
         self.tick().await;
     }
 
     async fn tick(&self) {
-        let (command, done) = fleet::command(&self.scene.engine.project, |fleet| {
+        let (command, done) = fleet::command(&self.fixture.engine.project, |fleet| {
             Box::pin(async move { fleet.tick().await.map_err(Failure::Store) })
         });
-        assert!(self.scene.engine.fleet.send(command).await.is_ok());
+        assert!(self.fixture.engine.fleet.send(command).await.is_ok());
         done.await.unwrap().unwrap();
     }
 
@@ -165,11 +165,11 @@ impl World {
                         results.extend(self.results(project, name, agent.id, &outcome));
                     }
                 }
-                let stored = self.scene.engine.results(&region(name), results).await;
+                let stored = self.fixture.engine.results(&region(name), results).await;
                 stored.unwrap().durable().await.unwrap();
             }
-            self.scene.pass(secs(10)).await;
-            self.scene.engine.views(None).await.unwrap();
+            self.fixture.pass(secs(10)).await;
+            self.fixture.engine.views(None).await.unwrap();
             self.tick().await;
             for agent in self.agents.values_mut() {
                 while agent.inbox.try_recv().is_ok() {}
@@ -184,7 +184,7 @@ impl World {
         agent: AgentId,
         outcome: &Outcome,
     ) -> Vec<CheckResult> {
-        let (engine, started) = (self.project(project), self.scene.now());
+        let (engine, started) = (self.project(project), self.fixture.now());
         let directory = engine.directory().read();
         let monitors = directory.monitors();
         let monitors = monitors.filter(|it| it.spec.regions.contains(&region(name)));
@@ -436,15 +436,15 @@ async fn each_project_lists_its_own_heartbeats_after_a_coordinator_downtime() {
         let job = engine
             .create_heartbeat(by(), draft, token_of(project))
             .await;
-        world.scene.ping(job.unwrap().id, Signal::Success).await;
+        world.fixture.ping(job.unwrap().id, Signal::Success).await;
     }
-    world.scene.pass(secs(20)).await;
-    world.scene = world.scene.crash_and_restart(secs(300)).await;
-    world.scene.fire_deadline().await;
+    world.fixture.pass(secs(20)).await;
+    world.fixture = world.fixture.crash_and_restart(secs(300)).await;
+    world.fixture.fire_deadline().await;
     for project in ["default", "acme"] {
         let is_listed = || !world.open(project).is_empty();
         world
-            .scene
+            .fixture
             .until("the heartbeat is listed", is_listed)
             .await;
         let open = world.open(project);
@@ -482,6 +482,6 @@ async fn a_project_stores_one_counter_and_never_reuses_an_incident_id() {
     Channels::failing(&acme, id, Some("again".to_owned())).await;
     world.tick().await;
     assert_eq!(acme.incidents(false).len(), 3);
-    let stored = world.scene.stores.state.load().await.unwrap();
+    let stored = world.fixture.stores.state.load().await.unwrap();
     assert_eq!(Vec::from_iter(stored.generations.into_values()), [3]);
 }

@@ -20,7 +20,7 @@ use crate::engine::{Arrival, SESSION_QUEUE, ToAgent};
 const MONITORS: [&str; 3] = ["api", "db", "web"];
 
 struct World {
-    scene: Fixture,
+    fixture: Fixture,
     token: TokenId,
     agent: AgentId,
     inbox: mpsc::Receiver<ToAgent>,
@@ -71,7 +71,7 @@ impl World {
         let (sender, inbox) = mpsc::channel(SESSION_QUEUE);
         fixture.engine.connect(arrival, sender).await.unwrap();
         Self {
-            scene: fixture,
+            fixture,
             token,
             agent,
             inbox,
@@ -79,14 +79,14 @@ impl World {
     }
 
     async fn restart(self) -> Self {
-        Self::connect(self.scene.restart(secs(5)).await, self.token).await
+        Self::connect(self.fixture.restart(secs(5)).await, self.token).await
     }
 
     /// Two minutes pass, in which the agent reports these monitors as down and the others as up.
     async fn run(&mut self, down: &[&str]) {
-        let engine = &self.scene.engine;
+        let engine = &self.fixture.engine;
         for _ in 0..24 {
-            let started = self.scene.now();
+            let started = self.fixture.now();
             let result = |name| {
                 let monitor = engine.monitor(name).unwrap();
                 CheckResult {
@@ -111,7 +111,7 @@ impl World {
             let stored = engine.results(&region("a"), results).await.unwrap();
             stored.durable().await.unwrap();
             engine.views(None).await.unwrap();
-            self.scene.clock.advance(secs(5));
+            self.fixture.clock.advance(secs(5));
             engine.review_outages().await;
             while self.inbox.try_recv().is_ok() {}
         }
@@ -119,7 +119,7 @@ impl World {
 
     /// The outage incidents, oldest first.
     fn incidents(&self) -> Vec<Arc<Incident>> {
-        let mut all = self.scene.engine.incidents(false);
+        let mut all = self.fixture.engine.incidents(false);
         all.retain(|incident| outages::monitors_of(incident).is_some());
         all.reverse();
         all
@@ -128,7 +128,7 @@ impl World {
     /// The notifications of outage incidents, each as the event and the monitors in its title.
     fn notifications(&self) -> Vec<String> {
         let incidents = self.incidents();
-        let rows = self.scene.rows().into_iter();
+        let rows = self.fixture.rows().into_iter();
         rows.filter_map(|row| {
             let mut incidents = incidents.iter();
             let incident = incidents.find(|one| row.subject == RowSubject::Incident(one.id))?;
@@ -146,7 +146,7 @@ async fn each_outage_is_notified_once_in_groups_and_resolved_on_recovery() {
     assert!(world.notifications().is_empty());
     world.run(&["api", "db"]).await;
     let first = world.incidents()[0].id;
-    let acknowledged = world.scene.engine.acknowledge(by(), first, String::new());
+    let acknowledged = world.fixture.engine.acknowledge(by(), first, String::new());
     acknowledged.await.unwrap();
     world.run(&["api", "db", "web"]).await;
     let mut expected = vec!["system.opened: api, db are", "system.opened: web is"];
@@ -160,7 +160,7 @@ async fn each_outage_is_notified_once_in_groups_and_resolved_on_recovery() {
     expected.extend(["system.opened: api is", "system.resolved: api, db are"]);
     assert_eq!(world.notifications(), expected);
     assert_eq!(world.incidents()[0].resolution, Some(Resolution::Recovered));
-    world.scene.stop().await;
+    world.fixture.stop().await;
 }
 
 #[tokio::test]
@@ -168,7 +168,7 @@ async fn a_manually_resolved_outage_is_notified_again_only_after_a_recovery() {
     let mut world = World::start().await;
     world.run(&["api"]).await;
     let id = world.incidents()[0].id;
-    world.scene.engine.resolve(by(), id, true).await.unwrap();
+    world.fixture.engine.resolve(by(), id, true).await.unwrap();
     world.run(&["api"]).await;
     let mut world = world.restart().await;
     world.run(&["api"]).await;
@@ -177,16 +177,16 @@ async fn a_manually_resolved_outage_is_notified_again_only_after_a_recovery() {
     let mut world = world.restart().await;
     world.run(&["api"]).await;
     assert_eq!(world.incidents().len(), 2);
-    world.scene.stop().await;
+    world.fixture.stop().await;
 }
 
 #[tokio::test]
 async fn missing_results_do_not_resolve_an_outage_but_pausing_closes_it() {
     let mut world = World::start().await;
     world.run(&["api"]).await;
-    let engine = &world.scene.engine;
+    let engine = &world.fixture.engine;
     for _ in 0..3 {
-        world.scene.clock.advance(secs(600));
+        world.fixture.clock.advance(secs(600));
         engine.views(None).await.unwrap();
         engine.review_outages().await;
     }
@@ -194,14 +194,14 @@ async fn missing_results_do_not_resolve_an_outage_but_pausing_closes_it() {
     engine.pause_monitor(by(), "api", true).await.unwrap();
     world.run(&[]).await;
     assert_eq!(world.incidents()[0].resolution, Some(Resolution::Paused));
-    world.scene.stop().await;
+    world.fixture.stop().await;
 }
 
 #[tokio::test]
 async fn the_routes_and_silences_of_the_monitor_apply() {
     let mut world = World::start().await;
-    let engine = world.scene.engine.clone();
-    let team = world.scene.channel("team").await;
+    let engine = world.fixture.engine.clone();
+    let team = world.fixture.channel("team").await;
     let route = RouteDraft {
         name: "team".to_owned(),
         monitors: vec!["api".to_owned()],
@@ -221,5 +221,5 @@ async fn the_routes_and_silences_of_the_monitor_apply() {
     world.run(&["api"]).await;
     assert_eq!(world.notifications(), ["system.opened: api is"]);
     assert_eq!(world.incidents()[0].told[0].channel, team.id);
-    world.scene.stop().await;
+    world.fixture.stop().await;
 }

@@ -8,7 +8,7 @@ use vigilmon_common::incident::{Incident, Subject};
 use super::*;
 use crate::engine::testkit::{Fixture, by, every, secs};
 
-fn own_downtime(fixture: &Fixture) -> Option<Arc<Incident>> {
+fn open_downtime_incident(fixture: &Fixture) -> Option<Arc<Incident>> {
     let mut all = fixture.engine.incidents(true);
     all.retain(|one| one.reason.code == ReasonCode::OwnDowntime);
     assert!(all.len() <= 1, "one at a time");
@@ -33,9 +33,11 @@ async fn heartbeats_due_during_downtime_are_listed_and_do_not_alert() {
     let fixture = fixture.crash_and_restart(secs(300)).await;
     fixture.fire_deadline().await;
     fixture
-        .until("it is listed", || own_downtime(&fixture).is_some())
+        .until("it is listed", || {
+            open_downtime_incident(&fixture).is_some()
+        })
         .await;
-    let incident = own_downtime(&fixture).unwrap();
+    let incident = open_downtime_incident(&fixture).unwrap();
     assert_eq!(affected(&incident), ["nightly"]);
     assert!(
         incident
@@ -53,11 +55,11 @@ async fn heartbeats_due_during_downtime_are_listed_and_do_not_alert() {
     assert_eq!(fixture.notifications(), ["system.opened"]);
 
     let fixture = fixture.restart(secs(1)).await;
-    assert_eq!(own_downtime(&fixture).unwrap().id, incident.id);
+    assert_eq!(open_downtime_incident(&fixture).unwrap().id, incident.id);
     fixture.ping(job, Signal::Success).await;
     fixture.settle().await;
     fixture
-        .until("it is over", || own_downtime(&fixture).is_none())
+        .until("it is over", || open_downtime_incident(&fixture).is_none())
         .await;
     fixture.pass(secs(62)).await;
     let missed = fixture.engine.incidents(true);
@@ -81,17 +83,19 @@ async fn later_heartbeats_are_listed_without_another_notification() {
     let fixture = fixture.crash_and_restart(secs(45)).await;
     fixture.fire_deadline().await;
     fixture
-        .until("the first is listed", || own_downtime(&fixture).is_some())
+        .until("the first is listed", || {
+            open_downtime_incident(&fixture).is_some()
+        })
         .await;
-    let incident = own_downtime(&fixture).unwrap();
+    let incident = open_downtime_incident(&fixture).unwrap();
     assert_eq!(affected(&incident), ["first"]);
     fixture.pass(secs(20)).await;
     fixture
         .until("the second joins", || {
-            own_downtime(&fixture).is_some_and(|i| affected(&i).len() == 2)
+            open_downtime_incident(&fixture).is_some_and(|i| affected(&i).len() == 2)
         })
         .await;
-    assert_eq!(own_downtime(&fixture).unwrap().id, incident.id);
+    assert_eq!(open_downtime_incident(&fixture).unwrap().id, incident.id);
     assert_eq!(fixture.notifications(), ["system.opened"]);
     let stored = fixture.stores.state.load().await.unwrap();
     assert_eq!(
@@ -111,7 +115,7 @@ async fn later_heartbeats_are_listed_without_another_notification() {
         .unwrap();
     fixture.settle().await;
     fixture
-        .until("both left", || own_downtime(&fixture).is_none())
+        .until("both left", || open_downtime_incident(&fixture).is_none())
         .await;
     assert_eq!(
         fixture.notifications(),
@@ -121,7 +125,7 @@ async fn later_heartbeats_are_listed_without_another_notification() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_manually_resolved_incident_reopens_only_for_newly_affected_heartbeats() {
+async fn a_manually_resolved_downtime_incident_does_not_reopen_after_a_restart() {
     let fixture = Fixture::start().await;
     let job = fixture.create("nightly", every(60)).await;
     fixture.ping(job, Signal::Success).await;
@@ -129,14 +133,16 @@ async fn a_manually_resolved_incident_reopens_only_for_newly_affected_heartbeats
     let fixture = fixture.crash_and_restart(secs(300)).await;
     fixture.fire_deadline().await;
     fixture
-        .until("it is listed", || own_downtime(&fixture).is_some())
+        .until("it is listed", || {
+            open_downtime_incident(&fixture).is_some()
+        })
         .await;
-    let id = own_downtime(&fixture).unwrap().id;
+    let id = open_downtime_incident(&fixture).unwrap().id;
     fixture.pass(secs(1)).await;
     fixture.engine.resolve(by(), id, true).await.unwrap();
     let fixture = fixture.restart(secs(1)).await;
     assert!(fixture.engine.answers().await);
-    assert!(own_downtime(&fixture).is_none());
+    assert!(open_downtime_incident(&fixture).is_none());
     fixture.stop().await;
 }
 
@@ -169,13 +175,15 @@ async fn a_forward_clock_step_does_not_alert_and_a_backward_step_preserves_perio
     // A clock step initially looks like a process stall.
     fixture.pass(secs(8)).await;
     fixture
-        .until("it is listed", || own_downtime(&fixture).is_some())
+        .until("it is listed", || {
+            open_downtime_incident(&fixture).is_some()
+        })
         .await;
     assert_eq!(fixture.engine.incidents(true).len(), 1);
     fixture.ping(job, Signal::Success).await;
     fixture.settle().await;
     fixture
-        .until("it is over", || own_downtime(&fixture).is_none())
+        .until("it is over", || open_downtime_incident(&fixture).is_none())
         .await;
 
     fixture.pass(secs(10)).await;
@@ -201,7 +209,9 @@ async fn one_notification_counts_all_listed_heartbeats() {
     let fixture = fixture.crash_and_restart(secs(300)).await;
     fixture.fire_deadline().await;
     fixture
-        .until("all are listed", || own_downtime(&fixture).is_some())
+        .until("all are listed", || {
+            open_downtime_incident(&fixture).is_some()
+        })
         .await;
     let rows = fixture.rows();
     assert_eq!(rows.len(), 1);

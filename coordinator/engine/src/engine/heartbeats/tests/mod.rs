@@ -110,7 +110,7 @@ async fn a_deadline_waits_for_a_ping_that_is_being_read_and_for_no_longer() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_ping_read_after_a_deadline_may_fire_does_not_hold_it() {
+async fn an_in_flight_ping_that_started_too_late_does_not_delay_the_deadline() {
     let fixture = Fixture::start().await;
     let job = fixture.create("nightly", every(60)).await;
     fixture.ping(job, Signal::Success).await;

@@ -44,7 +44,7 @@ async fn pings_above_the_storage_rate_are_aggregated_and_counted() {
 }
 
 /// Sends bursts of pings, each with distinct run IDs, within one simulated second.
-async fn groups(fixture: &Fixture, job: MonitorId) {
+async fn send_bursts(fixture: &Fixture, job: MonitorId) {
     for group in 0..GROUPS {
         let burst = (0..GROUP).map(|n| {
             let signals = [Signal::Start, Signal::Success, Signal::Exit(0), Signal::Log];
@@ -69,7 +69,7 @@ async fn stored_pings_per_second_are_limited_and_survive_a_crash() {
     let mut draft = every(60);
     draft.max_run = Some(secs(30));
     let job = fixture.create("busy", draft).await;
-    groups(&fixture, job).await;
+    send_bursts(&fixture, job).await;
     fixture.ping(job, Signal::Success).await;
     let before = view(&fixture, job).await;
     let rows = fixture.engine.pings(job, 1000).await.unwrap();

@@ -77,7 +77,7 @@ async fn a_deadline_missed_before_a_crash_alerts_once_after_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_failure_notified_before_a_crash_is_not_notified_again() {
+async fn a_failure_ping_interrupted_by_a_crash_is_notified_once() {
     for when in [CrashPoint::BeforeCommit, CrashPoint::AfterCommit] {
         let fixture = Fixture::start().await;
         fixture.channel("ops").await;
@@ -118,7 +118,7 @@ async fn an_open_incident_stays_the_same_over_a_restart() {
 }
 
 /// The reason texts of all coordinator downtime incidents.
-fn own_downtime(fixture: &Fixture) -> Vec<String> {
+fn downtime_reasons(fixture: &Fixture) -> Vec<String> {
     let all = fixture.engine.incidents(false);
     let own = all
         .iter()
@@ -162,7 +162,7 @@ async fn a_restore_reports_only_the_downtime_since_the_backup() {
         .await;
     let events = ["system.opened", "system.resolved", "system.opened"];
     assert_eq!(fixture.notifications(), events);
-    let reasons = own_downtime(&fixture);
+    let reasons = downtime_reasons(&fixture);
     let span = format!("{backup} to ");
     let new: Vec<_> = reasons.iter().filter(|text| text.contains(&span)).collect();
     assert!(

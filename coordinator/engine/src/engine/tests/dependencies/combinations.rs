@@ -5,7 +5,7 @@ use super::*;
 /// `web` depends on `router`, and each escalates to `phone` after its own delay.
 async fn escalating(router: u64, web: u64) -> Network {
     let network = Network::start([draft("router", &[]), draft("web", &["router"])]).await;
-    network.scene.channel("phone").await;
+    network.fixture.channel("phone").await;
     network.escalate("router", router).await;
     network.escalate("web", web).await;
     network
@@ -54,18 +54,18 @@ async fn a_dependent_that_passed_a_minute_into_the_outage_is_notified_and_escala
 #[tokio::test]
 async fn a_job_that_succeeded_during_the_outage_of_another_is_notified() {
     let mut network = Network::start([]).await;
-    let parent = network.scene.create("parent", every(86_400)).await;
+    let parent = network.fixture.create("parent", every(86_400)).await;
     let job = HeartbeatDraft {
         depends_on: Some(vec!["parent".to_owned()]),
         ..every(86_400)
     };
-    let job = network.scene.create("job", job).await;
+    let job = network.fixture.create("job", job).await;
     for (id, signal) in [
         (parent, Signal::Fail),
         (job, Signal::Success),
         (job, Signal::Fail),
     ] {
-        network.scene.ping(id, signal).await;
+        network.fixture.ping(id, signal).await;
         network.pass(61).await;
     }
     assert_eq!(network.sent(), ["ops: parent opened", "ops: job opened"]);
@@ -141,7 +141,7 @@ async fn the_end_of_a_window_notifies_only_what_fails_a_new_check() {
     network
         .expect_between(17, 19, &["ops: broken opened"])
         .await;
-    assert_eq!(network.scene.engine.incidents(true).len(), 1);
+    assert_eq!(network.fixture.engine.incidents(true).len(), 1);
 }
 
 #[tokio::test]
@@ -175,8 +175,8 @@ async fn a_heartbeat_is_held_until_its_next_ping() {
             depends_on: Some(vec!["router".to_owned()]),
             ..every(90)
         };
-        let job = network.scene.create("job", job).await;
-        network.scene.ping(job, Signal::Success).await;
+        let job = network.fixture.create("job", job).await;
+        network.fixture.ping(job, Signal::Success).await;
         network.fail_now(&["router"]).await;
         network.pass(100).await;
         network.recover("router").await;
@@ -186,7 +186,7 @@ async fn a_heartbeat_is_held_until_its_next_ping() {
             ["ops: router opened", "ops: router resolved"]
         );
         if runs {
-            network.scene.ping(job, Signal::Success).await;
+            network.fixture.ping(job, Signal::Success).await;
         }
         network.pass(15).await;
         assert_eq!(network.sent(), expected);

@@ -51,7 +51,7 @@ pub(super) struct Network {
     reported: usize,
     held: BTreeSet<u64>,
     failed_last_slot: BTreeMap<MonitorId, bool>,
-    pub(super) scene: Fixture,
+    pub(super) fixture: Fixture,
     agents: Vec<Agent>,
     /// The monitors whose checks fail, by name.
     pub(super) down: BTreeSet<String>,
@@ -93,7 +93,7 @@ impl Network {
     /// Starts with the channel `ops`, and with all monitors up.
     pub(super) async fn start(drafts: impl IntoIterator<Item = MonitorDraft>) -> Self {
         let mut network = Self {
-            scene: Fixture::start().await,
+            fixture: Fixture::start().await,
             agents: Vec::new(),
             down: BTreeSet::new(),
             unanswered: BTreeSet::new(),
@@ -109,7 +109,7 @@ impl Network {
             failed_last_slot: BTreeMap::new(),
         };
         network.connect().await;
-        network.scene.channel("ops").await;
+        network.fixture.channel("ops").await;
         for draft in drafts {
             network.add(draft).await;
         }
@@ -118,19 +118,23 @@ impl Network {
     }
 
     pub(super) async fn add(&self, draft: MonitorDraft) {
-        self.scene.engine.create_monitor(by(), draft).await.unwrap();
+        self.fixture
+            .engine
+            .create_monitor(by(), draft)
+            .await
+            .unwrap();
     }
 
     async fn connect(&mut self) {
         self.agents.clear();
         for region in REGIONS {
-            self.agents.push(connect(&self.scene, region, 1).await);
+            self.agents.push(connect(&self.fixture, region, 1).await);
         }
     }
 
     /// The coordinator crashes. The agents reconnect a few seconds after its start.
     pub(super) async fn crash(mut self) -> Self {
-        self.scene = self.scene.crash_and_restart(secs(2)).await;
+        self.fixture = self.fixture.crash_and_restart(secs(2)).await;
         self.agents.clear();
         self.checks.clear();
         self.feed(Input::SilenceEnded).await;
@@ -150,7 +154,7 @@ impl Network {
 
     /// Runs the next scheduled check of a monitor now.
     pub(super) fn check_next(&mut self, name: &str) {
-        let id = self.scene.engine.monitor(name).unwrap().id;
+        let id = self.fixture.engine.monitor(name).unwrap().id;
         self.next_slot.remove(&id);
     }
 
@@ -158,7 +162,7 @@ impl Network {
     pub(super) async fn pass(&mut self, seconds: u64) {
         self.settle().await;
         for _ in 0..seconds {
-            self.scene.clock.advance(secs(1));
+            self.fixture.clock.advance(secs(1));
             self.settle().await;
         }
     }
@@ -180,7 +184,7 @@ impl Network {
                 None
             }
         };
-        self.scene.rows().into_iter().filter_map(reason).collect()
+        self.fixture.rows().into_iter().filter_map(reason).collect()
     }
 
     async fn settle(&mut self) {
@@ -188,8 +192,8 @@ impl Network {
         loop {
             // Each owner may have to react to the other, and then to its own commit.
             for _ in 0..3 {
-                self.scene.engine.views(Some(&[])).await.unwrap();
-                self.scene.settle().await;
+                self.fixture.engine.views(Some(&[])).await.unwrap();
+                self.fixture.settle().await;
             }
             let (has_checked, has_delivered) = (self.run_checks().await, self.deliver().await);
             if !has_checked && !has_delivered {
@@ -199,13 +203,13 @@ impl Network {
     }
 
     fn monitors(&self) -> Vec<Arc<Monitor>> {
-        let directory = self.scene.engine.directory().read();
+        let directory = self.fixture.engine.directory().read();
         let active = directory.monitors().filter(|it| !it.paused);
         active.cloned().collect()
     }
 
     fn schedule_slots(&mut self) {
-        let now = self.scene.now();
+        let now = self.fixture.now();
         for monitor in self.monitors() {
             let slot = self.next_slot.entry(monitor.id).or_insert(now);
             if *slot <= now {
@@ -225,9 +229,9 @@ impl Network {
 
     /// Returns whether any check was due.
     async fn run_checks(&mut self) -> bool {
-        let now = self.scene.now();
+        let now = self.fixture.now();
         for (number, agent) in self.agents.iter_mut().enumerate() {
-            for request in agent.asked() {
+            for request in agent.take_requests() {
                 let Target::Monitor { monitor, .. } = request.what else {
                     continue;
                 };
@@ -246,18 +250,22 @@ impl Network {
             return false;
         }
         // A result that is no newer than the previous one is ignored.
-        self.scene.clock.advance(Duration::from_millis(1));
+        self.fixture.clock.advance(Duration::from_millis(1));
         for (number, agent) in self.agents.iter().enumerate() {
             let own = due.iter().filter(|check| check.agent == number);
             let results = own.filter_map(|it| self.result(agent.id, it)).collect();
-            let stored = self.scene.engine.results(&agent.region, results);
+            let stored = self.fixture.engine.results(&agent.region, results);
             stored.await.unwrap().durable().await.unwrap();
         }
         true
     }
 
     fn result(&self, agent: AgentId, check: &Check) -> Option<CheckResult> {
-        let monitor = self.scene.engine.monitor(&check.monitor.to_string()).ok()?;
+        let monitor = self
+            .fixture
+            .engine
+            .monitor(&check.monitor.to_string())
+            .ok()?;
         let name = monitor.spec.name.as_str();
         let is_stale =
             self.mutant == Some(Mutant::StaleRechecks) && self.failed_last_slot[&monitor.id];
@@ -266,7 +274,7 @@ impl Network {
             agent,
             run: check.run,
             meaning: monitor.spec.meaning(),
-            started: self.scene.now(),
+            started: self.fixture.now(),
             took: Duration::ZERO,
             lateness: Duration::ZERO,
             outcome: if is_stale || self.down.contains(name) {
@@ -283,11 +291,11 @@ impl Network {
 
     /// Returns whether an owner was given a row to evaluate.
     async fn deliver(&mut self) -> bool {
-        let mut incidents = self.scene.take_changed_holds();
+        let mut incidents = self.fixture.take_changed_holds();
         if self.mutant == Some(Mutant::ReleaseIgnored) {
             incidents.clear();
         }
-        let rows = self.scene.rows().split_off(self.rows_seen);
+        let rows = self.fixture.rows().split_off(self.rows_seen);
         self.rows_seen += rows.len();
         for row in rows.iter().filter(|it| it.is_waiting()) {
             match row.is_held() && !row.last_error.contains("confirmation") {
@@ -295,7 +303,7 @@ impl Network {
                 false => self.held.remove(&row.id),
             };
             if row.is_silenced() && self.mutant == Some(Mutant::SilencedIsUndelivered) {
-                self.scene.engine.undelivered(row).await;
+                self.fixture.engine.undelivered(row).await;
             }
         }
         let has_due_rows = self.feed(Input::Added(rows)).await;
@@ -303,17 +311,17 @@ impl Network {
     }
 
     async fn feed(&mut self, input: Input) -> bool {
-        let engine = &self.scene.engine;
+        let engine = &self.fixture.engine;
         let (mut inputs, mut has_due_rows) = (vec![input], false);
         while let Some(input) = inputs.pop() {
             let effects = self
                 .outbox
-                .on(input, self.scene.now(), &mut || engine.next_row());
+                .on(input, self.fixture.now(), &mut || engine.next_row());
             for row in effects.attempts {
                 let channel = Channels::channel(engine, row.channel).unwrap().name;
                 if let Some(monitor) = Body::from_json(&row.body).unwrap().data.monitor {
                     self.delivered.push(Delivered {
-                        at: self.scene.now(),
+                        at: self.fixture.now(),
                         channel: channel.to_string(),
                         event: row.event.trim_start_matches("incident.").to_owned(),
                         was_held: self.held.contains(&row.id),

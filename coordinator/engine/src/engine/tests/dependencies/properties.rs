@@ -128,13 +128,13 @@ impl Scenario {
     async fn run(&self, variant: Variant, mutant: Option<Mutant>) -> Outcome {
         let mut network = Network::start((0..3).map(|node| self.draft(node, variant))).await;
         network.mutant = mutant;
-        network.scene.channel("phone").await;
+        network.fixture.channel("phone").await;
         for (name, settings) in CHAIN.iter().zip(self.monitors) {
             network.escalate(name, settings.escalates_after).await;
         }
         let mut down_since = [None; 3];
         for &(action, node, seconds) in &self.actions {
-            let (name, engine) = (CHAIN[node], network.scene.engine.clone());
+            let (name, engine) = (CHAIN[node], network.fixture.engine.clone());
             match action {
                 Action::Silence | Action::Maintenance | Action::Acknowledge
                     if variant != Variant::Whole => {}
@@ -178,7 +178,7 @@ impl Scenario {
                 *since = network
                     .down
                     .contains(name)
-                    .then(|| since.unwrap_or(network.scene.now()));
+                    .then(|| since.unwrap_or(network.fixture.now()));
             }
             network.pass(seconds).await;
         }

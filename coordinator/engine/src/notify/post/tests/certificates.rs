@@ -125,14 +125,14 @@ async fn a_configured_certificate_must_still_be_current_and_match_the_host() {
 }
 
 #[tokio::test]
-async fn a_server_that_uses_another_protocol_is_reported_in_plain_words() {
+async fn a_protocol_mismatch_is_reported_with_a_hint() {
     let receiver = Receiver::start().await;
     let detail = send(&format!("https://{}/", receiver.address)).await.detail;
     assert!(
         detail.contains("did not respond with TLS; check the scheme"),
         "{detail}"
     );
-    let detail = answered(b"220 mail.test ready\r\n").await.detail;
+    let detail = send_with_response(b"220 mail.test ready\r\n").await.detail;
     assert!(
         detail.contains("not valid HTTP; check the scheme"),
         "{detail}"

@@ -28,13 +28,13 @@ fn outgoing() -> Outgoing {
     }
 }
 
-fn at(url: &str) -> Settings {
+fn settings_for(url: &str) -> Settings {
     let mut settings = Settings::default();
     settings.set("url", url);
     settings
 }
 
-fn answer(status: u16, body: &str) -> Planned {
+fn planned_response(status: u16, body: &str) -> Planned {
     Planned {
         body: body.as_bytes().to_vec(),
         ..Planned::status(status)
@@ -45,10 +45,17 @@ fn answer(status: u16, body: &str) -> Planned {
 async fn each_service_gets_its_own_payload() {
     let receiver = Receiver::start().await;
     let (poster, url) = (poster(), receiver.url());
-    receiver.plan([answer(200, "ok"), answer(200, "{\"id\":\"1\"}")]);
-    let sent = poster.send(&SLACK, &at(&url), &outgoing(), now()).await;
+    receiver.plan([
+        planned_response(200, "ok"),
+        planned_response(200, "{\"id\":\"1\"}"),
+    ]);
+    let sent = poster
+        .send(&SLACK, &settings_for(&url), &outgoing(), now())
+        .await;
     assert_eq!(sent, Attempted::delivered("200 OK"));
-    let sent = poster.send(&DISCORD, &at(&url), &outgoing(), now()).await;
+    let sent = poster
+        .send(&DISCORD, &settings_for(&url), &outgoing(), now())
+        .await;
     assert_eq!(sent, Attempted::delivered("200 OK"));
     let got = receiver.received();
     assert_eq!(got[0].path, "/hook?key=hidden");
@@ -67,18 +74,30 @@ async fn a_rejection_is_quoted_in_one_line_without_the_url() {
     let (poster, url) = (poster(), receiver.url());
     let echo = format!("no_service at {url}\nsecond line");
     receiver.plan([
-        answer(400, "invalid_blocks"),
-        answer(404, &echo),
-        answer(400, &"x".repeat(100_000)),
+        planned_response(400, "invalid_blocks"),
+        planned_response(404, &echo),
+        planned_response(400, &"x".repeat(100_000)),
     ]);
-    let rejection = failure(poster.send(&SLACK, &at(&url), &outgoing(), now()).await);
+    let rejection = failure(
+        poster
+            .send(&SLACK, &settings_for(&url), &outgoing(), now())
+            .await,
+    );
     assert_eq!(rejection.text, "HTTP 400: invalid_blocks");
     assert_eq!(rejection.kind, FailureKind::Rejected);
-    let rejection = failure(poster.send(&SLACK, &at(&url), &outgoing(), now()).await);
+    let rejection = failure(
+        poster
+            .send(&SLACK, &settings_for(&url), &outgoing(), now())
+            .await,
+    );
     assert!(rejection.text.starts_with("HTTP 404: no_service at "));
     assert!(!rejection.text.contains("hidden") && !rejection.text.contains("second"));
     assert_eq!(rejection.kind, FailureKind::Transient);
-    let rejection = failure(poster.send(&SLACK, &at(&url), &outgoing(), now()).await);
+    let rejection = failure(
+        poster
+            .send(&SLACK, &settings_for(&url), &outgoing(), now())
+            .await,
+    );
     assert!(rejection.text.chars().count() < 200, "{}", rejection.text);
 }
 
@@ -93,29 +112,45 @@ async fn a_discord_error_provides_the_reason_and_retry_delay() {
     let (poster, url) = (poster(), webhook(&receiver, "v10/"));
     let limited = Planned {
         headers: vec![("retry-after", "2".to_owned())],
-        ..answer(
+        ..planned_response(
             429,
             "{\"message\":\"You are being rate limited.\",\"retry_after\":1.25,\"global\":false}",
         )
     };
     let by_header = Planned {
         headers: vec![("retry-after", "3".to_owned())],
-        ..answer(429, "error code: 1015")
+        ..planned_response(429, "error code: 1015")
     };
     receiver.plan([
         limited,
         by_header,
-        answer(429, "{\"retry_after\":-1e300}"),
-        answer(404, "{\"message\":\"Unknown Webhook\",\"code\":10015}"),
+        planned_response(429, "{\"retry_after\":-1e300}"),
+        planned_response(404, "{\"message\":\"Unknown Webhook\",\"code\":10015}"),
     ]);
-    let rejection = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
+    let rejection = failure(
+        poster
+            .send(&DISCORD, &settings_for(&url), &outgoing(), now())
+            .await,
+    );
     assert_eq!(rejection.text, "HTTP 429: You are being rate limited.");
     assert_eq!(rejection.retry_after, Some(Duration::from_millis(1250)));
-    let rejection = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
+    let rejection = failure(
+        poster
+            .send(&DISCORD, &settings_for(&url), &outgoing(), now())
+            .await,
+    );
     assert_eq!(rejection.retry_after, Some(Duration::from_secs(3)));
-    let rejection = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
+    let rejection = failure(
+        poster
+            .send(&DISCORD, &settings_for(&url), &outgoing(), now())
+            .await,
+    );
     assert_eq!(rejection.retry_after, None);
-    let rejection = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
+    let rejection = failure(
+        poster
+            .send(&DISCORD, &settings_for(&url), &outgoing(), now())
+            .await,
+    );
     assert_eq!(rejection.text, "HTTP 404: Unknown Webhook (code 10015)");
 }
 
@@ -126,11 +161,16 @@ async fn unversioned_discord_retry_delays_are_in_milliseconds() {
         "{\"message\":\"You are being rate limited.\",\"retry_after\":1300,\"global\":false}";
     receiver.plan([Planned {
         headers: vec![("retry-after", "1300".to_owned())],
-        ..answer(429, limit)
+        ..planned_response(429, limit)
     }]);
     let rejection = failure(
         poster()
-            .send(&DISCORD, &at(&webhook(&receiver, "")), &outgoing(), now())
+            .send(
+                &DISCORD,
+                &settings_for(&webhook(&receiver, "")),
+                &outgoing(),
+                now(),
+            )
             .await,
     );
     assert_eq!(rejection.retry_after, Some(Duration::from_millis(1300)));
@@ -153,8 +193,12 @@ async fn a_deleted_discord_webhook_disables_its_channel() {
         ),
         (404, "{\"message\":\"404: Not Found\",\"code\":0}", false),
     ] {
-        receiver.plan([answer(status, body)]);
-        let rejection = failure(poster.send(&DISCORD, &at(&url), &outgoing(), now()).await);
+        receiver.plan([planned_response(status, body)]);
+        let rejection = failure(
+            poster
+                .send(&DISCORD, &settings_for(&url), &outgoing(), now())
+                .await,
+        );
         assert_eq!(rejection.kind == FailureKind::Gone, gone, "{body}");
     }
 }
@@ -163,11 +207,11 @@ async fn a_deleted_discord_webhook_disables_its_channel() {
 async fn a_rejection_that_quotes_the_message_omits_its_link() {
     let receiver = Receiver::start().await;
     let link = "https://example.org/ack/signed";
-    receiver.plan([answer(400, link)]);
+    receiver.plan([planned_response(400, link)]);
     let mut outgoing = outgoing();
     outgoing.message.ack_link = Some(link.to_owned());
     let sent = poster()
-        .send(&SLACK, &at(&receiver.url()), &outgoing, now())
+        .send(&SLACK, &settings_for(&receiver.url()), &outgoing, now())
         .await;
     assert_eq!(sent.detail, "HTTP 400: https://example.org/ack/…");
 }
@@ -180,7 +224,7 @@ async fn send_to_pagerduty(body: Body, statuses: [u16; 2]) -> Attempted {
         ..outgoing()
     };
     poster()
-        .send(&PAGERDUTY, &at(&receiver.url()), &outgoing, now())
+        .send(&PAGERDUTY, &settings_for(&receiver.url()), &outgoing, now())
         .await
 }
 

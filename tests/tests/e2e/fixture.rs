@@ -18,14 +18,14 @@ pub(crate) const MAIL: &str = "mail";
 /// The email recipient.
 pub(crate) const ADDRESS: &str = "ops@example.com";
 /// The check interval of the fixture's monitors.
-pub(crate) const EVERY: Duration = Duration::from_secs(1);
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The default timeout for waiting on a notification or status.
-pub(crate) const SOON: Duration = Duration::from_secs(20);
+pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 /// The guaranteed time from the first failed response to the alert, which also applies in tests.
 pub(crate) const ALERT_WITHIN: Duration = Duration::from_secs(5);
 
 /// A running `vigilmon up` with a webhook channel.
-pub(crate) struct Scene {
+pub(crate) struct Fixture {
     pub(crate) up: Up,
     pub(crate) receiver: Receiver,
     pub(crate) mail: Option<MailServer>,
@@ -33,7 +33,7 @@ pub(crate) struct Scene {
     witness: Target,
 }
 
-impl Scene {
+impl Fixture {
     pub(crate) fn start() -> Self {
         Self::start_with(|options, _| options)
     }
@@ -81,7 +81,7 @@ impl Scene {
             cli,
             witness: Target::start(),
         };
-        fixture.watch("witness", &fixture.witness.url(), &[]);
+        fixture.add_monitor("witness", &fixture.witness.url(), &[]);
         fixture
     }
 
@@ -96,11 +96,11 @@ impl Scene {
     pub(crate) fn mail(&self) -> &MailServer {
         self.mail
             .as_ref()
-            .expect("the test uses `Scene::with_email`")
+            .expect("the test uses `Fixture::with_email`")
     }
 
     /// Adds an HTTP monitor and waits until it is up.
-    pub(crate) fn watch(&self, name: &str, url: &str, more: &[&str]) {
+    pub(crate) fn add_monitor(&self, name: &str, url: &str, more: &[&str]) {
         let add = [
             "monitor",
             "add",
@@ -124,15 +124,15 @@ impl Scene {
     /// Waits for a monitor's status.
     #[track_caller]
     pub(crate) fn wait_for_status(&self, name: &str, status: &str) {
-        wait::until_a_command_says(&format!("{name} is {status}"), SOON, || {
+        wait::until_a_command_says(&format!("{name} is {status}"), WAIT_TIMEOUT, || {
             self.monitor(name)["status"] == status
         });
     }
 
     /// Waits for `count` more checks from every region, so that any pending effects have occurred.
     #[track_caller]
-    pub(crate) fn let_slots_pass(&self, count: usize) {
-        let timeout = SOON + EVERY * u32::try_from(count).expect("a few");
+    pub(crate) fn wait_for_checks(&self, count: usize) {
+        let timeout = WAIT_TIMEOUT + CHECK_INTERVAL * u32::try_from(count).expect("a few");
         self.witness.wait_for_hits(&REGIONS, count, timeout);
     }
 
@@ -141,7 +141,7 @@ impl Scene {
     pub(crate) fn wait_for(&self, kind: &str, monitor: &str) -> Delivery {
         let description = format!("{kind} of {monitor}");
         self.receiver
-            .wait_for(HOOK, &description, SOON, |delivery| {
+            .wait_for(HOOK, &description, WAIT_TIMEOUT, |delivery| {
                 delivery.kind() == kind && delivery.monitor() == monitor
             })
     }
@@ -149,22 +149,26 @@ impl Scene {
     /// Waits for an email whose subject has this prefix and contains the target.
     #[track_caller]
     pub(crate) fn wait_for_mail(&self, prefix: &str, target: &str) -> Mail {
-        wait::until(&format!("a mail {prefix}… about {target}"), SOON, || {
-            let matches =
-                |mail: &Mail| mail.subject.starts_with(prefix) && mail.subject.contains(target);
-            self.mail().messages().into_iter().find(matches)
-        })
+        wait::until(
+            &format!("a mail {prefix}… about {target}"),
+            WAIT_TIMEOUT,
+            || {
+                let matches =
+                    |mail: &Mail| mail.subject.starts_with(prefix) && mail.subject.contains(target);
+                self.mail().messages().into_iter().find(matches)
+            },
+        )
     }
 
     /// The event types of all webhooks about a monitor, in order of arrival.
-    pub(crate) fn told(&self, monitor: &str) -> Vec<String> {
+    pub(crate) fn webhook_events(&self, monitor: &str) -> Vec<String> {
         let messages = self.receiver.messages(HOOK).into_iter();
         let about = messages.filter(|delivery| delivery.monitor() == monitor);
         about.map(|delivery| delivery.kind().to_owned()).collect()
     }
 
     /// All email subjects that contain this target, in order of arrival.
-    pub(crate) fn mailed(&self, target: &str) -> Vec<String> {
+    pub(crate) fn email_subjects(&self, target: &str) -> Vec<String> {
         let messages = self.mail().messages().into_iter();
         messages
             .map(|mail| mail.subject)
@@ -173,7 +177,7 @@ impl Scene {
     }
 
     /// The number of webhooks and emails received so far.
-    pub(crate) fn messages(&self) -> usize {
+    pub(crate) fn notification_count(&self) -> usize {
         self.receiver.messages(HOOK).len() + self.mail().messages().len()
     }
 }
@@ -184,7 +188,7 @@ pub(crate) fn options(mail: &MailServer) -> Options {
 }
 
 /// A URL as notifications show it.
-pub(crate) fn place(url: &str) -> String {
+pub(crate) fn without_scheme(url: &str) -> String {
     url.trim_start_matches("http://").to_owned()
 }
 
@@ -197,7 +201,7 @@ pub(crate) fn duration(resolved: &Delivery) -> Duration {
 
 /// Asserts that two durations differ by at most `tolerance`.
 #[track_caller]
-pub(crate) fn close(reported: Duration, actual: Duration, tolerance: Duration) {
+pub(crate) fn assert_close(reported: Duration, actual: Duration, tolerance: Duration) {
     assert!(
         reported.abs_diff(actual) <= tolerance,
         "{reported:?} is said, {actual:?} it was"
@@ -206,13 +210,13 @@ pub(crate) fn close(reported: Duration, actual: Duration, tolerance: Duration) {
 
 /// Converts an instant to the time since the Unix epoch, for comparison with the product's
 /// timestamps.
-pub(crate) fn wall(at: Instant) -> Duration {
+pub(crate) fn wall_time(at: Instant) -> Duration {
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     now.expect("the epoch is past") - at.elapsed()
 }
 
 /// When the target first returned this status.
-pub(crate) fn first_answer(target: &Target, status: u16) -> Option<Instant> {
+pub(crate) fn first_response_at(target: &Target, status: u16) -> Option<Instant> {
     target
         .hits()
         .iter()
