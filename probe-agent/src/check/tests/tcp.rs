@@ -1,5 +1,5 @@
 use std::io::{ErrorKind, Read, Write};
-use std::net::{Shutdown, SocketAddr, TcpListener};
+use std::net::{Shutdown, SocketAddr};
 use std::sync::mpsc::channel;
 use std::time::Duration;
 
@@ -123,10 +123,10 @@ async fn broken_servers_are_down() {
 
 #[tokio::test]
 async fn a_closed_port_is_refused_and_a_denied_address_is_never_contacted() {
-    let closed = TcpListener::bind("127.0.0.1:0")
-        .unwrap()
-        .local_addr()
-        .unwrap();
+    // Bind without listening, which reserves the port.
+    let reserved = tokio::net::TcpSocket::new_v4().unwrap();
+    reserved.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let closed = reserved.local_addr().unwrap();
     let checked = run_check(expecting(closed, "", ""), TEST_TIMEOUT).await;
     assert_eq!(down(&checked).0, ReasonCode::TcpRefused);
 

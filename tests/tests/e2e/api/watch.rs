@@ -80,6 +80,18 @@ fn a_watcher_receives_every_transition_once_across_a_crash() {
     wait::until_true("the rest is told again", WAIT_TIMEOUT, || {
         event_types(&printed(&again), "site") == expected[1..]
     });
+
+    let full_disk = ["sh", "-c", r#"exec "$@" >/dev/full"#, "sh"].map(Into::into);
+    let failed = fixture
+        .up
+        .cli()
+        .within(&full_disk)
+        .run(&["watch", "--since-cursor", cursor]);
+    assert_eq!(failed.code, 1, "{failed:#?}");
+    assert!(
+        failed.err.contains("cannot write to standard output"),
+        "{failed:#?}"
+    );
 }
 
 #[test]
