@@ -54,7 +54,7 @@ impl Listener for TcpListener {
 }
 
 /// A TLS listener whose connections count against its limit from accept to close. The
-/// accept loop that feeds it is in `tls::accept`.
+/// accept loop that feeds it is in `listener/tls.rs`.
 pub(crate) struct LimitedListener {
     pub(crate) connections: mpsc::Receiver<io::Result<Evictable<TlsStream<TcpStream>>>>,
 }

@@ -28,7 +28,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(4);
 /// One regular write and the two final ones.
 const QUEUE_MAX: usize = 3;
 
-/// What the storage thread reports.
+/// An event from the storage thread.
 #[derive(Debug)]
 pub(crate) enum Event {
     /// The directory has been opened. This is always the first event.

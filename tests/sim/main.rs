@@ -34,18 +34,18 @@ use world::World;
 const DEFAULT_SEEDS: u64 = 2500;
 /// Seeds that found a bug in the product or in an oracle.
 const REGRESSIONS: &[u64] = &[
-    23,        // stored messages waited for a clock that was set back
-    50,        // replayed votes ended an incident later
+    23,        // stored notifications waited for a clock that was set back
+    50,        // replayed votes resolved an incident later
     94,        // results that waited in a link lost their order
-    141,       // an end in the future misdated the next incident
+    141,       // a resolution in the future misdated the next incident
     553,       // an idle agent hid that its region was blind
-    644,       // no second look after too few successes
+    644,       // no confirmation check after too few successes
     730,       // an outage joined a round that had found nothing
     1168,      // replayed votes opened an incident later
     2352,      // an agent that was lost in the future kept its monitors
-    2444,      // a replay ended an incident on its way
-    4219,      // one replayed success ended an incident
-    101_119,   // a replay opened one on its way
+    2444,      // an incident was resolved during a replay
+    4219,      // one replayed success resolved an incident
+    101_119,   // an incident was opened during a replay
     112_473,   // results from before and after a clock step were replayed together
     1_000_024, // the oracle counted a check of the previous assignment
     1_001_925, // a held notification waited for the warm-up, although its incident was newer

@@ -169,7 +169,7 @@ impl FromStr for Plan {
     }
 }
 
-/// What a project may use. `None` means no limit.
+/// A project's quotas. `None` means no limit.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Limits {
     /// Monitors and heartbeats together.

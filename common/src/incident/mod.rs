@@ -313,7 +313,7 @@ impl TransitionKind {
     }
 }
 
-/// What an incident is about.
+/// The subject of an incident.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Subject {
     /// A monitor or heartbeat.

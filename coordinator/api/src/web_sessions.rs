@@ -16,7 +16,7 @@ use vigilmon_runtime::random;
 use vigilmon_store::token;
 use vigilmon_store::{ApiTokenRecord, Role};
 
-/// What a session may do.
+/// The permissions of a session.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Permissions {
     token: [u8; 32],

@@ -1,6 +1,7 @@
 //! Token files: `admin.token` and `REGION.token`, which `init` writes and `--provision` reads.
 //!
-//! This module parses and validates them. The leader registers them in `app::provision`.
+//! This module parses and validates them. The leader registers them in
+//! `coordinator/src/app/provision.rs`.
 
 use std::fs;
 use std::io::{self, ErrorKind};

@@ -10,7 +10,7 @@ use super::error::Cause;
 pub(super) enum Table {
     /// Individual metadata values.
     Meta,
-    /// Groups of results by number, until they are sealed.
+    /// Groups of results by number, until they are compacted.
     Log,
     Audit,
     Deliveries,

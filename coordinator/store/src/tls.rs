@@ -3,8 +3,7 @@
 //!
 //! Agents and the CLI trust `DATA/ca.pem`. `DATA/ca.key` (0600) signs the server certificate, which
 //! is stored in `DATA/server.pem` (0600) and reissued when its names or the CA change. `machine`
-//! determines the names, `server_tls` selects between this certificate and the operator's, and
-//! `accept` runs the accept loop.
+//! determines the names, and `server_tls` selects between this certificate and the operator's.
 
 use std::fs;
 use std::io;

@@ -8,35 +8,11 @@
 //! # Modules
 //! | Module | Responsibility |
 //! |---|---|
-//! | [`http`] | HTTP checks: redirects, timeout and evaluation |
-//! | [`oauth`] | OAuth2 access tokens for HTTP and WebSocket checks |
-//! | [`driver`] | Connection, deadline and result for the protocols below |
-//! | [`tcp`] | Port checks, with or without TLS |
-//! | [`udp`] | A datagram and its reply |
-//! | [`ssh`] | An exchange of SSH identification strings |
-//! | [`mail`] | An SMTP, IMAP or POP3 session |
-//! | [`websocket`] | A WebSocket upgrade and its messages |
-//! | [`mqtt`] | An MQTT login and subscription |
-//! | [`ping`] | ICMP echo requests and packet loss |
-//! | [`dns`] | A query to one name server |
-//! | [`domain`] | A cached RDAP lookup of a domain registration |
-//! | [`grpc`] | The gRPC health checking protocol |
-//! | [`sql`] | A login and a query on PostgreSQL or MySQL |
-//! | [`redis`] | A login and a `PING` on Redis |
-//! | [`resolve`] | Name resolution, and detection of an unresponsive resolver |
-//! | [`connect`] | Connecting to the addresses that the policy allows |
-//! | [`proxy`] | Connections through an HTTP or SOCKS5 proxy |
-//! | [`tls`] | The TLS handshake, which records even invalid certificates |
-//! | [`request`] | Building HTTP requests |
-//! | [`exchange`] | One HTTP request and its response on a connection |
-//! | [`http1`] | Lenient parsing of HTTP/1 responses |
-//! | [`exchange_error`] | Reasons for failed exchanges |
+//! | [`protocols`] | One module per check type |
+//! | [`driver`] | Connection, deadline and result for the check types that implement `Exchange` |
+//! | [`transport`] | Name resolution, sockets, proxies and TLS |
+//! | [`http_client`] | HTTP requests and responses, redirects, cookies and OAuth2 |
 //! | [`protocol`] | Protocol detection from a server's first bytes |
-//! | [`status_hint`] | Hints for unexpected statuses |
-//! | [`body`] | Body decompression and size limits |
-//! | [`text`] | Charset decoding and Unicode normalization |
-//! | [`redirect`] | Redirect rules |
-//! | [`cookies`] | Cookies across redirects |
 //! | [`references`] | Reference targets, which detect the agent's own loss of connectivity |
 //! | [`pause`] | Detection of process stalls during a check |
 //! | [`failure`] | Classification of I/O errors |

@@ -61,7 +61,7 @@ const CLASSES: [Class; 4] = [
 /// A value for each [`Class`].
 type ByClass<T> = [T; CLASSES.len()];
 
-/// What a check counts against.
+/// Identifies the concurrency limits that apply to a check.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Permit {
     pub(super) destination: Destination,

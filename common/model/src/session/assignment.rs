@@ -1,6 +1,6 @@
 //! Assignment snapshots and deltas, and the versions and digests that keep both ends in sync.
 //!
-//! [`vigilmon_common::fleet::assignment`] chooses which agent checks which monitor.
+//! `vigilmon_common::fleet::assignment` chooses which agent checks which monitor.
 
 use super::coordinator::SNAPSHOT_PART;
 use crate::id::{Epoch, MonitorId};

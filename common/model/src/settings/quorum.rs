@@ -12,7 +12,7 @@
 //! | `down >= required` | Met: a global incident may open |
 //! | `up >= assigned - required + 1` | Refuted: the other regions cannot reach the quorum |
 //!
-//! A quorum is never both met and refuted. [`vigilmon_common::decide`] determines which votes count, and the
+//! A quorum is never both met and refuted. `vigilmon_common::decide` determines which votes count, and the
 //! other conditions for opening and resolving incidents.
 
 use std::fmt;

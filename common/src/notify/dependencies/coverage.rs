@@ -15,7 +15,7 @@ use crate::notify::steps;
 /// The incident of a dependent, or one that it might have.
 #[derive(Clone, Copy, Debug)]
 pub struct Dependent<'a> {
-    /// What routes compare.
+    /// The attributes that routes match on.
     pub case: Case<'a>,
     /// The time from which its escalation steps count.
     pub opened_at: Time,

@@ -174,7 +174,7 @@ impl Report {
                 format!("at least {} had failed checks", counted(count, "monitor"))
             }
             0 if self.has_results => "no reported check failed in that period".to_owned(),
-            // Agents may have reported results that were sealed since, which the report omits.
+            // Agents may have reported results that were compacted since, which the report omits.
             0 => "no results for that period were available for this report".to_owned(),
             count => format!("{} had failed checks", counted(count, "monitor")),
         };

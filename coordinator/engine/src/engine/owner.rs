@@ -4,7 +4,7 @@
 //! Each batch is processed in this order (see "A check result" in ARCHITECTURE.md):
 //! 1. Results are stored and synced.
 //! 2. Each input is passed to [`MonitorState::on`], and `CheckNow` requests are sent.
-//! 3. Durable changes are committed and synced.
+//! 3. Incidents and their outbox entries, collected in [`PendingCommit`], are committed and synced.
 //! 4. Results are acknowledged, and the notifier and open pages are woken.
 //!
 //! A storage error ends the process before any uncommitted change is published.

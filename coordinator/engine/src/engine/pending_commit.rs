@@ -1,5 +1,7 @@
 //! The batch commit that shard owners and the heartbeat owner share. An owner collects the effects
 //! of a batch of messages, commits them together, and only then publishes them.
+//!
+//! Incident transitions become outbox entries here, through `vigilmon_common::notify::plan`.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Sealing: groups of results become blocks of one monitor, hour and agent.
+//! Compaction ("sealing"): groups of results become blocks of one monitor, hour and agent.
 //!
 //! A pass partitions the results of the oldest groups by monitor. It then sorts each
 //! partition, writes its blocks, and finally deletes the groups from the log. After an interruption, the

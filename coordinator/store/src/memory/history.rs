@@ -38,7 +38,7 @@ struct Inner {
     last: u64,
     chunks: BTreeMap<HistoryNo, Chunk>,
     results: BTreeMap<ResultKey, RegionResult>,
-    /// The sealed results that arrived only by a backfill.
+    /// The compacted results that arrived only by a backfill.
     back_filled: BTreeSet<ResultKey>,
     incidents: BTreeMap<(Time, IncidentId), Incident>,
     audit: BTreeMap<(Time, PendingId), AuditEntry>,

@@ -41,7 +41,7 @@ const CLAIMS_KEPT: i64 = 1000;
 pub(super) enum ClaimLog {
     State,
     History,
-    /// Sealing and summarizing, whose writes are large and not latency-sensitive.
+    /// Compaction and summarizing, whose writes are large and not latency-sensitive.
     Background,
 }
 

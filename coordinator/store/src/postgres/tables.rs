@@ -1,7 +1,7 @@
 //! The history store's backend on PostgreSQL, with one database table per history table.
 //!
 //! A scan reads a page and releases its connection before calling the visitor, which may run its
-//! own queries. Result groups written in this term are cached until they are sealed, because every
+//! own queries. Result groups written in this term are cached until they are compacted, because every
 //! query for a monitor's results scans all of them.
 
 use std::collections::{BTreeMap, BTreeSet};

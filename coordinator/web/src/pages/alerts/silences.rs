@@ -32,7 +32,7 @@ pub(crate) async fn silence_for_an_hour(ctx: &Editor, name: &Name) -> api::Resul
     Ok(())
 }
 
-/// The active silences, for `pages/silences.html`.
+/// The active silences, for `pages/alerts/silences.html`.
 #[derive(Default)]
 pub(crate) struct Silences {
     pub(crate) listed: Vec<Banner>,

@@ -57,7 +57,7 @@ pub(crate) fn suggested_names(directory: &Resources) -> Vec<String> {
     watched_names(directory).take(SUGGESTIONS_MAX).collect()
 }
 
-/// The problems with a filter form, for `pages/filters.html`.
+/// The problems with a filter form, for `pages/forms/filters.html`.
 pub(crate) struct FilterErrors(pub(crate) Problems);
 
 impl FilterErrors {

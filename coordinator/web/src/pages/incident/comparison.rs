@@ -1,4 +1,4 @@
-//! The region comparison of an incident, with display names, for `pages/comparison.html`.
+//! The region comparison of an incident, with display names, for `pages/components/comparison.html`.
 
 use vigilmon_api::api::Resources;
 use vigilmon_common::incident::comparison::{Comparison, Row};

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-/// What monitors are sorted by.
+/// The sort key of the monitor list.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) enum SortKey {
     #[default]
