@@ -51,7 +51,7 @@ impl HeartbeatState {
                 self.move_deadline(downtime.stepped, now.min(downtime.to), effects);
             }
         } else if downtime.touches(counted_from, deadline) {
-            if downtime.touches(awaited.opens, deadline) {
+            if downtime.touches(awaited.due - DOWNTIME_SHORT_MAX, deadline) {
                 self.record_short(downtime);
             }
             self.move_deadline(downtime.length(), now.min(downtime.to), effects);

@@ -345,10 +345,16 @@ fn pings_after_a_clock_is_set_back_also_count_in_a_replay() {
 }
 
 #[test]
-fn short_downtimes_in_quick_succession_count_as_one() {
-    for (between, alarms) in [(2, true), (12, false), (30, false), (31, true)] {
+fn short_downtimes_in_quick_succession_count_as_one_while_a_ping_is_due() {
+    for (minute, between, alarms) in [
+        (60, 2, true),
+        (60, 12, false),
+        (60, 30, false),
+        (60, 31, true),
+        (50, 12, true),
+    ] {
         let mut world = hourly();
-        down_from(&mut world, at(BEGIN) + hours(1), secs(25));
+        down_from(&mut world, at(BEGIN) + mins(minute), secs(25));
         world.advance(secs(between));
         world.down_for(secs(2));
         assert_eq!(alert_time(world).is_some(), alarms, "{between} s apart");

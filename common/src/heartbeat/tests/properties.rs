@@ -166,7 +166,11 @@ proptest! {
             let is_long = |length: Duration, moved: Duration| {
                 length > DOWNTIME_SHORT_MAX || moved + length > MOVED_MAX.max(allowance / 2)
             };
-            if down > 0 && world.now >= owed.anchor + allowance / 2 {
+            let window_start = match is_long(length, owed.moved) {
+                true => allowance / 2,
+                false => mins(minutes) - DOWNTIME_SHORT_MAX,
+            };
+            if down > 0 && world.now >= owed.anchor + window_start {
                 owed.excused = match owed.excused.filter(|_| !is_long(length, owed.moved)) {
                     Some((from, to)) if before <= to + DOWNTIME_SHORT_MAX => Some((from, world.now)),
                     Some((from, to)) if is_long(to.since(from), owed.moved) => Some((from, to)),
