@@ -205,8 +205,21 @@ fn servers_reach_the_engine_and_the_stores_only_through_the_api_layer() {
     let mut findings = Vec::new();
     for file in files::rust().filter(|file| !file.is_test()) {
         if servers.iter().any(|server| file.path.starts_with(server)) {
+            let allowed = [
+                "engine::metrics",
+                "store::keys",
+                "store::secret",
+                "store::tls",
+            ];
+            let source = allowed.iter().fold(file.text.clone(), |text, path| {
+                text.replace(&format!("vigilmon_{path}"), "")
+            });
             let uses = [
-                "::engine::",
+                "crate::engine",
+                "crate::notify",
+                "crate::store",
+                "vigilmon_engine",
+                "vigilmon_store",
                 ".engine",
                 ".stores()",
                 ".directory()",
@@ -215,7 +228,7 @@ fn servers_reach_the_engine_and_the_stores_only_through_the_api_layer() {
             ];
             let found = uses
                 .iter()
-                .filter(|text| code(&file.text).any(|line| line.contains(**text)));
+                .filter(|text| code(&source).any(|line| line.contains(**text)));
             findings.extend(found.map(|text| format!("{}: {text}", file.path)));
         }
     }

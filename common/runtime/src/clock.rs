@@ -1,7 +1,7 @@
 //! Access to the system clocks. No other module reads them directly.
 #![expect(
     clippy::disallowed_methods,
-    reason = "this module is what the others ask instead"
+    reason = "this module provides the replacement"
 )]
 
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Spawns named tasks, applies their failure policies and shuts them down.
 #![expect(
     clippy::disallowed_methods,
-    reason = "this module is what the others ask instead"
+    reason = "this module provides the replacement"
 )]
 
 use std::future::Future;

@@ -6,6 +6,7 @@
 //!
 //! Put new restrictions here, because stored monitors skip this module. [`KindDraft::check`] also
 //! parses the checks of stored and assigned monitors, so it must accept whatever it has ever accepted.
+//! So must the parsers of names, regions and cron expressions, and the limits that agents enforce.
 
 pub(super) mod bounds;
 #[doc(hidden)]

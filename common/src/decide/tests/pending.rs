@@ -166,3 +166,21 @@ fn short_outages_do_not_prolong_flapping() {
     (0..10).for_each(|_| cycle(&mut world));
     assert_eq!(world.scope(), None);
 }
+
+#[test]
+fn deadline_checks_are_requested_early_if_confirmation_checks_will_hang() {
+    for (took, expected) in [(5, 3), (1, 0)] {
+        let mut world = World::up(monitor(3));
+        world.save(|it| it.spec.down_after = secs(3));
+        world.advance(secs(20));
+        world.effects.clear();
+        world.took = secs(took);
+        let started = world.now - world.took;
+        world.report_run(agent(0, 0), started, Run::Slot(started), &down());
+        let requests = world.check_requests().into_iter();
+        assert_eq!(
+            requests.filter(|(_, delay, _)| *delay > 3).count(),
+            expected
+        );
+    }
+}

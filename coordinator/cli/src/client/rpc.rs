@@ -36,6 +36,7 @@ macro_rules! services {
 
 vigilmon_proto::with_rpcs!(services);
 
+/// Discards the response metadata, which only streams use.
 async fn unary<T: Message + Default>(
     channel: Authorised,
     path: &'static str,

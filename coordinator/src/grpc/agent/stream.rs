@@ -255,7 +255,7 @@ impl Session {
             }
             Event::Message(Ok(None)) | Event::Disconnected => return Ok(ControlFlow::Break(())),
             Event::Message(Err(status)) => return Err(status),
-            Event::Engine(Some(to_agent)) => self.engine_input(to_agent),
+            Event::Engine(Some(to_agent)) => self.input_from_engine(to_agent),
             Event::Engine(None) => {
                 return Err(Status::aborted(
                     "this session was replaced by a newer one, or was too slow",
@@ -281,7 +281,7 @@ impl Session {
         Ok(ControlFlow::Continue(()))
     }
 
-    fn engine_input(&mut self, to_agent: ToAgent) -> Input {
+    fn input_from_engine(&mut self, to_agent: ToAgent) -> Input {
         match to_agent {
             ToAgent::Delta(delta) => Input::Delta(delta),
             ToAgent::CheckNow(request) => Input::CheckNow(request),

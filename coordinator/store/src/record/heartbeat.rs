@@ -307,3 +307,22 @@ fn early_end(m: pb::EarlyEnd) -> EarlyEnd {
 fn span(span: Duration) -> u64 {
     u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_heartbeat_that_would_be_rejected_as_new_input_still_loads() {
+        let mut heartbeat = crate::tests::samples::heartbeat(1);
+        heartbeat.spec.schedule = Schedule::Every(Duration::from_millis(1));
+        heartbeat
+            .spec
+            .labels
+            .insert("a key".into(), "x".repeat(300));
+        assert_eq!(
+            Heartbeat::from_message(heartbeat.to_message()).unwrap(),
+            heartbeat
+        );
+    }
+}

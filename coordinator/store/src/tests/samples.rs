@@ -292,7 +292,7 @@ pub(super) fn durable(n: u64, open: Option<Incident>) -> Durable {
 
 /// A heartbeat with its optional fields set. It has a period if `n` is even, otherwise a cron
 /// schedule.
-pub(super) fn heartbeat(n: u64) -> Heartbeat {
+pub(crate) fn heartbeat(n: u64) -> Heartbeat {
     let is_period = n.is_multiple_of(2);
     let draft = HeartbeatDraft {
         name: Some(format!("heartbeat {n}")),
