@@ -17,10 +17,9 @@ use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::{files, random};
 use vigilmon_store as store;
 use vigilmon_store::copy::{Contents, CopyError};
-use vigilmon_store::keys;
 use vigilmon_store::keys::Keys;
 use vigilmon_store::postgres::{Cluster, DatabaseUrl, Membership, Session, Status};
-use vigilmon_store::{DataDir, backup};
+use vigilmon_store::{DataDir, backup, keys};
 
 use crate::context;
 

@@ -14,10 +14,9 @@ use vigilmon_common::id::Epoch;
 use vigilmon_common::plural::counted;
 use vigilmon_runtime::clock::SystemClock;
 use vigilmon_runtime::random;
-use vigilmon_store::backup;
-use vigilmon_store::secret;
 use vigilmon_store::secret::SecretKey;
 use vigilmon_store::tls::{CA_FILE, CA_KEY_FILE};
+use vigilmon_store::{backup, secret};
 
 /// Restore a backup into an empty data directory (stop the coordinator first)
 #[derive(Args, Debug)]

@@ -3,8 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::assert_no_findings;
-use crate::files;
+use crate::{assert_no_findings, files};
 
 /// Crates that must have a single version, because their types cross our crate boundaries.
 const ONE_VERSION: &[&str] = &[

@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::assert_no_findings;
-use crate::files;
+use crate::{assert_no_findings, files};
 
 /// The workspace packages that each package may depend on. Test packages may depend on all.
 const ALLOWED_DEPENDENCIES: &[(&str, &str)] = &[

@@ -1,7 +1,6 @@
 //! Text checks: no markers of unfinished work, machine-specific paths or untested fault points.
 
-use crate::assert_no_findings;
-use crate::files;
+use crate::{assert_no_findings, files};
 
 /// Markers of unfinished work.
 const LEFTOVERS: &[&str] = &["TODO", "FIXME", "XXX", "HACK"];

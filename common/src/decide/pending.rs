@@ -10,9 +10,8 @@ use vigilmon_model::time::Time;
 
 use super::region::RegionState;
 use super::rounds::check_now;
-use super::rules;
 use super::voter::{Streak, Voter};
-use super::{Effect, MonitorState};
+use super::{Effect, MonitorState, rules};
 
 /// The start of a check is converted from its agent's clock, and must not fall before the deadline.
 const CLOCK_MARGIN: Duration = Duration::from_millis(250);

@@ -12,11 +12,10 @@ use vigilmon_model::monitor::Monitor;
 use vigilmon_model::result::{CheckResult, Run};
 use vigilmon_model::time::Time;
 
-use super::interface;
 use super::rounds::check_now;
 use super::rules::{self, SPACING};
 use super::voter::{Streak, Vote, Voter};
-use super::{Activity, Effect, MonitorState, Status, WARM_UP};
+use super::{Activity, Effect, MonitorState, Status, WARM_UP, interface};
 
 /// The verifications of one monitor.
 #[derive(Clone, Debug)]

@@ -16,13 +16,11 @@
 
 use std::time::Duration;
 
-use vigilmon_model::certificate;
 use vigilmon_model::certificate::Expiry;
-use vigilmon_model::duration;
 use vigilmon_model::id::{ChannelId, WarningId};
-use vigilmon_model::identity;
 use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::time::Time;
+use vigilmon_model::{certificate, duration, identity};
 
 use super::{Activity, Effect, MonitorState, Status};
 use crate::warning::{DegradedWarning, Warning, WarningAbout};

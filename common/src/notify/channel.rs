@@ -370,7 +370,8 @@ pub fn check_fallback(
 mod tests {
     use super::*;
     use crate::incident::{NotifiedChannel, TransitionKind};
-    use crate::notify::service::{pagerduty::PAGERDUTY, slack::SLACK};
+    use crate::notify::service::pagerduty::PAGERDUTY;
+    use crate::notify::service::slack::SLACK;
     use crate::notify::testkit::{incident, service_channel, step};
 
     fn id(n: u8) -> ChannelId {

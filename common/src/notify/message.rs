@@ -9,8 +9,7 @@ use std::time::Duration;
 
 use url::Url;
 use vigilmon_model::duration;
-use vigilmon_model::monitor::Severity;
-use vigilmon_model::monitor::display_target;
+use vigilmon_model::monitor::{Severity, display_target};
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::plural::counted;

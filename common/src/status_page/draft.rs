@@ -4,13 +4,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use url::Url;
-use vigilmon_model::duration;
 use vigilmon_model::id::{MonitorId, ProjectId, StatusPageId};
 use vigilmon_model::name::{Name, composed};
 use vigilmon_model::problem::{Problem, Problems};
 use vigilmon_model::public_url::{BasePath, is_served};
-use vigilmon_model::server_names;
 use vigilmon_model::time::Time;
+use vigilmon_model::{duration, server_names};
 
 use super::{
     Accent, Language, Logo, NOTIFY_AFTER_DEFAULT, PageEntry, PasswordHash, Slug, StatusPage,

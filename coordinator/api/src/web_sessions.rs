@@ -13,8 +13,7 @@ use vigilmon_common::time::Time;
 use vigilmon_common::web_session::{self, Attempts, LinkRefused};
 use vigilmon_engine::engine::Handle;
 use vigilmon_runtime::random;
-use vigilmon_store::token;
-use vigilmon_store::{ApiTokenRecord, Role};
+use vigilmon_store::{ApiTokenRecord, Role, token};
 
 /// The permissions of a session.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

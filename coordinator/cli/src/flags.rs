@@ -14,13 +14,12 @@ use std::time::Duration;
 use clap::builder::{PossibleValuesParser, Resettable, Str};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
 use vigilmon_common::{duration, scalar};
-use vigilmon_proto::convert;
 use vigilmon_proto::keys::text::{self as value, Unreadable};
 use vigilmon_proto::keys::{
     CHANNEL, Case, Field, Flag, HEARTBEAT, Key, MATCH, MONITOR, ROUTE, STATUS_PAGE, Syntax, Table,
     ValueType, Words,
 };
-use vigilmon_proto::v1;
+use vigilmon_proto::{convert, v1};
 
 use crate::context::{self, header_value, secret};
 use crate::failure::{Failure, exit};

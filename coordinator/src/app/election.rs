@@ -20,13 +20,11 @@ use vigilmon_common::cluster::{Identity, LEASE, Listed, Member, RENEW_EVERY, Ste
 use vigilmon_common::id::Epoch;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
-use vigilmon_store::DataDir;
-use vigilmon_store::keys;
 use vigilmon_store::keys::Keys;
-use vigilmon_store::postgres;
 use vigilmon_store::postgres::{
     Cluster, DatabaseError, DatabaseUrl, Lease, Membership, Session, Status,
 };
+use vigilmon_store::{DataDir, keys, postgres};
 
 use super::database_outage::{FormerTerm, OutageTracker};
 use super::process::Process;

@@ -24,21 +24,19 @@ use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::descriptors::{self, ConnectionBudget};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_store as store;
-use vigilmon_store::DataDir;
 use vigilmon_store::keys::Keys;
-use vigilmon_store::tls;
 use vigilmon_store::tls::ServerTls;
+use vigilmon_store::{DataDir, tls};
 use vigilmon_web::hosts::Hosts;
 
 use super::certificates::Expiry;
 use super::listeners::{Listeners, listen};
 use super::{LeaderState, Local};
 use crate::forward::{Dispatcher, Proof};
-use crate::http;
 use crate::http::{HttpServer, Readiness};
 use crate::listener::{ConnectionLimit, LimitedListener, Listener};
 use crate::options::{Options, StorageOptions};
-use crate::{context, grpc};
+use crate::{context, grpc, http};
 
 /// The demo site's preferred port.
 const DEMO_PORT: u16 = 8442;

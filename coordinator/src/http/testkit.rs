@@ -13,9 +13,8 @@ use vigilmon_engine::engine;
 use vigilmon_engine::engine::{Actor, Handle, NoopNotifier};
 use vigilmon_engine::metrics::Metrics;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
-use vigilmon_store::memory;
 use vigilmon_store::secret::SecretKey;
-use vigilmon_store::token;
+use vigilmon_store::{memory, token};
 use vigilmon_web::hosts::Hosts;
 use vigilmon_web::status;
 

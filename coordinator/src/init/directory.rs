@@ -9,9 +9,8 @@ use anyhow::{anyhow, ensure};
 use vigilmon_common::redact::Secret;
 use vigilmon_common::shell::shell_word;
 use vigilmon_runtime::{files, volume};
-use vigilmon_store::DataDir;
 use vigilmon_store::tls::CA_FILE;
-use vigilmon_store::{keys, provision};
+use vigilmon_store::{DataDir, keys, provision};
 
 use super::{Destination, Entries};
 

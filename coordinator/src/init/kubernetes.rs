@@ -15,8 +15,7 @@ use serde_json::{Value, json};
 use url::Url;
 use vigilmon_common::redact::Secret;
 use vigilmon_common::text;
-use vigilmon_runtime::volume;
-use vigilmon_runtime::{environment, files};
+use vigilmon_runtime::{environment, files, volume};
 
 use super::{Destination, Entries};
 

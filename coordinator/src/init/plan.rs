@@ -9,12 +9,10 @@ use vigilmon_common::name::Region;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::Secret;
 use vigilmon_runtime::random;
-use vigilmon_store::provision;
 use vigilmon_store::provision::{ADMIN_FILE, TokenFile};
-use vigilmon_store::secret;
-use vigilmon_store::tls;
 use vigilmon_store::tls::{CA_FILE, CA_KEY_FILE};
 use vigilmon_store::token::{AGENT_PREFIX, API_PREFIX};
+use vigilmon_store::{provision, secret, tls};
 
 use super::Entries;
 

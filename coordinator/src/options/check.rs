@@ -8,22 +8,21 @@ use std::time::Duration;
 use vigilmon_common::decide::Constants;
 use vigilmon_common::name::{self, Region};
 use vigilmon_common::problem::{Problem, Problems};
-use vigilmon_common::redact::Secret;
-use vigilmon_common::redact::reject_token;
+use vigilmon_common::redact::{Secret, reject_token};
 use vigilmon_common::storage::disk::MinFree;
 use vigilmon_common::{duration, public_url, scalar};
 use vigilmon_engine::smtp::{Authorities, Hello, Smtp};
-use vigilmon_runtime::files;
 use vigilmon_runtime::settings::{Given, Settings, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
-use vigilmon_runtime::{networks, proxy};
+use vigilmon_runtime::{files, networks, proxy};
 use vigilmon_store::postgres::DatabaseUrl;
 use vigilmon_store::provision;
 use vigilmon_store::tls::Certificate;
 
-use super::{Alive, Flags, Logging, Options, StorageFlags, StorageOptions};
-use super::{DATA_DEFAULT, DaemonFlags, FILTER_DEFAULT, GRPC_DEFAULT, HTTP_DEFAULT};
-use super::{oidc, parse};
+use super::{
+    Alive, DATA_DEFAULT, DaemonFlags, FILTER_DEFAULT, Flags, GRPC_DEFAULT, HTTP_DEFAULT, Logging,
+    Options, StorageFlags, StorageOptions, oidc, parse,
+};
 
 /// The maximum number of shard owners, which is the number of shards.
 const OWNERS_MAX: usize = 64;

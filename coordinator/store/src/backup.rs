@@ -26,11 +26,9 @@ use super::data_dir::{DataDir, DataDirError};
 use super::error::Cause;
 use super::fjall_tables::FjallTables;
 use super::open::create_atomically;
-use super::record::Seal;
-use super::record::state;
-use super::sled_state;
+use super::record::{Seal, state};
 use super::tables::{Table, Tables};
-use super::{Entry, FORMAT, State, StoreError, Stores};
+use super::{Entry, FORMAT, State, StoreError, Stores, sled_state};
 
 /// The key of the data format. Formats up to 13 lack it, and reject it as a state record of an
 /// unknown table. Their error names the version in the header, whereas a new first line would make

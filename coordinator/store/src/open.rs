@@ -19,8 +19,10 @@ use super::fjall_tables::FjallTables;
 use super::owner::{Failure, catch_panic};
 use super::record::Seal;
 use super::record::state::{rejoined, restored};
-use super::{DiskState, Entry, HistoryStore, State, StateStore, StoreError, Stores};
-use super::{keyspace_repair, sled_state};
+use super::{
+    DiskState, Entry, HistoryStore, State, StateStore, StoreError, Stores, keyspace_repair,
+    sled_state,
+};
 
 /// Starts the cause of an [`OpenError::Damaged`] that [`recover`] can fix. A separate variant would
 /// break exhaustive matches.

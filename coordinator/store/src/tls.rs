@@ -5,10 +5,9 @@
 //! is stored in `DATA/server.pem` (0600) and reissued when its names or the CA change. `machine`
 //! determines the names, and `server_tls` selects between this certificate and the operator's.
 
-use std::fs;
-use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, Issuer, KeyPair,

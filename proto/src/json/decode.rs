@@ -7,10 +7,9 @@ use std::fmt;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use prost::Message as _;
 use serde_json::Value;
-use vigilmon_common::dependency;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::mask_tokens;
-use vigilmon_common::scalar;
+use vigilmon_common::{dependency, scalar};
 
 use super::Object;
 use super::tables::{Field, Kind, Message};

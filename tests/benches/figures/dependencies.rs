@@ -3,10 +3,9 @@
 //! `VIGILMON_BENCH_DEPENDENTS` sets the number of dependents.
 
 use std::fmt::Write as _;
-use std::fs;
 use std::net::Ipv4Addr;
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use vigilmon_tests::receiver::Receiver;
 use vigilmon_tests::target::{Behaviour, Target};

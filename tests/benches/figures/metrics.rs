@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use vigilmon_tests::background;
 use vigilmon_tests::up::Up;
-use vigilmon_tests::wait;
+use vigilmon_tests::{background, wait};
 
 use crate::api;
 

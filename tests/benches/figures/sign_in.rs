@@ -10,12 +10,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use vigilmon_tests::background;
 use vigilmon_tests::receiver::Receiver;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
-use vigilmon_tests::wait;
+use vigilmon_tests::{background, wait};
 
 use crate::alerts::{HOOK, add_webhook};
 use crate::{env_number, timing};

@@ -3,10 +3,9 @@
 //! The installations run concurrently, because together they use a few percent of one core.
 //! `VIGILMON_BENCH_SECONDS` sets the duration.
 
-use std::fs;
 use std::process::Command;
-use std::thread;
 use std::time::Duration;
+use std::{fs, thread};
 
 use tempfile::TempDir;
 use vigilmon_tests::command_line::ok;

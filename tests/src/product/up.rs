@@ -10,8 +10,7 @@ use tempfile::TempDir;
 use crate::cli::Cli;
 use crate::database::Database;
 use crate::process::{Plan, Process};
-use crate::programs;
-use crate::{background, ports, wait};
+use crate::{background, ports, programs, wait};
 
 /// The default regions of `up`.
 pub const REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];

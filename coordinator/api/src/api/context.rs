@@ -13,8 +13,7 @@ use vigilmon_common::account::{Account, Email};
 use vigilmon_common::project::{Project, ProjectName};
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::{Actor, Handle};
-use vigilmon_store::token;
-use vigilmon_store::{ApiTokenRecord, Role};
+use vigilmon_store::{ApiTokenRecord, Role, token};
 
 use super::access::account::AccountAccess;
 use super::hasher::Hasher;

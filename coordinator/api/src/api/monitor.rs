@@ -19,7 +19,8 @@ use vigilmon_proto::convert::outcome::outcome_to_wire;
 use vigilmon_proto::convert::spec::moved_secrets;
 use vigilmon_proto::convert::uptime::lately_to_wire;
 use vigilmon_proto::convert::{duration, timestamp, updates_spec_field};
-use vigilmon_proto::v1::{self, check_monitor_request::Target};
+use vigilmon_proto::v1::check_monitor_request::Target;
+use vigilmon_proto::v1::{self};
 
 use super::filter::Filter;
 use super::warnings::{add_warning, unrouted};

@@ -7,10 +7,9 @@ use vigilmon_proto::v1;
 
 use crate::client::Client;
 use crate::failure::{Failure, exit};
-use crate::format;
 use crate::moment::Moment;
 use crate::output::{self, Format};
-use crate::pages;
+use crate::{format, pages};
 
 /// How many entries are shown without `--since`.
 const DEFAULT_LIMIT: usize = 50;

@@ -13,9 +13,8 @@ use super::unrouted::done_with_warning;
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::flags::{EmptyText, Flags};
-use crate::format;
 use crate::output::{self, Format};
-use crate::pages;
+use crate::{format, pages};
 
 mod deliveries;
 mod edit;

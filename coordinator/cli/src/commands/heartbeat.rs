@@ -17,10 +17,8 @@ use super::{done, shell_word, wrong_resource_type};
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::flags::{Edited, EmptyText, Flags, non_empty};
-use crate::format;
-use crate::local_zone;
 use crate::output::{self, Format};
-use crate::pages;
+use crate::{format, local_zone, pages};
 
 mod marks;
 mod pings;

@@ -8,9 +8,8 @@ use self::filter::ListArgs;
 use super::done;
 use crate::client::Client;
 use crate::failure::{Failure, exit};
-use crate::format;
 use crate::output::{self, Format};
-use crate::pages;
+use crate::{format, pages};
 
 mod comparison;
 mod facts;

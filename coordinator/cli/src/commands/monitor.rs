@@ -18,10 +18,9 @@ use super::{done, wrong_resource_type};
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::flags::{Edited, EmptyText, Flags, ParsedFlags, non_empty, of_kind};
-use crate::format;
 use crate::moment::Moment;
 use crate::output::{self, Format};
-use crate::pages;
+use crate::{format, pages};
 
 mod check;
 mod show;

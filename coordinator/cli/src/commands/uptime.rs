@@ -12,11 +12,9 @@ use vigilmon_proto::v1;
 
 use crate::client::Client;
 use crate::failure::{Failure, exit};
-use crate::format;
-use crate::local_zone;
 use crate::moment::Moment;
 use crate::output::{self, Format, Output};
-use crate::pages;
+use crate::{format, local_zone, pages};
 
 /// Report the uptime of monitors and heartbeats
 ///

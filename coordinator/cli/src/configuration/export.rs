@@ -7,13 +7,12 @@ use serde::Serialize;
 use serde::ser::SerializeMap;
 use vigilmon_common::duration;
 use vigilmon_common::name::Region;
-use vigilmon_proto::convert;
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{
     CHANNEL, HEARTBEAT, Key, LISTS, MAINTENANCE, MONITOR, REGION, ROUTE, SILENCE, STATUS_PAGE,
     STEP, Table, ValueType,
 };
-use vigilmon_proto::v1;
+use vigilmon_proto::{convert, v1};
 
 use super::messages::KEEP;
 

@@ -8,14 +8,13 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use vigilmon_common::{duration, redact, scalar, text};
-use vigilmon_proto::convert;
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{
     CHANNEL, Field, HEARTBEAT, Key, MAINTENANCE, MONITOR, REGION, ROUTE, SILENCE, STATUS_PAGE,
     STEP, Syntax, Table, ValueType,
 };
 use vigilmon_proto::limits::CONFIGURATION_MAX;
-use vigilmon_proto::v1;
+use vigilmon_proto::{convert, v1};
 
 use super::check;
 use super::problems::Problems;

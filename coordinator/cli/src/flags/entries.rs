@@ -11,8 +11,7 @@ use vigilmon_common::name::is_same;
 use vigilmon_common::shell::shell_word;
 use vigilmon_common::status_page::EntryParts;
 use vigilmon_proto::convert::spec::MASK;
-use vigilmon_proto::keys::text as value;
-use vigilmon_proto::keys::{Flag, Key, ValueType};
+use vigilmon_proto::keys::{Flag, Key, ValueType, text as value};
 
 use super::{FlagErrors, Flags, FromFlags, header, invalid_flag, labels};
 use crate::failure::{Failure, exit};

@@ -9,9 +9,8 @@ use tokio::sync::{mpsc, oneshot, watch};
 use vigilmon_common::decide::View;
 use vigilmon_common::id::{IncidentId, MonitorId};
 use vigilmon_common::incident::{ActionKind, Incident, Subject};
-use vigilmon_common::monitor::Monitor;
-use vigilmon_common::monitor::MonitorSpec;
 use vigilmon_common::monitor::draft::MonitorDraft;
+use vigilmon_common::monitor::{Monitor, MonitorSpec};
 use vigilmon_common::problem::Problems;
 use vigilmon_runtime::supervisor::Supervisor;
 

@@ -21,12 +21,11 @@ use vigilmon_common::warning::Warning;
 use vigilmon_runtime::fault;
 use vigilmon_store::Change;
 
-use super::audit;
 use super::command::{CommandError, Object, OperatorAction};
 use super::context::EngineContext;
 use super::dependencies::{Changed, Evaluation};
 use super::directory::Key;
-use super::events;
+use super::{audit, events};
 
 /// The uncommitted effects of one batch.
 #[derive(Default)]

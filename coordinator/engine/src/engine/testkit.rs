@@ -19,10 +19,9 @@ use vigilmon_common::notify::row::Row;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::Clock;
 use vigilmon_runtime::supervisor::Supervisor;
-use vigilmon_store::token;
 use vigilmon_store::{
     Change, CommitNo, DataDir, Entry, Health, PendingRecord, Plain, State, StateStore, StoreError,
-    Stores, backup, memory, open,
+    Stores, backup, memory, open, token,
 };
 
 use crate::engine::{

@@ -9,10 +9,9 @@ use vigilmon_common::time::Time;
 use super::key;
 use super::read::unreadable;
 use crate::error::Cause;
-use crate::record;
 use crate::record::Stored;
 use crate::tables::{Put, Table, Tables};
-use crate::{EventRecord, PendingId};
+use crate::{EventRecord, PendingId, record};
 
 /// The key prefix of each project's newest expired event.
 const DROPPED: &[u8] = b"events-dropped";

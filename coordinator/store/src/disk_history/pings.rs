@@ -15,12 +15,11 @@ use vigilmon_common::id::MonitorId;
 
 use super::key;
 use super::read::unreadable;
-use crate::StoredPing;
 use crate::error::Cause;
 use crate::history::ring_index;
-use crate::record;
 use crate::record::{Stored, pings};
 use crate::tables::{Put, Table, Tables};
+use crate::{StoredPing, record};
 
 /// The numbers of a group's first and last ping.
 pub(super) type Span = (u64, u64);

@@ -11,12 +11,11 @@ use vigilmon_common::time::Time;
 use super::key;
 use crate::error::Cause;
 use crate::history::{deduplicate, hour_of_day};
-use crate::record;
 use crate::record::{Invalid, Stored, results};
 use crate::tables::{Table, Tables};
 use crate::{
     AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, HistoryNo, PendingId,
-    RegionResult, ResultQuery,
+    RegionResult, ResultQuery, record,
 };
 
 const HOUR_MILLIS: i64 = 60 * 60 * 1000;

@@ -12,9 +12,8 @@ use vigilmon_common::time::Time;
 
 use super::bed::{Fixture, open_directory};
 use super::samples;
-use crate::backup;
 use crate::backup::RestoreError;
-use crate::{Change, HistoryNo, HistoryRecord, PendingId, Plain, State};
+use crate::{Change, HistoryNo, HistoryRecord, PendingId, Plain, State, backup};
 
 const NEW_EPOCH: Epoch = Epoch::from_bytes([9; 16]);
 const SECOND: Duration = Duration::from_secs(1);

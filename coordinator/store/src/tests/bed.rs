@@ -12,9 +12,8 @@ use vigilmon_runtime::clock::Clock;
 use vigilmon_tests::database::Database;
 
 use super::samples::EPOCH;
-use crate::postgres;
 use crate::postgres::{DatabaseUrl, Membership};
-use crate::{DataDir, OpenError, Opened, Plain, State, Stores, memory, open};
+use crate::{DataDir, OpenError, Opened, Plain, State, Stores, memory, open, postgres};
 
 /// The stores of one backend, which can be reopened.
 pub(super) struct Fixture {

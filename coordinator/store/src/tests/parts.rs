@@ -7,9 +7,8 @@ use std::sync::Arc;
 
 use super::bed::open_directory;
 use super::samples;
-use crate::sled_state;
 use crate::sled_state::create_in_large_parts;
-use crate::{Change, HistoryRecord, Plain, State, StateStore};
+use crate::{Change, HistoryRecord, Plain, State, StateStore, sled_state};
 
 /// Nine adjacent values of this size made sled create a blob file.
 const SIZE: usize = 15_500;

@@ -17,11 +17,10 @@ use vigilmon_common::result::{CheckResult, Observation, Phases, Run};
 use vigilmon_common::time::Time;
 
 use super::samples;
-use crate::record;
 use crate::record::{Stored, pings, results, summaries};
 use crate::{
     AgentRecord, AuditEntry, CommitNo, DeliveryRecord, HistoryRecord, PendingId, PingKeyRecord,
-    RegionRecord, RegionResult,
+    RegionRecord, RegionResult, record,
 };
 
 fn times() -> impl Strategy<Value = Time> {

@@ -25,9 +25,8 @@ use crate::pages::alerts::silences::Silences;
 use crate::pages::components::dependencies::Dependencies;
 use crate::pages::components::format::{HtmlTime, format_run_time};
 use crate::pages::components::phases::Bars;
-use crate::pages::components::schedule;
-use crate::pages::components::uptime;
 use crate::pages::components::uptime::Figure;
+use crate::pages::components::{schedule, uptime};
 
 pub(super) mod actions;
 pub(super) mod form;

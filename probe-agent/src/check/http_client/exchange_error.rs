@@ -8,11 +8,10 @@ use h2::Reason;
 use vigilmon_model::outcome::ReasonCode;
 
 use super::http1::{HEADERS_MAX, Malformed};
-use crate::check::failure;
 use crate::check::failure::Failure;
-use crate::check::protocol;
 use crate::check::protocol::Protocol;
 use crate::check::trace::{Phase, Trace};
+use crate::check::{failure, protocol};
 
 const CHECK_LOGS: &str = "check the logs of the server and of any proxy in front of it";
 

@@ -25,12 +25,11 @@ use vigilmon_runtime::clock::{self, Stopwatch};
 use vigilmon_runtime::random;
 
 use super::udp;
-use crate::check::failure;
 use crate::check::failure::{Failure, SystemRoutes};
 use crate::check::trace::{Phase, Trace};
 use crate::check::transport::connect;
 use crate::check::transport::resolve::{RESOLVER_HINT, shown};
-use crate::check::{Checker, pause};
+use crate::check::{Checker, failure, pause};
 use crate::probe::Checked;
 
 /// The retransmission interval: the minimum that RFC 1035 recommends (section 4.2.1).

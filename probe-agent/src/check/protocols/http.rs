@@ -18,13 +18,10 @@ use vigilmon_runtime::clock::{self, Stopwatch, SystemClock};
 
 use crate::check::failure::Failure;
 use crate::check::http_client::cookies::Cookies;
-use crate::check::http_client::exchange;
 use crate::check::http_client::exchange::{BodyMode, ExchangeError, HttpResponse, ReadOptions};
-use crate::check::http_client::oauth;
 use crate::check::http_client::oauth::Attempt;
-use crate::check::http_client::redirect;
 use crate::check::http_client::redirect::Hop;
-use crate::check::http_client::{request, status_hint, text};
+use crate::check::http_client::{exchange, oauth, redirect, request, status_hint, text};
 use crate::check::trace::Trace;
 use crate::check::transport::tls::Peer;
 use crate::check::transport::{connect, proxy};

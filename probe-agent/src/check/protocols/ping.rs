@@ -18,19 +18,17 @@ use surge_ping::{Client, Config, ICMP, IcmpPacket, PingIdentifier, PingSequence,
 use tokio::time::Instant;
 use tracing::{debug, info};
 use vigilmon_model::duration;
-use vigilmon_model::monitor::PingSpec;
-use vigilmon_model::monitor::ping;
+use vigilmon_model::monitor::{PingSpec, ping};
 use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::plural::counted;
 use vigilmon_model::result::Phases;
 use vigilmon_runtime::{clock, random};
 
-use crate::check::failure;
 use crate::check::failure::{Failure, SystemRoutes};
 use crate::check::pause::RunResult;
 use crate::check::trace::Trace;
 use crate::check::transport::connect;
-use crate::check::{Checker, pause};
+use crate::check::{Checker, failure, pause};
 use crate::probe::Checked;
 
 /// The time between two packets: the shortest that `ping` allows ordinary users.

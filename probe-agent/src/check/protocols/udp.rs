@@ -13,11 +13,10 @@ use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::trace::address_text;
 
 use crate::check::driver::{Exchange, Session, Target};
-use crate::check::failure;
 use crate::check::failure::{Failure, SystemRoutes};
-use crate::check::protocol;
 use crate::check::trace::Phase;
 use crate::check::transport::connect;
+use crate::check::{failure, protocol};
 
 /// How often the datagram is sent, because it or its reply may be lost.
 const ATTEMPTS: u32 = 3;

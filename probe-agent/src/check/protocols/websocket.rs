@@ -18,14 +18,13 @@ use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::redact::SentSecrets;
 use vigilmon_runtime::{clock, random};
 
-use crate::check::driver;
 use crate::check::driver::{Exchange, Session, Stream, Target};
 use crate::check::failure::Failure;
 use crate::check::http_client::http1::HEADERS_MAX;
 use crate::check::http_client::oauth;
 use crate::check::http_client::oauth::Attempt;
 use crate::check::transport::connect;
-use crate::check::{Checker, protocol};
+use crate::check::{Checker, driver, protocol};
 use crate::probe::Checked;
 
 /// Maximum total size of the messages that are searched, in bytes.

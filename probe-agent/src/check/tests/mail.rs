@@ -1,9 +1,8 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use vigilmon_model::monitor::MailProtocol;
 use vigilmon_model::monitor::MailProtocol::{Imap, Pop3, Smtp};
-use vigilmon_model::monitor::{MailDraft, OptionsDraft};
+use vigilmon_model::monitor::{MailDraft, MailProtocol, OptionsDraft};
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::scripted::*;

@@ -20,10 +20,9 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_runtime::clock;
 
 use super::{proxy, sockets};
-use crate::check::Checker;
-use crate::check::failure;
 use crate::check::failure::{Failure, SystemRoutes};
 use crate::check::trace::{Phase, Trace};
+use crate::check::{Checker, failure};
 
 /// The delay before the next address is tried in parallel.
 const STAGGER: Duration = Duration::from_millis(250);

@@ -9,14 +9,12 @@
 //! | `10.200.N.2` | The host, with its published ports ([`Podman::host_address`]) |
 //! | `10.201.N.0/24` | Containers on [`NETWORK`], which the test can reach directly |
 
-use std::fs;
-use std::io;
 use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
 use std::path::Path;
 use std::process::Command;
 use std::sync::Once;
 use std::sync::atomic::{AtomicU8, Ordering};
-use std::thread;
+use std::{fs, io, thread};
 
 use reqwest::Url;
 use tempfile::TempDir;

@@ -2,13 +2,12 @@
 
 use serde_json::{Value, json};
 use vigilmon_tests::agent::Agent;
-use vigilmon_tests::background;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::command_line::{add_project, ok, words};
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
-use vigilmon_tests::wait;
+use vigilmon_tests::{background, wait};
 
 use crate::fixture::WAIT_TIMEOUT;
 

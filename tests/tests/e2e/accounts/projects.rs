@@ -2,7 +2,6 @@
 
 use reqwest::Method;
 use serde_json::{Value, json};
-use vigilmon_tests::background;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::command_line::{add_project, fails, json, ok, words};
 use vigilmon_tests::database::Database;
@@ -14,7 +13,7 @@ use vigilmon_tests::slack::Slack;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{PASSWORD, Visitor};
-use vigilmon_tests::{programs, wait};
+use vigilmon_tests::{background, programs, wait};
 
 use crate::fixture::WAIT_TIMEOUT;
 use crate::operations::backups::restore;

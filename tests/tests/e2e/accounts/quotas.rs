@@ -4,18 +4,16 @@ use std::fs;
 
 use serde_json::{Value, json};
 use vigilmon_tests::agent::Agent;
-use vigilmon_tests::background;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::command_line::{add_project, words};
 use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::process::Plan;
-use vigilmon_tests::programs;
 use vigilmon_tests::receiver::{Receiver, SECRET};
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
-use vigilmon_tests::wait;
+use vigilmon_tests::{background, programs, wait};
 
 use crate::fixture::WAIT_TIMEOUT;
 

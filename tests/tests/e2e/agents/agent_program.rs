@@ -6,8 +6,7 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::process::{Plan, Process};
-use vigilmon_tests::programs;
-use vigilmon_tests::wait;
+use vigilmon_tests::{programs, wait};
 
 use crate::fixture::{Fixture, WAIT_TIMEOUT};
 

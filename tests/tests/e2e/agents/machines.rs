@@ -8,9 +8,8 @@ use tempfile::TempDir;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::network::Network;
 use vigilmon_tests::process::{Plan, Process};
-use vigilmon_tests::programs;
 use vigilmon_tests::up::REGIONS;
-use vigilmon_tests::wait;
+use vigilmon_tests::{programs, wait};
 
 use crate::fixture::WAIT_TIMEOUT;
 

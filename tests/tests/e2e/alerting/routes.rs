@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use serde_json::json;
-use vigilmon_tests::receiver;
 use vigilmon_tests::target::{Behaviour, Target};
-use vigilmon_tests::wait;
+use vigilmon_tests::{receiver, wait};
 
 use crate::fixture::{Fixture, HOOK, MAIL, WAIT_TIMEOUT, wall_time, without_scheme};
 use crate::heartbeats::time;

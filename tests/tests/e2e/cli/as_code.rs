@@ -7,11 +7,10 @@ use vigilmon_tests::application::{Application, Databases};
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::docs::Reader;
 use vigilmon_tests::mail::MailServer;
-use vigilmon_tests::programs;
 use vigilmon_tests::receiver::{Receiver, SECRET};
 use vigilmon_tests::slack::Slack;
 use vigilmon_tests::up::Up;
-use vigilmon_tests::wait;
+use vigilmon_tests::{programs, wait};
 
 use crate::fixture::{ADDRESS, WAIT_TIMEOUT, options, without_scheme};
 

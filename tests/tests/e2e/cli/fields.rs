@@ -7,11 +7,10 @@ use std::path::Path;
 
 use http::HeaderMap;
 use serde_json::Value;
-use vigilmon_tests::background;
 use vigilmon_tests::docs::page;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::visitor::Visitor;
-use vigilmon_tests::wait;
+use vigilmon_tests::{background, wait};
 
 use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
 

@@ -6,10 +6,9 @@ use std::fs;
 use std::time::{Duration, Instant, SystemTime};
 
 use serde_json::Value;
-use vigilmon_tests::background;
 use vigilmon_tests::crowd::{Crowd, Seen};
 use vigilmon_tests::up::Options;
-use vigilmon_tests::wait;
+use vigilmon_tests::{background, wait};
 
 use super::{HeartbeatFixture, ping, pings, time, wait_elapsed};
 use crate::fixture::WAIT_TIMEOUT;

@@ -4,10 +4,9 @@ use std::time::{Duration, Instant};
 
 use http::Method;
 use vigilmon_common::heartbeat::{RUNS_MAX, STORED_A_SECOND};
-use vigilmon_tests::background;
 use vigilmon_tests::crowd::Crowd;
 use vigilmon_tests::up::Options;
-use vigilmon_tests::wait;
+use vigilmon_tests::{background, wait};
 
 use super::{HeartbeatFixture, pings};
 use crate::fixture::WAIT_TIMEOUT;

@@ -8,10 +8,9 @@ use std::process::Command;
 use serde_json::Value;
 use vigilmon_tests::cli::run_without_context;
 use vigilmon_tests::process::Plan;
-use vigilmon_tests::programs;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
-use vigilmon_tests::wait;
+use vigilmon_tests::{programs, wait};
 
 use crate::alerting::annotations;
 use crate::alerting::comparison::{compared_incident, fail_in_two_regions};

@@ -9,15 +9,12 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::authority::Authority;
-use vigilmon_tests::background;
 use vigilmon_tests::cli::run_without_context;
-use vigilmon_tests::ports;
 use vigilmon_tests::process::{Plan, Process};
-use vigilmon_tests::programs;
 use vigilmon_tests::receiver::{self, Receiver};
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{REGIONS, Up};
-use vigilmon_tests::wait;
+use vigilmon_tests::{background, ports, programs, wait};
 
 use crate::fixture::{HOOK, WAIT_TIMEOUT};
 

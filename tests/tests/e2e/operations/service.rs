@@ -6,9 +6,8 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use tempfile::TempDir;
-use vigilmon_tests::ports;
 use vigilmon_tests::process::{Plan, Process};
-use vigilmon_tests::programs;
+use vigilmon_tests::{ports, programs};
 
 use crate::fixture::WAIT_TIMEOUT;
 

@@ -10,12 +10,11 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use vigilmon_tests::background;
 use vigilmon_tests::cli::{Cli, run_without_context};
 use vigilmon_tests::database::Database;
 use vigilmon_tests::process::Plan;
-use vigilmon_tests::programs;
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::{background, programs};
 
 use crate::agents::join_tokens::{connected, start_named};
 

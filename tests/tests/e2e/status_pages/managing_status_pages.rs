@@ -372,7 +372,8 @@ fn public_names_can_contain_separators_in_flags_files_and_the_form() {
 
 #[test]
 fn the_feed_is_the_same_after_a_restart_and_a_heartbeat_rename() {
-    use vigilmon_tests::{background::get, wait};
+    use vigilmon_tests::background::get;
+    use vigilmon_tests::wait;
 
     let options = Options::new();
     let mut up = Up::start(&options);

@@ -19,8 +19,7 @@ use crate::address::AddressPolicy;
 use crate::monitor::draft::bounds::cut;
 use crate::problem::Problems;
 use crate::redact;
-use crate::text::Lookalike;
-use crate::text::is_pasted;
+use crate::text::{Lookalike, is_pasted};
 
 /// Maximum input length, in bytes. Connection strings can exceed the 253 bytes of a hostname.
 const ADDRESS_MAX: usize = 2048;

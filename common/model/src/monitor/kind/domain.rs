@@ -15,10 +15,9 @@ use super::options::{self, DegradedLatency, Options, OptionsDraft, SpeaksTls};
 use crate::address::AddressPolicy;
 use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
-use crate::identity;
 use crate::monitor::meaning::MeaningBytes;
 use crate::problem::Problems;
-use crate::rdap;
+use crate::{identity, rdap};
 
 /// Maximum length of `rdap_url`, in bytes. It limits the keys of the agent's cache.
 const RDAP_URL_MAX: usize = 512;

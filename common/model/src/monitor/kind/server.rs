@@ -2,11 +2,10 @@
 
 use std::net::IpAddr;
 
-use super::Check;
-use super::MinValidity;
 use super::address::HostPort;
 use super::certificates::OwnCertificates;
 use super::options::{DegradedLatency, OptionNames, Options};
+use super::{Check, MinValidity};
 use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
 use crate::monitor::destination::Destination;

@@ -4,8 +4,7 @@ use url::Url;
 
 use crate::problem::Problems;
 use crate::redact;
-use crate::text::Lookalike;
-use crate::text::is_pasted;
+use crate::text::{Lookalike, is_pasted};
 
 /// Maximum length of a URL, in bytes.
 const URL_MAX: usize = 4096;

@@ -14,8 +14,7 @@ pub use self::cache::{Cached, Current, Entries, RETRY_AFTER, Resource};
 pub use self::registration::{FRESH_FOR, Registration};
 use crate::outcome::{Reason, ReasonCode};
 use crate::text;
-use crate::time::Time;
-use crate::time::retry_after;
+use crate::time::{Time, retry_after};
 
 /// Maximum number of characters that a reason quotes from a response.
 const QUOTE_MAX: usize = 120;

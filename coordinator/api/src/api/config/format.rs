@@ -17,8 +17,7 @@ use vigilmon_engine::engine::{Configuration, Object, Plan, Save};
 use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire, service_from_wire};
 use vigilmon_proto::convert::status_page::status_page_to_wire;
 use vigilmon_proto::v1;
-use vigilmon_store::RegionRecord;
-use vigilmon_store::token;
+use vigilmon_store::{RegionRecord, token};
 
 /// The maximum length of an old or new value, in characters.
 const TEXT_MAX: usize = 200;

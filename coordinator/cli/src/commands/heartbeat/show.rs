@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 use vigilmon_common::duration;
-use vigilmon_common::heartbeat::RUNS_MAX;
-use vigilmon_common::heartbeat::{Cron, slug_in_url};
+use vigilmon_common::heartbeat::{Cron, RUNS_MAX, slug_in_url};
 use vigilmon_common::plural::counted;
 use vigilmon_common::time::Time;
 use vigilmon_proto::v1;

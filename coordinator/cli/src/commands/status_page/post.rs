@@ -11,10 +11,9 @@ use vigilmon_proto::v1;
 
 use crate::client::Client;
 use crate::commands::{done, shell_word};
-use crate::context;
 use crate::failure::{Failure, exit};
-use crate::format;
 use crate::output::{self, Format};
+use crate::{context, format};
 
 const STDIN: &str = "-";
 /// The input limit in bytes. The coordinator enforces the lower limit of a post.

@@ -10,8 +10,7 @@ use vigilmon_common::id::TokenId;
 use vigilmon_common::name::is_same;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
-use vigilmon_store::token;
-use vigilmon_store::{ApiTokenRecord, Change, Role};
+use vigilmon_store::{ApiTokenRecord, Change, Role, token};
 
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;

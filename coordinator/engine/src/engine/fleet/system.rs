@@ -17,10 +17,9 @@ use vigilmon_common::time::Time;
 use vigilmon_store::Change;
 
 use super::{Failure, ProjectFleet};
-use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, not_found};
-use crate::engine::events;
 use crate::engine::pending_commit::PendingCommit;
+use crate::engine::{audit, events};
 
 /// How long a project other than `default` remembers when a cause's last incident ended.
 const CAUSE_RETENTION: Duration = Duration::from_hours(1);

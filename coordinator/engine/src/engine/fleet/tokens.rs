@@ -8,8 +8,7 @@ use vigilmon_common::name::{Name, Region};
 use vigilmon_common::session::messages::Leave;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
-use vigilmon_store::token;
-use vigilmon_store::{AgentTokenRecord, Change};
+use vigilmon_store::{AgentTokenRecord, Change, token};
 
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::sync::oneshot;
-use vigilmon_common::id::ChannelId;
-use vigilmon_common::id::Epoch;
+use vigilmon_common::id::{ChannelId, Epoch};
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::name::Region;
 use vigilmon_common::project::ProjectName;

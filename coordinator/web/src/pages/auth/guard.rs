@@ -15,9 +15,8 @@ use vigilmon_api::api::{Admin, Editor, RequiredRole, Viewer};
 use vigilmon_common::project::ProjectName;
 
 use crate::hosts::host_of;
-use crate::pages::project_path;
 use crate::pages::project_path::LeavesProject;
-use crate::pages::{PART_HEADER, Pages, error_page, plain_error, see_other};
+use crate::pages::{PART_HEADER, Pages, error_page, plain_error, project_path, see_other};
 
 /// The maximum length of the redirect path after sign-in.
 const PATH_MAX: usize = 1000;

@@ -9,16 +9,14 @@ use std::collections::BTreeSet;
 use askama::Template;
 use askama::filters::HtmlSafe;
 use vigilmon_api::api::Resources;
-use vigilmon_common::dependency;
-use vigilmon_common::duration;
 use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::heartbeat::Spelling;
 use vigilmon_common::monitor::ServerUrl;
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::project::Project;
 use vigilmon_common::redact::{is_secret_header, url_like};
-use vigilmon_common::scalar;
 use vigilmon_common::status_page::{EntryParts, LOGO_MAX};
+use vigilmon_common::{dependency, duration, scalar};
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{self, Key, Syntax, Table, ValueType};
 

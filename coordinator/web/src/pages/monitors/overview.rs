@@ -15,9 +15,8 @@ use crate::pages::components::list::{ListControls, count_phrase};
 use crate::pages::components::params::Params;
 use crate::pages::components::system_incidents::SystemIncidents;
 use crate::pages::components::uptime;
-use crate::pages::heartbeats;
 use crate::pages::heartbeats::Summary;
-use crate::pages::{Frame, PageResult, Pages, RenderMode};
+use crate::pages::{Frame, PageResult, Pages, RenderMode, heartbeats};
 
 mod causes;
 mod controls;

@@ -5,8 +5,7 @@ use vigilmon_common::incident::Subject;
 use vigilmon_common::monitor::draft::{HttpDraft, MonitorDraft};
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::route::RouteDraft;
-use vigilmon_store::token;
-use vigilmon_store::{PendingId, PingKeyRecord};
+use vigilmon_store::{PendingId, PingKeyRecord, token};
 
 use super::*;
 use crate::engine::testkit::{Fixture, by, every, secs, token_of};

@@ -2,8 +2,7 @@
 
 use vigilmon_common::heartbeat::HeartbeatDraft;
 use vigilmon_common::name::Name;
-use vigilmon_store::token;
-use vigilmon_store::{Change, PingKeyRecord};
+use vigilmon_store::{Change, PingKeyRecord, token};
 
 use crate::engine::testkit::{Fixture, by, every, secs, token_of};
 use crate::engine::{CommandError, SlugRefusal};
