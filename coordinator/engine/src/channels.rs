@@ -49,7 +49,6 @@ pub(crate) const NO_TEMPLATES_REMEDY: &str =
 /// Validates channel settings and encrypts their secrets.
 #[derive(Clone, Debug)]
 pub struct Checker {
-    /// Encrypts the secrets.
     pub key: SecretKey,
     /// The addresses to which notifications may be sent.
     pub addresses: AddressPolicy,

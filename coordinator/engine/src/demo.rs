@@ -39,9 +39,6 @@ pub struct Broken {
 
 impl DemoSite {
     /// Serves the site until `stop` is canceled.
-    ///
-    /// # Errors
-    /// The server failed.
     pub async fn serve(self, listener: TcpListener, stop: CancellationToken) -> anyhow::Result<()> {
         let router = Router::new()
             .route("/", get(shop))

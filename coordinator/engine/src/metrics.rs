@@ -84,7 +84,6 @@ struct DropLabel {
     reason: &'static str,
 }
 
-/// All metrics of a coordinator.
 pub struct Metrics {
     registry: Registry,
     exported: Mutex<Exported>,
@@ -123,7 +122,6 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    /// Creates and registers all metrics.
     #[must_use]
     pub fn new() -> Self {
         Self::with_http(Arc::default())

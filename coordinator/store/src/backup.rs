@@ -300,9 +300,6 @@ pub fn write_key(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
 }
 
 /// Exports any state store as a backup file, without the history.
-///
-/// # Errors
-/// The store failed.
 pub async fn of(
     store: &Arc<dyn super::StateStore>,
     version: &str,
@@ -313,9 +310,6 @@ pub async fn of(
 
 /// Like `of`, for a running coordinator whose stored heartbeats reflect all pings up to
 /// `pings_until`.
-///
-/// # Errors
-/// The store failed.
 pub async fn of_running(
     store: &Arc<dyn super::StateStore>,
     version: &str,

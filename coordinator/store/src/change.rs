@@ -190,7 +190,6 @@ pub struct State {
 }
 
 impl State {
-    /// The state of a new, empty store.
     #[must_use]
     pub fn new(epoch: Epoch) -> Self {
         Self {

@@ -18,7 +18,6 @@ use super::{CommitNo, DataDir, Entry, sled_state};
 /// The approximate size of a write batch.
 pub(super) const BATCH_BYTES: usize = 2 << 20;
 
-/// A failed copy.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct CopyError(String);

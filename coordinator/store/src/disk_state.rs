@@ -57,7 +57,6 @@ pub(super) enum Request {
     Size(Reply<u64>),
 }
 
-/// The state of the owner thread.
 pub(super) struct Writer {
     tree: Box<dyn Tree>,
     pub(super) commit: CommitNo,

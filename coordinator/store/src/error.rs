@@ -4,7 +4,6 @@ use std::fmt;
 use std::io::{self, ErrorKind};
 use std::sync::OnceLock;
 
-/// A failed store operation.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum StoreError {
     /// A read or write failed. The store rejects all calls until a restart.
@@ -34,7 +33,6 @@ pub enum StoreError {
         record: &'static str,
         cause: String,
     },
-    /// The store was closed.
     #[error("the {store} store is closed")]
     Closed {
         /// `state` or `history`.
@@ -48,7 +46,6 @@ pub enum StoreError {
 pub struct Health(OnceLock<StoreError>);
 
 impl Health {
-    /// The first failure, if there was one.
     #[must_use]
     pub fn failure(&self) -> Option<StoreError> {
         self.0.get().cloned()

@@ -228,7 +228,6 @@ pub struct PendingRecord {
     pub record: HistoryRecord,
 }
 
-/// An entry in the audit log.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct AuditEntry {
     /// Orders entries with the same timestamp. [`PendingId::START`] until the entry is committed.
@@ -352,7 +351,6 @@ pub struct KeptMessage {
     pub region_names: BTreeMap<Region, String>,
 }
 
-/// The outcome of a delivery attempt.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum DeliveryResult {
     /// The recipient accepted the notification.

@@ -105,9 +105,6 @@ pub trait StateStore: Send + Sync {
     }
 
     /// A consistent snapshot of all raw entries, except pending history records.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn export(&self) -> Result<Vec<Entry>, StoreError>;
 
     /// Applies the changes atomically and in order. Durable on return.
@@ -124,17 +121,11 @@ pub trait StateStore: Send + Sync {
     async fn pending(&self, limit: usize) -> Result<Vec<PendingRecord>, StoreError>;
 
     /// Bytes on disk.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn size(&self) -> Result<u64, StoreError>;
 
     fn health(&self) -> &Health;
 
     /// Flushes the store and stops its threads. Later calls fail.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn close(&self) -> Result<(), StoreError>;
 }
 
@@ -142,22 +133,13 @@ pub trait StateStore: Send + Sync {
 #[async_trait]
 pub trait HistoryStore: Send + Sync {
     /// Stores a group of results. Durable on return. Duplicates are harmless.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn append(&self, results: &[RegionResult]) -> Result<HistoryNo, StoreError>;
 
     /// Stores a group of backfilled results. Durable on return. The group is marked so that replay
     /// does not treat its results as live.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn append_back_filled(&self, results: &[RegionResult]) -> Result<HistoryNo, StoreError>;
 
     /// Stores records. Durable on return, and idempotent.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn record(&self, records: Vec<HistoryRecord>) -> Result<(), StoreError>;
 
     /// The number of the newest group of results; 0 before the first.
@@ -165,22 +147,13 @@ pub trait HistoryStore: Send + Sync {
 
     /// Up to `limit` result groups numbered above `after`, in order, for replay at startup.
     /// Excludes the groups that [`Self::seal`] has compacted.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn replay(&self, after: HistoryNo, limit: usize) -> Result<Vec<Chunk>, StoreError>;
 
     /// A monitor's results, newest first, deduplicated by natural key.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn results(&self, query: &ResultQuery) -> Result<Vec<RegionResult>, StoreError>;
 
     /// A monitor's results that started in a period, in any order, deduplicated by natural key.
     /// Unless overridden, none is marked as backfilled.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn recorded_results(
         &self,
         monitor: MonitorId,
@@ -192,9 +165,6 @@ pub trait HistoryStore: Send + Sync {
 
     /// A project's archived incidents decided before `before`, newest first, optionally for one
     /// monitor. Unless overridden, only `default` has any.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn incidents_in(
         &self,
         project: ProjectId,
@@ -209,9 +179,6 @@ pub trait HistoryStore: Send + Sync {
     }
 
     /// [`Self::incidents_in`] the `default` project.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn incidents(
         &self,
         monitor: Option<MonitorId>,
@@ -221,9 +188,6 @@ pub trait HistoryStore: Send + Sync {
 
     /// A project's audit entries before a position, newest first.
     /// Unless overridden, only `default` has any.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn audit_in(
         &self,
         project: ProjectId,
@@ -237,9 +201,6 @@ pub trait HistoryStore: Send + Sync {
     }
 
     /// [`Self::audit_in`] the `default` project.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn audit(
         &self,
         before: (Time, PendingId),
@@ -247,9 +208,6 @@ pub trait HistoryStore: Send + Sync {
     ) -> Result<Vec<AuditEntry>, StoreError>;
 
     /// Deliveries of a channel that come before `before`, newest first.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn deliveries(
         &self,
         channel: ChannelId,
@@ -258,9 +216,6 @@ pub trait HistoryStore: Send + Sync {
     ) -> Result<Vec<DeliveryRecord>, StoreError>;
 
     /// A monitor's assignment spans that overlap `from..to`, oldest first.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn spans(
         &self,
         monitor: MonitorId,
@@ -269,15 +224,9 @@ pub trait HistoryStore: Send + Sync {
     ) -> Result<Vec<AssignmentSpan>, StoreError>;
 
     /// The events after a cursor, oldest first.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn events(&self, after: PendingId, limit: usize) -> Result<Vec<EventRecord>, StoreError>;
 
     /// The cursor of a project's newest expired event. Unless overridden, only `default` has any.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn events_dropped_in(&self, project: ProjectId) -> Result<PendingId, StoreError> {
         match project.is_default() {
             true => self.events_dropped().await,
@@ -286,17 +235,11 @@ pub trait HistoryStore: Send + Sync {
     }
 
     /// [`Self::events_dropped_in`] the `default` project.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn events_dropped(&self) -> Result<PendingId, StoreError>;
 
     /// Appends pings to the replay log and to their heartbeats' recent pings, and deletes the
     /// bodies in `drop_bodies`. Sequence numbers must be ascending and above [`Self::last_ping`].
     /// Durable on return.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn append_pings(
         &self,
         pings: Vec<StoredPing>,
@@ -308,76 +251,43 @@ pub trait HistoryStore: Send + Sync {
 
     /// Up to `limit` logged pings numbered above `after`, in order, for replay at startup. May
     /// include pings of removed heartbeats.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn replay_pings(&self, after: u64, limit: usize) -> Result<Vec<Ping>, StoreError>;
 
     /// Up to `limit` of a heartbeat's retained pings, newest first.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn pings(&self, heartbeat: MonitorId, limit: usize) -> Result<Vec<Ping>, StoreError>;
 
     /// The retained part of a ping's body.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn ping_body(&self, seq: u64) -> Result<Option<Bytes>, StoreError>;
 
     /// Deletes the log groups with no ping above `up_to`, except the newest group, which preserves
     /// the sequence number. Each heartbeat's recent pings remain.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn forget_pings(&self, up_to: u64) -> Result<(), StoreError>;
 
     /// Deletes a heartbeat's recent pings and the listed bodies. Does not change the log.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn remove_pings(&self, heartbeat: MonitorId, bodies: Vec<u64>) -> Result<(), StoreError>;
 
     /// Stores marks, the periods from which uptime is calculated. Durable on return, and
     /// idempotent.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn mark(&self, marks: &[Mark]) -> Result<(), StoreError>;
 
     /// All marks that did not end before `since`, including the outages of archived incidents. May
     /// also return marks from the preceding hour.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn marks(&self, since: Time) -> Result<Vec<Mark>, StoreError>;
 
     /// Drops marks that ended before a time.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn drop_marks_before(&self, time: Time) -> Result<(), StoreError>;
 
     /// Compacts the result log into per-monitor blocks, so that reading one monitor does not scan
     /// all results. Covers the groups up to `applied` that are older than [`SEAL_AGE`], and returns
     /// the number of results. Call it every few minutes: a longer interval gives larger blocks, but
     /// leaves more groups for readers to scan.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn seal(&self, applied: HistoryNo, now: Time) -> Result<usize, StoreError>;
 
     /// Summarizes a small batch of compacted hours that ended at least [`SUMMARY_AGE`] ago and
     /// whose summary is missing or stale. Returns whether more work may remain.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn summarise(&self, now: Time) -> Result<bool, StoreError>;
 
     /// A monitor's response times for each step of a span. Steps without results are omitted.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn response_times(
         &self,
         monitor: MonitorId,
@@ -385,16 +295,10 @@ pub trait HistoryStore: Send + Sync {
     ) -> Result<Points, StoreError>;
 
     /// Drops the summaries of all months that ended before `time`.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn drop_summaries_before(&self, time: Time) -> Result<(), StoreError>;
 
     /// Deletes the results of all summarized days that ended before `time`, and the events before
     /// `time`.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn drop_before(&self, time: Time) -> Result<(), StoreError>;
 
     /// This store, if it is on disk or in PostgreSQL. Backups and log retention work on its tables.
@@ -404,24 +308,17 @@ pub trait HistoryStore: Send + Sync {
     }
 
     /// Bytes on disk.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn size(&self) -> Result<u64, StoreError>;
 
     fn health(&self) -> &Health;
 
     /// Flushes the store and stops its threads. Later calls fail.
-    ///
-    /// # Errors
-    /// The store failed.
     async fn close(&self) -> Result<(), StoreError>;
 }
 
 /// The batch size of [`Stores::settle`], in records.
 const SETTLE_MAX: usize = 1024;
 
-/// Both stores of a coordinator.
 #[derive(Clone)]
 pub struct Stores {
     pub state: Arc<dyn StateStore>,
@@ -464,9 +361,6 @@ impl Stores {
     }
 
     /// [`Self::audit_in`] the `default` project.
-    ///
-    /// # Errors
-    /// A store failed.
     pub async fn audit(
         &self,
         before: (Time, PendingId),
@@ -477,9 +371,6 @@ impl Stores {
 
     /// A project's audit entries before a position, newest first, including those that have not yet
     /// moved to the history.
-    ///
-    /// # Errors
-    /// A store failed.
     pub async fn audit_in(
         &self,
         project: ProjectId,
@@ -505,9 +396,6 @@ impl Stores {
 
     /// The events after a cursor, oldest first and without gaps, including those that have not yet
     /// moved to the history.
-    ///
-    /// # Errors
-    /// A store failed.
     pub async fn events(
         &self,
         after: PendingId,
@@ -538,9 +426,6 @@ impl Stores {
     }
 
     /// Closes both, the state last.
-    ///
-    /// # Errors
-    /// A store failed.
     pub async fn close(&self) -> Result<(), StoreError> {
         let history = self.history.close().await;
         self.state.close().await.and(history)

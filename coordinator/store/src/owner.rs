@@ -121,7 +121,6 @@ impl Failure {
 }
 
 impl<E: Engine> Owner<E> {
-    /// Starts the thread.
     pub(super) fn start(name: &str, engine: E, failure: Failure) -> std::io::Result<Self> {
         let (queue, requests) = mpsc::channel(QUEUE_MAX);
         let thread_failure = failure.clone();

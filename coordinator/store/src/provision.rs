@@ -23,7 +23,6 @@ const SUFFIX: &str = ".token";
 const SECRET_DIGITS: usize = 64;
 const RECREATE: &str = "restore it, or delete it and run `vigilmon-coordinator init` again";
 
-/// A valid token file.
 #[derive(Clone, Debug)]
 pub struct TokenFile {
     /// The file name, which also labels the token.
@@ -123,7 +122,6 @@ fn is_complete(secret: &str, prefix: &str) -> bool {
     digits.len() == SECRET_DIGITS && digits.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
-/// The name of a region's token file.
 pub fn file_name(region: &Region) -> String {
     format!("{region}{SUFFIX}")
 }

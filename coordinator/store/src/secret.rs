@@ -21,7 +21,6 @@ use zeroize::Zeroizing;
 
 use crate::{Seal, SealError};
 
-/// The name of the key file.
 pub const FILE: &str = "secret.key";
 /// The key file's prefix. The key follows in hexadecimal.
 const HEADER: &str = "vigilmon-secret-key-1 ";
@@ -68,7 +67,6 @@ pub enum KeyError {
     Foreign { path: PathBuf },
 }
 
-/// A decryption error.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum OpenError {
     /// The ciphertext was encrypted with another key.
@@ -219,12 +217,10 @@ const fn is_exposed(mode: u32, is_own_group: bool) -> bool {
     mode & forbidden != 0
 }
 
-/// The contents of a key file with a new random key.
 pub fn new_key_file() -> Zeroizing<String> {
     encode(&Zeroizing::new(random::bytes::<KEY_LEN>()))
 }
 
-/// Whether the text is a valid key file.
 pub fn is_key_file(text: &str) -> bool {
     parse(text.as_bytes()).is_some()
 }

@@ -60,12 +60,10 @@ struct Sled {
     scanned: Cell<Option<Vec<(sled::IVec, sled::IVec)>>>,
 }
 
-/// Creates an empty store.
 pub(super) fn create(dir: &Path, epoch: Epoch) -> Result<(), Cause> {
     create_with(dir, vec![first_write(epoch)])
 }
 
-/// Creates a store with the given contents.
 pub(super) fn create_with(dir: &Path, writes: Vec<Write>) -> Result<(), Cause> {
     let mut sled = Sled::open(dir)?;
     sled.write(writes)?;

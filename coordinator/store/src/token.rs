@@ -11,15 +11,12 @@ use vigilmon_runtime::random;
 use crate::PingKeyRecord;
 use crate::secret::SecretKey;
 
-/// The prefix of API tokens.
 pub const API_PREFIX: &str = vigilmon_common::join_token::API_PREFIX;
-/// The prefix of agent tokens.
 pub const AGENT_PREFIX: &str = vigilmon_common::join_token::AGENT_PREFIX;
 
 /// The prefix of a project's key in slug-based ping URLs.
 pub const PING_KEY_PREFIX: &str = "pk_";
 
-/// Generates a ping token, and returns it with its stored form.
 #[must_use]
 pub fn for_pings(key: &SecretKey) -> (String, PingToken) {
     let text = random::alphanumeric::<GENERATED_TOKEN_LEN>();

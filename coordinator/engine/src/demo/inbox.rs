@@ -12,7 +12,6 @@ const MESSAGES_MAX: usize = 200;
 #[derive(Clone, Debug, Default)]
 pub struct Inbox(Arc<Mutex<VecDeque<InboxMessage>>>);
 
-/// A received notification.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct InboxMessage {
     /// The idempotency key.

@@ -64,7 +64,6 @@ impl AppliedWatermark {
         })
     }
 
-    /// The last stored watermark.
     pub(crate) fn stored(&self) -> HistoryNo {
         self.lock().stored
     }

@@ -47,7 +47,6 @@ pub struct Arrival {
     pub build: String,
     /// The agent's self-reported capabilities.
     pub capabilities: Vec<String>,
-    /// The new session.
     pub session: SessionId,
 }
 
@@ -168,7 +167,6 @@ pub enum CommandError {
 }
 
 impl CommandError {
-    /// The error for an engine that is shutting down.
     #[must_use]
     pub fn stopping() -> Self {
         Self::Unavailable("it is stopping".to_owned())

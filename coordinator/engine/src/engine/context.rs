@@ -98,7 +98,6 @@ pub(crate) struct EngineContext {
     pub(super) older_marks: OlderMarksCache,
     /// The agents' address policy, if the coordinator knows it.
     pub(crate) probe_addresses: Option<Arc<AddressPolicy>>,
-    /// Publishes events to watch streams.
     pub(crate) events: Events,
 }
 

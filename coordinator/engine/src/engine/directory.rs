@@ -57,7 +57,6 @@ const ID_PREFIX_MIN: usize = 4;
 /// Maximum number of candidates listed in an ambiguous agent error.
 const CANDIDATES_MAX: usize = 10;
 
-/// An agent's connection state.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum AgentState {
     /// The agent has a session.
@@ -820,7 +819,6 @@ impl SharedDirectory {
         Self(Arc::new(RwLock::new(directory)))
     }
 
-    /// Acquires the read lock.
     pub fn read(&self) -> RwLockReadGuard<'_, Directory> {
         self.0.read().unwrap_or_else(PoisonError::into_inner)
     }

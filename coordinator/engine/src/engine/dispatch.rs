@@ -23,7 +23,6 @@ pub const SESSION_QUEUE: usize = 1024;
 /// A message from the engine to an agent.
 #[derive(Clone, Debug)]
 pub enum ToAgent {
-    /// An assignment change.
     Delta(Delta),
     /// A request for on-demand checks.
     CheckNow(CheckNow),
@@ -115,7 +114,6 @@ impl Dispatch {
         self.lock().budgets.forget(agents);
     }
 
-    /// Closes every session.
     pub(crate) fn close_all(&self, reason: Leave) {
         for (_, live) in self.lock().live.drain() {
             let _ = live.sender.try_send(ToAgent::Close(reason));

@@ -160,7 +160,6 @@ impl PendingEvents {
     }
 }
 
-/// The reason that an event stream cannot start or continue.
 #[derive(Debug, thiserror::Error)]
 pub enum WatchError {
     /// Events after the cursor have expired.
@@ -178,7 +177,6 @@ pub enum WatchError {
     /// The watcher limit is reached.
     #[error("the limit of {WATCHERS_MAX} event streams has been reached")]
     TooMany,
-    /// A store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
 }

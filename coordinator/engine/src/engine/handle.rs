@@ -83,7 +83,6 @@ pub struct Handle {
     pub(crate) context: EngineContext,
     #[doc(hidden)]
     pub project: Arc<ProjectState>,
-    /// The project's directory.
     pub(crate) directory: SharedDirectory,
     pub(crate) owners: Arc<[mpsc::Sender<ShardMessage>]>,
     pub(crate) heartbeats: Heartbeats,
@@ -213,9 +212,6 @@ impl Handle {
     }
 
     /// The current state of these monitors, or of all if `None`.
-    ///
-    /// # Errors
-    /// The engine is stopping.
     pub async fn views(
         &self,
         filter: Option<&[MonitorId]>,

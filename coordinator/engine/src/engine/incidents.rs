@@ -32,7 +32,6 @@ impl Tables {
 }
 
 impl SharedIncidents {
-    /// Builds the cache from the stored incidents.
     #[must_use]
     pub fn load(incidents: &BTreeMap<IncidentId, Incident>) -> Self {
         let shared = Self::default();

@@ -40,7 +40,6 @@ impl SubscriberEmail {
     }
 }
 
-/// The result of sending a [`SubscriberEmail`].
 pub(crate) enum EmailResult {
     /// The SMTP server's response, with its error message unless the email was sent.
     Answered(Outcome, String),
@@ -65,7 +64,6 @@ pub struct StalledPage {
     pub error: String,
 }
 
-/// The state of one page.
 pub(super) struct PageMailings {
     pub(super) project: ProjectId,
     pub(super) mailings: Arc<Mailings>,

@@ -97,7 +97,6 @@ impl MonitorEntry {
     }
 }
 
-/// The state of one shard owner task.
 pub(crate) struct Owner {
     context: EngineContext,
     /// Boxed, because up to half of a hash table is empty.
@@ -127,7 +126,6 @@ pub(crate) struct Owner {
 }
 
 impl Owner {
-    /// Starts without monitors.
     pub(crate) fn new(context: EngineContext) -> Self {
         let started = context.clock.now();
         Self {

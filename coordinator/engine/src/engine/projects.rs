@@ -63,7 +63,6 @@ impl ProjectState {
         self.routing.load_full()
     }
 
-    /// Wakes the project's open pages.
     pub(crate) fn notify_pages(&self) {
         self.changed.send_modify(|n| *n += 1);
     }
@@ -223,7 +222,6 @@ impl Projects {
         }
     }
 
-    /// The project that owns the region, if it exists.
     pub(crate) fn region_owner(&self, region: &Region) -> Option<ProjectId> {
         let owner = self.owner(&Key::Region(region.clone()));
         let exists = owner.directory.read().regions().contains_key(region);

@@ -44,7 +44,6 @@ const OUTBOX_ID_BITS_PER_COMMIT: u32 = 16;
 /// The number of result batches per read during replay.
 const REPLAY_STEP: usize = 256;
 
-/// The engine's dependencies and settings.
 pub struct Options {
     pub stores: Stores,
     pub clock: SharedClock,
@@ -63,17 +62,11 @@ pub struct Options {
 }
 
 /// Loads the state, spawns the owners under `tasks`, and replays unapplied inputs.
-///
-/// # Errors
-/// A store failed.
 pub async fn start(options: Options, tasks: &Supervisor) -> anyhow::Result<Handle> {
     start_with(options, Constants::default(), tasks).await
 }
 
 /// Like `start`, with custom constants.
-///
-/// # Errors
-/// A store failed.
 pub async fn start_with(
     options: Options,
     constants: Constants,

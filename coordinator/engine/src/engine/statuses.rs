@@ -33,7 +33,6 @@ impl<B> Default for StatusCache<B> {
 }
 
 impl<B> StatusCache<B> {
-    /// Acquires the read lock.
     pub fn read(&self) -> RwLockReadGuard<'_, HashMap<MonitorId, B>> {
         self.0.read().unwrap_or_else(PoisonError::into_inner)
     }

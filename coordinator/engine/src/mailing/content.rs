@@ -10,7 +10,6 @@ use crate::texts::{Texts, utc};
 /// The maximum length of a subject after the page's title, in characters.
 const SUMMARY_MAX: usize = 100;
 
-/// What the plain text and the HTML alternative have in common.
 pub(super) struct Content {
     pub(super) subject: String,
     pub(super) heading: String,
@@ -22,7 +21,6 @@ pub(super) struct Content {
     pub(super) footer: String,
 }
 
-/// The description of one event.
 #[derive(Default)]
 struct Update {
     heading: String,

@@ -49,7 +49,6 @@ pub struct HttpMetrics {
     pub grpc_unused: Counter,
 }
 
-/// The label of the counters that are split by reason.
 #[derive(Clone, Debug, EncodeLabelSet, Eq, Hash, PartialEq)]
 struct ReasonLabel {
     reason: &'static str,

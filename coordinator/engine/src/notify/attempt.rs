@@ -25,7 +25,6 @@ use crate::channels::{MEMBERS_REMEDY, NO_TEMPLATES, NO_TEMPLATES_REMEDY};
 use crate::demo::inbox::{Inbox, InboxMessage};
 use crate::smtp::{Authorities, Smtp};
 
-/// The senders for all channel types.
 pub struct Senders {
     key: SecretKey,
     poster: Poster,

@@ -235,7 +235,6 @@ impl Outcome {
     }
 }
 
-/// The number of recipients of an outbox entry.
 pub(super) fn recipient_count(to: &[String], recipients: &Recipients) -> usize {
     select_recipients(to, recipients).map_or(0, |receivers| receivers.len())
 }

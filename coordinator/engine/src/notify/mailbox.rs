@@ -58,7 +58,6 @@ pub(super) struct Overflow {
     wake: Notify,
 }
 
-/// Creates both ends of the queue.
 #[must_use]
 pub fn channel() -> (Sender, Mailbox) {
     let (sender, receiver) = mpsc::channel(MAILBOX_MAX);
@@ -90,7 +89,6 @@ impl Sender {
         self.send(Event::HoldsChanged(incidents));
     }
 
-    /// This channel was saved.
     pub fn channel_saved(&self, id: ChannelId) {
         self.send(Event::ChannelSaved(id));
     }

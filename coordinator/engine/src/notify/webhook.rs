@@ -31,7 +31,6 @@ pub(super) async fn send(
         .await
 }
 
-/// Parses a custom header.
 pub(super) fn header(name: &str, value: &str) -> Result<(HeaderName, HeaderValue), Failure> {
     let header = name.parse().ok().zip(value.parse().ok());
     header.ok_or_else(|| Failure::new(FailureKind::Permanent, "a custom header is malformed"))

@@ -42,7 +42,6 @@ const WAITING_MAX: usize = 1000;
 /// The notifier's interface to the component that owns the channels.
 #[async_trait]
 pub trait Channels: Send + Sync {
-    /// The current settings of a channel.
     fn channel(&self, id: ChannelId) -> Option<Channel>;
 
     /// The number of monitors and heartbeats that are down, if known.
@@ -93,7 +92,6 @@ pub trait Channels: Send + Sync {
     async fn step_due(&self, row: Row);
 }
 
-/// The dependencies of a worker.
 pub struct Options {
     /// The store that contains the outbox.
     pub outbox: Arc<dyn StateStore>,
@@ -123,7 +121,6 @@ struct Shared {
     clock: SharedClock,
 }
 
-/// An attempt that has ended.
 pub(super) struct Finished {
     pub(super) rows: BTreeSet<u64>,
     pub(super) at: Time,
@@ -158,9 +155,6 @@ impl Worker {
     }
 
     /// Loads the outbox and delivers notifications until `stop`.
-    ///
-    /// # Errors
-    /// The store failed.
     pub async fn run(
         mut self,
         mut mailbox: Mailbox,

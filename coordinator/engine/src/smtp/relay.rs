@@ -123,7 +123,6 @@ impl Smtp {
         Mailbox::new(self.from.name.clone(), wire_form(&self.from.email))
     }
 
-    /// Host and port.
     pub(super) fn address(&self) -> (&str, u16) {
         (&self.relay.host, self.relay.port)
     }
@@ -194,14 +193,12 @@ impl Authorities {
         Ok(Self(found))
     }
 
-    /// The certificates, in the order of the file.
     #[must_use]
     pub fn certificates(&self) -> &[CertificateDer<'static>] {
         &self.0
     }
 }
 
-/// Whether `name` is a fully qualified host name.
 pub(super) fn is_fully_qualified(name: &str) -> bool {
     name.contains('.') && is_host_name(name)
 }

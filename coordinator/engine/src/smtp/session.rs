@@ -59,7 +59,6 @@ pub struct Sessions {
     free: Mutex<VecDeque<AsyncSmtpConnection>>,
 }
 
-/// An established SMTP session.
 pub struct Session<'a> {
     connection: AsyncSmtpConnection,
     /// Set after an error. A late reply could otherwise be attributed to the next command.
@@ -85,7 +84,6 @@ pub struct Replies {
     pub(crate) accepted: Option<String>,
 }
 
-/// Why a step of a session failed.
 enum StepError {
     Smtp(smtp::Error),
     Timeout(Duration),
@@ -238,7 +236,6 @@ impl Replies {
 }
 
 impl Session<'_> {
-    /// Whether the server offers SMTPUTF8.
     pub(crate) fn supports_utf8(&self) -> bool {
         self.connection
             .server_info()
@@ -250,7 +247,6 @@ impl Session<'_> {
         self.is_broken
     }
 
-    /// Sends an email to one recipient.
     pub(crate) async fn send_one(
         &mut self,
         from: &Address,

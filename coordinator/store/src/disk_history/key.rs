@@ -10,7 +10,6 @@ use crate::history::index_time;
 pub(super) use crate::tables::END;
 use crate::{DeliveryPlace, HistoryNo, PendingId};
 
-/// A key builder.
 pub(super) struct Key(Vec<u8>);
 
 impl Key {
@@ -95,7 +94,6 @@ pub(super) fn next_monitor(key: &[u8]) -> Option<(MonitorId, Vec<u8>)> {
     Some((MonitorId::from_bytes(monitor), prefix_end(&key[..17])))
 }
 
-/// The key of a monitor's summaries for an hour.
 pub(super) fn summary(monitor: MonitorId, hour: Time) -> Vec<u8> {
     Key::new().monitor(monitor).time(hour).done()
 }
@@ -170,7 +168,6 @@ pub(super) fn span(monitor: MonitorId, from: Time, agent: AgentId) -> Vec<u8> {
     from.bytes(agent.as_bytes()).done()
 }
 
-/// The key prefix of a heartbeat's pings.
 pub(super) fn pings(heartbeat: MonitorId) -> Vec<u8> {
     Key::new().monitor(heartbeat).done()
 }

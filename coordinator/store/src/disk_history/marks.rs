@@ -20,7 +20,6 @@ use crate::tables::{Put, Table, Tables};
 /// The maximum number of marks deleted in one write.
 const DROP_MAX: usize = 1000;
 
-/// The writes that store a mark.
 pub(super) fn puts(mark: &Mark) -> Vec<Put> {
     let mut puts = Vec::new();
     if let (Marked::Unjudged(_), Some(to)) = (mark.what, mark.to) {

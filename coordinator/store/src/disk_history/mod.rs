@@ -82,7 +82,6 @@ enum Request {
     ForgetPings(u64, Reply<()>),
 }
 
-/// The state of the owner thread.
 struct Writer {
     tables: Arc<dyn Tables>,
     last: Arc<AtomicU64>,
@@ -116,7 +115,6 @@ impl Witness {
 }
 
 impl DiskHistory {
-    /// Creates an empty history store.
     pub(super) fn create(dir: &Path) -> Result<(), Cause> {
         FjallTables::open(dir)?.write(Vec::new(), true)
     }
@@ -475,7 +473,6 @@ impl HistoryStore for DiskHistory {
     }
 }
 
-/// The writes that store a record.
 fn puts_of(history_record: &HistoryRecord) -> Vec<Put> {
     match history_record {
         HistoryRecord::Audit(e) => {

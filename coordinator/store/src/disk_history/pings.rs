@@ -95,7 +95,6 @@ fn bodies_dropped(bodies: Vec<u64>) -> impl Iterator<Item = Put> {
     bodies.into_iter().map(body)
 }
 
-/// The writes that delete a heartbeat's pings.
 pub(super) fn removal_puts(
     tables: &dyn Tables,
     heartbeat: MonitorId,

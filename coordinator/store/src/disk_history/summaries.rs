@@ -43,7 +43,6 @@ pub(super) fn initialize(tables: &dyn Tables) -> Result<(), Cause> {
     tables.write(puts, false)
 }
 
-/// Marks an hour for all monitors.
 fn hour_marker(hour: Time) -> Put {
     let resume_key = Vec::new();
     let key = key::unsummarised(hour);

@@ -68,7 +68,6 @@ impl DatabaseError {
     }
 }
 
-/// A parameter of a statement.
 pub(super) enum Value<'a> {
     Int(i64),
     Ints(Vec<i64>),

@@ -99,7 +99,6 @@ fn id<I>(bytes: &[u8], make: fn([u8; 16]) -> I) -> Result<I, Invalid> {
         .map_err(|_| Invalid::new("an ID is not 16 bytes long"))
 }
 
-/// Encodes an ID.
 fn raw(id: &[u8; 16]) -> Bytes {
     Bytes::copy_from_slice(id)
 }

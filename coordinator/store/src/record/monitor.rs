@@ -21,7 +21,6 @@ use super::{
 
 /// Encryption of secrets at rest.
 pub trait Seal: Send + Sync {
-    /// Encrypts `plain`.
     fn seal(&self, plain: &[u8]) -> Vec<u8>;
 
     /// Decrypts `sealed`.

@@ -154,7 +154,6 @@ pub(crate) fn decode_body(record: Vec<u8>) -> Result<Bytes, Invalid> {
     Ok(Bytes::from(record).split_off(1))
 }
 
-/// The pings in a group.
 pub(crate) fn decode(bytes: &[u8]) -> Result<Vec<Ping>, Invalid> {
     let group: pb::Pings = unframe(bytes)?;
     group.pings.into_iter().map(Ping::from_message).collect()

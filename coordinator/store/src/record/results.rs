@@ -35,7 +35,6 @@ pub(crate) fn encode_back_filled<'a>(
     frame(&columns)
 }
 
-/// The results in a group or a block.
 pub(crate) fn decode(bytes: &[u8]) -> Result<Vec<RegionResult>, Invalid> {
     decode_where(bytes, |_| true)
 }
@@ -104,7 +103,6 @@ impl Header {
         })
     }
 
-    /// Whether there is a result of this monitor.
     pub(crate) fn contains(&self, monitor: MonitorId) -> bool {
         let (high, low) = halves(monitor);
         let (highs, lows) = (&self.columns.monitor_high, &self.columns.monitor_low);

@@ -48,7 +48,6 @@ impl CertificateError {
         matches!(self, Self::Key(_))
     }
 
-    /// A hint on how to fix the error.
     #[must_use]
     pub const fn remedy(&self) -> &'static str {
         match self {

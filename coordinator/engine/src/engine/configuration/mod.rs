@@ -211,7 +211,6 @@ pub struct WantedChannel {
 }
 
 impl Directory {
-    /// Takes a snapshot of the configuration.
     #[must_use]
     pub fn configuration(&self) -> Configuration {
         let monitors = self.monitors();

@@ -49,21 +49,15 @@ pub struct Save<T> {
 pub struct Plan {
     /// The etag of the configuration that the plan is based on.
     pub etag: String,
-    /// Regions to save.
     pub regions: Vec<Save<RegionRecord>>,
-    /// Channels to save.
     pub channels: Vec<Save<Channel>>,
-    /// Routes to save.
     pub routes: Vec<Save<Route>>,
-    /// Monitors to save.
     pub monitors: Vec<Save<Arc<Monitor>>>,
     /// Monitors to remove.
     pub gone: Vec<Arc<Monitor>>,
-    /// Heartbeats to save.
     pub heartbeats: Vec<Save<Arc<Heartbeat>>>,
     /// Heartbeats to remove.
     pub gone_heartbeats: Vec<Arc<Heartbeat>>,
-    /// Status pages to save.
     pub status_pages: Vec<Save<StatusPage>>,
     /// Silences and maintenance windows to save.
     pub silences: Vec<Save<Silence>>,
@@ -80,7 +74,6 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Whether there is nothing to do.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.regions.is_empty()

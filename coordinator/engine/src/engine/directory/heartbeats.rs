@@ -28,7 +28,6 @@ pub struct PingTarget {
     pub post_only: bool,
 }
 
-/// The reason that a slug ping is rejected.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum SlugRefusal {
     /// The ping key is not the project's.
@@ -50,7 +49,6 @@ pub(super) struct Heartbeats {
     names: BTreeMap<Name, MonitorId>,
     tokens: HashMap<[u8; 32], MonitorId>,
     slugs: HashMap<String, Vec<MonitorId>>,
-    /// The number of heartbeats created by slug pings.
     created: usize,
     key: Option<PingKeyRecord>,
 }
@@ -138,7 +136,6 @@ impl Directory {
         self.heartbeats.all.len()
     }
 
-    /// The number of heartbeats created by slug pings.
     #[must_use]
     pub const fn created_by_slug(&self) -> usize {
         self.heartbeats.created

@@ -21,7 +21,6 @@ pub(super) const PRUNE_INTERVAL: Duration = Duration::from_mins(1);
 /// The maximum number of records that one commit prunes.
 const PRUNE_BATCH: usize = 1000;
 
-/// An invitation to create.
 #[derive(Clone, Debug)]
 pub struct NewInvitation {
     pub email: Email,

@@ -16,7 +16,6 @@ use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, not_found};
 
-/// An API token to create.
 #[derive(Clone, Debug)]
 pub struct NewApiToken {
     pub role: Role,

@@ -53,7 +53,6 @@ pub(crate) struct Reassigned {
     pub(crate) deltas: Vec<(AgentId, Delta)>,
 }
 
-/// The monitor assignments of all agents.
 pub(crate) struct Assignments {
     projects: Projects,
     epoch: Epoch,
@@ -221,7 +220,6 @@ impl Assignments {
             .map_or(0, |state| state.monitors.len())
     }
 
-    /// The revision of an agent's assignment.
     pub(crate) fn revision_of(&self, agent: AgentId) -> u64 {
         self.agents
             .get(&agent)

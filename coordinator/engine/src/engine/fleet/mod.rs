@@ -76,7 +76,6 @@ use health::Health;
 
 /// Mailbox capacity. Senders wait while it is full.
 pub(crate) const MAILBOX: usize = 1024;
-/// The interval of periodic work.
 const TICK: Duration = Duration::from_millis(500);
 
 /// A closure that the fleet owner runs. Commands use a mailbox instead of a lock, so that a
@@ -117,7 +116,6 @@ pub(crate) fn command<T: Send + 'static>(
     (command, response)
 }
 
-/// The state of the fleet owner task.
 pub(crate) struct Fleet {
     context: EngineContext,
     owners: Arc<[mpsc::Sender<ShardMessage>]>,
@@ -253,7 +251,6 @@ impl Fleet {
 pub(crate) struct ProjectFleet<'a> {
     fleet: &'a mut Fleet,
     project: Arc<ProjectState>,
-    /// The project's directory.
     directory: SharedDirectory,
 }
 
@@ -314,7 +311,6 @@ impl DerefMut for ProjectFleet<'_> {
     }
 }
 
-/// The reason that a command failed.
 pub(crate) enum Failure {
     /// The command was rejected, and nothing changed.
     Rejected(CommandError),

@@ -49,9 +49,6 @@ impl Handle {
     }
 
     /// Opens the low disk space incident with this summary, or resolves it if there is none.
-    ///
-    /// # Errors
-    /// The store failed, or the engine is stopping.
     pub async fn set_low_disk(&self, summary: Option<String>) -> Result<(), CommandError> {
         self.set_stage(Stage {
             code: ReasonCode::StoreFailing,
@@ -70,9 +67,6 @@ impl Handle {
 
     /// Stores the incident of an outage that has just ended, without notifying anybody.
     /// [`Self::report_outage`] resolves it.
-    ///
-    /// # Errors
-    /// The store failed, or the engine is stopping.
     pub async fn record_outage(&self, outage: Outage) -> Result<(), CommandError> {
         self.fleet(move |fleet| Box::pin(fleet.record_outage(outage)))
             .await
@@ -80,9 +74,6 @@ impl Handle {
 
     /// If an outage incident is open, waits for the results that agents have buffered, then
     /// resolves the incident with a list of the monitors that failed.
-    ///
-    /// # Errors
-    /// The store failed, or the engine is stopping.
     pub async fn report_outage(&self) -> anyhow::Result<()> {
         let mut open = self.incidents(true).into_iter();
         let Some(incident) = open.find(|it| system::key_of(it) == Some(outage::key())) else {
@@ -131,9 +122,6 @@ impl Handle {
 
     /// Opens an incident for the commits lost after `from`, and resolves the incidents of the
     /// snapshot that were lost with them.
-    ///
-    /// # Errors
-    /// The store failed, or the engine is stopping.
     pub async fn report_lost_commits(
         &self,
         from: Time,

@@ -30,19 +30,16 @@ pub(super) fn new_secret() -> (String, Digest) {
 }
 
 impl Handle {
-    /// Whether any account exists.
     #[must_use]
     pub fn has_accounts(&self) -> bool {
         self.context.accounts.read().all().next().is_some()
     }
 
-    /// The account with this address.
     #[must_use]
     pub fn account(&self, email: &Email) -> Option<Arc<Account>> {
         self.context.accounts.read().account(email).cloned()
     }
 
-    /// The account to which this identity is linked.
     #[must_use]
     pub fn account_by_identity(&self, identity: &Identity) -> Option<Arc<Account>> {
         let accounts = self.context.accounts.read();

@@ -46,9 +46,6 @@ impl Handle {
     }
 
     /// Creates an agent token for a region, and returns its record and secret.
-    ///
-    /// # Errors
-    /// The engine is stopping.
     pub async fn create_agent_token(
         &self,
         by: Actor,
@@ -90,9 +87,6 @@ fleet_commands! {
         = revoke_agent(&by, &reference), cloning reference;
 
     /// Like [`Self::create_agent_token`], but can bind the token to one agent name.
-    ///
-    /// # Errors
-    /// The engine is stopping.
     pub fn create_agent_token_for(
         by: Actor, region: Region, agent_name: Option<Name>, label: String, ttl: Option<Duration>
     ) -> (AgentTokenRecord, String) = create_agent_token(&by, region, agent_name, label, ttl);

@@ -57,7 +57,6 @@ impl Handle {
         let _ = self.fleet.send(command).await;
     }
 
-    /// Whether a session is the live one of its agent.
     #[must_use]
     pub fn is_live(&self, agent: AgentId, session: SessionId) -> bool {
         self.context.dispatch.is_live(agent, session)
@@ -155,9 +154,6 @@ impl Handle {
     }
 
     /// Applies all or part of an agent's vote summary.
-    ///
-    /// # Errors
-    /// The engine is stopping.
     pub async fn summary(
         &self,
         agent: AgentId,

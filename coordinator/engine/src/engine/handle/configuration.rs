@@ -82,7 +82,6 @@ impl Handle {
 
     // ---- declarative configuration
 
-    /// A snapshot of the project's configuration.
     #[must_use]
     pub fn configuration(&self) -> Configuration {
         self.directory.read().configuration()

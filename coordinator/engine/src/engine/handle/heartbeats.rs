@@ -96,9 +96,6 @@ impl Handle {
     }
 
     /// The latest pings of a heartbeat, newest first.
-    ///
-    /// # Errors
-    /// The history store failed.
     pub async fn pings(
         &self,
         heartbeat: MonitorId,
@@ -112,9 +109,6 @@ impl Handle {
     }
 
     /// The stored body, if any, of the ping with this per-heartbeat number.
-    ///
-    /// # Errors
-    /// The history store failed.
     pub async fn ping_body(
         &self,
         heartbeat: MonitorId,
@@ -174,9 +168,6 @@ impl Handle {
     }
 
     /// The current state of these heartbeats, or of all if `None`.
-    ///
-    /// # Errors
-    /// The engine is stopping.
     pub async fn heartbeat_views(
         &self,
         of: Option<Vec<MonitorId>>,
@@ -197,9 +188,6 @@ impl Handle {
 
     /// Stores the state of all heartbeats for a backup. Returns the time up to which it includes
     /// pings.
-    ///
-    /// # Errors
-    /// The engine is stopping.
     pub async fn checkpoint_heartbeats(&self) -> Result<Time, CommandError> {
         let (done, response) = oneshot::channel();
         let message = HeartbeatMessage::Checkpoint { done };
@@ -260,15 +248,9 @@ fleet_commands! {
     ) -> Arc<Heartbeat> = rotate(&by, &reference, token, overlap), cloning reference;
 
     /// Creates or replaces the project's key for slug ping URLs.
-    ///
-    /// # Errors
-    /// The engine is stopping.
     pub fn set_ping_key(by: Actor, key: PingKeyRecord) -> () = set_ping_key(&by, key);
 
     /// Sets the ping key unless the project has one, and returns the stored key.
-    ///
-    /// # Errors
-    /// The engine is stopping.
     pub fn first_ping_key(by: Actor, key: PingKeyRecord) -> PingKeyRecord
         = first_ping_key(&by, key);
 }

@@ -69,9 +69,6 @@ impl Handle {
 
     /// The incident IDs with this prefix. The history is searched only if the state has no match.
     /// Several results mean that the prefix is ambiguous.
-    ///
-    /// # Errors
-    /// The history store failed.
     pub async fn incidents_beginning(&self, prefix: &str) -> Result<Vec<IncidentId>, CommandError> {
         let begins = |one: &Incident| one.id.to_string().starts_with(prefix);
         let recent = self.incidents(false);
@@ -120,9 +117,6 @@ impl Handle {
     }
 
     /// The next page of incidents after `place`, optionally for one monitor.
-    ///
-    /// # Errors
-    /// The history store failed.
     pub async fn incidents_behind(
         &self,
         monitor: Option<MonitorId>,
@@ -139,9 +133,6 @@ impl Handle {
     }
 
     /// The newest incidents after `place` in the list that match the filter, however old they are.
-    ///
-    /// # Errors
-    /// The history store failed.
     pub async fn find_incidents(
         &self,
         filter: &IncidentFilter,

@@ -71,7 +71,6 @@ impl Handle {
         Watcher::from(&context.events, &context.stores, self.project.id, cursor).await
     }
 
-    /// The current store epoch.
     #[must_use]
     pub const fn epoch(&self) -> Epoch {
         self.context.epoch
@@ -79,9 +78,6 @@ impl Handle {
 
     /// The metrics as OpenMetrics text. This never waits for an owner, so that scrapes succeed while
     /// commits are slow. Totals cover all projects, but only this project's names appear.
-    ///
-    /// # Errors
-    /// The engine is stopping.
     pub async fn render_metrics(&self) -> Result<String, CommandError> {
         if self.owners.iter().any(|owner| owner.is_closed()) {
             return Err(CommandError::stopping());

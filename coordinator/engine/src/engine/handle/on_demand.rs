@@ -29,7 +29,6 @@ const PENDING_MAX: usize = 1000;
 /// How long to wait for a result beyond the check's timeout.
 const RESPONSE_GRACE: Duration = Duration::from_secs(5);
 
-/// The target of an on-demand check.
 #[derive(Clone, Debug)]
 pub enum CheckTarget {
     /// A monitor, by id or name, in its regions.

@@ -20,7 +20,6 @@ impl Handle {
         self.project.settings()
     }
 
-    /// The settings of the project with this ID, if it exists.
     #[must_use]
     pub fn project_by_id(&self, id: ProjectId) -> Option<Arc<Project>> {
         Some(self.context.projects.find(id)?.settings())

@@ -22,7 +22,6 @@ use crate::engine::trust::Throttled;
 /// How long a simulation waits for others to finish.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// The permission to run one simulation.
 pub struct SimulationPermit {
     _permits: [OwnedSemaphorePermit; 2],
 }

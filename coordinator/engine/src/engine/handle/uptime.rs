@@ -46,7 +46,6 @@ impl Handle {
         monitor.or_else(heartbeat).map(Watched::of)
     }
 
-    /// All monitors and heartbeats.
     #[must_use]
     pub fn all_watched(&self) -> Vec<Watched> {
         self.watched_after("", usize::MAX)
@@ -113,9 +112,6 @@ impl Handle {
 
     /// The uptime of monitors and heartbeats in a span, in input order. Data older than the
     /// in-memory log is fetched from the history in one read.
-    ///
-    /// # Errors
-    /// The history store failed.
     pub async fn uptime(
         &self,
         targets: &[Watched],

@@ -53,7 +53,6 @@ pub(crate) struct PingMessage {
     pub(crate) done: oneshot::Sender<Result<(), PingRefusal>>,
 }
 
-/// A message to the heartbeat owner.
 pub(crate) enum HeartbeatMessage {
     /// A ping to store, apply and acknowledge.
     Ping(Box<PingMessage>),

@@ -54,7 +54,6 @@ impl HeartbeatEntry {
     }
 }
 
-/// The state of the heartbeat owner task.
 pub(crate) struct Owner {
     pub(super) context: EngineContext,
     pub(super) in_flight: InFlightPings,

@@ -20,7 +20,6 @@ const OVERDUE_SCAN_INTERVAL: Duration = Duration::from_secs(1);
 /// The listed heartbeats of each project that has any.
 pub(crate) type OwnDowntimes = BTreeMap<ProjectId, OwnDowntime>;
 
-/// The listed heartbeats of one project.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(crate) struct OwnDowntime {
     /// Their names, sorted.

@@ -20,7 +20,6 @@ use crate::engine::directory::SharedDirectory;
 /// Receives a value for each requested monitor that the owner has.
 type Reply<T> = oneshot::Sender<Vec<(MonitorId, T)>>;
 
-/// A message to a shard owner.
 pub(crate) enum ShardMessage {
     /// Live results to store, evaluate and acknowledge.
     Results {
