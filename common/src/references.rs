@@ -35,21 +35,20 @@ const DEPENDENTS_NAMED_MAX: usize = 10;
 /// An edit that can invalidate references.
 #[derive(Clone, Debug)]
 pub enum Edit {
-    /// A monitor or heartbeat is renamed.
-    Rename { from: Name, to: Name },
+    Rename {
+        from: Name,
+        to: Name,
+    },
     /// Monitors and heartbeats are removed.
     Remove(BTreeMap<MonitorId, Name>),
-    /// A channel is removed.
     RemoveChannel(ChannelId),
 }
 
 /// The objects whose references follow an [`Edit`].
 pub struct Referrers<'a> {
-    /// All routes.
     pub routes: Vec<&'a Route>,
     /// All silences, including those that have ended.
     pub silences: &'a [Silence],
-    /// All status pages.
     pub status_pages: Vec<&'a StatusPage>,
     /// At least the monitors that depend directly on a removed monitor or heartbeat.
     pub monitors: Vec<&'a Arc<Monitor>>,

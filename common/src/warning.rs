@@ -37,10 +37,7 @@ pub enum WarningAbout {
     /// Responses are slower than the threshold.
     Degraded { threshold: Duration },
     /// Response times are back to normal.
-    DegradedCleared {
-        /// How long the monitor was degraded.
-        lasted: Duration,
-    },
+    DegradedCleared { lasted: Duration },
     /// A certificate expires soon.
     CertificateExpiring {
         expires_at: Time,

@@ -35,9 +35,6 @@ pub enum InvalidIssuer {
 
 impl Issuer {
     /// Parses an issuer URL, or the URL of its discovery document.
-    ///
-    /// # Errors
-    /// The text is not a valid issuer.
     pub fn parse(text: &str) -> Result<Self, InvalidIssuer> {
         let url = Url::parse(text.trim()).map_err(|_| InvalidIssuer::Malformed)?;
         if !matches!(url.scheme(), "http" | "https") || url.as_str().len() > ISSUER_MAX {
@@ -61,7 +58,6 @@ impl Issuer {
         &self.0
     }
 
-    /// The URL of the discovery document.
     #[must_use]
     pub fn discovery_url(&self) -> String {
         format!("{}{DISCOVERY_PATH}", self.0)

@@ -16,7 +16,6 @@ pub mod quota;
 /// The name of the project that always exists. Its admins operate the installation.
 pub const DEFAULT_PROJECT: &str = "default";
 
-/// A project's settings.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Project {
     /// Stored in each of the project's records.
@@ -81,9 +80,6 @@ pub struct InvalidProjectName;
 
 impl ProjectName {
     /// Validates a name, ignoring surrounding whitespace.
-    ///
-    /// # Errors
-    /// The text is not a valid name.
     pub fn parse(text: &str) -> Result<Self, InvalidProjectName> {
         let valid = Region::parse(text.trim()).map_err(|_| InvalidProjectName)?;
         Ok(Self(valid.as_str().into()))
@@ -106,9 +102,7 @@ impl fmt::Display for ProjectName {
 pub enum Plan {
     /// The plan of projects that are created by sign-up.
     Free,
-    /// Higher limits.
     Paid,
-    /// No limits.
     #[default]
     Unlimited,
 }
@@ -127,7 +121,6 @@ impl Plan {
         }
     }
 
-    /// The plan's limits.
     #[must_use]
     pub fn limits(self) -> Limits {
         match self {

@@ -33,7 +33,6 @@ pub const TOKEN_SESSIONS_MAX: usize = 500;
 /// SHA-256 of a link's or a session's secret.
 pub type Digest = [u8; 32];
 
-/// Why a sign-in link was rejected.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum LinkRefused {
     #[error("this link has already been used")]
@@ -132,7 +131,6 @@ impl<P: Clone + PartialEq> WebSessions<P> {
         link.grant.take().ok_or(LinkRefused::Used)
     }
 
-    /// Starts a session.
     pub fn begin(&mut self, digest: Digest, grant: P, now: Time) {
         let own = || {
             self.sessions
@@ -245,7 +243,6 @@ impl Attempts {
         }
     }
 
-    /// Records a failed attempt.
     pub fn failed(&mut self, peer: IpAddr, now: Time) {
         let peer = network(peer);
         if self.failed.len() >= PEERS_MAX && !self.failed.contains_key(&peer) {

@@ -84,7 +84,6 @@ pub struct CheckNow {
     pub agent: AgentId,
     /// Matches results to the request. Unique per monitor and confirmation round.
     pub nonce: u64,
-    /// The number of checks.
     pub count: u32,
     /// The time between the starts of consecutive checks.
     pub spacing: Duration,

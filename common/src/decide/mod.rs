@@ -160,7 +160,6 @@ impl MonitorState {
         Self::with_constants(monitor, durable, epoch, Arc::default(), now)
     }
 
-    /// Like `new`, with custom constants.
     #[must_use]
     pub fn with_constants(
         monitor: &Monitor,

@@ -16,7 +16,6 @@ use crate::incident::Standing;
 /// A monitor's overall status.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum Status {
-    /// The verdict is Up.
     Up,
     /// Up, but slower or closer to expiry than it should be.
     Degraded,
@@ -24,7 +23,6 @@ pub enum Status {
     Down,
     /// Too few votes for a verdict.
     Unknown,
-    /// Checks are suspended.
     Paused,
 }
 

@@ -117,7 +117,6 @@ impl Budgets {
         self.hosts.retain(|(agent, _), _| !agents.contains(agent));
     }
 
-    /// The number of rejected requests.
     #[must_use]
     pub const fn refused(&self) -> u64 {
         self.refused

@@ -16,9 +16,7 @@ const NAMES_MAX: usize = 5;
 /// Adds a region to a monitor, removes one, or replaces one with another.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum RegionChange {
-    /// Adds the region.
     Assign(Region),
-    /// Removes the region.
     Unassign(Region),
     /// Replaces the first region with the second. Monitors without the first are unchanged.
     Replace(Region, Region),

@@ -122,7 +122,6 @@ impl Presence {
         effects
     }
 
-    /// When to call `due` next.
     #[must_use]
     pub fn next_wake(&self) -> Option<Time> {
         let deadline = |state: &RegionPresence| {

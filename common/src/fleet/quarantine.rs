@@ -97,9 +97,7 @@ impl Sight {
 #[derive(Clone, Copy, Debug)]
 pub struct Failing<'a> {
     pub name: &'a str,
-    /// The host of its target.
     pub host: &'a str,
-    /// When the failure began.
     pub since: Time,
 }
 

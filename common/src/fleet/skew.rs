@@ -93,7 +93,6 @@ pub struct SkewTracker {
 }
 
 impl SkewTracker {
-    /// Applies a reading.
     pub fn on(&mut self, reading: Reading, now: Time, monotonic: Duration) {
         let next = match (reading, self.skew) {
             (Reading::Skewed(ahead_millis), None) => Some(Skew {
@@ -120,7 +119,6 @@ impl SkewTracker {
         self.changing_since = None;
     }
 
-    /// The confirmed skew, if any.
     #[must_use]
     pub const fn skew(&self) -> Option<Skew> {
         self.skew

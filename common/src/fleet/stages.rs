@@ -15,7 +15,6 @@ const CERTIFICATE_WARNING: Duration = Duration::from_hours(14 * 24);
 /// The evaluation of one threshold.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Stage {
-    /// The reason code of its incident.
     pub code: ReasonCode,
     /// The subject of its incident.
     pub about: String,

@@ -14,7 +14,6 @@ use crate::incident::{
 /// The cause of a system incident.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Cause {
-    /// The type of problem.
     pub code: ReasonCode,
     /// The subject, such as the name of a region or channel.
     pub about: String,
@@ -22,7 +21,6 @@ pub struct Cause {
     pub summary: String,
     /// The names of the affected objects, worst first. The incident keeps [`AFFECTED_MAX`] of them.
     pub affected: Vec<String>,
-    /// When the problem began.
     pub since: Time,
     pub project: ProjectId,
 }
@@ -50,7 +48,6 @@ pub fn project_key(project: ProjectId, code: ReasonCode, about: &str) -> String 
     }
 }
 
-/// The key of a system incident's cause.
 #[must_use]
 pub fn key_of(incident: &Incident) -> Option<String> {
     match &incident.subject {

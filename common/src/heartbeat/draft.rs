@@ -36,7 +36,6 @@ pub struct HeartbeatDraft {
     pub notify: Option<Vec<String>>,
     /// The monitors and heartbeats that it depends on, by name or ID.
     pub depends_on: Option<Vec<String>>,
-    /// The description and runbook URL.
     pub annotations: AnnotationsDraft,
 }
 

@@ -14,7 +14,6 @@ const LATE_START_MAX: Duration = Duration::from_secs(30);
 pub struct EarlyEnd {
     /// The run ID.
     pub rid: Box<str>,
-    /// When the end arrived.
     pub at: Time,
     /// Whether the `start` ping has arrived since.
     pub started: bool,

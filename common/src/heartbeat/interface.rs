@@ -84,9 +84,7 @@ pub struct Durable {
     pub pings: u64,
     /// The latest ping other than `log`.
     pub last_ping: Option<LastPing>,
-    /// The time of the last success ping.
     pub last_success: Option<Time>,
-    /// When the current status began.
     pub since: Option<Time>,
     /// The time from which the next deadline is calculated: the last ping, creation, resumption or
     /// schedule change. `None` if no deadline is armed yet.
@@ -102,7 +100,6 @@ pub struct Durable {
     pub runs: Vec<OpenRun>,
     /// Ends that arrived without a start. Boxed, because most heartbeats have none.
     pub early_ends: Option<Box<EarlyEnds>>,
-    /// How long the last finished run took.
     pub last_run: Option<Duration>,
     /// The number of abandoned runs.
     pub never_finished: u64,
@@ -185,7 +182,6 @@ pub struct HeartbeatFacts {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct StatusSummary {
     pub status: HeartbeatStatus,
-    /// When the status began.
     pub since: Time,
     /// The time of the latest ping other than `log`.
     pub last_ping: Option<Time>,
@@ -197,7 +193,6 @@ pub struct StatusSummary {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct View {
     pub status: HeartbeatStatus,
-    /// When the status began.
     pub since: Time,
     /// A one-line explanation of the status. May be empty.
     pub reason: String,
@@ -206,9 +201,7 @@ pub struct View {
     /// When a missing ping opens an incident.
     pub deadline: Option<Time>,
     pub last_ping: Option<LastPing>,
-    /// The time of the last success ping.
     pub last_success: Option<Time>,
-    /// How long the last finished run took.
     pub last_run: Option<Duration>,
     /// The runs in progress, oldest first.
     pub runs: Vec<OpenRun>,
@@ -218,7 +211,6 @@ pub struct View {
     pub given_up: Vec<u64>,
     /// A missed ping that coordinator downtime may explain.
     pub unobserved: Option<Unobserved>,
-    /// The total number of pings.
     pub pings: u64,
     /// The open incident.
     pub incident: Option<IncidentId>,

@@ -123,7 +123,6 @@ pub struct HeartbeatSpec {
     pub notify: Vec<ChannelId>,
     /// The monitors and heartbeats that it depends on directly.
     pub depends_on: Vec<MonitorId>,
-    /// The description and runbook URL.
     pub annotations: Annotations,
 }
 
@@ -250,7 +249,6 @@ impl PingToken {
     }
 }
 
-/// A heartbeat's overall status.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum HeartbeatStatus {
     /// No ping has arrived since creation or resumption.

@@ -18,11 +18,8 @@ pub const MESSAGE_MAX: usize = 160;
 /// The event that a ping reports.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum Signal {
-    /// The job succeeded.
     Success,
-    /// A run begins.
     Start,
-    /// The job failed.
     Fail,
     /// The job's exit code: 0 is success, 1 to 255 failure.
     Exit(u8),
@@ -70,7 +67,6 @@ impl fmt::Display for Signal {
     }
 }
 
-/// The HTTP method of a ping.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum Method {
     Get,
@@ -155,7 +151,6 @@ pub fn failure_message(text: &str) -> Option<Box<str>> {
     (!line.is_empty()).then(|| line.into())
 }
 
-/// Whether `text` is a valid run ID.
 #[must_use]
 pub fn is_rid(text: &str) -> bool {
     let allowed = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-');

@@ -33,7 +33,6 @@ const LIMIT: &str = "The maximum run time plus 2 minutes";
 pub struct Snippet {
     /// The tool's identifier.
     pub tool: &'static str,
-    /// The heading.
     pub title: &'static str,
     /// The text to copy; ends with a line break.
     pub text: String,

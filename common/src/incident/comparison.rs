@@ -45,13 +45,10 @@ pub struct Group {
 pub enum Fact {
     /// The outcome or failure reason.
     Result,
-    /// The number of redirects.
     Redirects,
-    /// The target's address.
     Address,
     /// The address that a DNS check queried.
     NameServer,
-    /// The server's certificate.
     Certificate,
     /// The HTTP status code.
     Status,

@@ -57,7 +57,6 @@ impl ActionKind {
 /// Why an action was rejected. A rejected action changes nothing.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum Refusal {
-    /// There is no open incident.
     #[error("there is no open incident")]
     NotOpen,
     /// The monitor is still down.

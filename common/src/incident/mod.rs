@@ -79,9 +79,7 @@ pub enum Resolution {
     Unobserved,
     /// Resolved manually.
     Forced,
-    /// The monitor was paused.
     Paused,
-    /// The monitor was removed.
     Removed,
     /// None of the affected regions is assigned any more.
     Reassigned,
@@ -313,7 +311,6 @@ impl TransitionKind {
     }
 }
 
-/// The subject of an incident.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Subject {
     /// A monitor or heartbeat.
@@ -333,7 +330,6 @@ pub struct MonitorFacts {
     pub target: String,
     pub invert: bool,
     pub labels: BTreeMap<String, String>,
-    /// The description and runbook URL.
     pub annotations: Annotations,
     pub project: ProjectId,
 }

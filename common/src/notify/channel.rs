@@ -306,17 +306,13 @@ pub struct Step {
 
 /// The event names that a route can match.
 pub mod event {
-    /// An incident was opened.
     pub const OPENED: &str = "opened";
     /// An incident changed scope, was acknowledged or received a comment.
     pub const UPDATED: &str = "updated";
-    /// An incident was resolved.
     pub const RESOLVED: &str = "resolved";
     /// A monitor became degraded or stopped being degraded.
     pub const DEGRADED: &str = "degraded";
-    /// A certificate expires soon.
     pub const CERTIFICATE_EXPIRING: &str = "certificate_expiring";
-    /// A domain registration expires soon.
     pub const DOMAIN_EXPIRING: &str = "domain_expiring";
     /// System incidents, which a route must list explicitly.
     pub const SYSTEM: &str = "system";

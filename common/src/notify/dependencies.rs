@@ -50,10 +50,8 @@ pub struct Ancestor {
     pub verified_at: Option<Time>,
 }
 
-/// The result of [`update`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Update {
-    /// The incident's new record.
     pub dependencies: Dependencies,
     /// The ancestors to check, each with the earliest start of a check that counts.
     pub confirm: Vec<(MonitorId, Time)>,

@@ -34,7 +34,6 @@ pub struct Case<'a> {
     pub warning: Option<&'static str>,
 }
 
-/// The subject of a `Case`.
 #[derive(Clone, Copy, Debug)]
 pub enum About<'a> {
     /// A monitor or heartbeat.

@@ -56,9 +56,6 @@ pub trait RouteNames {
 
 impl RouteDraft {
     /// Validates the draft. The caller sets the ID, creation time and version.
-    ///
-    /// # Errors
-    /// Every invalid field.
     pub fn check(&self, names: &impl RouteNames) -> Result<Route, Problems> {
         let mut problems = Problems::none();
         let name = Name::parse(&self.name);

@@ -30,9 +30,7 @@ pub struct Row {
     /// The custom region display names at creation. Rendering needs only these and the body.
     pub region_names: BTreeMap<Region, String>,
     pub created_at: Time,
-    /// Attempts so far.
     pub attempts: u32,
-    /// When the next attempt is due.
     pub next_at: Time,
     pub state: RowState,
     /// The channel that gets a copy if delivery fails. Also `None` if that channel has its own
@@ -122,7 +120,6 @@ impl Row {
 /// The delivery state of an outbox entry. All states except `Pending` are final ("settled").
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum RowState {
-    /// Not yet delivered.
     Pending,
     /// Delivered at this time.
     Sent(Time),

@@ -11,7 +11,6 @@ use vigilmon_model::time::Time;
 
 /// How long a lease lasts, by the database's clock.
 pub const LEASE: Duration = Duration::from_secs(8);
-/// The lease renewal interval.
 pub const RENEW_EVERY: Duration = Duration::from_secs(2);
 /// How long the leader relies on a lease without renewing it.
 pub const HOLD: Duration = Duration::from_secs(6);

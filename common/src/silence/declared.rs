@@ -23,9 +23,6 @@ const GENERATED_PREFIX: &str = "auto-";
 impl SilenceDraft {
     /// Validates an entry of a configuration file. Unlike [`Self::check`], it accepts a one-time
     /// window that has ended. The caller sets `created_by`.
-    ///
-    /// # Errors
-    /// All problems of the entry.
     pub fn check_declared(
         &self,
         names: &impl RouteNames,

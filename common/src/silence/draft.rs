@@ -66,9 +66,6 @@ struct Local {
 
 impl SilenceDraft {
     /// Validates the draft.
-    ///
-    /// # Errors
-    /// All validation errors.
     pub fn check(
         &self,
         names: &impl RouteNames,
@@ -168,7 +165,6 @@ impl SilenceDraft {
         })
     }
 
-    /// Whether `at` includes a date.
     pub(super) fn has_start_date(&self) -> bool {
         let at = parse_local("at", &self.at, &TimeZone::UTC, &mut Problems::none());
         at.is_some_and(|at| at.date.is_some())

@@ -70,7 +70,6 @@ const HOUR: Duration = Duration::from_hours(1);
 /// A stored check result.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RecordedResult {
-    /// The region of the agent.
     pub region: Region,
     pub result: CheckResult,
     /// Whether the agent delivered it only after a reconnection, so that it never was a vote.

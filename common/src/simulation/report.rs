@@ -28,9 +28,7 @@ pub struct Report {
     /// Whether any channel is notified of the monitor's incidents. If not, notifications are counted
     /// for one channel with the default routing.
     pub is_routed: bool,
-    /// The outcome of the current policy.
     pub current: PolicyOutcome,
-    /// The outcome of the proposed policy.
     pub proposed: PolicyOutcome,
 }
 
@@ -62,7 +60,6 @@ pub struct PolicyOutcome {
 pub struct SimulatedIncident {
     /// Its last scope.
     pub scope: Scope,
-    /// Whether it was global at any time.
     pub was_global: bool,
     /// The start of the failure.
     pub started_at: Time,

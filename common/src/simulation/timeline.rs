@@ -20,11 +20,9 @@ use crate::incident::{Incident, Subject};
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Assignment {
     pub agent: AgentId,
-    /// The agent's region.
     pub region: Region,
     /// The monitor's interval during the period.
     pub interval: Duration,
-    /// The start of the period.
     pub from: Time,
     /// The end of the period, if one was recorded.
     pub until: Option<Time>,

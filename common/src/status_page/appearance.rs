@@ -20,7 +20,6 @@ pub struct Logo {
     pub bytes: Arc<[u8]>,
 }
 
-/// The image format of a logo.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum LogoKind {
     Png,
@@ -90,7 +89,6 @@ impl Logo {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Accent([u8; 3]);
 
-/// Why an accent color is invalid.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidAccent {
     /// Not a hexadecimal color.
@@ -156,7 +154,6 @@ impl fmt::Display for Accent {
     }
 }
 
-/// The language of a page.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum Language {
     #[default]

@@ -90,9 +90,6 @@ pub struct Known<'a> {
 
 impl StatusPageDraft {
     /// Validates the draft. The caller sets the ID, creation time and version.
-    ///
-    /// # Errors
-    /// All validation errors.
     pub fn check(&self, context: &Known<'_>) -> Result<StatusPage, Problems> {
         let mut problems = Problems::none();
         let public_url = Url::parse(context.public_url).ok();

@@ -118,7 +118,6 @@ impl StatusPage {
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Slug(String);
 
-/// An invalid page name.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("use 1 to {SLUG_MAX} characters from a-z, 0-9 and -, such as {0}")]
 pub struct InvalidSlug(String);

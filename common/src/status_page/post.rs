@@ -11,7 +11,6 @@ pub const POSTS_MAX: usize = 100;
 /// Longest text of a post, in characters.
 pub const TEXT_MAX: usize = 4_000;
 
-/// A post on a page.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Post {
     /// Ascending within the page, from 1.

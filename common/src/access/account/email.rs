@@ -51,7 +51,6 @@ impl Email {
         &self.0
     }
 
-    /// The part after the `@`.
     #[must_use]
     pub fn domain(&self) -> &str {
         self.0.split_once('@').map_or("", |(_, domain)| domain)

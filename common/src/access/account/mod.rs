@@ -29,11 +29,9 @@ pub use error::AccountError;
 pub use links::{Joiner, LinkTarget};
 pub use update::{AccountChange, AuditEvent, Update};
 
-/// How long an invitation is valid.
 pub const INVITATION_LIFETIME: Duration = Duration::from_hours(7 * 24);
 /// How long a sign-up link or a password reset link is valid.
 pub const LINK_LIFETIME: Duration = Duration::from_hours(1);
-/// The maximum number of accounts.
 pub const ACCOUNTS_MAX: usize = 100_000;
 /// The maximum number of members and invitations in a project, whatever its plan.
 pub const MEMBERS_MAX: usize = 10_000;
@@ -139,7 +137,6 @@ pub enum MemberRole {
     Viewer,
 }
 
-/// The text is not the name of a role.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("the role must be admin, editor or viewer")]
 pub struct InvalidRole;
@@ -241,7 +238,6 @@ pub struct Link {
     pub expires_at: Time,
 }
 
-/// Why a [`Link`] was created.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum LinkPurpose {
     SignUp,

@@ -15,9 +15,7 @@ const SUBJECT_MAX: usize = 255;
 /// The values that an ID token must contain.
 #[derive(Clone, Copy)]
 pub struct Expected<'a> {
-    /// The configured issuer.
     pub issuer: &'a Issuer,
-    /// The configured client ID.
     pub client_id: &'a str,
     /// The nonce of the authorization request.
     pub nonce: &'a str,
@@ -34,7 +32,6 @@ pub struct Profile {
     pub email_verified: Option<bool>,
 }
 
-/// Why claims are rejected.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidClaims {
     /// `iss` differs.
@@ -64,9 +61,6 @@ pub enum InvalidClaims {
 
 impl Profile {
     /// Validates the claims of an ID token.
-    ///
-    /// # Errors
-    /// The token is not valid for this sign-in.
     pub fn from_id_token(
         claims: &Value,
         expected: Expected<'_>,

@@ -11,7 +11,6 @@ use crate::project::ProjectName;
 /// Why the user went to the provider.
 #[derive(Clone, Copy)]
 pub enum Purpose<'a> {
-    /// To sign in.
     SignIn,
     /// To accept a valid invitation.
     Invitation {
@@ -24,7 +23,6 @@ pub enum Purpose<'a> {
     Link(&'a Account),
 }
 
-/// What the coordinator does next.
 pub enum Decision<'a> {
     /// Start a session for the identity's account.
     SignIn(&'a Account),
@@ -89,9 +87,6 @@ pub enum Rejection {
 }
 
 /// `linked` is the account that has the profile's identity.
-///
-/// # Errors
-/// The identity is not accepted.
 pub fn decide<'a>(
     purpose: Purpose<'a>,
     profile: &Profile,

@@ -30,7 +30,6 @@ pub enum ClientAuth {
     Post,
 }
 
-/// Why a discovery document cannot be used.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidDiscovery {
     /// A required field is absent or malformed.
@@ -49,9 +48,6 @@ pub enum InvalidDiscovery {
 
 impl Discovery {
     /// Validates the document that was fetched for `issuer`.
-    ///
-    /// # Errors
-    /// The document cannot be used.
     pub fn parse(document: &Value, issuer: &Issuer) -> Result<Self, InvalidDiscovery> {
         let claimed = document["issuer"].as_str();
         let claimed = claimed.ok_or(InvalidDiscovery::Missing("issuer"))?;

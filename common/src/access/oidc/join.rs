@@ -50,7 +50,6 @@ impl JoinRules {
         self.0.iter().map(|rule| &rule.project)
     }
 
-    /// Whether there are no rules.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()

@@ -22,11 +22,9 @@ const RAISE_LIMIT: &str = "ask an operator for a plan with a higher limit";
 pub enum Resource {
     /// Monitors and heartbeats together, including paused ones.
     Monitors,
-    /// Status pages.
     StatusPages,
     /// Channels, including disabled ones.
     Channels,
-    /// Routes.
     Routes,
     /// Silences and maintenance windows that have not ended.
     Silences,
@@ -152,7 +150,6 @@ pub struct Usage {
 }
 
 impl Usage {
-    /// The quota of one type of resource.
     #[must_use]
     pub fn of(&self, resource: Resource) -> Quota {
         let found = self.resources.iter().find(|(one, _)| *one == resource);

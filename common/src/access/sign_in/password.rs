@@ -14,13 +14,10 @@ pub const LENGTH_MAX: usize = 256;
 #[derive(Clone)]
 pub struct Password(String);
 
-/// Why a password cannot be set.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidPassword {
-    /// Shorter than [`LENGTH_MIN`].
     #[error("The password is too short. Use {LENGTH_MIN} to {LENGTH_MAX} characters.")]
     TooShort,
-    /// Longer than [`LENGTH_MAX`].
     #[error("The password is too long. Use {LENGTH_MIN} to {LENGTH_MAX} characters.")]
     TooLong,
 }
@@ -34,9 +31,6 @@ impl Password {
     }
 
     /// A password to set.
-    ///
-    /// # Errors
-    /// It is too short or too long.
     pub fn parse(text: &str) -> Result<Self, InvalidPassword> {
         let password = Self::entered(text);
         match password.length() {

@@ -6,7 +6,6 @@ use vigilmon_model::time::Time;
 
 /// The length of a time step.
 pub const STEP_SECONDS: u64 = 30;
-/// The length of a code.
 pub const DIGITS: usize = 6;
 const MODULUS: u32 = 1_000_000;
 

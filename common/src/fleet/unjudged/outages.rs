@@ -22,7 +22,6 @@ use crate::fleet::presence::WARM_UP;
 use crate::fleet::system::Cause;
 use crate::incident::{Incident, Resolution, Standing, Subject};
 
-/// The time between two reviews.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a monitor must stay down. This gives the confirmation check time to finish.
 const DOWN_FOR: Duration = Duration::from_secs(10);

@@ -80,11 +80,9 @@ struct Source {
 pub struct Expected {
     /// The earliest time at which a ping counts.
     pub opens: Time,
-    /// The due time.
     pub at: Time,
 }
 
-/// An error in parsing a cron schedule.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidSchedule {
     #[error("`{given}` is not a valid cron expression: {cause}")]
@@ -136,7 +134,6 @@ impl Cron {
         &self.source.expression
     }
 
-    /// The name of the time zone.
     #[must_use]
     pub fn time_zone(&self) -> &str {
         &self.source.time_zone

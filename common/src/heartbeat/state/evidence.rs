@@ -15,7 +15,6 @@ use crate::incident::{Evidence, TransitionKind};
 
 /// The type of decision, which selects the wording of the evidence.
 pub(super) enum Decision<'a> {
-    /// An incident opens.
     Opened(&'a Cause<'a>),
     /// A success ping arrived.
     Recovered {

@@ -35,7 +35,6 @@ impl ExpectedPing {
 }
 
 impl HeartbeatState {
-    /// When the job last reported success.
     #[doc(hidden)]
     #[must_use]
     pub const fn last_success(&self) -> Option<Time> {

@@ -40,13 +40,9 @@ pub struct Timing {
 /// The aggregated results of one region over a period.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Summary {
-    /// Results that were up.
     pub up: u32,
-    /// Results that were degraded.
     pub degraded: u32,
-    /// Results that were down.
     pub down: u32,
-    /// Results that were inconclusive.
     pub inconclusive: u32,
     /// How long the successful checks took: those that were up or degraded.
     pub took: Sketch,
@@ -98,7 +94,6 @@ impl PhaseSum {
 }
 
 impl Summary {
-    /// Adds a result.
     pub fn add(&mut self, outcome: OutcomeKind, took: Duration, phases: &Phases) {
         let count = match outcome {
             OutcomeKind::Up => &mut self.up,

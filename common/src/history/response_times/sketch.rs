@@ -48,12 +48,10 @@ impl Sketch {
         &self.buckets
     }
 
-    /// Adds a duration.
     pub fn add(&mut self, span: Duration) {
         self.put(bucket_of(micros(span)), 1);
     }
 
-    /// Adds all durations of another sketch.
     pub fn merge(&mut self, other: &Self) {
         for &(bucket, count) in &other.buckets {
             self.put(bucket, count);
@@ -67,7 +65,6 @@ impl Sketch {
         }
     }
 
-    /// The number of samples.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.buckets

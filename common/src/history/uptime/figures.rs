@@ -11,7 +11,6 @@ use super::{Span, Spans};
 /// The uptime statistics of one period.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Uptime {
-    /// The period measured.
     pub span: Span,
     /// How much of the span was observed.
     pub observed: Duration,

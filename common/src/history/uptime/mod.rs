@@ -62,7 +62,6 @@ const fn days(count: u64) -> Duration {
 /// A stored uptime record: a state and the period in which it applied.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Mark {
-    /// The state.
     pub what: Marked,
     pub from: Time,
     /// `None` while ongoing.

@@ -21,13 +21,11 @@ pub struct Month {
     first_day: Date,
 }
 
-/// An invalid month string.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("use the format YYYY-MM, such as 2026-11")]
 pub struct InvalidMonth;
 
 impl Month {
-    /// The month that contains `time`.
     #[must_use]
     pub fn containing(time: Time) -> Self {
         let time = Timestamp::from_millisecond(time.as_millis()).unwrap_or_default();
@@ -36,7 +34,6 @@ impl Month {
         }
     }
 
-    /// The month before this one.
     #[must_use]
     pub fn previous(self) -> Self {
         Self {
@@ -44,7 +41,6 @@ impl Month {
         }
     }
 
-    /// The month after this one.
     #[must_use]
     pub fn next(self) -> Self {
         Self {
@@ -117,9 +113,7 @@ pub struct Totals {
     pub existed: Duration,
     pub observed: Duration,
     pub down: Duration,
-    /// The time in maintenance windows.
     pub maintenance: Duration,
-    /// The number of outages.
     pub outages: usize,
     /// The number of monitors and heartbeats with an outage.
     pub affected: usize,

@@ -78,7 +78,6 @@ impl Spans {
         gaps.filter(|gap| gap.from < gap.to)
     }
 
-    /// The total length of all spans.
     #[must_use]
     pub fn length(&self) -> Duration {
         self.0.iter().copied().map(Span::length).sum()
@@ -100,7 +99,6 @@ impl Spans {
             .filter(|existing| existing.from <= time)
     }
 
-    /// Removes everything before `time`.
     pub fn forget_before(&mut self, time: Time) {
         let past = self.0.partition_point(|existing| existing.to <= time);
         self.0.drain(..past);

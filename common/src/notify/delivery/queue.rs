@@ -194,7 +194,6 @@ impl Queues {
             .collect()
     }
 
-    /// Removes empty per-recipient queues.
     pub(super) fn remove_idle_recipients(&mut self) {
         let idle = |queue: &ChannelQueue| queue.pending == 0 && queue.in_flight == 0;
         self.queues

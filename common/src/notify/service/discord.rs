@@ -52,7 +52,6 @@ const TOTAL_MAX: usize = 6000;
 /// The name of the last field.
 const LINK: &str = "Link";
 
-/// Discord's error response.
 #[derive(Default, Deserialize)]
 struct ErrorResponse {
     #[serde(default)]

@@ -7,7 +7,6 @@ use url::Url;
 use super::{ACCESS_TOKEN, Answer, PART_MIN, Reply, Settings, redacted_excerpt};
 use crate::notify::delivery::{Failure, FailureKind};
 
-/// The content type of a JSON body.
 pub const JSON: &str = "application/json";
 /// The content type of a form-encoded body.
 pub const FORM: &str = "application/x-www-form-urlencoded";

@@ -11,7 +11,6 @@ pub const FROM: &str = "from";
 /// The name of [`Setting::recipient`].
 pub const TO: &str = "to";
 
-/// The definition of one setting.
 pub struct Setting {
     /// The key in configuration files and the API.
     pub name: &'static str,

@@ -31,7 +31,6 @@ impl Default for MinFree {
     }
 }
 
-/// An invalid [`MinFree`] value.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("use 0% to {MAX_PERCENT}%, or a size such as 500MB or 20GB")]
 pub struct InvalidMinFree;

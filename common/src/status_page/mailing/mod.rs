@@ -103,7 +103,6 @@ pub enum WindowChange {
     EndedEarly,
 }
 
-/// One mailing.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Job {
     /// Ascending within the page, from 1.

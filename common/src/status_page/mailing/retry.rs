@@ -30,10 +30,8 @@ pub enum Outcome {
     Deferred,
 }
 
-/// What to do next.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Next<T> {
-    /// Send this email.
     Send(T),
     /// Wait for the earliest retry.
     WaitUntil(Time),

@@ -14,12 +14,9 @@ use super::Subscriber;
 const PROOF_LEN: usize = 16;
 const CHECKSUM_LEN: usize = 4;
 
-/// What a link does.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum LinkPurpose {
-    /// Confirms a pending subscription.
     Confirm,
-    /// Ends a subscription.
     Unsubscribe,
 }
 

@@ -29,9 +29,7 @@ pub const PENDING_LIFETIME: Duration = Duration::from_hours(7 * 24);
 pub struct Subscriber {
     /// Ascends from 1 within the page and is never reused, so it can serve as a cursor.
     pub number: u64,
-    /// The recipient.
     pub email: Email,
-    /// Whether the recipient has confirmed the subscription.
     pub state: SubscriberState,
     /// The time of the confirmation, or of the last request while the address is pending.
     pub since: Time,
@@ -77,7 +75,6 @@ impl fmt::Debug for Subscriber {
     }
 }
 
-/// The state of a subscription.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum SubscriberState {
     /// The address receives only the confirmation email.
@@ -86,14 +83,12 @@ pub enum SubscriberState {
     Confirmed,
 }
 
-/// One change of a page's subscribers.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum SubscriberChange {
     /// Adds a subscriber, or replaces the one with the same number.
     Put(Subscriber),
     /// Removes the subscriber with this number.
     Remove(u64),
-    /// Replaces the ledger.
     PutLedger(Ledger),
     /// Removes the ledger, together with the page.
     RemoveLedger,
@@ -102,7 +97,6 @@ pub enum SubscriberChange {
 /// Why a request to subscribe has no effect. The visitor is never shown the reason.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum DropReason {
-    /// The address is already a confirmed subscriber.
     AlreadyConfirmed,
     /// The address was sent a confirmation email in the last hour.
     AddressLimit,
@@ -137,7 +131,6 @@ pub struct Subscribers {
 }
 
 impl Subscribers {
-    /// No subscribers.
     #[must_use]
     pub const fn new() -> Self {
         Self {
@@ -149,13 +142,11 @@ impl Subscribers {
         }
     }
 
-    /// The subscriber with this number.
     #[must_use]
     pub fn get(&self, number: u64) -> Option<&Subscriber> {
         self.by_number.get(&number)
     }
 
-    /// The subscriber with this address.
     #[must_use]
     pub fn find(&self, email: &Email) -> Option<&Subscriber> {
         self.get(*self.by_email.get(email)?)
@@ -194,13 +185,11 @@ impl Subscribers {
         numbers.filter_map(|&number| self.get(number))
     }
 
-    /// The number of confirmed subscribers.
     #[must_use]
     pub fn confirmed_count(&self) -> usize {
         self.by_number.len() - self.pending.len()
     }
 
-    /// The number of pending subscribers.
     #[must_use]
     pub fn pending_count(&self) -> usize {
         self.pending.len()
@@ -279,7 +268,6 @@ impl Subscribers {
         ]
     }
 
-    /// Confirms a pending subscription.
     #[must_use]
     pub fn confirm(&self, number: u64, now: Time) -> Vec<SubscriberChange> {
         let subscriber = self.get(number);

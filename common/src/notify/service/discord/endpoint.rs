@@ -22,7 +22,6 @@ const VERSION: u32 = 10;
 const SECONDS_SINCE: u32 = 8;
 /// The documented host. The others serve test builds of the client or have separate limits.
 const HOST: &str = "discord.com";
-/// Discord's domains.
 pub(super) const HOSTS: [&str; 2] = [HOST, "discordapp.com"];
 /// Path suffixes of the Slack-compatible and GitHub-compatible endpoints, which are removed.
 const COMPATIBILITY_SUFFIXES: [&str; 2] = ["slack", "github"];
