@@ -49,7 +49,6 @@ pub struct Local {
     pub probe_addresses: Option<AddressPolicy>,
     /// The names of additional components that readiness waits for.
     pub waits_for: Vec<String>,
-    /// Whether to run the demo.
     pub demo: bool,
 }
 
@@ -218,19 +217,15 @@ pub struct App {
     pub engine: Handle,
     /// Tracks the components that are not ready yet.
     pub readiness: Readiness,
-    /// The HTTP listen address.
     pub http: SocketAddr,
-    /// The gRPC listen address.
     pub grpc: SocketAddr,
     /// The CA certificate for clients, in PEM format.
     pub ca: String,
     /// The context file for the CLI.
     pub context: PathBuf,
-    /// The data directory.
     pub data: PathBuf,
     /// The base URL of links for users.
     pub public_url: Url,
-    /// The demo site, if it is enabled.
     pub demo: Option<Demo>,
     web_sessions: WebSessions,
     coordinator: Coordinator,

@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 use vigilmon_engine::engine::{Actor, Handle, NewApiToken};
 use vigilmon_runtime::files;
 
-/// The name of the context file in the data directory.
 pub const FILE: &str = "context.toml";
 /// The file in the data directory with the agent tokens of `vigilmon up`, by region.
 pub const AGENTS_FILE: &str = "agents.toml";
@@ -21,16 +20,12 @@ pub struct Context {
     pub endpoint: String,
     /// The CA certificate to trust.
     pub ca_file: PathBuf,
-    /// The API token.
     pub token: String,
     /// The selected project.
     pub project: String,
 }
 
 /// Creates the context file, or updates it if the endpoint changed or its token is no longer valid.
-///
-/// # Errors
-/// The file cannot be written, or the engine is stopping.
 pub async fn keep(data: &Path, endpoint: String, engine: &Handle) -> anyhow::Result<PathBuf> {
     write(data, endpoint, data, &token(data, engine).await?)?;
     Ok(data.join(FILE))
@@ -102,9 +97,6 @@ pub fn read(path: &Path) -> anyhow::Result<Context> {
 }
 
 /// Atomically writes a file with mode 0600.
-///
-/// # Errors
-/// The file cannot be written.
 pub fn write_private(path: &Path, text: &str) -> std::io::Result<()> {
     files::replace(path, text.as_bytes(), 0o600)
 }

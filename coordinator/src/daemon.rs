@@ -20,7 +20,6 @@ use crate::init::Init;
 use crate::options::{Options, StorageOptions};
 use crate::{copy, health, restore};
 
-/// Runs `vigilmon-coordinator` and returns its exit code.
 #[must_use]
 pub fn main() -> ExitCode {
     let command_line: CommandLine = environment::parse();

@@ -32,7 +32,6 @@ const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 /// How often a full listener looks for a connection to evict.
 const EVICT_RETRY: Duration = Duration::from_millis(50);
 
-/// A source of incoming connections.
 pub trait Listener: Send + 'static {
     type Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static;
 

@@ -32,12 +32,9 @@ pub use oidc::OidcFlags;
 #[doc(hidden)]
 pub use storage::{StorageFlags, StorageOptions};
 
-/// The default HTTP listen address.
 pub const HTTP_DEFAULT: &str = "127.0.0.1:8440";
-/// The default gRPC listen address.
 pub const GRPC_DEFAULT: &str = "127.0.0.1:8441";
 
-/// The port of [`GRPC_DEFAULT`].
 pub(crate) fn default_grpc_port() -> u16 {
     let address: SocketAddr = GRPC_DEFAULT
         .parse()
@@ -45,9 +42,7 @@ pub(crate) fn default_grpc_port() -> u16 {
     address.port()
 }
 
-/// The default data directory.
 const DATA_DEFAULT: &str = "./vigilmon-data";
-/// The default log filter.
 const FILTER_DEFAULT: &str = "info";
 
 /// The flags that `vigilmon up` and `vigilmon-coordinator` share.
@@ -260,7 +255,6 @@ pub struct DaemonFlags {
 /// The validated configuration of a coordinator.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The data directory.
     pub data: PathBuf,
     /// The PostgreSQL database. `None` selects the embedded stores.
     pub store: Option<DatabaseUrl>,
@@ -276,9 +270,7 @@ pub struct Options {
     pub store_alert_after: Duration,
     /// The address at which other coordinators reach this one, if configured.
     pub advertise: Option<String>,
-    /// The HTTP listen address.
     pub http: SocketAddr,
-    /// The gRPC listen address.
     pub grpc: SocketAddr,
     /// Additional names for the gRPC certificate.
     pub grpc_names: Vec<String>,
@@ -290,11 +282,9 @@ pub struct Options {
     pub http_certificate: Option<Certificate>,
     /// The gRPC certificate for the names that it covers. Other names use the coordinator's own.
     pub grpc_certificate: Option<Certificate>,
-    /// Whether gRPC server reflection is enabled.
     pub reflection: bool,
     /// The regions to create at startup.
     pub regions: Vec<Region>,
-    /// The display names of regions.
     pub display_names: Vec<(Region, String)>,
     /// The non-public networks that outbound connections may reach.
     pub allow_net: Vec<IpNet>,
@@ -332,7 +322,6 @@ impl Options {
     }
 }
 
-/// The logging configuration.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Logging {
     /// A log level, or `target=level` pairs.

@@ -15,7 +15,6 @@ use vigilmon_engine::engine::Handle;
 use vigilmon_runtime::random;
 use vigilmon_store::{ApiTokenRecord, Role, token};
 
-/// The permissions of a session.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Permissions {
     token: [u8; 32],
@@ -46,7 +45,6 @@ impl Permissions {
     }
 }
 
-/// The URL of the sign-in link with this secret.
 #[must_use]
 pub fn link_url(public_url: &str, secret: &str) -> String {
     let base = public_url.trim_end_matches('/');
@@ -112,9 +110,6 @@ impl WebSessions {
     }
 
     /// Validates a link without consuming it.
-    ///
-    /// # Errors
-    /// The link is not valid.
     pub fn look(&self, secret: &str, now: Time) -> Result<(), LinkRefused> {
         self.lock().web_sessions.look(&token::digest(secret), now)
     }
@@ -126,9 +121,6 @@ impl WebSessions {
     }
 
     /// Consumes a link, starts a session and returns the session's secret.
-    ///
-    /// # Errors
-    /// The link is not valid.
     pub fn follow(&self, secret: &str, now: Time) -> Result<String, LinkRefused> {
         let permissions = self
             .lock()
@@ -168,7 +160,6 @@ impl WebSessions {
         Some(SignedIn { token, role })
     }
 
-    /// Ends a session.
     pub fn end(&self, secret: &str) {
         self.lock().web_sessions.end(&token::digest(secret));
     }
@@ -181,7 +172,6 @@ impl WebSessions {
         self.lock().attempts.may_try(peer, now)
     }
 
-    /// Records a failed sign-in attempt.
     pub fn failed(&self, peer: IpAddr, now: Time) {
         self.lock().attempts.failed(peer, now);
     }

@@ -31,19 +31,16 @@ use crate::http::{PublicPages, Readiness};
 #[derive(Clone)]
 pub struct Site {
     pub engine: Handle,
-    /// Whether the coordinator is ready.
     pub readiness: Readiness,
     /// Allowed values of the `Host` header.
     pub hosts: Arc<Hosts>,
     /// The URL at which users reach the dashboard.
     pub public_url: Arc<Url>,
-    /// Dashboard sessions.
     pub web_sessions: WebSessions,
     /// Encrypts and decrypts ping tokens.
     pub key: SecretKey,
     /// Validates channels and encrypts their secrets.
     pub channels: Arc<Checker>,
-    /// The public status pages.
     pub status_pages: PublicPages,
     /// Ends event streams.
     pub stop: CancellationToken,
@@ -86,7 +83,6 @@ pub struct Demo {
     pub engine: Handle,
     /// The monitored site.
     pub site: DemoSite,
-    /// The address of the monitored site.
     pub site_address: SocketAddr,
     /// The coordinator's HTTP address, which the demo job pings.
     pub http: SocketAddr,
@@ -103,7 +99,6 @@ pub struct Demo {
 }
 
 impl Demo {
-    /// Generates the ping token for a new heartbeat.
     #[must_use]
     pub fn new_ping_token(&self) -> PingToken {
         token::for_pings(&self.key).1

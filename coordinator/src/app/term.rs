@@ -347,7 +347,6 @@ impl Term {
     }
 }
 
-/// Creates the senders for all channel types.
 pub(super) fn senders(process: &Process, keys: &Keys, inbox: Inbox) -> anyhow::Result<Senders> {
     let options = &process.options;
     Senders::new(

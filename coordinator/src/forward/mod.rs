@@ -46,7 +46,6 @@ const WAITING_MAX: usize = 4096;
 
 const NO_LEADER: &str = "no leader is available; try again in a few seconds";
 
-/// A coordinator's current role.
 #[derive(Clone)]
 pub(crate) enum Role {
     Leader(Arc<Services>),

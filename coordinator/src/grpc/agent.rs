@@ -35,7 +35,6 @@ const OUT_QUEUE: usize = 256;
 /// How long the first message of a stream may take.
 const FIRST_MESSAGE_WAIT: Duration = Duration::from_secs(10);
 
-/// The implementation of the gRPC agent service.
 #[derive(Clone)]
 pub struct AgentSessions {
     inner: Arc<Service>,
@@ -138,7 +137,6 @@ impl AgentService for AgentSessions {
     }
 }
 
-/// Reads the first message of a stream, with a timeout.
 async fn first_message<T>(inbound: &mut Streaming<T>, expected: &str) -> Result<T, Status> {
     match tokio::time::timeout(FIRST_MESSAGE_WAIT, inbound.message()).await {
         Ok(Ok(Some(message))) => Ok(message),

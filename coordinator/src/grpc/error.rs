@@ -15,7 +15,6 @@ const FIELDS_MAX: usize = 16;
 const FIELD_TEXT_MAX: usize = 300;
 /// Maximum length of a status message, in bytes.
 const MESSAGE_MAX: usize = 1000;
-/// The domain of every `ErrorInfo`.
 const DOMAIN: &str = "vigilmon";
 
 pub(super) fn status(error: impl Into<ApiError>) -> Status {

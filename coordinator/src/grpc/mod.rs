@@ -34,9 +34,7 @@ mod methods;
 
 /// The services that do not require an API token.
 const OPEN: [&str; 2] = ["/grpc.health.v1.Health/", "/vigilmon.v1.AgentService/"];
-/// The interval of HTTP/2 keepalive pings.
 const KEEPALIVE_EVERY: Duration = Duration::from_secs(20);
-/// The timeout of a keepalive ping.
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a new connection may stay open without a call.
 pub(crate) const FIRST_CALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -48,9 +46,6 @@ const HEADERS_MAX: u32 = 80 * 1024;
 pub use vigilmon_api::api::{Api, Coordinators, Enrollment, Surroundings};
 
 /// Serves agents and the public API until `stop`, then waits for in-flight calls.
-///
-/// # Errors
-/// The server could not be built.
 pub async fn serve<A, IO>(
     api: Api,
     agents: A,

@@ -23,7 +23,6 @@ use vigilmon_web::{demo_page, pages, status};
 
 pub use crate::app::site::Site;
 
-/// The demo page.
 pub mod demo {
     pub use crate::app::site::Demo;
     pub use vigilmon_web::demo_page::PAGES_MAX;

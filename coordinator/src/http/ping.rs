@@ -65,23 +65,19 @@ struct Inner {
 /// A ping with a valid URL and method, whose body has not been read yet.
 struct AcceptedPing {
     ping: InFlightPing,
-    /// The signal in the path, if any.
     signal: Option<Signal>,
     /// The values from the query string.
     report: Report,
     method: Method,
-    /// Whether this ping created its heartbeat.
     created: bool,
 }
 
 struct StoredPing {
-    /// Whether this ping created its heartbeat.
     created: bool,
     /// Values that could not be interpreted. They are reported, but the ping still counts.
     unclear: Vec<Unclear>,
 }
 
-/// Why a ping was rejected.
 enum PingError {
     /// The URL matches no heartbeat.
     Unknown,

@@ -65,7 +65,6 @@ const CONNECTION_WINDOW: u32 = 256 << 10;
 const STREAMS_MAX: u32 = 64;
 const STREAM_HEADERS_MAX: u32 = 16 << 10;
 
-/// The handler and settings of an HTTP listener.
 pub struct HttpServer {
     pub(crate) handler: Arc<dyn Handler>,
     /// The connection limit.

@@ -27,7 +27,6 @@ const ACCEPTED_MAX: usize = 64;
 
 /// A TLS listener for the HTTP server, which yields the connections from [`accept`].
 pub struct Secure {
-    /// The local address.
     pub address: SocketAddr,
     pub connections: mpsc::Receiver<io::Result<TlsStream<TcpStream>>>,
 }

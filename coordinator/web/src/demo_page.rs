@@ -51,7 +51,6 @@ pub struct DemoPage {
     pub stop: CancellationToken,
 }
 
-/// The routes of the page, its assets and its endpoints.
 pub fn router(demo: DemoPage) -> Router {
     Router::new()
         .route("/demo", get(page))
@@ -230,7 +229,6 @@ async fn events(State(demo): State<DemoPage>) -> Response {
     (UNBUFFERED, events.keep_alive(KeepAlive::default())).into_response()
 }
 
-/// The state of one page's event stream.
 struct EventStream {
     demo: DemoPage,
     changes: watch::Receiver<u64>,

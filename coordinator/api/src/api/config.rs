@@ -156,7 +156,6 @@ struct Planned {
     moved: BTreeMap<Name, MovedSecrets>,
 }
 
-/// Adds a warning to the step of each monitor in `moved`.
 fn add_warnings(steps: &mut [v1::ConfigStep], moved: &BTreeMap<Name, MovedSecrets>) {
     for step in steps
         .iter_mut()

@@ -12,7 +12,6 @@ use super::etag;
 
 pub type Result<T, E = ApiError> = std::result::Result<T, E>;
 
-/// Why a call failed.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ApiError {
     /// Fields are malformed or refer to objects that do not exist.
@@ -96,7 +95,6 @@ impl From<StoreError> for ApiError {
     }
 }
 
-/// One malformed field.
 pub(super) fn invalid_field(field: &str, message: &str, remedy: &str) -> ApiError {
     let mut problems = Problems::none();
     problems.add(field, message, remedy);
@@ -108,7 +106,6 @@ pub(super) fn absent(field: &str) -> ApiError {
     invalid_field(field, "must be set", "")
 }
 
-/// The value of a required field.
 pub(super) fn required<T>(value: Option<T>, field: &str) -> Result<T> {
     value.ok_or_else(|| absent(field))
 }

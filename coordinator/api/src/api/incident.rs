@@ -54,7 +54,6 @@ pub(crate) async fn list(
     })
 }
 
-/// Validates the filters of a request.
 pub async fn filter(ctx: &Viewer, request: &v1::ListIncidentsRequest) -> Result<IncidentFilter> {
     let mut problems = Problems::none();
     let mut statuses = Vec::new();

@@ -69,7 +69,6 @@ pub async fn delete(
     Ok(v1::DeleteMemberResponse { warnings })
 }
 
-/// Parses the `email` field of a request.
 pub(super) fn email(text: &str) -> Result<Email, Problems> {
     Email::parse(text).map_err(|invalid| {
         let mut problems = Problems::none();

@@ -81,7 +81,6 @@ pub use vigilmon_store::{DeliveryPlace, DeliveryRecord, DeliveryResult, RegionRe
 /// The dependencies of the API layer.
 #[derive(Clone)]
 pub struct Api {
-    /// The running engine.
     pub engine: Handle,
     /// The URL with which links begin.
     pub public_url: Arc<str>,
@@ -95,7 +94,6 @@ pub struct Api {
     pub stop: CancellationToken,
     /// Dashboard sessions and sign-in links.
     pub web_sessions: WebSessions,
-    /// The demo site, if it is running.
     pub demo: Option<DemoSite>,
 }
 

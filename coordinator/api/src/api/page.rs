@@ -7,9 +7,7 @@ use vigilmon_proto::limits::PAGE_BYTES;
 
 use super::{Result, error};
 
-/// The default page size.
 const SIZE_DEFAULT: usize = 100;
-/// The maximum page size.
 pub(crate) const SIZE_MAX: usize = 1000;
 /// The maximum token length in bytes: the prefix, plus the longest name in four-byte characters.
 const TOKEN_MAX: usize = 2 + 4 * NAME_MAX;
@@ -27,7 +25,6 @@ pub(super) fn size(requested: i32) -> Result<usize> {
     }
 }
 
-/// The number of items that a request skips.
 pub(super) fn skip(requested: i32) -> Result<usize> {
     usize::try_from(requested).map_err(|_| error::invalid_field("skip", "must not be negative", ""))
 }

@@ -23,7 +23,6 @@ pub trait Coordinators: Send + Sync {
 /// What agents need to know about this coordinator's gRPC server.
 #[derive(Clone, Debug)]
 pub struct Enrollment {
-    /// The address that it listens on.
     pub listen: SocketAddr,
     /// The certificate of the coordinator's own CA, in DER format.
     pub ca: Vec<u8>,
@@ -32,11 +31,9 @@ pub struct Enrollment {
 /// The coordinator's environment, for diagnostics and join tokens.
 #[derive(Clone, Default)]
 pub struct Surroundings {
-    /// The SMTP server, if one is configured.
     pub smtp: Option<Smtp>,
     /// Whether self-service sign-up is enabled.
     pub sign_up: bool,
-    /// The HTTP server's connection limit, if it is known.
     pub http_connections: Option<usize>,
     /// The data directory, if it contains the stores.
     pub data: Option<PathBuf>,

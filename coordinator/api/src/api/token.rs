@@ -53,7 +53,6 @@ fn new_token(request: &v1::CreateTokenRequest) -> Result<NewApiToken> {
     Ok(problems.or(token)?)
 }
 
-/// Validates the label of an API or agent token.
 pub(super) fn label(text: &str, problems: &mut Problems) -> String {
     let label = text.trim();
     let is_invalid = label.chars().count() > LABEL_MAX || label.chars().any(char::is_control);
@@ -64,7 +63,6 @@ pub(super) fn label(text: &str, problems: &mut Problems) -> String {
     label.to_owned()
 }
 
-/// Validates the optional lifetime of an API or agent token.
 pub(super) fn ttl(
     wire: Option<&prost_types::Duration>,
     problems: &mut Problems,

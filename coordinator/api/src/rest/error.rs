@@ -20,7 +20,6 @@ const TEXT_CHARS_MAX: usize = 1000;
 /// The usual time for a failover or for a stream to be released.
 const RETRY_AFTER_SECONDS: u64 = 2;
 
-/// A failed request.
 #[derive(Debug)]
 pub(super) struct Failure {
     status: StatusCode,
@@ -46,7 +45,6 @@ impl Failure {
         }
     }
 
-    /// One invalid field.
     pub(super) fn field(key: &str, message: &str, remedy: &str) -> Self {
         let mut problems = Problems::none();
         problems.add(key, message, remedy);

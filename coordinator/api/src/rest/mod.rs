@@ -70,7 +70,6 @@ pub fn serves(path: &str) -> bool {
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
-/// The response to a request that no coordinator can serve.
 pub fn unavailable(message: &str) -> Response {
     finish(Err(ApiError::Unavailable(message.to_owned()).into()))
 }

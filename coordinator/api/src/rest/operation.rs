@@ -23,11 +23,9 @@ pub(super) struct Operation {
     pub(super) query: Vec<&'static Field>,
     pub(super) body: Body,
     pub(super) output: Output,
-    /// The status of a successful response.
     pub(super) status: StatusCode,
 }
 
-/// What the request body holds.
 pub(super) enum Body {
     /// GET and DELETE requests have no body.
     None,

@@ -16,7 +16,6 @@ use super::routes::{Output, Verb};
 
 const MISPLACED: &str = "is not accepted in the body of this request";
 
-/// A client's request.
 pub(super) struct Input {
     /// The values of the operation's path parameters.
     pub(super) path: Vec<String>,

@@ -5,7 +5,6 @@
 /// The path that all routes are below.
 pub(super) const PREFIX: &str = "/api/v1";
 
-/// The HTTP method of a route.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Verb {
     Get,
@@ -44,7 +43,6 @@ pub(super) enum Output {
     Metrics,
 }
 
-/// A row of the table.
 #[derive(Debug)]
 pub(super) struct Route {
     pub(super) verb: Verb,

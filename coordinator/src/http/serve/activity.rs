@@ -23,7 +23,6 @@ struct Inner {
 }
 
 impl Activity {
-    /// Starts tracking a connection that was just accepted.
     pub(super) fn new() -> Self {
         Self(Arc::new(Inner {
             accepted: by_timers(),
@@ -31,7 +30,6 @@ impl Activity {
         }))
     }
 
-    /// Records activity at the current time.
     pub(super) fn touch(&self) {
         let after = self.0.accepted.elapsed().as_millis();
         let after = u64::try_from(after).unwrap_or(u64::MAX).max(1);

@@ -67,7 +67,6 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| vec![
     asset!("image/svg+xml", "icon.svg"),
 ]);
 
-/// Serves an asset by name.
 pub(super) async fn serve(Path(name): Path<String>, headers: HeaderMap) -> Response {
     let Some(asset) = ASSETS.iter().find(|asset| asset.name == name) else {
         return plain_error(StatusCode::NOT_FOUND, "file not found");

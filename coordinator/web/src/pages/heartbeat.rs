@@ -33,7 +33,6 @@ pub(super) mod form;
 mod form_values;
 pub(super) mod pings;
 
-/// The number of pings listed by default.
 const PINGS_SHOWN: usize = 20;
 const INCIDENTS_SHOWN: usize = 10;
 

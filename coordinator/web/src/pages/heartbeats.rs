@@ -173,7 +173,6 @@ fn select(
     Selected::of(filter, directory.heartbeats().filter_map(candidate))
 }
 
-/// The strings that a search matches against.
 fn search_texts(heartbeat: &Heartbeat) -> impl Iterator<Item = String> {
     let spec = &heartbeat.spec;
     let labels = spec
@@ -233,7 +232,6 @@ fn row(heartbeat: &Heartbeat, view: &View, uptimes: Option<&UptimeLately>) -> Ro
     }
 }
 
-/// The path of a heartbeat's page.
 pub(super) fn path(id: impl Display) -> String {
     format!("/heartbeats/{id}")
 }

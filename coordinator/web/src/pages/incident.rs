@@ -84,7 +84,6 @@ struct IncidentPage {
     frame: Frame,
     id: String,
     what: String,
-    /// Whether the subject is a heartbeat.
     is_heartbeat: bool,
     /// The path of the monitor's page, unless it was deleted.
     monitor: Option<String>,
@@ -346,7 +345,6 @@ async fn deliveries(ctx: &Viewer, incident: &Incident) -> api::Result<Vec<Delive
     Ok(waiting.chain(attempted).collect())
 }
 
-/// The fields of the page's action forms.
 #[derive(Deserialize)]
 pub(super) struct ActionForm {
     #[serde(default)]

@@ -28,7 +28,6 @@ const PAGE: usize = 50;
 /// How often live updates repeat a search of the history while no open incident changes.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(60);
 
-/// An incident in a list.
 pub(super) struct IncidentRow {
     pub(super) id: String,
     pub(super) what: String,

@@ -75,7 +75,6 @@ const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; \
                       connect-src 'self'; img-src 'self' data:; form-action 'self'; \
                       base-uri 'none'; frame-ancestors 'none'";
 
-/// The state shared by all page handlers.
 #[derive(Clone)]
 pub(crate) struct Pages {
     gateway: Gateway,
@@ -88,7 +87,6 @@ pub(crate) struct Pages {
     base: BasePath,
     streams: Arc<Semaphore>,
     join_tokens: agents::JoinTokens,
-    /// The cache of response time charts.
     charts: response_times::Charts,
     /// A random ID that changes with each restart.
     boot_id: Arc<str>,
@@ -100,7 +98,6 @@ impl Pages {
     }
 }
 
-/// All pages of the dashboard.
 pub fn router(
     gateway: Gateway,
     sessions: SessionAccess,
@@ -197,7 +194,6 @@ struct Frame {
     base: String,
     project: Arc<Project>,
     title: String,
-    /// The active navigation item.
     nav_item: &'static str,
     user_name: String,
     role: &'static str,
@@ -263,7 +259,6 @@ impl Frame {
         }
     }
 
-    /// Heartbeats that are down or late.
     fn down_or_late(&self) -> usize {
         heartbeats::down_or_late(&self.heartbeats)
     }
@@ -345,7 +340,6 @@ struct ErrorPage<'a> {
     hint: &'a str,
 }
 
-/// The content of an error page.
 #[derive(Clone)]
 struct ErrorDetails {
     title: String,

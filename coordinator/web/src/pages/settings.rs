@@ -17,7 +17,6 @@ pub(super) mod members;
 pub(super) mod plan;
 pub(super) mod tokens;
 
-/// The entry in the navigation.
 const NAV_ITEM: &str = "settings";
 /// The fields of the forms that use [`FormErrors`].
 const FIELDS: [&str; 7] = [
@@ -46,7 +45,6 @@ impl FormErrors {
         Self(Problems::none())
     }
 
-    /// The errors of one field.
     pub(super) fn of(&self, field: &str) -> String {
         self.matching(|other| other == field)
     }

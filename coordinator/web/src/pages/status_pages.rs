@@ -17,7 +17,6 @@ pub(super) mod form;
 pub(super) mod one;
 pub(super) mod subscribers;
 
-/// The path of the list.
 const LIST: &str = "/publish/pages";
 
 /// A status page in the list, and on its own page.
@@ -89,7 +88,6 @@ fn entries(statuses: &[PublicStatus]) -> String {
     text
 }
 
-/// The dashboard path of a status page.
 fn path(id: impl Display) -> String {
     format!("{LIST}/{id}")
 }

@@ -17,7 +17,6 @@ use vigilmon_common::uptime::{OutagePeriod, Percent, Span};
 use super::document::Document;
 use super::view::{Entry, View};
 
-/// The maximum number of feed entries.
 const ITEMS_MAX: usize = 100;
 /// Characters of a post that are repeated in the title of its entry.
 const TITLE_MAX: usize = 200;

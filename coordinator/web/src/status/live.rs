@@ -32,7 +32,6 @@ struct Reader {
     _permit: OwnedSemaphorePermit,
 }
 
-/// The stream of one reader.
 pub fn stream(pages: &PublicPages, public: &Arc<PublicPage>, uri: &Uri) -> Response {
     let Ok(permit) = Arc::clone(&pages.0.streams).try_acquire_owned() else {
         let retry_after = [(RETRY_AFTER, RETRY_AFTER_SECONDS)];

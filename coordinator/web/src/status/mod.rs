@@ -241,7 +241,6 @@ fn badge_days(uri: &Uri) -> Result<Option<usize>, String> {
     days.map(Some).ok_or_else(reason)
 }
 
-/// The value of a query parameter.
 fn parameter(uri: &Uri, name: &str) -> Option<String> {
     let query = uri.query().unwrap_or_default().as_bytes();
     let mut query = url::form_urlencoded::parse(query);

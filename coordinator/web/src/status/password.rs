@@ -20,7 +20,6 @@ use super::simple_page::{Field, SimpleForm, SimplePage, form_value};
 use super::visit::{Mount, Visit};
 use crate::pages::auth::cookie;
 
-/// The name of the form's field.
 const FIELD: &str = "password";
 const RETRY_WHEN_BUSY: Duration = Duration::from_secs(5);
 
@@ -62,7 +61,6 @@ impl PasswordGate {
         })
     }
 
-    /// Handles the submitted form.
     pub(super) async fn sign_in(&self, visit: &Visit, request: Request) -> Response {
         let secure = match self.is_secure(request.headers()) {
             true => "; Secure",

@@ -37,7 +37,6 @@ enum Step<'a> {
     Unavailable,
 }
 
-/// Serves the path `subscribe`, to which the page's form is submitted.
 pub(super) async fn form(access: &StatusPageAccess, visit: &Visit, request: Request) -> Response {
     if let Some(rejection) = reject_method(request.method()) {
         return rejection;

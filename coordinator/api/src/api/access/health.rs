@@ -12,7 +12,6 @@ impl HealthAccess {
         pub async fn render_metrics() -> Result<String, CommandError>;
     }
 
-    /// The error of a store that has failed.
     pub fn store_failure(&self) -> Option<String> {
         Some(self.engine().stores().failure()?.to_string())
     }

@@ -13,7 +13,6 @@ pub(super) struct Collection {
 }
 
 impl Collection {
-    /// The collection that a path belongs to.
     pub(super) fn of(path: &str) -> &'static Self {
         let segment = path.split('/').nth(1).unwrap_or_default();
         let has_path = |it: &&Self| it.name == segment || it.other_segments.contains(&segment);

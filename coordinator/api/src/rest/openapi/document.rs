@@ -36,7 +36,6 @@ if they contradict it. Send only `etag` and `spec`: \
 - A channel's type, such as `webhook`, is replaced as a whole, so omitted keys such as `headers` are \
 removed. Send all of its keys, with `…` for each stored secret that you want to keep.";
 
-/// The document for a coordinator at this public URL.
 pub(super) fn generate(public_url: &str) -> Value {
     let mut schemas = Schemas::default();
     let mut paths = json!({});
@@ -75,7 +74,6 @@ pub(super) fn generate(public_url: &str) -> Value {
     document
 }
 
-/// A reference to a named schema.
 pub(super) fn reference(name: &str) -> Value {
     json!({"$ref": format!("#/components/schemas/{name}")})
 }

@@ -33,7 +33,6 @@ pub(super) fn of_operation(verb: Verb) -> Map<String, Value> {
         .collect()
 }
 
-/// `components.responses`.
 pub(super) fn responses() -> Map<String, Value> {
     let responses = ERRORS.iter().map(|&(status, name, description)| {
         let mut response = json!({

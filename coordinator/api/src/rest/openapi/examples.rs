@@ -2,7 +2,6 @@
 
 use serde_json::{Value, json};
 
-/// The example body of an operation, if it has one.
 pub(super) fn body(operation_id: &str) -> Option<Value> {
     let http = json!({"url": "https://shop.example.com/health"});
     Some(match operation_id {

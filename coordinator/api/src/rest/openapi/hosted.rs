@@ -6,7 +6,6 @@ use super::document::reference;
 use crate::rest::hosted::Paging;
 use crate::rest::routes::ROUTES;
 
-/// Extends a generated document.
 pub(super) fn extend(document: &mut Value) {
     let schemas = &mut document["components"]["schemas"];
     keep_plain_in_configuration(schemas);

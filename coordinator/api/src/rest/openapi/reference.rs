@@ -9,7 +9,6 @@ use crate::rest::operation::Operation;
 /// A longer example body is split into lines.
 const EXAMPLE_LINE_MAX: usize = 72;
 
-/// Renders the page for an OpenAPI document.
 pub(super) fn render(document: &Value) -> askama::Result<String> {
     let server = text(&document["servers"][0]["url"]);
     // JSON objects are sorted by key, so the order comes from the route table.

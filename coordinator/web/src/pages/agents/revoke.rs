@@ -23,7 +23,6 @@ pub(super) struct RegionUse<'a> {
     pub(super) monitors: usize,
 }
 
-/// The confirmation for revoking an agent.
 pub(super) struct Confirmation {
     /// Empty if the region has another connected agent.
     pub(super) last_agent: String,

@@ -15,7 +15,6 @@ use crate::pages::{Frame, Pages, RenderMode, see_other};
 pub(crate) mod form;
 pub(crate) mod one;
 
-/// The path of the channel list.
 const LIST: &str = "/alerts/channels";
 
 /// A channel in a list, and on its own page.
@@ -25,7 +24,6 @@ struct Row {
     kind: &'static str,
     target: String,
     fallback: Option<String>,
-    /// The reason that the channel is disabled, if it is.
     disabled: Option<String>,
     /// The open incident, if deliveries are failing.
     failing: Option<SystemIncident>,
@@ -85,7 +83,6 @@ pub(crate) async fn page(
     render_mode.respond(&page.frame, &page, &page.as_main())
 }
 
-/// The path of a channel's page.
 fn path(id: impl Display) -> String {
     format!("{LIST}/{id}")
 }

@@ -23,7 +23,6 @@ use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unconfirmed}
 
 pub(crate) mod form;
 
-/// The path of the route list.
 const LIST: &str = "/alerts/routing";
 /// The maximum number of monitor and heartbeat names for autocompletion.
 const SUGGESTIONS_MAX: usize = 200;
@@ -251,7 +250,6 @@ fn recipient_row(recipient: &Heard, routing: &Routing) -> RecipientRow {
     }
 }
 
-/// Removes a route.
 pub(crate) async fn remove(
     ctx: Editor,
     Path(reference): Path<String>,

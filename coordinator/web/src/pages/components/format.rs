@@ -95,7 +95,6 @@ pub(crate) fn format_run_time(span: Duration) -> String {
     }
 }
 
-/// The vote label for a region's standing.
 pub(crate) const fn vote(standing: Standing) -> &'static str {
     match standing {
         Standing::Failing => "down",

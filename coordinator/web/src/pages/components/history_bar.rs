@@ -63,7 +63,6 @@ impl Detail {
     }
 }
 
-/// The HTML of one bar.
 #[derive(Default)]
 pub(crate) struct HistoryBar(String);
 
@@ -76,7 +75,6 @@ impl fmt::Display for HistoryBar {
     }
 }
 
-/// The bars of one page.
 pub(crate) struct HistoryBars(HashMap<MonitorId, HistoryBar>);
 
 impl HistoryBars {

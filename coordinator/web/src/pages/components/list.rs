@@ -12,7 +12,6 @@ use vigilmon_common::time::Time;
 
 use super::params::{Params, with_query};
 
-/// Rows on a page.
 pub(crate) const PAGE: usize = 50;
 /// Rows on a page of a list with short rows.
 pub(crate) const LONG_PAGE: usize = 100;
@@ -234,7 +233,6 @@ impl Selected {
     }
 }
 
-/// A link that filters the list by status.
 pub(crate) struct Chip {
     pub(crate) word: &'static str,
     pub(crate) count: usize,

@@ -126,7 +126,6 @@ impl Bars {
     }
 }
 
-/// The data of one bar.
 pub(crate) struct BarValue {
     pub(crate) class: &'static str,
     /// A fraction of the chart's height, from 0 to 1.

@@ -57,7 +57,6 @@ const RECENT_INCIDENTS: usize = 20;
 /// Younger monitors show [`RECENT`] by default, because a chart of 24 hours would be mostly empty.
 const YOUNG: Duration = Duration::from_hours(6);
 
-/// The requested period. An unknown value selects the default.
 #[derive(Deserialize)]
 pub(crate) struct PeriodQuery {
     #[serde(default)]
@@ -205,7 +204,6 @@ struct ChartSection {
     periods: Vec<(&'static str, &'static str, bool)>,
     /// The labels of the grid lines, from the top.
     scale: Vec<String>,
-    /// The SVG path of the grid lines.
     lines: String,
     /// The evenly spaced labels of the time axis, as HTML without user input.
     axis: Vec<String>,
@@ -227,7 +225,6 @@ struct Chart {
     values: Vec<Tooltip>,
 }
 
-/// The tooltip of a point.
 struct Tooltip {
     x: i64,
     title: String,

@@ -12,10 +12,8 @@ pub(crate) const PERIOD_LABELS: [&str; LATELY.len()] = ["24 hours", "7 days", "3
 /// The index of the period that lists show by default. In 30 days, a night's outage is still
 /// visible and a minute's does not dominate.
 pub(crate) const DEFAULT_PERIOD: usize = 2;
-/// Shown if nothing was observed.
 const NONE: &str = "–";
 
-/// The uptime over one period.
 pub(crate) struct Figure {
     pub(crate) span: &'static str,
     pub(crate) uptime: String,
@@ -50,7 +48,6 @@ impl Figure {
     }
 }
 
-/// The uptime for each period.
 pub(crate) fn figures(uptimes: Option<&UptimeLately>) -> Vec<Figure> {
     let uptimes = uptimes.into_iter().flatten();
     PERIOD_LABELS

@@ -53,7 +53,6 @@ struct Leaf<M: 'static> {
     key: &'static Key<M>,
 }
 
-/// The options for selection fields.
 #[derive(Default)]
 pub(crate) struct FormOptions {
     notify_hint: String,
@@ -72,7 +71,6 @@ pub(crate) struct OverwrittenField {
     pub(crate) to: String,
 }
 
-/// All fields of a form.
 #[derive(Template)]
 #[template(path = "pages/forms/fields.html")]
 pub(crate) struct Fields {
@@ -97,7 +95,6 @@ struct Field {
     hint: String,
     placeholder: String,
     error: String,
-    /// Whether the field has `autofocus`.
     autofocus: bool,
     /// The ID of the field from which a script derives this field's value.
     derived_from: String,
@@ -208,7 +205,6 @@ impl Fields {
         fields.any(|field| !field.error.is_empty())
     }
 
-    /// Focuses the first field.
     pub(crate) fn focus_first(&mut self) {
         let mut fields = self.groups.iter_mut().flat_map(|group| &mut group.fields);
         if let Some(first) = fields.next() {

@@ -26,7 +26,6 @@ pub(crate) const FILL: &str = "fill";
 pub(crate) struct Link {
     pub(crate) path: String,
     pub(crate) name: String,
-    /// Whether the link points to the current page.
     pub(crate) is_current: bool,
     /// The heading under which a list of types offers it. Empty in a list without groups.
     pub(crate) group: &'static str,
@@ -47,11 +46,9 @@ impl Link {
 #[template(path = "pages/forms/form.html", blocks = ["main"])]
 pub(crate) struct FormPage {
     pub(crate) frame: Frame,
-    /// The breadcrumbs.
     pub(crate) breadcrumbs: Vec<Link>,
     /// Links to the forms of other types.
     pub(crate) kinds: Vec<Link>,
-    /// The path that the form posts to.
     pub(crate) action: String,
     /// The name and value of each hidden input.
     pub(crate) hidden: Vec<(&'static str, String)>,
@@ -90,7 +87,6 @@ impl FormPage {
         self.can_test && self.action.ends_with("/edit")
     }
 
-    /// The path of the parent page.
     fn back(&self) -> &str {
         self.breadcrumbs.last().map_or("/", |link| &link.path)
     }
@@ -108,7 +104,6 @@ pub(crate) struct Stored<M> {
     pub(crate) form: String,
 }
 
-/// Whether a form creates or edits an object.
 pub(crate) enum FormMode<M> {
     New {
         heading: &'static str,
@@ -127,7 +122,6 @@ pub(crate) struct FormRequest<'a, M: 'static> {
     pub(crate) pages: &'a Pages,
     pub(crate) ctx: &'a Editor,
     pub(crate) render_mode: RenderMode,
-    /// The active navigation item.
     pub(crate) nav_item: &'static str,
     /// The page that lists objects of this type.
     pub(crate) list: Link,
@@ -235,7 +229,6 @@ impl<M: Default + 'static> FormRequest<'_, M> {
         matches!(&self.mode, FormMode::Edited(stored) if stored.version != version(values))
     }
 
-    /// The ID of the object to update.
     pub(crate) fn edited_id(&self) -> Option<String> {
         match &self.mode {
             FormMode::Edited(stored) => Some(stored.id.clone()),

@@ -14,7 +14,6 @@ use super::super::heartbeats::path;
 use super::super::{PageResult, see_other, unconfirmed, unknown, unprocessable};
 use crate::pages::alerts::silences::silence_for_an_hour;
 
-/// The fields of the page's action forms.
 #[derive(Deserialize)]
 pub(crate) struct ActionForm {
     #[serde(default)]
@@ -23,7 +22,6 @@ pub(crate) struct ActionForm {
     sure: String,
 }
 
-/// Performs the action in the path.
 pub(crate) async fn act(
     ctx: Editor,
     Path((reference, action)): Path<(String, String)>,

@@ -75,7 +75,6 @@ static NEW: Layout = layout!("", "");
 static EDIT: Layout = layout!("", SCHEDULE_HINT);
 static EDIT_WITH_SLUG: Layout = layout!(RENAME_HINT, SCHEDULE_HINT);
 
-/// The empty form.
 pub(crate) async fn page(
     State(pages): State<Pages>,
     ctx: Editor,
@@ -94,7 +93,6 @@ pub(crate) async fn add(
     handle_form(form_request(&pages, &ctx, render_mode, None), values).await
 }
 
-/// The form, filled with the stored settings.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
     ctx: Editor,

@@ -23,7 +23,6 @@ const HEX_BYTES: usize = 64;
 /// The relative bar height of a ping that ends no run.
 const DEFAULT_BAR_HEIGHT: f64 = 0.55;
 
-/// A ping in the list.
 pub(super) struct PingRow {
     pub(super) number: u64,
     pub(super) class: &'static str,

@@ -91,7 +91,6 @@ struct Failure {
     reason: String,
 }
 
-/// The state of one request.
 struct Batch {
     action: Action,
     /// The monitors that exist and have not been changed.
@@ -199,7 +198,6 @@ impl Batch {
     }
 }
 
-/// The change to apply to each monitor.
 enum Change {
     Pause,
     Resume,

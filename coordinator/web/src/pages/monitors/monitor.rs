@@ -363,7 +363,6 @@ pub(crate) fn facts(observation: &Observation) -> Vec<(&'static str, String)> {
     facts
 }
 
-/// The path of a monitor's page.
 pub(crate) fn path(id: impl Display) -> String {
     format!("/monitors/{id}")
 }

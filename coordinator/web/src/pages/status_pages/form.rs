@@ -102,7 +102,6 @@ fn proposal(directory: &Resources) -> FormValues {
     values
 }
 
-/// Creates a status page.
 pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
@@ -112,7 +111,6 @@ pub(crate) async fn add(
     handle_form(form_request(&pages, &ctx, render_mode, None), values).await
 }
 
-/// The form, filled with the stored settings.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
     ctx: Editor,
@@ -134,7 +132,6 @@ pub(crate) async fn save(
     handle_form(request, values).await
 }
 
-/// The form of a new page, or of a stored one.
 fn form_request<'a>(
     pages: &'a Pages,
     ctx: &'a Editor,

@@ -76,7 +76,6 @@ pub(crate) struct PostForm {
 }
 
 impl PostForm {
-    /// The errors of a field.
     fn field_error(&self, field: &str) -> String {
         let all = self.problems.as_slice().iter();
         let own = all.filter(|one| one.field == field).map(format_problem);
@@ -192,7 +191,6 @@ fn entries(ctx: &Viewer, one: &PublicPage) -> Vec<Entry> {
     entries.iter().zip(standing).filter_map(entry).collect()
 }
 
-/// Publishes a post.
 pub(crate) async fn post(
     State(pages): State<Pages>,
     ctx: Editor,
@@ -250,7 +248,6 @@ pub(crate) async fn delete_post(
     Ok(see_other(&posts))
 }
 
-/// Removes a page.
 pub(crate) async fn remove(
     ctx: Editor,
     Path(reference): Path<String>,

@@ -111,7 +111,6 @@ impl AccountAccess {
         format!("{claims}.{mac}")
     }
 
-    /// The account of a valid challenge.
     fn challenged(&self, challenge: &str) -> Option<Arc<Account>> {
         let mut parts = challenge.split('.');
         let address = BASE64URL_NOPAD.decode(parts.next()?.as_bytes()).ok()?;

@@ -111,7 +111,6 @@ fn category(kind: &str) -> Category {
     Service::named(kind).map_or(Category::General, |service| service.category)
 }
 
-/// The empty form.
 pub(crate) async fn new(
     State(pages): State<Pages>,
     ctx: Editor,
@@ -124,7 +123,6 @@ pub(crate) async fn new(
     }
 }
 
-/// Creates a channel.
 pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
@@ -142,7 +140,6 @@ pub(crate) async fn add(
     handle_submit(request, None, values).await
 }
 
-/// The form, filled with a channel's settings.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
     ctx: Editor,
@@ -179,7 +176,6 @@ pub(crate) async fn save(
     handle_submit(request, Some(channel), values).await
 }
 
-/// The form for a new or stored channel.
 fn channel_form<'a>(
     pages: &'a Pages,
     ctx: &'a Editor,

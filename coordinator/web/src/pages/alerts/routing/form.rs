@@ -53,7 +53,6 @@ static LAYOUT: Layout = Layout {
     ],
 };
 
-/// The empty form.
 pub(crate) async fn new(
     State(pages): State<Pages>,
     ctx: Editor,
@@ -62,7 +61,6 @@ pub(crate) async fn new(
     form_request(&pages, &ctx, render_mode, None).initial_response()
 }
 
-/// Creates a route.
 pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
@@ -72,7 +70,6 @@ pub(crate) async fn add(
     handle_form(form_request(&pages, &ctx, render_mode, None), values).await
 }
 
-/// The form, filled with the stored settings.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
     ctx: Editor,
@@ -94,7 +91,6 @@ pub(crate) async fn save(
     handle_form(request, values).await
 }
 
-/// The form of a new route, or of a stored one.
 fn form_request<'a>(
     pages: &'a Pages,
     ctx: &'a Editor,

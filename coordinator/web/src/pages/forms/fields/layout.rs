@@ -5,14 +5,12 @@ pub(crate) struct Layout {
     pub(crate) groups: &'static [Group],
 }
 
-/// A section of related fields.
 #[derive(Clone, Copy)]
 pub(crate) struct Group {
     pub(crate) title: &'static str,
     pub(crate) fields: &'static [FieldLayout],
 }
 
-/// The presentation of one key's field.
 #[derive(Clone, Copy)]
 pub(crate) struct FieldLayout {
     /// The key's path as used in validation errors, such as `http.url`.

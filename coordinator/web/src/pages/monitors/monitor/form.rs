@@ -123,7 +123,6 @@ impl Source {
     }
 }
 
-/// The empty form.
 pub(crate) async fn new(
     State(pages): State<Pages>,
     ctx: Editor,
@@ -179,7 +178,6 @@ pub(crate) async fn add(
     handle_form(request, monitor_type, original, values).await
 }
 
-/// The form, filled with the stored settings.
 pub(crate) async fn edit(
     State(pages): State<Pages>,
     ctx: Editor,
@@ -213,7 +211,6 @@ pub(crate) async fn save(
     handle_form(request, monitor_type, Some(edited), values).await
 }
 
-/// The form of a new monitor, or of a stored one.
 fn form_request<'a>(
     pages: &'a Pages,
     ctx: &'a Editor,
@@ -376,7 +373,6 @@ async fn preview(
     Ok(FormPage { preview, ..page }.respond(&form_request.render_mode))
 }
 
-/// Whether the form has an assertion on the response body.
 fn has_body_assertion(values: &FormValues) -> bool {
     let assertions = [
         CONTAINS,

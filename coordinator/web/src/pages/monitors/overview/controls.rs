@@ -29,7 +29,6 @@ pub(super) struct Menu {
     pub(super) name: &'static str,
     pub(super) label: &'static str,
     pub(super) choices: Vec<Choice>,
-    /// The selected value.
     pub(super) value: String,
     /// The value that is omitted from the URL.
     pub(super) default: String,

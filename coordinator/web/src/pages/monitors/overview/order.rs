@@ -2,7 +2,6 @@
 
 use std::cmp::Ordering;
 
-/// The sort key of the monitor list.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) enum SortKey {
     #[default]

@@ -28,7 +28,6 @@ static LIST: ListConfig = ListConfig {
     statuses: &STATUSES,
 };
 
-/// A condition on one label.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum LabelFilter {
     /// `KEY=VALUE`

@@ -107,7 +107,6 @@ pub(super) struct ExpiryTag {
     pub(super) is_urgent: bool,
 }
 
-/// Loads the rows of a page.
 pub(super) async fn sections(
     ctx: &Viewer,
     query: &OverviewQuery,
