@@ -29,7 +29,6 @@ pub use schema::{Direction, Schemas};
 pub use tables::{Field, Message, Rpc};
 pub use wire::{Malformed, WireView};
 
-/// A JSON object.
 pub type Object = serde_json::Map<String, serde_json::Value>;
 
 #[cfg(test)]

@@ -26,13 +26,11 @@ impl ProxyError {
         (!code.is_success()).then_some(Self(code))
     }
 
-    /// The HTTP status code.
     #[must_use]
     pub const fn code(self) -> u16 {
         self.0.as_u16()
     }
 
-    /// How to fix it.
     #[must_use]
     pub const fn hint(self) -> &'static str {
         match self.code() {

@@ -39,7 +39,6 @@ impl Interceptor for Bearer {
 
 type Authorised = InterceptedService<Channel, Bearer>;
 
-/// A connection to a coordinator.
 #[derive(Clone)]
 pub(crate) struct Client {
     channel: Channel,

@@ -81,7 +81,6 @@ pub(crate) struct ContextFlags {
     pub(crate) project: Option<String>,
 }
 
-/// The connection settings of a client.
 #[derive(Clone)]
 pub(crate) struct Context {
     /// The coordinator's gRPC address.
@@ -105,7 +104,6 @@ struct File {
 }
 
 impl Context {
-    /// Reads all settings from a context file.
     pub(crate) fn of_file(path: &Path) -> Result<Self, Failure> {
         let flags = ContextFlags {
             context: Some(path.to_owned()),

@@ -12,7 +12,6 @@ pub(crate) mod exit {
     pub(crate) const FAILED: u8 = 1;
     /// Invalid command line.
     pub(crate) const USAGE: u8 = 2;
-    /// The specified object does not exist.
     pub(crate) const NOT_FOUND: u8 = 3;
     /// The coordinator cannot be reached.
     pub(crate) const UNREACHABLE: u8 = 4;
@@ -20,7 +19,6 @@ pub(crate) mod exit {
     pub(crate) const DENIED: u8 = 5;
 }
 
-/// The error of a failed command.
 #[derive(Debug)]
 pub(crate) struct Failure {
     /// The exit code.

@@ -274,7 +274,6 @@ pub(crate) fn of_kind<M: FromFlags>(name: &str) -> Option<M> {
 }
 
 impl<M: FromFlags> Flags<M> {
-    /// Whether the flag was specified.
     pub(crate) fn has(&self, id: &str) -> bool {
         self.matches.try_contains_id(id).unwrap_or(false)
     }

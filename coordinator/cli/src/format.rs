@@ -30,7 +30,6 @@ pub(crate) fn unique_prefix_len(mut ids: Vec<&str>) -> usize {
     longest.map_or(ID_SHOWN_MIN, |same| ID_SHOWN_MIN.max(same + 1))
 }
 
-/// Converts a protobuf timestamp.
 pub(crate) fn time(at: Option<&prost_types::Timestamp>) -> Option<Time> {
     at.map(vigilmon_proto::convert::time)
 }
@@ -40,7 +39,6 @@ pub(crate) fn now() -> Time {
     vigilmon_runtime::clock::SystemClock::shared().now()
 }
 
-/// Converts a protobuf duration.
 pub(crate) fn span(span: Option<&prost_types::Duration>) -> Option<Duration> {
     span.and_then(vigilmon_proto::convert::span)
 }

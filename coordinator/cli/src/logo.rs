@@ -7,7 +7,6 @@ use std::path::Path;
 
 use vigilmon_common::status_page::Logo;
 
-/// The hint for an invalid logo.
 pub(crate) const REMEDY: &str = "specify an SVG or PNG file";
 /// The read limit in bytes. It is high enough to report the size of an oversized photo.
 const READ_MAX: u64 = 32_000_000;

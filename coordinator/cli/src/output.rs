@@ -58,7 +58,6 @@ const WIDTH: u16 = 80;
 /// One system call per line would dominate the time for a long list.
 const LINES_PER_WRITE: usize = 1000;
 
-/// Prints lines of data.
 pub(crate) fn lines<T: AsRef<str>>(lines: &[T]) {
     for chunk in lines.chunks(LINES_PER_WRITE) {
         print_line(

@@ -101,7 +101,6 @@ pub(crate) fn micros(span: Duration) -> u64 {
     u64::try_from(span.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// Converts a time to a protobuf timestamp.
 #[must_use]
 pub fn timestamp(at: Time) -> prost_types::Timestamp {
     let millis = at.as_millis();
@@ -123,7 +122,6 @@ pub fn time(at: &prost_types::Timestamp) -> Time {
     )
 }
 
-/// Converts a duration to its protobuf form.
 #[must_use]
 pub fn duration(span: Duration) -> prost_types::Duration {
     prost_types::Duration {

@@ -55,9 +55,6 @@ pub fn result_to_wire(result: &CheckResult, sent: Time) -> v1::Result {
 }
 
 /// Decodes a result received from `agent`.
-///
-/// # Errors
-/// A field is missing, unknown or malformed.
 pub fn result_from_wire(
     wire: v1::Result,
     agent: AgentId,

@@ -31,9 +31,6 @@ impl v1::SimulatePolicyRequest {
     }
 
     /// The stored settings with the proposed policy, validated like an update of the monitor.
-    ///
-    /// # Errors
-    /// The policy is invalid.
     pub fn proposed(&self, stored: &MonitorSpec) -> Result<MonitorSpec, Problems> {
         let is_given = [
             self.quorum.is_some(),

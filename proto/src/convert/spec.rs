@@ -53,9 +53,6 @@ macro_rules! carries_kind {
 carries_kind!(v1::assignment::Kind, store::v1::spec::Kind);
 
 /// Decodes and validates a check. Returns `None` if this version does not know its type.
-///
-/// # Errors
-/// The settings are invalid.
 #[doc(hidden)]
 pub fn kind_from_wire(wire: &WireKind) -> Result<Option<Kind>, Problems> {
     let mut problems = Problems::none();

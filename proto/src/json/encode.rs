@@ -16,7 +16,6 @@ const EARLIEST_SECOND: i64 = -62_135_596_800;
 /// Adds or replaces keys in every message of one type, at any depth.
 #[derive(Clone, Copy, Debug)]
 pub struct Hook {
-    /// The message type.
     pub message: Message,
     /// The JSON keys that are not written from the message's fields.
     pub replaces: &'static [&'static str],
@@ -35,12 +34,10 @@ impl Members<'_> {
         self.0
     }
 
-    /// Writes a string.
     pub fn string(&mut self, key: &str, value: &str) {
         write_string(value.as_bytes(), self.key(key));
     }
 
-    /// Writes a boolean.
     pub fn boolean(&mut self, key: &str, value: bool) {
         write_json(&value, self.key(key));
     }
@@ -66,7 +63,6 @@ impl Members<'_> {
         }
     }
 
-    /// Writes a nested object.
     pub fn object(&mut self, key: &str, members: impl FnOnce(&mut Members<'_>)) {
         self.key(key).push(b'{');
         members(self);

@@ -20,9 +20,7 @@ static TABLES: LazyLock<Tables> = LazyLock::new(Tables::build);
 pub struct Rpc {
     /// The service and method, such as `MonitorService/ListMonitors`.
     pub name: &'static str,
-    /// The request message.
     pub input: Message,
-    /// The response message.
     pub output: Message,
     /// Whether the response is a stream.
     pub streaming: bool,
@@ -37,7 +35,6 @@ impl Rpc {
         &TABLES.rpcs
     }
 
-    /// Looks up an RPC by its [`name`](Self::name).
     #[must_use]
     pub fn find(name: &str) -> Option<&'static Self> {
         Self::all().iter().find(|rpc| rpc.name == name)
@@ -90,14 +87,11 @@ impl fmt::Debug for Message {
     }
 }
 
-/// A field of a message.
 #[derive(Debug)]
 pub struct Field {
     /// The name in the `.proto` file.
     pub name: &'static str,
-    /// The JSON key.
     pub json_name: &'static str,
-    /// The field number.
     pub number: u32,
     /// Whether the field is a list. False for maps.
     pub repeated: bool,

@@ -20,13 +20,11 @@ pub(super) enum Wire<'a> {
 pub struct WireView<'a>(&'a [u8]);
 
 impl<'a> WireView<'a> {
-    /// Wraps an encoded message.
     #[must_use]
     pub fn new(bytes: &'a [u8]) -> Self {
         Self(bytes)
     }
 
-    /// The encoded message.
     #[must_use]
     pub fn bytes(self) -> &'a [u8] {
         self.0

@@ -166,7 +166,6 @@ pub struct CheckType {
 }
 
 impl CheckType {
-    /// All check types.
     pub fn all() -> impl Iterator<Item = Self> {
         MONITOR.keys.iter().filter_map(|key| match &key.value {
             ValueType::Kind(table, case) => Some(Self {
@@ -180,7 +179,6 @@ impl CheckType {
         })
     }
 
-    /// The type with this name.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         Self::all().find(|one| one.name == name)

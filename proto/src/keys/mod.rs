@@ -273,7 +273,6 @@ impl<M: 'static> Table<M> {
             .map_or(self.what, |(_, noun)| noun)
     }
 
-    /// The names of all keys.
     #[must_use]
     pub fn names(&self) -> Vec<&'static str> {
         self.keys.iter().map(|key| key.name).collect()

@@ -363,7 +363,6 @@ async fn edit(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Fa
     Ok(code)
 }
 
-/// A configuration of one heartbeat.
 fn single_heartbeat_config(heartbeat: v1::Heartbeat) -> v1::Configuration {
     v1::Configuration {
         heartbeats: vec![heartbeat],

@@ -37,7 +37,6 @@ pub(crate) struct ManArgs {
     folder: PathBuf,
 }
 
-/// Prints the completion script for a shell.
 pub(crate) fn completion(args: &CompletionArgs) -> Result<u8, Failure> {
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut Arguments::command(), NAME, &mut script);

@@ -289,7 +289,6 @@ fn read_new(flags: &Flags<v1::MonitorSpec>, url: Option<&str>) -> ParsedFlags<v1
     parsed
 }
 
-/// An HTTP check of a URL.
 fn http_spec(url: &str) -> v1::MonitorSpec {
     let http = v1::HttpSpec {
         url: url.to_owned(),

@@ -221,7 +221,6 @@ impl Validator<'_> {
     }
 }
 
-/// Returns the error in a scalar value, if any.
 fn scalar_error<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
     let Value::Scalar { text, expanded } = &node.value else {
         let wanted = match value {

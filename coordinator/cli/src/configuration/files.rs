@@ -39,7 +39,6 @@ pub(super) struct File {
     pub(super) text: Result<String, Unreadable>,
 }
 
-/// Why a file cannot be read.
 pub(super) struct Unreadable {
     /// The line and column, if the error has a location.
     pub(super) location: Option<(usize, usize)>,
@@ -64,7 +63,6 @@ pub(super) struct InputFiles {
     pub(super) skipped: Vec<PathBuf>,
 }
 
-/// Reads the specified files and directories.
 pub(super) fn gather(paths: &[PathBuf]) -> Result<InputFiles, Failure> {
     let mut found = FoundPaths::default();
     for path in paths {

@@ -32,11 +32,9 @@ pub(crate) use problems::Problems;
 pub(crate) use schema::schema;
 pub(crate) use validate::{Invalid, validate};
 
-/// The result of reading configuration files.
 pub(crate) struct ParsedFiles {
     /// The desired configuration, without invalid values.
     pub(crate) desired: v1::Configuration,
-    /// The errors found so far.
     pub(crate) problems: Problems,
     /// The indexes of the files that define no list.
     empty_files: Vec<usize>,

@@ -154,7 +154,6 @@ impl Node {
             .any(|key| self.get(key).is_some())
     }
 
-    /// The text of a scalar.
     pub(super) fn text(&self) -> Option<&str> {
         match &self.value {
             Value::Scalar { text, .. } => Some(text),

@@ -12,7 +12,6 @@ use crate::failure::Failure;
 pub(crate) struct PolicyFlags(Flags<v1::MonitorSpec>);
 
 impl PolicyFlags {
-    /// Whether no setting is specified.
     pub(crate) fn is_empty(&self) -> bool {
         let parsed = self.0.read(v1::MonitorSpec::default(), EmptyText::Clears);
         parsed.mask.is_empty()

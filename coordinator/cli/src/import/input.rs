@@ -18,7 +18,6 @@ const SQLITE_HEADER: &[u8] = b"SQLite format 3\0";
 const GZIP_HEADER: &[u8] = b"\x1f\x8b";
 const ZIP_HEADER: &[u8] = b"PK\x03\x04";
 
-/// The content of an input file.
 enum Content {
     /// A SQLite database. It can be very large, so only its header has been read.
     Database,
@@ -90,7 +89,6 @@ fn names(paths: &[PathBuf]) -> String {
     names.join(", ")
 }
 
-/// The arguments of the command.
 struct Input<'a> {
     tool: Tool,
     paths: &'a [PathBuf],

@@ -62,7 +62,6 @@ impl Kind {
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub(crate) struct Id(pub(super) usize);
 
-/// The result of an importer.
 #[derive(Debug, Default)]
 pub(crate) struct Import {
     pub(super) objects: Vec<Object>,

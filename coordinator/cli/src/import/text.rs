@@ -51,7 +51,6 @@ impl Text {
         }])
     }
 
-    /// Appends more text.
     pub(crate) fn then(mut self, more: impl Into<Self>) -> Self {
         for part in more.into().0 {
             match part {

@@ -63,9 +63,6 @@ pub fn agent_message_to_wire(message: &AgentMessage, sent: Time) -> v1::AgentMes
 }
 
 /// Decodes an agent message that arrived at `received`. For results, see [`batch_from_wire`].
-///
-/// # Errors
-/// The message is malformed.
 pub fn agent_message_from_wire(
     wire: v1::AgentMessage,
     agent: AgentId,

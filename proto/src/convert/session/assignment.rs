@@ -52,7 +52,6 @@ pub(super) fn only_position(
     }
 }
 
-/// Encodes an assigned monitor.
 #[must_use]
 pub fn assigned_to_wire(assigned: &Assigned) -> v1::Assignment {
     match assigned {

@@ -60,9 +60,6 @@ pub fn coordinator_message_to_wire(message: &CoordinatorMessage) -> v1::Coordina
 }
 
 /// Decodes a coordinator message.
-///
-/// # Errors
-/// The message is malformed.
 pub fn coordinator_message_from_wire(
     wire: v1::CoordinatorMessage,
 ) -> Result<CoordinatorMessage, InvalidMessage> {

@@ -28,7 +28,6 @@ pub(crate) struct EditArgs {
     flags: Flags<v1::Channel>,
 }
 
-/// A channel, and the warnings about the update that produced it.
 type WithWarnings = (v1::Channel, Vec<String>);
 
 pub(super) async fn run(args: &EditArgs, client: &Client, format: Format) -> Result<u8, Failure> {

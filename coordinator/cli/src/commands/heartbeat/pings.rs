@@ -17,7 +17,6 @@ use crate::output::{self, Format};
 /// A kilobyte.
 const KILO: u64 = 1_000;
 
-/// The columns of a table of pings.
 pub(super) const HEADERS: [&str; 7] = ["#", "TIME (UTC)", "SIGNAL", "RUN", "BODY", "RID…", "FROM…"];
 
 /// Prints all pings that are kept.
@@ -43,7 +42,6 @@ pub(super) async fn last(client: &Client, name: &str) -> Result<Vec<v1::Ping>, F
     Ok(response.into_inner().pings)
 }
 
-/// A ping as a row of a table.
 pub(super) fn row(ping: &v1::Ping) -> [String; 7] {
     let dash = |text: &str| if text.is_empty() { "-" } else { text }.to_owned();
     let signal = match ping.count {
@@ -71,7 +69,6 @@ pub(super) fn row(ping: &v1::Ping) -> [String; 7] {
     ]
 }
 
-/// A ping as JSON.
 pub(super) fn to_json(ping: &v1::Ping) -> Value {
     json!({
         "number": ping.number,

@@ -24,7 +24,6 @@ const PINGS_LISTED: usize = 10;
 /// The number of upcoming cron occurrences to show.
 const NEXT_SHOWN: usize = 3;
 
-/// Prints one heartbeat.
 pub(super) async fn run(name: &str, client: &Client, format: Format) -> Result<u8, Failure> {
     let heartbeat = client.heartbeat(name).await?;
     let url = urls::lookup(client, &heartbeat.id).await?;
@@ -124,7 +123,6 @@ pub(super) fn json(heartbeat: &v1::Heartbeat) -> Value {
     value
 }
 
-/// The schedule's JSON fields.
 fn schedule_json(spec: &v1::HeartbeatSpec) -> Map<String, Value> {
     let fields = match &spec.schedule {
         Some(Schedule::Every(every)) => {
@@ -143,7 +141,6 @@ fn schedule_json(spec: &v1::HeartbeatSpec) -> Map<String, Value> {
         .collect()
 }
 
-/// A heartbeat as a row of a table.
 pub(super) fn row(heartbeat: &v1::Heartbeat, now: Time) -> [String; 5] {
     let spec = heartbeat.spec.clone().unwrap_or_default();
     let state = heartbeat.state.clone().unwrap_or_default();

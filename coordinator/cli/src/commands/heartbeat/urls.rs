@@ -12,7 +12,6 @@ use crate::failure::{Failure, exit};
 use crate::format;
 use crate::output::{self, Format};
 
-/// The result of fetching a ping URL.
 pub(super) enum UrlLookup {
     Url(v1::PingUrl),
     /// The caller lacks permission.
@@ -33,7 +32,6 @@ pub(super) async fn lookup(client: &Client, name: &str) -> Result<UrlLookup, Fai
     }
 }
 
-/// A heartbeat's ping URL.
 pub(super) async fn url(client: &Client, name: &str) -> Result<v1::PingUrl, tonic::Status> {
     let request = v1::GetPingUrlRequest {
         project: client.project.clone(),
@@ -66,7 +64,6 @@ pub(super) fn hint_slug_change(saved: &v1::Heartbeat) {
     ));
 }
 
-/// Replaces a heartbeat's ping URL.
 pub(super) async fn rotate(
     args: &RotateArgs,
     client: &Client,

@@ -8,7 +8,6 @@ use super::{annotations, comparison, facts, kind, name, scope, status};
 use crate::commands::dependencies;
 use crate::format;
 
-/// The explanation, line by line.
 pub(super) fn lines(incident: &v1::Incident) -> Vec<String> {
     let mut lines = vec![format!(
         "{}: {} incident {}",

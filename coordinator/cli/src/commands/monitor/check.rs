@@ -105,7 +105,6 @@ fn warnings(spec: &v1::MonitorSpec) -> Vec<String> {
     kind.map(|kind| kind.warnings()).unwrap_or_default()
 }
 
-/// Fetches the quorum of a saved monitor.
 async fn saved_quorum(client: &Client, name: &str) -> Result<Required, Failure> {
     let request = v1::GetStateRequest {
         project: client.project.clone(),
@@ -277,7 +276,6 @@ fn row_json(row: &v1::CheckRow) -> Value {
     })
 }
 
-/// A stored result as JSON.
 pub(super) fn result_json(result: &v1::CheckResult) -> Value {
     json!({
         "region": result.region,
@@ -327,7 +325,6 @@ const RESULTS_HEADERS: [&str; 5] = ["STARTED (UTC)", "REGION…", "OUTCOME", "LA
 /// The maximum number of redirect targets listed below a table.
 const HOPS_MAX: usize = 5;
 
-/// A stored result as a row of a table.
 fn result_row(result: &v1::CheckResult) -> [String; 5] {
     [
         format::time_text(result.start_time.as_ref()),

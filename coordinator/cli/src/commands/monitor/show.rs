@@ -86,7 +86,6 @@ pub(super) fn json(monitor: &v1::Monitor) -> Value {
     value
 }
 
-/// A monitor as a row of a table.
 pub(super) fn row(monitor: &v1::Monitor) -> [String; 5] {
     let absent = v1::MonitorState::default();
     let state = monitor.state.as_ref().unwrap_or(&absent);

@@ -45,7 +45,6 @@ impl Literal {
         }
     }
 
-    /// Whether the expression matches all input.
     pub(super) fn matches_everything(&self) -> bool {
         self.text.is_empty() && matches!(self.extent, Extent::Anywhere | Extent::Prefix)
     }

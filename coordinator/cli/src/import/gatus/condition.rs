@@ -200,7 +200,6 @@ impl Condition {
         }
     }
 
-    /// The operand, if it is a single value.
     pub(super) fn value(&self) -> Option<&Text> {
         match self.values()? {
             [value] => Some(value),

@@ -42,7 +42,6 @@ const HEADER_SIZE: u64 = 100;
 const WAL_HEADER_SIZE: u64 = 32;
 const WAL_FRAME_HEADER_SIZE: u64 = 24;
 
-/// The state of the WAL file.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Wal {
     Missing,

@@ -9,7 +9,6 @@ use vigilmon_proto::v1::monitor_spec::Kind;
 
 use crate::format;
 
-/// The lines of the text output.
 pub(super) fn lines(spec: &v1::MonitorSpec) -> Vec<String> {
     let Some(kind) = &spec.kind else {
         return Vec::new();
