@@ -49,13 +49,11 @@ pub struct Agent {
     tasks: Supervisor,
 }
 
-/// Why an agent cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The connection settings are invalid.
     #[error(transparent)]
     Link(#[from] InvalidLink),
-    /// The checker cannot be initialized.
     #[error(transparent)]
     Checks(#[from] CheckerError),
 }

@@ -11,7 +11,6 @@ pub const CHECKS_MAX: u32 = 65_536;
 /// The allowance for a waiting check, with its TLS session and its socket.
 const BYTES_PER_CHECK: u64 = 48 * 1024;
 
-/// The limits of a standalone agent.
 #[must_use]
 pub fn standalone() -> Limits {
     limits(descriptors::for_checks(), memory_limit(Path::new("/")), 1)

@@ -21,7 +21,6 @@ pub trait Clock: Send + Sync + 'static {
 /// A clock shared by the parts of a process.
 pub type SharedClock = Arc<dyn Clock>;
 
-/// The clocks of the operating system.
 #[derive(Debug)]
 pub struct SystemClock {
     origin: Instant,

@@ -81,9 +81,6 @@ pub fn create_new(path: &Path, contents: &[u8], mode: u32) -> Result<()> {
 }
 
 /// Durably deletes a file if it exists, and whatever an interrupted [`replace`] left behind.
-///
-/// # Errors
-/// The file cannot be deleted.
 pub fn remove(path: &Path) -> Result<()> {
     remove_if_exists(&temporary_path(path, ""))?;
     remove_if_exists(path)?;

@@ -24,7 +24,6 @@ pub struct TunnelError {
     pub proxy: String,
     /// The destination's `host:port`.
     pub target: String,
-    /// The cause.
     pub fault: TunnelFault,
 }
 
@@ -127,9 +126,6 @@ async fn open<S: AsyncRead + AsyncWrite + Unpin>(
 }
 
 /// Sends a `CONNECT` request and reads its response, without a timeout.
-///
-/// # Errors
-/// The proxy does not open the tunnel.
 pub async fn handshake(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     request: &Secret,

@@ -14,7 +14,6 @@ use sd_notify::NotifyState;
 
 use crate::supervisor::{Policy, Supervisor};
 
-/// Reports that the service is ready.
 pub fn ready() {
     notify(&[NotifyState::Ready]);
 }

@@ -17,9 +17,6 @@ pub struct Signals {
 
 impl Signals {
     /// Installs the handlers, which replace the default action.
-    ///
-    /// # Errors
-    /// A handler cannot be installed.
     pub fn listen() -> io::Result<Self> {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
@@ -58,9 +55,6 @@ pub struct Hangups(Signal);
 
 impl Hangups {
     /// Installs the handler, so that SIGHUP no longer terminates the process.
-    ///
-    /// # Errors
-    /// The handler cannot be installed.
     pub fn listen() -> io::Result<Self> {
         signal(SignalKind::hangup()).map(Self)
     }

@@ -9,7 +9,6 @@ use vigilmon_model::redact::mask_tokens;
 /// malformed request, and tungstenite quotes messages. A filter that names them overrides this.
 const LIBRARY_FILTER: &str = "fjall=warn,lsm_tree=warn,sled=warn,h2=info,tungstenite=info";
 
-/// The log output format.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum Format {
     /// Human-readable text.
@@ -19,7 +18,6 @@ pub enum Format {
     Json,
 }
 
-/// An invalid logging setting.
 #[derive(Debug, thiserror::Error)]
 pub enum InvalidLogging {
     /// The filter cannot be parsed.
@@ -52,18 +50,12 @@ impl Logs {
 }
 
 /// Validates a filter.
-///
-/// # Errors
-/// The filter cannot be parsed.
 pub fn check(filter: &str) -> Result<(), InvalidLogging> {
     parse(filter).map(|_| ())
 }
 
 /// Initializes logging. Later calls have no effect, so that tests can start several components in
 /// one process.
-///
-/// # Errors
-/// The filter is invalid.
 pub fn init(filter: &str, format: Format) -> Result<Logs, InvalidLogging> {
     let builder = tracing_subscriber::fmt()
         .with_env_filter(parse(filter)?)

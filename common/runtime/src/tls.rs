@@ -82,7 +82,6 @@ fn find_tls_error<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a rustls::Er
 /// A certificate or key that cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum InvalidPem {
-    /// The file cannot be read.
     #[error("cannot read {path}: {error}")]
     Unreadable {
         path: PathBuf,
@@ -99,9 +98,6 @@ pub enum InvalidPem {
 }
 
 /// Reads a PEM file, and converts it to UTF-8 if it was saved in another encoding.
-///
-/// # Errors
-/// The file cannot be read.
 pub fn read(path: &Path) -> Result<Vec<u8>, InvalidPem> {
     let bytes = std::fs::read(path).map_err(|error| InvalidPem::Unreadable {
         path: path.to_owned(),

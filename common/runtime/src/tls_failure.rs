@@ -9,11 +9,9 @@ use rustls::{AlertDescription, CertificateError};
 use rustls_pki_types::UnixTime;
 use vigilmon_model::time::Time;
 
-/// Why a TLS connection failed.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct TlsFailure {
     pub cause: String,
-    /// The suggested fix.
     pub remedy: &'static str,
 }
 

@@ -101,7 +101,6 @@ impl Routes for SystemRoutes {
     }
 }
 
-/// Classifies a failure to connect.
 pub(super) fn connect(error: &io::Error, address: SocketAddr, routes: &impl Routes) -> Failure {
     use io::ErrorKind as Kind;
     if let Some(failure) = exhausted(error) {

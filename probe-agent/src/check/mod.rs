@@ -90,7 +90,6 @@ impl Default for TimeLimits {
     }
 }
 
-/// The checker cannot be initialized.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot set up TLS for checks: {0}")]
 pub struct CheckerError(#[from] rustls::Error);
@@ -98,9 +97,6 @@ pub struct CheckerError(#[from] rustls::Error);
 impl Checker {
     /// Loads the system's CAs and resolver configuration, and opens the ICMP sockets. Call this on
     /// the runtime that runs the checks.
-    ///
-    /// # Errors
-    /// TLS cannot be set up.
     pub fn new(options: Options) -> Result<Self, CheckerError> {
         Ok(Self {
             addresses: options.addresses,

@@ -69,7 +69,6 @@ impl Trace {
         self.phase
     }
 
-    /// Begins a phase.
     pub(super) fn enter(&mut self, phase: Phase) {
         self.phase = phase;
         self.since = Stopwatch::start();

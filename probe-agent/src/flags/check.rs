@@ -19,7 +19,6 @@ use super::{Flags, Plan, Surroundings, token};
 use crate::check::references;
 use crate::options::{Coordinators, InvalidCoordinator, Options};
 
-/// The default log filter.
 const FILTER_DEFAULT: &str = "info";
 
 /// Validates all settings. Problems with the config file itself are listed last.

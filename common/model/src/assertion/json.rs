@@ -95,7 +95,6 @@ const OPS: [(&str, JsonOp); 11] = [
     ("missing", JsonOp::Missing),
 ];
 
-/// An error in parsing a JSON assertion.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidJsonAssertion {
     #[error("the assertion is longer than {JSON_ASSERTION_MAX} bytes")]
@@ -113,10 +112,8 @@ pub enum InvalidJsonAssertion {
     /// The value is not valid JSON.
     #[error("`{0}` is not a valid JSON value; put strings in double quotes")]
     Value(String),
-    /// `exists` takes no value.
     #[error("unexpected value `{0}` after `exists`")]
     ValueAfterExists(String),
-    /// `missing` takes no value.
     #[error("unexpected value `{0}` after `missing`")]
     ValueAfterMissing(String),
     /// The value of `matches` is not a string.
@@ -150,7 +147,6 @@ pub enum InvalidJsonAssertion {
 pub enum Held {
     /// The assertion passed.
     Yes,
-    /// The path selected nothing.
     NothingSelected,
     /// The assertion failed on this node.
     Was(String),

@@ -15,7 +15,6 @@ const UNIONS_MAX: usize = 8;
 /// Deepest nesting of filters.
 const FILTERS_MAX: usize = 2;
 
-/// Why a path was rejected before parsing.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum Refused {
     #[error("the path is longer than {PATH_MAX} bytes")]

@@ -13,7 +13,6 @@ const CACHE_MAX: usize = 512 * 1024;
 #[derive(Clone)]
 pub struct Pattern(regex::Regex);
 
-/// An error in compiling a regular expression.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidPattern {
     #[error("the regular expression is longer than {PATTERN_MAX} bytes")]

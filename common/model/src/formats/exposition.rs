@@ -3,7 +3,6 @@
 //! Both daemons render OpenMetrics. This module converts it for clients that do not request that
 //! format. It is not a general converter: Vigilmon exports no exemplars, timestamps or `_created` series.
 
-/// A text format for metrics.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Format {
     /// The Prometheus text format 0.0.4, which every scraper supports.

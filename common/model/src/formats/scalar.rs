@@ -10,9 +10,6 @@
 pub struct InvalidTruth;
 
 /// Parses a boolean: the YAML 1.1 spellings, `1` or `0`, ignoring case.
-///
-/// # Errors
-/// The text is not a boolean.
 pub fn truth(text: &str) -> Result<bool, InvalidTruth> {
     const WORDS: [(&str, bool); 12] = [
         ("true", true),

@@ -119,24 +119,17 @@ pub enum InvalidValue {
     /// Empty or only whitespace.
     #[error("is empty")]
     Empty,
-    /// More than one line.
     #[error("contains multiple lines; remove everything except the value")]
     Lines,
 }
 
 /// Extracts a single value, such as a token or URL, from a file or variable. Strips surrounding
 /// whitespace and quotes, because editors add a final newline and `docker --env-file` keeps quotes.
-///
-/// # Errors
-/// The value is empty or has several lines.
 pub fn value(text: &str) -> Result<&str, InvalidValue> {
     line(unquoted(trimmed(text)))
 }
 
 /// Like [`value`], but keeps quotes.
-///
-/// # Errors
-/// The value is empty or has several lines.
 pub fn line(text: &str) -> Result<&str, InvalidValue> {
     match trimmed(text) {
         "" => Err(InvalidValue::Empty),
@@ -233,7 +226,6 @@ impl Lookalike {
         None
     }
 
-    /// The suggested fix.
     #[must_use]
     pub fn remedy(self) -> String {
         match self.meant {

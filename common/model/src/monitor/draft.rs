@@ -45,9 +45,7 @@ pub const REGIONAL_AFTER_DEFAULT: Duration = Duration::from_secs(300);
 /// The longest `down_after`.
 #[doc(hidden)]
 pub const DOWN_AFTER_MAX: Duration = Duration::from_hours(24);
-/// The maximum number of regions per monitor.
 pub const REGIONS_MAX: usize = 100;
-/// The maximum number of labels per monitor.
 pub const LABELS_MAX: usize = 32;
 /// The maximum size of the check hash input, in bytes, so that a monitor fits in one stored value.
 pub const SPEC_MAX: usize = 24 * 1024;
@@ -83,7 +81,6 @@ pub struct MonitorDraft {
     pub notify: Option<Vec<String>>,
     /// The monitors and heartbeats that it depends on, by name or ID.
     pub depends_on: Option<Vec<String>>,
-    /// The description and runbook URL.
     pub annotations: AnnotationsDraft,
 }
 

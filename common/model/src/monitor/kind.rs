@@ -86,7 +86,6 @@ macro_rules! check_types {
         $($(#[$doc:meta])* $case:ident($draft:ty, $spec:ty) = $($name:literal)|+;)*
         @features: [$($feature:expr,)*]
     ) => {
-        /// The names of all check types.
         pub const CHECK_TYPES: &[&str] = &[$($($name,)+)*];
 
         /// The check types and optional features that agents of this version support.
@@ -256,7 +255,6 @@ pub trait Check {
 }
 
 impl Kind {
-    /// The specification of an HTTP check, if it is one.
     #[must_use]
     pub fn http(&self) -> Option<&HttpSpec> {
         let Self::Http(http) = self else {
@@ -265,7 +263,6 @@ impl Kind {
         Some(http)
     }
 
-    /// The specification of a domain check, if it is one.
     #[must_use]
     pub fn domain(&self) -> Option<&DomainSpec> {
         let Self::Domain(domain) = self else {
@@ -274,7 +271,6 @@ impl Kind {
         Some(domain)
     }
 
-    /// Whether the check resolves hostnames through a custom DNS server.
     #[must_use]
     pub fn has_custom_resolver(&self) -> bool {
         self.needs().contains(&resolver::CAPABILITY)

@@ -66,7 +66,6 @@ pub struct MonitorSpec {
     pub notify: Vec<ChannelId>,
     /// The monitors and heartbeats that it depends on directly.
     pub depends_on: Vec<MonitorId>,
-    /// The description and runbook URL.
     pub annotations: Annotations,
 }
 
@@ -183,7 +182,6 @@ impl Monitor {
 /// The urgency of an incident or warning.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum Severity {
-    /// Informational.
     Info,
     /// Needs attention the same day.
     Warning,

@@ -51,7 +51,6 @@ pub struct JoinToken {
 /// Why a text is not a usable join token. No variant contains any part of the text.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidJoinToken {
-    /// The text is something else.
     #[error("not a join token (join tokens start with {PREFIX})")]
     NotAJoinToken,
     /// Characters are missing.
@@ -75,7 +74,6 @@ pub enum InvalidJoinToken {
 }
 
 impl InvalidJoinToken {
-    /// How to fix the problem.
     #[must_use]
     pub const fn remedy(self) -> &'static str {
         match self {

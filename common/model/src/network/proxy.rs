@@ -29,7 +29,6 @@ const ADDRESSES_MAX: usize = 2;
 /// The proxy settings of a daemon. By default, all connections are direct.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct ProxySettings {
-    /// The proxy, if one is configured.
     pub proxy: Option<Proxy>,
     /// Hosts that are reached directly.
     pub no_proxy: Vec<Bypass>,
@@ -49,7 +48,6 @@ pub struct Proxy {
 /// An entry of the no-proxy list.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Bypass {
-    /// Every host.
     All,
     /// A lowercase domain and its subdomains.
     Domain(String),

@@ -101,7 +101,6 @@ pub fn without_project(dashboard_url: &str, project: ProjectId) -> &str {
     }
 }
 
-/// Why a base path is invalid.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidBasePath {
     /// Only some proxies merge consecutive slashes.
@@ -122,9 +121,6 @@ pub struct BasePath(Arc<str>);
 
 impl BasePath {
     /// Parses a URL path, ignoring a trailing slash.
-    ///
-    /// # Errors
-    /// The path is not a valid base path.
     pub fn parse(path: &str) -> Result<Self, InvalidBasePath> {
         if path.trim_matches('/').is_empty() {
             return Ok(Self::default());

@@ -17,7 +17,6 @@ pub const GIVEN_MAX: usize = 50;
 const NAME_LEN_MAX: usize = 253;
 const LABEL_LEN_MAX: usize = 63;
 
-/// Why a name is invalid in a certificate.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidName {
     /// A URL, or a host with its port.
@@ -29,13 +28,11 @@ pub enum InvalidName {
     /// A wildcard that is not of the form `*.example.org`.
     #[error("is too broad a wildcard")]
     Wildcard,
-    /// Anything else.
     #[error("is not a valid hostname or IP address")]
     Malformed,
 }
 
 impl InvalidName {
-    /// The suggested fix.
     #[must_use]
     pub const fn remedy(self) -> &'static str {
         match self {

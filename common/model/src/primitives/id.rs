@@ -67,7 +67,6 @@ macro_rules! ids {
 }
 
 ids! {
-    /// A monitor.
     MonitorId;
     /// A probe agent; derived from its token and name, so a restart keeps it.
     AgentId;
@@ -79,11 +78,8 @@ ids! {
     IncidentId;
     /// A warning; derived from store epoch, monitor and subject.
     WarningId;
-    /// A notification channel.
     ChannelId;
-    /// A notification route.
     RouteId;
-    /// A silence.
     SilenceId;
     /// A public status page.
     StatusPageId;

@@ -64,9 +64,6 @@ impl Place {
     };
 
     /// Creates a placement from zero-based indexes and their totals.
-    ///
-    /// # Errors
-    /// An index is out of range.
     pub const fn new(
         rank: u16,
         regions: u16,

@@ -50,9 +50,6 @@ pub enum InvalidName {
 
 impl Name {
     /// Validates a name, after trimming the whitespace that copied text often has.
-    ///
-    /// # Errors
-    /// The name is invalid.
     pub fn parse(text: &str) -> Result<Self, InvalidName> {
         let text = composed(text.trim());
         let edge = |c: Option<char>| c.is_some_and(|c| Class::of(c) != Class::Separator);
@@ -79,9 +76,6 @@ impl Borrow<str> for Name {
 
 impl Region {
     /// Validates a region ID.
-    ///
-    /// # Errors
-    /// The ID is invalid.
     pub fn parse(text: &str) -> Result<Self, InvalidName> {
         let part = |p: &str| {
             !p.is_empty()

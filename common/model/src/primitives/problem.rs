@@ -98,7 +98,6 @@ impl Problems {
         self.list.is_empty()
     }
 
-    /// The problems in insertion order.
     #[must_use]
     pub fn as_slice(&self) -> &[Problem] {
         &self.list

@@ -84,9 +84,6 @@ impl Time {
     }
 
     /// Parses RFC 3339, truncating to milliseconds.
-    ///
-    /// # Errors
-    /// The timestamp is invalid.
     pub fn parse_rfc3339(text: &str) -> Result<Self, InvalidTime> {
         let at: jiff::Timestamp = text.parse().map_err(|_| InvalidTime(text.to_owned()))?;
         Ok(Self::from_millis(at.as_millisecond()))

@@ -17,7 +17,6 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// The outcome without its reason.
     #[must_use]
     pub const fn kind(&self) -> OutcomeKind {
         match self {
@@ -122,7 +121,6 @@ impl Reason {
         }
     }
 
-    /// Adds the HTTP status of the response.
     #[must_use]
     pub fn with_status(mut self, status: u16) -> Self {
         self.status_code = Some(status);
@@ -209,9 +207,7 @@ reason_codes! {
     DnsFailure = "dns_failure";
     /// Packet loss exceeded the limit.
     PingLoss = "ping_loss";
-    /// The connection was refused.
     TcpRefused = "tcp_refused";
-    /// The connection was reset.
     TcpReset = "tcp_reset";
     /// No route to the address.
     TcpUnreachable = "tcp_unreachable";
@@ -279,9 +275,7 @@ reason_codes! {
     HeartbeatFailed = "heartbeat_failed";
     /// A run took longer than allowed.
     HeartbeatOverrun = "heartbeat_overrun";
-    /// The monitor was removed.
     MonitorRemoved = "monitor_removed";
-    /// The monitor was paused.
     MonitorPaused = "monitor_paused";
     /// The agent has no file descriptors left.
     AgentDescriptors = "agent_descriptors";
@@ -305,9 +299,7 @@ reason_codes! {
     RegionQuarantined = "region_quarantined";
     /// Monitors lack a verdict though agents are connected.
     MonitorsUnjudged = "monitors_unjudged";
-    /// A channel fails.
     ChannelFailing = "channel_failing";
-    /// A store fails.
     StoreFailing = "store_failing";
     /// A clock is off.
     ClockOff = "clock_off";

@@ -29,11 +29,8 @@ pub enum Run {
 /// Of a redirected check these are the last hop's.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Phases {
-    /// Name resolution.
     pub dns: Option<Duration>,
-    /// TCP connect.
     pub connect: Option<Duration>,
-    /// TLS handshake.
     pub tls: Option<Duration>,
     /// Request sent → first byte of the response.
     pub first_byte: Option<Duration>,

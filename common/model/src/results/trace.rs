@@ -12,12 +12,9 @@ use crate::time::Time;
 /// A part of a check that is timed separately.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum Phase {
-    /// Name resolution.
     #[default]
     Dns,
-    /// The TCP connection.
     Connect,
-    /// The TLS handshake.
     Tls,
     /// From sending the request to the first byte of the response.
     FirstByte,
@@ -32,7 +29,6 @@ pub struct CheckTrace {
     pub address: Option<SocketAddr>,
     /// The server's certificate, whether or not it was accepted.
     pub certificate: Option<ServerCertificate>,
-    /// The HTTP status code.
     pub status: Option<u16>,
     /// The number of redirects that were followed.
     pub redirects: u32,

@@ -24,7 +24,6 @@ pub struct Now {
     pub monotonic: Duration,
 }
 
-/// An event for the scheduler.
 #[derive(Debug)]
 pub enum Input {
     /// Monitors that are new or changed.
@@ -63,7 +62,6 @@ pub struct Ask {
 /// The target of an on-demand check.
 #[derive(Clone, Debug)]
 pub enum Target {
-    /// An assigned monitor.
     Assigned(MonitorId),
     /// An ad hoc check without a stored monitor.
     Inline(Arc<CheckSpec>),
@@ -92,7 +90,6 @@ pub enum Effect {
     },
 }
 
-/// Why an on-demand request was rejected.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum Refusal {
     #[error("the monitor is not assigned to this agent")]
@@ -157,11 +154,9 @@ impl Ticket {
 /// Scheduler statistics. The counters cover the time since they were last read.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Load {
-    /// Checks in progress.
     pub running: u32,
     /// Checks that wait for a permit.
     pub waiting: u32,
-    /// Checks started.
     pub started: u64,
     /// Slots missed and runs that could not start in time.
     pub skipped: u64,

@@ -124,7 +124,6 @@ impl Scheduler {
         })
     }
 
-    /// Allocates a new generation number.
     pub(super) fn next_generation(&mut self) -> u32 {
         self.last_generation = self.last_generation.wrapping_add(1);
         self.last_generation

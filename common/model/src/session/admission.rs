@@ -19,7 +19,6 @@ pub const FENCED_MAX: usize = 8;
 const DUPLICATE_TAKEOVERS: usize = 3;
 const DUPLICATE_WINDOW: Duration = Duration::from_secs(15 * 60);
 
-/// Why a session was rejected.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum Refusal {
     /// The token is for another region.
@@ -37,7 +36,6 @@ pub enum Refusal {
     WrongName {
         /// The name that the token is bound to.
         token: Name,
-        /// The agent's name.
         agent: Name,
     },
     /// The supported protocol versions do not overlap.

@@ -62,7 +62,6 @@ pub const BATCH_WAIT: Duration = Duration::from_secs(1);
 pub const STEADY_WAIT: Duration = Duration::from_secs(5);
 /// Entries of a vote summary in one message.
 pub const SUMMARY_MAX: usize = 256;
-/// How long an agent waits for Welcome.
 pub const WELCOME_WAIT: Duration = Duration::from_secs(10);
 /// Either side ends a session after this many keepalive periods without a message.
 pub const PULSES_MISSED: u32 = 3;
@@ -84,7 +83,6 @@ pub struct Settings {
     pub limits: Limits,
 }
 
-/// An event for the agent's session.
 #[derive(Clone, Debug)]
 pub enum Input {
     /// The stream that [`Effect::Connect`] asked for is open.
@@ -107,7 +105,6 @@ pub enum Input {
     Produced(CheckResult),
     /// The result of an on-demand check that a caller is waiting for.
     Answered {
-        /// The nonce of the request.
         nonce: u64,
         /// The result, or why the check did not run.
         answer: Result<Box<CheckResult>, Reason>,
@@ -156,7 +153,6 @@ pub enum Effect {
     Stop(Leave),
 }
 
-/// The agent's end of the session.
 #[derive(Debug)]
 pub struct AgentEnd {
     settings: Settings,
@@ -246,7 +242,6 @@ impl AgentEnd {
         self.assignment.position()
     }
 
-    /// The number of unacknowledged results.
     #[must_use]
     pub fn unacked(&self) -> usize {
         self.retained.unacked()

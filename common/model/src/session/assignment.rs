@@ -15,7 +15,6 @@ const NO_REVISION: u64 = u64::MAX;
 pub struct Position {
     /// A bitmask of the shards covered, or 0 for all.
     pub scope: u64,
-    /// The store's epoch.
     pub epoch: Epoch,
     /// Grows with every change of the assignment.
     pub revision: u64,
@@ -61,7 +60,6 @@ impl From<Assignment> for Assigned {
     }
 }
 
-/// The digest of a set of monitors.
 #[must_use]
 pub fn digest<'a>(monitors: impl IntoIterator<Item = &'a Assigned>) -> AssignmentDigest {
     let mut digest = AssignmentDigest::EMPTY;
@@ -133,6 +131,5 @@ pub enum RejectWhy {
     AddressDenied,
     /// The agent has reached its monitor limit.
     Limit,
-    /// The specification is malformed.
     Invalid,
 }

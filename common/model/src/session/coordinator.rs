@@ -47,7 +47,6 @@ pub const PULSE: Duration = Duration::from_secs(5);
 /// The window in which agents reconnect after a GoAway.
 pub const DRAIN_WINDOW: Duration = Duration::from_secs(3);
 
-/// An event for the coordinator's session.
 #[derive(Clone, Debug)]
 pub enum Input {
     Received(AgentMessage),
@@ -89,7 +88,6 @@ pub enum Effect {
     Gap(Gap),
     /// The result of an on-demand check that a caller is waiting for.
     Answer {
-        /// The nonce of the request.
         nonce: u64,
         /// The result, or why the check did not run.
         answer: Result<Box<CheckResult>, Reason>,
@@ -102,7 +100,6 @@ pub enum Effect {
     Close(Closed),
 }
 
-/// Why the coordinator closed a session.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum Closed {
     #[error("no keepalive received for {PULSES_MISSED} intervals")]
@@ -132,7 +129,6 @@ pub struct Admitted {
     pub assignment: Snapshot,
 }
 
-/// The coordinator's end of a session.
 #[derive(Debug)]
 pub struct CoordinatorEnd {
     judge: Judge,

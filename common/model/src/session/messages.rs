@@ -109,7 +109,6 @@ pub struct CheckNow {
     pub delay: Duration,
     /// Overrides the monitor's timeout for each run.
     pub timeout: Option<Duration>,
-    /// The target.
     pub what: Target,
     /// Whether the results are only returned to a waiting caller, and neither stored nor counted as
     /// votes.
@@ -250,7 +249,6 @@ pub struct Refused {
     pub why: RefusedWhy,
 }
 
-/// Why a result was rejected.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum RefusedWhy {
     /// The monitor was removed or is not assigned to this agent.
@@ -259,7 +257,6 @@ pub enum RefusedWhy {
     TooOld,
     /// The result's scheduled time is in the future.
     ClockOff,
-    /// The result is malformed.
     Invalid,
 }
 
@@ -314,7 +311,6 @@ pub enum AgentMessage {
     Gap(Gap),
     /// The result of a [`CheckNow`] that a caller is waiting for.
     Answer {
-        /// The nonce of the request.
         nonce: u64,
         /// The result, or why the check did not run.
         answer: Result<Box<CheckResult>, Reason>,

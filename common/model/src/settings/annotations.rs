@@ -54,7 +54,6 @@ impl Annotations {
         self.0.as_ref()?.runbook_url.as_deref()
     }
 
-    /// Whether neither is set.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.0.is_none()

@@ -29,7 +29,6 @@ pub enum Policy {
     Majority,
     /// One region.
     Any,
-    /// Every region.
     All,
     /// A fixed number of regions.
     AtLeast(NonZeroU8),
@@ -68,7 +67,6 @@ pub struct Quorum {
     assigned: u8,
 }
 
-/// Why a quorum is invalid.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidQuorum {
     #[error("a quorum requires at least one region")]

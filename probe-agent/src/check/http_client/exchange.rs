@@ -72,13 +72,11 @@ pub(crate) enum BodyMode {
     Whole,
 }
 
-/// Controls how a response is read.
 pub(crate) struct ReadOptions<'a> {
     /// Selects how much of the body to read from the status and headers.
     pub(crate) body_mode: &'a (dyn Fn(StatusCode, &HeaderMap) -> BodyMode + Sync),
     /// Whether a partial body contains all keywords.
     pub(crate) has_keywords: &'a (dyn Fn(&HeaderMap, &[u8]) -> bool + Sync),
-    /// The deadline of the check.
     pub(crate) deadline: Instant,
     /// The time limit for reading a body that no assertion needs.
     pub(crate) drain_timeout: Duration,
@@ -245,7 +243,6 @@ async fn read_response(
     })
 }
 
-/// Why a body could not be read.
 enum BodyError {
     Exchange(hyper::Error),
     Undecodable,

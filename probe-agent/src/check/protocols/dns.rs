@@ -41,7 +41,6 @@ const DATAGRAM_MAX: usize = 4096;
 /// Maximum length of a CNAME chain that is reported. Resolvers give up earlier.
 const ALIASES_MAX: usize = 20;
 
-/// Runs one check.
 pub(crate) async fn check(checker: &Checker, spec: &DnsSpec, timeout: Duration) -> Checked {
     let watch = Stopwatch::start();
     let deadline = clock::by_timers() + timeout;

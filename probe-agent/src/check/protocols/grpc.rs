@@ -230,7 +230,6 @@ fn not_grpc(status: StatusCode) -> Failure {
     Failure::down(ReasonCode::HttpProtocol, text.trim_end()).with_hint(hint)
 }
 
-/// The failure for a gRPC error status.
 fn status_failure(status: &Status, spec: &GrpcSpec, secrets: &SentSecrets) -> Failure {
     let down =
         |text: String, hint: &str| Failure::down(ReasonCode::GrpcStatus, text).with_hint(hint);

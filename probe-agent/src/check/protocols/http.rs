@@ -34,7 +34,6 @@ const INLINE_EVALUATION_MAX: usize = 64 * 1024;
 /// Selects how much of a response body is read.
 type BodyPolicy = fn(&HttpSpec, &Hop, StatusCode, &HeaderMap) -> BodyMode;
 
-/// Runs one check.
 pub(crate) async fn check(checker: &Checker, spec: &HttpSpec, timeout: Duration) -> Checked {
     let deadline = clock::by_timers() + timeout;
     check_until(checker, spec, SentSecrets::of(spec), deadline, timeout).await

@@ -39,7 +39,6 @@ const LAST_WAIT: Duration = Duration::from_secs(1);
 /// The same payload size as `ping`, which firewalls expect.
 const PAYLOAD: [u8; 56] = [0; 56];
 
-/// The sockets for pings.
 pub(crate) struct Sockets {
     v4: Option<Client>,
     v6: Option<Client>,
@@ -134,7 +133,6 @@ fn is_reply(packet: &IcmpPacket) -> bool {
     }
 }
 
-/// Runs one check.
 pub(crate) async fn check(checker: &Checker, spec: &PingSpec, timeout: Duration) -> Checked {
     let deadline = clock::by_timers() + timeout;
     let mut trace = Trace::begin();

@@ -34,7 +34,6 @@ impl Value {
     }
 }
 
-/// Why one connection failed.
 enum ConnectionError {
     /// A connection with the other transport may succeed.
     Transport {

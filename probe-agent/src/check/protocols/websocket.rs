@@ -33,7 +33,6 @@ const MESSAGES_MAX: usize = 1024 * 1024;
 const READ_LIMIT: usize = MESSAGES_MAX + 4 * HEADERS_MAX;
 const READ_BUFFER: usize = 4 * 1024;
 
-/// Runs one check.
 pub(crate) fn check<'a>(
     checker: &'a Checker,
     spec: &'a WsSpec,

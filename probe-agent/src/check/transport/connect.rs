@@ -84,7 +84,6 @@ pub(crate) async fn to_server(
     directly(server, Route::of(options), checker, deadline, trace).await
 }
 
-/// Connects without a proxy.
 pub(crate) async fn directly(
     (host, port): (Host<&str>, u16),
     route: Route<'_>,

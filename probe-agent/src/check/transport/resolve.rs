@@ -44,7 +44,6 @@ pub(crate) struct Resolver {
 }
 
 impl Resolver {
-    /// The system's resolver.
     pub(crate) fn from_system() -> Self {
         Self::of(Source::default(), RESOLUTION_DELAY)
     }

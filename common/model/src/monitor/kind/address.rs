@@ -117,7 +117,6 @@ impl HostName {
         &self.text
     }
 
-    /// The host, if it is an IP address.
     #[must_use]
     pub const fn ip(&self) -> Option<IpAddr> {
         match self.host {
@@ -207,7 +206,6 @@ impl HostPort {
         self.port
     }
 
-    /// The host, if it is an IP address.
     #[must_use]
     pub const fn ip(&self) -> Option<IpAddr> {
         self.name.ip()

@@ -36,7 +36,6 @@ pub struct OwnCertificates {
     pub client: Option<ClientCertificate>,
 }
 
-/// A certificate and its key.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct ClientCertificate {
     /// The certificate chain, leaf first.

@@ -47,7 +47,6 @@ pub const SERVER_REQUIRED_REMEDY: &str =
 pub struct DnsSpec {
     /// The queried name, in ASCII and without a trailing dot. `.` is the root.
     pub name: String,
-    /// The queried record type.
     pub record: Record,
     /// The name server. `None` selects the agent's first system resolver.
     pub server: Option<ConnectTo>,
@@ -74,7 +73,6 @@ pub struct Answered {
 }
 
 impl DnsSpec {
-    /// The address of the name server, if one is configured.
     #[must_use]
     pub fn server_address(&self) -> Option<SocketAddr> {
         let address = |server: ConnectTo| SocketAddr::new(server.ip, server.port.unwrap_or(PORT));
@@ -259,7 +257,6 @@ impl FromStr for Transport {
     }
 }
 
-/// A DNS response code.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub struct Rcode(pub u16);
 

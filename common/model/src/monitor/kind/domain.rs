@@ -169,11 +169,8 @@ pub struct DomainDraft {
     pub name: Option<String>,
     /// `--expiry-warn D[,D]`. `0s` alone disables the warnings.
     pub expiry_warn: Option<Vec<Duration>>,
-    /// `--min-validity`.
     pub min_validity: Option<Duration>,
-    /// `--rdap-url`.
     pub rdap_url: Option<String>,
-    /// The options that check types share.
     pub options: OptionsDraft,
 }
 

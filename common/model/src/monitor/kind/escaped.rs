@@ -22,7 +22,6 @@ const EXPECT_MAX: usize = 4096;
 #[derive(Clone, Default, Eq, PartialEq)]
 pub struct Escaped(Vec<u8>);
 
-/// An invalid escape sequence.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("`{0}` is not a valid escape sequence")]
 pub struct UnknownEscape(String);

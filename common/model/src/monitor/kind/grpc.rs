@@ -25,15 +25,11 @@ const SERVICE_MAX: usize = 1024;
 pub struct GrpcDraft {
     /// `--grpc HOST:PORT`.
     pub address: Option<String>,
-    /// `--service`.
     pub service: Option<String>,
-    /// `--over-tls`.
     pub over_tls: Option<bool>,
     /// `--header 'K: V'`.
     pub header: Option<Vec<String>>,
-    /// `--bearer`.
     pub bearer: Option<Secret>,
-    /// The options that check types share.
     pub options: OptionsDraft,
 }
 
@@ -56,7 +52,6 @@ pub struct GrpcSpec {
     pub headers: Vec<Header>,
     /// The token that is sent in the `authorization` metadata.
     pub bearer: Option<Secret>,
-    /// The options that check types share.
     pub options: Options,
 }
 

@@ -31,11 +31,9 @@ pub use super::options::{ConnectTo, DegradedLatency, IpFamily};
 pub use draft::HttpDraft;
 pub use extras::HttpExtras;
 
-/// The capability for `--connect-to`.
 pub(super) const CONNECT_TO: &str = "http.connect_to";
 /// The capability for `--tls-ca` and `--client-cert`.
 pub(super) const OWN_CERTIFICATES: &str = "http.own_certificates";
-/// The capability for `--not-matches`.
 pub(super) const NOT_MATCHES: &str = "http.not_matches";
 /// The capability for the JSON operators `matches`, `in`, `missing` and `length`.
 pub(super) const JSON_OPERATORS: &str = "http.json_operators";
@@ -65,13 +63,9 @@ pub struct HttpSpec {
     pub connect_to: Option<ConnectTo>,
     pub expect_status: StatusSet,
     pub expect_headers: Vec<ExpectHeader>,
-    /// Strings that the body must contain.
     pub contains: Vec<String>,
-    /// Strings that the body must not contain.
     pub not_contains: Vec<String>,
-    /// Regular expressions that the body must match.
     pub matches: Vec<Pattern>,
-    /// Assertions on the JSON body.
     pub json: Vec<JsonAssertion>,
     /// A slower response is Down.
     pub max_latency: Option<Duration>,
@@ -367,7 +361,6 @@ impl Method {
 }
 
 impl Default for Method {
-    /// `GET`.
     fn default() -> Self {
         Self("GET".to_owned())
     }
@@ -390,7 +383,6 @@ impl FromStr for Method {
     }
 }
 
-/// A header of the request.
 #[derive(Clone, Eq, PartialEq)]
 pub struct Header {
     /// Lowercase.
@@ -417,7 +409,6 @@ pub struct ExpectHeader {
     pub value: String,
 }
 
-/// Credentials for Basic authentication.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Basic {
     /// Contains no `:`.

@@ -61,11 +61,8 @@ pub struct MailDraft {
     pub protocol: MailProtocol,
     /// `--smtp`, `--imap` or `--pop3 HOST:PORT`.
     pub address: Option<String>,
-    /// `--starttls`.
     pub starttls: Option<bool>,
-    /// `--over-tls`.
     pub over_tls: Option<bool>,
-    /// The shared options.
     pub options: OptionsDraft,
 }
 
@@ -82,16 +79,12 @@ impl std::fmt::Debug for MailDraft {
 pub struct MailSpec {
     /// The check type.
     pub protocol: MailProtocol,
-    /// The server.
     pub address: HostPort,
-    /// When TLS starts.
     pub tls: MailTls,
-    /// The shared options.
     pub options: Options,
 }
 
 impl MailDraft {
-    /// The name of the check type.
     #[must_use]
     pub const fn type_name(&self) -> &'static str {
         self.protocol.names().check_type

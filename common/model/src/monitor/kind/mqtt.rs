@@ -42,13 +42,9 @@ pub struct MqttDraft {
     pub url: Option<String>,
     /// `--password`. Even an empty one overrides the password in the URL.
     pub password: Option<Secret>,
-    /// `--topic`.
     pub topic: Option<String>,
-    /// `--expect`.
     pub expect: Option<String>,
-    /// `--ignore-retained`.
     pub ignore_retained: bool,
-    /// The options that check types share.
     pub options: OptionsDraft,
 }
 
@@ -67,7 +63,6 @@ pub struct MqttSpec {
     pub url: ServerUrl,
     /// Without one, an accepted connection is sufficient.
     pub subscription: Option<Subscription>,
-    /// The options that check types share.
     pub options: Options,
 }
 
@@ -79,7 +74,6 @@ pub struct Subscription {
     pub topic: String,
     /// The text that the message must contain.
     pub expect: Option<Escaped>,
-    /// Whether retained messages are skipped.
     pub ignore_retained: bool,
 }
 
@@ -175,7 +169,6 @@ impl MqttSpec {
         self.subscription.as_ref()?.expect.as_ref()
     }
 
-    /// Whether retained messages are skipped.
     #[must_use]
     pub fn ignores_retained(&self) -> bool {
         let subscription = self.subscription.as_ref();

@@ -70,7 +70,6 @@ pub struct OAuth {
     pub scope: String,
     /// The `audience` parameter. May be empty.
     pub audience: String,
-    /// How the client credentials are sent.
     pub auth: ClientAuth,
     /// The monitor's current token. Only agents use it.
     pub cache: TokenCache,

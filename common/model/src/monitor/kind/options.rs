@@ -30,17 +30,13 @@ pub struct OptionsDraft {
     pub ip: Option<String>,
     /// `--resolver IP[:PORT]`.
     pub resolver: Option<String>,
-    /// `--max-latency`.
     pub max_latency: Option<Duration>,
     /// `--degraded-latency`: one or two thresholds.
     pub degraded_latency: Option<Vec<Duration>>,
-    /// `--insecure`.
     pub insecure: Option<bool>,
     /// `--connect-to IP[:PORT]`.
     pub connect_to: Option<String>,
-    /// `--cert-warn`.
     pub cert_warn: Option<Vec<Duration>>,
-    /// `--cert-min-validity`.
     pub cert_min_validity: Option<Duration>,
     /// `--tls-ca`, `--client-cert`, `--client-key`.
     pub own: OwnCertificatesDraft,
@@ -523,14 +519,11 @@ pub enum IpFamily {
     /// Whichever connects first.
     #[default]
     Any,
-    /// Only IPv4.
     V4,
-    /// Only IPv6.
     V6,
 }
 
 impl IpFamily {
-    /// Whether an address is of this family.
     #[must_use]
     pub const fn includes(self, ip: IpAddr) -> bool {
         match self {

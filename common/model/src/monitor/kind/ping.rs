@@ -122,11 +122,9 @@ impl Check for PingSpec {
 pub struct PingDraft {
     /// `--ping HOST`, `ping.host`.
     pub host: Option<String>,
-    /// `--packets`.
     pub packets: Option<u32>,
     /// `--max-loss 50%`.
     pub max_loss: Option<String>,
-    /// The options that check types share.
     pub options: OptionsDraft,
 }
 

@@ -28,7 +28,6 @@ const CREDENTIAL_MAX: usize = 2048;
 /// Longest username or password of a SOCKS5 proxy, in bytes (RFC 1929).
 const SOCKS_CREDENTIAL_MAX: usize = 255;
 
-/// The protocol of a proxy.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum ProxyProtocol {
     /// Absolute-form requests for plain HTTP, and `CONNECT` for everything else.
@@ -57,7 +56,6 @@ impl ProxyProtocol {
 #[derive(Clone, Eq, PartialEq)]
 pub struct CheckProxy {
     pub protocol: ProxyProtocol,
-    /// The proxy's host and port.
     pub server: HostPort,
     /// The decoded username and password.
     pub credentials: Option<Basic>,

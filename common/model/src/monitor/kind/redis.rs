@@ -38,7 +38,6 @@ pub struct RedisDraft {
     pub url: Option<String>,
     /// `--password`. Even an empty one overrides the password in the URL.
     pub password: Option<Secret>,
-    /// The options that check types share.
     pub options: OptionsDraft,
 }
 
@@ -57,7 +56,6 @@ pub struct RedisSpec {
     pub url: ServerUrl,
     /// The database number in the URL's path, or 0.
     pub database: u32,
-    /// The options that check types share.
     pub options: Options,
 }
 

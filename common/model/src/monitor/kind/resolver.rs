@@ -20,7 +20,6 @@ const REMEDY: &str = "specify an IP address with an optional port (default: 53),
 /// The DNS server that resolves a check's hostnames.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct CustomResolver {
-    /// The server's address.
     pub address: SocketAddr,
     /// The transport of the query. A truncated UDP response is retried over TCP.
     pub transport: Transport,

@@ -35,10 +35,8 @@ pub trait ServerCheck {
     /// The names of the type and its options.
     fn names(&self) -> Names;
 
-    /// The server's host and port.
     fn server(&self) -> &HostPort;
 
-    /// The shared options.
     fn options(&self) -> &Options;
 
     /// Whether the check may use TLS, from the start or after an upgrade.

@@ -63,7 +63,6 @@ pub struct ServerUrl {
     pub user: String,
     /// The decoded password, or an empty string.
     pub password: Secret,
-    /// The server's host and port.
     pub address: HostPort,
     /// The decoded path, without the leading slash.
     pub path: String,
@@ -71,7 +70,6 @@ pub struct ServerUrl {
     pub ignored: Vec<String>,
 }
 
-/// Why a URL is invalid.
 struct Invalid {
     message: String,
     remedy: String,

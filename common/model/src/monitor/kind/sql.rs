@@ -41,7 +41,6 @@ const MYSQL_URL: UrlSyntax = UrlSyntax {
     path: Some("database name"),
 };
 
-/// The wire protocol of an SQL server.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum SqlProtocol {
     /// PostgreSQL, also through PgBouncer.
@@ -60,11 +59,8 @@ pub struct SqlDraft {
     pub url: Option<String>,
     /// `--password`. Even an empty one overrides the password in the URL.
     pub password: Option<Secret>,
-    /// `--query`.
     pub query: Option<String>,
-    /// `--expect-value`.
     pub expect_value: Option<String>,
-    /// The options that check types share.
     pub options: OptionsDraft,
 }
 
@@ -89,7 +85,6 @@ pub struct SqlSpec {
     pub query: Option<String>,
     /// The required value of the first column of the first row.
     pub expect_value: Option<String>,
-    /// The options that check types share.
     pub options: Options,
 }
 

@@ -15,9 +15,7 @@ use crate::problem::Problems;
 pub struct SshDraft {
     /// `--ssh HOST:PORT`.
     pub address: Option<String>,
-    /// `--expect`.
     pub expect: Option<String>,
-    /// The shared options.
     pub options: OptionsDraft,
 }
 
@@ -32,11 +30,9 @@ impl std::fmt::Debug for SshDraft {
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct SshSpec {
-    /// The server.
     pub address: HostPort,
     /// The text that the server's identification must contain.
     pub expect: Option<Escaped>,
-    /// The shared options.
     pub options: Options,
 }
 

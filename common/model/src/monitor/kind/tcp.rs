@@ -17,13 +17,9 @@ const MYSQL_PORT: u16 = 3306;
 pub struct TcpDraft {
     /// `--tcp HOST:PORT`.
     pub address: Option<String>,
-    /// `--over-tls`.
     pub over_tls: Option<bool>,
-    /// `--send`.
     pub send: Option<String>,
-    /// `--expect`.
     pub expect: Option<String>,
-    /// The options that check types share.
     pub options: OptionsDraft,
 }
 
@@ -44,7 +40,6 @@ pub struct TcpSpec {
     pub send: Option<Escaped>,
     /// The bytes that the response must contain. If unset, a connection is sufficient.
     pub expect: Option<Escaped>,
-    /// The options that check types share.
     pub options: Options,
 }
 

@@ -15,7 +15,6 @@ use crate::problem::Problems;
 pub struct TlsDraft {
     /// `--tls HOST:PORT`.
     pub address: Option<String>,
-    /// The options that check types share.
     pub options: OptionsDraft,
 }
 
@@ -31,7 +30,6 @@ impl std::fmt::Debug for TlsDraft {
 #[non_exhaustive]
 pub struct TlsSpec {
     pub address: HostPort,
-    /// The options that check types share.
     pub options: Options,
 }
 

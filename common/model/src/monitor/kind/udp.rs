@@ -15,11 +15,8 @@ use crate::problem::Problems;
 pub struct UdpDraft {
     /// `--udp HOST:PORT`.
     pub address: Option<String>,
-    /// `--send`.
     pub send: Option<String>,
-    /// `--expect`.
     pub expect: Option<String>,
-    /// The shared options.
     pub options: OptionsDraft,
 }
 
@@ -34,13 +31,11 @@ impl std::fmt::Debug for UdpDraft {
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct UdpSpec {
-    /// The server.
     pub address: HostPort,
     /// The payload of the datagram.
     pub send: Escaped,
     /// The text that a reply must contain.
     pub expect: Option<Escaped>,
-    /// The shared options.
     pub options: Options,
 }
 

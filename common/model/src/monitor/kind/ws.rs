@@ -58,21 +58,17 @@ const REQUEST_FIELDS: &[&str] = &[
 pub struct WsDraft {
     /// `--ws URL`.
     pub url: Option<String>,
-    /// `--send`.
     pub send: Option<String>,
-    /// `--expect`.
     pub expect: Option<String>,
     /// `--header 'K: V'`.
     pub header: Option<Vec<String>>,
     /// `--basic USER:PASSWORD`.
     pub basic: Option<Secret>,
-    /// `--bearer`.
     pub bearer: Option<Secret>,
     /// The `--oauth-*` flags.
     pub oauth: OAuthDraft,
     /// `--proxy URL`.
     pub proxy: Option<Secret>,
-    /// The options that check types share.
     pub options: OptionsDraft,
 }
 

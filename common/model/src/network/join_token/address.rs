@@ -28,7 +28,6 @@ pub enum InvalidAddress {
 }
 
 impl InvalidAddress {
-    /// How to fix the problem.
     #[must_use]
     pub const fn remedy(self) -> &'static str {
         match self {

@@ -25,13 +25,11 @@ pub enum InvalidCredential {
     /// The text is the path of a file.
     #[error("found a file name instead of a token")]
     Path,
-    /// The text is something else.
     #[error("not a valid join token ({PREFIX}…) or agent token ({AGENT_PREFIX}…)")]
     Unrecognized,
 }
 
 impl InvalidCredential {
-    /// How to fix the problem.
     #[must_use]
     pub const fn remedy(self) -> &'static str {
         match self {
@@ -80,7 +78,6 @@ impl Credential {
         }
     }
 
-    /// The join token, if this is one.
     #[must_use]
     pub fn as_join(&self) -> Option<&JoinToken> {
         match self {

@@ -9,7 +9,6 @@ use url::Url;
 use super::{LookupError, Resource, Response, elements, strings};
 use crate::time::Time;
 
-/// The location of the bootstrap registry.
 pub const BOOTSTRAP_URL: &str = "https://data.iana.org/rdap/dns.json";
 
 const FRESH_FOR: Duration = Duration::from_hours(7 * 24);

@@ -44,7 +44,6 @@ pub struct Cached<T> {
 /// The response that a check evaluates.
 #[derive(Debug)]
 pub struct Current<T> {
-    /// The parsed response.
     pub value: Arc<T>,
     /// If the last request failed: a note with the time of the response and the error.
     pub stale_note: Option<String>,

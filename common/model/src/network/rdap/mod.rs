@@ -56,7 +56,6 @@ impl LookupError {
         }
     }
 
-    /// Adds a hint.
     #[must_use]
     pub fn with_hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = hint.into();

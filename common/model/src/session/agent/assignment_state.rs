@@ -48,7 +48,6 @@ impl Change {
     }
 }
 
-/// A new or changed monitor.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Upsert {
     pub assignment: Assignment,

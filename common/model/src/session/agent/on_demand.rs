@@ -28,7 +28,6 @@ pub struct RunNow {
     pub spacing: Duration,
     /// When the first run starts.
     pub first_at: Time,
-    /// The target.
     pub what: What,
     /// The timeout of each run.
     pub timeout: Duration,

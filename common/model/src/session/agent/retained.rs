@@ -74,7 +74,6 @@ impl Retained {
         self.dropped
     }
 
-    /// How many results are not acked.
     pub(super) fn unacked(&self) -> usize {
         self.live.len() + self.backlog.len()
     }
@@ -134,7 +133,6 @@ impl Retained {
         gaps
     }
 
-    /// Whether there are gaps to send.
     pub(super) fn has_gaps(&self) -> bool {
         !self.gaps.is_empty()
     }

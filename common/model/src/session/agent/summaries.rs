@@ -47,7 +47,6 @@ struct Streak {
 }
 
 impl Summaries {
-    /// Records a result.
     pub(super) fn record(&mut self, result: &CheckResult) -> Urgency {
         let outcome = (
             result.outcome.kind(),

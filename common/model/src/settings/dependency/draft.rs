@@ -17,7 +17,6 @@ const SIMILARITY_MIN: f64 = 0.8;
 
 /// The monitors and heartbeats that a draft can depend on.
 pub trait Candidates: fmt::Debug {
-    /// Finds a candidate by ID or name.
     fn find(&self, reference: &str) -> Option<MonitorId>;
 
     fn name(&self, id: MonitorId) -> Option<Name>;

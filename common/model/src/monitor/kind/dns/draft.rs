@@ -11,7 +11,6 @@ use crate::monitor::kind::address::HostName;
 use crate::monitor::kind::options::{self, OptionsDraft, SpeaksTls};
 use crate::problem::{InvalidWord, Problems};
 
-/// The maximum number of expected records per monitor.
 const ANSWERS_MAX: usize = 32;
 
 /// An unvalidated `dns` check. Empty strings and lists count as absent.
@@ -19,17 +18,13 @@ const ANSWERS_MAX: usize = 32;
 pub struct DnsDraft {
     /// `--dns NAME`, `dns.name`.
     pub name: Option<String>,
-    /// `--record`.
     pub record: Option<String>,
     /// `--server IP[:PORT]`.
     pub server: Option<String>,
     /// `--transport udp|tcp`.
     pub transport: Option<String>,
-    /// `--answer`.
     pub answer: Option<Vec<String>>,
-    /// `--rcode`.
     pub rcode: Option<String>,
-    /// The options that check types share.
     pub options: OptionsDraft,
 }
 

@@ -9,7 +9,6 @@ use url::Host;
 
 use crate::problem::InvalidWord;
 
-/// A supported DNS record type.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub enum Record {
     /// IPv4 addresses.

@@ -26,37 +26,27 @@ const REDIRECTS_MAX: u32 = 20;
 pub struct HttpDraft {
     /// `--http URL`, `http.url`.
     pub url: Option<String>,
-    /// `--method`.
     pub method: Option<String>,
     /// `--header 'K: V'`.
     pub header: Option<Vec<String>>,
-    /// `--body`.
     pub body: Option<String>,
     /// `--expect-status 200|2xx|200,302,400-404`.
     pub expect_status: Option<String>,
-    /// `--contains`.
     pub contains: Option<Vec<String>>,
-    /// `--not-contains`.
     pub not_contains: Option<Vec<String>>,
-    /// `--matches`.
     pub matches: Option<Vec<String>>,
-    /// `--not-matches`.
     pub not_matches: Option<Vec<String>>,
     /// `--json 'PATH OP VALUE'`.
     pub json: Option<Vec<String>>,
     /// `--expect-header 'K: V'`.
     pub expect_header: Option<Vec<String>>,
-    /// `--max-latency`.
     pub max_latency: Option<Duration>,
     /// `--degraded-latency`: one or two thresholds.
     pub degraded_latency: Option<Vec<Duration>>,
-    /// `--follow-redirects`.
     pub follow_redirects: Option<u32>,
-    /// `--insecure`.
     pub insecure: Option<bool>,
     /// `--basic USER:PASSWORD`.
     pub basic: Option<Secret>,
-    /// `--bearer`.
     pub bearer: Option<Secret>,
     /// The `--oauth-*` flags.
     pub oauth: OAuthDraft,
@@ -70,7 +60,6 @@ pub struct HttpDraft {
     pub proxy: Option<Secret>,
     /// `--cert-warn D[,D]…`: none for the default, `0s` alone for no warning.
     pub cert_warn: Option<Vec<Duration>>,
-    /// `--cert-min-validity`.
     pub cert_min_validity: Option<Duration>,
     /// `--tls-ca`, `--client-cert`, `--client-key`.
     pub own: OwnCertificatesDraft,

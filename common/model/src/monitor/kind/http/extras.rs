@@ -19,7 +19,6 @@ pub struct HttpExtras {
     pub resolver: Option<CustomResolver>,
     /// The proxy of every request, including redirects. Excludes `resolver` and `connect_to`.
     pub proxy: Option<CheckProxy>,
-    /// Regular expressions that the body must not match.
     pub not_matches: Vec<Pattern>,
     /// How the bearer token is obtained. Excludes all other credentials.
     pub oauth: Option<Box<OAuth>>,

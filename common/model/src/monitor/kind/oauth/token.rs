@@ -23,7 +23,6 @@ pub struct AccessToken {
     pub reuse_for: Duration,
 }
 
-/// Why a response contains no usable token.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum TokenError {
     /// An error response (RFC 6749, section 5.2). Both texts come from the server and are unmasked.

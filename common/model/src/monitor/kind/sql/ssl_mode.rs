@@ -3,7 +3,6 @@
 /// Whether a database check uses TLS, and how it verifies the server's certificate.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum SslMode {
-    /// No TLS.
     Disable,
     /// TLS only if the server rejects an unencrypted login. No verification.
     Allow,
