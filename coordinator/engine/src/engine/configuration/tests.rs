@@ -64,7 +64,7 @@ fn planned(
     wanted: &Wanted,
 ) -> Result<Plan, vigilmon_common::problem::Problems> {
     let input = PlanInput {
-        current: current,
+        current,
         addresses: TargetPolicy::of_default(None),
         now: Time::EPOCH,
         public_url: "http://127.0.0.1:8440/",

@@ -82,7 +82,7 @@ fn source(directory: &Path, resolv_conf: &str, port: u16, query_timeout: Duratio
         resolv_conf: path,
         hosts: directory.join("hosts"),
         port,
-        query_timeout: query_timeout,
+        query_timeout,
         retries: 0,
         next_server: QUERY_TIMEOUT_SHORT,
         poll_interval: Duration::ZERO,
