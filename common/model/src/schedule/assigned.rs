@@ -47,8 +47,9 @@ pub(super) struct Entry {
     pub(super) running: u8,
     /// Consecutive checks that did not pass.
     pub(super) failures: u8,
-    /// The monotonic start time of the latest scheduled or confirmation check.
-    pub(super) last_started: Duration,
+    /// Orders the checks that wait for a permit: the monotonic start time of the latest scheduled or
+    /// confirmation check, or zero if it passed quickly during an overload.
+    pub(super) seniority: Duration,
 }
 
 impl Entry {
@@ -249,7 +250,7 @@ impl Scheduler {
                 blocked: false,
                 running: 0,
                 failures: 0,
-                last_started: Duration::ZERO,
+                seniority: Duration::ZERO,
             });
             self.arm(index, grid.at_or_after(now.wall), now);
             return Some(index);

@@ -3,7 +3,7 @@
 //! A running check is never canceled, and one that hangs holds its permit until its timeout. Each
 //! [`Class`] may therefore use only a part of the capacity. Within a class, a free permit goes to the
 //! project with the fewest running checks, then to the host with the fewest, and then to the monitor
-//! that was checked least recently.
+//! that was checked least recently. A check that passes quickly does not use up its monitor's turn.
 //!
 //! Only the scheduler knows whether a waiting check is still wanted. It drops the stale ones that
 //! [`ConcurrencyLimits::next`] returns.
@@ -92,6 +92,8 @@ pub(super) struct ConcurrencyLimits {
     /// At most `limits.checks`.
     capacity: u32,
     running: ByClass<u32>,
+    /// The sum of the start times of the running checks.
+    started_sum: Duration,
     running_by_project: BTreeMap<u32, u32>,
     queues: HashMap<Destination, ByClass<Queue>>,
     /// The queues that have waiting checks, by project.
@@ -108,6 +110,7 @@ impl ConcurrencyLimits {
             limits,
             capacity: limits.checks,
             running: ByClass::default(),
+            started_sum: Duration::ZERO,
             running_by_project: BTreeMap::new(),
             queues: HashMap::new(),
             backlog: ByClass::default(),
@@ -136,17 +139,28 @@ impl ConcurrencyLimits {
     pub(super) fn is_free(&self, permit: Permit) -> bool {
         let queues = self.queues.get(&permit.destination);
         let on_host = queues.map_or(0, |queues| queues[permit.class as usize].running);
-        self.backlog.iter().all(BTreeMap::is_empty)
+        !self.has_backlog()
             && self.has_room(permit.class, on_host)
             && self.is_below_host_limit(permit.destination)
     }
 
-    pub(super) fn take(&mut self, permit: Permit) {
+    pub(super) fn take(&mut self, permit: Permit, now: Duration) {
+        self.started_sum += now;
         self.count(permit, 1);
     }
 
-    pub(super) fn release(&mut self, permit: Permit) {
+    pub(super) fn release(&mut self, permit: Permit, started: Duration) {
+        self.started_sum = self.started_sum.saturating_sub(started);
         self.count(permit, -1);
+    }
+
+    /// Whether checks are waiting, and the running ones have held their permits ten times as long as
+    /// one that began at `started`. The test is relative, so such checks cannot starve the others.
+    pub(super) fn is_quick_in_overload(&self, started: Duration, now: Duration) -> bool {
+        let mean_start = self.started_sum.checked_div(self.running());
+        self.has_backlog()
+            && mean_start
+                .is_some_and(|mean| now.saturating_sub(started) * 10 < now.saturating_sub(mean))
     }
 
     /// Queues a check. An earlier `since` goes first.
@@ -167,6 +181,10 @@ impl ConcurrencyLimits {
         let permit = classes.find_map(|class| self.next_in(class))?;
         let (_, run) = self.update(permit, |queue| queue.waiting.pop_first())?;
         Some((run, permit))
+    }
+
+    fn has_backlog(&self) -> bool {
+        !self.backlog.iter().all(BTreeMap::is_empty)
     }
 
     fn next_in(&self, class: Class) -> Option<Permit> {

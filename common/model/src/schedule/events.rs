@@ -124,6 +124,8 @@ pub struct Ticket {
     pub(super) initial_generation: u32,
     pub(super) monitor: MonitorId,
     pub(super) permit: Permit,
+    /// Monotonic.
+    pub(super) started: Duration,
     pub(super) completion: Option<Completion>,
 }
 

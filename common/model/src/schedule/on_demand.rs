@@ -16,6 +16,10 @@ use crate::id::MonitorId;
 use crate::monitor::Meaning;
 use crate::result::Run;
 
+/// How far a request can move ahead in the queue. The limit lets expired entries reach the front,
+/// where they are dropped.
+const SENIORITY_MAX: Duration = Duration::from_secs(600);
+
 /// The state of an active on-demand check request.
 #[derive(Debug)]
 pub(super) struct RequestState {
@@ -152,11 +156,11 @@ impl Scheduler {
         self.load.waiting += 1;
         let max_wait = state.request.timeout.unwrap_or(target.check.timeout);
         self.timers.push(state.due + max_wait, run_ref);
-        // A region's first failure adds a vote, so it goes before a repeated one.
-        let entry = self.assigned.find_mut(target.monitor);
-        let seniority = match entry.is_some_and(|entry| entry.failures > 0) {
-            true => state.due + target.check.timeout,
-            false => state.due,
+        let seniority = match self.assigned.find_mut(target.monitor) {
+            // A region's first failure adds a vote, so it goes before a repeated one.
+            Some(entry) if entry.failures > 0 => state.due + target.check.timeout,
+            Some(entry) => entry.seniority.max(state.due.saturating_sub(SENIORITY_MAX)),
+            None => state.due,
         };
         self.concurrency.wait(permit, run_ref, seniority);
     }
@@ -186,17 +190,18 @@ impl Scheduler {
         // The new generation cancels pending timers. The spacing counts from this start.
         state.generation = generation;
         state.due = now.monotonic;
-        self.concurrency.take(permit);
+        self.concurrency.take(permit, now.monotonic);
         if let Some(entry) = self.assigned.find_mut(target.monitor)
             && permit.class == Class::Confirmation
         {
-            entry.last_started = now.monotonic;
+            entry.seniority = now.monotonic;
         }
         let ticket = Ticket {
             run_ref,
             initial_generation: run_ref.index,
             monitor: target.monitor,
             permit,
+            started: now.monotonic,
             completion: None,
         };
         effects.push(Effect::Start(state.due_run(target, lateness), ticket));

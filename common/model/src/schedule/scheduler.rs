@@ -179,14 +179,23 @@ impl Scheduler {
     }
 
     fn finished(&mut self, ticket: Ticket, now: Now, effects: &mut Vec<Effect>) {
-        self.concurrency.release(ticket.permit);
+        self.concurrency.release(ticket.permit, ticket.started);
         match (ticket.completion, self.assigned.find_mut(ticket.monitor)) {
             (Some(Completion::OutOfDescriptors), _) => {
                 self.concurrency.reduce_capacity();
                 self.reduced_until = now.monotonic + REDUCED_FOR;
                 self.overload.record_delay(now.monotonic);
             }
-            (Some(Completion::Passed), Some(entry)) => entry.failures = 0,
+            (Some(Completion::Passed), Some(entry)) => {
+                entry.failures = 0;
+                // This target is not part of the outage, so its failure would be a new one.
+                if self
+                    .concurrency
+                    .is_quick_in_overload(ticket.started, now.monotonic)
+                {
+                    entry.seniority = Duration::ZERO;
+                }
+            }
             (Some(Completion::Failed), Some(entry)) => {
                 entry.failures = entry.failures.saturating_add(1)
             }
@@ -260,7 +269,7 @@ impl Scheduler {
             self.timers.push(entry.due + entry.max_wait(), run_ref);
         }
         if may_start {
-            self.concurrency.wait(permit, run_ref, entry.last_started);
+            self.concurrency.wait(permit, run_ref, entry.seniority);
         }
     }
 
@@ -275,9 +284,9 @@ impl Scheduler {
         let Some(entry) = self.assigned.get_mut(run_ref.index) else {
             return;
         };
-        self.concurrency.take(permit);
+        self.concurrency.take(permit, now.monotonic);
         entry.running += 1;
-        entry.last_started = now.monotonic;
+        entry.seniority = now.monotonic;
         realign_slot(entry, now, &mut self.load, effects);
         let lateness = now.monotonic.saturating_sub(entry.due);
         let ticket = Ticket {
@@ -285,6 +294,7 @@ impl Scheduler {
             initial_generation: entry.initial_generation,
             monitor: entry.assignment.monitor,
             permit,
+            started: now.monotonic,
             completion: None,
         };
         effects.push(Effect::Start(entry.due_run(lateness), ticket));

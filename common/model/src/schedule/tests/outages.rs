@@ -20,6 +20,18 @@ fn outage(checks: u32, monitors: impl Iterator<Item = Assignment>) -> World {
     world
 }
 
+/// 400 hosts hang, and [`HEALTHY`] has just had its turn.
+fn overload_with_a_passed_check() -> World {
+    let mut world = outage(42, (600..=HEALTHY).map(|n| assignment(n, EVERY)));
+    world.advance(HANG);
+    world.starts.clear();
+    while world.starts_of(HEALTHY).is_empty() {
+        world.advance(secs(1));
+    }
+    world.advance(secs(1));
+    world
+}
+
 fn punctual_starts(world: &World, n: u16) -> usize {
     let starts = world.starts_of(n).into_iter();
     starts.filter(|start| start.lateness < millis(10)).count()
@@ -82,6 +94,33 @@ fn failing_monitors_yield_to_healthy_ones_and_take_turns() {
     world.advance(EVERY * 6);
     assert_eq!(punctual_starts(&world, HEALTHY), 6);
     assert_eq!(world.planned_slots().len(), 201);
+}
+
+#[test]
+fn a_monitor_that_passes_during_an_overload_misses_no_later_check() {
+    let mut world = overload_with_a_passed_check();
+    world.starts.clear();
+    world.advance(EVERY * 4);
+    assert!(world.starts_of(HEALTHY).len() >= 4);
+}
+
+#[test]
+fn a_monitor_that_passed_during_an_overload_is_confirmed_first() {
+    let mut world = overload_with_a_passed_check();
+    (600..=HEALTHY).for_each(|n| world.on(request(1, Target::Assigned(id(n)))));
+    world.starts.clear();
+    world.advance(HANG);
+    assert_eq!(world.starts_of(HEALTHY).len(), 1);
+}
+
+#[test]
+fn equally_fast_monitors_take_turns_during_an_overload() {
+    let mut world = outage(2, (HEALTHY..3000).map(|n| assignment(n, EVERY)));
+    world.advance(EVERY * 2);
+    world.starts.clear();
+    world.advance(EVERY * 4);
+    assert!(!world.overloaded.is_empty());
+    assert_eq!(world.planned_slots().len(), 2000);
 }
 
 #[test]
