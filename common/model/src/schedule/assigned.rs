@@ -20,6 +20,8 @@ use crate::time::Time;
 const SCHEDULED_RUNS_MAX: u8 = 2;
 /// After this many consecutive failures, a failure is confirmed and the monitor yields to others.
 const CONFIRMED_FAILURES: u8 = 2;
+/// How far a responsive monitor moves ahead in the queue. The limit lets all others have a turn.
+const HEAD_START: Duration = Duration::from_secs(300);
 
 /// One monitor in the schedule.
 #[derive(Debug)]
@@ -47,9 +49,11 @@ pub(super) struct Entry {
     pub(super) running: u8,
     /// Consecutive checks that did not pass.
     pub(super) failures: u8,
-    /// Orders the checks that wait for a permit: the monotonic start time of the latest scheduled or
-    /// confirmation check, or zero if it passed quickly during an overload.
-    pub(super) seniority: Duration,
+    /// The monotonic start time of the latest scheduled or confirmation check.
+    pub(super) last_started: Duration,
+    /// Whether its latest passing check was quick during an overload. Such a target is not part of
+    /// the outage, so its failure would be a new one.
+    pub(super) responsive: bool,
 }
 
 impl Entry {
@@ -69,6 +73,14 @@ impl Entry {
         Permit {
             destination: self.destination,
             class,
+        }
+    }
+
+    /// The queue position of a check that has had no turn since `since`. A lower one goes first.
+    pub(super) fn queue_position(&self, since: Duration) -> Duration {
+        match self.responsive && self.failures < CONFIRMED_FAILURES {
+            true => since,
+            false => since + HEAD_START,
         }
     }
 
@@ -250,7 +262,8 @@ impl Scheduler {
                 blocked: false,
                 running: 0,
                 failures: 0,
-                seniority: Duration::ZERO,
+                last_started: Duration::ZERO,
+                responsive: false,
             });
             self.arm(index, grid.at_or_after(now.wall), now);
             return Some(index);

@@ -3,7 +3,7 @@
 //! A running check is never canceled, and one that hangs holds its permit until its timeout. Each
 //! [`Class`] may therefore use only a part of the capacity. Within a class, a free permit goes to the
 //! project with the fewest running checks, then to the host with the fewest, and then to the monitor
-//! that was checked least recently. A check that passes quickly does not use up its monitor's turn.
+//! that was checked least recently. A monitor that responds quickly during an overload has a head start.
 //!
 //! Only the scheduler knows whether a waiting check is still wanted. It drops the stale ones that
 //! [`ConcurrencyLimits::next`] returns.
@@ -15,6 +15,8 @@ use super::timers::RunRef;
 
 /// Manual checks have no schedule that would spread them.
 const MANUAL_PER_HOST: u32 = 10;
+/// A check is quick if the running checks have held their permits this many times as long.
+const QUICK_FACTOR: u32 = 10;
 
 /// Limits on concurrent checks.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -72,17 +74,17 @@ pub(super) struct Permit {
 #[derive(Debug, Default)]
 struct Queue {
     running: u32,
-    /// By seniority and index, so that a monitor has one entry however often it has to wait.
+    /// By queue position and index, so that a monitor has one entry however often it has to wait.
     waiting: BTreeMap<(Duration, u32), RunRef>,
 }
 
-/// Orders the queues of a project: by running checks, then by the seniority of the first entry.
+/// Orders the queues of a project: by running checks, then by the position of the first entry.
 type Rank = (u32, Duration, Destination);
 
 impl Queue {
     fn rank(&self, destination: Destination) -> Option<Rank> {
-        let (&(since, _), _) = self.waiting.first_key_value()?;
-        Some((self.running, since, destination))
+        let (&(position, _), _) = self.waiting.first_key_value()?;
+        Some((self.running, position, destination))
     }
 }
 
@@ -154,19 +156,19 @@ impl ConcurrencyLimits {
         self.count(permit, -1);
     }
 
-    /// Whether checks are waiting, and the running ones have held their permits ten times as long as
-    /// one that began at `started`. The test is relative, so such checks cannot starve the others.
+    /// Whether checks are waiting, and a check that ran from `started` until `now` was quick.
     pub(super) fn is_quick_in_overload(&self, started: Duration, now: Duration) -> bool {
         let mean_start = self.started_sum.checked_div(self.running());
         self.has_backlog()
-            && mean_start
-                .is_some_and(|mean| now.saturating_sub(started) * 10 < now.saturating_sub(mean))
+            && mean_start.is_some_and(|mean| {
+                now.saturating_sub(started) * QUICK_FACTOR < now.saturating_sub(mean)
+            })
     }
 
-    /// Queues a check. An earlier `since` goes first.
-    pub(super) fn wait(&mut self, permit: Permit, run: RunRef, since: Duration) {
+    /// Queues a check. A lower `position` goes first.
+    pub(super) fn wait(&mut self, permit: Permit, run: RunRef, position: Duration) {
         self.update(permit, |queue| {
-            queue.waiting.insert((since, run.index), run)
+            queue.waiting.insert((position, run.index), run)
         });
     }
 

@@ -124,7 +124,7 @@ pub struct Ticket {
     pub(super) initial_generation: u32,
     pub(super) monitor: MonitorId,
     pub(super) permit: Permit,
-    /// Monotonic.
+    /// The monotonic start time.
     pub(super) started: Duration,
     pub(super) completion: Option<Completion>,
 }

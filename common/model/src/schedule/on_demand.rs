@@ -16,10 +16,6 @@ use crate::id::MonitorId;
 use crate::monitor::Meaning;
 use crate::result::Run;
 
-/// How far a request can move ahead in the queue. The limit lets expired entries reach the front,
-/// where they are dropped.
-const SENIORITY_MAX: Duration = Duration::from_secs(600);
-
 /// The state of an active on-demand check request.
 #[derive(Debug)]
 pub(super) struct RequestState {
@@ -156,13 +152,15 @@ impl Scheduler {
         self.load.waiting += 1;
         let max_wait = state.request.timeout.unwrap_or(target.check.timeout);
         self.timers.push(state.due + max_wait, run_ref);
-        let seniority = match self.assigned.find_mut(target.monitor) {
+        let position = match self.assigned.find_mut(target.monitor) {
             // A region's first failure adds a vote, so it goes before a repeated one.
-            Some(entry) if entry.failures > 0 => state.due + target.check.timeout,
-            Some(entry) => entry.seniority.max(state.due.saturating_sub(SENIORITY_MAX)),
+            Some(entry) if entry.failures > 0 => {
+                entry.queue_position(state.due + target.check.timeout)
+            }
+            Some(entry) => entry.queue_position(entry.last_started),
             None => state.due,
         };
-        self.concurrency.wait(permit, run_ref, seniority);
+        self.concurrency.wait(permit, run_ref, position);
     }
 
     /// Starts an on-demand check whose permit is free.
@@ -194,7 +192,7 @@ impl Scheduler {
         if let Some(entry) = self.assigned.find_mut(target.monitor)
             && permit.class == Class::Confirmation
         {
-            entry.seniority = now.monotonic;
+            entry.last_started = now.monotonic;
         }
         let ticket = Ticket {
             run_ref,

@@ -188,13 +188,9 @@ impl Scheduler {
             }
             (Some(Completion::Passed), Some(entry)) => {
                 entry.failures = 0;
-                // This target is not part of the outage, so its failure would be a new one.
-                if self
+                entry.responsive = self
                     .concurrency
-                    .is_quick_in_overload(ticket.started, now.monotonic)
-                {
-                    entry.seniority = Duration::ZERO;
-                }
+                    .is_quick_in_overload(ticket.started, now.monotonic);
             }
             (Some(Completion::Failed), Some(entry)) => {
                 entry.failures = entry.failures.saturating_add(1)
@@ -269,7 +265,8 @@ impl Scheduler {
             self.timers.push(entry.due + entry.max_wait(), run_ref);
         }
         if may_start {
-            self.concurrency.wait(permit, run_ref, entry.seniority);
+            let position = entry.queue_position(entry.last_started);
+            self.concurrency.wait(permit, run_ref, position);
         }
     }
 
@@ -286,7 +283,7 @@ impl Scheduler {
         };
         self.concurrency.take(permit, now.monotonic);
         entry.running += 1;
-        entry.seniority = now.monotonic;
+        entry.last_started = now.monotonic;
         realign_slot(entry, now, &mut self.load, effects);
         let lateness = now.monotonic.saturating_sub(entry.due);
         let ticket = Ticket {

@@ -25,9 +25,11 @@ fn overload_with_a_passed_check() -> World {
     let mut world = outage(42, (600..=HEALTHY).map(|n| assignment(n, EVERY)));
     world.advance(HANG);
     world.starts.clear();
-    while world.starts_of(HEALTHY).is_empty() {
+    let had_turn = (0..200).any(|_| {
         world.advance(secs(1));
-    }
+        !world.starts_of(HEALTHY).is_empty()
+    });
+    assert!(had_turn);
     world.advance(secs(1));
     world
 }
@@ -110,7 +112,28 @@ fn a_monitor_that_passed_during_an_overload_is_confirmed_first() {
     (600..=HEALTHY).for_each(|n| world.on(request(1, Target::Assigned(id(n)))));
     world.starts.clear();
     world.advance(HANG);
-    assert_eq!(world.starts_of(HEALTHY).len(), 1);
+    let mut starts = world.starts.iter();
+    let first = starts.find(|start| matches!(start.run, Run::Asked { .. }));
+    assert_eq!(first.map(|start| start.monitor), Some(id(HEALTHY)));
+}
+
+#[test]
+fn a_new_outage_during_an_overload_is_checked_until_it_is_confirmed() {
+    let mut world = overload_with_a_passed_check();
+    world.hanging_below = HEALTHY + 1;
+    world.starts.clear();
+    world.advance(EVERY * 2 + HANG);
+    assert_eq!(world.starts_of(HEALTHY).len(), 2);
+}
+
+#[test]
+fn responsive_monitors_starve_no_other_monitor() {
+    let mut world = outage(3, (990..3000).map(|n| assignment(n, EVERY)));
+    world.advance(EVERY * 4);
+    world.starts.clear();
+    world.advance(EVERY * 20);
+    assert!(!world.overloaded.is_empty());
+    assert_eq!(world.planned_slots().len(), 2010);
 }
 
 #[test]
