@@ -53,6 +53,7 @@ const REGRESSIONS: &[u64] = &[
     1_003_904, // an escalation step waited for the warm-up, although its incident was newer
     1_007_905, // the oracle ignored a clock that was set forward during a grace period
     1_007_991, // the oracle applied a window to a ping that was missed just before it
+    2_006_817, // an agent that declined each of its checks hid that its region was blind
     702_950,   // the oracle did not know that a new agent inherits a Down vote
     705_765,   // a `down_after` below the timeout delayed the alert by a timeout
     706_794,   // an agent that declined all monitors hid that its region was blind

@@ -163,12 +163,7 @@ impl Voter {
 
     /// See [`super::declined`].
     pub(super) fn declines(&self) -> bool {
-        let code = self.inconclusive.as_ref().map(|reason| reason.code);
-        self.rejects
-            || matches!(
-                code,
-                Some(ReasonCode::AddressDenied | ReasonCode::AgentCapability)
-            )
+        self.rejects || self.inconclusive.as_deref().is_some_and(Reason::is_decline)
     }
 
     /// Whether the vote is still valid.

@@ -99,6 +99,16 @@ pub struct Reason {
 }
 
 impl Reason {
+    /// Whether the agent did not run the check, because of its address policy or its capabilities.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_decline(&self) -> bool {
+        matches!(
+            self.code,
+            ReasonCode::AddressDenied | ReasonCode::AgentCapability
+        )
+    }
+
     /// Truncates `text` to one line of at most [`REASON_TEXT_MAX`] bytes.
     #[must_use]
     pub fn new(code: ReasonCode, text: impl Into<String>) -> Self {

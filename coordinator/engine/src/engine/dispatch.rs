@@ -4,7 +4,7 @@
 //! non-blocking send. `CheckNow` bypasses the fleet owner's mailbox, where a commit would delay it
 //! and thus the alert.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -13,6 +13,8 @@ use tokio::sync::mpsc;
 use vigilmon_common::decide;
 use vigilmon_common::fleet::budget::Budgets;
 use vigilmon_common::id::{AgentId, MonitorId, SessionId};
+use vigilmon_common::outcome::Reason;
+use vigilmon_common::result::CheckResult;
 use vigilmon_common::session::assignment::Delta;
 use vigilmon_common::session::messages::{CheckNow, Leave, Target};
 
@@ -36,6 +38,8 @@ struct LiveSession {
     session: SessionId,
     revision: u64,
     sender: mpsc::Sender<ToAgent>,
+    /// The monitors whose latest check the agent declined to run.
+    declined: HashSet<MonitorId>,
 }
 
 /// Sends messages to connected agents.
@@ -73,6 +77,7 @@ impl Dispatch {
                 session,
                 revision,
                 sender,
+                declined: HashSet::new(),
             },
         );
         if let Some(former) = former {
@@ -100,6 +105,34 @@ impl Dispatch {
             .live
             .get(&agent)
             .is_some_and(|live| live.session == session)
+    }
+
+    /// Records which checks the agents declined to run.
+    pub(crate) fn record_declines(&self, results: &[CheckResult]) {
+        let mut table = self.lock();
+        for batch in results.chunk_by(|a, b| a.agent == b.agent) {
+            let Some(live) = table.live.get_mut(&batch[0].agent) else {
+                continue;
+            };
+            for result in batch {
+                match result.outcome.reason().is_some_and(Reason::is_decline) {
+                    true => live.declined.insert(result.monitor),
+                    false => live.declined.remove(&result.monitor),
+                };
+            }
+        }
+    }
+
+    /// Counts the monitors whose latest check the agent declined, and forgets those that `keep` rejects.
+    pub(crate) fn count_declined(
+        &self,
+        agent: AgentId,
+        keep: impl Fn(&MonitorId) -> bool,
+    ) -> usize {
+        self.lock().live.get_mut(&agent).map_or(0, |live| {
+            live.declined.retain(keep);
+            live.declined.len()
+        })
     }
 
     /// Closes an agent's session.

@@ -114,6 +114,11 @@ impl Assignments {
         }
     }
 
+    pub(super) fn is_assigned(&self, agent: AgentId, monitor: &MonitorId) -> bool {
+        let state = self.agents.get(&agent);
+        state.is_some_and(|state| state.monitors.contains_key(monitor))
+    }
+
     /// Whether a disconnected agent is expected to reconnect shortly.
     pub(super) fn is_awaited(&self, agent: AgentId, now: Time) -> bool {
         let state = self.agents.get(&agent);

@@ -116,10 +116,12 @@ impl Fleet {
         }
         let directory = owner.directory.read();
         // An agent that runs no checks cannot detect that it is blind.
-        let agents = directory.agents().values();
-        for agent in
-            agents.filter(|agent| agent.session.is_some() && agent.monitors > agent.rejected.len())
-        {
+        let checking = directory.agents().iter().filter(|&(&id, agent)| {
+            let is_assigned = |monitor: &_| self.assignments.is_assigned(id, monitor);
+            let declined = self.context.dispatch.count_declined(id, is_assigned);
+            agent.session.is_some() && agent.monitors > agent.rejected.len() + declined
+        });
+        for (_, agent) in checking {
             if let Some(seen) = regions.get_mut(&agent.record.region) {
                 let faults = agent.health.as_ref().map_or(&[][..], |it| &it.faults);
                 let sight = Sight::of(faults, now.since(agent.since));

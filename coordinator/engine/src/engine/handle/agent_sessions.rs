@@ -99,6 +99,7 @@ impl Handle {
         region: &Region,
         results: Vec<CheckResult>,
     ) -> Result<HandedOver, CommandError> {
+        self.context.dispatch.record_declines(&results);
         let owners = self.owners.len();
         let mut groups: Vec<Vec<RegionResult>> = (0..owners).map(|_| Vec::new()).collect();
         for result in results {
