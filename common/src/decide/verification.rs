@@ -16,6 +16,7 @@ use super::rounds::check_now;
 use super::rules::{self, SPACING};
 use super::voter::{Streak, Vote, Voter};
 use super::{Activity, Effect, MonitorState, Status, WARM_UP, interface};
+use crate::incident::TransitionKind;
 
 /// The verifications of one monitor.
 #[derive(Clone, Debug)]
@@ -132,14 +133,19 @@ impl MonitorState {
     #[doc(hidden)]
     #[must_use]
     pub fn passed_at(&self, monitor: &Monitor) -> Option<Time> {
-        let failed_at = self.incident()?.failing_since();
+        let incident = self.incident()?;
+        let failed_at = incident.failing_since();
         let streaks = self.voters.iter().filter_map(|it| it.streak.as_ref());
         let passed = streaks
             .filter(|it| it.is_down())
             .filter_map(|it| it.last_opposite);
         // A restart loses the results. A failed check in the previous interval would have started the incident.
-        let presumed =
-            Some(failed_at - monitor.spec.interval).filter(|at| *at >= monitor.updated_at);
+        // That does not apply to a narrowing, because the remaining regions were failing before it.
+        let is_narrowing = incident
+            .last_scoped()
+            .is_some_and(|it| it.kind == TransitionKind::Narrowed && it.since == Some(failed_at));
+        let presumed = Some(failed_at - monitor.spec.interval)
+            .filter(|at| !is_narrowing && *at >= monitor.updated_at);
         passed.filter(|at| *at <= failed_at).max().or(presumed)
     }
 

@@ -126,8 +126,12 @@ pub fn evaluate<'a>(
             );
             let known = holds.clone().find(|it| it.ancestor == ancestor.id);
             let applies = outage.is_ongoing() || known.is_some_and(Hold::is_active);
-            // A relapse of the ancestor does not explain a failure that was already unrelated.
+            // A relapse of the ancestor does not explain a failure that was already unrelated when the
+            // ancestor recovered. A later failure may be the first sign of that relapse.
+            let last_up = cause.up_spans.ended.last();
+            let predates_recovery = last_up.is_none_or(|&(up, _)| incident.failing_since() < up);
             let recorded = known
+                .filter(|_| predates_recovery)
                 .and_then(Hold::passed_at)
                 .filter(|at| *at >= cause.decided_at + RELATED_WITHIN && Some(*at) == passed_at);
             let found = passed_at.filter(|at| applies && is_unrelated(cause, *at, routing, now));
@@ -191,7 +195,10 @@ pub fn update(
         }
     }
     // These are no longer ancestors.
-    for hold in former {
+    for mut hold in former {
+        if matches!(hold.phase, HoldPhase::Grace(_)) {
+            hold.phase = HoldPhase::Recheck(now);
+        }
         record.holds.extend(dependent.advance(hold, None));
     }
     Update {

@@ -7,6 +7,7 @@ use vigilmon_common::heartbeat::FIRES_AFTER;
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::{Incident, Subject, Transition, TransitionKind};
 use vigilmon_common::notify::row::{Row, RowSubject};
+use vigilmon_common::time::Time;
 
 use super::ancestors::{GRACE, PROPAGATION};
 use super::deadlines::{Deadline, Delay};
@@ -36,6 +37,8 @@ struct Grace {
     ancestor: usize,
     /// The number of the ancestor's outages so far. Another one replaces the grace period.
     outages: usize,
+    /// A failure of the dependent that begins at this time or later may be its own, which ends the grace period.
+    related_until: Time,
 }
 
 impl Record {
@@ -71,14 +74,24 @@ impl Record {
             };
             for receiver in 0..RECEIVERS.len() {
                 if self.must_hold(sim, ancestor, (node, self.alerts[&id].opened_at), receiver) {
+                    let related_until = self.related_until(ancestor);
                     self.alerts.get_mut(&id).unwrap().graces.push(Grace {
                         receiver,
                         from: sim.now(),
                         ancestor,
                         outages: self.nodes[ancestor].outages.len(),
+                        related_until,
                     });
                 }
             }
+        }
+    }
+
+    /// Call this after the graph has changed. Removing a dependency ends its grace period.
+    pub(super) fn end_removed_graces(&mut self) {
+        for alert in self.alerts.values_mut() {
+            let ancestors = self.graph.ancestors(alert.node);
+            alert.graces.retain(|it| ancestors.contains(&it.ancestor));
         }
     }
 
@@ -142,6 +155,7 @@ impl Record {
                 && self.clock_set_forward_at < Some(grace.from)
                 && sim.now() + LAG < grace.from + GRACE
                 && self.nodes[grace.ancestor].outages.len() == grace.outages
+                && self.latest_change(alert.node) < grace.related_until
                 && !self.killed_at.iter().any(|at| start.contains(at))
         };
         sim.require(

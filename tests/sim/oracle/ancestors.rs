@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use vigilmon_common::id::{IncidentId, MonitorId};
 use vigilmon_common::incident::{Incident, Resolution, Scope};
+use vigilmon_common::time::Time;
 
 use super::Record;
 use crate::faults::Kind;
@@ -40,6 +41,10 @@ fn is_failing(incident: &Incident) -> bool {
     incident.is_open() && incident.scope == Scope::Global && incident.up_since().is_none()
 }
 
+fn last_relapse(incident: &Incident) -> Option<Time> {
+    incident.up_spans.ended.last().map(|span| span.1)
+}
+
 fn has_recovered(incident: &Incident) -> bool {
     let is_up = incident.up_since().is_some()
         || matches!(
@@ -65,6 +70,7 @@ impl Record {
             sim.trace(format_args!("node {node} depends on {parents:?}"));
             self.graph.parents[node] = parents;
             self.graph_changed_at = sim.now();
+            self.end_removed_graces();
         }
     }
 
@@ -114,13 +120,39 @@ impl Record {
 
     /// Whether the dependent's failure began so late that it may have passed a check a minute into the outage.
     fn may_be_unrelated(&self, dependent: usize, ancestor: usize) -> bool {
-        let latest_change = |node| {
-            let incident = self.latest_incident(node).unwrap();
-            let relapse = incident.up_spans.ended.last().map(|span| span.1);
-            incident.last_scoped().map(|it| it.at).max(relapse).unwrap()
-        };
         self.clock_was_set_back
-            || latest_change(dependent) >= latest_change(ancestor) + RELATED_WITHIN
+            || self.latest_change(dependent) >= self.related_until(ancestor)
+            || self.began_late_in_an_outage(dependent, ancestor)
+    }
+
+    /// Whether the ancestor had been down for a minute when the dependent's current failure began. Such a
+    /// failure stays unrelated if the ancestor's incident relapses or widens again.
+    fn began_late_in_an_outage(&self, dependent: usize, ancestor: usize) -> bool {
+        let incident = self.latest_incident(dependent).unwrap();
+        let scoped = incident.last_scoped().and_then(|it| it.since);
+        let began = scoped.max(last_relapse(incident));
+        let began = began.unwrap_or(incident.started_at);
+        let cause = self.latest_incident(ancestor).unwrap();
+        let scopes = cause.transitions.iter().filter(|it| it.kind.sets_scope());
+        let spans = cause.up_spans.ended.iter();
+        scopes
+            .map(|it| (it.at, it.scope == Scope::Global))
+            .chain(spans.flat_map(|&(up, down)| [(up, false), (down, true)]))
+            .filter(|&(at, _)| at <= began)
+            .max()
+            .is_some_and(|(at, is_down)| is_down && began >= at + RELATED_WITHIN)
+    }
+
+    /// When a node's latest incident last opened, changed its scope or relapsed.
+    pub(super) fn latest_change(&self, node: usize) -> Time {
+        let incident = self.latest_incident(node).unwrap();
+        let scoped = incident.last_scoped().map(|it| it.at);
+        scoped.max(last_relapse(incident)).unwrap()
+    }
+
+    /// A dependent that passes a check at this time or later has an outage of its own.
+    pub(super) fn related_until(&self, ancestor: usize) -> Time {
+        self.latest_change(ancestor) + RELATED_WITHIN
     }
 
     /// Whether an ancestor is a valid reason to keep a receiver waiting.

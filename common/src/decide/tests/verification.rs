@@ -108,3 +108,14 @@ fn an_unknown_monitor_counts_as_down_only_while_it_warms_up() {
     assert_eq!(world.status(), Status::Unknown);
     assert_eq!(world.state.known_until(), Time::EPOCH);
 }
+
+#[test]
+fn a_narrowing_does_not_imply_that_a_check_passed_before_it() {
+    let mut world = World::global();
+    world.restart();
+    (0..3).for_each(|r| world.set_status(r, AgentStatus::Connected));
+    world.advance_with(secs(300), &[down(), down(), Outcome::Up]);
+    world.advance_with(secs(300), &[down(), Outcome::Up, Outcome::Up]);
+    assert_eq!(world.scope(), Some(Scope::Regional));
+    assert_eq!(world.state.passed_at(&world.monitor), None);
+}

@@ -29,9 +29,15 @@ pub(super) fn end(dependent: &Incident, recovered_at: Time, minimum: Duration) -
     deadline.unwrap_or(Time::EPOCH).max(recovered_at + minimum)
 }
 
-/// The longest grace period that [`end`] can return.
+/// The longest grace period that [`end`] can return for this dependent.
 pub(super) fn longest(dependent: &Incident, minimum: Duration) -> Duration {
-    heartbeat(dependent).map_or(minimum, |_| minimum.max(NEXT_PING_MAX * 2))
+    heartbeat(dependent).map_or(minimum, |facts| {
+        let until_next = match &facts.schedule {
+            Schedule::Every(every) => NEXT_PING_MAX.min(*every),
+            Schedule::Cron(_) => NEXT_PING_MAX,
+        };
+        minimum.max(until_next + facts.grace.min(NEXT_PING_MAX))
+    })
 }
 
 fn heartbeat(incident: &Incident) -> Option<&HeartbeatFacts> {

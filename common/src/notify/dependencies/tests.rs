@@ -2,7 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use vigilmon_model::outcome::ReasonCode;
+
 use super::*;
+use crate::heartbeat::Schedule;
 use crate::incident::TransitionKind::{self, Acknowledged, Narrowed, Opened, Resolved, Widened};
 use crate::incident::{Resolution, Scope};
 use crate::notify::body::Body;
@@ -10,7 +13,9 @@ use crate::notify::channel::Route;
 use crate::notify::message::Message;
 use crate::notify::routing::Routing;
 use crate::notify::row::RowState;
-use crate::notify::testkit::{START, channel_id, incident, route, routing, step, then};
+use crate::notify::testkit::{
+    START, channel_id, heartbeat_incident, incident, route, routing, step, then,
+};
 use crate::notify::{plan, reroute, silenced};
 use crate::silence::tests::silence_from_flags;
 
@@ -258,6 +263,57 @@ fn there_is_no_grace_period_without_a_recovery() {
     let mut removed = held();
     removed.router = None;
     assert_eq!(removed.pass(0).sent(1), [("opened", 60)]);
+}
+
+#[test]
+fn removing_the_dependency_ends_a_running_grace_period() {
+    let mut fixture = held();
+    fixture.router_recovers().pass(10).router = None;
+    assert_eq!(fixture.pass(0).sent(1), [("opened", 70)]);
+}
+
+#[test]
+fn setting_the_clock_back_at_most_restarts_the_grace_period_of_a_heartbeat() {
+    let mut fixture = Fixture::new(route(1, &[1]));
+    let schedule = Schedule::Every(SECOND * 60);
+    fixture.incident = heartbeat_incident(ReasonCode::HttpStatus, "", schedule);
+    fixture.router_fails(&[1], &[]).pass(10).router_recovers();
+    let phase = |fixture: &Fixture| fixture.incident.scheduled.dependencies.holds[0].phase;
+    assert_eq!(phase(&fixture), HoldPhase::Grace(fixture.now + SECOND * 60));
+    fixture.now = START - SECOND * 7_200;
+    fixture.pass(0);
+    assert_eq!(phase(&fixture), HoldPhase::Grace(fixture.now + SECOND * 60));
+}
+
+#[test]
+fn a_relapse_of_the_ancestor_explains_only_a_failure_that_began_after_its_recovery() {
+    let at = |second: u32| START + SECOND * second;
+    for (failed, is_held) in [(90, false), (110, true)] {
+        let mut fixture = Fixture::new(route(1, &[1]));
+        fixture.now = at(120);
+        fixture.incident.started_at = at(failed);
+        let (id, passed_at) = (fixture.router().id, at(failed - 5));
+        let unrelated = Hold::unrelated(id, "router".to_owned(), passed_at);
+        fixture.incident.scheduled.dependencies.holds = vec![unrelated];
+        let mut cause = ancestor_incident(&fixture.routing, &[Opened]);
+        cause.up_spans.ended.push((at(100), at(111)));
+        let mut router = fixture.router().clone();
+        router.outage = Outage::of(&cause, &fixture.routing, fixture.now);
+        let observed = Observed {
+            passed_at: Some(passed_at),
+            verified_at: None,
+        };
+        let update = super::evaluate(
+            &fixture.incident,
+            observed,
+            std::iter::once((&router, Some(&cause))),
+            &fixture.routing,
+            &Constants::default(),
+            fixture.now,
+        );
+        let holder = holder_in(&update.dependencies, channel_id(1), Kind::Opening);
+        assert_eq!(holder.is_some(), is_held, "failed after {failed}s");
+    }
 }
 
 #[test]
