@@ -126,6 +126,8 @@ impl MonitorState {
             Activity::Active if !quorum.is_heard(self.count.reporting()) => Status::Unknown,
             Activity::Active if self.scope() == Some(Scope::Global) => Status::Down,
             Activity::Active if self.durable.muted_until_not_down => Status::Down,
+            // Failed checks alone never make a monitor up, even before they open an incident.
+            Activity::Active if self.count.up == 0 && !self.was_up() => Status::Unknown,
             Activity::Active if self.count.degraded >= quorum.required() => Status::Degraded,
             Activity::Active => Status::Up,
         };
@@ -155,6 +157,12 @@ impl MonitorState {
             self.durable.said = Some(Said { status, since });
             self.unsaved = true;
         }
+    }
+
+    /// Whether the previous status is Up or Degraded, ignoring the unpublished Unknown after a restart.
+    fn was_up(&self) -> bool {
+        let is_continuous = self.status != Status::Unknown || self.status_before_restart.is_some();
+        is_continuous && matches!(self.published_status(), Some(Status::Up | Status::Degraded))
     }
 
     pub(super) fn published_status(&self) -> Option<Status> {

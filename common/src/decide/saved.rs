@@ -37,6 +37,7 @@ impl MonitorState {
         let resumed = !monitor.paused && self.activity == Activity::Paused;
         if resumed || rules.check_hash != self.rules.check_hash {
             self.forget_votes();
+            self.status_before_restart = None;
             self.votes_reset_at = Some(now);
         }
         // New regions have yet to vote.

@@ -21,7 +21,7 @@ pub enum Status {
     Degraded,
     /// A global incident is open, or was resolved manually before the target recovered.
     Down,
-    /// Too few votes for a verdict.
+    /// Too few votes for a verdict, or only failures that have not opened an incident yet.
     Unknown,
     Paused,
 }
@@ -127,6 +127,19 @@ impl View {
             .filter(|region| !region.declines)
             .count()
     }
+
+    /// The number of regions that vote up or down.
+    pub(crate) fn voting_regions(&self) -> usize {
+        let standings = self.regions.iter().map(|region| region.standing);
+        standings
+            .filter(|it| matches!(it, Standing::Failing | Standing::Passing))
+            .count()
+    }
+
+    /// Whether the monitor is unknown because too few regions vote.
+    pub(crate) fn lacks_votes(&self) -> bool {
+        self.status == Status::Unknown && self.voting_regions() < usize::from(self.required)
+    }
 }
 
 impl MonitorState {
@@ -221,7 +234,7 @@ impl MonitorState {
                 ),
             };
         }
-        if self.status == Status::Unknown {
+        if !quorum.is_heard(reporting) {
             let has_voted = self.voters.iter().any(|voter| voter.vote.is_some());
             return match (reporting, has_voted) {
                 (0, false) => self

@@ -19,7 +19,7 @@ use vigilmon_model::time::Time;
 
 use super::presence::WARM_UP;
 use super::system::Cause;
-use crate::decide::{RegionView, Status, View};
+use crate::decide::{RegionView, View};
 use crate::incident::Standing;
 
 pub mod outages;
@@ -39,7 +39,7 @@ const REASON_MAX: usize = 160;
 #[must_use]
 pub fn lacks_agents(view: &View, has_agent: impl Fn(&Region) -> bool) -> bool {
     let could_vote = |r: &&RegionView| has_vote(r) || !has_agent(&r.region);
-    view.status == Status::Unknown
+    view.lacks_votes()
         && view.regions.iter().filter(could_vote).count() >= usize::from(view.required)
 }
 
@@ -95,7 +95,7 @@ impl Unjudged {
         view: &View,
         has_agent: impl Fn(&Region) -> bool,
     ) -> Option<Self> {
-        if view.status != Status::Unknown || lacks_agents(view, &has_agent) {
+        if !view.lacks_votes() || lacks_agents(view, &has_agent) {
             return None;
         }
         let without_vote = view.regions.iter().filter(|r| !has_vote(r));
@@ -273,6 +273,7 @@ fn with_names((reason, names): &(&str, Vec<&str>)) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::decide::Status;
 
     fn region(id: &str, standing: Standing, reason: Option<Reason>) -> RegionView {
         RegionView {

@@ -20,6 +20,96 @@ fn a_new_monitor_is_unknown_until_it_has_votes() {
     );
 }
 
+/// Fails all checks until an incident opens, and asserts that the monitor is unknown until then.
+fn assert_unknown_until_down(world: &mut World) {
+    world.effects.clear();
+    for _ in 0..100 {
+        for r in 0..world.monitor.spec.regions.len() {
+            assert_eq!(world.status(), Status::Unknown);
+            world.report(r, &down());
+            if world.scope().is_some() {
+                let changes = announced(world);
+                assert!(changes.iter().all(|(_, to)| *to != Status::Up));
+                return assert_eq!(world.status(), Status::Down);
+            }
+        }
+        world.advance(secs(6));
+    }
+    panic!("no incident opened");
+}
+
+#[test]
+fn failed_checks_alone_never_make_a_monitor_up() {
+    let edit = |it: &mut Monitor| it.spec.timeout = secs(4);
+    for (regions, failures, down_after) in [
+        (1, 1, 0),
+        (3, 1, 0),
+        (1, 4, 0),
+        (3, 4, 0),
+        (1, 1, 180),
+        (3, 1, 180),
+    ] {
+        let mut monitor = monitor(regions);
+        monitor.spec.failures = NonZeroU8::new(failures).unwrap();
+        monitor.spec.down_after = secs(down_after);
+        assert_unknown_until_down(&mut World::without_results(monitor.clone()));
+
+        let mut edited = World::up(monitor.clone());
+        edited.save(edit);
+        assert_unknown_until_down(&mut edited);
+
+        let mut resumed = World::up(monitor.clone());
+        resumed.save(|it| it.paused = true);
+        resumed.save(|it| it.paused = false);
+        assert_unknown_until_down(&mut resumed);
+
+        let mut restarted = World::up(monitor);
+        restarted.restart();
+        (0..regions).for_each(|r| restarted.set_status(r, AgentStatus::Connected));
+        restarted.save(edit);
+        assert_unknown_until_down(&mut restarted);
+    }
+}
+
+#[test]
+fn an_unconfirmed_failure_keeps_the_previous_status_across_a_restart() {
+    for (mut world, status) in [
+        (World::up(monitor(1)), Status::Up),
+        (World::without_results(monitor(1)), Status::Unknown),
+    ] {
+        world.advance(secs(30));
+        world.report(0, &down());
+        assert_eq!(world.status(), status);
+        world.restart();
+        world.set_status(0, AgentStatus::Connected);
+        world.report(0, &down());
+        assert_eq!(world.status(), status);
+        world.advance(secs(1));
+        world.report(0, &Outcome::Up);
+        assert_eq!(world.status(), Status::Up);
+    }
+}
+
+#[test]
+fn unconfirmed_first_failures_are_not_reported_as_missing_votes() {
+    use crate::fleet::unjudged::outages::Condition;
+    use crate::fleet::unjudged::{Unjudged, Watch, lacks_agents};
+
+    let mut world = World::without_results(monitor(3));
+    (0..2).for_each(|r| world.report(r, &down()));
+    let view = world.state.view(world.now);
+    assert_eq!(view.status, Status::Unknown);
+    assert!(view.reason.starts_with("2 of 3 regions failing since"));
+    let has_agent = |it: &Region| *it != region(2);
+    assert!(!lacks_agents(&view, has_agent));
+    assert_eq!(Unjudged::find("api", secs(30), &view, has_agent), None);
+    let outages = Watch::new(world.now).outages;
+    assert_eq!(
+        outages.condition(&view, &[region(0), region(1)].into(), world.now),
+        Condition::Undetermined
+    );
+}
+
 #[test]
 fn too_few_votes_are_reported_as_unknown_with_their_count() {
     let mut world = World::without_results(monitor(3));

@@ -134,7 +134,9 @@ impl Outages {
             (Status::Up | Status::Degraded, _, 1..) | (Status::Unknown, 0, 1..) => {
                 Condition::Recovered
             }
-            (Status::Unknown, 1.., 0) if missing > 0 && !awaits_votes => Condition::Down,
+            (Status::Unknown, 1.., 0) if view.lacks_votes() && missing > 0 && !awaits_votes => {
+                Condition::Down
+            }
             _ => Condition::Undetermined,
         }
     }
