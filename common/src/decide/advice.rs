@@ -58,6 +58,10 @@ fn risk(spec: &MonitorSpec, quorum: Quorum) -> Option<&'static str> {
             "with quorum `any` and `failures 1`, two failed checks in one region trigger an \
              alert; set failures to 3",
         )
+    } else if spec.quorum == Policy::Majority && assigned == 2 {
+        Some(
+            "all regions must agree, so losing one region prevents any decision; add a third region",
+        )
     } else if required == assigned && assigned > 1 {
         Some(
             "all regions must agree, so losing one region prevents any decision; use `majority` \
@@ -86,12 +90,16 @@ pub fn detection_bound(spec: &MonitorSpec, passing_regions: usize) -> Duration {
     Duration::from_secs(bound.as_secs() + u64::from(bound.subsec_nanos() > 0))
 }
 
-/// The [`detection_bound`] for the regions that currently vote. `None` while the monitor is paused.
+/// The [`detection_bound`] for the regions that currently vote. `None` while the monitor is paused, or
+/// if no region can check it.
 #[must_use]
 pub fn detection_time(spec: &MonitorSpec, view: &View) -> Option<Duration> {
     let regions = view.regions.iter();
     let passing = regions.filter(|region| region.standing == Standing::Passing);
     let voting = match view.status {
+        _ if view.eligible_regions() == 0 => return None,
+        // The regions that wait for `down_after` have already detected the outage.
+        Status::Up | Status::Degraded if view.down_at.is_some() => view.voting_regions(),
         Status::Up | Status::Degraded => passing.count(),
         Status::Down | Status::Unknown => view.eligible_regions(),
         Status::Paused => return None,

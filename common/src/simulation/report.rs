@@ -1,5 +1,6 @@
 //! The result of a simulation, and the text about it that all interfaces show.
 
+use std::cmp::Ordering;
 use std::collections::VecDeque;
 use std::num::NonZeroU8;
 use std::time::Duration;
@@ -124,11 +125,19 @@ impl Report {
         let (current, proposed) = (&self.current, &self.proposed);
         let totals = |one: &PolicyOutcome| (one.incident_count, one.notifications);
         if current.incidents == proposed.incidents && totals(current) == totals(proposed) {
-            return format!(
-                "No difference: {} and {} with either policy.",
+            let same = format!(
+                "{} and {} with either policy",
                 counted(current.incident_count, "incident"),
                 counted(current.notifications, "notification"),
             );
+            // Stored results can be too far apart to show the effect of another deadline.
+            let direction = match proposed.down_after.cmp(&current.down_after) {
+                Ordering::Equal => return format!("No difference: {same}."),
+                Ordering::Less => "earlier",
+                Ordering::Greater => "later",
+            };
+            let shift = duration::format(proposed.down_after.abs_diff(current.down_after));
+            return format!("{same}, but the proposed policy alerts up to {shift} {direction}.");
         }
         let delays = current.mean_detection_delay();
         let delays = delays.zip(proposed.mean_detection_delay());
@@ -169,6 +178,13 @@ impl Report {
                 has_results && self.proposed.failures > self.current.failures,
                 "The proposed policy runs more confirmation checks, so it may detect short outages \
                  that this simulation misses.",
+            ),
+            (
+                has_results
+                    && self.proposed.down_after != self.current.down_after
+                    && !self.proposed.down_after.is_zero(),
+                "The checks at the proposed deadline never ran, so the next stored check decides \
+                 instead. This can add up to one interval to a delay, or miss an outage.",
             ),
             (
                 has_results && !self.is_routed,

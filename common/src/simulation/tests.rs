@@ -335,3 +335,26 @@ fn only_the_latest_incidents_are_listed_but_all_are_counted() {
     assert_eq!(outcome.incidents.len(), INCIDENTS_MAX);
     assert_eq!(outcome.incidents.back().unwrap().ended_at, None);
 }
+
+#[test]
+fn deadlines_between_the_same_two_checks_are_reported_as_different() {
+    let mut history = History::new(600, |_, t| (100..300).contains(&t));
+    history.monitor.spec.down_after = Duration::from_secs(26);
+    for (seconds, shift) in [(24, "2s earlier"), (27, "1s later")] {
+        let report = history.simulate(|it| it.down_after = Duration::from_secs(seconds));
+        assert_eq!(seen(&report.current), seen(&report.proposed));
+        assert_eq!(
+            report.comparison(),
+            format!(
+                "1 incident and 2 notifications with either policy, but the proposed policy alerts \
+                 up to {shift}."
+            )
+        );
+        assert!(
+            report
+                .notes()
+                .iter()
+                .any(|it| it.contains("proposed deadline"))
+        );
+    }
+}

@@ -384,7 +384,8 @@ fn wrong_type(kind: Kind, value: &Value, path: Path<'_>, problems: &mut Problems
     let remedy = match (kind, value) {
         _ if is_full(problems) => return,
         (Kind::String, Value::Number(_) | Value::Bool(_)) => "put the value in quotes",
-        (Kind::Duration, Value::Number(_)) => "it cannot be negative or exceed 10,000 years",
+        (Kind::Duration, Value::Number(_)) if value.as_f64() < Some(0.0) => "it cannot be negative",
+        (Kind::Duration, Value::Number(_)) => "it is too large",
         _ => "",
     };
     report(

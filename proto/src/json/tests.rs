@@ -290,8 +290,7 @@ fn all_problems_are_reported_and_the_valid_fields_are_kept() {
         "spec.regions[1]: must be a string; put the value in quotes",
         r#"spec.severity: must be one of "info", "warning", "critical""#,
         "spec.successes: must be an integer from 0 to 4294967295",
-        "spec.timeout_seconds: must be a number of seconds, such as 60 or 2.5; it cannot be negative or \
-         exceed 10,000 years",
+        "spec.timeout_seconds: must be a number of seconds, such as 60 or 2.5; it cannot be negative",
     ];
     assert_eq!(lines(&problems), expected);
     let monitor = v1::Monitor::decode(&*bytes).unwrap();

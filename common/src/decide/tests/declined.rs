@@ -94,3 +94,19 @@ fn a_denied_hostname_is_checked_again_after_a_restart() {
     world.advance(WARM_UP);
     assert_eq!(world.check_requests(), [(1, 0, 1)]);
 }
+
+#[test]
+fn there_is_no_detection_time_if_all_regions_decline() {
+    let mut world = World::without_results(monitor(1));
+    decline(&mut world, 0, true);
+    let view = world.state.view(world.now);
+    assert_eq!(detection_time(&world.monitor.spec, &view), None);
+}
+
+#[test]
+fn a_majority_of_two_regions_is_advised_to_add_a_third() {
+    let mut spec = monitor(2).spec;
+    assert!(advice(&spec).unwrap().ends_with("; add a third region"));
+    spec.quorum = Policy::All;
+    assert!(advice(&spec).unwrap().contains("use `majority`"));
+}

@@ -184,3 +184,15 @@ fn deadline_checks_are_requested_early_if_confirmation_checks_will_hang() {
         );
     }
 }
+
+#[test]
+fn the_detection_time_does_not_change_during_the_wait() {
+    let mut world = World::up(monitor(3));
+    world.save(|it| it.spec.down_after = AFTER);
+    let time = |world: &World| detection_time(&world.monitor.spec, &world.state.view(world.now));
+    let before = time(&world);
+    world.advance(secs(30));
+    world.report_all(&down());
+    assert!(world.state.down_at().is_some());
+    assert_eq!(time(&world), before);
+}

@@ -54,7 +54,8 @@ pub async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseR
         surroundings.min_free_space,
     ));
     let open = ctx.incidents(true);
-    findings.extend(incidents::monitors(&open, monitors));
+    let unreachable = incidents::with_unreachable_quorum(ctx, &open).await;
+    findings.extend(incidents::monitors(&open, &unreachable, monitors));
     findings.extend(incidents::incidents(&open, now));
     findings.extend(incidents::resolved_while_down(ctx));
     findings.extend(projects::system_incidents(&others));

@@ -87,6 +87,11 @@ fn an_unreachable_quorum_causes_a_warning_and_an_outage_that_escalates_after_a_s
             .wait_for(inbox, kind, WAIT_TIMEOUT * 3, |it| it.kind() == kind)
     };
     let opened = receives(HOOK, "system.opened");
+    let doctor = fixture.cli.run(&["doctor", "-o", "json"]).out;
+    assert!(
+        doctor.contains("lower the quorum") && !doctor.contains("start the missing agents"),
+        "{doctor}"
+    );
     assert_eq!(
         receives(HOOK, "system.reminder").incident(),
         opened.incident()

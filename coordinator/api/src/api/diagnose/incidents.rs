@@ -1,6 +1,6 @@
 //! Findings about open incidents.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use vigilmon_common::decide::Status;
@@ -19,20 +19,51 @@ use crate::api::Operator;
 /// An incident that is open for longer than this causes a warning.
 const LONG_RUNNING: Duration = Duration::from_secs(24 * 3600);
 
-pub(super) fn monitors(open: &[std::sync::Arc<Incident>], count: usize) -> Vec<Finding> {
-    let found = open.iter().filter_map(|incident| match &incident.subject {
+/// The names of the monitors that are down without a quorum, and that too few regions can check.
+pub(super) async fn with_unreachable_quorum(
+    ctx: &Operator,
+    open: &[std::sync::Arc<Incident>],
+) -> HashSet<String> {
+    let mut names = HashMap::new();
+    for name in open
+        .iter()
+        .filter_map(|it| outages::monitors_of(it))
+        .flatten()
+    {
+        names.extend(
+            ctx.directory()
+                .monitor(name)
+                .map(|it| (it.id, name.clone())),
+        );
+    }
+    if names.is_empty() {
+        return HashSet::new();
+    }
+    let ids: Vec<_> = names.keys().copied().collect();
+    let views = ctx.views(Some(&ids)).await.unwrap_or_default();
+    views
+        .iter()
+        .filter(|(_, view)| view.eligible_regions() < usize::from(view.required))
+        .filter_map(|(id, _)| names.remove(id))
+        .collect()
+}
+
+pub(super) fn monitors(
+    open: &[std::sync::Arc<Incident>],
+    unreachable: &HashSet<String>,
+    count: usize,
+) -> Vec<Finding> {
+    let found = open.iter().flat_map(|incident| match &incident.subject {
         Subject::System(facts) if incident.reason.code == ReasonCode::MonitorsUnjudged => {
             let remedy = "run `vigilmon monitor show NAME` to see the cause in each region";
             let text = facts.summary.clone();
-            Some(finding("monitors", FindingLevel::Fail, text, remedy))
+            vec![finding("monitors", FindingLevel::Fail, text, remedy)]
         }
-        Subject::System(_) => outages::monitors_of(incident).map(|down| {
-            let names = abbreviated(down.iter().map(String::as_str));
-            let remedy = "fix the targets, and start the missing agents";
-            let text = format!("down without a quorum: {names}");
-            finding("monitors", FindingLevel::Fail, text, remedy)
-        }),
-        Subject::Monitor(_) => None,
+        Subject::System(_) => without_quorum(
+            outages::monitors_of(incident).unwrap_or_default(),
+            unreachable,
+        ),
+        Subject::Monitor(_) => Vec::new(),
     });
     or_ok(
         "monitors",
@@ -42,6 +73,29 @@ pub(super) fn monitors(open: &[std::sync::Arc<Incident>], count: usize) -> Vec<F
             counted(count, "monitor")
         ),
     )
+}
+
+/// One finding for each cause of the missing quorum.
+fn without_quorum(down: &[String], unreachable: &HashSet<String>) -> Vec<Finding> {
+    let (declined, lost): (Vec<_>, Vec<_>) = down
+        .iter()
+        .map(String::as_str)
+        .partition(|name| unreachable.contains(*name));
+    let causes = [
+        (lost, "fix the targets, and start the missing agents"),
+        (
+            declined,
+            "fix the targets; too few regions can check them, so lower the quorum, use `majority`, \
+             or allow the address on the agents that decline it",
+        ),
+    ];
+    let found = causes.into_iter().filter(|(names, _)| !names.is_empty());
+    found
+        .map(|(names, remedy)| {
+            let text = format!("down without a quorum: {}", abbreviated(names));
+            finding("monitors", FindingLevel::Fail, text, remedy)
+        })
+        .collect()
 }
 
 /// Monitors and heartbeats that are down without an incident, because it was resolved with `--force`.

@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use vigilmon_common::certificate;
 use vigilmon_common::monitor::display_target;
+use vigilmon_common::outcome::ReasonCode;
 use vigilmon_proto::keys::check::CheckType;
 use vigilmon_proto::v1;
 
@@ -178,10 +179,14 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
     let domain = format::time(state.domain_expire_time.as_ref());
     let domain = domain.map(|end| certificate::valid_until(end, format::now()));
     lines.extend(domain.map(|valid| format::field("Registration", &valid)));
-    let rule = format!(
-        "{} ({} of {})",
-        quorum.rule, quorum.required, quorum.assigned
-    );
+    let rule = if !declined.is_empty() && declined.len() == state.regions.len() {
+        format!("{} (no eligible region)", quorum.rule)
+    } else {
+        format!(
+            "{} ({} of {})",
+            quorum.rule, quorum.required, quorum.assigned
+        )
+    };
     lines.push(format::field("Quorum", &rule));
     if !declined.is_empty() {
         let note = format!(
@@ -208,12 +213,9 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
     }
     if let Some(detection_time) = &monitor.told_within {
         let detection_time = format::span_text(Some(detection_time));
-        let condition = match state.status() {
-            v1::MonitorStatus::Unknown => ", once all regions vote",
-            _ => "",
-        };
+        let condition = detection_condition(&state);
         let text = format!("an outage is reported within {detection_time}{condition}");
-        lines.push(format::field("Detection", &text));
+        lines.extend(format::wrapped_field("Detection", &text));
     }
     lines.extend(settings::lines(&spec));
     lines.push(format::field("Severity", &format::severity(spec.severity)));
@@ -245,6 +247,19 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
             .flat_map(|region| region_lines(region, width)),
     );
     lines
+}
+
+/// What must change before the detection time applies. Empty if it applies now.
+fn detection_condition(state: &v1::MonitorState) -> &'static str {
+    let mut reasons = state.regions.iter().filter_map(|it| it.reason.as_ref());
+    let lacks_vote = |region: &v1::RegionState| format::vote(region.standing) == "none";
+    if reasons.any(|reason| reason.code == ReasonCode::AgentOverload.as_str()) {
+        ", once no agent is overloaded"
+    } else if state.status() == v1::MonitorStatus::Unknown && state.regions.iter().any(lacks_vote) {
+        ", once all regions vote"
+    } else {
+        ""
+    }
 }
 
 /// When the domain expires, and how many whole days are left.
@@ -411,6 +426,27 @@ mod tests {
             "{text}"
         );
         assert!(text.lines().all(|line| line.len() <= 80), "{text}");
+    }
+
+    #[test]
+    fn the_detection_time_has_a_condition_while_an_agent_is_overloaded() {
+        let mut state = monitor().state.unwrap();
+        assert_eq!(detection_condition(&state), "");
+        state.regions[0].reason = Some(v1::Reason {
+            code: "agent_overload".to_owned(),
+            ..Default::default()
+        });
+        assert_eq!(detection_condition(&state), ", once no agent is overloaded");
+    }
+
+    #[test]
+    fn the_quorum_has_no_count_if_all_regions_decline() {
+        let mut declined = monitor();
+        for region in &mut declined.state.get_or_insert_default().regions {
+            region.declined = true;
+        }
+        let text = lines(&declined).join("\n");
+        assert!(text.contains("majority (no eligible region)"), "{text}");
     }
 
     #[test]

@@ -190,9 +190,9 @@ async fn build_page(
     let directory = ctx.resources();
     let spec = &monitor.spec;
     let since = failing_since(&view).unwrap_or(view.since);
-    let assigned = match view.eligible_regions() {
-        0 => spec.regions.len(),
-        eligible => eligible,
+    let rule = match view.eligible_regions() {
+        0 => format!("{} (no eligible region)", spec.quorum),
+        eligible => format!("{} ({} of {eligible})", spec.quorum, view.required),
     };
     let labels = spec
         .labels
@@ -215,7 +215,7 @@ async fn build_page(
         why: why(&view, &directory),
         is_unrouted: !unheard([monitor.into()], &ctx.routing()).names.is_empty(),
         incident: view.incident.map(|id| id.to_string()),
-        rule: format!("{} ({} of {assigned})", spec.quorum, view.required),
+        rule,
         every: duration::format(spec.interval),
         timeout: duration::format(spec.timeout),
         severity: spec.severity.as_str(),
