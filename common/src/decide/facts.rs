@@ -8,7 +8,7 @@ use vigilmon_model::id::{MonitorId, ProjectId};
 use vigilmon_model::monitor::Monitor;
 use vigilmon_model::name::Name;
 
-use crate::incident::MonitorFacts;
+use crate::incident::{MonitorFacts, Subject};
 
 #[derive(Clone, Debug)]
 pub(super) struct Facts {
@@ -35,6 +35,12 @@ impl Facts {
             annotations: spec.annotations.clone(),
             project: monitor.project,
         }
+    }
+
+    /// Whether an incident's subject has the same check type, target and inversion.
+    pub(super) fn has_target_of(&self, subject: &Subject) -> bool {
+        matches!(subject, Subject::Monitor(it)
+            if it.kind == self.kind && it.target == *self.target && it.invert == self.invert)
     }
 
     pub(super) fn expand(&self) -> MonitorFacts {

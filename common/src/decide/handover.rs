@@ -9,10 +9,11 @@
 //!
 //! This module does not assign monitors: see [`crate::fleet::pool`].
 
+use vigilmon_model::id::AgentId;
 use vigilmon_model::time::Time;
 
-use super::MonitorState;
 use super::voter::{Streak, Vote, Voter};
+use super::{AgentStatus, MonitorState};
 
 impl MonitorState {
     /// Drops the votes of disconnected agents that a connected agent has taken over.
@@ -30,6 +31,23 @@ impl MonitorState {
                     && live_streak(peer).is_some_and(|streak| !contradicted(absent, streak))
             });
             self.voters[at].superseded = superseded;
+        }
+    }
+
+    /// Treats an unassigned agent as disconnected if its successor leaves before its first vote.
+    /// An unassigned agent gets no status updates, so nothing else would release its vote.
+    pub(super) fn lose_predecessor(&mut self, successor: AgentId, status: AgentStatus, now: Time) {
+        let since = match status {
+            AgentStatus::Lost(since) => since,
+            AgentStatus::Revoked => now,
+            AgentStatus::Connected | AgentStatus::Unassigned => return,
+        };
+        let predecessor = self
+            .voter_of(successor)
+            .and_then(|at| self.voters[at].replaces)
+            .and_then(|agent| self.voter_of(agent));
+        if let Some(at) = predecessor.filter(|&at| !self.voters[at].assigned) {
+            self.voters[at].lost.get_or_insert(since);
         }
     }
 

@@ -235,6 +235,15 @@ impl MonitorState {
         {
             *at = now.min(*at);
         }
+        // An edit is committed before this state, so a crash can leave what the votes on the
+        // previous target established.
+        let open = state.incident();
+        if open.is_some_and(|it| !state.facts.has_target_of(&it.subject)) {
+            state.durable.recovered.clear();
+            state.durable.muted_regions.clear();
+            state.durable.pending = None;
+            state.unsaved = true;
+        }
         state.assign(&monitor.spec.regions, now);
         for region in &mut state.regions {
             region.recovered = state.durable.recovered.contains(&region.name);
@@ -373,6 +382,11 @@ impl MonitorState {
         {
             published.since = published.since.moved(by_millis);
         }
+        // Store the shifted times immediately. A healthy monitor may not be evaluated for minutes,
+        // and a restart would load the old times. A replay ends with its own evaluation.
+        if self.unsaved && !self.is_replaying {
+            self.wake = Time::EPOCH;
+        }
     }
 
     /// The state to persist.
@@ -484,6 +498,7 @@ impl MonitorState {
         let known = self
             .voter_of(agent)
             .filter(|&index| self.voters[index].region == region);
+        self.lose_predecessor(agent, status, now);
         match (status, known) {
             (AgentStatus::Connected | AgentStatus::Lost(_), _) => {
                 let index = known.unwrap_or_else(|| self.add_voter(agent, region, now));

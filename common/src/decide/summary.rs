@@ -1,7 +1,7 @@
 //! Restores votes from an agent's vote summary after a coordinator restart or a reconnect.
 //!
 //! A restored vote counts as reporting, but cannot open or resolve an incident until a live result
-//! renews it. A vote that turned Down starts a confirmation round, which produces that result.
+//! renews it. A new failure starts a confirmation round, which produces that result.
 //! While an incident is open or a region is failing, a check is requested for every restored vote.
 
 use std::time::Duration;
@@ -43,7 +43,10 @@ impl MonitorState {
             return;
         }
         let is_down = self.voters[voter].is_failing(now, window);
-        let turned = is_down && !was_down;
+        // As with a live result, the first failure starts a round, even if the vote needs several.
+        let streak = self.voters[voter].streak.as_ref();
+        let has_failed = streak.is_some_and(|it| it.is_down() && now < it.started + window);
+        let turned = (is_down || has_failed) && !was_down;
         if turned && !self.is_known_down() {
             self.confirm_failure(voter, now - entry.age, None, now, effects);
         }

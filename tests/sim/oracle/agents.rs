@@ -92,7 +92,14 @@ impl Record {
     /// Whether only a reconnection can have caused a request. Those may use the host's budget alone.
     fn is_renewal(&self, now: Duration, agent: usize, monitor: usize) -> bool {
         let monitor = &self.monitors[monitor];
-        let has_timer = monitor.spec.interval > secs(60) || !monitor.spec.down_after.is_zero();
+        // From 30 s after a restart, a timer requests the votes of agents that have not reported since.
+        let is_vote_missing = self.started_at.last().is_some_and(|&start| {
+            let mut checks = monitor.checks[agent].iter();
+            now >= start + secs(30) && checks.all(|it| it.handed_at < Some(start))
+        });
+        let has_timer = monitor.spec.interval > secs(60)
+            || !monitor.spec.down_after.is_zero()
+            || is_vote_missing;
         let mut handed_over = monitor
             .checks
             .iter()

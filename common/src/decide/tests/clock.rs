@@ -94,3 +94,14 @@ fn a_stored_result_from_the_future_does_not_hide_a_recovery() {
     world.report_all(&UP);
     assert_eq!((world.status(), world.scope()), (Status::Up, None));
 }
+
+#[test]
+fn a_clock_step_stores_the_flapping_history_immediately() {
+    let mut world = World::global();
+    world.advance_with(secs(60), &[UP, UP, UP]);
+    assert_eq!(world.scope(), None);
+    world.effects.clear();
+    set_clock(&mut world, 7200);
+    world.advance(Duration::ZERO);
+    assert!(matches!(world.effects[..], [Effect::Save]));
+}

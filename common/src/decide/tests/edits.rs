@@ -264,3 +264,24 @@ fn a_monitor_that_is_created_paused_stores_the_time_of_the_pause_once() {
         durable = state.durable();
     }
 }
+
+#[test]
+fn an_edit_interrupted_by_a_crash_discards_the_recoveries_of_the_old_target() {
+    let mut world = all_regions_down();
+    world.advance(secs(1));
+    world.report(2, &UP);
+    world.monitor.spec.interval = secs(20);
+    world.restart();
+    assert_eq!(world.state.durable().recovered, [region(2)]);
+    world.monitor.spec.kind = kind("https://api.example.com/health/live");
+    world.restart();
+    world.advance(secs(1));
+    for r in 0..3 {
+        world.set_status(r, AgentStatus::Connected);
+    }
+    world.report(0, &UP);
+    world.report(1, &UP);
+    assert_eq!(world.scope(), Some(Scope::Global));
+    world.report(2, &UP);
+    assert_eq!(world.scope(), None);
+}

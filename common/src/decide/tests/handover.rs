@@ -135,3 +135,20 @@ fn one_failure_of_a_new_agent_keeps_a_monitor_down() {
     assert_eq!(world.status(), Status::Down);
     assert_eq!(world.transitions(), []);
 }
+
+#[test]
+fn a_successor_that_leaves_without_a_vote_does_not_delay_an_incident() {
+    for is_revoked in [false, true] {
+        let mut world = World::up(monitor(1));
+        let (successor, remaining) = (agent(0, 2), connect_new(&mut world));
+        world.set_status(0, AgentStatus::Unassigned);
+        world.set_agent_status(successor, AgentStatus::Connected);
+        let status = match is_revoked {
+            true => AgentStatus::Revoked,
+            false => AgentStatus::Lost(world.now),
+        };
+        world.set_agent_status(successor, status);
+        report(&mut world, remaining, &down(), 2);
+        assert_eq!(world.scope(), Some(Scope::Global), "{is_revoked}");
+    }
+}

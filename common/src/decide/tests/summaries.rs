@@ -437,3 +437,14 @@ fn a_restart_preserves_the_up_time_of_a_rarely_checked_monitor() {
         "that silence was no start"
     );
 }
+
+#[test]
+fn a_summary_with_too_few_failures_for_a_vote_starts_a_round() {
+    let mut monitor = monitor(3);
+    monitor.spec.failures = NonZeroU8::new(2).unwrap();
+    let mut world = World::up(monitor);
+    world.advance(secs(30));
+    world.effects.clear();
+    world.summary(0, &down(), 5, 1, 5, Some(30));
+    assert_eq!(world.check_requests(), [(1, 0, 2), (2, 0, 2), (0, 1, 2)]);
+}
