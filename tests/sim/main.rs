@@ -53,13 +53,22 @@ const REGRESSIONS: &[u64] = &[
     1_003_904, // an escalation step waited for the warm-up, although its incident was newer
     1_007_905, // the oracle ignored a clock that was set forward during a grace period
     1_007_991, // the oracle applied a window to a ping that was missed just before it
-    2_006_817, // an agent that declined each of its checks hid that its region was blind
     702_950,   // the oracle did not know that a new agent inherits a Down vote
     705_765,   // a `down_after` below the timeout delayed the alert by a timeout
     706_794,   // an agent that declined all monitors hid that its region was blind
     710_926,   // a flapping incident never ended after an edit and the loss of a region
     711_863,   // an edit of an ancestor's regions released its dependents
     801_119,   // two short restarts used up the retries of a ping
+    2_004_873, // the oracle ignored a dependent's own outage during its grace period
+    2_005_876, // removing the ancestor did not end a grace period
+    2_006_817, // an agent that declined each of its checks hid that its region was blind
+    2_007_153, // the oracle took a request for a missing vote for a renewal
+    2_008_857, // a dependent that relapsed just before its flapping ancestor was not held
+    2_010_828, // a restart after a clock step lost the flapping history
+    2_012_877, // a successor that never voted kept its predecessor's Up vote
+    2_014_854, // a clock that was set back extended a heartbeat's grace period
+    2_016_536, // a crash during an edit kept the recoveries of the previous target
+    3_003_777, // a first failure in a vote summary started no confirmation round
 ];
 /// The minimum coverage of the default seeds, so that the oracles cannot pass vacuously.
 const HOURS_MIN: f64 = 1000.0;
