@@ -146,16 +146,20 @@ impl UptimeLog {
 
     /// The mark that starts or ends an unevaluated period, if the monitor's state has changed.
     pub(super) fn change(&self, id: MonitorId, evaluation: Judged, now: Time) -> Option<Mark> {
-        let known = self
-            .histories
-            .get(&id)
-            .and_then(|history| history.unevaluated_since);
+        let history = self.histories.get(&id);
+        let known = history.and_then(|history| history.unevaluated_since);
         let (from, to) = match (known, evaluation) {
             (Some(since), Judged::Yes) => {
                 // Evaluation resumed after the last mark. Assume the earliest time, so that no
                 // downtime is missed.
                 let last = self.last.filter(|last| *last <= now).unwrap_or(now);
-                (since, Some(last.max(since)))
+                // An outage counts from its first failure, also if it was confirmed much later.
+                let mut starts = history.into_iter().flat_map(|it| it.outages.keys());
+                let outage = starts.find(|(from, _)| (since..last).contains(from));
+                (
+                    since,
+                    Some(outage.map_or(last.max(since), |(from, _)| *from)),
+                )
             }
             (None, Judged::NotSince(since)) => {
                 // At the last mark, the monitor was evaluated or did not exist.

@@ -263,6 +263,8 @@ struct World {
     /// The periods in which the monitor could not be evaluated. The last one may be open.
     unevaluated_periods: Vec<(u64, Option<u64>)>,
     down: Vec<(u64, Option<u64>)>,
+    /// When each of `down` was detected.
+    detected: Vec<u64>,
     /// No event is backdated to before this second.
     settled: u64,
 }
@@ -342,6 +344,7 @@ impl World {
                 let opened = incident(scope, number, self.at(began), now);
                 self.incidents.begin(opened, None, now);
                 self.down.extend(global.then_some((began, None)));
+                self.detected.extend(global.then_some(self.now));
                 self.settled = began;
                 self.log_open_incident();
             }
@@ -357,6 +360,7 @@ impl World {
                     Scope::Regional | Scope::System => {
                         open.scope = Scope::Global;
                         self.down.push((since, None));
+                        self.detected.push(self.now);
                         TransitionKind::Widened
                     }
                 };
@@ -452,7 +456,11 @@ impl World {
         let next = self.marks.iter().find(|(at, _)| *at >= to).copied();
         let next = next.unwrap_or((self.now, self.starts));
         // After a restart, the time of the previous mark is unknown.
-        from..if next.1 == last.1 { last.0 } else { next.0 }
+        let marked = from..if next.1 == last.1 { last.0 } else { next.0 };
+        // An outage that is known by then ends the period at its first failure.
+        let mut outages = self.down.iter().zip(&self.detected);
+        let outage = outages.find(|((began, _), at)| marked.contains(began) && **at <= next.0);
+        from..outage.map_or(marked.end, |((began, _), _)| *began)
     }
 
     fn is_down(&self, second: u64) -> bool {

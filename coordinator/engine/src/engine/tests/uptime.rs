@@ -88,6 +88,21 @@ async fn downtime_equals_the_incident_duration_and_a_restart_leaves_a_gap() {
 }
 
 #[tokio::test]
+async fn the_wait_for_down_after_is_downtime_even_if_the_monitor_was_never_up() {
+    let draft = MonitorDraft {
+        down_after: Some(secs(600)),
+        ..MonitorDraft::default()
+    };
+    let world = World::start(draft).await;
+    world.observe(secs(300), &[down(), down(), down()]).await;
+    assert_eq!(world.uptime().await.uptime(), None);
+    world.observe(secs(600), &[down(), down(), down()]).await;
+    let uptime = world.uptime().await;
+    assert_eq!((uptime.observed, uptime.down), (secs(900), secs(900)));
+    world.fixture.stop().await;
+}
+
+#[tokio::test]
 async fn a_restart_keeps_an_outage_that_followed_a_mark_without_votes() {
     let world = World::start(MonitorDraft::default()).await;
     let now = world.fixture.now();
