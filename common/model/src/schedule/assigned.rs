@@ -21,7 +21,7 @@ const SCHEDULED_RUNS_MAX: u8 = 2;
 /// After this many consecutive failures, a failure is confirmed and the monitor yields to others.
 const CONFIRMED_FAILURES: u8 = 2;
 /// How far a responsive monitor moves ahead in the queue. The limit lets all others have a turn.
-const HEAD_START: Duration = Duration::from_secs(300);
+pub(super) const HEAD_START: Duration = Duration::from_secs(300);
 
 /// One monitor in the schedule.
 #[derive(Debug)]

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::assigned::destination;
+use super::assigned::{HEAD_START, destination};
 use super::assignment::CheckSpec;
 use super::concurrency::{Class, Permit};
 use super::events::{Ask, DueRun, Effect, NO_MONITOR, Now, Refusal, Target, Ticket};
@@ -158,7 +158,7 @@ impl Scheduler {
                 entry.queue_position(state.due + target.check.timeout)
             }
             Some(entry) => entry.queue_position(entry.last_started),
-            None => state.due,
+            None => state.due + HEAD_START,
         };
         self.concurrency.wait(permit, run_ref, position);
     }

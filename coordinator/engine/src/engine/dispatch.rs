@@ -38,8 +38,6 @@ struct LiveSession {
     session: SessionId,
     revision: u64,
     sender: mpsc::Sender<ToAgent>,
-    /// The monitors whose latest check the agent declined to run.
-    declined: HashSet<MonitorId>,
 }
 
 /// Sends messages to connected agents.
@@ -51,14 +49,20 @@ pub(crate) struct Dispatch {
 
 struct Table {
     live: HashMap<AgentId, LiveSession>,
+    /// The monitors whose latest check each agent declined to run. It outlasts a reconnect.
+    declined: HashMap<AgentId, HashSet<MonitorId>>,
     budgets: Budgets,
 }
 
 impl Dispatch {
     pub(crate) fn new(budgets: Budgets) -> Self {
-        let live = HashMap::new();
+        let (live, declined) = Default::default();
         Self {
-            table: Mutex::new(Table { live, budgets }),
+            table: Mutex::new(Table {
+                live,
+                declined,
+                budgets,
+            }),
             undelivered: AtomicU64::new(0),
         }
     }
@@ -77,7 +81,6 @@ impl Dispatch {
                 session,
                 revision,
                 sender,
-                declined: HashSet::new(),
             },
         );
         if let Some(former) = former {
@@ -111,13 +114,11 @@ impl Dispatch {
     pub(crate) fn record_declines(&self, results: &[CheckResult]) {
         let mut table = self.lock();
         for batch in results.chunk_by(|a, b| a.agent == b.agent) {
-            let Some(live) = table.live.get_mut(&batch[0].agent) else {
-                continue;
-            };
+            let declined = table.declined.entry(batch[0].agent).or_default();
             for result in batch {
                 match result.outcome.reason().is_some_and(Reason::is_decline) {
-                    true => live.declined.insert(result.monitor),
-                    false => live.declined.remove(&result.monitor),
+                    true => declined.insert(result.monitor),
+                    false => declined.remove(&result.monitor),
                 };
             }
         }
@@ -129,9 +130,9 @@ impl Dispatch {
         agent: AgentId,
         keep: impl Fn(&MonitorId) -> bool,
     ) -> usize {
-        self.lock().live.get_mut(&agent).map_or(0, |live| {
-            live.declined.retain(keep);
-            live.declined.len()
+        self.lock().declined.get_mut(&agent).map_or(0, |declined| {
+            declined.retain(keep);
+            declined.len()
         })
     }
 
@@ -142,9 +143,11 @@ impl Dispatch {
         }
     }
 
-    /// Drops the budgets of agents that have been removed.
+    /// Drops the state of agents that have been removed.
     pub(crate) fn forget(&self, agents: &[AgentId]) {
-        self.lock().budgets.forget(agents);
+        let mut table = self.lock();
+        table.budgets.forget(agents);
+        table.declined.retain(|agent, _| !agents.contains(agent));
     }
 
     pub(crate) fn close_all(&self, reason: Leave) {

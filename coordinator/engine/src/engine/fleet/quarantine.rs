@@ -117,8 +117,10 @@ impl Fleet {
         let directory = owner.directory.read();
         // An agent that runs no checks cannot detect that it is blind.
         let checking = directory.agents().iter().filter(|&(&id, agent)| {
-            let is_assigned = |monitor: &_| self.assignments.is_assigned(id, monitor);
-            let declined = self.context.dispatch.count_declined(id, is_assigned);
+            let rejected: BTreeSet<_> = agent.rejected.iter().map(|it| it.monitor).collect();
+            let is_accepted =
+                |it: &_| self.assignments.is_assigned(id, it) && !rejected.contains(it);
+            let declined = self.context.dispatch.count_declined(id, is_accepted);
             agent.session.is_some() && agent.monitors > agent.rejected.len() + declined
         });
         for (_, agent) in checking {
