@@ -128,11 +128,10 @@ impl Surroundings {
     /// Reads the environment of the current process.
     #[must_use]
     pub fn of_process() -> Self {
-        let host_name = std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
         let state = environment::var_os("STATE_DIRECTORY");
         Self {
             token: environment::var(token::VARIABLE),
-            host_name: host_name.or_else(|| environment::var("HOSTNAME")),
+            host_name: environment::host_name().or_else(|| environment::var("HOSTNAME")),
             state_directory: state.and_then(|list| std::env::split_paths(&list).next()),
         }
     }

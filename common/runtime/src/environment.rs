@@ -27,6 +27,15 @@ pub fn var(name: &str) -> Option<String> {
     var_os(name).map(|value| value.to_string_lossy().into_owned())
 }
 
+/// The hostname that the kernel reports, unless it is empty.
+#[doc(hidden)]
+#[must_use]
+pub fn host_name() -> Option<String> {
+    let system = rustix::system::uname();
+    let name = system.nodename().to_string_lossy();
+    Some(name.trim().to_owned()).filter(|name| !name.is_empty())
+}
+
 /// Like [`Parser::parse`], but ignores empty variables.
 #[must_use]
 pub fn parse<T: Parser>() -> T {
@@ -78,6 +87,13 @@ fn is_empty(value: &OsStr) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_hostname_is_the_one_that_uname_prints() {
+        let output = std::process::Command::new("uname").arg("-n").output();
+        let printed = String::from_utf8(output.unwrap().stdout).unwrap();
+        assert_eq!(host_name().as_deref(), Some(printed.trim()));
+    }
 
     #[test]
     fn whitespace_and_bare_quotes_count_as_empty() {

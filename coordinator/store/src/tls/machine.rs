@@ -5,9 +5,10 @@ use std::net::{IpAddr, SocketAddr};
 
 use url::Url;
 use vigilmon_common::server_names::{self, Known, NAMES_MAX};
+use vigilmon_runtime::environment;
 
-/// The hostname of the Linux host or container: the current one, and the one for the next boot.
-const HOST_NAME_FILES: [&str; 2] = ["/proc/sys/kernel/hostname", "/etc/hostname"];
+/// The hostname for the next boot, on Linux.
+const HOST_NAME_FILE: &str = "/etc/hostname";
 const HOSTS_FILE: &str = "/etc/hosts";
 
 /// The names for the generated server certificate: this host's names and addresses, the host of the
@@ -52,10 +53,9 @@ fn addresses() -> Vec<IpAddr> {
 }
 
 fn host_names() -> Vec<String> {
-    let files = HOST_NAME_FILES
-        .iter()
-        .filter_map(|file| fs::read_to_string(file).ok());
-    let mut names: Vec<String> = files.map(|text| text.trim().to_owned()).collect();
+    let mut names: Vec<String> = environment::host_name().into_iter().collect();
+    let configured = fs::read_to_string(HOST_NAME_FILE).unwrap_or_default();
+    names.push(configured.trim().to_owned());
     names.retain(|name| !name.is_empty());
     let hosts = fs::read_to_string(HOSTS_FILE).unwrap_or_default();
     let aliases = server_names::aliases(&hosts, &names);
