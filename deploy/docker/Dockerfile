@@ -3,10 +3,11 @@
 #   docker build -f deploy/docker/Dockerfile -t vigilmon .
 #   docker build -f deploy/docker/Dockerfile -t vigilmon-agent --target agent .
 #
-# Only the `build` stage runs commands or needs a registry. `build-images` replaces it with a
-# directory of existing binaries, and builds the other stages unchanged.
+# Docker needs the Buildx plugin. Only `sources` and the two `build-` stages run commands or need a
+# registry. `build-images` replaces those two with a directory of existing binaries, and builds the
+# other stages unchanged.
 
-FROM rust:1.95-bookworm AS build
+FROM rust:1.95-bookworm AS sources
 RUN apt-get update \
     && apt-get install -y --no-install-recommends binutils busybox ca-certificates libc6 libgcc-s1
 WORKDIR /src
@@ -17,16 +18,25 @@ COPY probe-agent probe-agent
 COPY proto proto
 COPY tests tests
 COPY deploy/docker/assemble-files deploy/docker/entrypoint deploy/docker/
+
+# Each image compiles only its own binaries. The locks keep the two stages from compiling concurrently.
 # Cargo compares modification times, so a cached build can look newer than changed sources.
+
+FROM sources AS build-agent
 RUN --mount=type=cache,target=/usr/local/cargo/registry,sharing=locked \
     --mount=type=cache,target=/src/target,sharing=locked \
     find . -path ./target -prune -o -type f -exec touch {} + \
-    && cargo build --locked --profile dist --bins \
-        --package=vigilmon --package=vigilmon-coordinator --package=vigilmon-agent \
-    && deploy/docker/assemble-files target/dist /files
+    && cargo build --locked --profile dist --bins --package=vigilmon-agent \
+    && deploy/docker/assemble-files target/dist /files agent
+
+FROM sources AS build-coordinator
+RUN --mount=type=cache,target=/usr/local/cargo/registry,sharing=locked \
+    --mount=type=cache,target=/src/target,sharing=locked \
+    find . -path ./target -prune -o -type f -exec touch {} + \
+    && cargo build --locked --profile dist --bins --package=vigilmon --package=vigilmon-coordinator \
+    && deploy/docker/assemble-files target/dist /files coordinator
 
 FROM scratch AS base
-COPY --from=build /files/base/ /
 ENV PATH=/usr/local/bin:/bin
 LABEL org.opencontainers.image.licenses="Apache-2.0"
 USER 10001:10001
@@ -35,8 +45,9 @@ USER 10001:10001
 # the owner and mode of its mount point.
 
 FROM base AS agent
-COPY --from=build --chown=10001:0 /files/agent/state/ /var/lib/
-COPY --from=build /files/agent/bin/ /usr/local/bin/
+COPY --from=build-agent /files/base/ /
+COPY --from=build-agent --chown=10001:0 /files/agent/state/ /var/lib/
+COPY --from=build-agent /files/agent/bin/ /usr/local/bin/
 LABEL org.opencontainers.image.title="vigilmon-agent" \
     org.opencontainers.image.description="Vigilmon agent, which runs the checks of one region"
 ENV VIGILMON_AGENT_DATA=/var/lib/vigilmon-agent \
@@ -46,9 +57,10 @@ HEALTHCHECK --interval=10s --timeout=10s --start-period=30s CMD ["vigilmon-agent
 ENTRYPOINT ["vigilmon-agent"]
 
 FROM base AS coordinator
-COPY --from=build --chown=10001:0 /files/coordinator/state/ /var/lib/
-COPY --from=build --chown=10001:0 /files/coordinator/mounts/ /
-COPY --from=build /files/coordinator/bin/ /usr/local/bin/
+COPY --from=build-coordinator /files/base/ /
+COPY --from=build-coordinator --chown=10001:0 /files/coordinator/state/ /var/lib/
+COPY --from=build-coordinator --chown=10001:0 /files/coordinator/mounts/ /
+COPY --from=build-coordinator /files/coordinator/bin/ /usr/local/bin/
 LABEL org.opencontainers.image.title="vigilmon-coordinator" \
     org.opencontainers.image.description="Vigilmon coordinator and CLI"
 ENV VIGILMON_DATA=/var/lib/vigilmon \

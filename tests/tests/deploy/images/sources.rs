@@ -3,8 +3,10 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 
+use tempfile::TempDir;
 use vigilmon_tests::process::Plan;
 use vigilmon_tests::{docs, programs};
 
@@ -49,8 +51,36 @@ fn the_compile_stage_has_the_whole_workspace_and_its_rust_version() {
     let rust = manifest["workspace"]["package"]["rust-version"]
         .as_str()
         .unwrap();
-    assert!(dockerfile.contains(&format!("FROM rust:{rust}-bookworm AS build\n")));
+    assert!(dockerfile.contains(&format!("FROM rust:{rust}-bookworm AS sources\n")));
     assert!(dockerfile.contains("--profile dist") && manifest["profile"].get("dist").is_some());
+}
+
+#[test]
+fn the_agent_image_needs_only_the_agent() {
+    let dockerfile = read("deploy/docker/Dockerfile");
+    let stage = |name: &str| {
+        let (_, rest) = dockerfile.split_once(&format!(" AS {name}\n")).unwrap();
+        rest.split("\nFROM ").next().unwrap()
+    };
+    assert!(!stage("base").contains("--from="));
+    let mut copies = stage("agent").split("--from=").skip(1);
+    assert!(copies.all(|it| it.starts_with("build-agent ")));
+    assert_eq!(stage("build-agent").matches("--package=").count(), 1);
+
+    let directory = TempDir::new().unwrap();
+    let (binaries, out) = (directory.path(), directory.path().join("files"));
+    let agent = programs::vigilmon("vigilmon-agent");
+    symlink(agent, binaries.join("vigilmon-agent")).unwrap();
+    let plan = Plan::new(path("deploy/docker/assemble-files"))
+        .args([binaries, &out])
+        .args(["agent"]);
+    succeeded(finish(plan.command()));
+    assert!(out.join("agent/bin/vigilmon-agent").exists());
+}
+
+#[test]
+fn scripts_keep_their_line_endings_in_a_windows_checkout() {
+    assert!(read(".gitattributes").contains("\n* text=auto eol=lf\n"));
 }
 
 #[test]
