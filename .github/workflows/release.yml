@@ -99,7 +99,9 @@ jobs:
           path: target/deploy
           merge-multiple: true
       - name: Package the chart and write the checksums of all artifacts
-        run: deploy/release chart
+        env:
+          NAMESPACE: ${{ vars.IMAGE_NAMESPACE }}
+        run: deploy/release chart ${NAMESPACE:+--images "$NAMESPACE"}
       - name: Push the images, if a registry is configured
         if: vars.IMAGE_NAMESPACE != ''
         env:

@@ -23,7 +23,7 @@ coordinator:
   maintenance: false
 
   image:
-    # No image is published. Build it, then load it into the cluster or push it to your registry.
+    # An image without a registry must be built and loaded into the cluster.
     repository: vigilmon
     # Defaults to the chart's appVersion.
     tag: ""

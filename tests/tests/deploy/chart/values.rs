@@ -1,5 +1,6 @@
 //! Tests the validation and rendering of chart values, without a cluster.
 
+use std::collections::BTreeSet;
 use std::fs;
 
 use serde_json::{Value, json};
@@ -19,6 +20,36 @@ fn the_packaged_chart_renders_the_same_objects_as_the_checkout() {
     let values = json!({"prometheusRule": {"enabled": true}, "dashboard": {"enabled": true}});
     let packaged = helm(&["template", package.to_str().unwrap()], &values);
     assert_eq!(succeeded(packaged), succeeded(template(&values)));
+}
+
+#[test]
+fn a_released_chart_is_a_conditional_dependency_that_refers_to_the_pushed_images() {
+    let parent = TempDir::new().unwrap();
+    let release = Plan::new(deploy_directory().join("release"))
+        .args(["chart", "--images", "registry.example:5000/acme", "--out"])
+        .args([parent.path().join("charts")]);
+    succeeded(finish(release.command()));
+    fs::remove_file(parent.path().join("charts/SHA256SUMS")).unwrap();
+    let chart = json!({
+        "apiVersion": "v2",
+        "name": "parent",
+        "version": "1.0.0",
+        "dependencies": [{"name": "vigilmon", "version": VERSION, "condition": "vigilmon.enabled"}],
+    });
+    fs::write(parent.path().join("Chart.yaml"), chart.to_string()).unwrap();
+    let images = |enabled: bool| {
+        let values = json!({"vigilmon": {"enabled": enabled}});
+        let arguments = ["template", parent.path().to_str().unwrap()];
+        let objects = succeeded(helm(&arguments, &values));
+        let images = objects
+            .lines()
+            .filter_map(|it| it.trim().strip_prefix("image: "));
+        images.map(str::to_owned).collect::<BTreeSet<_>>()
+    };
+    let pushed = ["vigilmon", "vigilmon-agent"]
+        .map(|name| format!("\"registry.example:5000/acme/{name}:{VERSION}\""));
+    assert_eq!(images(true), pushed.into());
+    assert!(images(false).is_empty());
 }
 
 #[test]
