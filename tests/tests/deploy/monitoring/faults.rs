@@ -147,12 +147,15 @@ impl Replicated {
     }
 
     /// Every commit inserts a row into `claim`. Lease renewals do not, so the leader remains.
+    /// Without the transaction, a commit could begin to sleep while the trigger waits for its lock.
     fn delay_commits(&self, seconds: f64) {
         self.database.sql(&format!(
-            "CREATE OR REPLACE FUNCTION vigilmon.delay() RETURNS trigger LANGUAGE plpgsql
+            "BEGIN;
+            CREATE OR REPLACE FUNCTION vigilmon.delay() RETURNS trigger LANGUAGE plpgsql
                 AS 'BEGIN PERFORM pg_sleep({seconds}); RETURN NULL; END';
             CREATE OR REPLACE TRIGGER delay AFTER INSERT ON vigilmon.claim
-                EXECUTE FUNCTION vigilmon.delay()"
+                EXECUTE FUNCTION vigilmon.delay();
+            COMMIT"
         ));
     }
 }
