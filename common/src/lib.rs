@@ -25,6 +25,8 @@ pub mod warning;
 pub use access::{account, oidc, project, sign_in, web_session};
 pub use history::{recent_history, response_times, uptime};
 pub use operations::{cluster, storage};
+#[doc(hidden)]
+pub use {access::setup_code, operations::server_settings};
 
 pub use vigilmon_model::{
     address, annotations, assertion, certificate, csv, dependency, difference, duration,

@@ -23,7 +23,7 @@ use vigilmon_runtime::clock::SharedClock;
 use crate::context;
 use crate::http::Readiness;
 use crate::http::demo::Demo;
-use crate::options::{Options, StorageOptions};
+use crate::options::{ExtraOptions, Options};
 
 mod alive;
 mod certificates;
@@ -35,6 +35,8 @@ mod listeners;
 mod memory;
 mod process;
 mod provision;
+mod services;
+mod settings;
 pub(crate) mod site;
 mod term;
 
@@ -80,14 +82,14 @@ impl Coordinator {
         local: Local,
         clock: SharedClock,
     ) -> BoxFuture<'static, anyhow::Result<Self>> {
-        Self::start_with(options, StorageOptions::default(), local, clock)
+        Self::start_with(options, ExtraOptions::default(), local, clock)
     }
 
-    /// Like [`Self::start`], with additional storage settings.
+    /// Like [`Self::start`], with the settings that `Options` lacks.
     #[doc(hidden)]
     pub fn start_with(
         options: Options,
-        storage: StorageOptions,
+        storage: ExtraOptions,
         local: Local,
         clock: SharedClock,
     ) -> BoxFuture<'static, anyhow::Result<Self>> {
@@ -153,6 +155,7 @@ impl Coordinator {
             return self.shut_down().await.map(|()| None);
         };
         let process = &self.process;
+        let public_url = process.settings.borrow().public_url.clone();
         Ok(Some(App {
             engine,
             web_sessions,
@@ -163,7 +166,7 @@ impl Coordinator {
             grpc: process.grpc,
             context: process.data_dir.path().join(context::FILE),
             data: process.data_dir.path().to_owned(),
-            public_url: process.public_url.clone(),
+            public_url,
             coordinator: self,
         }))
     }
@@ -262,6 +265,29 @@ impl App {
             .web_sessions
             .link(Permissions::of(&token, token.role), now);
         Ok(web_sessions::link_url(self.public_url.as_str(), &secret))
+    }
+
+    /// Lets a visitor with this code create the first account. Returns false if the installation is
+    /// in use, or the code has been used.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn offer_setup(&self, code: &str) -> bool {
+        self.coordinator.process.setup.offer(code, &self.engine)
+    }
+
+    /// The current address policy for the agents in this process.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn addresses(&self) -> AddressPolicy {
+        self.coordinator.process.settings.borrow().addresses.clone()
+    }
+
+    /// Waits until [`Self::addresses`] differs from `known`.
+    #[doc(hidden)]
+    pub async fn addresses_changed(&self, known: &AddressPolicy) {
+        let mut settings = self.coordinator.process.settings.subscribe();
+        // The process holds the sender, so this cannot fail.
+        let _ = settings.wait_for(|it| it.addresses != *known).await;
     }
 
     /// See [`Coordinator::wait`].

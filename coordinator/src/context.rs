@@ -12,6 +12,9 @@ use vigilmon_runtime::files;
 pub const FILE: &str = "context.toml";
 /// The file in the data directory with the agent tokens of `vigilmon up`, by region.
 pub const AGENTS_FILE: &str = "agents.toml";
+/// The label of the file's token, which incidents and the audit log show as the actor. It is not
+/// `admin`, because labels are unique and users give that one to their own tokens.
+const LABEL: &str = "local-admin";
 
 /// The CLI's connection settings.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -36,10 +39,12 @@ pub(crate) async fn token(data: &Path, engine: &Handle) -> anyhow::Result<String
     match read(&data.join(FILE)) {
         Ok(former) if engine.api_token(&former.token).is_some() => Ok(former.token),
         _ => {
-            let label = unused_label(engine);
+            let taken = valid_labels(engine);
+            let label = unused_label(&taken);
             let new = NewApiToken::admin(&label);
             let (_, secret) = engine.create_api_token(Actor::coordinator(), new).await?;
-            if label != FILE {
+            // Earlier releases labeled the token with the name of the file.
+            if label != LABEL || taken.iter().any(|other| other.starts_with(FILE)) {
                 tracing::warn!(
                     label,
                     "created a new context file token; the previous one is still valid, so \
@@ -51,16 +56,20 @@ pub(crate) async fn token(data: &Path, engine: &Handle) -> anyhow::Result<String
     }
 }
 
-/// The first of `context.toml`, `context.toml-2`, ... that no valid token has, so that
-/// `token revoke` and the audit log can distinguish the tokens.
-fn unused_label(engine: &Handle) -> String {
+fn valid_labels(engine: &Handle) -> Vec<String> {
     let mut valid = engine.directory().read().api_tokens();
     valid.retain(|token| engine.api_token_of(&token.digest).is_some());
-    let mut label = FILE.to_owned();
+    valid.iter().map(|token| token.label.clone()).collect()
+}
+
+/// The first of `local-admin`, `local-admin-2`, ... that is not taken, so that `token revoke` and
+/// the audit log can distinguish the tokens.
+fn unused_label(taken: &[String]) -> String {
+    let mut label = LABEL.to_owned();
     let mut number = 1;
-    while valid.iter().any(|t| t.label.eq_ignore_ascii_case(&label)) {
+    while taken.iter().any(|other| other.eq_ignore_ascii_case(&label)) {
         number += 1;
-        label = format!("{FILE}-{number}");
+        label = format!("{LABEL}-{number}");
     }
     label
 }

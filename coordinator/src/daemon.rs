@@ -17,7 +17,7 @@ use vigilmon_runtime::{environment, service, settings};
 use crate::app::{Coordinator, Local};
 use crate::arguments::{CommandLine, Instead};
 use crate::init::Init;
-use crate::options::{Options, StorageOptions};
+use crate::options::{ExtraOptions, Options};
 use crate::{copy, health, restore};
 
 #[must_use]
@@ -105,7 +105,7 @@ async fn check_health(options: &Options) -> anyhow::Result<()> {
 async fn serve(
     command_line: &CommandLine,
     options: Options,
-    storage: StorageOptions,
+    storage: ExtraOptions,
     logs: &Logs,
 ) -> anyhow::Result<()> {
     let tasks = Supervisor::new(CancellationToken::new());

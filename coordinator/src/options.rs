@@ -30,7 +30,7 @@ mod storage;
 
 pub use oidc::OidcFlags;
 #[doc(hidden)]
-pub use storage::{StorageFlags, StorageOptions};
+pub use storage::{ExtraOptions, StorageFlags};
 
 pub const HTTP_DEFAULT: &str = "127.0.0.1:8440";
 pub const GRPC_DEFAULT: &str = "127.0.0.1:8441";
@@ -372,7 +372,7 @@ impl DaemonFlags {
         &self,
         storage: &StorageFlags,
         is_running: bool,
-    ) -> Result<(Options, Logging, StorageOptions), Problems> {
+    ) -> Result<(Options, Logging, ExtraOptions), Problems> {
         check::check_with(self, storage, self.config_file(), is_running)
     }
 

@@ -15,7 +15,9 @@ use crate::{ports, programs, wait};
 
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
-const ARGUMENTS: [&str; 8] = [
+const ARGUMENTS: [&str; 10] = [
+    "--host-resolver-rules=MAP *.lan 127.0.0.1",
+    "--no-proxy-server",
     "--headless",
     "--no-sandbox",
     "--disable-gpu",
@@ -135,6 +137,13 @@ impl Browser {
         let scheme = if dark { "dark" } else { "light" };
         let media = json!({ "features": [{ "name": "prefers-color-scheme", "value": scheme }] });
         self.devtools("Emulation.setEmulatedMedia", &media);
+    }
+
+    /// Emulates an IANA time zone.
+    #[track_caller]
+    pub fn set_time_zone(&self, zone: &str) {
+        let zone = json!({ "timezoneId": zone });
+        self.devtools("Emulation.setTimezoneOverride", &zone);
     }
 
     /// The console errors since the last call.

@@ -161,3 +161,13 @@ fn check_duration(
         u64::try_from(span.as_millis()).unwrap_or(u64::MAX),
     ))
 }
+
+/// A grace period that allows for a job's varying run time: a tenth of the interval in whole minutes,
+/// or half of an interval below two minutes. `forms.js` shows the same value while the user types.
+#[must_use]
+pub fn proposed_grace(every: Duration) -> Duration {
+    Duration::from_secs(match every.as_secs() {
+        every @ ..120 => every.div_ceil(2),
+        every => (every / 600).max(1) * 60,
+    })
+}

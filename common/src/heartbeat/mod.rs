@@ -47,6 +47,8 @@ pub use availability::{Availability, GAP_MAX, Gap, Intake, MARK_EVERY, SET_BACK_
 pub use bodies::Bodies;
 pub use deadlines::{Deadlines, Due, FIRES_AFTER};
 pub use draft::HeartbeatDraft;
+#[doc(hidden)]
+pub use draft::proposed_grace;
 pub use early_ends::{EarlyEnd, EarlyEnds};
 pub use fields::fields;
 pub use group::PingGroup;

@@ -14,7 +14,7 @@ pub fn slug(name: &str) -> String {
         match Class::of(c) {
             Class::Letter | Class::Mark => slug.push(c),
             Class::Joiner => {}
-            Class::Separator | Class::Other => {
+            Class::Separator | Class::Punctuation | Class::Other => {
                 if !slug.is_empty() && !slug.ends_with('-') {
                     slug.push('-');
                 }

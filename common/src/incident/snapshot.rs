@@ -103,6 +103,16 @@ impl<'a> Votes<'a> {
         samples
     }
 
+    /// The regions whose up vote is from before the failure began.
+    pub(crate) fn not_rechecked(self) -> impl Iterator<Item = &'a Region> {
+        let samples = self.samples();
+        self.regions
+            .iter()
+            .filter(|it| it.standing == Standing::Passing)
+            .map(|it| &it.region)
+            .filter(move |region| samples.iter().all(|it| it.region != *region))
+    }
+
     /// The newest check that agrees with the region's vote.
     fn sample(self, region: &'a RegionEvidence) -> Option<Sample<'a>> {
         let is_failing = match region.standing {

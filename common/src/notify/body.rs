@@ -132,6 +132,10 @@ pub struct RegionsPart {
     pub required: u8,
     /// The total number of regions.
     pub assigned: usize,
+    /// Those in `passing` whose latest check is from before the failure began. Omitted if empty.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_rechecked: Vec<String>,
 }
 
 /// The escalation step that notifies a channel of an unacknowledged incident.
@@ -377,7 +381,7 @@ fn data(incident: &Incident, transition: &Transition, public_url: &str) -> Data 
     let evidence = incident.current_evidence();
     let heartbeat = evidence.and_then(|evidence| evidence.heartbeat.as_ref());
     let regions = match (&system, heartbeat) {
-        (None, None) => evidence.map(regions),
+        (None, None) => evidence.map(|evidence| regions(incident, evidence)),
         _ => None,
     };
     Data {
@@ -461,7 +465,7 @@ fn subject(subject: &Subject) -> (Option<MonitorPart>, Option<SystemPart>) {
     }
 }
 
-fn regions(evidence: &Evidence) -> RegionsPart {
+fn regions(incident: &Incident, evidence: &Evidence) -> RegionsPart {
     let mut part = RegionsPart {
         required: evidence.required,
         assigned: evidence.regions.len(),
@@ -475,6 +479,11 @@ fn regions(evidence: &Evidence) -> RegionsPart {
             Standing::Abstaining => &mut part.abstaining,
         };
         list.push(region.region.to_string());
+    }
+    let votes = incident.failing_votes();
+    if let Some(votes) = votes.filter(|_| !part.failing.is_empty()) {
+        let ids = votes.not_rechecked().map(ToString::to_string);
+        part.not_rechecked = ids.filter(|id| part.passing.contains(id)).collect();
     }
     part
 }

@@ -311,6 +311,11 @@ fn of_monitor(
     message.add_fact("Reason", reason(data));
     let failing = region_list(&regions.failing, &regions, names);
     message.add_fact("Failing", failing);
+    let mut passing = regions.passing.clone();
+    passing.retain(|id| !regions.not_rechecked.contains(id));
+    message.add_fact("Passing", region_list(&passing, &regions, names));
+    let pending = region_list(&regions.not_rechecked, &regions, names);
+    message.add_fact("Not rechecked yet", pending);
     message.add_fact("Started", zone.format(incident.started_at));
     message
 }

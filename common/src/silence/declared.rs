@@ -256,11 +256,11 @@ fn recurring_drafts(cron: &Cron, from: Time, end: End) -> (Vec<SilenceDraft>, Si
     (candidates, SilenceDraft { cron, ..base })
 }
 
-fn local(time: Time, zone: &TimeZone) -> DateTime {
+pub(super) fn local(time: Time, zone: &TimeZone) -> DateTime {
     zone.to_datetime(Timestamp::from_millisecond(time.as_millis()).unwrap_or_default())
 }
 
-fn date_time_text(local: DateTime) -> String {
+pub(super) fn date_time_text(local: DateTime) -> String {
     format!("{} {}", local.date(), time_text(local.time()))
 }
 

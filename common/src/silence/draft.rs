@@ -285,7 +285,7 @@ impl SilenceDraft {
         problems
     }
 
-    fn zone(&self, problems: &mut Problems) -> TimeZone {
+    pub(super) fn zone(&self, problems: &mut Problems) -> TimeZone {
         match self.time_zone.trim() {
             "" => TimeZone::UTC,
             name => TimeZone::get(name).unwrap_or_else(|_| {

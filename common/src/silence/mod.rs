@@ -15,11 +15,14 @@ use vigilmon_model::time::Time;
 mod active;
 mod declared;
 mod draft;
+mod edit;
 mod schedule;
 
 pub use active::active;
 pub use declared::pair_with_stored;
 pub use draft::SilenceDraft;
+#[doc(hidden)]
+pub use edit::SilenceEdit;
 pub use schedule::{End, Schedule, Window};
 
 /// The maximum number of stored silences. Above it, the oldest ended one is deleted.

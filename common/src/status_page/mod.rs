@@ -29,6 +29,8 @@ pub use links::{Text, parts};
 pub use password::{Digest, PasswordHash, VerifiedReaders, parse_password};
 pub(crate) use post::public_text;
 pub use post::{POSTS_MAX, Post, PostStatus, TEXT_MAX, notices, open_notice, text};
+#[doc(hidden)]
+pub use status::{EntryStatus, Inactivity};
 pub use status::{PublicStatus, Standing};
 
 /// Longest name of a page.

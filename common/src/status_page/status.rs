@@ -88,6 +88,31 @@ impl Standing {
     }
 }
 
+/// Why an entry is expected to have no status.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Inactivity {
+    Paused,
+    /// A heartbeat without a ping since its creation or resumption.
+    NeverPinged,
+}
+
+/// The status of an entry of a page.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct EntryStatus {
+    pub standing: Standing,
+    pub inactivity: Option<Inactivity>,
+}
+
+impl EntryStatus {
+    /// The status that counts toward that of the page. An inactive entry has none.
+    #[must_use]
+    pub fn measured(&self) -> Option<PublicStatus> {
+        self.inactivity.is_none().then_some(self.standing.status)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::PublicStatus::{Degraded, Down, Maintenance, Partial, Unknown, Up};

@@ -13,6 +13,7 @@ use tokio::sync::Semaphore;
 use vigilmon_common::account::{AccountError, Email, MemberRole, link_url};
 use vigilmon_common::notify::delivery::{Failure, FailureKind};
 use vigilmon_common::project::ProjectName;
+use vigilmon_common::time::Time;
 use vigilmon_engine::engine::Handle;
 use vigilmon_engine::smtp::{Sessions, Smtp, message};
 use vigilmon_runtime::random;
@@ -22,6 +23,8 @@ use vigilmon_runtime::supervisor::Policy;
 const QUEUE_MAX: usize = 1000;
 /// The maximum number of concurrent SMTP connections.
 const CONNECTIONS_MAX: usize = 2;
+/// Shorter than the timeout of a page request.
+const TEST_TIMEOUT: Duration = Duration::from_secs(8);
 /// The delays before the retries that follow a temporary failure.
 const RETRY_DELAYS: [Duration; 3] = [
     Duration::from_secs(5),
@@ -174,12 +177,7 @@ impl Inner {
 
     async fn attempt(&self, to: &Address, message: &[u8]) -> Result<(), Failure> {
         let _connection = self.connections.acquire().await;
-        let mut session = self.sessions.open().await?;
-        let recipients = std::slice::from_ref(to);
-        let replies = session.send(&self.from.email, recipients, message).await;
-        session.release().await;
-        let rejection = replies?.rejected.pop();
-        rejection.map_or(Ok(()), |(_, failure)| Err(failure))
+        send(&self.sessions, &self.from, to, message).await
     }
 
     fn compose(&self, to: &Address, template: &Template, secret: &str) -> Result<Vec<u8>, String> {
@@ -190,11 +188,54 @@ impl Inner {
             link_url(&self.public_url, secret),
             template.lifetime,
         );
-        let (now, key) = (self.engine.clock().now(), random::alphanumeric::<22>());
-        let email = message::builder(&self.from, template.subject, now, &key)
-            .to(Mailbox::new(None, to.clone()))
-            .header(ContentType::TEXT_PLAIN)
-            .body(message::unwrapped(text));
-        Ok(email.map_err(|e| e.to_string())?.formatted())
+        let now = self.engine.clock().now();
+        plain_email(&self.from, to, template.subject, text, now)
     }
+}
+
+/// Sends a test email once, and returns the cause of a failure.
+pub(crate) async fn send_test(
+    smtp: Smtp,
+    to: &Email,
+    public_url: &str,
+    now: Time,
+) -> Result<(), String> {
+    let (from, to) = (smtp.sender(), to.as_str().parse::<Address>());
+    let to = to.map_err(|e| e.to_string())?;
+    let text = format!("Vigilmon at {public_url} can send email through your SMTP server.\n");
+    let message = plain_email(&from, &to, "Test email from Vigilmon", text, now)?;
+    let sessions = Sessions::new(smtp).map_err(|e| e.to_string())?;
+    match tokio::time::timeout(TEST_TIMEOUT, send(&sessions, &from, &to, &message)).await {
+        Ok(sent) => sent.map_err(|failure| failure.text),
+        Err(_) => Err(format!("no response within {}s", TEST_TIMEOUT.as_secs())),
+    }
+}
+
+async fn send(
+    sessions: &Sessions,
+    from: &Mailbox,
+    to: &Address,
+    message: &[u8],
+) -> Result<(), Failure> {
+    let mut session = sessions.open().await?;
+    let replies = session
+        .send(&from.email, std::slice::from_ref(to), message)
+        .await;
+    session.release().await;
+    let rejection = replies?.rejected.pop();
+    rejection.map_or(Ok(()), |(_, failure)| Err(failure))
+}
+
+fn plain_email(
+    from: &Mailbox,
+    to: &Address,
+    subject: &str,
+    text: String,
+    now: Time,
+) -> Result<Vec<u8>, String> {
+    let email = message::builder(from, subject, now, &random::alphanumeric::<22>())
+        .to(Mailbox::new(None, to.clone()))
+        .header(ContentType::TEXT_PLAIN)
+        .body(message::unwrapped(text));
+    Ok(email.map_err(|e| e.to_string())?.formatted())
 }

@@ -76,6 +76,7 @@ services! {
     tokens: TokenService,
     members: MemberService,
     users: UserService,
+    settings: SettingsService,
     audit: AuditService,
     events: EventService,
     sign_in: SignInService,

@@ -3,12 +3,14 @@
 
 use std::time::Duration;
 
+use jiff::Timestamp;
 use serde_json::{Value, json};
 use vigilmon_common::duration;
 use vigilmon_common::time::Time;
 pub(crate) use vigilmon_proto::convert::uptime::seconds_to_json as seconds;
 use vigilmon_proto::v1;
 
+use crate::local_zone;
 use crate::output::columns;
 
 /// The minimum length of an abbreviated ID.
@@ -65,32 +67,35 @@ pub(crate) fn elapsed_text(span: Duration) -> String {
     }
 }
 
-/// Formats a time in UTC: `2026-03-01 10:02:03`.
+fn local_text(at: Option<&prost_types::Timestamp>, pattern: &str) -> String {
+    let at = time(at).and_then(|at| Timestamp::from_millisecond(at.as_millis()).ok());
+    let local = at.map(|at| at.to_zoned(local_zone::for_display().clone()));
+    local.map_or_else(|| "-".to_owned(), |at| at.strftime(pattern).to_string())
+}
+
+/// Formats a local time with its zone: `2026-03-01 10:02:03 CET`.
+pub(crate) fn zoned_text(at: Option<&prost_types::Timestamp>) -> String {
+    local_text(at, "%Y-%m-%d %H:%M:%S %Z")
+}
+
+/// Formats a local time: `2026-03-01 10:02:03`.
 pub(crate) fn time_text(at: Option<&prost_types::Timestamp>) -> String {
-    let Some(at) = time(at) else {
-        return "-".to_owned();
-    };
-    let text = at.to_rfc3339();
-    text.get(..19)
-        .map_or(text.clone(), |cut| cut.replace('T', " "))
+    local_text(at, "%Y-%m-%d %H:%M:%S")
 }
 
-/// Formats a time in UTC without seconds: `2026-03-01 10:02`.
+/// Formats a local time without seconds: `2026-03-01 10:02`.
 pub(crate) fn minute_text(at: Option<&prost_types::Timestamp>) -> String {
-    let text = time_text(at);
-    text.get(..16).map_or(text.clone(), str::to_owned)
+    local_text(at, "%Y-%m-%d %H:%M")
 }
 
-/// The date in UTC: `2026-03-01`.
+/// The local date: `2026-03-01`.
 pub(crate) fn day_text(at: Option<&prost_types::Timestamp>) -> String {
-    let text = time_text(at);
-    text.get(..10).map_or(text.clone(), str::to_owned)
+    local_text(at, "%Y-%m-%d")
 }
 
-/// The time of day in UTC: `10:02`.
+/// The local time of day: `10:02`.
 pub(crate) fn clock_text(at: Option<&prost_types::Timestamp>) -> String {
-    let text = time_text(at);
-    text.get(11..16).map_or(text.clone(), str::to_owned)
+    local_text(at, "%H:%M")
 }
 
 /// One line of a detail view: a label and its value.
@@ -414,12 +419,13 @@ mod tests {
     }
 
     #[test]
-    fn times_are_utc_to_the_second() {
+    fn times_are_formatted_to_the_second() {
         let at = vigilmon_proto::convert::timestamp(Time::from_millis(1_772_359_323_004));
         assert_eq!(time_text(Some(&at)), "2026-03-01 10:02:03");
         assert_eq!(minute_text(Some(&at)), "2026-03-01 10:02");
         assert_eq!(day_text(Some(&at)), "2026-03-01");
         assert_eq!(clock_text(Some(&at)), "10:02");
+        assert_eq!(zoned_text(Some(&at)), "2026-03-01 10:02:03 UTC");
         assert_eq!(time_text(None), "-");
     }
 }

@@ -3,6 +3,7 @@
 
 use std::process::ExitCode;
 
+use clap::error::ErrorKind;
 use clap::{Arg, CommandFactory, FromArgMatches, Parser};
 use vigilmon_common::text::Lookalike;
 use vigilmon_runtime::{environment, terminal};
@@ -18,6 +19,7 @@ mod context;
 mod failure;
 mod flags;
 mod format;
+mod help;
 mod import;
 mod local_zone;
 mod logo;
@@ -27,6 +29,7 @@ mod pages;
 mod pem;
 #[cfg(test)]
 mod reference;
+mod usage;
 
 /// An open, self-hosted, distributed uptime monitor
 #[derive(Debug, Parser)]
@@ -36,7 +39,7 @@ mod reference;
     propagate_version = true,
     term_width = 80,
     mut_subcommands = aliases::add,
-    after_help = "Examples:\n  vigilmon up --demo\n  vigilmon monitor add api --http https://api.example.com/health"
+    after_help = "Examples:\n  vigilmon up --demo\n  vigilmon monitor add api https://api.example.com/health"
 )]
 pub(crate) struct Arguments {
     #[command(flatten)]
@@ -110,6 +113,34 @@ fn print_lookalike_hint(error_text: &str) {
     }
 }
 
+/// Prints the requested help or version, or the usage error. Returns the exit code.
+fn print_help_or_error(mut error: clap::Error) -> u8 {
+    let arguments = std::env::args_os().skip(1);
+    let arguments: Vec<String> = arguments.map(|it| it.to_string_lossy().into()).collect();
+    let program = help::program();
+    let command = help::selected(&program, &arguments);
+    let is_short = arguments.iter().any(|argument| argument == "-h");
+    match error.kind() {
+        ErrorKind::DisplayHelp if is_short => output::lines(&help::short(command)),
+        ErrorKind::DisplayHelp if help::path(command).is_empty() => {
+            output::lines(&help::overview(&program));
+        }
+        ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+            help::short(command).iter().for_each(|it| output::note(it));
+        }
+        _ if error.use_stderr() => {
+            usage::improve(&mut error, command, &arguments);
+            terminal::print_usage_error(&error);
+            print_lookalike_hint("");
+        }
+        _ => error.exit(),
+    }
+    match error.use_stderr() {
+        true => exit::USAGE,
+        false => exit::DONE,
+    }
+}
+
 /// Parses the arguments, runs the command and returns its exit code.
 #[must_use]
 pub fn main() -> ExitCode {
@@ -117,15 +148,10 @@ pub fn main() -> ExitCode {
         let arguments = Arguments::from_arg_matches(&matches)?;
         Ok((arguments, flags::joined_label_warnings(&matches)))
     });
-    let (arguments, warnings) = parsed.unwrap_or_else(|error| {
-        let error = usage_error(error);
-        if error.use_stderr() {
-            terminal::print_usage_error(&error);
-            print_lookalike_hint("");
-            std::process::exit(error.exit_code());
-        }
-        error.exit()
-    });
+    let (arguments, warnings) = match parsed {
+        Ok(parsed) => parsed,
+        Err(error) => return ExitCode::from(print_help_or_error(usage_error(error))),
+    };
     if arguments.no_color {
         anstream::ColorChoice::Never.write_global();
     }

@@ -6,6 +6,7 @@
 use std::fs;
 use std::io::Read;
 use std::path::Path;
+use std::sync::LazyLock;
 
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 use jiff::{SignedDuration, Timestamp};
@@ -33,6 +34,23 @@ pub(crate) fn get() -> Result<TimeZone, Failure> {
             HINT,
         )
     })
+}
+
+/// The zone of the times in text output. Times are labeled, so UTC is a safe fallback.
+pub(crate) fn for_display() -> &'static TimeZone {
+    static ZONE: LazyLock<TimeZone> = LazyLock::new(|| {
+        // Unit tests must not depend on the machine's zone.
+        let local = get().ok().filter(|_| !cfg!(test));
+        local.unwrap_or(TimeZone::UTC)
+    });
+    &ZONE
+}
+
+/// How table headers refer to the zone of [`for_display`]. An abbreviation such as `EST` would be
+/// wrong for half of the year.
+pub(crate) fn label() -> &'static str {
+    static IS_LOCAL: LazyLock<bool> = LazyLock::new(|| !cfg!(test) && differs_from_utc());
+    if *IS_LOCAL { LOCAL } else { "UTC" }
 }
 
 /// The IANA name of the local time zone, for a setting that is stored.

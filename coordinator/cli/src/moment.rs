@@ -1,5 +1,6 @@
 //! The value of `--since` and `--until`: a point in time, or a duration before now.
 
+use std::sync::Once;
 use std::time::Duration;
 
 use jiff::civil::DateTime;
@@ -8,7 +9,7 @@ use vigilmon_common::duration;
 use vigilmon_common::time::Time;
 use vigilmon_common::time_input::TimeInput;
 
-use crate::format;
+use crate::{format, local_zone, output};
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Moment {
@@ -36,6 +37,20 @@ impl Moment {
             "{cause}; use a date such as 2026-11-01, '2026-11-01 08:00' or \
              '2026-11-01 08:00 +01:00', or a duration in days, hours, minutes or seconds, such as 30d"
         ))
+    }
+
+    /// Reads a time without an offset as UTC, with a hint because tables show local time.
+    pub(crate) fn assume_utc(self) -> Time {
+        static HINT: Once = Once::new();
+        if matches!(self, Self::Civil(_)) && local_zone::differs_from_utc() {
+            HINT.call_once(|| {
+                output::note(
+                    "hint: dates without an offset are in UTC; for local time, append an offset or \
+                     a zone, as in '2026-11-01 08:00 Europe/Berlin'",
+                );
+            });
+        }
+        self.time(&TimeZone::UTC)
     }
 
     /// `zone` applies only to a time without an offset.

@@ -233,6 +233,7 @@ pub(crate) fn fits<const N: usize>(header: &[&str; N], rows: &[[String; N]]) -> 
 
 /// Prints one line per row, within the terminal width or [`WIDTH`]. Columns whose header ends in
 /// `…` can shrink, which elides the middle of long cells. JSON output has the full values.
+/// `{zone}` in a header is replaced with `local` or `UTC`.
 pub(crate) fn table<const N: usize>(header: [&str; N], rows: Vec<[String; N]>) {
     if rows.is_empty() {
         eprintln!("none");

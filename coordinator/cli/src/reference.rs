@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
 
-use clap::{Arg, Command, CommandFactory, Parser};
+use clap::{Arg, Command, Parser};
 use vigilmon_proto::keys::{
     CHANNEL, HEARTBEAT, LISTS, MAINTENANCE, MONITOR, REGION, ROUTE, SILENCE, STATUS_PAGE, STEP,
     Table, ValueType,
@@ -55,10 +55,8 @@ fn commands() -> Vec<Command> {
             collect(subcommand, all);
         }
     }
-    let mut program = Arguments::command().disable_help_subcommand(true);
-    program.build();
     let mut all = Vec::new();
-    collect(&program, &mut all);
+    collect(&crate::help::program(), &mut all);
     all
 }
 
@@ -315,7 +313,7 @@ fn yaml_reference() -> String {
 }
 
 /// Splits a command line into words, as a shell does.
-fn words(line: &str) -> Vec<String> {
+pub(crate) fn words(line: &str) -> Vec<String> {
     let mut words = vec![String::new()];
     let mut quote = None;
     for c in line.chars() {

@@ -32,9 +32,8 @@ const SECRET_PREFIX: &str = "whsec_";
 /// Decoded length of a signing secret, per the Standard Webhooks specification.
 const SECRET_BYTES: std::ops::RangeInclusive<usize> = 24..=64;
 /// The fix for a coordinator without an SMTP server.
-pub const MAIL_REMEDY: &str = "start it with \
-    VIGILMON_SMTP_URL=smtp://user:password@mail.example.org:587?tls=required and \
-    VIGILMON_SMTP_FROM=vigilmon@example.org";
+pub const MAIL_REMEDY: &str = "an operator can add one under Settings in the dashboard, with \
+    `vigilmon settings set`, or with VIGILMON_SMTP_URL and VIGILMON_SMTP_FROM";
 
 /// The fix for a channel of an untrusted project whose URL is not public.
 pub(crate) const PUBLIC_URL_REMEDY: &str =
@@ -87,7 +86,10 @@ impl Checker {
         } else if let Err(denied) = self.check_host(&url) {
             let remedy = match self.addresses.is_public_only() {
                 true => PUBLIC_URL_REMEDY.to_owned(),
-                false => denied.remedy_for("the coordinator"),
+                false => format!(
+                    "{}; in coordinator.toml, the key is `[addresses] allow`",
+                    denied.remedy_for("the coordinator")
+                ),
             };
             problems.add(&field, denied.to_string(), remedy);
         }

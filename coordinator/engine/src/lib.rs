@@ -9,5 +9,6 @@ pub mod engine;
 pub mod mailing;
 pub mod metrics;
 pub mod notify;
+pub mod settings;
 pub mod smtp;
 pub mod texts;

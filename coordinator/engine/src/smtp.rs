@@ -15,7 +15,7 @@ mod session;
 #[cfg(test)]
 pub(crate) mod testkit;
 
-pub use relay::{Authorities, Encryption, Hello, Smtp, URL_FIELD};
+pub use relay::{Authorities, Encryption, Hello, Server, Smtp, URL_FIELD};
 use session::CONNECTION_FAILED;
 pub use session::Sessions;
 pub(crate) use session::{NEEDS_UTF8, Replies, SendError, Session};

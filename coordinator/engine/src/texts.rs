@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use vigilmon_common::maintenance::PublicWindow;
-use vigilmon_common::status_page::{Language, PostStatus, PublicStatus};
+use vigilmon_common::status_page::{EntryStatus, Inactivity, Language, PostStatus, PublicStatus};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{DAY, Percent, Uptime};
 
@@ -35,6 +35,7 @@ macro_rules! texts {
 texts! {
     all_up,
     some_unknown,
+    none_active,
     some_degraded,
     some_down,
     all_down,
@@ -43,6 +44,8 @@ texts! {
     is_monitoring,
     up,
     unknown,
+    paused,
+    never_pinged,
     degraded,
     down,
     investigating,
@@ -152,9 +155,9 @@ impl Texts {
     }
 
     /// A page's headline. The status of an open notice overrides the measured status, unless that
-    /// is degraded or worse.
-    pub fn headline(&self, measured: PublicStatus, notice: Option<PostStatus>) -> &str {
-        match (measured, notice) {
+    /// is degraded or worse. `measured` is `None` if the page has no active entry.
+    pub fn headline(&self, measured: Option<PublicStatus>, notice: Option<PostStatus>) -> &str {
+        match (measured.unwrap_or(PublicStatus::Unknown), notice) {
             (PublicStatus::Down, _) => &self.all_down,
             (PublicStatus::Partial, _) => &self.some_down,
             (PublicStatus::Degraded, _) => &self.some_degraded,
@@ -162,8 +165,17 @@ impl Texts {
             (_, Some(PostStatus::Identified)) => &self.is_identified,
             (_, Some(PostStatus::Monitoring)) => &self.is_monitoring,
             (PublicStatus::Maintenance, _) => &self.maintenance_in_progress,
+            (PublicStatus::Unknown, _) if measured.is_none() => &self.none_active,
             (PublicStatus::Unknown, _) => &self.some_unknown,
             (PublicStatus::Up, _) => &self.all_up,
+        }
+    }
+
+    pub fn entry_status(&self, entry: &EntryStatus) -> &str {
+        match entry.inactivity {
+            Some(Inactivity::Paused) => &self.paused,
+            Some(Inactivity::NeverPinged) => &self.never_pinged,
+            None => self.status(entry.standing.status),
         }
     }
 
@@ -384,11 +396,11 @@ mod tests {
                 PublicStatus::Unknown,
                 PublicStatus::Maintenance,
             ] {
-                let headline = texts.headline(measured, Some(status));
+                let headline = texts.headline(Some(measured), Some(status));
                 assert!(headline.contains("problem"), "{headline}");
             }
         }
-        assert_eq!(texts.headline(PublicStatus::Up, None), texts.all_up);
+        assert_eq!(texts.headline(Some(PublicStatus::Up), None), texts.all_up);
     }
 
     #[test]

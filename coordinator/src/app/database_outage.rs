@@ -17,14 +17,12 @@ use vigilmon_common::notify::row::Row;
 use vigilmon_common::storage::outage::{self, Outage};
 use vigilmon_common::storage::{Snapshot, lost_commits};
 use vigilmon_common::time::Time;
-use vigilmon_engine::demo::inbox::Inbox;
 use vigilmon_engine::engine::Handle;
 use vigilmon_store::Stores;
 use vigilmon_store::keys::Keys;
 use vigilmon_store::postgres::{Cluster, Lease};
 
 use super::process::Process;
-use super::term::senders;
 use crate::forward::{Link, Peers};
 
 /// How long the other coordinators leave a free lease to the former leader.
@@ -193,7 +191,7 @@ impl OutageTracker {
     fn send(&mut self, rows: Vec<Row>, routing: Arc<Routing>, keys: &Keys) {
         while self.sending.try_join_next().is_some() {}
         let clock = Arc::clone(&self.process.clock);
-        match senders(&self.process, keys, Inbox::default()) {
+        match self.process.unstored_senders(keys) {
             Ok(senders) => drop(self.sending.spawn(async move {
                 senders
                     .send_unstored(&rows, &routing, &clock, SEND_TIMEOUT)

@@ -8,7 +8,6 @@ use async_trait::async_trait;
 use vigilmon_common::cluster::{Identity, Listed, Member};
 use vigilmon_common::id::Epoch;
 use vigilmon_common::time::Time;
-use vigilmon_engine::demo::inbox::Inbox;
 use vigilmon_engine::engine::Handle;
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::random;
@@ -19,7 +18,7 @@ use vigilmon_store::{DataDir, OpenError, Opened, StoreError};
 use super::disk::{self, OutageMarker};
 use super::listeners::Listeners;
 use super::process::Process;
-use super::term::{Term, senders};
+use super::term::Term;
 use crate::context;
 use crate::grpc::Coordinators;
 
@@ -109,7 +108,7 @@ async fn notify_failure(process: &Process, engine: &Handle, keys: &Keys) {
     let now = clock.now();
     let outage = OutageMarker(process.data_dir.path()).set(now);
     let (_, rows) = outage.open(&failure.to_string(), routing, now);
-    match senders(process, keys, Inbox::default()) {
+    match process.unstored_senders(keys) {
         Ok(senders) => {
             senders
                 .send_unstored(&rows, routing, clock, SEND_TIMEOUT)

@@ -12,19 +12,25 @@ use tokio::sync::watch;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use url::Url;
+use vigilmon_api::api::Setup;
 use vigilmon_api::disk_space::DiskSpace;
+use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::cluster::{Identity, Member};
 use vigilmon_common::public_url::{self, BasePath};
 use vigilmon_common::storage::disk::MinFree;
 use vigilmon_engine::demo::DemoSite;
+use vigilmon_engine::demo::inbox::Inbox;
 use vigilmon_engine::engine::IntakeStatus;
 use vigilmon_engine::metrics::HttpMetrics;
+use vigilmon_engine::notify::Senders;
+use vigilmon_engine::settings::{Configured, Effective};
 use vigilmon_engine::smtp::Smtp;
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::descriptors::{self, ConnectionBudget};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_store as store;
 use vigilmon_store::keys::Keys;
+use vigilmon_store::secret::SecretKey;
 use vigilmon_store::tls::ServerTls;
 use vigilmon_store::{DataDir, tls};
 use vigilmon_web::hosts::Hosts;
@@ -35,7 +41,7 @@ use super::{LeaderState, Local};
 use crate::forward::{Dispatcher, Proof};
 use crate::http::{HttpServer, Readiness};
 use crate::listener::{ConnectionLimit, LimitedListener, Listener};
-use crate::options::{Options, StorageOptions};
+use crate::options::{ExtraOptions, Options};
 use crate::{context, grpc, http};
 
 /// The demo site's preferred port.
@@ -43,14 +49,18 @@ const DEMO_PORT: u16 = 8442;
 
 pub(super) struct Process {
     pub(super) options: Options,
-    pub(super) storage: StorageOptions,
+    pub(super) storage: ExtraOptions,
     pub(super) local: Local,
     pub(super) clock: SharedClock,
     pub(super) data_dir: DataDir,
     pub(super) http: SocketAddr,
     pub(super) grpc: SocketAddr,
-    pub(super) public_url: Url,
-    pub(super) hosts: Arc<Hosts>,
+    /// The public URL without the stored settings. Its path cannot change at runtime.
+    public_url: Url,
+    pub(super) configured: Arc<Configured>,
+    /// The server settings that this coordinator applied when it last was the leader.
+    pub(super) settings: watch::Sender<Arc<Effective>>,
+    pub(super) setup: Setup,
     pub(super) readiness: Readiness,
     pub(super) intake: IntakeStatus,
     pub(super) counters: Arc<HttpMetrics>,
@@ -71,7 +81,7 @@ impl Process {
     /// Opens the data directory and binds the ports, without serving requests yet.
     pub(super) async fn open(
         mut options: Options,
-        storage: StorageOptions,
+        storage: ExtraOptions,
         local: Local,
         clock: SharedClock,
     ) -> anyhow::Result<(Self, Listeners)> {
@@ -83,7 +93,9 @@ impl Process {
         }
         let listeners = listen(&options)?;
         let (http, grpc) = (listeners.http.local_addr()?, listeners.grpc.local_addr()?);
-        let public_url = resolve_public_url(&options, http)?;
+        let from_flags = configured_settings(&options, storage, &local, http)?;
+        let settings = from_flags.defaults();
+        let public_url = settings.public_url.clone();
         for doubt in public_url::doubts(&public_url).as_slice() {
             tracing::warn!(%doubt, "links to the web UI may not work");
         }
@@ -94,7 +106,7 @@ impl Process {
         let configured = options.http_certificate.clone();
         let process = Self {
             dispatcher: Dispatcher::new(
-                Arc::clone(&hosts),
+                hosts,
                 BasePath::of(&public_url),
                 Arc::clone(&counters),
                 clock.now(),
@@ -119,11 +131,46 @@ impl Process {
             http,
             grpc,
             public_url,
-            hosts,
+            configured: Arc::new(from_flags),
+            settings: watch::Sender::new(Arc::new(settings)),
+            setup: Setup::default(),
             counters,
             servers,
         };
         Ok((process, listeners))
+    }
+
+    pub(super) fn senders(
+        &self,
+        settings: &Effective,
+        key: &SecretKey,
+        inbox: Inbox,
+    ) -> anyhow::Result<Senders> {
+        let (addresses, smtp) = (settings.addresses.clone(), settings.smtp.clone());
+        let senders = Senders::new(key.clone(), addresses, smtp, inbox)?;
+        let senders = senders.with_authorities(&self.options.channel_authorities)?;
+        Ok(senders.with_proxy(self.options.proxy.clone()))
+    }
+
+    /// The senders for notifications that cannot be stored.
+    pub(super) fn unstored_senders(&self, keys: &Keys) -> anyhow::Result<Senders> {
+        let settings = Arc::clone(&self.settings.borrow());
+        self.senders(&settings, &keys.secret, Inbox::default())
+    }
+
+    /// The address policy of the agents in this process, if there are any. A caller's own policy
+    /// applies until the stored settings change the default.
+    pub(super) fn probe_addresses(&self, settings: &Effective) -> Option<AddressPolicy> {
+        let given = self.local.probe_addresses.as_ref()?;
+        let is_default = settings.addresses == self.configured.defaults().addresses;
+        Some(
+            if is_default {
+                given
+            } else {
+                &settings.addresses
+            }
+            .clone(),
+        )
     }
 
     pub(super) fn keys_dir(&self) -> &Path {
@@ -274,14 +321,26 @@ async fn serve_demo(servers: &Supervisor) -> anyhow::Result<(DemoSite, SocketAdd
     Ok((site, address))
 }
 
-/// The configured public URL, or else the URL of the HTTP listener.
-fn resolve_public_url(options: &Options, http: SocketAddr) -> Result<Url, url::ParseError> {
+fn configured_settings(
+    options: &Options,
+    extra: ExtraOptions,
+    local: &Local,
+    http: SocketAddr,
+) -> Result<Configured, url::ParseError> {
     let certificate = options.http_certificate.as_ref();
     let scheme = certificate.map_or("http", |_| "https");
     let host = match http.ip().is_unspecified() {
         true => format!("localhost:{}", http.port()),
         false => http.to_string(),
     };
-    let own = || Url::parse(&format!("{scheme}://{host}"));
-    options.public_url.clone().map_or_else(own, Ok)
+    let allow_net = Some(options.allow_net.clone()).filter(|nets| !nets.is_empty());
+    Ok(Configured {
+        public_url: options.public_url.clone(),
+        default_url: Url::parse(&format!("{scheme}://{host}"))?,
+        smtp: options.smtp.clone(),
+        allow_net: allow_net.map(AddressPolicy::new),
+        // No remote user can configure `vigilmon up` while it listens only on loopback.
+        private_by_default: local.probe_addresses.is_some() && options.is_local(),
+        sign_up: (options.sign_up || extra.locks_sign_up).then_some(options.sign_up),
+    })
 }

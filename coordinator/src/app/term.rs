@@ -4,41 +4,35 @@
 //! deadlines, closes sessions, lets the notifier finish its attempts, drains the engine and closes
 //! the stores.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use anyhow::Context as _;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
-use vigilmon_api::api::Gateway;
-use vigilmon_api::api::access::oidc::OidcAccess;
 use vigilmon_api::web_sessions::WebSessions;
-use vigilmon_api::{oidc, rest};
-use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::decide::Constants;
 use vigilmon_common::heartbeat::BODIES_TOTAL_MAX;
 use vigilmon_common::name::Region;
-use vigilmon_common::public_url::BasePath;
-use vigilmon_engine::channels::Checker;
 use vigilmon_engine::demo::inbox::Inbox;
 use vigilmon_engine::engine::{Actor, Handle};
-use vigilmon_engine::mailing::MailingSender;
 use vigilmon_engine::metrics::Metrics;
-use vigilmon_engine::notify::Senders;
+use vigilmon_engine::notify::SendersSlot;
 use vigilmon_engine::{engine, notify};
-use vigilmon_runtime::descriptors::{self, ConnectionBudget};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_store::keys::Keys;
 use vigilmon_store::postgres::Lease;
 use vigilmon_store::{State, Stores};
 
-use super::LeaderState;
 use super::process::Process;
 use super::provision::Provisioner;
-use crate::forward::{Role, Services};
+use super::services::ServiceBuilder;
+use super::{LeaderState, settings};
+use crate::forward::Role;
 use crate::grpc::agent::AgentSessions;
-use crate::grpc::{self, Api, Coordinators, Surroundings};
+use crate::grpc::{self, Coordinators};
+use crate::http::Pings;
 use crate::http::demo::{Demo, PAGES_MAX};
-use crate::http::{self, Pings, PublicPages, Routes, Site};
 
 /// Timeout for each shutdown step. All steps together take at most ten seconds.
 pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -48,6 +42,8 @@ pub(super) struct Term {
     process: Arc<Process>,
     stores: Stores,
     inbox: Inbox,
+    /// Set once the notifier runs.
+    senders: OnceLock<SendersSlot>,
     /// Agent sessions, watch streams and dashboard event streams.
     streams: Supervisor,
     notifier: Supervisor,
@@ -61,6 +57,7 @@ impl Term {
             process,
             stores,
             inbox: Inbox::default(),
+            senders: OnceLock::new(),
             streams: core.sibling(),
             notifier: core.sibling(),
             core,
@@ -77,12 +74,14 @@ impl Term {
     ) -> anyhow::Result<Handle> {
         let Process {
             options,
-            local,
             clock,
             intake,
             counters,
             ..
         } = &*self.process;
+        let process = &self.process;
+        let settings = Arc::new(process.configured.resolve(&state.settings, &keys.secret));
+        process.settings.send_replace(Arc::clone(&settings));
         let metrics = Arc::new(Metrics::with_http(Arc::clone(counters)));
         let (sender, mailbox) = notify::channel();
         let engine = engine::Options {
@@ -91,8 +90,8 @@ impl Term {
             notifier: Arc::new(sender),
             metrics: Arc::clone(&metrics),
             owners: options.owners,
-            public_url: self.link_base(),
-            probe_addresses: local.probe_addresses.clone().map(Arc::new),
+            public_url: settings.link_base().to_owned(),
+            probe_addresses: process.probe_addresses(&settings).map(Arc::new),
             intake: intake.clone(),
             bodies_max: BODIES_TOTAL_MAX,
         };
@@ -135,18 +134,16 @@ impl Term {
         let worker = notify::Worker::new(notify::Options {
             outbox: Arc::clone(&self.stores.state),
             channels: Arc::new(engine.clone()),
-            senders: senders(&self.process, keys, self.inbox.clone())?,
+            senders: process.senders(&settings, &keys.secret, self.inbox.clone())?,
             clock: Arc::clone(clock),
             metrics,
         });
+        self.senders.get_or_init(|| worker.senders_slot());
         let stop = self.notifier.stop_token();
         let run = worker.with_lease(lease.clone()).run(mailbox, stop.clone());
         self.notifier.spawn("notifier", Policy::Critical, run);
-        if let Some(smtp) = options.smtp.clone() {
-            let sender = MailingSender::new(engine.clone(), smtp, self.link_base())?;
-            let run = sender.run(lease, stop);
-            self.notifier.spawn("mailing sender", Policy::Critical, run);
-        }
+        let run = settings::send_mailings(Arc::clone(process), engine.clone(), lease, stop);
+        self.notifier.spawn("mailing sender", Policy::Critical, run);
         Ok(engine)
     }
 
@@ -158,14 +155,9 @@ impl Term {
         coordinators: Arc<dyn Coordinators>,
     ) -> anyhow::Result<()> {
         let process = &self.process;
-        let (key, smtp) = (&keys.secret, &process.options.smtp);
+        let key = &keys.secret;
         let stop = self.streams.stop_token();
         let web_sessions = WebSessions::default();
-        let channels = Arc::new(Checker {
-            key: key.clone(),
-            addresses: notify_addresses(process),
-            mail: smtp.clone(),
-        });
         let demo = process.demo_site.clone().map(|(site, site_address)| Demo {
             engine: engine.clone(),
             site,
@@ -177,73 +169,32 @@ impl Term {
             places: Arc::new(Semaphore::new(PAGES_MAX)),
             stop: stop.clone(),
         });
-        let http_connections = Some(ConnectionBudget::of(descriptors::raise()).http);
-        let site = Site {
+        let builder = ServiceBuilder {
+            process: Arc::clone(process),
             engine: engine.clone(),
-            readiness: process.readiness.clone(),
-            hosts: Arc::clone(&process.hosts),
-            status_pages: PublicPages::with_key(
-                engine.clone().into(),
-                key.clone(),
-                http_connections,
-                &self.link_base(),
-                Arc::clone(&process.hosts),
-                stop.clone(),
-            ),
-            public_url: Arc::new(process.public_url.clone()),
-            web_sessions: web_sessions.clone(),
             key: key.clone(),
-            channels: Arc::clone(&channels),
+            coordinators,
+            enrollment: keys.authority.der().map(|ca| grpc::Enrollment {
+                listen: process.grpc,
+                ca,
+            }),
+            web_sessions: web_sessions.clone(),
+            agents: AgentSessions::new(engine.clone(), self.streams.clone()),
+            pings: Pings::new(engine.clone(), key.clone()),
+            demo: demo.clone(),
             stop: stop.clone(),
         };
-        let api = Api {
-            engine: engine.clone(),
-            public_url: self.link_base().into(),
-            key: key.clone(),
-            channels,
-            surroundings: Surroundings {
-                smtp: smtp.clone(),
-                sign_up: process.options.sign_up,
-                http_connections,
-                data: process
-                    .options
-                    .store
-                    .is_none()
-                    .then(|| process.data_dir.path().to_owned()),
-                min_free_space: process.options.min_free_space,
-                coordinators: Some(coordinators),
-                enrollment: keys.authority.der().map(|ca| grpc::Enrollment {
-                    listen: process.grpc,
-                    ca,
-                }),
-            },
-            stop,
-            web_sessions: web_sessions.clone(),
-            demo: demo.as_ref().map(|demo| demo.site.clone()),
-        };
-        let agents = AgentSessions::new(engine.clone(), self.streams.clone());
-        let gateway = Gateway::new(api);
-        let rate_limited = process.counters.rate_limited.clone();
-        let rest = rest::router(gateway.clone(), process.options.api_rate, rate_limited);
-        let oidc = self.oidc_client()?;
-        let oidc = oidc.map(|client| OidcAccess::new(engine.clone(), key.clone(), client));
-        let services = Services {
-            forwarded: Default::default(),
-            grpc: grpc::router(gateway.clone(), agents, process.options.reflection).await?,
-            metrics: http::metrics_router(site.clone()),
-            http: Routes {
-                status_pages: Some(site.status_pages.clone()),
-                pages: http::router_with_gateway(gateway, site, oidc, demo.clone()),
-                pings: Some(Pings::new(engine.clone(), key.clone())),
-                base: BasePath::of(&process.public_url),
-            }
-            .with_api(rest, Arc::clone(&process.hosts)),
-        };
+        let current = Arc::clone(&process.settings.borrow());
+        let services = builder.build(&current).await?;
+        let senders = self.senders.get().context("the term has not started")?;
         // Start accepting pings. The coordinator downtime until now is applied before them.
         process.intake.open();
         process
             .dispatcher
             .set_role(Role::Leader(Arc::new(services)));
+        let follow = settings::follow(builder, senders.clone(), self.inbox.clone());
+        let follow = async move { stop.run_until_cancelled(follow).await.unwrap_or(Ok(())) };
+        self.streams.spawn("settings", Policy::Critical, follow);
         if let Some(alive) = process.options.alive.clone() {
             let proxy = process.options.proxy.clone();
             let authorities = process.options.channel_authorities.clone();
@@ -327,47 +278,6 @@ impl Term {
         let run = async move { stop.run_until_cancelled(task).await.unwrap_or(Ok(())) };
         self.streams.spawn(name, Policy::BestEffort, run);
     }
-
-    fn oidc_client(&self) -> anyhow::Result<Option<oidc::Client>> {
-        let options = &self.process.options;
-        let client = options.oidc.clone().map(|settings| {
-            let (proxy, authorities) = (options.proxy.clone(), &options.channel_authorities);
-            oidc::Client::new(settings, &self.link_base(), proxy, authorities)
-        });
-        client.transpose()
-    }
-
-    /// The public URL without a trailing slash.
-    fn link_base(&self) -> String {
-        self.process
-            .public_url
-            .as_str()
-            .trim_end_matches('/')
-            .to_owned()
-    }
-}
-
-pub(super) fn senders(process: &Process, keys: &Keys, inbox: Inbox) -> anyhow::Result<Senders> {
-    let options = &process.options;
-    Senders::new(
-        keys.secret.clone(),
-        notify_addresses(process),
-        options.smtp.clone(),
-        inbox,
-    )
-    .and_then(|senders| senders.with_authorities(&options.channel_authorities))
-    .map(|senders| senders.with_proxy(options.proxy.clone()))
-}
-
-/// The address policy for notifications. Under `vigilmon up` on loopback, it matches that of the
-/// agents. Otherwise it allows public addresses and the configured networks.
-fn notify_addresses(process: &Process) -> AddressPolicy {
-    let Process { options, local, .. } = process;
-    let policy = match local.probe_addresses.is_some() && options.is_local() {
-        true => AddressPolicy::local(),
-        false => AddressPolicy::new(Vec::new()),
-    };
-    policy.with(options.allow_net.iter().copied())
 }
 
 async fn stop_tasks(part: &str, tasks: &Supervisor) {

@@ -118,6 +118,17 @@ impl Dispatcher {
         self.0.role.send_replace(role);
     }
 
+    /// Replaces the leader's services, unless this coordinator has stopped leading.
+    pub(crate) fn replace_services(&self, services: Services) {
+        self.0.role.send_if_modified(|role| {
+            let Role::Leader(current) = role else {
+                return false;
+            };
+            *current = Arc::new(services);
+            true
+        });
+    }
+
     /// Makes requests wait. Returns whether the reason changed.
     pub(crate) fn set_waiting(&self, reason: &str, now: Time) -> bool {
         let since = match self.role() {

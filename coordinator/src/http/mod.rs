@@ -1,7 +1,8 @@
 //! The HTTP server: pings, health checks, metrics and web pages.
 //!
 //! Except for pings and health checks, the `Host` header must be an IP address or a known hostname.
-//! This prevents DNS rebinding, which needs a hostname that the attacker controls.
+//! This prevents DNS rebinding, which needs a hostname that the attacker controls. The setup page is
+//! also exempt, because it requires the setup code.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +20,7 @@ use vigilmon_common::project::DEFAULT_PROJECT;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_engine::metrics::metrics_page;
 use vigilmon_web::response::alive;
-use vigilmon_web::{demo_page, pages, status};
+use vigilmon_web::{demo_page, hosts, pages, status};
 
 pub use crate::app::site::Site;
 
@@ -78,6 +79,11 @@ pub(crate) fn router_with_gateway(
 ) -> Router {
     let health = Health::of(&site);
     let (sessions, ack_links) = (site.session_access(), site.ack_access());
+    let host_check = (
+        Arc::clone(&site.hosts),
+        gateway.clone(),
+        BasePath::of(&site.public_url),
+    );
     let guarded = Router::new()
         .route("/metrics", get(metrics))
         .with_state((gateway.clone(), health.clone()))
@@ -98,7 +104,7 @@ pub(crate) fn router_with_gateway(
         base if base == BasePath::default() || base.link("/").starts_with("/account/") => guarded,
         base => guarded.route(&base.to_string(), get(add_slash)),
     };
-    let guarded = guarded.layer(middleware::from_fn_with_state(site.hosts, check_host));
+    let guarded = guarded.layer(middleware::from_fn_with_state(host_check, check_host));
     Router::new()
         .route("/health/live", get(live))
         .route("/health/ready", get(ready))
@@ -125,13 +131,20 @@ async fn enforce_timeout(request: Request, next: Next) -> Response {
     }
 }
 
-async fn check_host(State(hosts): State<Arc<Hosts>>, request: Request, next: Next) -> Response {
-    if hosts.allow_request(&request) {
-        return next.run(request).await;
+async fn check_host(
+    State((hosts, gateway, base)): State<(Arc<Hosts>, Gateway, BasePath)>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let path = request.uri().path();
+    // The assets are static, and the error page needs them.
+    let is_allowed = hosts.allow_request(&request)
+        || path.starts_with("/assets/")
+        || (matches!(path, "/" | "/account/setup") && gateway.offers_setup());
+    match is_allowed {
+        true => next.run(request).await,
+        false => hosts::unknown_host(request.headers(), &base),
     }
-    let text = "unknown hostname; set VIGILMON_PUBLIC_URL or --public-url to the URL that users \
-                open to reach the coordinator, or use its IP address\n";
-    (StatusCode::MISDIRECTED_REQUEST, text).into_response()
 }
 
 /// Redirects the base path to the same path with a trailing slash.

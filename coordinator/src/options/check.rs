@@ -20,8 +20,8 @@ use vigilmon_store::provision;
 use vigilmon_store::tls::Certificate;
 
 use super::{
-    Alive, DATA_DEFAULT, DaemonFlags, FILTER_DEFAULT, Flags, GRPC_DEFAULT, HTTP_DEFAULT, Logging,
-    Options, StorageFlags, StorageOptions, oidc, parse,
+    Alive, DATA_DEFAULT, DaemonFlags, ExtraOptions, FILTER_DEFAULT, Flags, GRPC_DEFAULT,
+    HTTP_DEFAULT, Logging, Options, StorageFlags, oidc, parse,
 };
 
 /// The maximum number of shard owners, which is the number of shards.
@@ -30,7 +30,7 @@ const OWNERS_MAX: usize = 64;
 const API_RATE_DEFAULT: &str = "60";
 const FLAP_HOLD_MAX: Duration = Duration::from_secs(24 * 3600);
 
-type Checked = (Options, Logging, StorageOptions);
+type Checked = (Options, Logging, ExtraOptions);
 
 pub(super) fn check(daemon: &DaemonFlags, file: Settings) -> Result<(Options, Logging), Problems> {
     let (options, logging, _) = check_with(daemon, &StorageFlags::default(), file, false)?;
@@ -121,7 +121,12 @@ fn settings(
     let api_rate = api_rate(flags, &mut file, &mut problems);
     let min_free_space = min_free_space(flags, &mut file, &mut problems);
     let store_alert_after = store_alert_after(flags, &mut file, &mut problems);
-    let storage = storage.check(min_free_space.is_none(), &mut file, &mut problems);
+    let storage = storage.check(
+        min_free_space.is_none(),
+        sign_up.is_some(),
+        &mut file,
+        &mut problems,
+    );
     on_damage(&mut file, &mut problems);
     let logging = logging(daemon, &mut file, &mut problems);
     let owners = owners(flags.owners, &mut problems);
@@ -149,7 +154,7 @@ fn settings(
         proxy,
         channel_authorities: channel_authorities.unwrap_or_default(),
         smtp,
-        sign_up,
+        sign_up: sign_up.unwrap_or(false),
         oidc,
         alive: alive.unwrap_or_default(),
         flap_hold: hold.unwrap_or(Constants::default().flap_hold),
@@ -376,20 +381,23 @@ fn smtp(daemon: &DaemonFlags, file: &mut Settings, problems: &mut Problems) -> O
     }
 }
 
-fn sign_up(flags: &Flags, lacks_smtp: bool, file: &mut Settings, problems: &mut Problems) -> bool {
+fn sign_up(
+    flags: &Flags,
+    lacks_smtp: bool,
+    file: &mut Settings,
+    problems: &mut Problems,
+) -> Option<bool> {
     let in_file = file.truth("accounts.sign_up");
     let flag = flags.sign_up.map(|value| Given::flag("--sign-up", value));
-    let Some(Given { value: true, place }) = flag.or(in_file) else {
-        return false;
-    };
-    if lacks_smtp {
+    let Given { value, place } = flag.or(in_file)?;
+    if value && lacks_smtp {
         problems.add(
             place,
             "requires an SMTP server to verify email addresses",
             "also specify --smtp-url and --smtp-from, or disable sign-up",
         );
     }
-    true
+    Some(value)
 }
 
 fn relay_hello(setting: Given<String>, problems: &mut Problems) -> Option<Hello> {

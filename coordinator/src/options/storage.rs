@@ -1,4 +1,4 @@
-//! Storage settings in addition to those in `Flags` and `Options`. These are exhaustive public
+//! Settings in addition to those in `Flags` and `Options`. These are exhaustive public
 //! structs, so a new field would break the code that constructs them.
 
 use clap::Args;
@@ -24,22 +24,25 @@ pub struct StorageFlags {
     incident_retention: Option<String>,
 }
 
-/// The validated [`StorageFlags`].
+/// The validated [`StorageFlags`], and which values of `Options` are defaults.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct StorageOptions {
+pub struct ExtraOptions {
     pub(crate) recover: bool,
     pub(crate) retention: Retention,
     /// Whether `min_free_space` is unset, and therefore depends on the size of the disk.
     pub(crate) has_default_min_free: bool,
+    /// Whether `sign_up` is specified, which locks it even if it is false.
+    pub(crate) locks_sign_up: bool,
 }
 
 impl StorageFlags {
     pub(super) fn check(
         &self,
         has_default_min_free: bool,
+        locks_sign_up: bool,
         file: &mut Settings,
         problems: &mut Problems,
-    ) -> StorageOptions {
+    ) -> ExtraOptions {
         let mut period = |name: &str, given| {
             let (flag, key) = (
                 format!("--{name}-retention"),
@@ -57,10 +60,11 @@ impl StorageFlags {
             deliveries: period("delivery", &self.delivery_retention),
             incidents: period("incident", &self.incident_retention),
         };
-        StorageOptions {
+        ExtraOptions {
             recover: self.recover,
             retention,
             has_default_min_free,
+            locks_sign_up,
         }
     }
 }

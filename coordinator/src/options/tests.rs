@@ -57,7 +57,7 @@ fn storage_alert_settings_have_defaults_and_limits() {
     assert_eq!(fields(&values(invalid).unwrap_err()).len(), 2);
 }
 
-fn storage(text: &str) -> Result<StorageOptions, Problems> {
+fn storage(text: &str) -> Result<ExtraOptions, Problems> {
     let (daemon, flags) = Default::default();
     check::check_with(&daemon, &flags, file(text), false).map(|it| it.2)
 }

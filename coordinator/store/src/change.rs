@@ -17,6 +17,7 @@ use vigilmon_common::notify::channel::{Channel, Route};
 use vigilmon_common::notify::row::Row;
 use vigilmon_common::project::Project;
 use vigilmon_common::project::quota::EmailCount;
+use vigilmon_common::server_settings::StoredSettings;
 use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::mailing::{Mailings, Progress};
 use vigilmon_common::status_page::subscriber::{SubscriberChange, Subscribers};
@@ -103,6 +104,8 @@ pub enum Change {
     /// Removes only the project's own record and its email count.
     RemoveProject(ProjectId),
     PutEmailCount(ProjectId, EmailCount),
+    #[doc(hidden)]
+    PutSettings(Box<StoredSettings>),
     /// An account, a member, a session or a one-time link changed.
     Account(AccountChange),
     /// Starts a new epoch, which invalidates assignments and event cursors.
@@ -187,6 +190,8 @@ pub struct State {
     pub accounts: Accounts,
     /// How often each system cause has opened an incident.
     pub generations: BTreeMap<String, u64>,
+    #[doc(hidden)]
+    pub settings: StoredSettings,
 }
 
 impl State {
@@ -224,6 +229,7 @@ impl State {
             api_tokens: BTreeMap::new(),
             accounts: Accounts::default(),
             generations: BTreeMap::new(),
+            settings: StoredSettings::default(),
         }
     }
 
@@ -351,6 +357,8 @@ pub struct ApiTokenRecord {
     pub created_at: Time,
     pub expires_at: Option<Time>,
     pub revoked_at: Option<Time>,
+    /// The creator's name in the audit log. Empty if it was not recorded.
+    pub created_by: String,
 }
 
 impl ApiTokenRecord {

@@ -8,9 +8,10 @@ function write(element, text) {
   if (element.textContent !== text) element.textContent = text;
 }
 
-function writeCut(line, element, text) {
-  line.title = text;
-  write(element, text);
+// Points a link to a page of the dashboard. Following it also signs in.
+function writeLink(link, path) {
+  link.dataset.to = path;
+  link.setAttribute("href", path);
 }
 
 const counted = (count, noun) => `${count} ${noun}${count === 1 ? "" : "s"}`;
@@ -108,7 +109,9 @@ function showIncident(element, incident) {
   writeTime(element.querySelector("time"), incident.started_at);
   write(element.querySelector(".rest"), [incident.reason, incident.regions.join(", ")].filter(Boolean).join(" · "));
   write(element.querySelector(".lasted"), incident.ended_at ? `, lasted ${span(lasted)}` : "");
-  writeCut(element.querySelector(".cut"), element.querySelector("code"), `vigilmon incident why ${incident.id}`);
+  writeLink(element.querySelector(".name"), `incidents/${incident.id}`);
+  element.querySelector(".cut").title = `vigilmon incident why ${incident.id}`;
+  write(element.querySelector("code"), element.querySelector(".cut").title);
 }
 
 function showMessage(element, message) {
@@ -118,9 +121,11 @@ function showMessage(element, message) {
   // The text begins with its subject.
   const text = message.text.startsWith(message.subject) ? message.text.slice(message.subject.length) : message.text;
   const lines = text.split("\n").filter(Boolean);
-  const link = /^https?:/.test(lines.at(-1)) ? lines.pop() : "";
+  const incident = /^https?:.*\b(incidents\/[\w-]+)$/.exec(lines.at(-1))?.[1];
+  if (incident) lines.pop();
   write(element.querySelector(".rest"), lines.join("\n"));
-  writeCut(element.querySelector(".cut"), element.querySelector(".cut"), link);
+  element.querySelector("a").hidden = !incident;
+  writeLink(element.querySelector("a"), incident ?? "");
 }
 
 function verdict(monitors) {
@@ -203,6 +208,15 @@ async function ask(button) {
 }
 
 for (const what of ["break", "break-one", "mend"]) at(what).addEventListener("click", () => ask(what));
+document.addEventListener("click", (event) => {
+  const link = event.target.closest("a[data-to]");
+  if (!link) return;
+  event.preventDefault();
+  const form = at("enter");
+  form.elements.to.value = link.dataset.to;
+  form.target = event.ctrlKey || event.metaKey || event.shiftKey ? "_blank" : "_self";
+  form.submit();
+});
 const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
 if (zone) write(at("zone"), zone === "UTC" ? "Times are in UTC." : `Times are in ${zone}. Hover over a time to see it in UTC.`);
 

@@ -9,6 +9,10 @@ form?.addEventListener("formdata", (event) => {
   for (const [name, value] of [...formData]) {
     if (value === "") formData.delete(name);
   }
+  // New dates are in the browser's zone, like the times on the page.
+  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  const hasDates = formData.has("since") || formData.has("until");
+  if (hasDates && zone !== "UTC" && form.hasAttribute("data-local-dates")) formData.set("tz", zone);
 });
 
 // A period and dates exclude each other, so the one that was changed last applies.

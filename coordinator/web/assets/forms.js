@@ -4,6 +4,9 @@ const MARKS = /\p{M}/gu;
 const OTHERS = /[^a-z0-9]+/g;
 const ENDS = /^-|-$/g;
 const GROUP = /^.*[/]/;
+const ENTRY = /^(?:([^=]*)[/])?([^=]*)(?:=(.*))?$/;
+const DURATION = /^(?:(\d+)d)?(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s?)?$/;
+const UNITS = [["d", 86400], ["h", 3600], ["m", 60], ["s", 1]];
 const COLOUR = /[0-9a-f]{6}/i;
 
 function made(name, properties, attributes = {}) {
@@ -41,6 +44,100 @@ for (const field of document.querySelectorAll("input[data-made-of]")) {
   });
 }
 
+// The grace period that the server proposes for an interval (`propose_grace`), or "" if the interval is incomplete.
+function proposedGrace(interval) {
+  const [, ...counts] = interval.replaceAll(" ", "").match(DURATION) ?? [];
+  const every = counts.reduce((sum, count, index) => sum + (count ?? 0) * UNITS[index][1], 0);
+  let rest = every < 120 ? Math.ceil(every / 2) : Math.max(Math.floor(every / 600), 1) * 60;
+  let text = "";
+  for (const [unit, size] of UNITS) {
+    if (rest >= size) text += `${Math.floor(rest / size)}${unit}`;
+    rest %= size;
+  }
+  return text;
+}
+
+// The grace period of a new heartbeat follows its schedule until the user edits it.
+for (const grace of document.querySelectorAll('input[data-script="grace"]')) {
+  const { kind, every } = grace.form.elements;
+  const propose = () => (kind.value === "cron" ? "10m" : proposedGrace(every.value));
+  let proposed = propose();
+  grace.form.addEventListener("input", (event) => {
+    if (event.target !== every && event.target.name !== "kind") return;
+    const isTyped = grace.value !== "" && grace.value !== proposed;
+    proposed = propose();
+    if (!isTyped) grace.value = proposed;
+  });
+}
+
+// On a phone, the types scroll sideways.
+const types = document.querySelector(".kind-groups");
+const type = types?.querySelector("[aria-current]");
+if (type) types.scrollLeft = type.offsetLeft + (type.offsetWidth - innerWidth) / 2;
+
+// Edits the entries of a status page as rows. The form still submits the text area.
+for (const list of document.querySelectorAll('textarea[data-script="entries"]')) {
+  const rows = made("div", { className: "entry-rows" });
+  const hint = document.getElementById(`${list.id}-hint`);
+  const button = (textContent, label, action) => {
+    const element = made("button", { type: "button", className: "plain", textContent }, { "aria-label": label });
+    element.addEventListener("click", action);
+    return element;
+  };
+  const asText = button("Edit as text", "Edit as text", () => {
+    rows.hidden = true;
+    list.hidden = hint.hidden = false;
+    list.focus();
+  });
+  let entries = [];
+  const store = () => {
+    const line = ({ group, name, shown }) => `${group.trim() && `${group}/`}${name}${shown.trim() && `=${shown}`}`;
+    list.value = entries.map(line).join("\n");
+  };
+  // Rebuilds the rows, and focuses a button of the row at `index`.
+  const rearranged = (index, selector) => {
+    store();
+    list.dispatchEvent(new Event("input"));
+    (rows.children[index]?.querySelector(selector) ?? asText).focus();
+  };
+  const row = (entry, index) => {
+    const input = (part, placeholder) => {
+      const label = `${placeholder} of ${entry.name}`;
+      const element = made("input", { value: entry[part], placeholder, autocomplete: "off" }, { "aria-label": label });
+      if (part === "group") Object.assign(element, { pattern: "[^=]*", title: "A group name cannot contain =" });
+      element.addEventListener("input", () => {
+        entry[part] = element.value;
+        store();
+      });
+      return element;
+    };
+    const up = button("↑", `Move ${entry.name} up`, () => {
+      entries.splice(index - 1, 2, entry, entries[index - 1]);
+      rearranged(index - 1, "button:enabled");
+    });
+    up.disabled = index === 0;
+    const remove = button("Remove", `Remove ${entry.name}`, () => {
+      entries.splice(index, 1);
+      rearranged(index, "button:last-child");
+    });
+    const [element, actions] = [made("div", { className: "entry-row" }), made("div", {})];
+    actions.append(up, remove);
+    element.append(made("span", { textContent: entry.name }), input("shown", "Public name"), input("group", "Group"), actions);
+    return element;
+  };
+  const show = () => {
+    entries = list.value.split("\n").filter((line) => line.trim()).map((line) => {
+      const [, group = "", name = line, shown = ""] = line.match(ENTRY) ?? [];
+      return { group, name: name.trim(), shown };
+    });
+    rows.replaceChildren(...entries.map(row), asText);
+  };
+  list.addEventListener("input", show);
+  show();
+  list.before(rows);
+  list.hidden = hint.hidden = true;
+}
+
 // Suggests names that are not in the list yet.
 for (const offered of document.querySelectorAll("[data-adds-to]")) {
   const list = document.getElementById(offered.dataset.addsTo);
@@ -56,8 +153,8 @@ for (const offered of document.querySelectorAll("[data-adds-to]")) {
     button.addEventListener("click", () => {
       const next = names.slice(names.indexOf(item) + 1).find((other) => !other.hidden);
       list.value = [list.value.trimEnd(), item.textContent].filter(Boolean).join("\n");
-      show();
-      (next?.firstChild ?? list).focus();
+      list.dispatchEvent(new Event("input"));
+      (next?.firstChild ?? (list.hidden ? list.parentElement.querySelector(".entry-rows > button") : list)).focus();
     });
     item.replaceChildren(button);
   }

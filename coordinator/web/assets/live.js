@@ -36,7 +36,7 @@ let stream = null;
  */
 function request(url, headers) {
   const signal = AbortSignal.any([leaving.signal, AbortSignal.timeout(REQUEST_TIMEOUT)]);
-  return fetch(url, { headers: { ...PART, ...headers }, cache: "no-store", signal });
+  return fetch(url, { headers: { ...PART, ...headers }, cache: "no-store", redirect: "manual", signal });
 }
 
 /** @param {boolean} isLost */
@@ -102,6 +102,8 @@ export async function refresh() {
         needsRefresh = true;
         continue;
       }
+      // An authenticating proxy redirects to its own sign-in page.
+      if (response.type === "opaqueredirect") return showRejected(401);
       if ([401, 403, 404].includes(response.status)) return showRejected(response.status);
       if (!response.ok && response.status !== 304) throw new Error(response.statusText);
       if (response.ok && !isSnapshot) {

@@ -9,14 +9,10 @@ import "./selection.js";
 import "./silence-form.js";
 import "./wall.js";
 import { leave, PART } from "./live.js";
-import { localize, nameZone } from "./times.js";
+import { localize } from "./times.js";
 import { canSubmit, discardsOtherInput, hasInput } from "./unsaved.js";
 
 const main = document.getElementById("main");
-
-// On a phone, the navigation scrolls sideways.
-const current = document.querySelector(".top nav [aria-current]");
-current?.parentElement.scrollTo({ left: current.offsetLeft + (current.offsetWidth - innerWidth) / 2 });
 
 // Closes the project switcher on Escape or a click elsewhere.
 const switcher = document.querySelector(".switcher");
@@ -37,8 +33,6 @@ document.addEventListener("click", (event) => {
   link.click();
 });
 
-localize(document);
-nameZone(document.getElementById("zone"));
 setInterval(() => localize(main), 1000);
 
 // Run now: streams each region's result.
@@ -49,10 +43,10 @@ document.addEventListener("submit", async (event) => {
   const place = document.getElementById(form.dataset.run);
   const button = form.querySelector("button");
   button.disabled = true;
-  place.innerHTML = '<ul class="run"><li class="quiet">Checking from every region…</li></ul>';
+  place.innerHTML = '<ul class="run"><li class="quiet">Checking…</li></ul>';
   const list = place.firstElementChild;
   try {
-    const answer = await fetch(form.action, { method: "POST", headers: PART });
+    const answer = await fetch(form.action, { method: "POST", headers: PART, redirect: "manual" });
     if (!answer.ok) throw new Error(answer.statusText);
     const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
     let html = "";
@@ -93,18 +87,26 @@ document.addEventListener("submit", (event) => {
   submitChecked(form, () => form.requestSubmit(event.submitter));
 });
 
-// Copies an element's text, or selects it if the clipboard is unavailable.
+// Browsers offer the Clipboard API only over HTTPS and on localhost. The fallback leaves the text selected.
+async function copy(source) {
+  try {
+    await navigator.clipboard.writeText(source.textContent);
+    return true;
+  } catch {
+    getSelection().selectAllChildren(source);
+    return document.execCommand("copy");
+  }
+}
+
 document.addEventListener("click", async (event) => {
   const button = event.target.closest("button[data-copy]");
   if (!button) return;
-  const source = document.getElementById(button.dataset.copy);
-  try {
-    await navigator.clipboard.writeText(source.textContent);
-    button.textContent = "Copied";
-    setTimeout(() => (button.textContent = "Copy"), 2000);
-  } catch {
-    getSelection().selectAllChildren(source);
-  }
+  const isCopied = await copy(document.getElementById(button.dataset.copy));
+  const shortcut = navigator.userAgent.includes("Mac") ? "⌘C" : "Ctrl+C";
+  button.textContent = isCopied ? "Copied" : `Press ${shortcut}`;
+  // Keeps live updates from resetting the label.
+  button.dataset.kept = "";
+  setTimeout(() => (button.textContent = "Copy"), isCopied ? 2000 : 10000);
 });
 
 // Defaults to the browser's time zone.

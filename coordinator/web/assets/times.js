@@ -23,6 +23,10 @@ function clock(time) {
   return time.toLocaleTimeString([], { hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
 }
 
+function day(time) {
+  return time.toLocaleDateString([], { month: "short", day: "numeric" });
+}
+
 function local(time) {
   const clock = { hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" };
   const today = time.toDateString() === new Date().toDateString();
@@ -44,12 +48,12 @@ export function localize(root) {
     } else if (element.dataset.shown !== utc) {
       element.dataset.shown = utc;
       element.title = full;
-      write(element, element.classList.contains("clock") ? clock(time) : local(time));
+      write(element, ({ clock, day }[element.className] ?? local)(time));
     }
   }
 }
 
-export function nameZone(element) {
-  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
-  if (element && zone && zone !== "UTC") write(element, `Times are in ${zone}. Hover over a time to see it in UTC.`);
-}
+localize(document);
+const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+const note = document.getElementById("zone");
+if (note && zone && zone !== "UTC") write(note, `Times are in ${zone}. Hover over a time to see it in UTC.`);

@@ -28,8 +28,10 @@ export const reasonFor = (status) => REASONS[status] ?? "unreachable";
 // Checks that a submission would be accepted, because the browser would replace the page with any error.
 export async function canSubmit(url, headers) {
   const options = { method: "HEAD", headers, cache: "no-store", signal: AbortSignal.timeout(REQUEST_TIMEOUT) };
-  const response = await fetch(url, options).catch(() => null);
-  showBlocked(response?.ok ? undefined : reasonFor(response?.status));
+  const response = await fetch(url, { ...options, redirect: "manual" }).catch(() => null);
+  // An authenticating proxy redirects to its own sign-in page.
+  const status = response?.type === "opaqueredirect" ? 401 : response?.status;
+  showBlocked(response?.ok ? undefined : reasonFor(status));
   return Boolean(response?.ok);
 }
 

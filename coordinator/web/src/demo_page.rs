@@ -65,7 +65,7 @@ pub fn router(demo: DemoPage) -> Router {
 
 async fn page() -> impl IntoResponse {
     let policy = "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; \
-                  img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+                  img-src data:; base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
     let headers = [
         (CONTENT_TYPE, "text/html; charset=utf-8"),
         (CONTENT_SECURITY_POLICY, policy),

@@ -2,9 +2,13 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
+use askama::Template;
 use axum::extract::Request;
-use axum::http::header::HOST;
+use axum::http::header::{ACCEPT, HOST};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{Html, IntoResponse, Response};
 use url::Url;
+use vigilmon_common::public_url::BasePath;
 
 /// The connection's remote address. Behind a reverse proxy, this is the proxy's.
 #[derive(Clone, Copy, Debug)]
@@ -14,10 +18,12 @@ pub struct Peer(pub IpAddr);
 #[derive(Clone, Copy)]
 pub struct KnownHost;
 
-/// The allowed hosts: `localhost`, the host of the public URL, and any IP address.
+/// The allowed hosts: `localhost`, any IP address, and those of the public URL and the operator's origin.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Hosts {
     public: String,
+    /// The host at which an operator last saved the server settings.
+    operator: Option<String>,
 }
 
 impl Hosts {
@@ -27,7 +33,18 @@ impl Hosts {
     #[must_use]
     pub fn new(public_url: &Url, _listen: Option<SocketAddr>) -> Self {
         let public = public_url.host_str().unwrap_or("localhost").to_owned();
-        Self { public }
+        Self {
+            public,
+            operator: None,
+        }
+    }
+
+    /// Also allows the host of this origin.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_origin(self, origin: Option<&Url>) -> Self {
+        let operator = origin.and_then(Url::host_str).map(str::to_owned);
+        Self { operator, ..self }
     }
 
     /// Whether a `Host` header is allowed, ignoring its port.
@@ -39,6 +56,7 @@ impl Hosts {
             || bracketed.is_some_and(|ip| ip.parse::<Ipv6Addr>().is_ok())
             || host.eq_ignore_ascii_case("localhost")
             || host.eq_ignore_ascii_case(&self.public)
+            || self.operator.iter().any(|it| host.eq_ignore_ascii_case(it))
     }
 
     /// Whether a request's host is allowed, or was accepted by the standby that forwarded it.
@@ -47,6 +65,24 @@ impl Hosts {
         request.extensions().get::<KnownHost>().is_some()
             || request_host(request).is_some_and(|host| self.allow(host))
     }
+}
+
+#[derive(Template)]
+#[template(path = "pages/unknown_host.html")]
+struct UnknownHostPage<'a> {
+    base: &'a BasePath,
+}
+
+/// The response to a request whose host is not allowed. Only browsers receive a page.
+pub fn unknown_host(headers: &HeaderMap, base: &BasePath) -> Response {
+    let accept = headers.get(ACCEPT).and_then(|it| it.to_str().ok());
+    let text = "unknown hostname; set VIGILMON_PUBLIC_URL or --public-url to the URL that users \
+                open to reach the coordinator, or use its IP address\n";
+    let body = match (UnknownHostPage { base }).render() {
+        Ok(page) if accept.is_some_and(|it| it.contains("text/html")) => Html(page).into_response(),
+        Ok(_) | Err(_) => text.into_response(),
+    };
+    (StatusCode::MISDIRECTED_REQUEST, body).into_response()
 }
 
 /// A Host header without its port.

@@ -4,11 +4,11 @@ use vigilmon_common::id::ChannelId;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::problem::Problems;
-use vigilmon_common::silence::{Schedule, Silence, SilenceDraft, Window};
+use vigilmon_common::silence::{Schedule, Silence, SilenceDraft, SilenceEdit, Window};
 use vigilmon_common::time::Time;
 
 use super::route::{channel_name, severities};
-use super::{duration, span, timestamp};
+use super::{duration, span, timestamp, truncate};
 use crate::v1;
 
 /// The number of upcoming windows in a response.
@@ -38,6 +38,62 @@ pub fn draft_from_wire(wire: v1::CreateSilenceRequest) -> Result<SilenceDraft, P
         until: wire.until,
         time_zone: wire.time_zone,
     })
+}
+
+/// Converts the fields of a request that its mask selects.
+///
+/// # Errors
+/// The mask contains an unknown field, or a value cannot be represented in an edit.
+#[doc(hidden)]
+pub fn edit_from_wire(wire: v1::UpdateSilenceRequest) -> Result<SilenceEdit, Problems> {
+    const PATHS: [&str; 13] = [
+        "reason",
+        "match",
+        "match.monitors",
+        "match.labels",
+        "match.severities",
+        "match.channels",
+        "at",
+        "every",
+        "cron",
+        "duration",
+        "until",
+        "time_zone",
+        "announce",
+    ];
+    let mut problems = Problems::none();
+    let mask = wire.update_mask.unwrap_or_default().paths;
+    if let Some(path) = mask.iter().find(|path| !PATHS.contains(&path.as_str())) {
+        let message = format!("unknown silence field `{}`", truncate(path.clone(), 60));
+        problems.add("update_mask", message, format!("use {}", PATHS.join(", ")));
+    }
+    let selects = |path: &str, is_set: bool| match mask.is_empty() {
+        true => is_set,
+        false => mask.iter().any(|it| it == path),
+    };
+    let text = |path: &str, value: String| selects(path, !value.is_empty()).then_some(value);
+    let replaces_match = selects("match", wire.r#match.is_some());
+    let matcher = |path: &str| replaces_match || selects(path, false);
+    let matching = wire.r#match.unwrap_or_default();
+    let length = selects("duration", wire.duration.is_some())
+        .then(|| wire.duration.map(|value| span(&value).unwrap_or_default()));
+    let until = text("until", wire.until);
+    let edit = SilenceEdit {
+        reason: text("reason", wire.reason),
+        announcement: text("announce", wire.announce),
+        monitors: matcher("match.monitors").then_some(matching.monitors),
+        labels: matcher("match.labels").then(|| matching.labels.into_iter().collect()),
+        severity: matcher("match.severities")
+            .then(|| severities(&matching.severities, &mut problems)),
+        channels: matcher("match.channels").then_some(matching.channels),
+        at: text("at", wire.at),
+        every: text("every", wire.every),
+        cron: text("cron", wire.cron),
+        end: (length.is_some() || until.is_some())
+            .then(|| (length.flatten(), until.unwrap_or_default())),
+        time_zone: text("time_zone", wire.time_zone),
+    };
+    problems.or(edit)
 }
 
 /// Converts an entry of a configuration to a draft, and adds invalid enum values to `problems`.

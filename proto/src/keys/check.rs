@@ -63,6 +63,7 @@ type SpecTable = Table<v1::MonitorSpec>;
 
 // The titles of form sections.
 const REQUEST: &str = "Request";
+const AUTHENTICATION: &str = "Authentication";
 const EXCHANGE: &str = "Request and response";
 const ASSERTIONS: &str = "Assertions";
 /// The form section of the shared options, which follows those of the check type.

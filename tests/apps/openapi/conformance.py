@@ -126,6 +126,9 @@ def call_remaining_operations(api: Api) -> None:
     hosted |= {"check_interval_seconds": 60, "regions": ["us-east"], "is_active": False}
     api.call("createMonitor", {"name": "hosted", **hosted})
     api.call("planConfig", {"configuration": api.call("exportConfig")})
+    # The SMTP port is closed.
+    api.uncalled.remove("sendTestEmail")
+    assert api.client.post("/settings/test-email", json={"to": "ops@example.com"}).status_code == httpx.codes.CONFLICT
     # These end or remove objects, so their order matters.
     last = ["resolveIncident", "deletePost", "deleteSubscriber", "deleteStatusPage"]
     last += ["deleteSilence", "deleteRoute", "deleteChannel"]

@@ -84,6 +84,7 @@ impl Cli {
         let plan = Plan::new(programs::vigilmon("vigilmon"))
             .args(arguments)
             .env("VIGILMON_CONTEXT", &self.context)
+            .env("TZ", "UTC")
             .folder(&self.directory)
             .within(&self.within);
         let set = |plan: Plan, (name, value): &(String, String)| plan.env(name, value);
@@ -96,6 +97,7 @@ impl Cli {
         Plan::new(programs::vigilmon("vigilmon"))
             .args(arguments)
             .env("VIGILMON_CONTEXT", &self.context)
+            .env("TZ", "UTC")
             .folder(&self.directory)
             .within(&self.within)
             .start(out)

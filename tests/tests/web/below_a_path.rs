@@ -113,7 +113,7 @@ fn assert_live_status_changes(fixture: &ProxyFixture, browser: &Browser) {
     });
     assert_eq!(browser.eval("window.same"), true, "it was not loaded anew");
     browser.open(link);
-    assert!(browser.text(".ledger").contains("opened"));
+    assert!(browser.text(".ledger").to_lowercase().contains("opened"));
 
     browser.open(&fixture.url("/monitors/demo-api"));
     browser.press("form[data-run] button");
@@ -150,7 +150,7 @@ fn a_heartbeat_is_added_edited_and_pinged(fixture: &ProxyFixture, browser: &Brow
 
 /// A script that lists a page's resolved links and loaded resources, each with its source.
 const LINKS: &str = "[...document.querySelectorAll('[href], [src], [action], [formaction]')]\
-     .map(one => [String(one.href ?? one.src ?? one.action), one.nodeName])\
+     .map(one => [String(one.href ?? one.src ?? one.action ?? one.formAction), one.nodeName])\
      .concat(performance.getEntriesByType('resource').map(one => [one.name, 'loaded']))";
 
 /// Opens a page, asserts that all its URLs stay under the prefix, and returns its links.
@@ -313,4 +313,26 @@ fn cookies_redirects_and_probes_use_the_path_prefix() {
     // Some proxies do not add the trailing slash themselves.
     let slash = get(&fixture.up.url("/status?a=b")).unwrap();
     assert_eq!(slash.headers["location"], "/status/?a=b");
+}
+
+#[test]
+fn an_open_page_follows_a_proxy_that_redirects_to_its_own_sign_in() {
+    let fixture = ProxyFixture::start();
+    let [forwarded, _] = proxy_configs();
+    // The sign-in page is on the same host, or on another one.
+    for host in ["127.0.0.1", "localhost"] {
+        let nginx = fixture.proxy(&forwarded);
+        let browser = Browser::start();
+        fixture.sign_in(&browser);
+        drop(nginx);
+        let login = format!("http://{host}:{}/login", fixture.port);
+        let locations = format!(
+            "location / {{ return 302 {login}; }}
+             location /login {{ default_type text/html; return 200 '<h1>Proxy</h1>'; }}"
+        );
+        let _nginx = Nginx::start(fixture.port, &locations);
+        wait::until_true("the proxy's page is opened", WAIT_TIMEOUT, || {
+            browser.eval("location.href") == json!(login)
+        });
+    }
 }

@@ -86,11 +86,10 @@ fn a_new_user_sees_an_outage_its_explanation_and_the_recovery_without_a_reload()
     let incident = incident.unwrap_or_else(|| panic!("{open:#?}"));
     browser.open(&up.url("/incidents"));
     browser.press(&format!("#i-{} a.name", incident["id"].as_str().unwrap()));
-    wait::until_true("the incident is shown", WAIT_TIMEOUT, || {
-        browser
-            .text(".ledger")
-            .contains("no incident would have opened")
-    });
+    wait_for_text(&browser, ".ledger", "Votes");
+    assert!(!browser.text(".ledger").contains("quorum"));
+    browser.press(".votes summary");
+    wait_for_text(&browser, ".ledger", "no incident would have opened");
     assert!(
         browser
             .text(".rule")

@@ -193,3 +193,33 @@ fn a_url_and_an_email_address_are_enough_to_get_alerts() {
     assert!(uptime.contains('%') && uptime != "100%", "{uptime}");
     assert_eq!(browser.errors(), [""; 0]);
 }
+
+#[test]
+fn forms_propose_a_grace_period_and_a_time_zone_and_fit_a_phone() {
+    let up = Up::start(&Options::coordinator());
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+    let value = |id: &str| browser.eval(&format!("document.getElementById('{id}').value"));
+
+    browser.open(&up.url("/heartbeats/new"));
+    browser.press("#every");
+    for (keys, grace) in [("10", "5s"), ("h", "1h")] {
+        browser.type_keys(keys);
+        assert_eq!(value("grace"), grace);
+    }
+    fill(&browser, &[("grace", "7m")]);
+    browser.type_keys("30m");
+    assert_eq!(value("grace"), "7m");
+
+    browser.open(&up.url("/new/channel/email"));
+    let zone = browser.eval("Intl.DateTimeFormat().resolvedOptions().timeZone");
+    assert_eq!(value("tz"), zone);
+    let link = browser.eval("document.querySelector('#no-smtp a').href");
+    assert_eq!(link, up.url("/settings/server"));
+
+    browser.show_as(390, false);
+    browser.open(&up.url("/new/monitor/http"));
+    let height = browser.eval("document.querySelector('.kind-groups').offsetHeight");
+    assert!(height.as_u64().unwrap() < 100, "{height}");
+    assert_eq!(browser.errors(), [""; 0]);
+}

@@ -7,6 +7,7 @@ mod api_reference;
 mod below_a_path;
 mod bulk_and_wall;
 mod dashboard;
+mod first_run;
 mod forms;
 mod heartbeats;
 mod history_bar;

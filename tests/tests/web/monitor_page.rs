@@ -1,5 +1,6 @@
-//! The monitor page and the region comparison with seven regions, in a real browser.
+//! The monitor and incident pages with seven regions and with one, in a real browser.
 
+use vigilmon_tests::background;
 use vigilmon_tests::browser::Browser;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
@@ -87,5 +88,102 @@ fn a_monitor_leads_with_its_charts_and_its_incident_compares_the_regions() {
     );
     assert_eq!(browser.text(".description"), "Takes orders");
     assert_responsive_and_accessible(&browser, "the incident page");
+    assert_eq!(browser.errors(), [""; 0]);
+}
+
+#[test]
+fn a_responder_with_one_region_sees_the_cause_and_the_actions_on_a_phone() {
+    let up = Up::start(&Options::new().args(&["--regions", "local"]));
+    let (cli, site, flask) = (up.cli(), Target::start(), Target::start());
+    site.behave(Behaviour {
+        status: 503,
+        ..Behaviour::body("<b>database</b>: connection refused")
+    });
+    flask.behave(Behaviour::body(r#"{"status":"ok"}"#));
+    let add = |name: &str, target: &Target, more: &[&str]| {
+        let add = ["monitor", "add", name, "--every", "1s", "--http"];
+        cli.ok(&[&add[..], &[&target.url()], more].concat());
+    };
+    add("shop", &site, &[]);
+    add("flask", &flask, &["--contains", r#""status": "ok""#]);
+    let ping = cli.ok(&["heartbeat", "add", "backup", "--every", "1h"]);
+    let page = ["status-page", "add", "acme", "--title", "Acme"];
+    cli.ok(&[&page[..], &["--monitors", "shop"]].concat());
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+    let open = |path: &str| {
+        browser.open(&up.url(path));
+        assert_responsive_and_accessible(&browser, path);
+        browser.show_as(390, false);
+        let text = browser.eval("document.querySelector('main').textContent");
+        let text = text.as_str().unwrap().to_lowercase();
+        for term in ["quorum", "global", "1 region", "incident.opened"] {
+            assert!(!text.contains(term), "{term} on {path}: {text}");
+        }
+    };
+    let is_on_screen = |selector: &str| {
+        let is_inside = "it.bottom <= 700 && it.right <= innerWidth && it.width > 0";
+        let all = format!("[...document.querySelectorAll('{selector}')]");
+        let all = format!("{all}.map(it => it.getBoundingClientRect())");
+        wait_for(
+            &browser,
+            &format!("{all}.length > 0 && {all}.every(it => {is_inside})"),
+        );
+    };
+
+    open("/heartbeats/backup");
+    assert!(browser.text("main section").contains("/ping/"));
+    is_on_screen(".top nav a");
+    let rows = "new Set([...document.querySelectorAll('.top nav a')].map(it => it.offsetTop)).size";
+    assert_eq!(browser.eval(rows), 2);
+    background::get(&format!("{}/fail", ping.trim())).unwrap();
+
+    open("/incidents");
+    wait_for_text(&browser, "#acknowledge-all", "Acknowledge all (3)");
+    let incidents = cli.rows(&["incident", "list", "--monitor", "shop"]);
+    open(&format!(
+        "/incidents/{}",
+        incidents[0]["id"].as_str().unwrap()
+    ));
+    wait_for_text(&browser, "#excerpt", "<b>database</b>: connection refused");
+    is_on_screen("#excerpt, #silence, #check, #post-update");
+    browser.press("#check button");
+    wait_for_text(&browser, "#run", "<b>database</b>: connection refused");
+    browser.press("#silence button");
+    wait_for_text(&browser, ".facts", "Silenced");
+    browser.press("#post-update");
+    wait_for_text(&browser, "#post", "Message");
+
+    open("/incidents");
+    browser.press("#acknowledge-all button");
+    wait_for(
+        &browser,
+        "document.querySelectorAll('.incidents .acknowledged').length == 3",
+    );
+    open("/");
+    assert!(browser.text(".monitors .what").contains("acknowledged"));
+    assert!(browser.text("#overdue").contains("backup acknowledged"));
+    browser.press(".monitors .select");
+    browser.press("#bulk [formaction]");
+    wait_for(
+        &browser,
+        "['shop', 'flask'].includes(document.querySelector('[name=monitor]')?.value.trim())",
+    );
+
+    open("/monitors/flask");
+    wait_for_text(&browser, "#fix", r#"$.status == "ok""#);
+    assert_eq!(browser.text(".lead code"), r#""status": "ok""#);
+    browser.press("#fix button");
+    wait_for(
+        &browser,
+        "document.querySelector('.lead .pill')?.textContent == 'up'",
+    );
+    assert_eq!(browser.text("#fix"), "");
+
+    browser.open(&up.url("/settings/diagnostics"));
+    assert_eq!(
+        browser.text(".remedy a[href*='/new/channel/']"),
+        "Add a channel"
+    );
     assert_eq!(browser.errors(), [""; 0]);
 }

@@ -66,6 +66,12 @@ fn an_outage_is_found_in_the_report_and_silenced() {
     browser.press("#form button.main");
     wait_for_text(&browser, ".silence-list", "migration");
     assert_responsive_and_accessible(&browser, "the silence list");
+    browser.press(".silence-list a.button");
+    wait_for_text(&browser, "h1", "Edit warehouse");
+    assert_responsive_and_accessible(&browser, "the edit form");
+    fill(&browser, &[("for", "3h"), ("reason", "extended")]);
+    browser.press("#form button.main");
+    wait_for_text(&browser, ".silence-list", "extended");
 
     browser.open(&up.url("/heartbeats?q=nightly"));
     browser.press(".silences button");

@@ -35,7 +35,7 @@ impl SignUpFixture {
 
     fn sign_up(&self, email: &str, project: &str) -> Browser {
         let browser = Browser::start();
-        browser.open(&self.up.url("/"));
+        browser.open(&self.up.url("/sign-in"));
         browser.press("a[href$='/account/sign-up']");
         wait_for_path(&browser, "/account/sign-up");
         fill(&browser, &[("email", email)]);

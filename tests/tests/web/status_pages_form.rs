@@ -93,6 +93,15 @@ fn a_new_user_creates_a_page_and_sees_its_url() {
         browser.eval("document.querySelector('.offered').hidden"),
         true
     );
+
+    // Each entry has a row with its own fields.
+    browser.press("[aria-label='Group of demo-shop']");
+    browser.type_keys("Store");
+    browser.press("[aria-label='Move demo-shop up']");
+    browser.press("[aria-label='Remove demo-job']");
+    let entries = "Core/demo-api=Public API\nStore/demo-shop";
+    assert_eq!(value(&browser, "monitors"), entries);
+    browser.press(".offered li:not([hidden]) button");
     browser.press("#form button.main");
 
     wait_for_heading(&browser, "Acme");
@@ -155,7 +164,7 @@ fn errors_appear_at_their_fields_and_the_input_is_kept() {
     });
     for (field, expected) in [
         ("name", "such as my-acme"),
-        ("monitors", "monitor or heartbeat `nothing` does not exist"),
+        ("monitors", "monitor or heartbeat nothing does not exist"),
         ("accent", "too little contrast"),
         ("host", "cannot be used as a custom domain"),
     ] {

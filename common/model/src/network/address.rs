@@ -64,7 +64,13 @@ impl Denied {
     #[must_use]
     pub fn remedy_for(&self, component: &str) -> String {
         let network = IpNet::from(self.ip);
-        let flag = format!("to allow it, start {component} with --allow-net {network}");
+        let setting = match AddressPolicy::local().check(self.ip) {
+            Ok(()) => {
+                "select \"Allow private networks\" under Settings (except for remote agents), "
+            }
+            Err(_) => "",
+        };
+        let flag = format!("to allow it, {setting}start {component} with --allow-net {network}");
         match self.class {
             AddressClass::Multicast | AddressClass::Unspecified => {
                 "use the address of a single host".to_owned()

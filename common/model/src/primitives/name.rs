@@ -18,9 +18,9 @@ const DISPLAY_NAME_MAX: usize = 60;
 /// In characters.
 pub const REGION_MAX: usize = 40;
 
-/// A resource name: 1–100 letters and digits of any script, spaces, `.`, `_` and `-`, starting and
-/// ending with a letter or digit. Case-sensitive, and normalized to NFC so that identical-looking
-/// names compare equal.
+/// A resource name: 1–100 letters and digits of any script, spaces and `. _ - ( ) #`. It contains a
+/// letter or digit, and neither starts nor ends with `.`, `_` or `-`. Case-sensitive, and normalized
+/// to NFC so that identical-looking names compare equal.
 #[derive(Clone, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct Name(Arc<str>);
 
@@ -32,8 +32,8 @@ pub struct Region(Arc<str>);
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidName {
     #[error(
-        "use 1 to {NAME_MAX} letters, digits, spaces and . _ -, starting and ending with a letter \
-         or digit"
+        "use 1 to {NAME_MAX} letters, digits, spaces and . _ - ( ) #, with at least one letter or \
+         digit, and without . _ - at the start or end"
     )]
     Name,
     /// The name contains an invalid character. The string describes the fix.
@@ -55,7 +55,8 @@ impl Name {
         let edge = |c: Option<char>| c.is_some_and(|c| Class::of(c) != Class::Separator);
         characters::check(&text)?;
         let fits = text.chars().count() <= NAME_MAX;
-        if fits && edge(text.chars().next()) && edge(text.chars().next_back()) {
+        let has_letter = text.chars().any(|c| Class::of(c) == Class::Letter);
+        if fits && has_letter && edge(text.chars().next()) && edge(text.chars().next_back()) {
             Ok(Self(text.into()))
         } else {
             Err(InvalidName::Name)
@@ -160,8 +161,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_begin_and_end_with_a_letter_or_digit() {
-        for good in ["api", "a", "Shop 2.0_eu-west", "a  b", "Störung", "支付"] {
+    fn names_have_a_letter_or_digit_and_no_separator_at_the_ends() {
+        for good in [
+            "api",
+            "Plex (living room)",
+            "#alerts",
+            "C#",
+            "a",
+            "Shop 2.0_eu-west",
+            "a  b",
+            "Störung",
+            "支付",
+        ] {
             assert_eq!(Name::parse(good).unwrap().as_str(), good);
         }
         for bad in [
@@ -169,6 +180,7 @@ mod tests {
             " ",
             "-api",
             "api-",
+            "(#)",
             "支付.",
             &"x".repeat(101),
             &"ö".repeat(101),

@@ -23,6 +23,14 @@ impl Account {
         }
     }
 
+    /// Whether only the identity provider or an operator's reset link can grant access. The identity of
+    /// an unverified account may not belong to the owner of the address.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_sso_only(&self) -> bool {
+        self.email_verified && self.password_hash.is_none()
+    }
+
     /// A copy to modify, for which earlier [`Credentials`] are stale.
     pub(super) fn next_version(&self) -> Self {
         Self {
@@ -65,7 +73,8 @@ impl Accounts {
     }
 
     /// Creates an account for an address that the identity provider has verified, and signs it in.
-    /// If a project is listed several times, its first role applies.
+    /// If a project is listed several times, its first role applies. A pending invitation to a listed
+    /// project overrides that role.
     ///
     /// # Errors
     /// The address or the identity belongs to an account.
@@ -77,11 +86,16 @@ impl Accounts {
         session: Digest,
         now: Time,
     ) -> Result<Update, AccountError> {
+        let invited = |project| self.member(project, &email, now).map(|it| it.role);
+        let roles: Vec<_> = roles
+            .iter()
+            .map(|&(project, role)| (project, invited(project).unwrap_or(role)))
+            .collect();
         let account = Account {
             identity: Some(identity),
             ..Account::new(email, now)
         };
-        self.create(account, "single sign-on", roles, session)
+        self.create(account, "single sign-on", &roles, session)
     }
 
     /// Sets the password, and ends all sessions except `keep`.
@@ -202,7 +216,7 @@ impl Accounts {
         Ok(update)
     }
 
-    fn check_unused(&self, identity: &Identity) -> Result<(), AccountError> {
+    pub(super) fn check_unused(&self, identity: &Identity) -> Result<(), AccountError> {
         if !identity.is_valid() {
             return Err(AccountError::InvalidIdentity);
         }

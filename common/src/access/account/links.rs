@@ -3,7 +3,8 @@
 //! The admin of a trusted project sees its invitation links, and can use one to create an account for
 //! someone else's address. Three rules keep such an account from gaining that person's access:
 //!
-//! - A role is granted only to an account that presents the invitation link.
+//! - A role is granted only to an account that presents the invitation link, or that is being created
+//!   for an address that the identity provider has verified.
 //! - An invitation never changes the credentials of an existing account.
 //! - The account is unverified. When the owner of the address resets the password, its sessions end
 //!   and its identity is unlinked.
@@ -205,6 +206,46 @@ impl Accounts {
         let mut update = Update::default();
         self.revoke_access(&mut update, &email, None);
         update.put_account(account, "user.password_reset", "");
+        Ok(update)
+    }
+
+    /// The account of a valid link from [`Self::reset_account`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn operator_reset(&self, link: &Digest, now: Time) -> Option<&Account> {
+        let link = self.links.get(link)?;
+        let is_valid = link.purpose == LinkPurpose::OperatorReset && link.expires_at > now;
+        self.accounts
+            .get(&link.email)
+            .filter(|_| is_valid)
+            .map(|it| &**it)
+    }
+
+    /// Links an identity to an account that an operator has reset, and starts `session`. A link that
+    /// was requested by email cannot do this, because single sign-on would bypass the account's TOTP.
+    ///
+    /// # Errors
+    /// The link is not a valid operator's link, or the identity belongs to another account.
+    #[doc(hidden)]
+    pub fn reset_identity(
+        &self,
+        link: &Digest,
+        identity: Identity,
+        session: Digest,
+        now: Time,
+    ) -> Result<Update, AccountError> {
+        let old = self.operator_reset(link, now);
+        let old = old.ok_or(AccountError::InvalidLink)?;
+        self.check_unused(&identity)?;
+        let account = Account {
+            identity: Some(identity),
+            email_verified: true,
+            ..old.next_version()
+        };
+        let mut update = Update::default();
+        self.revoke_access(&mut update, &old.email, None);
+        update.put_account(account, "user.sso_link", "");
+        self.add_session(&mut update, &old.email, session, now);
         Ok(update)
     }
 

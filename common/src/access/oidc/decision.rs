@@ -51,25 +51,28 @@ pub enum Decision<'a> {
 pub enum Rejection {
     /// No rule applies.
     #[error(
-        "no account is linked to this identity; ask a project admin for an invitation, or sign in \
-         with your password and link single sign-on on your account page"
+        "no account is linked to this identity; open your invitation link, or ask a project admin \
+         for an invitation. If you have a password, sign in with it and link single sign-on on \
+         your account page. If single sign-on worked before, ask an operator to run `vigilmon user \
+         reset`"
     )]
     Unknown,
     /// The rules cannot be evaluated.
     #[error(
-        "the provider did not return a valid email address; ask a project admin for an invitation"
+        "the provider did not return a valid email address; open your invitation link, or ask a \
+         project admin for an invitation"
     )]
     NoEmail,
     /// A rule matches, but anyone could have entered the address.
     #[error(
-        "the provider has not verified {0}; verify the address there, or ask a project admin for \
-         an invitation"
+        "the provider has not verified {0}; verify the address there, open your invitation link, \
+         or ask a project admin for an invitation"
     )]
     Unverified(Email),
     /// The address has an account that is not linked to this identity.
     #[error(
         "an account for {0} already exists; sign in with its password, then link single sign-on on \
-         your account page"
+         your account page. If it has no password, ask an operator to run `vigilmon user reset {0}`"
     )]
     AccountExists(Email),
     /// The identity belongs to another account than the one that is invited or signed in.

@@ -44,6 +44,43 @@ https://mon.example.org/incidents/07070707-0707-0707-0707-070707070707
 }
 
 #[test]
+fn a_region_is_passing_only_if_it_checked_after_the_failure_began() {
+    use crate::incident::{AgentEvidence, Standing};
+    use vigilmon_model::id::AgentId;
+    use vigilmon_model::outcome::{OutcomeKind, Reason};
+
+    let text = |age_of_up_vote: u64| {
+        let mut incident = incident(Scope::Global);
+        step(&mut incident, Opened);
+        let opened = incident.transitions.last_mut().unwrap();
+        let regions = &mut opened.evidence.as_mut().unwrap().regions;
+        regions[0].standing = Standing::Passing;
+        for region in regions {
+            let (outcome, age) = match region.standing {
+                Standing::Passing => (OutcomeKind::Up, age_of_up_vote),
+                Standing::Failing | Standing::Stale | Standing::Abstaining => {
+                    (OutcomeKind::Down, 5)
+                }
+            };
+            region.agents.push(AgentEvidence {
+                agent: AgentId::from_bytes([1; 16]),
+                outcome: Some(outcome),
+                reason: Some(Reason::new(ReasonCode::HttpStatus, "503")),
+                age: Duration::from_secs(age),
+                run_started: None,
+                run_length: 1,
+                trace: None,
+            });
+        }
+        let body = Body::of_incident("incident.opened", &incident, "").unwrap();
+        assert_eq!(body.data.regions.as_ref().unwrap().passing.len(), 1);
+        Message::render(&body, &BTreeMap::new(), None).to_text()
+    };
+    assert!(text(1).contains("2 of 3\nPassing: AP-Southeast — 1 of 3\nStarted"));
+    assert!(text(30).contains("2 of 3\nNot rechecked yet: AP-Southeast — 1 of 3\nStarted"));
+}
+
+#[test]
 fn up_shows_the_downtime() {
     let mut incident = incident(Scope::Global);
     step(&mut incident, Opened);

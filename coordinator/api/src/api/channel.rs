@@ -14,6 +14,12 @@ use vigilmon_proto::v1;
 use super::warnings::unrouted_since;
 use super::{Editor, Object, Result, Viewer, error, etag, names, page, trust};
 
+/// Whether an SMTP server is configured, without which no email channel can be saved.
+#[must_use]
+pub fn can_send_email(ctx: &Viewer) -> bool {
+    ctx.mailer().is_some()
+}
+
 pub(crate) async fn list(
     ctx: &Viewer,
     request: v1::ListChannelsRequest,

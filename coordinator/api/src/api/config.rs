@@ -35,12 +35,12 @@ mod export;
 mod format;
 mod regions;
 
-pub(crate) use regions::reassign_region;
+pub use regions::reassign_region;
 
 /// The maximum number of problems in a response.
 const PROBLEMS_MAX: usize = 10_000;
 
-pub(crate) async fn plan(ctx: &Editor, request: v1::PlanRequest) -> Result<v1::PlanResponse> {
+pub async fn plan(ctx: &Editor, request: v1::PlanRequest) -> Result<v1::PlanResponse> {
     let planned = compute_plan(ctx, request.configuration, request.prune).await?;
     let mut response = v1::PlanResponse {
         etag: planned.current.etag.clone(),
@@ -60,7 +60,7 @@ pub(crate) async fn plan(ctx: &Editor, request: v1::PlanRequest) -> Result<v1::P
     Ok(response)
 }
 
-pub(crate) async fn apply(ctx: &Editor, request: v1::ApplyRequest) -> Result<v1::ApplyResponse> {
+pub async fn apply(ctx: &Editor, request: v1::ApplyRequest) -> Result<v1::ApplyResponse> {
     let planned = compute_plan(ctx, request.configuration, request.prune).await?;
     if !request.etag.is_empty() && request.etag != planned.current.etag {
         return Err(ApiError::Conflict {

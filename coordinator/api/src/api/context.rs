@@ -17,12 +17,13 @@ use vigilmon_store::{ApiTokenRecord, Role, token};
 
 use super::access::account::AccountAccess;
 use super::hasher::Hasher;
-use super::{Api, ApiError, Object, Result, not_found};
+use super::{Api, ApiError, Object, Result, ServerSettings, not_found};
 use crate::account_mail::AccountMailer;
 use crate::web_sessions::SignedIn;
 
 mod admin;
 mod caller;
+mod demo;
 mod editor;
 mod resources;
 mod viewer;
@@ -32,7 +33,12 @@ pub use resources::Resources;
 
 /// Creates contexts from credentials. Cheap to clone.
 #[derive(Clone)]
-pub struct Gateway(Arc<Api>, Option<AccountMailer>, Hasher);
+pub struct Gateway {
+    api: Arc<Api>,
+    mailer: Option<AccountMailer>,
+    hasher: Hasher,
+    settings: Option<Arc<ServerSettings>>,
+}
 
 impl Gateway {
     pub fn new(api: Api) -> Self {
@@ -42,7 +48,29 @@ impl Gateway {
                 .ok()
         });
         let hasher = Hasher::new(api.surroundings.http_connections);
-        Self(Arc::new(api), mailer, hasher)
+        Self {
+            api: Arc::new(api),
+            mailer,
+            hasher,
+            settings: None,
+        }
+    }
+
+    /// Enables the methods and pages for server settings, and setup.
+    #[must_use]
+    pub fn with_settings(mut self, settings: ServerSettings) -> Self {
+        self.settings = Some(Arc::new(settings));
+        self
+    }
+
+    pub fn server_settings(&self) -> Option<&ServerSettings> {
+        self.settings.as_deref()
+    }
+
+    /// Whether a visitor with the setup code can create the first account.
+    pub fn offers_setup(&self) -> bool {
+        self.server_settings()
+            .is_some_and(ServerSettings::offers_setup)
     }
 
     /// Authenticates the bearer token in the `Authorization` header.
@@ -56,7 +84,7 @@ impl Gateway {
             }
             (_, "") => Err("the token in the `authorization` header is empty; send `Bearer vtk_…`"),
             (_, token) => self
-                .0
+                .api
                 .engine
                 .api_token(token.trim())
                 .ok_or("this token is unknown, expired or revoked"),
@@ -69,9 +97,9 @@ impl Gateway {
     /// Authenticates a dashboard session. An account starts in `default` if it is a member, and
     /// otherwise in its first project. Without a project, it has no context.
     pub fn session(&self, secret: &str) -> Option<Viewer> {
-        let engine = &self.0.engine;
+        let engine = &self.api.engine;
         let Some(account) = self.account(secret) else {
-            let user = self.0.web_sessions.user(secret, engine, self.now());
+            let user = self.api.web_sessions.user(secret, engine, self.now());
             return self.token_viewer(user?).ok();
         };
         let projects = engine.memberships(&account.email).into_iter();
@@ -85,44 +113,44 @@ impl Gateway {
 
     /// The account of a dashboard session, even if it has no project.
     pub fn account(&self, secret: &str) -> Option<Arc<Account>> {
-        self.0.engine.account_session(secret)
+        self.api.engine.account_session(secret)
     }
 
     /// The access for the account pages. Each call starts with new rate limits.
     pub fn new_account_access(&self, reserved_names: Arc<[ProjectName]>) -> AccountAccess {
         AccountAccess::new(
-            &self.0,
+            &self.api,
             self.mailer().cloned(),
-            self.2.clone(),
+            self.hasher.clone(),
             reserved_names,
         )
     }
 
     pub(super) const fn hasher(&self) -> &Hasher {
-        &self.2
+        &self.hasher
     }
 
     /// `None` if no SMTP server is configured.
     pub(crate) const fn mailer(&self) -> Option<&AccountMailer> {
-        self.1.as_ref()
+        self.mailer.as_ref()
     }
 
     pub fn now(&self) -> Time {
-        self.0.engine.clock().now()
+        self.api.engine.clock().now()
     }
 
     /// The public URL without a trailing slash.
     pub fn public_url(&self) -> &str {
-        self.0.public_url.trim_end_matches('/')
+        self.api.public_url.trim_end_matches('/')
     }
 
     /// Cancelled when open streams must end. Cancelling it does not affect other streams.
     pub fn stop(&self) -> CancellationToken {
-        self.0.stop.child_token()
+        self.api.stop.child_token()
     }
 
     fn token_viewer(&self, user: SignedIn) -> Result<Viewer> {
-        let engine = self.0.engine.in_project(&user.token.project);
+        let engine = self.api.engine.in_project(&user.token.project);
         let viewer = engine.and_then(|engine| self.viewer(Arc::new(Caller::Token(user)), engine));
         let viewer = viewer.ok_or(ApiError::Unauthenticated(
             "this token's project was removed",
@@ -321,7 +349,7 @@ impl Viewer {
     }
 
     fn api(&self) -> &Api {
-        &self.gateway.0
+        &self.gateway.api
     }
 
     fn engine(&self) -> &Handle {

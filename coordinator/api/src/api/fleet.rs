@@ -19,6 +19,10 @@ mod enrollment;
 use enrollment::TokenRequest;
 pub use enrollment::default_join_addresses;
 
+/// The label of the tokens that `vigilmon up` creates for its own agents. When it starts, it replaces
+/// those that are revoked.
+pub const BUILT_IN_LABEL: &str = "vigilmon up";
+
 /// The maximum number of rejected monitors per agent in a response.
 const REJECTED_MAX: usize = 100;
 
@@ -111,7 +115,7 @@ pub(crate) async fn validate_update_region(
     changed_settings(&request).map(drop)
 }
 
-pub(crate) async fn delete_region(
+pub async fn delete_region(
     ctx: &Admin,
     request: v1::DeleteRegionRequest,
 ) -> Result<v1::DeleteRegionResponse> {

@@ -6,6 +6,7 @@ use vigilmon_engine::engine::NewInvitation;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
+use super::created_access::{self, Loss};
 use super::{Admin, Result, error, page};
 
 pub async fn invite(ctx: &Admin, request: v1::CreateInvitationRequest) -> Result<v1::Invitation> {
@@ -51,8 +52,16 @@ pub async fn list(ctx: &Admin, request: v1::ListMembersRequest) -> Result<v1::Li
 
 pub async fn update(ctx: &Admin, request: v1::UpdateMemberRequest) -> Result<v1::Member> {
     let (email, role) = email_and_role(&request.email, request.role())?;
+    // Roles are ordered from the most privileged one.
+    let warnings = match ctx.member_role(&email) {
+        Some(old) if old < role => created_access::warnings(ctx, &email, Loss::Role).await,
+        _ => Vec::new(),
+    };
     let member = ctx.set_member_role(email, role, ctx.is_operator()).await?;
-    Ok(to_wire(&member))
+    Ok(v1::Member {
+        warnings,
+        ..to_wire(&member)
+    })
 }
 
 pub(crate) async fn validate_update(_: &Admin, request: v1::UpdateMemberRequest) -> Result<()> {
@@ -64,9 +73,17 @@ pub async fn delete(
     request: v1::DeleteMemberRequest,
 ) -> Result<v1::DeleteMemberResponse> {
     let email = email(&request.email)?;
-    let warnings = ctx.removal_warnings(&email);
+    let mut warnings = with_channel_remedy(&ctx.removal_warnings(&email));
+    warnings.extend(created_access::warnings(ctx, &email, Loss::Role).await);
     ctx.remove_member(email, ctx.is_operator()).await?;
     Ok(v1::DeleteMemberResponse { warnings })
+}
+
+/// Completes the warnings about channels that list a removed member.
+pub(super) fn with_channel_remedy(warnings: &[String]) -> Vec<String> {
+    let remedy = "an untrusted project can email only its members, so change the recipients in the \
+                  dashboard or with `vigilmon apply`";
+    Vec::from_iter(warnings.iter().map(|it| format!("{it}; {remedy}")))
 }
 
 pub(super) fn email(text: &str) -> Result<Email, Problems> {
@@ -109,6 +126,7 @@ fn to_wire(member: &Member) -> v1::Member {
         false => v1::MemberState::Invited,
     };
     v1::Member {
+        warnings: Vec::new(),
         email: member.email.to_string(),
         role: role_to_wire(member.role),
         state: state.into(),

@@ -30,6 +30,7 @@ methods! {
 
     "SilenceService/ListSilences" Viewer silence::list;
     "SilenceService/CreateSilence" Editor silence::create, silence::validate_create;
+    "SilenceService/UpdateSilence" Editor silence::update, silence::validate_update;
     "SilenceService/DeleteSilence" Editor silence::delete;
 
     "StatusPageService/ListStatusPages" Viewer status_page::list;
@@ -125,6 +126,10 @@ methods! {
     "UserService/ListUsers" Operator user::list;
     "UserService/ResetUser" Operator user::reset;
     "UserService/DeleteUser" Operator user::delete;
+
+    "SettingsService/GetSettings" Operator settings::get;
+    "SettingsService/UpdateSettings" Operator settings::update, settings::validate_update;
+    "SettingsService/SendTestEmail" Operator settings::send_test_email;
 
     "AuditService/ListAuditEntries" Admin audit::list;
 

@@ -25,8 +25,9 @@ pub mod access;
 pub mod audit;
 mod backup;
 pub mod channel;
-mod config;
+pub mod config;
 mod context;
+mod created_access;
 pub mod delivery;
 mod demo;
 pub mod dependency;
@@ -52,6 +53,8 @@ pub mod policy;
 pub(crate) mod project;
 mod result;
 pub mod route;
+mod server_settings;
+pub mod settings;
 mod sign_in;
 pub mod silence;
 pub mod status_page;
@@ -69,12 +72,13 @@ pub use error::{ApiError, Result, combine_problems, merge_problems, not_found};
 pub(crate) use method::Streaming;
 pub use method::{Method, Reply};
 pub(crate) use page::SIZE_MAX as PAGE_SIZE_MAX;
+pub use server_settings::{ServerSettings, Setup};
 pub use surroundings::{Coordinators, Enrollment, Surroundings};
 pub use vigilmon_engine::engine::StreamPermit;
 
 pub use vigilmon_engine::engine::{
     AgentView, Catalog, CatalogEntry, CheckRow, IncidentPlace, MonitorHistory, Object, PublicPage,
-    Standing, UptimeLately, Waiting, alphabetical,
+    UptimeLately, Waiting, alphabetical,
 };
 pub use vigilmon_store::{DeliveryPlace, DeliveryRecord, DeliveryResult, RegionResult};
 

@@ -1,24 +1,18 @@
 //! The API methods for silences, quiet hours and maintenance windows.
 
 use vigilmon_common::id::SilenceId;
+use vigilmon_common::name::is_same;
 use vigilmon_common::notify::matching::concerns;
 use vigilmon_common::notify::unheard::Watched;
 use vigilmon_common::silence::Silence;
-use vigilmon_proto::convert::silence::{draft_from_wire, silence_to_wire};
+use vigilmon_proto::convert::silence::{draft_from_wire, edit_from_wire, silence_to_wire};
 use vigilmon_proto::v1;
 
-use super::{Editor, Result, Viewer};
+use super::{Editor, Object, Result, Viewer, error};
 
 pub async fn create(ctx: &Editor, request: v1::CreateSilenceRequest) -> Result<v1::Silence> {
     let created = ctx.create_silence(draft_from_wire(request)?).await?;
-    let wire = to_wire(ctx, &created);
-    let directory = ctx.directory();
-    let matches_any = directory.monitors().any(|one| matches(&created, &**one))
-        || directory.heartbeats().any(|one| matches(&created, &**one));
-    Ok(v1::Silence {
-        matches_nothing: !matches_any,
-        ..wire
-    })
+    Ok(saved_to_wire(ctx, &created))
 }
 
 pub async fn validate_create(ctx: &Editor, request: v1::CreateSilenceRequest) -> Result<()> {
@@ -44,6 +38,29 @@ pub(crate) async fn list(
     Ok(v1::ListSilencesResponse { silences })
 }
 
+pub async fn update(ctx: &Editor, request: v1::UpdateSilenceRequest) -> Result<v1::Silence> {
+    let reference = request.r#ref.clone();
+    let edit = edit_from_wire(request)?;
+    let updated = ctx.update_silence(reference, edit).await?;
+    Ok(saved_to_wire(ctx, &updated))
+}
+
+pub async fn validate_update(ctx: &Editor, request: v1::UpdateSilenceRequest) -> Result<()> {
+    let stored = find(ctx, &request.r#ref)?;
+    edit_from_wire(request)?.apply(&stored, &*ctx.directory(), ctx.now())?;
+    Ok(())
+}
+
+/// Finds an active or scheduled silence by ID or name.
+pub fn find(ctx: &Viewer, reference: &str) -> Result<Silence> {
+    let (routing, now) = (ctx.routing(), ctx.now());
+    let found = routing.silences.iter().find(|one| {
+        (is_same(&one.name(), reference) || reference.parse() == Ok(one.id)) && !one.is_over(now)
+    });
+    let missing = || error::not_found(Object::Silence, reference);
+    found.cloned().ok_or_else(missing)
+}
+
 pub async fn delete(ctx: &Editor, request: v1::DeleteSilenceRequest) -> Result<v1::Silence> {
     Ok(to_wire(ctx, &ctx.remove_silence(request.r#ref).await?))
 }
@@ -51,6 +68,17 @@ pub async fn delete(ctx: &Editor, request: v1::DeleteSilenceRequest) -> Result<v
 fn matches<'a>(silence: &Silence, watched: impl Into<Watched<'a>>) -> bool {
     let watched = watched.into();
     concerns(silence, watched.name, watched.labels, watched.severity)
+}
+
+fn saved_to_wire(ctx: &Viewer, saved: &Silence) -> v1::Silence {
+    let wire = to_wire(ctx, saved);
+    let directory = ctx.directory();
+    let matches_any = directory.monitors().any(|one| matches(saved, &**one))
+        || directory.heartbeats().any(|one| matches(saved, &**one));
+    v1::Silence {
+        matches_nothing: !matches_any,
+        ..wire
+    }
 }
 
 fn to_wire(ctx: &Viewer, silence: &Silence) -> v1::Silence {

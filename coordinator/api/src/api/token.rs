@@ -102,5 +102,6 @@ fn to_wire(token: &ApiTokenRecord) -> v1::Token {
         create_time: Some(timestamp(token.created_at)),
         expire_time: token.expires_at.map(timestamp),
         revoke_time: token.revoked_at.map(timestamp),
+        created_by: token.created_by.clone(),
     }
 }

@@ -93,16 +93,18 @@ impl Client {
         Ok(url)
     }
 
-    /// Exchanges the callback's code for the user's validated claims.
+    /// Exchanges the callback's code for the user's validated claims. The userinfo endpoint is queried
+    /// only if the ID token lacks an address that the caller needs.
     pub(crate) async fn authenticate(
         &self,
         code: &str,
         pending: &Pending,
+        needs_email: impl FnOnce(&Profile) -> bool,
         now: Time,
     ) -> Result<Profile, OidcError> {
         let profile = timeout(
             STEP_TIMEOUT,
-            Box::pin(self.fetch_profile(code, pending, now)),
+            Box::pin(self.fetch_profile(code, pending, needs_email, now)),
         )
         .await;
         profile.map_err(|_| OidcError::Timeout)?
@@ -112,6 +114,7 @@ impl Client {
         &self,
         code: &str,
         pending: &Pending,
+        needs_email: impl FnOnce(&Profile) -> bool,
         now: Time,
     ) -> Result<Profile, OidcError> {
         let discovery = self.discover().await?;
@@ -130,13 +133,13 @@ impl Client {
         let profile = Profile::from_id_token(&id_token::verify(id_token, &keys)?, expected, now)?;
         let endpoint = discovery
             .userinfo_endpoint
-            .filter(|_| profile.needs_userinfo());
+            .filter(|_| profile.needs_userinfo() && needs_email(&profile));
         let Some((url, access_token)) = endpoint.zip(tokens["access_token"].as_str()) else {
             return Ok(profile);
         };
         match fetch(USERINFO, self.http.get(url).bearer_auth(access_token)).await {
             Ok(claims) => Ok(profile.with_userinfo(&claims)?),
-            // Only the verification status is missing, and most sign-ins do not need it.
+            // Only the verification status is missing, so the rejection can show the address.
             Err(error) if profile.email.is_some() => {
                 tracing::warn!(%error, "cannot determine whether an email address is verified");
                 Ok(profile)

@@ -24,6 +24,8 @@ pub enum Intent {
     SignIn { to: String },
     /// Accept the invitation with this secret.
     Invitation { secret: String },
+    /// Link the identity to the account of the `user reset` link with this secret.
+    Reset { secret: String },
     /// Link the identity to this account, if the user is still signed in to it.
     Link { email: String },
 }

@@ -18,6 +18,7 @@ pub(super) const ENDINGS: &[(&str, &str)] = &[
 pub(super) const PHRASES: &[(&str, &str)] = &[
     ("`vigilmon agent token add --region R --join`", "`POST /api/v1/agent-tokens`"),
     ("`vigilmon agent token add --join`", "`POST /api/v1/agent-tokens`"),
+    ("`vigilmon apply`", "`POST /api/v1/config/apply`"),
     ("`vigilmon channel add`", "`POST /api/v1/channels`"),
     ("run `vigilmon channel test`", "use `POST /api/v1/channels/{ref}/test`"),
     ("`vigilmon heartbeat add`", "`POST /api/v1/heartbeats`"),

@@ -120,7 +120,7 @@ pub(super) fn proto_path(message: Message, key: &str) -> Option<String> {
         ("CreateSilenceRequest", "name") => Some("maintenance".to_owned()),
         ("CreateTokenRequest", "name") => Some("label".to_owned()),
         ("SilenceDefinition", _) => SILENCE.api_path(key),
-        ("CreateSilenceRequest", _) => {
+        ("CreateSilenceRequest" | "UpdateSilenceRequest", _) => {
             let path = SILENCE.api_path(key)?;
             let is_matcher = message.field(&path).is_none();
             Some(format!("{}{path}", if is_matcher { "match." } else { "" }))

@@ -106,9 +106,6 @@ impl Server {
         operation.method.authorize(&viewer)?;
 
         let mut input = Input::new(operation, path, &head);
-        if operation.output == Output::Metrics {
-            return metrics::respond(viewer, input.encode(operation), &head.headers).await;
-        }
         let mut _permit = None;
         if operation.route.verb != Verb::Get {
             if head.headers.get(IF_MATCH).is_some_and(|value| value != "*") {
@@ -117,6 +114,12 @@ impl Server {
             }
             let limit = operation.method.request_max();
             (input.body, _permit) = self.bodies.read(body, limit).await?;
+        }
+        let project = input.select_project(operation, viewer.project());
+        let project = project.map_err(ApiError::from)?;
+        let viewer = viewer.in_project(&project)?;
+        if operation.output == Output::Metrics {
+            return metrics::respond(viewer, input.encode(operation), &head.headers).await;
         }
         let hosted = Hosted::rewrite(operation, &viewer, &mut input);
         match call(operation, viewer, input, &hosted).await {

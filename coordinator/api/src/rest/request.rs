@@ -14,6 +14,7 @@ use super::hosted::Paging;
 use super::operation::{Body, Operation, UPDATE_MASK};
 use super::routes::{Output, Verb};
 
+const PROJECT: &str = "project";
 const MISPLACED: &str = "is not accepted in the body of this request";
 
 pub(super) struct Input {
@@ -50,6 +51,60 @@ impl Input {
             query,
             body: Value::Object(Map::new()),
         }
+    }
+
+    /// The project that the query or the body selects, or `own` if neither does. It is added to
+    /// the query, because the `project` of a resource is output-only in the RPC.
+    pub(super) fn select_project(
+        &mut self,
+        operation: &Operation,
+        own: &str,
+    ) -> Result<String, Problems> {
+        if !operation.query.iter().any(|field| field.name == PROJECT) {
+            return Ok(own.to_owned());
+        }
+        let invalid = |message: &str, remedy: &str| {
+            let mut problems = Problems::none();
+            problems.add(PROJECT, message, remedy);
+            problems
+        };
+        let in_query = self.query.iter().filter(|(key, _)| key == PROJECT);
+        let mut names: Vec<_> = in_query.map(|(_, name)| name.as_str()).collect();
+        if let Some(value) = self.body.get(PROJECT).filter(|value| !value.is_null()) {
+            names.push(value.as_str().unwrap_or_default());
+        }
+        // An unset shell variable must not select the token's own project.
+        if names.iter().any(|name| name.trim().is_empty()) {
+            let remedy = "specify one, or omit it to use the token's project";
+            return Err(invalid("must be the name of a project", remedy));
+        }
+        names.dedup();
+        let name = match names[..] {
+            [] if self.configures_other_than(own) => {
+                let remedy = "select the project to change with `?project=NAME`";
+                let message = "is required, because the configuration is from another project";
+                return Err(invalid(message, remedy));
+            }
+            [] => own.to_owned(),
+            [name] => name.to_owned(),
+            _ => {
+                let remedy =
+                    "specify the same project in the URL and the body, or only one of them";
+                return Err(invalid("has conflicting values", remedy));
+            }
+        };
+        self.query.retain(|(key, _)| key != PROJECT);
+        self.query.push((PROJECT.to_owned(), name.clone()));
+        Ok(name)
+    }
+
+    /// Whether the body has a configuration that was exported from another project. Copying one is
+    /// allowed, but only to a project that the request selects.
+    fn configures_other_than(&self, project: &str) -> bool {
+        let lists = self.body["configuration"].as_object().into_iter().flatten();
+        let resources = lists.filter_map(|(_, list)| list.as_array()).flatten();
+        let mut names = resources.filter_map(|resource| resource[PROJECT].as_str());
+        names.any(|name| !name.is_empty() && name != project)
     }
 
     pub(super) fn encode(&self, operation: &Operation) -> EncodedRequest {
@@ -161,8 +216,9 @@ impl Input {
                 (None, _) => continue,
                 _ if in_body => continue,
                 (Some(given), Some(in_url)) if given == in_url => continue,
+                // `select_project` has compared it with the URL.
+                _ if key == PROJECT => continue,
                 (_, Some(_)) => ("differs from the value in the URL", "remove it"),
-                _ if key == "project" => continue,
                 _ if operation.query.iter().any(|it| is_field(it)) => {
                     (MISPLACED, "pass it as a query parameter")
                 }

@@ -156,6 +156,7 @@ pub(super) static ROUTES: &[Route] = {
 
     route(Get,    "/silences", "SilenceService/ListSilences", "listSilences"),
     route(Post,   "/silences", "SilenceService/CreateSilence", "createSilence"),
+    route(Patch,  "/silences/{ref}", "SilenceService/UpdateSilence", "updateSilence"),
     route(Delete, "/silences/{ref}", "SilenceService/DeleteSilence", "deleteSilence"),
 
     route(Get,    "/status-pages", "StatusPageService/ListStatusPages", "listStatusPages"),
@@ -199,6 +200,10 @@ pub(super) static ROUTES: &[Route] = {
     route(Get,    "/users", "UserService/ListUsers", "listUsers"),
     route(Post,   "/users/{ref}/reset", "UserService/ResetUser", "resetUser").ref_field("email"),
     route(Delete, "/users/{ref}", "UserService/DeleteUser", "deleteUser").ref_field("email"),
+
+    route(Get,    "/settings", "SettingsService/GetSettings", "getSettings"),
+    route(Patch,  "/settings", "SettingsService/UpdateSettings", "updateSettings"),
+    route(Post,   "/settings/test-email", "SettingsService/SendTestEmail", "sendTestEmail"),
 
     route(Get,    "/config", "ConfigService/Export", "exportConfig").output(Merged),
     route(Post,   "/config/plan", "ConfigService/Plan", "planConfig"),

@@ -172,6 +172,8 @@ fn hints_match_their_sources_and_leave_no_cli_syntax() {
     );
     let exempt = [
         "`vigilmon up ",
+        // In warnings, which are returned unchanged.
+        "`vigilmon --project ",
         "--public-url",
         "--oidc-join",
         "-----",

@@ -223,7 +223,7 @@ fn print(agents: &[v1::Agent]) {
     );
 }
 
-const HEADERS: [&str; 5] = ["NAME…", "REGION…", "STATE", "SINCE (UTC)", "MONITORS"];
+const HEADERS: [&str; 5] = ["NAME…", "REGION…", "STATE", "SINCE ({zone})", "MONITORS"];
 
 fn agent_row(agent: &v1::Agent) -> [String; 5] {
     [
@@ -236,11 +236,11 @@ fn agent_row(agent: &v1::Agent) -> [String; 5] {
 }
 
 fn agent_lines(agent: &v1::Agent) -> Vec<String> {
-    let since = format::time_text(agent.since.as_ref());
+    let since = format::zoned_text(agent.since.as_ref());
     let mut lines = vec![
         format!("{} ({})", agent.name, agent.id),
         format::field("Region", &agent.region),
-        format::field("State", &format!("{} since {since} UTC", state(agent))),
+        format::field("State", &format!("{} since {since}", state(agent))),
         format::field("Build", &agent.build),
         format::field("Monitors", &agent.monitors.to_string()),
     ];

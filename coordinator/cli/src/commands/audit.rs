@@ -1,7 +1,6 @@
 //! `vigilmon audit`: prints the audit log.
 
 use clap::Args;
-use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use vigilmon_proto::v1;
 
@@ -33,7 +32,7 @@ pub(crate) async fn run(args: &AuditArgs, client: &Client, format: Format) -> Re
     };
     let since = args
         .since
-        .map(|since| vigilmon_proto::convert::timestamp(since.time(&TimeZone::UTC)));
+        .map(|since| vigilmon_proto::convert::timestamp(since.assume_utc()));
     let part = pages::up_to(limit, String::new(), async |limit, page_token| {
         let request = v1::ListAuditEntriesRequest {
             project: client.project.clone(),
@@ -55,7 +54,7 @@ pub(crate) async fn run(args: &AuditArgs, client: &Client, format: Format) -> Re
             output::data(format, &entries.iter().map(to_json).collect::<Value>());
         }
         Format::Table => output::wrapped_table(
-            ["TIME (UTC)", "ACTOR…", "ACTION", "OBJECT…", "DETAIL…"],
+            ["TIME ({zone})", "ACTOR…", "ACTION", "OBJECT…", "DETAIL…"],
             entries.iter().map(row).collect(),
         ),
     }

@@ -31,7 +31,7 @@ pub(crate) async fn run(
             output::data(format, &all.iter().map(to_json).collect::<Value>())
         }
         Format::Table => output::table(
-            ["NAME…", "ADDRESS", "VERSION", "ROLE", "SINCE (UTC)"],
+            ["NAME…", "ADDRESS", "VERSION", "ROLE", "SINCE ({zone})"],
             all.iter().map(row).collect(),
         ),
     }

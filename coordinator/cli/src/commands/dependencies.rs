@@ -78,13 +78,10 @@ fn ancestor_lines(ancestors: &[v1::AncestorIncident]) -> Vec<String> {
         let state = match (&ancestor.start_time, &ancestor.end_time) {
             (None, _) => format!("{name} was down"),
             (start, None) => format!(
-                "{name} is down since {} UTC",
-                format::time_text(start.as_ref())
+                "{name} is down since {}",
+                format::zoned_text(start.as_ref())
             ),
-            (_, end) => format!(
-                "{name} was down until {} UTC",
-                format::time_text(end.as_ref())
-            ),
+            (_, end) => format!("{name} was down until {}", format::zoned_text(end.as_ref())),
         };
         lines.extend(format::wrapped_field("Dependency", &state));
         if !ancestor.incident.is_empty() {

@@ -5,14 +5,14 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 use serde_json::json;
 use vigilmon_common::duration;
-use vigilmon_common::heartbeat::TIME_ZONE_DEFAULT;
+use vigilmon_common::heartbeat::{TIME_ZONE_DEFAULT, proposed_grace};
 use vigilmon_common::name::Name;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::heartbeat_spec::Schedule;
 
 use super::dependencies::warn_of_release;
 use super::selection::Selection;
-use super::unrouted::done_with_warning;
+use super::unrouted::{Outcomes, done_with_warning};
 use super::{done, shell_word, wrong_resource_type};
 use crate::client::Client;
 use crate::failure::{Failure, exit};
@@ -43,10 +43,10 @@ pub(crate) enum HeartbeatCommand {
     /// list flag replaces the whole list, and each removed entry is printed. To change single
     /// entries, prefix any list flag with add- or remove-, as in --add-label or --remove-notify.
     Edit(EditArgs),
-    /// Pause alerts for a heartbeat (pings are still recorded)
-    Pause(Named),
-    /// Resume alerts for a paused heartbeat
-    Resume(Named),
+    /// Pause alerts for heartbeats (pings are still recorded)
+    Pause(Names),
+    /// Resume alerts for paused heartbeats
+    Resume(Names),
     /// Remove a heartbeat
     Remove(Named),
     /// Replace the ping URL of a heartbeat and print the new URL
@@ -74,6 +74,13 @@ pub(crate) struct ListArgs {
     /// Filter by label. Repeat to require several labels
     #[arg(long, value_name = "K=V")]
     label: Vec<String>,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct Names {
+    /// Heartbeat names or IDs
+    #[arg(required = true, value_name = "NAME")]
+    names: Vec<String>,
 }
 
 #[derive(Args, Debug)]
@@ -157,15 +164,12 @@ impl HeartbeatCommand {
     /// The name or ID of the existing heartbeat that the command targets.
     fn target_name(&self) -> Option<&str> {
         match self {
-            Self::Add(_) | Self::List(_) | Self::Key(_) => None,
+            Self::Add(_) | Self::List(_) | Self::Pause(_) | Self::Resume(_) | Self::Key(_) => None,
             Self::Show(args) => Some(&args.name),
             Self::Edit(args) => Some(&args.name),
             Self::Rotate(args) => Some(&args.name),
             Self::Body(args) => Some(&args.name),
-            Self::Pause(Named { name })
-            | Self::Resume(Named { name })
-            | Self::Remove(Named { name })
-            | Self::Pings(Named { name }) => Some(name),
+            Self::Remove(Named { name }) | Self::Pings(Named { name }) => Some(name),
         }
     }
 }
@@ -176,18 +180,63 @@ pub(crate) async fn run(
     client: &Client,
     format: Format,
 ) -> Result<u8, Failure> {
-    let failure = match execute(command, client, format).await {
-        Err(failure) if failure.code == exit::NOT_FOUND => failure,
-        done => return done,
-    };
-    // Monitors and heartbeats share a namespace, so the user may have meant a monitor.
-    let Some(name) = command.target_name() else {
-        return Err(failure);
-    };
-    match client.monitor(name).await {
-        Ok(monitor) => Err(wrong_resource_type(&monitor.name, "a monitor", "monitor")),
-        Err(_) => Err(failure),
+    match (
+        Box::pin(execute(command, client, format)).await,
+        command.target_name(),
+    ) {
+        (Err(failure), Some(name)) => Err(explain_not_found(failure, name, client).await),
+        (result, _) => result,
     }
+}
+
+/// Monitors and heartbeats share a namespace, so the user may have meant a monitor.
+async fn explain_not_found(failure: Failure, name: &str, client: &Client) -> Failure {
+    if failure.code == exit::NOT_FOUND
+        && let Ok(found) = client.monitor(name).await
+    {
+        return wrong_resource_type(&found.name, "a monitor", "monitor");
+    }
+    failure
+}
+
+/// Fetches all of the heartbeats first, so that a mistyped name changes nothing.
+async fn find_all(args: &Names, client: &Client) -> Result<Vec<v1::Heartbeat>, Failure> {
+    let mut all = Vec::new();
+    for name in &args.names {
+        match client.heartbeat(name).await {
+            Ok(found) => all.push(found),
+            Err(failure) => return Err(explain_not_found(failure, name, client).await),
+        }
+    }
+    Ok(all)
+}
+
+async fn pause(args: &Names, client: &Client, format: Format) -> Result<u8, Failure> {
+    let mut outcomes = Outcomes::new(format);
+    for before in find_all(args, client).await? {
+        let request = v1::PauseHeartbeatRequest {
+            project: client.project.clone(),
+            r#ref: before.id,
+        };
+        let saved = client.heartbeats().pause(request).await?.into_inner();
+        warn_of_release(before.dependents.as_ref());
+        outcomes.add(&format!("paused {}", saved.name), show::json(&saved), None);
+    }
+    Ok(outcomes.finish())
+}
+
+async fn resume(args: &Names, client: &Client, format: Format) -> Result<u8, Failure> {
+    let mut outcomes = Outcomes::new(format);
+    for before in find_all(args, client).await? {
+        let request = v1::ResumeHeartbeatRequest {
+            project: client.project.clone(),
+            r#ref: before.id,
+        };
+        let saved = client.heartbeats().resume(request).await?.into_inner();
+        let text = format!("resumed {}", saved.name);
+        outcomes.add(&text, show::json(&saved), saved.unheard.as_ref());
+    }
+    Ok(outcomes.finish())
 }
 
 async fn execute(
@@ -204,32 +253,8 @@ async fn execute(
             (Some(tool), None) => snippets::run(&args.name, tool, client, format).await,
         },
         HeartbeatCommand::Edit(args) => edit(args, client, format).await,
-        HeartbeatCommand::Pause(Named { name }) => {
-            let request = v1::PauseHeartbeatRequest {
-                project: client.project.clone(),
-                r#ref: name.clone(),
-            };
-            let before = client.heartbeat(name).await?;
-            let saved = client.heartbeats().pause(request).await?.into_inner();
-            warn_of_release(before.dependents.as_ref());
-            let text = format!("paused {}", saved.name);
-            Ok(done(format, &text, &show::json(&saved)))
-        }
-        HeartbeatCommand::Resume(Named { name }) => {
-            let request = v1::ResumeHeartbeatRequest {
-                project: client.project.clone(),
-                r#ref: name.clone(),
-            };
-            let saved = client.heartbeats().resume(request).await?.into_inner();
-            let text = format!("resumed {}", saved.name);
-            let unrouted = saved.unheard.as_ref();
-            Ok(done_with_warning(
-                format,
-                &text,
-                show::json(&saved),
-                unrouted,
-            ))
-        }
+        HeartbeatCommand::Pause(args) => pause(args, client, format).await,
+        HeartbeatCommand::Resume(args) => resume(args, client, format).await,
         HeartbeatCommand::Remove(args) => remove(args, client, format).await,
         HeartbeatCommand::Rotate(args) => urls::rotate(args, client, format).await,
         HeartbeatCommand::Pings(args) => pings::run(&args.name, client, format).await,
@@ -289,7 +314,28 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
     }
     args.flags.warn_of_empty_values();
     warn_of_utc(&args.flags, &created);
+    if !args.flags.has("grace") {
+        warn_of_missing_grace(&created);
+    }
     Ok(exit::DONE)
+}
+
+/// An interval has no grace period by default, so a job whose run time varies opens incidents.
+fn warn_of_missing_grace(created: &v1::Heartbeat) {
+    let schedule = created
+        .spec
+        .as_ref()
+        .and_then(|spec| spec.schedule.as_ref());
+    let Some(Schedule::Every(every)) = schedule else {
+        return;
+    };
+    let grace = proposed_grace(Duration::from_secs(every.seconds.unsigned_abs()));
+    output::note("warning: without --grace, a ping that is slightly late opens an incident");
+    output::note(&format!(
+        "hint: run `vigilmon heartbeat edit {} --grace {}`",
+        shell_word(&created.name),
+        duration::format(grace)
+    ));
 }
 
 /// Cron runs jobs in local time, whereas `--cron` defaults to UTC.

@@ -2,10 +2,11 @@
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
+use tonic::{Code, Response, Status};
 use vigilmon_proto::v1;
 
 use self::filter::ListArgs;
-use super::done;
+use super::{done, shell_word};
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::output::{self, Format};
@@ -33,7 +34,7 @@ pub(crate) enum IncidentCommand {
     Why(Id),
     /// Acknowledge an incident
     #[command(after_help = "Examples:\n  \
-        vigilmon incident ack 36cc48ca\n  \
+        vigilmon incident ack api\n  \
         vigilmon incident ack 36cc48ca --note 'Rolling back the deployment'")]
     Ack(AckArgs),
     /// Resolve an incident manually
@@ -47,13 +48,13 @@ pub(crate) enum IncidentCommand {
 
 #[derive(Args, Debug)]
 pub(crate) struct Id {
-    /// Incident ID or unique ID prefix
+    /// Incident ID or unique ID prefix, or the name of a monitor or heartbeat with an open incident
     id: String,
 }
 
 #[derive(Args, Debug)]
 pub(crate) struct AckArgs {
-    /// Incident ID or unique ID prefix
+    /// Incident ID or unique ID prefix, or the name of a monitor or heartbeat with an open incident
     id: String,
     /// Note to record with the acknowledgment
     #[arg(
@@ -67,7 +68,7 @@ pub(crate) struct AckArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct ResolveArgs {
-    /// Incident ID or unique ID prefix
+    /// Incident ID or unique ID prefix, or the name of a monitor or heartbeat with an open incident
     id: String,
     /// Resolve the incident even if the monitor is still down. No new incident opens until the
     /// monitor leaves the down state
@@ -77,7 +78,7 @@ pub(crate) struct ResolveArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct CommentArgs {
-    /// Incident ID or unique ID prefix
+    /// Incident ID or unique ID prefix, or the name of a monitor or heartbeat with an open incident
     id: String,
     /// Text of the comment
     text: String,
@@ -89,69 +90,92 @@ pub(crate) async fn run(
     client: &Client,
     format: Format,
 ) -> Result<u8, Failure> {
-    match command {
-        IncidentCommand::List(args) => list(args, client, format).await,
+    let project = || client.project.clone();
+    let (verb, incident) = match command {
+        IncidentCommand::List(args) => return list(args, client, format).await,
         IncidentCommand::Show(Id { id }) => {
-            let (project, r#ref) = (client.project.clone(), id.clone());
-            let request = v1::GetIncidentRequest { project, r#ref };
-            let incident = client.incidents().get_incident(request).await?.into_inner();
-            Ok(print(&incident, format, show))
+            let get = async |r#ref| {
+                let project = project();
+                let request = v1::GetIncidentRequest { project, r#ref };
+                client.incidents().get_incident(request).await
+            };
+            return Ok(print(&by_id_or_name(id, client, get).await?, format, show));
         }
         IncidentCommand::Why(Id { id }) => {
-            let (project, r#ref) = (client.project.clone(), id.clone());
-            let request = v1::ExplainIncidentRequest { project, r#ref };
-            let response = client.incidents().explain(request).await?.into_inner();
-            Ok(print(
-                &response.incident.unwrap_or_default(),
-                format,
-                why::lines,
-            ))
+            let explain = async |r#ref| {
+                let project = project();
+                let request = v1::ExplainIncidentRequest { project, r#ref };
+                client.incidents().explain(request).await
+            };
+            let incident = by_id_or_name(id, client, explain).await?.incident;
+            return Ok(print(&incident.unwrap_or_default(), format, why::lines));
         }
         IncidentCommand::Ack(args) => {
-            let incident = acknowledge(args, client).await?;
-            Ok(show_done("acknowledged", &incident, format))
+            let acknowledge = async |r#ref| {
+                let request = v1::AcknowledgeIncidentRequest {
+                    project: project(),
+                    r#ref,
+                    note: args.note.clone(),
+                };
+                client.incidents().acknowledge(request).await
+            };
+            let incident = by_id_or_name(&args.id, client, acknowledge).await?;
+            ("acknowledged", incident)
         }
         IncidentCommand::Resolve(args) => {
-            Ok(show_done("resolved", &resolve(args, client).await?, format))
+            let resolve = async |r#ref| {
+                let request = v1::ResolveIncidentRequest {
+                    project: project(),
+                    r#ref,
+                    force: args.force,
+                };
+                client.incidents().resolve(request).await
+            };
+            let incident = by_id_or_name(&args.id, client, resolve).await?;
+            super::dependencies::warn_of_release(incident.affected_dependents.as_ref());
+            ("resolved", incident)
         }
-        IncidentCommand::Comment(args) => Ok(show_done(
-            "commented on",
-            &comment(args, client).await?,
-            format,
-        )),
+        IncidentCommand::Comment(args) => {
+            let comment = async |r#ref| {
+                let request = v1::CommentIncidentRequest {
+                    project: project(),
+                    r#ref,
+                    text: args.text.clone(),
+                };
+                client.incidents().comment(request).await
+            };
+            let incident = by_id_or_name(&args.id, client, comment).await?;
+            ("commented on", incident)
+        }
+    };
+    Ok(show_done(verb, &incident, format))
+}
+
+/// Sends a request for the incident that `reference` identifies. If there is none, sends it for the
+/// open incident of the monitor or heartbeat with that name.
+async fn by_id_or_name<T>(
+    reference: &str,
+    client: &Client,
+    send: impl AsyncFn(String) -> Result<Response<T>, Status>,
+) -> Result<T, Failure> {
+    let not_found = match Box::pin(send(reference.to_owned())).await {
+        Err(status) if status.code() == Code::NotFound => status,
+        response => return Ok(response?.into_inner()),
+    };
+    let (name, id) = if let Ok(monitor) = client.monitor(reference).await {
+        (monitor.name, monitor.state.unwrap_or_default().incident)
+    } else if let Ok(heartbeat) = client.heartbeat(reference).await {
+        (heartbeat.name, heartbeat.state.unwrap_or_default().incident)
+    } else {
+        return Err(not_found.into());
+    };
+    if id.is_empty() {
+        let message = format!("{name} has no open incident");
+        let name = shell_word(&name);
+        let hint = format!("run `vigilmon incident list --monitor {name}` for past incidents");
+        return Err(Failure::new(exit::NOT_FOUND, message, hint));
     }
-}
-
-async fn acknowledge(args: &AckArgs, client: &Client) -> Result<v1::Incident, Failure> {
-    let (project, r#ref, note) = (client.project.clone(), args.id.clone(), args.note.clone());
-    let request = v1::AcknowledgeIncidentRequest {
-        project,
-        r#ref,
-        note,
-    };
-    Ok(client.incidents().acknowledge(request).await?.into_inner())
-}
-
-async fn resolve(args: &ResolveArgs, client: &Client) -> Result<v1::Incident, Failure> {
-    let (project, r#ref, force) = (client.project.clone(), args.id.clone(), args.force);
-    let request = v1::ResolveIncidentRequest {
-        project,
-        r#ref,
-        force,
-    };
-    let resolved = client.incidents().resolve(request).await?.into_inner();
-    super::dependencies::warn_of_release(resolved.affected_dependents.as_ref());
-    Ok(resolved)
-}
-
-async fn comment(args: &CommentArgs, client: &Client) -> Result<v1::Incident, Failure> {
-    let (project, r#ref, text) = (client.project.clone(), args.id.clone(), args.text.clone());
-    let request = v1::CommentIncidentRequest {
-        project,
-        r#ref,
-        text,
-    };
-    Ok(client.incidents().comment(request).await?.into_inner())
+    Ok(Box::pin(send(id)).await?.into_inner())
 }
 
 fn show_done(verb: &str, incident: &v1::Incident, format: Format) -> u8 {
@@ -196,14 +220,18 @@ async fn list(args: &ListArgs, client: &Client, format: Format) -> Result<u8, Fa
 fn name(incident: &v1::Incident) -> String {
     match &incident.subject {
         Some(v1::incident::Subject::Monitor(facts)) => facts.name.clone(),
-        Some(v1::incident::Subject::System(facts)) => {
-            let code = incident
-                .reason
-                .as_ref()
-                .map_or("system", |reason| reason.code.as_str());
-            format!("{code} {}", facts.about)
-        }
+        Some(v1::incident::Subject::System(facts)) => facts.about.clone(),
         None => String::new(),
+    }
+}
+
+/// `api: global incident open`. A heartbeat or a monitor with one region has only one scope.
+fn headline(incident: &v1::Incident) -> String {
+    let (name, status) = (name(incident), status(incident));
+    let has_one_region = incident.regions.as_ref().is_some_and(|it| it.assigned == 1);
+    match has_one_region || incident.heartbeat.is_some() {
+        true => format!("{name}: incident {status}"),
+        false => format!("{name}: {} incident {status}", scope(incident.scope)),
     }
 }
 
@@ -249,12 +277,7 @@ fn annotations(incident: &v1::Incident) -> Vec<String> {
 
 fn show(incident: &v1::Incident) -> Vec<String> {
     let mut lines = vec![
-        format!(
-            "{}: {} incident {}",
-            name(incident),
-            scope(incident.scope),
-            status(incident)
-        ),
+        headline(incident),
         format::field("ID", &incident.id),
         format::field("Severity", &format::severity(incident.severity)),
     ];
@@ -279,14 +302,19 @@ fn show(incident: &v1::Incident) -> Vec<String> {
     {
         lines.extend(format::filled("Affected", facts.affected.clone(), ", "));
     }
-    let utc = |at: Option<&prost_types::Timestamp>| format!("{} UTC", format::time_text(at));
-    lines.push(format::field("Started", &utc(incident.start_time.as_ref())));
+    lines.push(format::field(
+        "Started",
+        &format::zoned_text(incident.start_time.as_ref()),
+    ));
     if let Some(since) = &incident.up_since {
-        let text = format!("up since {}", utc(Some(since)));
+        let text = format!("up since {}", format::zoned_text(Some(since)));
         lines.push(format::field("Flapping", &text));
     }
     if incident.end_time.is_some() {
-        lines.push(format::field("Ended", &utc(incident.end_time.as_ref())));
+        lines.push(format::field(
+            "Ended",
+            &format::zoned_text(incident.end_time.as_ref()),
+        ));
         if let Some(lasted) = format::span(incident.duration.as_ref()) {
             lines.push(format::field("Duration", &format::elapsed_text(lasted)));
         }

@@ -80,7 +80,9 @@ async fn execute(command: &MemberCommand, client: &Client, format: Format) -> Re
                 }
                 _ => format!("{email} now has the {granted} role"),
             };
-            Ok(done(format, &text, &to_json(&member)))
+            let code = done(format, &text, &to_json(&member));
+            warn(&member.warnings);
+            Ok(code)
         }
         MemberCommand::Remove(Address { email }) => {
             let request = v1::DeleteMemberRequest {
@@ -89,7 +91,7 @@ async fn execute(command: &MemberCommand, client: &Client, format: Format) -> Re
             };
             let response = client.members().delete_member(request).await?;
             let code = removed(email, format);
-            warn_of_channels(&response.into_inner().warnings);
+            warn(&response.into_inner().warnings);
             Ok(code)
         }
     }
@@ -117,16 +119,9 @@ async fn invite(args: &RoleArgs, client: &Client, format: Format) -> Result<u8, 
     Ok(exit::DONE)
 }
 
-/// Warns about each channel that lists a removed member, whom an untrusted project cannot email.
-pub(super) fn warn_of_channels(warnings: &[String]) {
+pub(super) fn warn(warnings: &[String]) {
     for warning in warnings {
         output::note(&format!("warning: {warning}"));
-    }
-    if !warnings.is_empty() {
-        output::note(
-            "hint: an untrusted project can email only its members; change the recipients in the \
-             dashboard or with `vigilmon apply`",
-        );
     }
 }
 

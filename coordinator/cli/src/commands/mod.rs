@@ -28,6 +28,7 @@ mod project;
 mod region;
 mod route;
 mod selection;
+mod settings;
 mod sign_in;
 mod silence;
 mod status_page;
@@ -94,6 +95,9 @@ pub(crate) enum Command {
     /// Manage user accounts (operators only)
     #[command(subcommand)]
     User(user::UserCommand),
+    /// Manage the server settings (operators only)
+    #[command(subcommand)]
+    Settings(settings::SettingsCommand),
     /// Show the audit log, newest first
     Audit(audit::AuditArgs),
     /// Stream incidents and warnings as they occur
@@ -193,6 +197,7 @@ pub(crate) fn run(
             Command::Token(command) => token::run(command, &client, format).await,
             Command::Member(command) => member::run(command, &client, format).await,
             Command::User(command) => user::run(command, &client, format).await,
+            Command::Settings(command) => settings::run(command, &client, format).await,
             Command::Watch(args) => watch::run(args, &client, format).await,
             Command::Audit(args) => audit::run(args, &client, format).await,
             Command::Demo(command) => demo::run(command, &client, format).await,

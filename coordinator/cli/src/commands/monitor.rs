@@ -1,9 +1,9 @@
 //! `vigilmon monitor`: manages monitors and lists their results.
 
 use clap::{ArgGroup, Args, Subcommand};
-use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use tonic::Code;
+use vigilmon_common::monitor::CHECK_TYPES;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::plural::counted;
 use vigilmon_common::time::Time;
@@ -13,7 +13,7 @@ use vigilmon_proto::v1;
 use super::dependencies::warn_of_release;
 use super::selection::Selection;
 use super::silence::Silences;
-use super::unrouted::done_with_warning;
+use super::unrouted::{Outcomes, done_with_warning};
 use super::{done, wrong_resource_type};
 use crate::client::Client;
 use crate::failure::{Failure, exit};
@@ -23,6 +23,7 @@ use crate::output::{self, Format};
 use crate::{format, pages};
 
 mod check;
+mod list;
 mod show;
 
 /// Results that are printed when neither `--since` nor `--limit` is given.
@@ -45,7 +46,7 @@ const SAVED_ONLY: [&str; 8] = [
 pub(crate) enum MonitorCommand {
     /// Add a monitor
     #[command(after_help = "Examples:\n  \
-        vigilmon monitor add api --http https://api.example.com/health\n  \
+        vigilmon monitor add api https://api.example.com/health\n  \
         vigilmon monitor add db --tcp db.example.com:5432 --every 30s\n  \
         vigilmon monitor add shop --http https://shop.example.com/health \\\n    \
         --json '$.status == \"ok\"' --degraded-latency 800ms")]
@@ -69,10 +70,10 @@ pub(crate) enum MonitorCommand {
         vigilmon monitor edit api --add-label owner=ops --remove-header X-Trace\n  \
         vigilmon monitor edit api --rename public-api")]
     Edit(EditArgs),
-    /// Pause the checks of a monitor
-    Pause(Named),
-    /// Resume the checks of a paused monitor
-    Resume(Named),
+    /// Pause the checks of monitors
+    Pause(Names),
+    /// Resume the checks of paused monitors
+    Resume(Names),
     /// Remove a monitor
     Remove(Named),
     /// Run a check now in every region and print the results
@@ -106,6 +107,13 @@ pub(crate) struct ListArgs {
 }
 
 #[derive(Args, Debug)]
+pub(crate) struct Names {
+    /// Monitor names or IDs
+    #[arg(required = true, value_name = "NAME")]
+    names: Vec<String>,
+}
+
+#[derive(Args, Debug)]
 pub(crate) struct Named {
     /// Monitor name or ID
     name: String,
@@ -119,12 +127,16 @@ fn kinds() -> ArgGroup {
 
 #[derive(Args, Debug)]
 #[command(
-    group(kinds().required(true)),
-    override_usage = "vigilmon monitor add [OPTIONS] <NAME> --<TYPE> <TARGET>"
+    group(kinds().arg("bare_url").required(true)),
+    override_usage = "vigilmon monitor add [OPTIONS] <NAME> <URL>\n       \
+                      vigilmon monitor add [OPTIONS] <NAME> --<TYPE> <TARGET>"
 )]
 pub(crate) struct AddArgs {
     /// Name of the new monitor
     name: String,
+    /// HTTP or HTTPS URL to check; the same as --http
+    #[arg(value_name = "URL")]
+    bare_url: Option<String>,
     #[command(flatten)]
     flags: Flags<v1::MonitorSpec>,
 }
@@ -179,11 +191,8 @@ impl MonitorCommand {
     /// The name or ID of the existing monitor that the command targets.
     fn target_name(&self) -> Option<&str> {
         match self {
-            Self::Add(_) | Self::List(_) => None,
-            Self::Show(Named { name })
-            | Self::Pause(Named { name })
-            | Self::Resume(Named { name })
-            | Self::Remove(Named { name }) => Some(name),
+            Self::Add(_) | Self::List(_) | Self::Pause(_) | Self::Resume(_) => None,
+            Self::Show(Named { name }) | Self::Remove(Named { name }) => Some(name),
             Self::Edit(args) => Some(&args.name),
             Self::Check(args) => args.target.as_deref(),
             Self::Results(args) => Some(&args.name),
@@ -197,18 +206,64 @@ pub(crate) async fn run(
     client: &Client,
     format: Format,
 ) -> Result<u8, Failure> {
-    let failure = match Box::pin(execute(command, client, format)).await {
-        Err(failure) if failure.code == exit::NOT_FOUND => failure,
-        done => return done,
-    };
-    // Monitors and heartbeats share a namespace, so the user may have meant a heartbeat.
-    let Some(name) = command.target_name() else {
-        return Err(failure);
-    };
-    match client.heartbeat(name).await {
-        Ok(found) => Err(wrong_resource_type(&found.name, "a heartbeat", "heartbeat")),
-        Err(_) => Err(failure),
+    match (
+        Box::pin(execute(command, client, format)).await,
+        command.target_name(),
+    ) {
+        (Err(failure), Some(name)) => Err(explain_not_found(failure, name, client).await),
+        (result, _) => result,
     }
+}
+
+/// Monitors and heartbeats share a namespace, so the user may have meant a heartbeat.
+async fn explain_not_found(failure: Failure, name: &str, client: &Client) -> Failure {
+    if failure.code == exit::NOT_FOUND
+        && let Ok(found) = client.heartbeat(name).await
+    {
+        return wrong_resource_type(&found.name, "a heartbeat", "heartbeat");
+    }
+    failure
+}
+
+/// Fetches all of the monitors first, so that a mistyped name changes nothing.
+async fn find_all(args: &Names, client: &Client) -> Result<Vec<v1::Monitor>, Failure> {
+    let mut all = Vec::new();
+    for name in &args.names {
+        match client.monitor(name).await {
+            Ok(found) => all.push(found),
+            Err(failure) => return Err(explain_not_found(failure, name, client).await),
+        }
+    }
+    Ok(all)
+}
+
+async fn pause(args: &Names, client: &Client, format: Format) -> Result<u8, Failure> {
+    let mut outcomes = Outcomes::new(format);
+    for before in find_all(args, client).await? {
+        let request = v1::PauseMonitorRequest {
+            project: client.project.clone(),
+            r#ref: before.id,
+        };
+        let saved = client.monitors().pause(request).await?.into_inner();
+        warn_of_release(before.dependents.as_ref());
+        outcomes.add(&format!("paused {}", saved.name), show::json(&saved), None);
+    }
+    Ok(outcomes.finish())
+}
+
+async fn resume(args: &Names, client: &Client, format: Format) -> Result<u8, Failure> {
+    let mut outcomes = Outcomes::new(format);
+    for before in find_all(args, client).await? {
+        let request = v1::ResumeMonitorRequest {
+            project: client.project.clone(),
+            r#ref: before.id,
+        };
+        let saved = client.monitors().resume(request).await?.into_inner();
+        let text = format!("resumed {}", saved.name);
+        outcomes.add(&text, show::json(&saved), saved.unheard.as_ref());
+        warn(&saved);
+    }
+    Ok(outcomes.finish())
 }
 
 async fn execute(command: &MonitorCommand, client: &Client, format: Format) -> Result<u8, Failure> {
@@ -230,32 +285,8 @@ async fn execute(command: &MonitorCommand, client: &Client, format: Format) -> R
             Ok(exit::DONE)
         }
         MonitorCommand::Edit(args) => Box::pin(edit(args, client, format)).await,
-        MonitorCommand::Pause(args) => {
-            let request = v1::PauseMonitorRequest {
-                project: client.project.clone(),
-                r#ref: args.name.clone(),
-            };
-            let before = client.monitor(&args.name).await?;
-            let monitor = client.monitors().pause(request).await?.into_inner();
-            warn_of_release(before.dependents.as_ref());
-            Ok(done(
-                format,
-                &format!("paused {}", monitor.name),
-                &show::json(&monitor),
-            ))
-        }
-        MonitorCommand::Resume(args) => {
-            let request = v1::ResumeMonitorRequest {
-                project: client.project.clone(),
-                r#ref: args.name.clone(),
-            };
-            let monitor = client.monitors().resume(request).await?.into_inner();
-            let text = format!("resumed {}", monitor.name);
-            let unrouted = monitor.unheard.as_ref();
-            let code = done_with_warning(format, &text, show::json(&monitor), unrouted);
-            warn(&monitor);
-            Ok(code)
-        }
+        MonitorCommand::Pause(args) => pause(args, client, format).await,
+        MonitorCommand::Resume(args) => resume(args, client, format).await,
         MonitorCommand::Remove(args) => remove(args, client, format).await,
         MonitorCommand::Check(args) => {
             let code = check::run(args, client, format).await?;
@@ -289,6 +320,24 @@ fn read_new(flags: &Flags<v1::MonitorSpec>, url: Option<&str>) -> ParsedFlags<v1
     parsed
 }
 
+/// Rejects a positional target that is not an HTTP URL.
+fn check_bare_url(target: &str) -> Result<(), Failure> {
+    if !target.contains("://") {
+        let hint =
+            format!("use http://{target} or https://{target}, or --tcp to check only a port");
+        let message = "a URL must start with http:// or https://";
+        return Err(Failure::usage(message, hint));
+    }
+    // Such as `postgresql://` or `rediss://`. The URL may contain a password.
+    match CHECK_TYPES.iter().find(|name| target.starts_with(**name)) {
+        Some(name) if *name != "http" => Err(Failure::usage(
+            "a URL without a flag must be an HTTP or HTTPS URL",
+            format!("put --{name} before the URL"),
+        )),
+        _ => Ok(()),
+    }
+}
+
 fn http_spec(url: &str) -> v1::MonitorSpec {
     let http = v1::HttpSpec {
         url: url.to_owned(),
@@ -301,7 +350,9 @@ fn http_spec(url: &str) -> v1::MonitorSpec {
 }
 
 async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Failure> {
-    let parsed = read_new(&args.flags, None);
+    let url = args.bare_url.as_deref();
+    url.map(check_bare_url).transpose()?;
+    let parsed = read_new(&args.flags, url);
     let monitor = v1::Monitor {
         name: args.name.clone(),
         spec: Some(parsed.message),
@@ -460,10 +511,11 @@ async fn list(args: &ListArgs, client: &Client, format: Format) -> Result<u8, Fa
             let all = fetch_selected(&selection, client, |monitor| monitor).await?;
             output::array(format, all.iter().map(show::json));
         }
-        Format::Table => output::table(
-            ["NAME…", "STATUS", "SINCE (UTC)", "VOTES", "TARGET…"],
-            fetch_selected(&selection, client, |monitor| show::row(&monitor)).await?,
-        ),
+        Format::Table => {
+            let now = format::now();
+            let row = |monitor| list::Row::new(monitor, now);
+            list::print(&fetch_selected(&selection, client, row).await?);
+        }
     }
     Ok(exit::DONE)
 }
@@ -493,9 +545,7 @@ async fn results(args: &ResultsArgs, client: &Client, format: Format) -> Result<
         (None, None) => RESULTS_SHOWN as usize,
     };
     // Without `--since`, list the latest results of any age. The API defaults to one hour.
-    let since = args
-        .since
-        .map_or(Time::EPOCH, |since| since.time(&TimeZone::UTC));
+    let since = args.since.map_or(Time::EPOCH, Moment::assume_utc);
     let since = Some(vigilmon_proto::convert::timestamp(since));
     let part = pages::up_to(wanted, args.cursor.clone(), async |wanted, page_token| {
         let request = v1::ListResultsRequest {

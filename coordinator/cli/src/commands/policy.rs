@@ -1,7 +1,6 @@
 //! `vigilmon policy`: simulates an incident policy on stored results.
 
 use clap::{Args, Subcommand};
-use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use vigilmon_common::plural::counted;
 use vigilmon_proto::convert::timestamp;
@@ -50,9 +49,7 @@ pub(crate) async fn run(
     let request = v1::SimulatePolicyRequest {
         project: client.project.clone(),
         monitor: args.name.clone(),
-        since: args
-            .since
-            .map(|since| timestamp(since.time(&TimeZone::UTC))),
+        since: args.since.map(|since| timestamp(since.assume_utc())),
         ..args.policy.request()?
     };
     let report = client.results().simulate_policy(request).await?;
@@ -74,9 +71,9 @@ pub(crate) async fn run(
 fn print(report: &v1::SimulatePolicyResponse) {
     let mut heading = format::wrapped("", &format!("Policy simulation for {}", report.monitor));
     heading.push(format!(
-        "{} to {} UTC, {}",
+        "{} to {}, {}",
         format::time_text(report.since.as_ref()),
-        format::time_text(report.until.as_ref()),
+        format::zoned_text(report.until.as_ref()),
         counted(report.results, "check result"),
     ));
     output::lines(&heading);
@@ -100,7 +97,7 @@ fn print_outcome(label: &str, outcome: &v1::PolicyOutcome) {
     output::lines(&format::wrapped(label, &outcome.policy_text()));
     let shown = outcome.latest(INCIDENTS_SHOWN);
     if !shown.is_empty() {
-        let head = ["STARTED (UTC)", "SCOPE", "DETECTION DELAY", "DURATION"];
+        let head = ["STARTED ({zone})", "SCOPE", "DETECTION DELAY", "DURATION"];
         output::table(head, shown.iter().map(row).collect());
     }
     let mut totals = format!(

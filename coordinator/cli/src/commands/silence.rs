@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use clap::{Args, Subcommand};
+use clap::{Arg, Args, Subcommand};
 use serde_json::Value;
 use tonic::Code;
 use vigilmon_common::duration;
 use vigilmon_common::monitor::Severity;
+use vigilmon_common::name::is_same;
 use vigilmon_common::status_page::EntryParts;
 use vigilmon_proto::{convert, v1};
 
@@ -43,6 +44,19 @@ pub(crate) enum SilenceCommand {
     },
     /// List silences and maintenance windows with their next three occurrences
     List(ListArgs),
+    /// Move, extend or change a silence
+    ///
+    /// Omitted options keep their values. --for counts from the start of the silence.
+    #[command(
+        mut_args = without_default,
+        after_help = "Examples:\n  vigilmon silence edit nights --until 08:00"
+    )]
+    Edit {
+        /// Name or ID of the silence
+        name: String,
+        #[command(flatten)]
+        args: Box<AddArgs>,
+    },
     /// End a silence and send notifications for anything that is still down
     Remove(Named),
 }
@@ -70,6 +84,22 @@ pub(crate) enum MaintenanceCommand {
     },
     /// List maintenance windows with their next three occurrences
     List(ListArgs),
+    /// Move, extend or change a maintenance window
+    ///
+    /// Omitted options keep their values. --for counts from the start of the window. Past uptime
+    /// does not change.
+    #[command(mut_args = without_default, after_help = "Examples:\n  \
+        vigilmon maintenance edit db-upgrade --at 23:00\n  \
+        vigilmon maintenance edit db-upgrade --for 3h")]
+    Edit {
+        /// Name or ID of the maintenance window
+        name: String,
+        #[command(flatten)]
+        args: Box<AddArgs>,
+        /// Text for status pages. The name and --reason stay private
+        #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+        announce: Option<String>,
+    },
     /// End a maintenance window and send notifications for anything that is still down
     Remove(Named),
 }
@@ -111,6 +141,15 @@ pub(crate) struct AddArgs {
     reason: Option<String>,
 }
 
+/// Removes the default from the help, because `edit` keeps the stored value instead.
+fn without_default(arg: Arg) -> Arg {
+    let help = arg.get_help().map(ToString::to_string).unwrap_or_default();
+    match help.split_once(" [default: ") {
+        Some((help, _)) => arg.help(help.to_owned()),
+        None => arg,
+    }
+}
+
 #[derive(Args, Debug)]
 pub(crate) struct ListArgs {
     /// Include those that have ended
@@ -135,6 +174,7 @@ pub(crate) async fn run(
             add(None, args, announce.as_deref(), client, format).await
         }
         SilenceCommand::List(args) => Ok(print(&list("", args.all, client).await?, format)),
+        SilenceCommand::Edit { name, args } => edit(name, args, None, client, format).await,
         SilenceCommand::Remove(Named { name }) => remove(name, client, format).await,
     }
 }
@@ -165,6 +205,11 @@ pub(crate) async fn run_maintenance(
             all.retain(|one| one.planned);
             Ok(print(&all, format))
         }
+        MaintenanceCommand::Edit {
+            name,
+            args,
+            announce,
+        } => edit(name, args, announce.as_deref(), client, format).await,
         MaintenanceCommand::Remove(Named { name }) => remove(name, client, format).await,
     }
 }
@@ -202,11 +247,106 @@ async fn add(
     client: &Client,
     format: Format,
 ) -> Result<u8, Failure> {
+    let mut request = v1::CreateSilenceRequest {
+        maintenance,
+        ..request(args, announce, client)?
+    };
+    match args.tz.as_deref() {
+        None | Some(local_zone::LOCAL) => zone::use_local(&mut request)?,
+        Some(name) => name.clone_into(&mut request.time_zone),
+    }
+    let created = client
+        .silences()
+        .create_silence(request)
+        .await
+        .map_err(creation_failure)?
+        .into_inner();
+    Ok(print_saved(&created, client, format).await)
+}
+
+async fn edit(
+    name: &str,
+    args: &AddArgs,
+    announce: Option<&str>,
+    client: &Client,
+    format: Format,
+) -> Result<u8, Failure> {
+    let time_zone = match args.tz.as_deref() {
+        Some(local_zone::LOCAL) => Some(local_zone::name()?),
+        Some(zone) => Some(zone.to_owned()),
+        // A recurring schedule keeps its zone, because another one would move all occurrences.
+        None if zone::is_needed(args) && !is_recurring(name, client).await? => {
+            Some(local_zone::name()?)
+        }
+        None => None,
+    };
+    let given = [
+        ("match.monitors", !args.monitor.is_empty()),
+        ("match.labels", !args.label.is_empty()),
+        ("match.severities", !args.severity.is_empty()),
+        ("match.channels", !args.channel.is_empty()),
+        ("at", args.at.is_some()),
+        ("every", args.every.is_some()),
+        ("cron", args.cron.is_some()),
+        ("duration", args.span.is_some()),
+        ("until", args.until.is_some()),
+        ("time_zone", time_zone.is_some()),
+        ("reason", args.reason.is_some()),
+        ("announce", announce.is_some()),
+    ];
+    let given = given.into_iter().filter(|(_, is_given)| *is_given);
+    let paths: Vec<String> = given.map(|(path, _)| path.to_owned()).collect();
+    if paths.is_empty() {
+        let hint = "specify what to change, such as --at 23:00 or --for 3h";
+        return Err(Failure::usage("no changes specified", hint));
+    }
+    let values = request(args, announce, client)?;
+    let request = v1::UpdateSilenceRequest {
+        project: values.project,
+        r#ref: name.to_owned(),
+        reason: values.reason,
+        r#match: values.r#match,
+        at: values.at,
+        every: values.every,
+        cron: values.cron,
+        duration: values.duration,
+        until: values.until,
+        time_zone: time_zone.unwrap_or_default(),
+        announce: values.announce,
+        update_mask: Some(prost_types::FieldMask { paths }),
+    };
+    let keeps_end = args.span.is_none() && args.until.is_none();
+    let updated = client.silences().update_silence(request).await;
+    // The coordinator reports this at the duration, which the user did not specify.
+    let updated = updated.map_err(|status| {
+        match keeps_end && status.message().contains("ends before it starts") {
+            true => Failure::usage(
+                "the new schedule has no window in the future",
+                "check --at, --cron and --tz",
+            ),
+            false => Failure::from(status),
+        }
+    })?;
+    Ok(print_saved(&updated.into_inner(), client, format).await)
+}
+
+async fn is_recurring(reference: &str, client: &Client) -> Result<bool, Failure> {
+    let is_it = |one: &v1::Silence| is_same(&one.name, reference) || is_same(&one.id, reference);
+    let all = list("", false, client).await?;
+    Ok(all.iter().any(|one| is_it(one) && one.schedule != "once"))
+}
+
+/// The values of the flags, except for the time zone.
+fn request(
+    args: &AddArgs,
+    announce: Option<&str>,
+    client: &Client,
+) -> Result<v1::CreateSilenceRequest, Failure> {
     let text = |value: &Option<String>| value.clone().unwrap_or_default();
     let names = |value: &[String]| value.iter().map(|name| name.trim().to_owned()).collect();
-    let mut request = v1::CreateSilenceRequest {
+    Ok(v1::CreateSilenceRequest {
         project: client.project.clone(),
-        maintenance,
+        maintenance: None,
         reason: text(&args.reason),
         announce: announce.unwrap_or_default().to_owned(),
         r#match: Some(v1::SilenceMatch {
@@ -225,39 +365,34 @@ async fn add(
         duration: args.span.map(convert::duration),
         until: text(&args.until),
         time_zone: String::new(),
-    };
-    match args.tz.as_deref() {
-        None | Some(local_zone::LOCAL) => zone::use_local(&mut request)?,
-        Some(name) => name.clone_into(&mut request.time_zone),
-    }
-    let created = client
-        .silences()
-        .create_silence(request)
-        .await
-        .map_err(creation_failure)?
-        .into_inner();
+    })
+}
+
+async fn print_saved(saved: &v1::Silence, client: &Client, format: Format) -> u8 {
     match format {
-        Format::Table => output::lines(&show::lines(&created, usize::MAX)),
-        format => output::data(format, &show::to_json(&created)),
+        Format::Table => output::lines(&show::lines(saved, usize::MAX)),
+        format => output::data(format, &show::to_json(saved)),
     }
-    if created.matches_nothing {
+    if saved.matches_nothing {
         output::note(
             "warning: no existing monitor or heartbeat matches; check --label and --severity",
         );
-    } else if !created.announce.is_empty() && is_on_no_page(&created, client).await {
+    } else if !saved.announce.is_empty()
+        && saved.end_time.is_none()
+        && is_on_no_page(saved, client).await
+    {
         output::note(
             "warning: no status page lists a matching monitor, so --announce has no effect",
         );
     }
-    Ok(exit::DONE)
+    exit::DONE
 }
 
 fn creation_failure(status: tonic::Status) -> Failure {
     let exists = status.code() == Code::AlreadyExists;
     let mut failure = Failure::from(status);
     if exists {
-        "to change or extend it, use `vigilmon apply`, or add a window with another name"
-            .clone_into(&mut failure.hint);
+        "to move or extend it, use `vigilmon maintenance edit`".clone_into(&mut failure.hint);
     }
     failure
 }

@@ -92,7 +92,7 @@ pub(crate) async fn run(
                     output::data(format, &tokens.iter().map(to_json).collect::<Value>());
                 }
                 Format::Table => output::table(
-                    ["ID", "NAME…", "ROLE", "STATE", "EXPIRES (UTC)"],
+                    ["ID", "NAME", "ROLE", "STATE", "CREATOR", "EXPIRES ({zone})"],
                     tokens.iter().map(row).collect(),
                 ),
             }
@@ -144,13 +144,14 @@ fn state(token: &v1::Token) -> &'static str {
     format::token_state(revoked, expires, format::now())
 }
 
-fn row(token: &v1::Token) -> [String; 5] {
+fn row(token: &v1::Token) -> [String; 6] {
     let until = token.revoke_time.as_ref().or(token.expire_time.as_ref());
     [
         token.id.clone(),
         token.label.clone(),
         role(token.role()),
         format::token_state_text(state(token)),
+        token.created_by.clone(),
         format::minute_text(until),
     ]
 }
@@ -163,6 +164,7 @@ fn to_json(token: &v1::Token) -> Value {
         "role": role(token.role()),
         "state": state(token),
         "created_at": format::time_json(token.create_time.as_ref()),
+        "created_by": format::text(&token.created_by),
         "expires_at": format::time_json(token.expire_time.as_ref()),
         "revoked_at": format::time_json(token.revoke_time.as_ref()),
     })

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use vigilmon_proto::v1;
 
 use super::done;
+use crate::failure::exit;
 use crate::output::{self, Format};
 
 /// The maximum number of names in the warning.
@@ -15,15 +16,53 @@ const NAMED_MAX: usize = 10;
 pub(super) fn done_with_warning(
     format: Format,
     text: &str,
-    mut value: Value,
+    value: Value,
     unrouted: Option<&v1::Unheard>,
 ) -> u8 {
+    let code = done(format, text, &with_unrouted(value, unrouted));
+    warn("is", unrouted);
+    code
+}
+
+fn with_unrouted(mut value: Value, unrouted: Option<&v1::Unheard>) -> Value {
     if unrouted.is_some() {
         value["unheard"] = to_json(unrouted);
     }
-    let code = done(format, text, &value);
-    warn("is", unrouted);
-    code
+    value
+}
+
+/// Like [`done_with_warning`], for a command that changes several objects. JSON output is an object
+/// if there is one, and otherwise an array.
+pub(super) struct Outcomes {
+    format: Format,
+    values: Vec<Value>,
+}
+
+impl Outcomes {
+    pub(super) const fn new(format: Format) -> Self {
+        Self {
+            format,
+            values: Vec::new(),
+        }
+    }
+
+    pub(super) fn add(&mut self, text: &str, value: Value, unrouted: Option<&v1::Unheard>) {
+        match self.format {
+            Format::Table => output::sentence(text),
+            Format::Json | Format::Yaml => self.values.push(with_unrouted(value, unrouted)),
+        }
+        warn("is", unrouted);
+    }
+
+    /// Prints the JSON output, and returns the exit code.
+    pub(super) fn finish(self) -> u8 {
+        match &self.values[..] {
+            [] => {}
+            [only] => output::data(self.format, only),
+            _ => output::array(self.format, self.values.into_iter()),
+        }
+        exit::DONE
+    }
 }
 
 /// Prints the warning on stderr. `verb` is "is", or "would be" for a plan.

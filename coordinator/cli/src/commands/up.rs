@@ -23,7 +23,7 @@ use vigilmon_coordinator::app::{App, Coordinator, Local};
 use vigilmon_coordinator::context::{AGENTS_FILE, write_private};
 use vigilmon_coordinator::engine::{Actor, Handle};
 use vigilmon_coordinator::health;
-use vigilmon_coordinator::options::{DaemonFlags, Flags, Options, StorageFlags, StorageOptions};
+use vigilmon_coordinator::options::{DaemonFlags, ExtraOptions, Flags, Options, StorageFlags};
 use vigilmon_runtime::clock::{SharedClock, SystemClock};
 use vigilmon_runtime::settings::all_over;
 use vigilmon_runtime::signals::Signals;
@@ -32,13 +32,14 @@ use vigilmon_runtime::telemetry;
 
 use crate::client::Client;
 use crate::configuration::{self, ParsedFiles};
-use crate::context::Context;
+use crate::context::{Context, secret};
 use crate::failure::{Failure, exit};
 use crate::output;
 
 pub(super) mod daemons;
 mod demo;
 mod output_target;
+mod setup;
 mod welcome;
 
 const DEFAULT_REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
@@ -85,6 +86,15 @@ pub(crate) struct UpArgs {
         env = "VIGILMON_FILE"
     )]
     files: Vec<PathBuf>,
+    /// Code for creating the first account in the browser; accepts @FILE or env:NAME [default: a
+    /// random code, which is printed]
+    #[arg(
+        long,
+        value_name = "CODE",
+        env = "VIGILMON_SETUP_CODE",
+        hide_env_values = true
+    )]
+    setup_code: Option<String>,
     /// Listen address for metrics without authentication [default: disabled]
     #[arg(long, value_name = "ADDR", env = "VIGILMON_METRICS")]
     metrics: Option<String>,
@@ -129,8 +139,16 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
         output::error(&error.to_string(), "");
         return Ok(exit::USAGE);
     }
-    let wanted = match read_configuration(&args.files) {
-        Ok(wanted) => wanted,
+    let read = || {
+        let code = args
+            .setup_code
+            .as_deref()
+            .filter(|code| !code.trim().is_empty());
+        let code = code.map(|code| secret("--setup-code", code)).transpose()?;
+        Ok::<_, Failure>((read_configuration(&args.files)?, code))
+    };
+    let (wanted, setup_code) = match read() {
+        Ok(inputs) => inputs,
         Err(failure) => {
             output::failure(&failure);
             return Ok(failure.code);
@@ -142,7 +160,14 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?;
-    match runtime.block_on(serve(options, storage, &references, args.demo, wanted))? {
+    match runtime.block_on(serve(
+        options,
+        storage,
+        &references,
+        args.demo,
+        setup_code,
+        wanted,
+    ))? {
         None => Ok(exit::DONE),
         Some(failure) => {
             output::failure(&failure);
@@ -181,18 +206,18 @@ async fn apply(desired: ParsedFiles, context: &Path) -> Result<(), Failure> {
 /// Runs until a shutdown signal. Returns the failure if the configuration cannot be applied.
 async fn serve(
     options: Options,
-    storage: StorageOptions,
+    storage: ExtraOptions,
     references: &[HostPort],
     demo: bool,
+    setup_code: Option<String>,
     mut desired: Option<ParsedFiles>,
 ) -> anyhow::Result<Option<Failure>> {
     let agents = Supervisor::new(CancellationToken::new());
     let stop = Signals::listen()?.watch(&agents);
     let clock = SystemClock::shared();
-    let addresses = probe_addresses(&options);
     let regions = options.regions.clone();
     let local = Local {
-        probe_addresses: Some(addresses.clone()),
+        probe_addresses: Some(probe_addresses(&options)),
         waits_for: regions.iter().map(agent_description).collect(),
         demo,
     };
@@ -214,10 +239,16 @@ async fn serve(
     let Some(app) = coordinator.once_leading(&stop).await? else {
         return Ok(None);
     };
-    let started = start_agents(
-        &app, &regions, &addresses, references, limits, &clock, &agents,
-    )
-    .await?;
+    let tokens = tokens(&app.data, &regions, &app.engine).await?;
+    let start_agents = |addresses: &AddressPolicy| -> anyhow::Result<Vec<Agent>> {
+        let start = |region| {
+            let options = agent_options(&app, region, &tokens, addresses, references, limits)?;
+            Ok(Agent::start(options, SharedClock::clone(&clock), &agents)?)
+        };
+        regions.iter().map(start).collect()
+    };
+    let mut addresses = app.addresses();
+    let mut started = start_agents(&addresses)?;
     if let Some(demo) = &app.demo
         && let Some(job) = Box::pin(demo::prepare(&app, demo)).await?
     {
@@ -232,26 +263,36 @@ async fn serve(
         None => None,
     };
     if failure.is_none() {
+        let setup = setup::offer(&app, setup_code.as_deref());
+        let ended = async || {
+            tokio::select! {
+                () = app.wait(&stop) => {}
+                () = agents.failed_token().cancelled_owned() => {}
+            }
+        };
         tokio::select! {
-            () = connected(&app, &regions, &started) => welcome::print(&app, &regions, &addresses),
-            () = app.wait(&stop) => {}
-            () = agents.failed_token().cancelled_owned() => {}
+            () = connected(&app, &regions, &started) => welcome::print(&app, &regions, &addresses, &setup),
+            () = ended() => {}
         }
-        tokio::select! {
-            () = app.wait(&stop) => {}
-            () = agents.failed_token().cancelled_owned() => {}
+        loop {
+            tokio::select! {
+                () = ended() => break,
+                () = app.addresses_changed(&addresses) => {}
+            }
+            stop_agents(started).await;
+            addresses = app.addresses();
+            started = start_agents(&addresses)?;
         }
     }
-    // Stop the agents concurrently, so that their timeouts do not add up.
-    futures_util::future::join_all(started.into_iter().map(Agent::stop)).await;
+    stop_agents(started).await;
     let failed = agents.has_failed();
     app.shut_down().await?;
     anyhow::ensure!(!failed, "an agent failed");
     Ok(failure)
 }
 
-/// If the servers listen only on loopback, checks and notifications may reach this machine and
-/// private networks, because no remote user can configure them.
+/// The default policy. If the servers listen only on loopback, checks and notifications may reach
+/// this machine and private networks, because no remote user can configure them.
 fn probe_addresses(options: &Options) -> AddressPolicy {
     let policy = match options.is_local() {
         true => AddressPolicy::local(),
@@ -264,32 +305,29 @@ fn agent_description(region: &Region) -> String {
     format!("the agent of {region}")
 }
 
-async fn start_agents(
+fn agent_options(
     app: &App,
-    regions: &[Region],
+    region: &Region,
+    tokens: &BTreeMap<String, String>,
     addresses: &AddressPolicy,
     references: &[HostPort],
     limits: Limits,
-    clock: &SharedClock,
-    tasks: &Supervisor,
-) -> anyhow::Result<Vec<Agent>> {
-    let tokens = tokens(&app.data, regions, &app.engine).await?;
-    let coordinator = format!("https://{}", reachable(app.grpc));
-    let mut agents = Vec::new();
-    for region in regions {
-        let options = vigilmon_agent::Options {
-            coordinators: Coordinators::parse(&[&coordinator])?,
-            region: region.clone(),
-            name: Name::parse(&format!("{region}-1"))?,
-            token: Secret::new(tokens.get(region.as_str()).cloned().unwrap_or_default()),
-            ca: Some(app.ca.clone().into_bytes()),
-            addresses: addresses.clone(),
-            limits,
-            references: references.to_vec(),
-        };
-        agents.push(Agent::start(options, SharedClock::clone(clock), tasks)?);
-    }
-    Ok(agents)
+) -> anyhow::Result<vigilmon_agent::Options> {
+    Ok(vigilmon_agent::Options {
+        coordinators: Coordinators::parse(&[&format!("https://{}", reachable(app.grpc))])?,
+        region: region.clone(),
+        name: Name::parse(&format!("{region}-1"))?,
+        token: Secret::new(tokens.get(region.as_str()).cloned().unwrap_or_default()),
+        ca: Some(app.ca.clone().into_bytes()),
+        addresses: addresses.clone(),
+        limits,
+        references: references.to_vec(),
+    })
+}
+
+/// Stops the agents concurrently, so that their timeouts do not add up.
+async fn stop_agents(agents: Vec<Agent>) {
+    futures_util::future::join_all(agents.into_iter().map(Agent::stop)).await;
 }
 
 fn read_agents_file(path: &Path) -> anyhow::Result<BTreeMap<String, String>> {

@@ -42,7 +42,7 @@ pub(crate) struct UptimeArgs {
     #[arg(long, value_name = "YYYY-MM", conflicts_with_all = ["since", "until"])]
     month: Option<Month>,
     /// Time zone of the table and of dates without an offset: an IANA name, such as Europe/Berlin,
-    /// or `local` [default: UTC]
+    /// or `local` [default: UTC for dates, otherwise local]
     #[arg(long, value_name = "ZONE")]
     tz: Option<String>,
 }
@@ -87,13 +87,18 @@ pub(crate) async fn run(args: &UptimeArgs, client: &Client, output: Output) -> R
     })
     .await
     .map_err(|failure| in_zone(failure, [since, until], &zone))?;
-    match output.format() {
-        None => output::bytes(uptimes_to_csv(&all).as_bytes()),
-        Some(Format::Table) => print_table(&all, &zone),
-        Some(format) => output::array(format, all.iter().map(uptime_to_json)),
-    }
     let lacks_offset = |moment: Option<Moment>| matches!(moment, Some(Moment::Civil(_)));
     let assumes_utc = args.tz.is_none() && period.into_iter().any(lacks_offset);
+    match output.format() {
+        None => output::bytes(uptimes_to_csv(&all).as_bytes()),
+        // The table uses the same zone as the dates in the arguments.
+        Some(Format::Table) if args.tz.is_some() || assumes_utc => {
+            let zone_name = local_zone::name_of(&zone).unwrap_or(local_zone::LOCAL);
+            print_table(&all, &zone, zone_name);
+        }
+        Some(Format::Table) => print_table(&all, local_zone::for_display(), local_zone::label()),
+        Some(format) => output::array(format, all.iter().map(uptime_to_json)),
+    }
     if assumes_utc && local_zone::differs_from_utc() {
         output::note(
             "hint: dates without an offset are in UTC; add `--tz local` to use local time",
@@ -120,8 +125,7 @@ fn in_zone(mut failure: Failure, times: [Option<Time>; 2], zone: &TimeZone) -> F
 }
 
 /// The maintenance column is omitted if it would be empty, which leaves more room for names.
-fn print_table(all: &[v1::Uptime], zone: &TimeZone) {
-    let zone_name = local_zone::name_of(zone).unwrap_or(local_zone::LOCAL);
+fn print_table(all: &[v1::Uptime], zone: &TimeZone, zone_name: &str) {
     let since = format!("SINCE ({zone_name})");
     let head = ["NAME…", "UPTIME", "DOWNTIME", "OUTAGES", "OBSERVED", &since];
     let length = |uptime: &v1::Uptime| maintenance(uptime.maintenance.as_ref());

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use vigilmon_proto::v1;
 
 use super::done;
-use super::member::{Address, removed, warn_of_channels};
+use super::member::{Address, removed, warn};
 use super::token::role;
 use crate::client::Client;
 use crate::failure::{Failure, exit};
@@ -16,7 +16,7 @@ use crate::{format, pages};
 pub(crate) enum UserCommand {
     /// List accounts with their projects and sign-in methods
     List,
-    /// Reset an account and print a link that sets a new password
+    /// Reset an account and print a link that sets a new password or identity
     ///
     /// Clears the password, two-factor authentication and the single sign-on identity, and ends
     /// all sessions. The link is valid for one hour and is not emailed.
@@ -55,7 +55,7 @@ async fn execute(command: &UserCommand, client: &Client, format: Format) -> Resu
             };
             let response = client.users().delete_user(request).await?;
             let code = removed(email, format);
-            warn_of_channels(&response.into_inner().warnings);
+            warn(&response.into_inner().warnings);
             Ok(code)
         }
     }

@@ -30,7 +30,7 @@ fn names_are_valid_and_unique_and_the_page_shows_the_originals() {
     let mut page = Object::status_page("My Page!", "Status");
     let long = "x".repeat(150);
     for title in [
-        "API (EU)",
+        "API [EU]",
         "API EU",
         "db",
         "db",
@@ -56,7 +56,7 @@ fn names_are_valid_and_unique_and_the_page_shows_the_originals() {
     ];
     assert_eq!(names[..7], expected);
     let entries = &finished.object("status_pages", "my-page")["monitors"];
-    assert_eq!(entries[0], "a＝b/c/API EU 2=API (EU)");
+    assert_eq!(entries[0], "a＝b/c/API EU 2=API [EU]");
     assert_eq!(entries[3], "a＝b/c/db-3=db (2)");
 }
 
@@ -218,7 +218,7 @@ fn long_lists_are_split_over_several_objects() {
 
 #[test]
 fn the_body_limit_and_new_names_are_noted_only_if_they_apply() {
-    for (title, option, applies) in [("API (EU)", "not_contains", true), ("api", "body", false)] {
+    for (title, option, applies) in [("API [EU]", "not_contains", true), ("api", "body", false)] {
         let mut import = Import::default();
         let mut api = monitor(title);
         api.options.set(option, "text");

@@ -3,12 +3,14 @@
 
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
 
-use crate::format;
+use crate::{format, local_zone};
 
 /// The number of spaces between columns.
 pub(crate) const GAP: u16 = 2;
 /// A header suffix that allows the column to shrink.
 const SHRINK_MARKER: char = '…';
+/// A placeholder in a header for the zone of the column's times.
+const ZONE_MARKER: &str = "{zone}";
 /// Columns never shrink below this width.
 const COLUMN_WIDTH_MIN: usize = 8;
 /// Below this width, a shortened cell keeps only its start.
@@ -16,8 +18,16 @@ const BOTH_ENDS_MIN: usize = 20;
 
 /// Whether the rows fit in `width` without shortening.
 pub(super) fn fits<const N: usize>(header: &[&str; N], rows: &[[String; N]], width: usize) -> bool {
-    let header = header.map(|text| text.trim_end_matches(SHRINK_MARKER));
+    let header = header.map(header_text);
     line_width(&widths(&header, rows)) <= width
+}
+
+fn header_text(header: &str) -> String {
+    let text = header.trim_end_matches(SHRINK_MARKER);
+    match text.contains(ZONE_MARKER) {
+        true => text.replace(ZONE_MARKER, local_zone::label()),
+        false => text.to_owned(),
+    }
 }
 
 fn widths<const N: usize>(header: &[impl AsRef<str>; N], rows: &[[String; N]]) -> [usize; N] {
@@ -119,7 +129,7 @@ fn narrowed<const N: usize>(
     width: usize,
 ) -> ([String; N], [usize; N]) {
     let can_shrink = header.map(|text| text.ends_with(SHRINK_MARKER));
-    let header = header.map(|text| text.trim_end_matches(SHRINK_MARKER).to_owned());
+    let header = header.map(header_text);
     let mut widths = widths(&header, rows);
     while line_width(&widths) > width {
         // Shrink the widest column first, so that narrow ones stay intact.

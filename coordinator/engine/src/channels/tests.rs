@@ -119,14 +119,14 @@ fn recipients_are_all_validated_and_deduplicated() {
 }
 
 #[test]
-fn email_without_an_smtp_server_is_rejected_with_example_settings() {
+fn email_without_an_smtp_server_is_rejected_with_the_ways_to_add_one() {
     let without = Checker {
         mail: None,
         ..checker()
     };
     let error = error_text(without.email(&["ops@example.com".to_owned()]));
-    assert!(error.contains("VIGILMON_SMTP_URL=smtp://"), "{error}");
-    assert!(error.contains("VIGILMON_SMTP_FROM="), "{error}");
+    assert!(error.contains("under Settings"), "{error}");
+    assert!(error.contains("VIGILMON_SMTP_URL"), "{error}");
 }
 
 #[test]

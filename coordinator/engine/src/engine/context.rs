@@ -3,13 +3,16 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use arc_swap::ArcSwapOption;
 use async_trait::async_trait;
+use tokio::sync::watch;
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::decide::{Constants, Durable, MonitorState, Outvoted};
 use vigilmon_common::id::{ChannelId, Epoch, IncidentId};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::row::Row;
+use vigilmon_common::server_settings::StoredSettings;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_store::Stores;
@@ -97,11 +100,23 @@ pub(crate) struct EngineContext {
     pub(crate) uptime: SharedUptime,
     pub(super) older_marks: OlderMarksCache,
     /// The agents' address policy, if the coordinator knows it.
-    pub(crate) probe_addresses: Option<Arc<AddressPolicy>>,
+    pub(crate) probe_addresses: Arc<ArcSwapOption<AddressPolicy>>,
+    /// The stored server settings, as last committed.
+    pub(crate) settings: watch::Sender<Arc<StoredSettings>>,
     pub(crate) events: Events,
 }
 
 impl EngineContext {
+    /// Whether an account, a monitor or a heartbeat exists.
+    pub(crate) fn is_in_use(&self) -> bool {
+        let has_accounts = self.accounts.read().all().next().is_some();
+        has_accounts
+            || self.projects.all().iter().any(|project| {
+                let directory = project.directory.read();
+                directory.monitors().next().is_some() || directory.heartbeat_count() > 0
+            })
+    }
+
     pub(crate) fn monitor_state(
         &self,
         monitor: &Monitor,

@@ -52,6 +52,7 @@ mod projects;
 mod provision;
 mod quota;
 mod recent_history;
+mod settings;
 mod simulation;
 mod status_pages;
 mod subscribers;

@@ -12,7 +12,9 @@ use vigilmon_common::heartbeat::{self, HeartbeatStatus};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::maintenance::{LogChange, MaintenanceLog, PublicWindow, Target};
 use vigilmon_common::status_page::mailing::{Announcement, Event};
-use vigilmon_common::status_page::{PageEntry, PublicStatus, Standing, StatusPage};
+use vigilmon_common::status_page::{
+    EntryStatus, Inactivity, PageEntry, PublicStatus, Standing, StatusPage,
+};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Span, Spans};
 use vigilmon_store::{Change, StoreError};
@@ -107,6 +109,27 @@ impl ProjectState {
             all.map(|(id, standing)| Some(standing?.with_maintenance(&maintenance(*id), now)))
                 .collect()
         })
+    }
+
+    /// Like [`Self::standing`], and also distinguishes inactive entries from unknown ones.
+    pub(crate) fn entry_statuses(&self, ids: &[MonitorId], now: Time) -> Vec<Option<EntryStatus>> {
+        let standings = self.standing(ids, now);
+        let (monitors, heartbeats) = (self.statuses.read(), self.heartbeat_statuses.read());
+        let entry = |(id, standing): (&MonitorId, Option<Standing>)| {
+            let monitor = monitors.get(id).map(|it| it.status);
+            let inactivity = match (monitor, heartbeats.get(id).map(|it| it.status)) {
+                (Some(Status::Paused), _) | (_, Some(HeartbeatStatus::Paused)) => {
+                    Some(Inactivity::Paused)
+                }
+                (_, Some(HeartbeatStatus::New)) => Some(Inactivity::NeverPinged),
+                _ => None,
+            };
+            Some(EntryStatus {
+                standing: standing?,
+                inactivity,
+            })
+        };
+        ids.iter().zip(standings).map(entry).collect()
     }
 
     /// The page's windows that are in progress or start within `ahead`.

@@ -78,7 +78,6 @@ struct Registry {
     index: Index,
     routing_version: AtomicU64,
     simulations: Arc<Semaphore>,
-    public_url: String,
     epoch: Epoch,
 }
 
@@ -106,7 +105,6 @@ impl Projects {
             index,
             routing_version: AtomicU64::new(0),
             simulations: Arc::new(Semaphore::new(SIMULATIONS_MAX)),
-            public_url: public_url.to_owned(),
             epoch: state.epoch,
         }));
         projects.insert(default);
@@ -126,6 +124,20 @@ impl Projects {
 
     pub(crate) fn default_project(&self) -> &Arc<ProjectState> {
         &self.0.default
+    }
+
+    pub(crate) fn public_url(&self) -> String {
+        self.0.default.routing().public_url.clone()
+    }
+
+    /// Makes the links in all later notifications begin with this URL.
+    pub(crate) fn set_public_url(&self, public_url: &str) {
+        for project in self.all() {
+            let mut routing = Routing::clone(&project.routing());
+            routing.public_url = dashboard_url(&project.settings(), public_url);
+            self.publish(&project, routing);
+            project.notify_pages();
+        }
     }
 
     /// The permits for policy simulations, which all projects share.
@@ -172,7 +184,7 @@ impl Projects {
     pub(crate) fn add(&self, settings: Project) -> Arc<ProjectState> {
         let mut directory = Directory::new(settings.id, &self.0.index);
         directory.set_shared_regions(self.0.default.directory.read().regions_to_share());
-        let project = new_state(settings, directory, &self.0.public_url, self.0.epoch);
+        let project = new_state(settings, directory, &self.public_url(), self.0.epoch);
         self.insert(Arc::clone(&project));
         project
     }
@@ -315,10 +327,7 @@ fn new_state(
     epoch: Epoch,
 ) -> Arc<ProjectState> {
     directory.set_trusted(settings.trusted);
-    let url = match settings.dashboard_path() {
-        path if path.is_empty() => public_url.to_owned(),
-        path => format!("{}{path}", public_url.trim_end_matches('/')),
-    };
+    let url = dashboard_url(&settings, public_url);
     Arc::new(ProjectState {
         id: settings.id,
         settings: ArcSwap::from_pointee(settings),
@@ -332,6 +341,13 @@ fn new_state(
         changed: watch::Sender::new(0),
         throttle: Throttle::default(),
     })
+}
+
+fn dashboard_url(project: &Project, public_url: &str) -> String {
+    match project.dashboard_path() {
+        path if path.is_empty() => public_url.to_owned(),
+        path => format!("{}{path}", public_url.trim_end_matches('/')),
+    }
 }
 
 fn routing(directory: &Directory, public_url: String, epoch: Epoch) -> Routing {

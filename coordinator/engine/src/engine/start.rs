@@ -138,13 +138,7 @@ async fn start_tasks(
     let heartbeats = start_heartbeats(&context, &state, &options, downtime_sender, tasks).await?;
 
     let (fleet_sender, fleet_mailbox) = mpsc::channel(FLEET_MAILBOX);
-    let fleet = fleet(
-        &context,
-        (&senders, &heartbeats),
-        assignments,
-        &state,
-        &options,
-    );
+    let fleet = fleet(&context, (&senders, &heartbeats), assignments, &state);
     tasks.spawn(
         "fleet owner",
         Policy::Critical,
@@ -208,7 +202,8 @@ fn build_context(
         ancestors: Ancestors::load(state.incidents.values()),
         uptime,
         older_marks: Default::default(),
-        probe_addresses: options.probe_addresses.clone(),
+        probe_addresses: Arc::new(options.probe_addresses.clone().into()),
+        settings: watch::Sender::new(Arc::new(state.settings.clone())),
     }
 }
 
@@ -375,7 +370,6 @@ fn fleet(
     (senders, heartbeats): (&Arc<[mpsc::Sender<ShardMessage>]>, &Heartbeats),
     assignments: Assignments,
     state: &State,
-    options: &Options,
 ) -> Fleet {
     let mut system: BTreeMap<String, IncidentLog> = BTreeMap::new();
     for (cause, &generation) in &state.generations {
@@ -392,6 +386,5 @@ fn fleet(
         heartbeats.mailbox.clone(),
         assignments,
         system,
-        options.public_url.clone(),
     )
 }

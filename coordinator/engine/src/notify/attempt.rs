@@ -21,7 +21,7 @@ use zeroize::Zeroizing;
 use super::email::Mailer;
 use super::post::Poster;
 use super::webhook;
-use crate::channels::{MEMBERS_REMEDY, NO_TEMPLATES, NO_TEMPLATES_REMEDY};
+use crate::channels::{MAIL_REMEDY, MEMBERS_REMEDY, NO_TEMPLATES, NO_TEMPLATES_REMEDY};
 use crate::demo::inbox::{Inbox, InboxMessage};
 use crate::smtp::{Authorities, Smtp};
 
@@ -194,8 +194,7 @@ impl Senders {
                         .await
                 }
                 None => {
-                    let text = "no SMTP server is configured; set VIGILMON_SMTP_URL and restart \
-                        the coordinator";
+                    let text = format!("no SMTP server is configured; {MAIL_REMEDY}");
                     return Err(Failure::transient(text));
                 }
             },

@@ -26,4 +26,4 @@ pub use attempt::{Senders, Untrusted};
 pub use mailbox::{Mailbox, Sender, Waiting, channel};
 pub use post::failure::of_request as request_failure;
 pub use post::trust::client_config;
-pub use worker::{Channels, Options, Worker};
+pub use worker::{Channels, Options, SendersSlot, Worker};

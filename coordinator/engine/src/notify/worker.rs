@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use arc_swap::ArcSwap;
 use async_trait::async_trait;
 use tokio::sync::oneshot;
 use tokio::task::{Id, JoinError, JoinSet};
@@ -117,8 +118,19 @@ pub struct Worker {
 /// The state shared with the attempt tasks.
 struct Shared {
     channels: Arc<dyn Channels>,
-    senders: Senders,
+    senders: ArcSwap<Senders>,
     clock: SharedClock,
+}
+
+/// Replaces the senders of a running worker. Attempts in progress keep the previous ones.
+#[doc(hidden)]
+#[derive(Clone)]
+pub struct SendersSlot(Arc<Shared>);
+
+impl SendersSlot {
+    pub fn replace(&self, senders: Senders) {
+        self.0.senders.store(Arc::new(senders));
+    }
 }
 
 pub(super) struct Finished {
@@ -138,13 +150,19 @@ impl Worker {
             metrics: options.metrics,
             shared: Arc::new(Shared {
                 channels: options.channels,
-                senders: options.senders,
+                senders: ArcSwap::from_pointee(options.senders),
                 clock: options.clock,
             }),
             attempts: JoinSet::new(),
             rows: HashMap::new(),
             lease: None,
         }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn senders_slot(&self) -> SendersSlot {
+        SendersSlot(Arc::clone(&self.shared))
     }
 
     /// Restricts sending to while this lease is held. Afterward, another coordinator sends the same
@@ -456,8 +474,8 @@ async fn attempt(shared: &Shared, rows: &[Row]) -> Finished {
                     .then(|| shared.channels.down_in_project_of(&channel))
                     .flatten(),
             };
-            let (channels, senders) = (&*shared.channels, &shared.senders);
-            let mut outcome = within_email_limit(channels, senders, &channel, &attempt, at).await;
+            let (channels, senders) = (&*shared.channels, shared.senders.load_full());
+            let mut outcome = within_email_limit(channels, &senders, &channel, &attempt, at).await;
             if is_digest {
                 outcome.detail = format!(
                     "{} (in a digest of {} notifications)",

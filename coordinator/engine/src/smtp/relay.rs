@@ -35,6 +35,55 @@ pub enum Encryption {
     None,
 }
 
+impl Encryption {
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn default_port(self) -> u16 {
+        match self {
+            Self::Wrapped => PORT_IMPLICIT_TLS,
+            Self::Required | Self::Opportunistic => PORT_SUBMISSION,
+            Self::None => PORT_PLAIN,
+        }
+    }
+}
+
+/// The parts of an SMTP URL, except the password.
+#[doc(hidden)]
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Server {
+    pub host: String,
+    pub port: u16,
+    pub encryption: Encryption,
+    /// Empty if the server needs no login.
+    pub user: String,
+}
+
+impl Server {
+    /// The URL that [`Smtp::parse`] accepts. An empty password is omitted.
+    #[must_use]
+    pub fn url(&self, password: &str) -> String {
+        let encoded = |text: &str| {
+            let parts = url::form_urlencoded::byte_serialize(text.as_bytes());
+            parts.collect::<String>().replace('+', "%20")
+        };
+        let login = match (self.user.as_str(), password) {
+            ("", _) => String::new(),
+            (user, "") => format!("{}@", encoded(user)),
+            (user, password) => format!("{}:{}@", encoded(user), encoded(password)),
+        };
+        let address = match self.host.contains(':') {
+            true => format!("{login}[{}]:{}", self.host, self.port),
+            false => format!("{login}{}:{}", self.host, self.port),
+        };
+        match self.encryption {
+            Encryption::Wrapped => format!("smtps://{address}"),
+            Encryption::Required => format!("smtp://{address}?tls=required"),
+            Encryption::Opportunistic => format!("smtp://{address}?tls=opportunistic"),
+            Encryption::None => format!("smtp://{address}?tls=none"),
+        }
+    }
+}
+
 /// The SMTP server and the sender of all emails.
 #[derive(Clone, Debug)]
 pub struct Smtp {
@@ -136,6 +185,22 @@ impl Smtp {
         )
     }
 
+    #[doc(hidden)]
+    #[must_use]
+    pub fn server(&self) -> Server {
+        Server {
+            host: self.relay.host.clone(),
+            port: self.relay.port,
+            encryption: self.relay.encryption,
+            user: self.user().map_or("", |(user, _)| user).to_owned(),
+        }
+    }
+
+    /// Empty if there is none.
+    pub(crate) fn password(&self) -> &str {
+        self.user().map_or("", |(_, password)| password.expose())
+    }
+
     pub(super) fn user(&self) -> Option<(&str, &Secret)> {
         let (user, password) = self.relay.user.as_ref()?;
         Some((user, password))
@@ -229,18 +294,13 @@ impl Relay {
         };
         let mut found = Problems::none();
         let encryption = encryption(&url, &mut found);
-        let default_port = match encryption {
-            Encryption::Wrapped => PORT_IMPLICIT_TLS,
-            Encryption::Required | Encryption::Opportunistic => PORT_SUBMISSION,
-            Encryption::None => PORT_PLAIN,
-        };
         if !matches!(url.path(), "" | "/") {
             let message = format!("must not have a path (found `{}`)", url.path());
             found.add(URL_FIELD, message, URL_REMEDY);
         }
         let relay = Self {
             host: host(&url, &mut found),
-            port: url.port().unwrap_or(default_port),
+            port: url.port().unwrap_or(encryption.default_port()),
             encryption,
             user: user(&url, &mut found),
         };

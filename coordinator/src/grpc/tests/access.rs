@@ -139,7 +139,7 @@ const EDITOR_RPCS: &str = "
     MonitorService/CreateMonitor MonitorService/UpdateMonitor MonitorService/DeleteMonitor
     MonitorService/Pause MonitorService/Resume MonitorService/Check
     RouteService/CreateRoute RouteService/UpdateRoute RouteService/DeleteRoute
-    SilenceService/CreateSilence SilenceService/DeleteSilence
+    SilenceService/CreateSilence SilenceService/UpdateSilence SilenceService/DeleteSilence
     StatusPageService/CreateStatusPage StatusPageService/UpdateStatusPage StatusPageService/DeleteStatusPage
     StatusPageService/CreatePost StatusPageService/DeletePost
     StatusPageService/ListSubscribers StatusPageService/DeleteSubscriber";
@@ -148,6 +148,7 @@ const ADMIN_RPCS: &str = "
     FleetService/CreateRegion FleetService/UpdateRegion FleetService/DeleteRegion FleetService/RevokeAgent
     FleetService/CreateAgentToken FleetService/ListAgentTokens FleetService/RevokeAgentToken
     ProjectService/CreateProject ProjectService/UpdateProject ProjectService/DeleteProject
+    SettingsService/GetSettings SettingsService/UpdateSettings SettingsService/SendTestEmail
     SignInService/CreateSignInLink
     TokenService/CreateToken TokenService/ListTokens TokenService/RevokeToken
     MemberService/CreateInvitation MemberService/ListMembers MemberService/UpdateMember MemberService/DeleteMember
@@ -231,7 +232,10 @@ async fn every_rpc_accepts_exactly_its_roles_and_only_the_callers_project() {
             let code = call(&fixture, &token, rpc, Vec::new()).await;
             let expected: &[Code] = match allowed.contains(&rpc.as_str()) {
                 false => &[Code::PermissionDenied],
-                true if rpc.starts_with("DemoService/") => &[Code::Unimplemented],
+                // Only a complete coordinator has these.
+                true if rpc.starts_with("DemoService/") || rpc.starts_with("SettingsService/") => {
+                    &[Code::Unimplemented]
+                }
                 true => &[Code::Ok, Code::InvalidArgument, Code::NotFound],
             };
             assert!(expected.contains(&code), "{role:?} {rpc}: {code:?}");

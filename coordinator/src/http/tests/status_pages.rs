@@ -6,6 +6,8 @@ use axum::http::{StatusCode, Uri};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
+use vigilmon_common::monitor::draft::{HttpDraft, MonitorDraft};
+use vigilmon_common::name::Region;
 use vigilmon_common::status_page::{Language, PostStatus, StatusPage, StatusPageDraft};
 use vigilmon_engine::engine::Actor;
 use vigilmon_web::hosts::Hosts;
@@ -259,7 +261,22 @@ async fn a_live_stream_reports_posts_but_not_unrelated_changes() {
 async fn the_headline_of_a_notice_names_no_entry() {
     let fixture = Fixture::start().await;
     let pinged = fixture.heartbeat("import").await;
-    fixture.heartbeat("backup").await;
+    // The region has no agent, so the monitor is unknown.
+    let (engine, region) = (&fixture.engine, Region::parse("eu").unwrap());
+    let added = engine.add_region(Actor::coordinator(), region);
+    added.await.unwrap();
+    let http = HttpDraft {
+        url: Some("https://example.com".to_owned()),
+        ..HttpDraft::default()
+    };
+    let draft = MonitorDraft {
+        name: Some("backup".to_owned()),
+        kind: Some(http.into()),
+        regions: Some(vec!["eu".to_owned()]),
+        ..MonitorDraft::default()
+    };
+    let created = engine.create_monitor(Actor::coordinator(), draft);
+    created.await.unwrap();
     page(
         &fixture,
         &["import".to_owned(), "backup".to_owned()],

@@ -282,10 +282,10 @@ async fn guesses_are_throttled_without_locking_out_verified_visitors() {
     let reader = basic("reader", PASSWORD);
     assert_eq!(get(&fixture, "acme/feed.atom", &reader).await.status, 200);
 
-    for _ in 0..FAILURES_MAX / 2 {
+    for n in 0..FAILURES_MAX / 2 {
         assert_eq!(submit(&fixture, "acme", "password=guess").await.status, 401);
         assert_eq!(
-            get(&fixture, "acme/feed.atom", &basic("reader", "guess"))
+            get(&fixture, "acme/feed.atom", &basic("reader", &n.to_string()))
                 .await
                 .status,
             401
@@ -308,6 +308,19 @@ async fn guesses_are_throttled_without_locking_out_verified_visitors() {
     assert_eq!(get(&fixture, "acme", &session).await.status, 200);
     assert_eq!(get(&fixture, "acme/feed.atom", &reader).await.status, 200);
     assert_eq!(submit(&fixture, "other", FORM).await.status, 303);
+    fixture.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reader_that_repeats_an_old_password_counts_as_one_guess() {
+    let fixture = start().await;
+    let outdated = basic("reader", "old");
+    for _ in 0..FAILURES_MAX * 2 {
+        assert_eq!(get(&fixture, "acme/feed.atom", &outdated).await.status, 401);
+    }
+    assert_eq!(submit(&fixture, "acme", FORM).await.status, 303);
+    save(&fixture, draft("acme", Some("old"))).await;
+    assert_eq!(get(&fixture, "acme/feed.atom", &outdated).await.status, 200);
     fixture.stop().await;
 }
 

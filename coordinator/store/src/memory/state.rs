@@ -130,12 +130,14 @@ fn puts(state: State) -> Vec<Change> {
         api_tokens,
         accounts,
         generations,
+        settings,
     } = state;
     let mut puts = vec![
         Change::SetApplied(applied),
         Change::SetRevision(revision),
         Change::SetPinged(pinged),
     ];
+    puts.extend((settings.version > 0).then(|| Change::PutSettings(Box::new(settings))));
     puts.extend(alive.map(Change::SetAlive));
     puts.extend(ping_key.map(Change::PutPingKey));
     puts.extend(project_ping_keys.into_values().map(Change::PutPingKey));
@@ -251,6 +253,7 @@ impl Inner {
                 state.email_counts.remove(&id);
             }
             Change::PutEmailCount(id, count) => drop(state.email_counts.insert(id, count)),
+            Change::PutSettings(settings) => state.settings = *settings,
             Change::Account(change) => state.accounts.apply(change),
             Change::SetEpoch(epoch) => state.epoch = epoch,
             Change::Record(record) => drop(self.pending.insert(place, record)),

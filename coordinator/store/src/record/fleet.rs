@@ -117,6 +117,7 @@ impl Stored for ApiTokenRecord {
             created_ms: self.created_at.as_millis(),
             expires_ms: millis(self.expires_at),
             revoked_ms: millis(self.revoked_at),
+            created_by: self.created_by.clone(),
         }
     }
 
@@ -129,6 +130,7 @@ impl Stored for ApiTokenRecord {
             role: role.ok_or_else(|| Invalid(format!("`{}` is not a valid role", m.role)))?,
             project: m.project,
             label: m.label,
+            created_by: m.created_by,
             created_at: time(m.created_ms),
             expires_at: m.expires_ms.map(time),
             revoked_at: m.revoked_ms.map(time),

@@ -27,6 +27,7 @@ pub(super) mod pings;
 mod project;
 pub(super) mod results;
 mod row;
+mod settings;
 mod silence;
 pub(super) mod state;
 mod status_page;

@@ -109,6 +109,7 @@ const APPLIED: &[u8] = b"applied";
 const PINGED: &[u8] = b"pinged";
 const ALIVE: &[u8] = b"alive";
 const PING_KEY: &[u8] = b"ping-key";
+const SETTINGS: &[u8] = b"settings";
 const REVISION: &[u8] = b"revision";
 /// Followed by the project's ID.
 const EMAILS: &[u8] = b"emails/";
@@ -303,6 +304,7 @@ impl Writes {
                 self.remove(emails_key(id));
             }
             Change::PutEmailCount(id, count) => self.put(emails_key(id), &(id, count)),
+            Change::PutSettings(settings) => self.put(fleet(Table::Mark, SETTINGS), &*settings),
             Change::Account(change) => self.add_account(change),
             Change::SetEpoch(epoch) => self.mark(EPOCH, epoch_value(epoch)),
             Change::Record(record) => self.pending.push((place, encode(&record))),
@@ -683,6 +685,7 @@ fn mark(state: &mut State, name: &[u8], value: &[u8]) -> Result<(), StoreError> 
             let key = decode(value).map_err(|e| unreadable(PingKeyRecord::NAME, &e))?;
             state.put_ping_key(key);
         }
+        SETTINGS => state.settings = read_record(value)?,
         REVISION => state.revision = read_number(value)?,
         _ if name.starts_with(EMAILS) => {
             let (project, count): (ProjectId, EmailCount) =

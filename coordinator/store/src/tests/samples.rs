@@ -634,6 +634,7 @@ pub(super) fn api_token(n: u64) -> ApiTokenRecord {
         role: Role::Editor,
         project: "default".to_owned(),
         label: "ci".to_owned(),
+        created_by: "alice@example.org".to_owned(),
         created_at: DAY_START,
         expires_at: None,
         revoked_at: Some(DAY_START),

@@ -22,6 +22,7 @@ use crate::pages::components::format::HtmlTime;
 pub(super) mod add;
 mod condition;
 mod handoff;
+pub(super) mod region;
 pub(super) mod revoke;
 
 /// New join tokens that have not been displayed yet.
@@ -42,6 +43,10 @@ struct AgentsPage {
     verdict: (&'static str, String),
     regions: Vec<RegionCard>,
     shared: Vec<SharedRegion>,
+    /// The names of the regions that `vigilmon up` simulates.
+    simulated: Vec<String>,
+    /// The number of the project's monitors, including paused ones.
+    monitors: usize,
     /// Valid tokens that no agent uses, newest first. Empty unless the user is an admin.
     unused_tokens: Vec<AgentToken>,
     unlisted_tokens: usize,
@@ -60,6 +65,10 @@ struct RegionCard {
     summary: String,
     /// The state by which regions are sorted.
     worst: AgentState,
+    /// The number of monitors that use it, including paused ones.
+    monitors: usize,
+    /// Whether it has an agent that is not revoked, or a valid token.
+    has_credentials: bool,
     agents: Vec<AgentRow>,
 }
 
@@ -121,6 +130,7 @@ pub(super) async fn page(
         Err(_) => Vec::new(),
     };
     tokens.retain(|token| token.is_valid);
+    let simulated = ctx.simulated_regions();
     let (quarantines, now) = (condition::quarantines(&ctx), ctx.now());
     let fleet = Fleet {
         resources: ctx.resources(),
@@ -129,6 +139,8 @@ pub(super) async fn page(
         now,
     };
     let (regions, shared, used) = (fleet.cards(), fleet.shared(), fleet.used_tokens());
+    let simulated = simulated.iter().map(|id| fleet.resources.display_name(id));
+    let (simulated, monitors) = (simulated.collect(), fleet.resources.monitors().count());
     drop(fleet);
 
     tokens.retain(|token| !used.contains(&token.id));
@@ -143,6 +155,8 @@ pub(super) async fn page(
         verdict: verdict(&regions, shared.len()),
         regions,
         shared,
+        simulated,
+        monitors,
         unused_tokens: tokens,
         unlisted_tokens,
     };
@@ -227,7 +241,11 @@ impl Fleet<'_> {
         let mut rows: Vec<AgentRow> = agents.map(|agent| self.row(agent, &usage)).collect();
         rows.sort_by(|a, b| (a.state, &a.name).cmp(&(b.state, &b.name)));
         let connected = rows.iter().filter(|row| row.is_connected).count();
+        let all = self.resources.monitors();
+        let has_token = self.tokens.values().any(|it| it.region == region.as_str());
         RegionCard {
+            monitors: all.filter(|it| it.spec.regions.contains(region)).count(),
+            has_credentials: has_token || !usage.agents.is_empty(),
             id: region.to_string(),
             name: self.resources.display_name(region),
             summary: match connected {

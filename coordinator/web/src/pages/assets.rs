@@ -35,7 +35,9 @@ const JS: &str = "text/javascript; charset=utf-8";
 static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| vec![
     asset!(CSS, "pages.css", [
         "css/base.css",
+        "css/header.css",
         "css/agents.css",
+        "css/incident.css",
         "css/overview.css",
         "css/bulk.css",
         "css/first_steps.css",

@@ -12,7 +12,7 @@ use vigilmon_api::api::{ApiError, Editor, Resources, Viewer};
 use vigilmon_common::annotations::Annotations;
 use vigilmon_common::id::{AgentId, ChannelId, MonitorId};
 use vigilmon_common::incident::{
-    Evidence, Incident, RegionEvidence, Subject, Transition, TransitionKind,
+    Evidence, Incident, RegionEvidence, Resolution, Subject, Transition, TransitionKind,
 };
 use vigilmon_common::monitor::display_target;
 use vigilmon_common::notify::matching::{self, Case, Silenced};
@@ -21,12 +21,14 @@ use vigilmon_common::outcome::OutcomeKind;
 use vigilmon_common::time::Time;
 
 use self::comparison::ComparisonTable;
-use super::incidents::{span, what};
+use super::incidents::{has_quorum, span, what};
 use super::{
     Frame, PageResult, Pages, RenderMode, error_page, heartbeats, see_other, unknown, unprocessable,
 };
+use crate::pages::alerts::silences::silence_for_an_hour;
 use crate::pages::components::dependencies::RelatedOutages;
-use crate::pages::components::format::{HtmlTime, format_duration, vote};
+use crate::pages::components::failure::LatestFailure;
+use crate::pages::components::format::{HtmlTime, event_label, format_duration, vote};
 use crate::pages::components::schedule;
 use crate::pages::monitors::monitor;
 
@@ -34,6 +36,8 @@ mod comparison;
 
 /// The maximum number of delivery attempts searched per channel.
 const ATTEMPTS_MAX: usize = 500;
+/// The maximum number of results searched for the latest failure.
+const RESULTS_MAX: usize = 50;
 
 struct TimelineEntry {
     seq: u32,
@@ -92,7 +96,12 @@ struct IncidentPage {
     scope: &'static str,
     severity: &'static str,
     is_open: bool,
+    /// Whether several regions voted.
+    has_quorum: bool,
     reason: String,
+    failure: Option<LatestFailure>,
+    /// The path of the form that posts an update, if the project has a status page.
+    post_path: Option<String>,
     regions: String,
     started: HtmlTime,
     ended: Option<HtmlTime>,
@@ -121,8 +130,9 @@ pub(super) async fn page(
     let incident = api::incident::find(&ctx, &id).await?;
     let deliveries = deliveries(&ctx, &incident).await?;
     let outages = RelatedOutages::of(&ctx, &incident).await?;
+    let failure = latest_failure(&ctx, &incident).await;
     let now = ctx.now();
-    let page = build_page(
+    let mut page = build_page(
         frame,
         &incident,
         deliveries,
@@ -131,7 +141,47 @@ pub(super) async fn page(
         &ctx.routing(),
         now,
     );
+    page.failure = failure;
     Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
+}
+
+fn subject_id(incident: &Incident) -> Option<MonitorId> {
+    match &incident.subject {
+        Subject::Monitor(facts) => Some(facts.id),
+        Subject::System(_) => None,
+    }
+}
+
+/// The last failed check during the incident. The page also works if the history is unavailable.
+async fn latest_failure(ctx: &Viewer, incident: &Incident) -> Option<LatestFailure> {
+    let id = subject_id(incident)?;
+    let monitor = ctx.resources().monitor_by_id(id).cloned()?;
+    let end = incident.ended_at.unwrap_or(Time::FAR_FUTURE);
+    let region = incident.named.first().cloned();
+    let results = ctx.results(&monitor, region, (incident.started_at, end), RESULTS_MAX);
+    LatestFailure::of(&monitor, results.await.ok()?.iter())
+}
+
+/// The posts of the only status page that shows the monitor, or else the list of status pages.
+fn post_path(id: MonitorId, directory: &Resources) -> Option<String> {
+    let all = directory.status_pages();
+    let mut showing = all.values().filter(|it| it.page.watched().contains(&id));
+    match (showing.next(), showing.next()) {
+        (Some(only), None) => Some(format!("/publish/pages/{}#posts", only.page.id)),
+        _ => (!all.is_empty()).then(|| "/publish/pages".to_owned()),
+    }
+}
+
+const fn resolution_label(resolution: Resolution) -> &'static str {
+    match resolution {
+        Resolution::Recovered => "recovered",
+        Resolution::Refuted => "up in the other regions",
+        Resolution::Unobserved => "the failing regions stopped reporting",
+        Resolution::Forced => "resolved manually",
+        Resolution::Paused => "paused",
+        Resolution::Removed => "deleted",
+        Resolution::Reassigned => "the check or its regions were changed",
+    }
 }
 
 fn build_page(
@@ -166,7 +216,10 @@ fn build_page(
         scope: incident.scope.as_str(),
         severity: incident.severity.as_str(),
         is_open: incident.is_open(),
+        has_quorum: has_quorum(incident),
         reason: incident.current_reason().to_string(),
+        failure: None,
+        post_path: subject_id(incident).and_then(|id| post_path(id, directory)),
         regions: regions.collect::<Vec<_>>().join(", "),
         started: HtmlTime::at(incident.started_at),
         ended: incident.ended_at.map(HtmlTime::at),
@@ -175,7 +228,7 @@ fn build_page(
             .up_since()
             .map(|since| format_duration(now.since(since))),
         up_in_between: incident.up_duration().map(format_duration),
-        resolution: incident.resolution.map_or("", |why| why.as_str()),
+        resolution: incident.resolution.map_or("", resolution_label),
         silences: silences(incident, routing, now),
         acknowledged_by: incident.acknowledged_by.clone().unwrap_or_default(),
         affected,
@@ -336,7 +389,7 @@ async fn deliveries(ctx: &Viewer, incident: &Incident) -> api::Result<Vec<Delive
     });
     let attempted = found.iter().map(|d| Delivery {
         channel: name(&d.channel),
-        event: d.event.clone(),
+        event: event_label(&d.event),
         at: Some(HtmlTime::at(d.at)),
         attempt: d.attempt,
         result: d.result.as_str(),
@@ -353,7 +406,7 @@ pub(super) struct ActionForm {
     force: String,
 }
 
-/// Acknowledges, comments on or resolves an incident.
+/// Acknowledges, comments on, silences or resolves an incident.
 pub(super) async fn act(
     ctx: Editor,
     Path((id, action)): Path<(String, String)>,
@@ -361,7 +414,8 @@ pub(super) async fn act(
 ) -> PageResult {
     let note = form.note.trim().to_owned();
     let is_empty = note.is_empty();
-    let r#ref = api::incident::find(&ctx, &id).await?.id.to_string();
+    let incident = api::incident::find(&ctx, &id).await?;
+    let r#ref = incident.id.to_string();
     let done = match action.as_str() {
         "acknowledge" => {
             let request = request!(AcknowledgeIncidentRequest { r#ref, note });
@@ -374,6 +428,14 @@ pub(super) async fn act(
         "resolve" => {
             let force = form.force == "yes";
             api::incident::resolve(&ctx, request!(ResolveIncidentRequest { r#ref, force })).await
+        }
+        "silence" => {
+            let name = subject_id(&incident).and_then(|id| ctx.resources().watched_name(id));
+            let Some(name) = name else {
+                return Ok(unprocessable("The incident has no monitor to silence."));
+            };
+            silence_for_an_hour(&ctx, &name).await?;
+            return Ok(see_other(&format!("/incidents/{}", incident.id)));
         }
         _ => return Ok(unknown("action")),
     };

@@ -1,24 +1,27 @@
 //! The incident list, and the incident rows that other pages embed. Incidents are sorted newest
 //! first, but the first page starts with the open ones regardless of age.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use askama::Template;
 use axum::extract::State;
 use vigilmon_api::api;
-use vigilmon_api::api::{ApiError, IncidentPlace, Resources, Viewer};
-use vigilmon_common::incident::{Incident, IncidentFilter, Scope, Subject};
+use vigilmon_api::api::{ApiError, Editor, IncidentPlace, Resources, Viewer};
+use vigilmon_common::id::IncidentId;
+use vigilmon_common::incident::{Incident, IncidentFilter, IncidentStatus, Scope, Subject};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::mask_tokens;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::LATELY;
 
 use self::view::{STATES, View};
-use super::{Frame, PageResult, Pages, RenderMode};
+use super::{Frame, PageResult, Pages, RenderMode, see_other};
 use crate::pages::components::format::{HtmlTime, format_duration};
 use crate::pages::components::params::Params;
 use crate::pages::components::uptime::PERIOD_LABELS as PERIOD_NAMES;
+use crate::pages::forms::fields::FormValues;
 use crate::pages::forms::filter_form::{FilterErrors, suggested_names};
 
 mod view;
@@ -46,7 +49,7 @@ impl IncidentRow {
         let why = match (&incident.subject, names.join(", ")) {
             // The summary is already the title.
             (Subject::System(_), _) => String::new(),
-            (Subject::Monitor(_), names) if names.is_empty() => {
+            (Subject::Monitor(_), names) if names.is_empty() || !has_quorum(incident) => {
                 incident.current_reason().to_string()
             }
             (Subject::Monitor(_), names) => format!("{} — {names}", incident.current_reason()),
@@ -67,6 +70,25 @@ impl IncidentRow {
     pub(super) fn special(&self) -> bool {
         self.scope != Scope::Global.as_str()
     }
+}
+
+/// Whether several regions voted on the incident. If not, pages do not mention regions or quorums.
+pub(super) fn has_quorum(incident: &Incident) -> bool {
+    let mut evidence = incident.transitions.iter().flat_map(|it| &it.evidence);
+    evidence.any(|it| it.regions.len() > 1)
+}
+
+/// The open incidents that are acknowledged.
+pub(super) fn acknowledged(ctx: &Viewer) -> HashSet<IncidentId> {
+    with_status(&ctx.incidents(true), IncidentStatus::Acknowledged).collect()
+}
+
+fn with_status(
+    incidents: &[Arc<Incident>],
+    status: IncidentStatus,
+) -> impl Iterator<Item = IncidentId> {
+    let found = incidents.iter().filter(move |it| it.status == status);
+    found.map(|it| it.id)
 }
 
 /// The incident's title.
@@ -107,6 +129,8 @@ struct IncidentsPage {
     names: Vec<String>,
     labels: Vec<String>,
     rows: Vec<IncidentRow>,
+    /// The incidents that match the filters and can be acknowledged.
+    unacknowledged: Vec<IncidentId>,
     /// Whether this is the first page.
     first: bool,
     after: Option<String>,
@@ -174,6 +198,7 @@ pub(super) async fn page(
             names: suggested_names(&directory),
             labels: directory.suggested_labels().to_vec(),
             rows: shown.map(|one| IncidentRow::of(one, &directory)).collect(),
+            unacknowledged: with_status(&open, IncidentStatus::Open).collect(),
             first: cursor.is_none(),
             after: last.map(|last| view.path(&IncidentPlace::of(last).write())),
             view,
@@ -181,6 +206,19 @@ pub(super) async fn page(
     };
     let response = render_mode.respond(&page.frame, &page, &page.as_main());
     Ok(render_mode.versioned(response, version.as_deref()))
+}
+
+/// Acknowledges the incidents that the page listed, but none that opened after it was rendered.
+pub(super) async fn acknowledge(ctx: Editor, params: Params, values: FormValues) -> PageResult {
+    for r#ref in values.lines("incident").into_iter().take(PAGE) {
+        let request = request!(AcknowledgeIncidentRequest { r#ref });
+        match api::incident::acknowledge(&ctx, request).await {
+            // An incident that was resolved in the meantime is rejected.
+            Ok(_) | Err(ApiError::Rejected { .. }) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(see_other(&View::read(&ctx, &params).path("")))
 }
 
 /// Changes with the number of open incidents, with those on the page, and once per [`SEARCH_INTERVAL`].

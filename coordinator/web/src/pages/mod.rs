@@ -132,6 +132,7 @@ pub fn router(
         .route("/projects/", get(switcher::redirect))
         .route("/sign-in", get(sign_in::page).post(sign_in::submit))
         .route("/sign-in/{link}", get(sign_in::link).post(sign_in::by_link))
+        .route("/sign-in/demo", post(auth::demo::sign_in))
         .route("/sign-out", post(sign_in::sign_out))
         .merge(account::routes())
         .route("/account/oidc", get(oidc::start))

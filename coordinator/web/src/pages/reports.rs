@@ -136,7 +136,7 @@ impl Row {
             "Not observed".to_owned()
         } else if row.created_at > view.month.span().from {
             let created = row.created_at.to_rfc3339();
-            format!("Added {}", created.get(..10).unwrap_or_default())
+            format!("Added {} (UTC)", created.get(..10).unwrap_or_default())
         } else {
             String::new()
         };

@@ -65,6 +65,7 @@ pub const PROJECT_PAGES: &[Page] = pages! {
     Get       "/heartbeats/{reference}/pings/{number}" heartbeat::pings::body;
 
     Get       "/incidents" incidents::page;
+    Post      "/incidents" incidents::acknowledge;
     Get       "/incidents/{id}" incident::page;
     Post      "/incidents/{id}/{action}" incident::act;
 
@@ -90,6 +91,8 @@ pub const PROJECT_PAGES: &[Page] = pages! {
 
     Get       "/alerts/silences" silences::list::page;
     Post      "/alerts/silences/{reference}/end" silences::list::end;
+    Get       "/alerts/silences/{reference}/edit" silences::form::edit;
+    LargePost "/alerts/silences/{reference}/edit" silences::form::save;
     Get       "/new/silence" silences::form::new_silence;
     LargePost "/new/silence" silences::form::add_silence;
     Get       "/new/maintenance" silences::form::new_maintenance;
@@ -113,8 +116,11 @@ pub const PROJECT_PAGES: &[Page] = pages! {
     Post      "/agents/{id}/revoke" agents::revoke::agent;
     Get       "/agents/tokens/{id}" agents::add::token;
     Post      "/agents/tokens/{id}/revoke" agents::revoke::token;
+    Post      "/agents/regions/{id}/{action}" agents::region::act;
 
     Get       "/settings" settings::redirect;
+    Get       "/settings/server" settings::server::page;
+    Post      "/settings/server" settings::server::save;
     Get       "/settings/members" settings::members::page;
     Post      "/settings/members" settings::members::invite;
     // A rejected change shows the list at the form's path, which the page then reloads.

@@ -1,5 +1,5 @@
 //! The settings of a project: members, API tokens, plan usage, the audit log and diagnostics. Every
-//! role can view the plan. Diagnostics are for operators, and the other pages for admins.
+//! role can view the plan. Diagnostics and server settings are for operators, and the other pages for admins.
 
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -15,23 +15,31 @@ pub(super) mod audit;
 pub(super) mod diagnostics;
 pub(super) mod members;
 pub(super) mod plan;
+pub(super) mod server;
 pub(super) mod tokens;
 
 const NAV_ITEM: &str = "settings";
 /// The fields of the forms that use [`FormErrors`].
-const FIELDS: [&str; 7] = [
+const FIELDS: [&str; 13] = [
     "addresses",
     "agent_name",
     "email",
     "label",
+    "public_url",
     "region",
     "role",
+    "sign_up",
+    "smtp_from",
+    "smtp_port",
+    "smtp_url",
+    "to",
     "ttl",
 ];
 
 /// Redirects to the first page that the user's role can view.
 pub(super) async fn redirect(ctx: Viewer) -> Response {
     see_other(match ctx.has_role(RequiredRole::Admin) {
+        true if ctx.is_operator() => "/settings/server",
         true => "/settings/members",
         false => "/settings/plan",
     })

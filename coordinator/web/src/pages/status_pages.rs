@@ -9,7 +9,7 @@ use axum::extract::State;
 use axum::response::Response;
 use vigilmon_api::api::{PublicPage, Viewer};
 use vigilmon_common::plural::counted;
-use vigilmon_common::status_page::{PublicStatus, open_notice};
+use vigilmon_common::status_page::{EntryStatus, PublicStatus, open_notice};
 
 use super::{Frame, Pages, RenderMode};
 
@@ -35,14 +35,15 @@ struct Row {
 impl Row {
     fn of(ctx: &Viewer, one: &PublicPage) -> Self {
         let page = &one.page;
-        let standing = ctx.standing(&page.watched());
-        let statuses: Vec<_> = standing.iter().flatten().map(|one| one.status).collect();
+        let all = Vec::from_iter(ctx.entry_statuses(&page.watched()).into_iter().flatten());
+        let statuses: Vec<_> = all.iter().map(|one| one.standing.status).collect();
+        let measured: Vec<_> = all.iter().filter_map(EntryStatus::measured).collect();
         let has_open_notice = open_notice(&one.posts).is_some();
         Self {
             path: path(page.id),
             title: page.title.clone(),
             url: page.url(ctx.public_url()),
-            status: PublicStatus::of_all(&statuses, has_open_notice).as_str(),
+            status: PublicStatus::of_all(&measured, has_open_notice).as_str(),
             has_open_notice,
             is_private: page.password.is_some(),
             entries: entries(&statuses),

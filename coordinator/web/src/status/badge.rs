@@ -34,14 +34,14 @@ pub(super) fn badge(
     let status_text = match uptime {
         Some(Some(share)) => texts.percent(share),
         Some(None) => texts.no_data.clone(),
-        None => texts.status(entry.standing.status).to_owned(),
+        None => texts.entry_status(&entry.status).to_owned(),
     };
     let width = |text: &str| (text.width() * COLUMN).div_ceil(10) + 2 * MARGIN;
     let (left, right) = (width(&entry.label), width(&status_text));
     let badge = Badge {
         label: &entry.label,
         status_text: &status_text,
-        colour: colour(entry.standing.status),
+        colour: colour(entry.status.standing.status),
         left,
         right,
         width: left + right,

@@ -11,10 +11,11 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
-use vigilmon_api::api::access::status_page::{PublicPage, Standing};
+use vigilmon_api::api::access::status_page::PublicPage;
 use vigilmon_api::texts::Texts;
 use vigilmon_common::id::StatusPageId;
 use vigilmon_common::name::composed;
+use vigilmon_common::status_page::EntryStatus;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 
@@ -36,7 +37,7 @@ pub(super) struct Cache {
 /// A snapshot of a page, with lazily rendered documents.
 pub(super) struct Rendered {
     one: Arc<PublicPage>,
-    standing: Vec<Option<Standing>>,
+    statuses: Vec<Option<EntryStatus>>,
     pub(super) mark: String,
     view: View,
     /// The monotonic time of the snapshot.
@@ -89,15 +90,15 @@ impl PublicPages {
         }
         // The windows are read first, so that the expiry is never later than a change of a status.
         let windows = inner.access.windows(public);
-        let standing = inner.access.standing(public);
-        let last = last.filter(|last| last.standing == standing && last.view.windows == windows);
+        let statuses = inner.access.entry_statuses(public);
+        let last = last.filter(|last| last.statuses == statuses && last.view.windows == windows);
         if let Some(last) = last.filter(is_fresh) {
             last.seen.store(change, Ordering::Relaxed);
             return Arc::clone(last);
         }
         let boundaries = windows.iter().flat_map(|it| [it.starts_at, it.ends_at]);
         let expires_at = boundaries.filter(|at| *at > wall_time).min();
-        let view = View::of(public, &standing, windows, &inner.access);
+        let view = View::of(public, &statuses, windows, &inner.access);
         let last = last.filter(|last| last.view.completed_windows == view.completed_windows);
         let mark = match last {
             Some(last) => last.mark.clone(),
@@ -111,7 +112,7 @@ impl PublicPages {
             expires_at,
             maintenance_version,
             one: Arc::clone(public),
-            standing,
+            statuses,
             mark,
             at: now,
             seen: AtomicU64::new(change),

@@ -251,8 +251,8 @@ impl<'a> From<&'a Entry> for EntryJson<'a> {
         Self {
             name: &entry.name,
             group: &entry.group,
-            status: entry.standing.status.as_str(),
-            since: entry.standing.since,
+            status: entry.status.standing.status.as_str(),
+            since: entry.status.standing.since,
             uptime_percent: whole.uptime().map(Percent::as_f64),
             coverage_percent: whole.coverage().map(Percent::as_f64),
         }

@@ -217,16 +217,15 @@ pub(super) fn not_found(of: Option<(&StatusPage, &str)>) -> Response {
 /// The names of the entries with the worst status. Empty if all entries have the same status.
 fn affected_text(view: &View) -> String {
     // An open notice sets the headline then, and it may be about anything.
-    if view.status != view.measured {
+    if Some(view.status) != view.measured {
         return String::new();
     }
-    let status_of = |one: &Entry| one.standing.status;
-    let worst = view.entries.iter().map(status_of).max();
-    let worst = worst.filter(|worst| *worst != PublicStatus::Up);
-    let affected = view
-        .entries
-        .iter()
-        .filter(|one| Some(status_of(one)) == worst);
+    let status_of = |one: &Entry| one.status.measured();
+    let worst = view.entries.iter().filter_map(status_of).max();
+    if worst == Some(PublicStatus::Up) {
+        return String::new();
+    }
+    let affected = view.entries.iter().filter(|one| status_of(one) == worst);
     let names: Vec<&str> = affected.map(|one| one.label.as_str()).collect();
     if names.len() == view.entries.len() {
         return String::new();
@@ -301,8 +300,8 @@ fn entry_view<'a>(entry: &'a Entry, texts: &'static Texts) -> EntryView<'a> {
     let more = outages.len().saturating_sub(OUTAGES_MAX);
     EntryView {
         name: &entry.name,
-        status: entry.standing.status.as_str(),
-        status_text: texts.status(entry.standing.status),
+        status: entry.status.standing.status.as_str(),
+        status_text: texts.entry_status(&entry.status),
         uptime: texts.uptime(&entry.daily.whole, DAYS),
         bar: Bar::of(&entry.daily.days),
         heading: texts.outages(outages.len()),

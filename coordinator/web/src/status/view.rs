@@ -1,9 +1,9 @@
 //! The language-independent data that a status page shows.
 
-use vigilmon_api::api::access::status_page::{PublicPage, Standing, StatusPageAccess};
+use vigilmon_api::api::access::status_page::{PublicPage, StatusPageAccess};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::maintenance::PublicWindow;
-use vigilmon_common::status_page::{PublicStatus, open_notice};
+use vigilmon_common::status_page::{EntryStatus, PublicStatus, open_notice};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{DAY, Daily};
 
@@ -14,8 +14,8 @@ const COMPLETED_DAYS: u32 = 30;
 
 pub(super) struct View {
     pub(super) now: Time,
-    /// The combined status of the entries.
-    pub(super) measured: PublicStatus,
+    /// The combined status of the active entries, if there are any.
+    pub(super) measured: Option<PublicStatus>,
     /// The overall status, which also reflects an open notice.
     pub(super) status: PublicStatus,
     pub(super) entries: Vec<Entry>,
@@ -30,35 +30,35 @@ pub(super) struct Entry {
     pub(super) name: String,
     /// The name for use outside its group: prefixed with the group if another entry has the same name.
     pub(super) label: String,
-    pub(super) standing: Standing,
+    pub(super) status: EntryStatus,
     pub(super) daily: Daily,
 }
 
 impl View {
     pub(super) fn of(
         one: &PublicPage,
-        standing: &[Option<Standing>],
+        statuses: &[Option<EntryStatus>],
         windows: Vec<PublicWindow>,
         access: &StatusPageAccess,
     ) -> Self {
-        let entries = one.page.entries.iter().zip(standing);
+        let entries = one.page.entries.iter().zip(statuses);
         let entries = entries.zip(access.daily(one, DAYS));
         // Omit monitors and heartbeats that were just deleted.
-        let entries = entries.filter_map(|((entry, standing), daily)| {
+        let entries = entries.filter_map(|((entry, status), daily)| {
             Some(Entry {
                 watched: entry.watched,
                 group: entry.group.clone(),
                 name: entry.name.clone(),
                 label: one.page.label(entry),
-                standing: (*standing)?,
+                status: (*status)?,
                 daily: daily?,
             })
         });
         let entries: Vec<Entry> = entries.collect();
-        let all: Vec<PublicStatus> = entries.iter().map(|one| one.standing.status).collect();
+        let all = Vec::from_iter(entries.iter().filter_map(|one| one.status.measured()));
         Self {
             now: access.clock().now(),
-            measured: PublicStatus::of_all(&all, false),
+            measured: (!all.is_empty()).then(|| PublicStatus::of_all(&all, false)),
             status: PublicStatus::of_all(&all, open_notice(&one.posts).is_some()),
             entries,
             windows,

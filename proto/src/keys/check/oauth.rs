@@ -3,23 +3,21 @@
 use vigilmon_common::monitor::oauth::{ClientAuth, OAuth, OAuthDraft};
 use vigilmon_common::problem::Problems;
 
-use super::{SpecField, SpecKey};
+use super::{AUTHENTICATION, SpecField, SpecKey};
 use crate::convert::spec::{basic, basic_to_wire, text};
 use crate::keys::ValueType::{Basic, Text, Word};
 use crate::keys::{Words, key};
 use crate::v1;
-
-const SECTION: &str = "OAuth2";
 
 pub(super) const fn token_url(field: SpecField<String>) -> SpecKey {
     let help = "Token endpoint for the OAuth2 client credentials grant";
     key("oauth_token_url", Text(field), help)
         .web_url()
         .flag("--oauth-token-url <URL>")
-        .label("Token URL")
+        .label("OAuth2 token URL")
         .example("https://login.example.com/oauth/token")
         .hint("The check requests an access token here and sends it as a bearer token.")
-        .section(SECTION)
+        .section(AUTHENTICATION)
 }
 
 pub(super) const fn client(field: SpecField<v1::BasicAuth>) -> SpecKey {
@@ -27,30 +25,30 @@ pub(super) const fn client(field: SpecField<v1::BasicAuth>) -> SpecKey {
     let flag_help = "OAuth2 client ID and secret; accepts @FILE or env:NAME";
     key("oauth_client", Basic(field), help)
         .flag_with_help("--oauth-client <ID:SECRET>", flag_help)
-        .label("Client ID and secret")
+        .label("OAuth2 client ID and secret")
         .example("id:secret")
         .hint("")
-        .section(SECTION)
+        .section(AUTHENTICATION)
 }
 
 pub(super) const fn scope(field: SpecField<String>) -> SpecKey {
     let help = "OAuth2 scopes to request, separated by spaces";
     key("oauth_scope", Text(field), help)
         .flag("--oauth-scope <SCOPE>")
-        .label("Scope")
+        .label("OAuth2 scope")
         .hint("Separate scopes with spaces.")
         .short()
-        .section(SECTION)
+        .section(AUTHENTICATION)
 }
 
 pub(super) const fn audience(field: SpecField<String>) -> SpecKey {
     let help = "Audience of the OAuth2 token, which some providers require";
     key("oauth_audience", Text(field), help)
         .flag("--oauth-audience <AUDIENCE>")
-        .label("Audience")
+        .label("OAuth2 audience")
         .hint("Only some providers require it.")
         .short()
-        .section(SECTION)
+        .section(AUTHENTICATION)
 }
 
 pub(super) const fn auth(field: SpecField<i32>) -> SpecKey {
@@ -58,9 +56,9 @@ pub(super) const fn auth(field: SpecField<i32>) -> SpecKey {
     key("oauth_auth", Word(&METHODS, field), help)
         .default(|_| "basic")
         .flag("--oauth-auth <basic|body>")
-        .label("Client authentication")
+        .label("OAuth2 client authentication")
         .hint("In a Basic header or in the request body.")
-        .section(SECTION)
+        .section(AUTHENTICATION)
 }
 
 static METHODS: Words = Words {

@@ -2,7 +2,7 @@
 //!
 //! The CLI has one help text for each flag, so that text must be true for every type.
 
-use super::{CONNECTION, REQUEST, SpecField, SpecKey};
+use super::{AUTHENTICATION, CONNECTION, REQUEST, SpecField, SpecKey};
 use crate::keys::Summary::{Expression, Omitted};
 use crate::keys::ValueType::{
     Basic, Certificates, Duration, Durations, PrivateKey, RequestHeaders, Secret, Text, Truth, Word,
@@ -135,7 +135,7 @@ pub(super) const fn basic(field: SpecField<v1::BasicAuth>) -> SpecKey {
         .example("user:password")
         .hint("")
         .short()
-        .section(REQUEST)
+        .section(AUTHENTICATION)
 }
 
 pub(super) const fn bearer(field: SpecField<String>) -> SpecKey {
@@ -147,7 +147,7 @@ pub(super) const fn bearer(field: SpecField<String>) -> SpecKey {
         .label("Bearer token")
         .hint("")
         .short()
-        .section(REQUEST)
+        .section(AUTHENTICATION)
 }
 
 /// Places a key among the latency and network options.

@@ -20,7 +20,7 @@ fn run(host: &Host, command: &str) {
 }
 
 #[test]
-fn the_commands_in_the_readme_print_a_working_link() {
+fn the_commands_in_the_readme_print_a_working_setup_code() {
     let blocks = docs::blocks("../README.md", "sh");
     let block = blocks.iter().find(|block| block.contains("docker run"));
     let (build, commands) = block.unwrap().split_once('\n').unwrap();
@@ -28,9 +28,16 @@ fn the_commands_in_the_readme_print_a_working_link() {
     assert!(build.starts_with("docker build "), "{build}");
 
     let host = Host::start();
-    let output = host.sh(commands);
-    let link = output.lines().find(|line| line.contains("/sign-in/"));
-    assert!(host.sign_in(link.expect(&output)).contains("Sign out"));
+    run(&host, commands);
+    let log = host.podman.logs("vigilmon");
+    let (_, rest) = log.split_once("Setup code").expect(&log);
+    let code = rest.split_whitespace().next().unwrap();
+    let dashboard = host.sh(&format!(
+        "curl -fsSL --cookie-jar cookies --header 'Origin: http://localhost:8440' \
+         --data 'setup_code={code}&email=me@example.org&password=a+long+password' \
+         http://localhost:8440/account/setup"
+    ));
+    assert!(dashboard.contains("Sign out"), "{dashboard}");
 }
 
 #[test]

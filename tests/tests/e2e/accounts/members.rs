@@ -245,3 +245,64 @@ fn the_commands_of_the_manual_work() {
     assert!(reader.types(commands.next().unwrap()).contains("invited"));
     assert!(reader.types(commands.next().unwrap()).contains("removed"));
 }
+
+#[test]
+fn removing_or_demoting_a_user_lists_the_access_that_they_created() {
+    let up = Up::start(&options());
+    let cli = up.cli();
+    run(&cli, "project add acme");
+    let invitation = link(&cli, "member invite dev@example.com --role admin");
+    let dev = Visitor::join(&up, &invitation);
+    let create = |prefix: &str, label| {
+        let path = format!("{prefix}/settings/tokens");
+        let page = dev.post(&path, &[("label", label), ("role", "admin")]);
+        let page = page.shows("by dev@example.com");
+        let (_, rest) = page
+            .body
+            .split_once(r#"id="made-secret" class="url">"#)
+            .unwrap();
+        up.cli()
+            .env("VIGILMON_TOKEN", rest.split('<').next().unwrap())
+    };
+    let pipeline = create("", "pipeline");
+    create("/projects/acme", "tenant");
+    create("", "retired");
+    run(&cli, "token revoke retired");
+    let derived = run(&pipeline, "token add --role viewer --label derived");
+    assert_eq!(derived["created_by"], "pipeline");
+    assert!(cli.ok(&["token", "list"]).contains("CREATOR"));
+    let friend = [("email", "friend@example.com"), ("role", "admin")];
+    dev.post("/settings/members", &friend).expect(200);
+    run(&cli, "token add --role admin --label unrelated");
+    run(&cli, "member invite unrelated@example.com --role admin");
+
+    let assert_listed = |text: &str| {
+        for name in [
+            "pipeline",
+            "tenant",
+            "derived",
+            "invited friend@example.com",
+        ] {
+            assert!(text.contains(name), "{name}: {text}");
+        }
+        for name in ["retired", "`unrelated`", "invited unrelated"] {
+            assert!(!text.contains(name), "{name}: {text}");
+        }
+    };
+    let demotion = [("email", DEV), ("role", "editor")];
+    assert_listed(
+        &Visitor::operator(&up)
+            .post("/settings/members/role", &demotion)
+            .body,
+    );
+    for line in [
+        "member set dev@example.com --role viewer",
+        "member remove dev@example.com",
+        "user remove dev@example.com",
+    ] {
+        let warned = cli.run(&words(line)).err;
+        assert_listed(&warned);
+        assert!(warned.contains("--project acme token revoke"), "{warned}");
+    }
+    run(&pipeline, "token list");
+}

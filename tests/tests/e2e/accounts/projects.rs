@@ -560,3 +560,73 @@ fn projects_survive_a_crash_a_restore_and_a_copy_to_postgres_and_back() {
     }
     assert_history(assert_intact(&Up::start_in(back, &embedded)));
 }
+
+#[test]
+fn a_rest_request_never_acts_on_another_project_than_it_specifies() {
+    let up = Up::start(&options());
+    let (operator, acme) = (Tenant::operator(&up), Tenant::create(&up, "acme"));
+    let rest = &operator.rest;
+    let tcp = json!({ "check": { "tcp": { "address": "127.0.0.1:9" } }, "regions": ["own"] });
+    ok(&acme.cli, "agent token add --region own");
+    for (path, mut body) in [
+        ("/monitors", json!({ "name": "db", "spec": tcp })),
+        (
+            "/heartbeats",
+            json!({ "name": "job", "spec": { "every_seconds": 3600 } }),
+        ),
+        (
+            "/channels",
+            json!({ "name": "hook", "webhook": { "url": "http://127.0.0.1:9/" } }),
+        ),
+        ("/routes", json!({ "name": "all", "to": ["hook"] })),
+        (
+            "/status-pages",
+            json!({ "name": "shop", "title": "Shop", "monitors": ["job"] }),
+        ),
+        ("/tokens", json!({ "role": "viewer" })),
+    ] {
+        let before = operator.column(path, "id");
+        let rejected = |query: &str, body: &Value| {
+            let response = rest.post(&format!("{path}{query}"), body);
+            assert_eq!(response.invalid_keys(), ["project"], "{path}{query} {body}");
+        };
+        rejected("?project=", &body);
+        for invalid in [json!(""), json!(1)] {
+            body["project"] = invalid;
+            rejected("", &body);
+        }
+        body["project"] = json!("default");
+        acme.rest.post(path, &body).error(403);
+        body["project"] = json!("acme");
+        rejected("?project=default", &body);
+        rest.post(path, &body).data(201);
+        assert_eq!(operator.column(path, "id"), before, "{path}");
+        assert!(!acme.column(path, "id").is_empty(), "{path}");
+        body["project"] = Value::Null;
+        let errors = rest.post(&format!("{path}?project=acme"), &body).text();
+        assert!(!errors.contains("differs"), "{path}: {errors}");
+    }
+    for path in ["/monitors?project=", "/metrics?project=%20"] {
+        assert_eq!(rest.get(path).invalid_keys(), ["project"]);
+    }
+    rest.get("/heartbeats/job/incidents?project=acme").data(200);
+
+    ok(&operator.cli, "heartbeat add job --every 2h");
+    let every = |tenant: &Tenant| {
+        tenant.rest.get("/heartbeats/job").data(200)["spec"]["every_seconds"].clone()
+    };
+    let mut job = rest.get("/heartbeats/job?project=acme").data(200);
+    job["spec"]["every_seconds"] = json!(1800);
+    rest.patch("/heartbeats/job", &job).data(200);
+    assert_eq!([every(&operator), every(&acme)], [7200, 1800]);
+
+    let exported = rest.get("/config?project=acme").data(200);
+    let request = json!({ "configuration": { "heartbeats": exported["heartbeats"] } });
+    assert_eq!(
+        rest.post("/config/apply", &request).invalid_keys(),
+        ["project"]
+    );
+    acme.rest.post("/config/apply", &request).data(200);
+    rest.post("/config/plan?project=default", &request)
+        .data(200);
+}

@@ -3,6 +3,8 @@
 use http::Method;
 use serde_json::{Value, json};
 use vigilmon_tests::background::ask;
+use vigilmon_tests::command_line::words;
+use vigilmon_tests::mail::MailServer;
 use vigilmon_tests::oidc::{CLIENT_SECRET, Dialect, Provider};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{PASSWORD, Page, Visitor};
@@ -96,8 +98,14 @@ fn users_join_by_domain_and_are_recognized_by_subject() {
     let unverified = json!({"sub": "2", "email": "other@example.org", "email_verified": false});
     for (claims, cause) in [
         (unverified, "has not verified other@example.org"),
+        (
+            json!({"sub": "2", "email": "other@example.org"}),
+            "xms_edov",
+        ),
         (user("2", OWNER), "already exists"),
-        (user("2", "new@example.org"), "already exists"),
+        (user("2", "new@example.org"), "user reset new@example.org"),
+        (user("2", "a@example.com"), "open your invitation link"),
+        (user("2", "a@example.com"), "the address a@example.com"),
         (user("2", "other@sub.example.org"), "No account is linked"),
         (
             user("2", "other@example.net"),
@@ -137,7 +145,7 @@ fn users_join_by_domain_and_are_recognized_by_subject() {
         .get(&callback.replace("state=", "state=x"))
         .expect(400);
     visitor.get(&callback).expect(303);
-    visitor.get(&callback).expect(400);
+    assert_eq!(visitor.get(&callback).location(), Some("/"));
     let replayed = ask(Method::GET, &callback, &[("cookie", &cookie)]).unwrap();
     assert_eq!(replayed.status, 400, "{}", replayed.body);
     assert_signed_in(&visitor, "new@example.org");
@@ -289,4 +297,67 @@ fn sign_in_survives_restarts_and_reports_provider_failures() {
         .get(&callback)
         .expect(502)
         .shows("connection refused");
+}
+
+/// A coordinator with SMTP and a rule that makes users from `example.org` viewers.
+fn start_with_rule(mail: &MailServer) -> (Provider, Options, Up) {
+    let mut provider = Provider::stopped();
+    let rule = ["--oidc-join", "example.org=default:viewer"];
+    let options = provider.configure(Options::coordinator().smtp(mail).args(&rule));
+    let up = Up::start(&options);
+    provider.start(&up.url(""), Dialect::Userinfo);
+    (provider, options, up)
+}
+
+#[test]
+fn every_tab_completes_its_sign_in_and_an_invitation_overrides_the_rule() {
+    let mail = MailServer::start();
+    let (provider, _, up) = start_with_rule(&mail);
+    up.cli()
+        .ok(&words("member invite lead@example.org --role admin"));
+    let (visitor, claims) = (Visitor::new(&up), user("1", "lead@example.org"));
+    let tabs = ["/incidents", "/heartbeats", "/agents"].map(|to| {
+        let start = format!("{START}?to={to}");
+        (to, authorize(&provider, &visitor, &start, &claims))
+    });
+    for (to, callback) in tabs {
+        assert_eq!(visitor.get(&callback).location(), Some(to));
+    }
+    assert_eq!(members(&up, "default"), ["lead@example.org admin active"]);
+}
+
+#[test]
+fn only_an_operator_recovers_an_account_that_has_only_single_sign_on() {
+    const USER: &str = "user@example.org";
+    let mail = MailServer::start();
+    let (provider, options, mut up) = start_with_rule(&mail);
+    Visitor::set_up(&up, OWNER);
+    let visitor = Visitor::new(&up);
+    complete(&provider, &visitor, START, &user("old", USER)).expect(303);
+    let advice = visitor.get("/account/password").shows("user reset");
+    assert!(!advice.body.contains("/account/forgot"));
+
+    // Emails are sent in order, so the second shows that the first was not sent.
+    let request = |email| visitor.post("/account/forgot", &[("email", email)]).body;
+    assert_eq!(request(USER), request(OWNER));
+    let emailed = mail.link_to(OWNER, 0);
+    assert_eq!(mail.links_to(USER), [""; 0]);
+    // An emailed link must not bypass TOTP.
+    assert!(!visitor.get(&emailed).expect(200).body.contains(START));
+    let secret = emailed.rsplit('/').next().unwrap();
+    visitor.get(&format!("{START}?reset={secret}")).expect(410);
+
+    let reset = up.cli().ok(&["user", "reset", USER]);
+    let start = link(&visitor.get(reset.trim()).body, START);
+    complete(&provider, &visitor, &start, &user("new", USER)).expect(303);
+    assert_signed_in(&visitor, USER);
+    visitor.get(reset.trim()).expect(410);
+    complete(&provider, &Visitor::new(&up), START, &user("new", USER)).expect(303);
+
+    let mut other = Provider::stopped();
+    up.start_again(&options.args(&["--oidc-issuer", &other.issuer()]));
+    other.start(&up.url(""), Dialect::IdToken);
+    let start = link(&visitor.get("/account").shows("not linked").body, START);
+    complete(&other, &visitor, &start, &user("moved", USER)).expect(303);
+    assert!(!visitor.get("/account").body.contains("not linked"));
 }

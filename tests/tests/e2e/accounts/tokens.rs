@@ -74,7 +74,7 @@ fn a_token_has_the_permissions_of_its_role_until_it_is_revoked() {
     assert!(!tokens.iter().any(|row| row.to_string().contains("vtk_")));
     assert_eq!(cli.run(&["token", "revoke", "nobody"]).code, 3);
 
-    cli.ok(&["token", "revoke", "context.toml"]);
+    cli.ok(&["token", "revoke", "local-admin"]);
     let last = with_token(&admin, &["token", "revoke", "anna"]);
     assert_eq!(last.code, 1, "{last:#?}");
     assert!(last.err.contains("last valid admin token"), "{last:#?}");
@@ -107,7 +107,7 @@ fn the_audit_log_records_the_acting_token_across_a_restart() {
     assert_eq!(ack["object"], format!("incident {id}"));
     assert_eq!(
         find_row(&entries, "action", "token.create").unwrap()["actor"],
-        "context.toml"
+        "local-admin"
     );
     let times: Vec<&str> = entries
         .iter()

@@ -313,18 +313,19 @@ fn sign_up_and_password_reset_do_not_reveal_which_addresses_have_accounts() {
         .shows("too short")
         .shows("not available");
     create(PASSWORD, "staff").expect(422).shows("not available");
-    create(PASSWORD, "My Team")
+    create(PASSWORD, "+++").expect(422).shows("value=\"+++\"");
+    create(PASSWORD, "Staff!")
         .expect(422)
-        .shows("value=\"My Team\"");
+        .shows("not available");
     assert_eq!(
-        create(PASSWORD, " Acme ").location(),
-        Some("/projects/acme/")
+        create(PASSWORD, " My Shop ").location(),
+        Some("/projects/my-shop/")
     );
     create(PASSWORD, "second").expect(410);
-    let project = up.cli().json(&["project", "show", "acme"]);
+    let project = up.cli().json(&["project", "show", "my-shop"]);
     assert_eq!(project["plan"], "free");
     assert_eq!(project["trusted"], false);
-    visitor.get("/account").shows("acme").shows("admin");
+    visitor.get("/account").shows("my-shop").shows("admin");
 
     // The last email is sent after all others, including any that should not have been sent.
     visitor

@@ -181,7 +181,11 @@ fn the_api_and_forms_set_keep_and_clear_dependencies() {
         assert_eq!(value(&editor.get(&form), "depends_on").trim(), "router");
         let submit =
             |text: &str| editor.submit_form(&form, &editor.get(&form), &[("depends_on", text)]);
-        assert!(submit("ruoter").body.contains("did you mean `router`?"));
+        assert!(
+            submit("ruoter")
+                .body
+                .contains("did you mean <code>router</code>?")
+        );
         assert_eq!(submit("").status, 303);
         assert_eq!(stored(), json!([]));
         assert_eq!(submit("router\r\n\r\nrouter").status, 303);

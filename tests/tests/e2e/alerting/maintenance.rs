@@ -127,6 +127,46 @@ fn a_failure_during_a_window_is_maintenance_until_the_window_ends() {
 }
 
 #[test]
+fn an_edit_moves_or_extends_a_window_and_does_not_change_the_past() {
+    let fixture = MaintenanceFixture::start();
+    let cli = fixture.up.cli();
+    let json = |line: &str| cli.json(&line.split(' ').collect::<Vec<_>>());
+    let added = json(
+        "maintenance add upgrade --monitor billing --at 2099-01-10T02:00 --for 1h \
+         --tz Europe/Berlin --announce Upgrade",
+    );
+    let moved = json("maintenance edit upgrade --at 04:00 --tz Europe/Berlin");
+    let window = json!([
+        {"starts_at": "2099-01-10T03:00:00.000Z", "ends_at": "2099-01-10T04:00:00.000Z"}
+    ]);
+    assert_eq!(moved["next"], window);
+    for key in ["id", "name", "monitors", "announce", "created_at"] {
+        assert_eq!(moved[key], added[key], "{key}");
+    }
+
+    // An outage before the edit stays an outage, although the window now starts before it.
+    fixture.fail(0);
+    fixture.wait_for_status("partial");
+    let start = added["created_at"].as_str().unwrap();
+    json(&format!("maintenance edit upgrade --at {start}"));
+    fixture.wait_for_status("maintenance");
+    assert_eq!(fixture.uptime("billing")["outages"], 1);
+
+    let extended = json("maintenance edit upgrade --for 3h");
+    let end = time(&extended["next"][0]["ends_at"]);
+    assert_eq!(end.since(time(&added["created_at"])).as_secs(), 3 * 3600);
+    json("maintenance edit upgrade --for 3h");
+    let audit = cli.rows(&["audit"]);
+    let updates = audit
+        .iter()
+        .filter(|it| it["action"] == "maintenance.update");
+    assert_eq!(updates.count(), 3);
+
+    json("maintenance edit upgrade --monitor search");
+    fixture.wait_for_status("partial");
+}
+
+#[test]
 fn a_short_window_is_counted_exactly_and_survives_a_restart() {
     let mut fixture = MaintenanceFixture::start();
     // Neither of these is planned downtime.

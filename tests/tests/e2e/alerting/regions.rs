@@ -78,7 +78,7 @@ fn two_regions_of_three_failing_open_one_incident_that_names_them() {
         text.contains("US-East") && text.contains("EU-West") && text.contains("2 of 3"),
         "{text}"
     );
-    assert!(!text.contains("AP-Southeast"), "it sees no failure: {text}");
+    assert!(text.contains("Failing: EU-West, US-East — "), "{text}");
 
     target.wait_for_hits(&REGIONS, 5, CHECK_INTERVAL * 30);
     let shown = fixture.monitor("site");

@@ -230,7 +230,8 @@ fn describe(value: &Value, path: String, shape: &mut BTreeMap<String, &'static s
         Value::String(_) => "text",
         Value::Array(_) => "list",
         Value::Object(entries) => {
-            for (name, value) in entries {
+            // Whether `not_rechecked` is present depends on the order of the checks.
+            for (name, value) in entries.iter().filter(|(name, _)| *name != "not_rechecked") {
                 describe(value, format!("{path}.{name}"), shape);
             }
             "object"

@@ -3,6 +3,7 @@
 use std::fs;
 use std::process::Command;
 
+use rcgen::DnType;
 use vigilmon_tests::authority::Authority;
 use vigilmon_tests::nginx::Nginx;
 use vigilmon_tests::ports;
@@ -17,7 +18,10 @@ fn an_mtls_server_is_checked_from_flags_and_files() {
     for name in ["server", "check", "other"] {
         let own = folder.path().join(name);
         fs::create_dir(&own).unwrap();
-        authority.issue(&own, |_| {});
+        // OpenSSL takes a certificate with the subject of its CA for a self-signed one.
+        authority.issue(&own, |it| {
+            it.distinguished_name.push(DnType::CommonName, name)
+        });
     }
     let file = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
     let port = ports::free();

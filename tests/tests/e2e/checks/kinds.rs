@@ -256,7 +256,7 @@ fn flags_of_another_check_type_are_reported_with_all_other_errors() {
     ] {
         assert!(all.contains(expected), "{expected}: {all}");
     }
-    assert!(refused(&["monitor", "add", "db"]).contains("--grpc"));
+    assert!(refused(&["monitor", "add", "db"]).contains("monitor add db --tcp"));
     let two = ["monitor", "add", "db", "--tcp", "db:1", "--tls", "db:1"];
     assert!(refused(&two).contains("cannot be used with"));
     let both = ["monitor", "check", "witness", "--tcp", "db:1"];

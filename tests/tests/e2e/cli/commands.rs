@@ -1,11 +1,13 @@
 //! The JSON output and exit codes of commands, which scripts rely on.
 
 use vigilmon_coordinator::store::FORMAT;
+use vigilmon_tests::cli::run_without_context;
 use vigilmon_tests::process::Plan;
 use vigilmon_tests::target::{Behaviour, Target};
-use vigilmon_tests::up::REGIONS;
+use vigilmon_tests::up::{Options, REGIONS, Up};
 use vigilmon_tests::{programs, wait};
 
+use crate::cli::edits::run;
 use crate::fixture::{CHECK_INTERVAL, Fixture, HOOK, WAIT_TIMEOUT, without_scheme};
 
 /// The maximum width of a table.
@@ -231,4 +233,89 @@ fn tables_fit_eighty_columns_and_routes_list_their_channels() {
     fixture.cli.ok(&["route", "remove", "web"]);
     let removed = fixture.cli.run(&["channel", "remove", HOOK]);
     assert_eq!(removed.code, 0, "{removed:#?}");
+}
+
+#[test]
+fn short_help_is_a_summary_and_long_help_is_complete() {
+    let directory = tempfile::tempdir().unwrap();
+    let help = |flag| run_without_context(directory.path(), &["monitor", "add", flag]).out;
+    let (short, long) = (help("-h"), help("--help"));
+    assert!(
+        short.contains("--every") && !short.contains("--mqtt"),
+        "{short}"
+    );
+    assert!(
+        long.contains("--mqtt") && long.contains("--endpoint"),
+        "{long}"
+    );
+}
+
+#[test]
+fn a_bare_url_is_monitored_and_a_name_selects_its_open_incident() {
+    let up = Up::start(&Options::new().args(&["--regions", "local"]));
+    let (cli, target) = (up.cli(), Target::start());
+    run(&cli, "monitor add shop example.com", 2);
+    run(
+        &cli,
+        &format!("monitor add shop {} --every 1s", target.url()),
+        0,
+    );
+    let error = run(&cli, "incident ack shop", 3).err;
+    assert!(error.contains("shop has no open incident"), "{error}");
+
+    target.behave(Behaviour::status(503));
+    wait::until_a_command_says("an incident opens", WAIT_TIMEOUT, || {
+        cli.json(&["monitor", "show", "shop"])["incident"].is_string()
+    });
+    run(&cli, "incident ack shop", 0);
+    let incident = cli.json(&["incident", "show", "shop"]);
+    assert_eq!(incident["acknowledged_by"], "local-admin");
+    for line in [
+        "monitor list",
+        "monitor show shop",
+        "incident show shop",
+        "incident why shop",
+    ] {
+        let text = run(&cli, line, 0).out.to_lowercase();
+        assert!(text.contains("503 service unavailable"), "{text}");
+        for term in ["quorum", "global", "1 of 1"] {
+            assert!(!text.contains(term), "{text}");
+        }
+    }
+}
+
+#[test]
+fn several_heartbeats_or_monitors_are_paused_and_resumed_together() {
+    let up = Up::start(&Options::new());
+    let (cli, target) = (up.cli(), Target::start());
+    for (kind, settings) in [
+        ("monitor", target.url()),
+        ("heartbeat", "--every 1h".to_owned()),
+    ] {
+        let [a, b] = ["a", "b"].map(|name| format!("{kind}-{name}"));
+        let paused = || cli.rows(&[kind, "list", "--status", "paused"]).len();
+        for name in [&a, &b] {
+            run(&cli, &format!("{kind} add {name} {settings}"), 0);
+        }
+        run(&cli, &format!("{kind} pause {a} mistyped"), 3);
+        assert_eq!(paused(), 0);
+        assert_eq!(cli.rows(&[kind, "pause", &a, &b]).len(), 2);
+        assert_eq!(paused(), 2);
+        assert_eq!(cli.json(&[kind, "resume", &a])["name"], a);
+        run(&cli, &format!("{kind} resume {a} {b}"), 0);
+        assert_eq!(paused(), 0);
+    }
+}
+
+#[test]
+fn an_interval_without_a_grace_period_is_added_with_a_warning() {
+    let up = Up::start(&Options::new());
+    let cli = up.cli();
+    let warning = run(&cli, "heartbeat add job --every 10m", 0).err;
+    assert!(warning.contains("edit job --grace 1m"), "{warning}");
+    assert_eq!(cli.json(&["heartbeat", "show", "job"])["grace_seconds"], 0);
+    for line in ["a --every 10m --grace 0s", "b --cron @daily"] {
+        let notes = run(&cli, &format!("heartbeat add {line}"), 0).err;
+        assert!(!notes.contains("--grace"), "{notes}");
+    }
 }

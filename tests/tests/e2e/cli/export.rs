@@ -156,7 +156,7 @@ fn a_silence_without_a_name_is_updated_in_place() {
     );
     let silences = up.cli().rows(&["silence", "list"]);
     assert_eq!(silences.len(), 1);
-    assert_eq!(silences[0]["created_by"], "context.toml");
+    assert_eq!(silences[0]["created_by"], "local-admin");
 
     let rejected = apply(&up, "maintenance:\n- {name: now, for: 1h}\n");
     assert!(

@@ -130,3 +130,27 @@ fn uptime_errors_use_the_requested_time_zone() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+#[test]
+fn tables_and_details_are_in_local_time_and_json_is_in_utc() {
+    let up = Up::start(&Options::new());
+    let cli = up.cli().env("TZ", "Asia/Tokyo");
+    run(&cli, "heartbeat add job --every 1h", 0);
+    let tokyo = |time: &serde_json::Value| {
+        let time = time.as_str().unwrap();
+        assert!(time.ends_with('Z'), "{time}");
+        let hour = (time[11..13].parse::<u32>().unwrap() + 9) % 24;
+        format!(" {hour:02}{}", &time[13..19])
+    };
+    let since = tokyo(&cli.json(&["heartbeat", "show", "job"])["since"]);
+    let details = run(&cli, "heartbeat show job", 0).out;
+    assert!(details.contains(&format!("{since} JST")), "{details}");
+    let at = tokyo(&cli.rows(&["audit"])[0]["at"]);
+    let table = run(&cli, "audit", 0).out;
+    assert!(
+        table.contains("TIME (local)") && table.contains(&at[..6]),
+        "{table}"
+    );
+    let hint = run(&cli, "audit --since 2026-01-01", 0).err;
+    assert!(hint.contains("without an offset are in UTC"), "{hint}");
+}

@@ -3,6 +3,7 @@
 use http::Method;
 use vigilmon_tests::background::ask;
 use vigilmon_tests::process::{Plan, Process};
+use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::{Page, Visitor};
 use vigilmon_tests::{programs, wait};
@@ -53,6 +54,7 @@ fn the_displayed_commands_start_agents_that_can_then_be_revoked() {
     let mut up = Up::start(&Options::coordinator());
     let (cli, admin) = (up.cli(), Visitor::operator(&up));
     let form = admin.get("/new/agent").shows("--grpc 0.0.0.0:");
+    let form = form.shows("--allow-net private,127.0.0.0/8,::1/128,100.64.0.0/10");
     assert!(!form.body.contains("another token"));
 
     let (path, page) = add_agent(&admin, &[("region", " EU "), ("agent_name", "rack 1")]);
@@ -107,6 +109,40 @@ fn the_displayed_commands_start_agents_that_can_then_be_revoked() {
 }
 
 #[test]
+fn a_region_is_assigned_unassigned_and_deleted() {
+    let (up, site) = (Up::start(&Options::new()), Target::start());
+    let (cli, admin) = (up.cli(), Visitor::operator(&up));
+    wait_for(&admin, "/agents", "US-East are simulated");
+    admin.get("/").shows("simulated on one machine");
+    let url = site.url();
+    cli.ok(&[
+        "monitor",
+        "add",
+        "api",
+        "--http",
+        &url,
+        "--regions",
+        "us-east",
+    ]);
+    cli.ok(&["region", "add", "typo"]);
+    let act = |visitor: &Visitor, path: &str| visitor.post(&format!("/agents/regions/{path}"), &[]);
+
+    let rejected = act(&admin, "us-east/unassign").expect(422);
+    rejected.shows("“api”: it would have no regions");
+    act(&sign_in_as(&up, "default", "viewer"), "typo/assign").expect(403);
+    let editor = sign_in_as(&up, "default", "editor");
+    let list = admin.follow(act(&editor, "typo/assign").expect(303));
+    assert!(!list.shows("typo/unassign").body.contains("typo/remove"));
+    act(&admin, "typo/remove").expect(409);
+
+    let list = admin.follow(act(&editor, "typo/unassign").expect(303));
+    list.shows("typo/assign").shows("typo/remove");
+    act(&editor, "typo/remove").expect(403);
+    let list = admin.follow(act(&admin, "typo/remove").expect(303));
+    assert!(!list.body.contains("typo"));
+}
+
+#[test]
 fn a_rejected_form_keeps_its_input_and_creates_no_token() {
     let up = Up::start(&Options::coordinator());
     let (cli, operator) = (up.cli(), Visitor::operator(&up));
@@ -155,7 +191,7 @@ fn operators_see_the_findings_of_doctor_with_problems_first() {
         let page = operator.get(path).shows("1 other project");
         let (problems, rest) = page.body.split_once("\"pill\">ok<").unwrap();
         assert!(problems.contains("--min-free-space"), "{problems}");
-        assert!(problems.contains("<code>vigilmon channel add</code>"));
+        assert!(problems.contains("<a href=\"/new/channel/email\">Add a channel"));
         assert!(problems.contains("<a href=\"/alerts/silences\">View"));
         assert!(!rest.contains(">warning<") && !rest.contains(">failure<"));
     }
@@ -216,7 +252,7 @@ fn unknown_urls_and_wrong_methods_get_an_error_page() {
         assert_eq!(request(method, "/nope").status, 404);
     }
     for (method, path, allowed) in [
-        (Method::POST, "/incidents", "GET,HEAD"),
+        (Method::POST, "/heartbeats", "GET,HEAD"),
         (Method::DELETE, "/projects/acme/agents", "GET,HEAD"),
         (Method::GET, "/monitors/api/pause", "POST"),
     ] {

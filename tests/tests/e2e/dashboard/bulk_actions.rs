@@ -102,13 +102,13 @@ fn selected_monitors_are_paused_resumed_silenced_and_deleted() {
         .shows(">api</li>")
         .shows("cannot be undone")
         .shows("matches nothing without")
-        .shows("you can end it under Alerts");
+        .shows("edit or remove it");
     assert_eq!(audited(&cli, "monitor.remove"), 0);
     cli.ok(&["monitor", "remove", "web"]);
     let partial = submit(&editor, "delete", &both, &[("sure", "yes")]).expect(422);
     partial
         .shows("Deleted 1 monitor.")
-        .shows(&format!("`{web}` does not exist"));
+        .shows(&format!("<code>{web}</code> does not exist"));
     assert_eq!(cli.rows(&["monitor", "list"]).len(), 1);
 
     assert_eq!(editor.get(&form).location(), Some("/?q=a"));
@@ -168,7 +168,7 @@ fn labels_change_per_monitor_and_everything_else_is_kept() {
 
     let invalid = label("plain\r\nbad key=1")
         .expect(422)
-        .shows("has no `=`")
+        .shows("has no <code>=</code>")
         .shows("bad key=1</textarea>");
     assert_eq!(invalid.body.matches("not a valid label key").count(), 1);
     invalid.shows("value=\"old\" checked");

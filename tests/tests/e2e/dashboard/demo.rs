@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use vigilmon_tests::background::get;
+use http::Method;
+use vigilmon_tests::background::{ask, get};
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
 use crate::fixture::WAIT_TIMEOUT;
@@ -88,4 +90,36 @@ fn the_demo_completes_its_older_monitors_and_leaves_those_of_the_user_alone() {
     assert_eq!(cli.json(&["status-page", "show", "demo"])["title"], "Own");
     let page = get(&up.url("/status/demo-status")).unwrap().body;
     assert!(page.contains("Certificate") && !page.contains("Network"));
+}
+
+#[test]
+fn only_the_demo_page_on_this_machine_signs_in_without_a_credential() {
+    const PATH: &str = "/sign-in/demo";
+    let up = Up::start(&Options::new().args(&["--demo"]));
+    let status_with = |header: (&str, &str)| {
+        let headers = [("origin", "http://other.example"), header];
+        ask(Method::POST, &up.url(PATH), &headers).unwrap().status
+    };
+    assert_eq!(status_with(("sec-fetch-site", "cross-site")), 403);
+    assert_eq!(status_with(("host", "other.example")), 421);
+    Visitor::new(&up).get(PATH).expect(405);
+
+    for _ in 0..2 {
+        let visitor = Visitor::new(&up);
+        let page = visitor.follow(visitor.post(PATH, &[("to", "agents")]));
+        page.expect(200).shows("demo visitor");
+        visitor.get("/new/monitor/http").expect(200);
+        visitor.get("/settings/tokens").expect(403);
+    }
+    let tokens = up.cli().ok(&["token", "list", "-o", "json"]);
+    assert_eq!(tokens.matches("demo visitor").count(), 1, "{tokens}");
+    let operator = Visitor::operator(&up);
+    let entered = operator.post(PATH, &[("to", "/other.example")]);
+    assert_eq!(entered.location(), Some("/"));
+    operator.get("/settings/tokens").expect(200);
+
+    let plain = Up::start(&Options::coordinator());
+    let visitor = Visitor::new(&plain);
+    assert_eq!(visitor.post(PATH, &[]).location(), Some("/sign-in"));
+    assert_eq!(visitor.cookie_header(), "");
 }

@@ -1,5 +1,7 @@
 //! The monitor, channel and route forms, without JavaScript.
 
+use std::time::Duration;
+
 use serde_json::json;
 use vigilmon_tests::receiver::Receiver;
 use vigilmon_tests::target::{Behaviour, Target};
@@ -249,7 +251,11 @@ fn a_channel_shows_its_generated_secret_once_and_cannot_be_removed_while_routed(
     let rejected = editor.submit_form(
         "/new/route",
         &route,
-        &[("name", "all"), ("then.after", "soon"), ("then.to", "ops")],
+        &[
+            ("name", "all"),
+            ("then.after", "soon"),
+            ("then.to.0", "ops"),
+        ],
     );
     assert_eq!(rejected.status, 422);
     for invalid_field in ["to", "then"] {
@@ -297,6 +303,97 @@ fn a_channel_shows_its_generated_secret_once_and_cannot_be_removed_while_routed(
         303
     );
     assert_eq!(editor.post(&remove, &[("sure", "yes")]).status, 303);
+}
+
+#[test]
+fn several_urls_create_one_monitor_each_or_none() {
+    let up = Up::start(&Options::new());
+    let (cli, target) = (up.cli(), Target::start());
+    let editor = DashboardSession::sign_in(&up, "editor");
+    let new = "/new/monitor/http";
+    let submit = |urls: &str, every: &str| {
+        let typed = [("http.url", urls), ("every", every)];
+        editor.submit_form(new, &editor.get(new), &typed)
+    };
+    let urls: Vec<_> = (0..20).map(|n| format!("{}/{n}", target.url())).collect();
+
+    let rejected = submit(&format!("{}\r\nftp://a\r\nnowhere", urls[0]), "soon");
+    assert_eq!(rejected.status, 422);
+    for error in ["URL 2: ", "URL 3: ", "<code>soon</code>"] {
+        let count = rejected.body.matches(error).count();
+        assert_eq!(count, 1, "{error}: {}", rejected.body);
+    }
+    assert_eq!(cli.rows(&["monitor", "list"]).len(), 0);
+
+    let (lines, spaces) = (urls[..10].join("\r\n"), urls[10..15].join(" "));
+    let saved = submit(&format!("{lines}, {spaces},{}", urls[15..].join(",")), "60");
+    assert_eq!(saved.status, 303, "{}", saved.body);
+    // A derived name never replaces an existing monitor.
+    for again in [urls[..2].join(" "), urls[0].clone()] {
+        let saved = submit(&again, "60");
+        assert_eq!(saved.status, 303, "{}", saved.body);
+    }
+    let monitors = cli.rows(&["monitor", "list"]);
+    assert_eq!(monitors.len(), 23);
+    for monitor in monitors {
+        assert!(monitor["name"].as_str().unwrap().starts_with("127.0.0.1-"));
+        assert_eq!(monitor["interval_seconds"], 60);
+    }
+}
+
+#[test]
+fn names_with_punctuation_can_be_saved_tested_referenced_and_exported() {
+    let up = Up::start(&Options::new());
+    let (cli, target, receiver) = (up.cli(), Target::start(), Receiver::start());
+    let editor = DashboardSession::sign_in(&up, "editor");
+    let submit = |path: &str, typed: &[(&str, &str)]| {
+        let saved = editor.submit_form(path, &editor.get(path), typed);
+        assert_eq!(saved.status, 303, "{path}: {}", saved.body);
+    };
+    for (name, button) in [("#alerts", "test"), ("#a", ""), ("#b", "")] {
+        let url = receiver.url("hook");
+        let secret = ("webhook.secret", vigilmon_tests::receiver::SECRET);
+        let typed = [
+            ("name", name),
+            ("webhook.url", &url),
+            secret,
+            ("do", button),
+        ];
+        submit("/new/channel/webhook", &typed);
+    }
+    receiver.wait_for("hook", "the test", Duration::from_secs(20), |_| true);
+    let edit = editor.get("/alerts/channels/%23alerts/edit").body;
+    assert!(edit.contains(">#a</option>") && !edit.contains(">#alerts</option>"));
+
+    let name = "Plex (living room)";
+    let monitor = [("name", name), ("http.url", &target.url())];
+    submit("/new/monitor/http", &monitor);
+    let channel = cli.json(&["channel", "show", "#alerts"]);
+    let route = [
+        ("name", "all"),
+        ("to", channel["id"].as_str().unwrap()),
+        ("monitor", name),
+        ("then.after", ""),
+        ("then.after", "5m"),
+        ("then.to.1", "#a"),
+        ("then.to.1", "#b"),
+    ];
+    submit("/new/route", &route);
+    let step = &cli.json(&["export"])["routes"][0]["then"][0];
+    assert_eq!(step["to"], json!(["#a", "#b"]));
+    std::fs::write(up.folder().join("all.yaml"), cli.ok(&["export"])).unwrap();
+    cli.ok(&["diff", "-f", "all.yaml"]);
+}
+
+#[test]
+fn the_email_form_reports_a_missing_smtp_server_before_saving() {
+    let up = Up::start(&Options::coordinator());
+    let editor = DashboardSession::sign_in(&up, "editor");
+    let form = editor.get("/new/channel/email").body;
+    assert!(form.contains("No SMTP server is configured"), "{form}");
+    assert!(form.contains("Ask an operator"), "{form}");
+    assert!(form.find(">Email</a>").unwrap() < form.find(">Slack</a>").unwrap());
+    assert!(!editor.get("/new/channel/slack").body.contains("SMTP"));
 }
 
 /// Values that a form cannot represent exactly.

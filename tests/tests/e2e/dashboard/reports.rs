@@ -87,6 +87,13 @@ fn the_dashboard_and_the_cli_filter_incidents_alike() {
         .get("/incidents?until=2020-01-01")
         .shows("No open incidents match");
     let day = &mailer[0]["started_at"].as_str().unwrap()[..10];
+    let minute = &mailer[0]["started_at"].as_str().unwrap()[..16];
+    let until_in = |zone: &str| {
+        let page = visitor.get(&format!("/incidents?until={minute}&tz={zone}"));
+        page.shows(&format!("To ({zone})")).body
+    };
+    assert!(until_in("Asia/Tokyo").contains("No matching incidents"));
+    assert!(!until_in("America/New_York").contains("No matching incidents"));
     let that_day = visitor.get(&format!("/incidents?since={day}&until={day}"));
     that_day.shows(ids(&mailer)[0]);
 

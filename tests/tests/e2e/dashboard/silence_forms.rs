@@ -1,4 +1,4 @@
-//! Creating, listing and ending silences and maintenance windows in the dashboard.
+//! Creating, listing, editing and ending silences and maintenance windows in the dashboard.
 
 use http::{HeaderMap, header};
 use serde_json::{Value, json};
@@ -129,6 +129,63 @@ fn maintenance_windows_are_scheduled_in_their_time_zone() {
         .shows("already exists");
     visitor.post(&end_path(&all[0]), &[]).expect(303);
     assert_eq!(silences(&up).len(), 2);
+}
+
+#[test]
+fn a_window_in_progress_is_extended_without_overwriting_a_concurrent_edit() {
+    let (up, visitor) = start();
+    let cli = |line: &str| up.cli().json(&line.split(' ').collect::<Vec<_>>());
+    cli("channel add ops --webhook https://hooks.example.com/ops");
+    let added = cli("maintenance add upgrade --channel ops --for 1h");
+    let path = format!("/alerts/silences/{}/edit", added["id"].as_str().unwrap());
+    visitor
+        .get("/alerts/silences")
+        .shows(">Silences and maintenance</a>")
+        .shows(&path);
+    let value = |body: &str, name: &str| {
+        let (_, rest) = body
+            .split_once(&format!("name=\"{name}\" value=\""))
+            .unwrap();
+        rest.split('"').next().unwrap().to_owned()
+    };
+    let form = visitor.get(&path).shows("value=\"ops\" checked");
+    let (at, version) = (value(&form.body, "at"), value(&form.body, "version"));
+    assert_eq!(at.len(), "2027-04-15 22:00".len());
+    let save = |version: &str, length: &str| {
+        let fields = [
+            ("version", version),
+            ("scope", "all"),
+            ("channel", "ops"),
+            ("at", &at),
+            ("for", length),
+        ];
+        visitor.post(&path, &fields)
+    };
+    save(&version, "31d").expect(422).shows("more than 30 days");
+    cli("maintenance edit upgrade --reason concurrent");
+    let conflict = save(&version, "3h").expect(409).shows("concurrent");
+    save(&value(&conflict.body, "version"), "3h").expect(303);
+
+    let saved = silences(&up).remove(0);
+    let (before, after) = (&added["next"][0], &saved["next"][0]);
+    assert_eq!(after["starts_at"], before["starts_at"]);
+    assert!(after["ends_at"].as_str() > before["ends_at"].as_str());
+    assert_eq!(saved["channels"], json!(["ops"]));
+
+    // A new start time moves a weekly window, although the form also submits its expression.
+    cli("maintenance edit upgrade --at 22:00 --every weekly --tz UTC");
+    let form = visitor.get(&path).body;
+    let (version, cron) = (value(&form, "version"), value(&form, "cron"));
+    let fields = [
+        ("version", version.as_str()),
+        ("scope", "all"),
+        ("cron", &cron),
+        ("at", "23:30"),
+        ("for", "1h"),
+    ];
+    visitor.post(&path, &fields).expect(303);
+    let moved = value(&visitor.get(&path).body, "cron");
+    assert_eq!(moved, cron.replacen("0 22", "30 23", 1));
 }
 
 #[test]

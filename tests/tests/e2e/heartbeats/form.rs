@@ -137,7 +137,7 @@ fn a_rejected_edit_keeps_the_input_and_lists_all_errors() {
     assert!(
         taken
             .body
-            .contains("heartbeat `other` already exists; choose another name")
+            .contains("heartbeat <code>other</code> already exists; choose another name")
     );
     // No such channel.
     let unknown_channel = ("notify", "0199f2c4-77a0-7d51-9b3e-6a1f0c2d4e58");

@@ -265,12 +265,12 @@ fn a_lost_context_file_gets_a_token_with_a_distinct_label() {
         up.start_again(&Options::new());
     }
     let cli = up.cli();
-    cli.ok(&["token", "revoke", "context.toml"]);
-    cli.ok(&["token", "revoke", "context.toml-2"]);
+    cli.ok(&["token", "revoke", "local-admin"]);
+    cli.ok(&["token", "revoke", "local-admin-2"]);
     let mut valid = cli.rows(&["token", "list"]);
     valid.retain(|token| token["state"] != "revoked");
     assert_eq!(valid.len(), 1, "{valid:?}");
-    assert_eq!(valid[0]["name"], "context.toml-3");
+    assert_eq!(valid[0]["name"], "local-admin-3");
 }
 
 /// Asserts that the process exits with an error, without a panic, and logs every `expected` string.

@@ -10,5 +10,6 @@ mod provisioning;
 mod restarts;
 pub(crate) mod secrets;
 mod service;
+mod settings;
 mod stored_data;
 mod unattended;

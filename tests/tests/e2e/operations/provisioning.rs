@@ -350,7 +350,7 @@ fn replicas_without_a_persistent_directory_share_tokens_and_add_none() {
     let cli = cluster.nodes[2].cli();
     assert_eq!(
         column(&cli, &["token", "list"], "name"),
-        ["admin.token", "context.toml"]
+        ["admin.token", "local-admin"]
     );
     assert_eq!(
         column(&cli, &["agent", "token", "list"], "label"),

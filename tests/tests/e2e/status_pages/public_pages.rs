@@ -193,3 +193,28 @@ fn nginx_caches_the_page_and_refreshes_it_promptly() {
         get(&url).unwrap().body.contains("Acme Cloud")
     });
 }
+
+#[test]
+fn paused_and_never_pinged_entries_do_not_determine_the_headline() {
+    let up = Up::start(&Options::coordinator());
+    let jobs = "heartbeats:\n- {name: sync, every: 1h}\n- {name: nightly, every: 24h}\n";
+    let pages = "status_pages:\n- {name: acme, title: Acme, monitors: [sync, nightly]}\n";
+    apply(&up, &format!("{jobs}{pages}"));
+    let wait_for_page = |texts: &[&str]| {
+        wait::until_true(texts[0], WAIT_TIMEOUT, || {
+            let page = get(&up.url("/status/acme")).unwrap().body;
+            texts.iter().all(|text| page.contains(text))
+        });
+    };
+    wait_for_page(&["No current status data", "No report yet"]);
+    let sync = up.cli().json(&["heartbeat", "show", "sync"]);
+    assert_eq!(get(sync["ping_url"].as_str().unwrap()).unwrap().status, 200);
+    wait_for_page(&["All systems operational", "No report yet"]);
+    up.cli().ok(&["heartbeat", "pause", "nightly"]);
+    wait_for_page(&["All systems operational", "Monitoring paused"]);
+
+    let summary = get(&up.url("/status/acme/summary.json")).unwrap().body;
+    let summary: serde_json::Value = serde_json::from_str(&summary).unwrap();
+    assert_eq!(summary["status"], "up");
+    assert_eq!(summary["entries"][1]["status"], "unknown");
+}

@@ -1,5 +1,6 @@
 //! Validates the characters of names: letters and digits of any script, combining marks, space,
-//! `.`, `_` and `-`.
+//! `.`, `_`, `-`, `(`, `)` and `#`. Other punctuation separates names in lists and status page
+//! entries, or would run a command if a hint that contains the name were pasted into a shell.
 //!
 //! Identical-looking names must compare equal, so text is normalized to NFC and invisible
 //! characters are rejected. A joiner is allowed only where it affects rendering, by the rules for
@@ -56,6 +57,8 @@ pub enum Class {
     Mark,
     /// `.`, `_`, `-` or a plain space.
     Separator,
+    /// `(`, `)` or `#`, which can also start or end a name.
+    Punctuation,
     /// Invisible, and allowed only between certain letters.
     Joiner,
     /// Never allowed.
@@ -67,6 +70,7 @@ impl Class {
     pub fn of(c: char) -> Self {
         match c {
             ' ' | '.' | '_' | '-' => return Self::Separator,
+            '(' | ')' | '#' => return Self::Punctuation,
             ZERO_WIDTH_NON_JOINER | ZERO_WIDTH_JOINER => return Self::Joiner,
             _ if c.is_ascii_alphanumeric() => return Self::Letter,
             // Unicode classifies some ignorable code points as letters or marks.
@@ -127,7 +131,7 @@ pub(super) fn check(text: &str) -> Result<(), InvalidName> {
     for (index, (at, c)) in text.char_indices().enumerate() {
         let class = Class::of(c);
         let is_valid = match class {
-            Class::Letter | Class::Separator => true,
+            Class::Letter | Class::Separator | Class::Punctuation => true,
             Class::Mark => matches!(before, Class::Letter | Class::Mark) && marks < MARKS_MAX,
             Class::Joiner => {
                 let (before, after) = (&text[..at], &text[at + c.len_utf8()..]);
@@ -142,7 +146,7 @@ pub(super) fn check(text: &str) -> Result<(), InvalidName> {
             Class::Mark => marks += 1,
             // A joiner does not reset the count of marks.
             Class::Joiner => continue,
-            Class::Letter | Class::Separator | Class::Other => marks = 0,
+            Class::Letter | Class::Separator | Class::Punctuation | Class::Other => marks = 0,
         }
         before = class;
     }
@@ -207,7 +211,7 @@ fn remedy(c: char, position: usize) -> String {
              most {MARKS_MAX} per letter"
         );
     }
-    format!("remove `{c}`: names can contain only letters, digits, spaces and . _ -")
+    format!("remove `{c}`: names can contain only letters, digits, spaces and . _ - ( ) #")
 }
 
 #[cfg(test)]

@@ -21,11 +21,13 @@ use crate::api::hasher::Hasher;
 mod links;
 mod rejection;
 mod settings;
+mod setup;
 mod sign_in;
 mod totp;
 
 pub use links::LinkRequest;
 pub use rejection::{Rejection, Rejections};
+pub use setup::FirstRun;
 pub use sign_in::{CHALLENGE_LIFETIME, NextStep};
 
 type Result<T, E = Rejections> = std::result::Result<T, E>;

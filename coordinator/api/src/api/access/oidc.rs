@@ -8,6 +8,7 @@ use vigilmon_common::account::{
     Account, AccountError, Email, Identity, Joiner, LinkTarget, MemberRole,
 };
 use vigilmon_common::id::ProjectId;
+use vigilmon_common::oidc::claims::Profile;
 use vigilmon_common::oidc::decision::{Decision, Purpose, Rejection, decide};
 use vigilmon_common::project::ProjectName;
 use vigilmon_common::time::Time;
@@ -38,6 +39,13 @@ pub enum SsoError {
     Oidc(#[from] OidcError),
     #[error(transparent)]
     Rejected(#[from] Rejection),
+    #[error("{unknown}. The provider returned the address {0}", unknown = Rejection::Unknown)]
+    UnknownAddress(Email),
+    #[error(
+        "the provider returned {0} without an `email_verified` or `xms_edov` claim; open your \
+         invitation link, or ask an operator to add one of these claims to the ID token"
+    )]
+    NoVerificationClaim(Email),
     #[error(transparent)]
     Account(#[from] AccountError),
     #[error("your session ended before the identity was linked; sign in and try again")]
@@ -64,10 +72,17 @@ impl OidcAccess {
         self.client.settings.join.projects().cloned().collect()
     }
 
+    /// Whether an identity belongs to the configured provider.
+    pub fn is_current(&self, identity: &Identity) -> bool {
+        identity.issuer == self.client.settings.issuer.as_str()
+    }
+
     /// Returns the provider's URL, and the value of the cookie that the callback requires.
     pub async fn start(&self, intent: Intent) -> Result<(Url, String), SsoError> {
-        if let Intent::Invitation { secret } = &intent {
-            self.invited(secret)?;
+        match &intent {
+            Intent::Invitation { secret } => drop(self.invited(secret)?),
+            Intent::Reset { secret } => drop(self.reset_account(secret)?),
+            Intent::SignIn { .. } | Intent::Link { .. } => {}
         }
         let pending = Pending::new(intent, self.now());
         let url = self.client.authorization_url(&pending).await?;
@@ -86,7 +101,13 @@ impl OidcAccess {
         code: &str,
         current: Option<&Account>,
     ) -> Result<Completed, SsoError> {
-        let profile = self.client.authenticate(code, pending, self.now()).await?;
+        // Only the join rules use the address.
+        let is_new = |profile: &Profile| {
+            matches!(pending.intent, Intent::SignIn { .. })
+                && self.engine.account_by_identity(&profile.identity).is_none()
+        };
+        let profile = self.client.authenticate(code, pending, is_new, self.now());
+        let profile = profile.await?;
         let invited;
         let (purpose, to) = match &pending.intent {
             Intent::SignIn { to } => (Purpose::SignIn, to.as_str()),
@@ -100,6 +121,12 @@ impl OidcAccess {
                     "/",
                 )
             }
+            Intent::Reset { secret } => {
+                let email = self.reset_account(secret)?;
+                let session = Some(self.engine.reset_identity(secret, profile.identity).await?);
+                let to = "/".to_owned();
+                return Ok(Completed { email, session, to });
+            }
             Intent::Link { email } => {
                 let account = current.filter(|account| account.email.as_str() == email);
                 (
@@ -111,7 +138,14 @@ impl OidcAccess {
         let linked = self.engine.account_by_identity(&profile.identity);
         let rules = &self.client.settings.join;
         let has_account = |email: &Email| self.engine.account(email).is_some();
-        let decision = decide(purpose, &profile, linked.as_deref(), rules, has_account)?;
+        let decision = decide(purpose, &profile, linked.as_deref(), rules, has_account);
+        let decision = decision.map_err(|rejection| match (rejection, &profile.email) {
+            (Rejection::Unknown, Some(email)) => SsoError::UnknownAddress(email.clone()),
+            (Rejection::Unverified(email), _) if profile.email_verified.is_none() => {
+                SsoError::NoVerificationClaim(email)
+            }
+            (rejection, _) => rejection.into(),
+        })?;
         Box::pin(self.carry_out(decision, profile.identity, to)).await
     }
 
@@ -162,6 +196,14 @@ impl OidcAccess {
     fn invited(&self, secret: &str) -> Result<Email, AccountError> {
         match self.engine.account_link(secret) {
             Some(LinkTarget::Invitation { email, .. }) => Ok(email),
+            _ => Err(AccountError::InvalidLink),
+        }
+    }
+
+    /// The address that a valid link from `user reset` is for.
+    fn reset_account(&self, secret: &str) -> Result<Email, AccountError> {
+        match self.engine.account_link(secret) {
+            Some(LinkTarget::Reset { email }) if self.engine.is_operator_reset(secret) => Ok(email),
             _ => Err(AccountError::InvalidLink),
         }
     }

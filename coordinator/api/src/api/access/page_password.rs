@@ -3,6 +3,7 @@
 //! Sessions, verified credentials and failed attempts are all tied to the page's salted password hash,
 //! so none of them outlives a change of the password.
 
+use std::collections::HashSet;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -20,6 +21,8 @@ use vigilmon_store::secret::SecretKey;
 use crate::api::hasher::{Hasher, Turn};
 
 pub const SESSION_LIFETIME: Duration = Duration::from_hours(30 * 24);
+/// The number of wrong passwords that are remembered. Each that is forgotten counts as one more guess.
+const REJECTED_MAX: usize = 10_000;
 
 /// Why a password was not accepted.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -38,6 +41,8 @@ pub struct PagePasswordAccess {
     hasher: Hasher,
     attempts: Mutex<Throttle>,
     readers: Mutex<VerifiedReaders>,
+    /// The digests of a client and a wrong password that it has sent with HTTP Basic authentication.
+    rejected: Mutex<HashSet<Digest>>,
 }
 
 impl PagePasswordAccess {
@@ -48,6 +53,7 @@ impl PagePasswordAccess {
             hasher: Hasher::serial(http_connections),
             attempts: Mutex::default(),
             readers: Mutex::default(),
+            rejected: Mutex::default(),
         }
     }
 
@@ -68,7 +74,8 @@ impl PagePasswordAccess {
         session_expiry(&self.key, page, session).is_some_and(|expires_at| self.now() < expires_at)
     }
 
-    /// Verifies HTTP Basic credentials. A reader's password is hashed only the first time.
+    /// Verifies HTTP Basic credentials. Readers repeat them automatically, so a password is hashed only
+    /// the first time, and a wrong one counts as one guess.
     pub async fn check_basic(
         &self,
         page: &StatusPage,
@@ -79,16 +86,32 @@ impl PagePasswordAccess {
         let client = client_key(page, client);
         let reader = digest(&self.key, "reader", &format!("{client}\0{user}"));
         let entered = digest(&self.key, "password", password);
-        let is_verified = || lock(&self.readers).check(&reader, &entered);
-        if is_verified() {
-            return Ok(());
+        let guess = digest(&self.key, "guess", &format!("{client}\0{password}"));
+        let known = || {
+            if lock(&self.rejected).contains(&guess) {
+                return Some(Err(Denial::WrongPassword));
+            }
+            lock(&self.readers)
+                .check(&reader, &entered)
+                .then_some(Ok(()))
+        };
+        if let Some(result) = known() {
+            return result;
         }
         let turn = self.wait_for_turn(&client).await?;
         // A concurrent request of the same reader may have been verified in the meantime.
-        if is_verified() {
-            return Ok(());
+        if let Some(result) = known() {
+            return result;
         }
-        self.verify(turn, page, &client, password).await?;
+        let verified = self.verify(turn, page, &client, password).await;
+        if verified == Err(Denial::WrongPassword) {
+            let mut rejected = lock(&self.rejected);
+            if rejected.len() >= REJECTED_MAX {
+                rejected.clear();
+            }
+            rejected.insert(guess);
+        }
+        verified?;
         if lock(&self.readers).insert(reader, entered) {
             self.metrics().page_password_evicted.inc();
         }

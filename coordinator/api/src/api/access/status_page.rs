@@ -7,6 +7,7 @@ use tokio::sync::watch;
 use vigilmon_common::account::Email;
 use vigilmon_common::id::StatusPageId;
 use vigilmon_common::maintenance::PublicWindow;
+use vigilmon_common::status_page::EntryStatus;
 use vigilmon_common::status_page::subscriber::{LinkPurpose, LinkToken, SubscriberState};
 use vigilmon_common::uptime::Daily;
 use vigilmon_engine::engine::{CommandError, Handle, Key};
@@ -14,7 +15,7 @@ use vigilmon_runtime::clock::SharedClock;
 use vigilmon_store::secret::SecretKey;
 
 use super::page_password::PagePasswordAccess;
-pub use vigilmon_engine::engine::{PublicPage, Standing};
+pub use vigilmon_engine::engine::PublicPage;
 
 access! {
     /// Reads status pages, and the status and uptime of only the monitors and heartbeats on them.
@@ -61,8 +62,9 @@ impl StatusPageAccess {
     }
 
     /// The status of each entry, or `None` for one that was deleted.
-    pub fn standing(&self, public: &PublicPage) -> Vec<Option<Standing>> {
-        self.project_of(public).standing(&public.page.watched())
+    pub fn entry_statuses(&self, public: &PublicPage) -> Vec<Option<EntryStatus>> {
+        self.project_of(public)
+            .entry_statuses(&public.page.watched())
     }
 
     /// A counter that is incremented whenever a maintenance window of the project changes.

@@ -15,7 +15,7 @@ use super::{count, plan_steps, problems_to_wire};
 use crate::api::filter::Filter;
 use crate::api::{Editor, Object, Result, error};
 
-pub(crate) async fn reassign_region(
+pub async fn reassign_region(
     ctx: &Editor,
     request: v1::ReassignRegionRequest,
 ) -> Result<v1::ReassignRegionResponse> {

@@ -7,17 +7,19 @@ use vigilmon_common::account::{Account, Email, Member, MemberRole};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Project;
+use vigilmon_common::server_settings::StoredSettings;
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::{
     AgentView, CommandError, NewApiToken, NewInvitation, ProjectSummary, RegionSettings,
     StalledPage,
 };
+use vigilmon_engine::settings::Revision;
 use vigilmon_store::{
     AgentTokenRecord, ApiTokenRecord, AuditEntry, PendingId, RegionRecord, Role, Stores,
 };
 
 use super::{Admin, Operator};
-use crate::api::{ApiError, Result, Surroundings};
+use crate::api::{ApiError, Result, ServerSettings, Surroundings};
 use crate::web_sessions::Permissions;
 
 impl Admin {
@@ -51,6 +53,7 @@ impl Admin {
 
     delegate! {
         pub(in crate::api) fn members_after(address: &str, limit: usize) -> Vec<Member>;
+        pub(in crate::api) fn member_role(email: &Email) -> Option<MemberRole>;
         pub fn removal_warnings(email: &Email) -> Vec<String>;
     }
 
@@ -73,6 +76,11 @@ impl Admin {
 }
 
 impl Operator {
+    pub(in crate::api) fn require_settings(&self) -> Result<&ServerSettings> {
+        let missing = ApiError::Unimplemented("this server has no runtime settings");
+        self.server_settings().ok_or(missing)
+    }
+
     pub(in crate::api) async fn create_project(&self, project: Project) -> Result<Arc<Project>> {
         // The audit entry belongs to `default`, whichever project is selected.
         Ok(self
@@ -84,6 +92,9 @@ impl Operator {
 
     commands! {
         update_project(edit: impl FnOnce(&Project) -> Result<Project, Problems> + Send + 'static) -> ();
+        change_settings(
+            revise: impl FnOnce(&StoredSettings) -> Result<Revision, Problems> + Send + 'static
+        ) -> u64;
         remove_project(force: bool) -> ();
     }
 

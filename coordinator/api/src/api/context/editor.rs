@@ -15,7 +15,7 @@ use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions, Route};
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::problem::{Problem, Problems};
-use vigilmon_common::silence::{Silence, SilenceDraft};
+use vigilmon_common::silence::{Silence, SilenceDraft, SilenceEdit};
 use vigilmon_common::status_page::{Post, PostStatus, StatusPage, StatusPageDraft};
 use vigilmon_engine::channels::Checker;
 use vigilmon_engine::demo::DemoSite;
@@ -97,6 +97,7 @@ impl Editor {
         save_route(draft: RouteDraft, replaces: Option<(RouteId, Option<u64>)>) -> Route;
         remove_route(reference: &str) -> ();
         create_silence(draft: SilenceDraft) -> Silence;
+        update_silence(reference: String, edit: SilenceEdit) -> Silence;
         remove_silence(reference: String) -> Silence;
 
         save_status_page(draft: StatusPageDraft, replaces: Option<(StatusPageId, Option<u64>)>) -> StatusPage;

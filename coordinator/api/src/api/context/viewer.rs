@@ -1,7 +1,7 @@
 //! The read operations that every role has in the selected project.
 
 use std::cmp::Reverse;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, RwLockReadGuard};
 use std::time::Duration;
 
@@ -20,16 +20,18 @@ use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::project::quota::Usage;
 use vigilmon_common::response_times::{Points, SteppedSpan};
 use vigilmon_common::simulation::Report;
+use vigilmon_common::status_page::EntryStatus;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Span, Uptime};
 use vigilmon_engine::engine::{
     CommandError, Configuration, Directory, HeartbeatStatuses, IncidentPlace, MailingStatus,
-    MonitorHistory, MonitorReadings, MonitorStatuses, PublicPage, SimulationPermit, Standing,
-    StreamPermit, Throttled, UptimeLately, Waiting, WatchError, Watched, Watcher,
+    MonitorHistory, MonitorReadings, MonitorStatuses, PublicPage, SimulationPermit, StreamPermit,
+    Throttled, UptimeLately, Waiting, WatchError, Watched, Watcher,
 };
 use vigilmon_store::{DeliveryPlace, DeliveryRecord, PendingId, RegionResult, ResultQuery};
 
 use super::{Resources, Viewer};
+use crate::api::fleet::BUILT_IN_LABEL;
 use crate::api::{Object, Result, not_found};
 
 impl Viewer {
@@ -54,6 +56,25 @@ impl Viewer {
         self.project.trusted
     }
 
+    /// The regions that `vigilmon up` simulates on one machine: those whose connected agents are all
+    /// built in. Empty unless there are several.
+    pub fn simulated_regions(&self) -> Vec<Region> {
+        let directory = self.directory();
+        let mut built_in = directory.agent_tokens();
+        built_in.retain(|token| token.label == BUILT_IN_LABEL);
+        let mut regions: BTreeMap<&Region, bool> = BTreeMap::new();
+        let agents = directory.agents().values();
+        for agent in agents.filter(|agent| agent.session.is_some()) {
+            let is_built_in = built_in.iter().any(|it| it.id == agent.record.token);
+            *regions.entry(&agent.record.region).or_insert(true) &= is_built_in;
+        }
+        regions.retain(|_, is_built_in| *is_built_in);
+        match regions.len() {
+            0 | 1 => Vec::new(),
+            _ => regions.into_keys().cloned().collect(),
+        }
+    }
+
     pub fn channel_name(&self, id: ChannelId) -> Option<Name> {
         Some(self.directory().channels().get(&id)?.name.clone())
     }
@@ -69,7 +90,7 @@ impl Viewer {
         pub fn statuses() -> &MonitorStatuses;
         pub fn readings() -> &MonitorReadings;
         pub fn heartbeat_statuses() -> &HeartbeatStatuses;
-        pub fn standing(of: &[MonitorId]) -> Vec<Option<Standing>>;
+        pub fn entry_statuses(of: &[MonitorId]) -> Vec<Option<EntryStatus>>;
         pub fn uptime_lately(of: &[MonitorId]) -> HashMap<MonitorId, UptimeLately>;
         pub fn recent_uptime(of: &[(MonitorId, Time)], period: Duration) -> Vec<Uptime>;
         pub fn open_stream() -> Result<StreamPermit, Throttled>;

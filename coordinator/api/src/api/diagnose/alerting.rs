@@ -43,6 +43,7 @@ pub(super) fn channels(routing: &Routing, outbox: &[Row]) -> Vec<Finding> {
         let name = &all.get(id)?.name;
         let count = counted(rows.len(), "undelivered notification");
         let text = format!("{name} has {count}: {}", rows.last()?.last_error);
+        let name = shell_word(name.as_str());
         let remedy = format!("run `vigilmon channel deliveries {name}`");
         Some(finding("channels", FindingLevel::Warn, text, &remedy))
     });

@@ -25,6 +25,7 @@ pub(super) fn body(operation_id: &str) -> Option<Value> {
             "duration_seconds": 3600,
             "reason": "Deployment",
         }),
+        "updateSilence" => json!({"duration_seconds": 7200}),
         "createStatusPage" => json!({"name": "public", "title": "Shop", "monitors": ["shop"]}),
         "updateStatusPage" => json!({"title": "Shop status"}),
         "createPost" => json!({"status": "investigating", "text": "Checkout is slow."}),
@@ -39,6 +40,8 @@ pub(super) fn body(operation_id: &str) -> Option<Value> {
         "createToken" => json!({"role": "viewer", "label": "grafana"}),
         "inviteMember" => json!({"email": "dev@example.com", "role": "editor"}),
         "updateMember" => json!({"role": "viewer"}),
+        "updateSettings" => json!({"sign_up": false}),
+        "sendTestEmail" => json!({"to": "ops@example.com"}),
         "createSignInLink" => json!({"read_only": true}),
         "planConfig" | "applyConfig" => {
             json!({"configuration": {"monitors": [{"name": "shop", "spec": {"http": http}}]}})

@@ -80,6 +80,7 @@ async fn resend(
             "resent as {}, but not delivered yet: {}",
             response.id, response.detail
         );
+        let name = vigilmon_common::shell::shell_word(name);
         let hint = format!("run `vigilmon channel deliveries {name}` to check its status");
         return Err(Failure::new(exit::FAILED, message, hint));
     }

@@ -17,7 +17,15 @@ use crate::output::{self, Format};
 /// A kilobyte.
 const KILO: u64 = 1_000;
 
-pub(super) const HEADERS: [&str; 7] = ["#", "TIME (UTC)", "SIGNAL", "RUN", "BODY", "RID…", "FROM…"];
+pub(super) const HEADERS: [&str; 7] = [
+    "#",
+    "TIME ({zone})",
+    "SIGNAL",
+    "RUN",
+    "BODY",
+    "RID…",
+    "FROM…",
+];
 
 /// Prints all pings that are kept.
 pub(super) async fn run(name: &str, client: &Client, format: Format) -> Result<u8, Failure> {

@@ -214,10 +214,10 @@ fn lines(
     if spec.post_only {
         lines.push(field("Method", "POST only"));
     }
-    let since = format::time_text(state.since.as_ref());
+    let since = format::zoned_text(state.since.as_ref());
     lines.push(field(
         "Status",
-        &format!("{} since {since} UTC", status(&state)),
+        &format!("{} since {since}", status(&state)),
     ));
     // Runs in progress are listed separately.
     let is_running = state.status() == v1::HeartbeatStatus::Up && !state.runs.is_empty();
@@ -332,8 +332,8 @@ fn next(spec: &v1::HeartbeatSpec, state: &v1::HeartbeatState, now: Time) -> Vec<
         )
     };
     let Some(cron) = cron(spec) else {
-        let due = format::time_text(state.due_time.as_ref());
-        return vec![field("Next ping", &format!("{overdue}{due} UTC, {when}"))];
+        let due = format::zoned_text(state.due_time.as_ref());
+        return vec![field("Next ping", &format!("{overdue}{due}, {when}"))];
     };
     let zone = cron.time_zone();
     let mut local = times.iter().map(|time| local(*time, zone));
@@ -381,8 +381,8 @@ fn activity_lines(state: &v1::HeartbeatState, message: Option<&str>, now: Time) 
         Some(at) => {
             let ago = age(Some(at), now);
             format!(
-                "{} UTC, {ago}: {}",
-                format::time_text(Some(at)),
+                "{}, {ago}: {}",
+                format::zoned_text(Some(at)),
                 state.last_signal
             )
         }
@@ -394,7 +394,7 @@ fn activity_lines(state: &v1::HeartbeatState, message: Option<&str>, now: Time) 
         && state.last_success_time != state.last_ping_time
     {
         let ago = age(Some(success), now);
-        let text = format!("{} UTC, {ago}", format::time_text(Some(success)));
+        let text = format!("{}, {ago}", format::zoned_text(Some(success)));
         lines.push(field("Last success", &text));
     }
     if let Some(took) = format::span(state.last_run.as_ref()) {
@@ -409,11 +409,11 @@ fn activity_lines(state: &v1::HeartbeatState, message: Option<&str>, now: Time) 
         } else {
             format!("{} ", run.rid)
         };
-        let since = format::time_text(run.start_time.as_ref());
+        let since = format::zoned_text(run.start_time.as_ref());
         let so_far = format::time(run.start_time.as_ref()).map(|at| now.since(at));
         let so_far = format::elapsed_text(round_for_display(so_far.unwrap_or(Duration::ZERO)));
         let over = if run.overrun { " (too long)" } else { "" };
-        let text = format!("{rid}since {since} UTC, {so_far}{over}");
+        let text = format!("{rid}since {since}, {so_far}{over}");
         lines.extend(words("Running", &text));
     }
     if state.runs.len() > RUNS_MAX {

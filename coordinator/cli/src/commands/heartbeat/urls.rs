@@ -45,8 +45,8 @@ pub(super) async fn url(client: &Client, name: &str) -> Result<v1::PingUrl, toni
 pub(super) fn former(url: &v1::PingUrl) -> String {
     match &url.former_until_time {
         Some(until) => format!(
-            "the previous URL is valid until {} UTC",
-            format::time_text(Some(until))
+            "the previous URL is valid until {}",
+            format::zoned_text(Some(until))
         ),
         None => "the previous URL is no longer valid".to_owned(),
     }

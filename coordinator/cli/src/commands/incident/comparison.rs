@@ -8,9 +8,9 @@ use crate::format;
 /// One line per value rather than one column per group, so that any number of regions and IPv6
 /// addresses fit in 80 columns.
 pub(super) fn lines(comparison: &v1::RegionComparison) -> Vec<String> {
-    let time = format::time_text(comparison.record_time.as_ref());
+    let time = format::zoned_text(comparison.record_time.as_ref());
     let mut lines = vec![format!(
-        "Region comparison at {time} UTC (* marks a difference)"
+        "Region comparison at {time} (* marks a difference)"
     )];
     lines.extend(format::wrapped("  ", &comparison.conclusion));
     if comparison.superseded {

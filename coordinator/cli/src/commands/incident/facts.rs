@@ -32,17 +32,17 @@ pub(super) fn lines(facts: &v1::HeartbeatFacts) -> [String; 2] {
 
 pub(super) fn last_ping(facts: &v1::HeartbeatFacts) -> String {
     match &facts.last_ping_time {
-        Some(at) => format!("{} UTC", format::time_text(Some(at))),
+        Some(at) => format::zoned_text(Some(at)),
         None => "never".to_owned(),
     }
 }
 
 /// When the missing ping was expected, and how late it was by then.
 pub(super) fn due(facts: &v1::HeartbeatFacts) -> Option<String> {
-    let due = format::time_text(Some(facts.due_time.as_ref()?));
+    let due = format::zoned_text(Some(facts.due_time.as_ref()?));
     let late = format::span(facts.late.as_ref()).filter(|late| late.as_secs() > 0);
     let late = late.map(|late| format!(", {} late", format::elapsed_text(late)));
-    Some(format!("{due} UTC{}", late.unwrap_or_default()))
+    Some(format!("{due}{}", late.unwrap_or_default()))
 }
 
 /// Uses the same fields as webhooks.

@@ -1,7 +1,6 @@
 //! The filters of `vigilmon incident list`.
 
 use clap::Args;
-use jiff::tz::TimeZone;
 use vigilmon_common::incident::IncidentStatus;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
@@ -38,7 +37,7 @@ pub(crate) struct ListArgs {
 impl ListArgs {
     /// The request for the first page.
     pub(super) fn request(&self, client: &Client) -> Result<v1::ListIncidentsRequest, Failure> {
-        let time = |moment: Moment| timestamp(moment.time(&TimeZone::UTC));
+        let time = |moment: Moment| timestamp(moment.assume_utc());
         let statuses = self.status.iter().map(|it| v1::IncidentStatus::from(*it));
         Ok(v1::ListIncidentsRequest {
             project: client.project.clone(),

@@ -10,7 +10,7 @@ use crate::output::{self, GAP};
 /// The reason column is omitted below this width.
 const REASON_MIN: usize = 10;
 
-const HEADERS: [&str; 4] = ["ID", "STATUS", "STARTED (UTC)", "SUBJECT…"];
+const HEADERS: [&str; 4] = ["ID", "STATUS", "STARTED ({zone})", "SUBJECT…"];
 
 pub(super) fn print(all: &[v1::Incident]) {
     let id_length =
@@ -55,9 +55,6 @@ fn reason_width(rows: &[[String; 4]], width: usize) -> usize {
 
 /// The subject, worded as in notifications: `MISSED nightly_cleanup`.
 fn subject_text(incident: &v1::Incident) -> String {
-    let Some(v1::incident::Subject::Monitor(_)) = incident.subject else {
-        return name(incident);
-    };
     let reason = super::current_reason(incident);
     let code = reason.map_or("", |reason| reason.code.as_str());
     let is = |of: ReasonCode| code == of.as_str();
@@ -66,6 +63,7 @@ fn subject_text(incident: &v1::Incident) -> String {
         _ if is(ReasonCode::HeartbeatFailed) => "FAILED",
         _ if is(ReasonCode::HeartbeatOverrun) => "OVERRUN",
         v1::Scope::Regional => "REGIONAL",
+        v1::Scope::System => "SYSTEM",
         _ => "DOWN",
     };
     format!("{word} {}", name(incident))
@@ -106,5 +104,6 @@ mod tests {
         assert_eq!(of("heartbeat_overrun", global), "OVERRUN job");
         assert_eq!(of("http_status", global), "DOWN job");
         assert_eq!(of("http_status", v1::Scope::Regional), "REGIONAL job");
+        assert_eq!(of("monitors_unjudged", v1::Scope::System), "SYSTEM job");
     }
 }

@@ -4,17 +4,12 @@
 use serde_json::{Value, json};
 use vigilmon_proto::v1;
 
-use super::{annotations, comparison, facts, kind, name, scope, status};
+use super::{annotations, comparison, facts, headline, kind, scope};
 use crate::commands::dependencies;
 use crate::format;
 
 pub(super) fn lines(incident: &v1::Incident) -> Vec<String> {
-    let mut lines = vec![format!(
-        "{}: {} incident {}",
-        name(incident),
-        scope(incident.scope),
-        status(incident)
-    )];
+    let mut lines = vec![headline(incident)];
     let reason = format::reason_text(incident.reason.as_ref());
     lines.extend(format::wrapped("  ", &reason));
     lines.extend(annotations(incident));
@@ -38,8 +33,8 @@ pub(super) fn lines(incident: &v1::Incident) -> Vec<String> {
 
 fn explain(transition: &v1::Transition) -> Vec<String> {
     let mut first = format!(
-        "{} UTC  {}",
-        format::time_text(transition.time.as_ref()),
+        "{}  {}",
+        format::zoned_text(transition.time.as_ref()),
         kind(transition)
     );
     if !transition.by.is_empty() {
@@ -66,8 +61,13 @@ fn explain(transition: &v1::Transition) -> Vec<String> {
         lines.push(format!("  Last ping  {}", facts::last_ping(heartbeat)));
         lines.extend(facts::due(heartbeat).map(|due| format!("  Due        {due}")));
     }
-    lines.extend(format::wrapped("  Rule       ", &evidence.rule));
-    if !evidence.otherwise.is_empty() {
+    // With one region, counting votes explains nothing.
+    let has_one_region = evidence.regions.len() == 1;
+    let counts_votes = evidence.rule.contains("quorum") || evidence.rule.contains("required");
+    if !(has_one_region && counts_votes) {
+        lines.extend(format::wrapped("  Rule       ", &evidence.rule));
+    }
+    if !has_one_region && !evidence.otherwise.is_empty() {
         lines.extend(format::wrapped("  Otherwise  ", &evidence.otherwise));
     }
     lines

@@ -3,12 +3,11 @@
 use serde_json::{Value, json};
 use tokio_stream::StreamExt;
 use vigilmon_common::certificate;
-use vigilmon_common::monitor::CHECK_TYPES;
 use vigilmon_common::quorum::{Policy, Quorum};
 use vigilmon_proto::convert::monitor::draft_from_wire;
 use vigilmon_proto::v1;
 
-use super::{CheckArgs, read_new, show};
+use super::{CheckArgs, check_bare_url, read_new, show};
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::format;
@@ -32,27 +31,9 @@ pub(super) async fn run(args: &CheckArgs, client: &Client, format: Format) -> Re
         let hint = format!("remove `{target}` to run an unsaved {kind} check, or remove {kind}");
         return Err(Failure::usage("more than one target specified", hint));
     }
-    // Such as `postgresql://` or `rediss://`. The URL may contain a password.
-    let is_scheme = |name: &&&str| url.is_some_and(|url| url.starts_with(**name));
-    if let Some(name) = CHECK_TYPES
-        .iter()
-        .find(is_scheme)
-        .filter(|name| **name != "http")
-    {
-        let hint = format!("put --{name} before the URL");
-        return Err(Failure::usage(
-            "a URL without a flag must be an HTTP or HTTPS URL",
-            hint,
-        ));
-    }
     // No name has these characters.
-    if let Some(target) = target.filter(|target| url.is_none() && target.contains([':', '/'])) {
-        let hint =
-            format!("use http://{target} or https://{target}, or --tcp to check only a port");
-        return Err(Failure::usage(
-            "a URL must start with http:// or https://",
-            hint,
-        ));
+    if let Some(target) = target.filter(|target| target.contains([':', '/'])) {
+        check_bare_url(target)?;
     }
     let spec = parsed.errors.or(parsed.message)?;
     let saved_name = target.filter(|_| url.is_none());
@@ -321,7 +302,13 @@ fn hops(all: &[v1::CheckResult]) -> Vec<&str> {
     hops
 }
 
-const RESULTS_HEADERS: [&str; 5] = ["STARTED (UTC)", "REGION…", "OUTCOME", "LATENCY", "REASON…"];
+const RESULTS_HEADERS: [&str; 5] = [
+    "STARTED ({zone})",
+    "REGION…",
+    "OUTCOME",
+    "LATENCY",
+    "REASON…",
+];
 /// The maximum number of redirect targets listed below a table.
 const HOPS_MAX: usize = 5;
 

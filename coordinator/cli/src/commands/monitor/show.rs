@@ -1,4 +1,4 @@
-//! Formats monitors as text, table rows and JSON.
+//! Formats monitors as text and JSON.
 
 use serde_json::{Value, json};
 use vigilmon_common::certificate;
@@ -87,48 +87,10 @@ pub(super) fn json(monitor: &v1::Monitor) -> Value {
     value
 }
 
-pub(super) fn row(monitor: &v1::Monitor) -> [String; 5] {
-    let absent = v1::MonitorState::default();
-    let state = monitor.state.as_ref().unwrap_or(&absent);
-    let count = |vote: &str| {
-        state
-            .regions
-            .iter()
-            .filter(|r| !r.declined && format::vote(r.standing) == vote)
-            .count()
-    };
-    let declined = declined_regions(state).len();
-    let votes: Vec<String> = ["down", "up", "none"]
-        .into_iter()
-        .filter(|vote| count(vote) > 0)
-        .map(|vote| match vote {
-            "none" => format!("{} missing", count(vote)),
-            _ => format!("{} {vote}", count(vote)),
-        })
-        .chain((declined > 0).then(|| format!("{declined} declined")))
-        .chain(
-            state
-                .reason
-                .starts_with("flapping")
-                .then(|| "flapping".to_owned()),
-        )
-        .chain(
-            (state.status() == v1::MonitorStatus::Down && state.incident.is_empty())
-                .then(|| "cannot alert".to_owned()),
-        )
-        .collect();
-    let (status, since) = shown_status(state);
-    [
-        monitor.name.clone(),
-        status.to_owned(),
-        format::minute_text(since),
-        votes.join(", "),
-        target(monitor),
-    ]
-}
-
 /// The status and its start. A monitor that waits for `down_after` is shown as failing.
-fn shown_status(state: &v1::MonitorState) -> (&'static str, Option<&prost_types::Timestamp>) {
+pub(super) fn shown_status(
+    state: &v1::MonitorState,
+) -> (&'static str, Option<&prost_types::Timestamp>) {
     match (&state.alert_time, &state.failing_since) {
         (Some(_), Some(since)) if state.status() != v1::MonitorStatus::Down => {
             ("failing", Some(since))
@@ -157,17 +119,21 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
         quorum.assigned = quorum.assigned.saturating_sub(declined.len() as u32);
     }
     let (status, since) = shown_status(&state);
-    let since = format::time_text(since);
+    let since = format::zoned_text(since);
     let mut lines = vec![
         format!("{} ({})", monitor.name, monitor.id),
         format::field("Target", &target(monitor)),
         format::field("Type", &monitor.kind),
-        format::field("Status", &format!("{status} since {since} UTC")),
+        format::field("Status", &format!("{status} since {since}")),
     ];
     let failing = failing(&state, &quorum);
-    // Omit the reason if it only repeats that line.
-    let reason = Some(state.reason.clone())
-        .filter(|reason| !reason.is_empty() && failing.as_ref() != Some(reason));
+    // The coordinator's reason may repeat that line, and its times are in UTC.
+    let reason = match state.reason.as_str() {
+        "" => None,
+        reason if failing.is_some() && reason.contains(" failing since ") => None,
+        reason if reason.starts_with("flapping") => Some(with_local_clocks(reason)),
+        reason => Some(reason.to_owned()),
+    };
     for detail in [reason, failing].into_iter().flatten() {
         lines.extend(format::wrapped_field("", &detail));
     }
@@ -187,7 +153,9 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
             quorum.rule, quorum.required, quorum.assigned
         )
     };
-    lines.push(format::field("Quorum", &rule));
+    if state.regions.len() != 1 {
+        lines.push(format::field("Quorum", &rule));
+    }
     if !declined.is_empty() {
         let note = format!(
             "not counting {}, which cannot check this monitor",
@@ -249,6 +217,21 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
     lines
 }
 
+/// Converts the times of day in a text, such as `10:02`, from today in UTC to local time.
+fn with_local_clocks(text: &str) -> String {
+    let midnight = format::now().as_millis() / 86_400_000 * 86_400;
+    let local = |word: &str| {
+        let (hours, rest) = word.split_once(':')?;
+        let (minutes, rest) = rest.split_at_checked(2)?;
+        let minutes = hours.parse::<i64>().ok()? * 60 + minutes.parse::<i64>().ok()?;
+        let seconds = midnight + minutes * 60;
+        Some(format::clock_text(Some(&prost_types::Timestamp { seconds, nanos: 0 })) + rest)
+    };
+    let words = text.split(' ');
+    let words = words.map(|word| local(word).unwrap_or_else(|| word.to_owned()));
+    words.collect::<Vec<_>>().join(" ")
+}
+
 /// What must change before the detection time applies. Empty if it applies now.
 fn detection_condition(state: &v1::MonitorState) -> &'static str {
     let mut reasons = state.regions.iter().filter_map(|it| it.reason.as_ref());
@@ -256,7 +239,10 @@ fn detection_condition(state: &v1::MonitorState) -> &'static str {
     if reasons.any(|reason| reason.code == ReasonCode::AgentOverload.as_str()) {
         ", once no agent is overloaded"
     } else if state.status() == v1::MonitorStatus::Unknown && state.regions.iter().any(lacks_vote) {
-        ", once all regions vote"
+        match state.regions.len() {
+            1 => ", once checks are running",
+            _ => ", once all regions vote",
+        }
     } else {
         ""
     }
@@ -334,11 +320,14 @@ fn failing(state: &v1::MonitorState, quorum: &v1::Quorum) -> Option<String> {
     if failing.is_empty() {
         return None;
     }
+    let since = format::clock_text(state.failing_since.as_ref());
+    if state.regions.len() == 1 {
+        return Some(format!("failing since {since}"));
+    }
     Some(format!(
-        "{} of {} regions failing since {} ({}); {} required",
+        "{} of {} regions failing since {since} ({}); {} required",
         failing.len(),
         quorum.assigned,
-        format::clock_text(state.failing_since.as_ref()),
         failing.join(", "),
         quorum.required,
     ))

@@ -22,7 +22,8 @@ pub(super) async fn run(monitor: &str, client: &Client, format: Format) -> Resul
         .flat_map(|one| &one.heard);
     let channels: BTreeSet<&String> = notified.map(|notified| &notified.channel).collect();
     if channels.is_empty() {
-        let hint = format!("run `vigilmon route explain {monitor}` to see why");
+        let word = vigilmon_common::shell::shell_word(monitor);
+        let hint = format!("run `vigilmon route explain {word}` to see why");
         return Err(Failure::new(
             exit::FAILED,
             format!("no channel is notified when {monitor} fails"),

@@ -1,12 +1,23 @@
-//! Chooses the time zone of a new silence if `--tz` is omitted.
+//! Chooses the time zone of a silence if `--tz` is omitted.
 
 use vigilmon_common::silence::{Schedule, SilenceDraft};
 use vigilmon_common::time_input::TimeInput;
 use vigilmon_proto::v1;
 
+use super::AddArgs;
 use crate::failure::Failure;
 use crate::flags::FlagErrors;
 use crate::{format, local_zone};
+
+/// Whether the meaning of the flags depends on a time zone.
+pub(super) fn is_needed(args: &AddArgs) -> bool {
+    let mut times = args.at.iter().chain(&args.until);
+    args.every.is_some() || args.cron.is_some() || !times.all(|time| is_absolute(time))
+}
+
+fn is_absolute(text: &str) -> bool {
+    text.is_empty() || matches!(TimeInput::parse(text), Ok(TimeInput::Instant(_)))
+}
 
 /// Makes the times of the request mean local time. Never falls back to UTC.
 pub(super) fn use_local(request: &mut v1::CreateSilenceRequest) -> Result<(), Failure> {
@@ -14,8 +25,6 @@ pub(super) fn use_local(request: &mut v1::CreateSilenceRequest) -> Result<(), Fa
         request.time_zone = local_zone::name()?;
         return Ok(());
     }
-    let is_absolute =
-        |text: &str| text.is_empty() || matches!(TimeInput::parse(text), Ok(TimeInput::Instant(_)));
     if is_absolute(&request.at) && is_absolute(&request.until) {
         return Ok(());
     }

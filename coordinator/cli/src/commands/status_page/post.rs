@@ -127,9 +127,9 @@ fn read(argument: &str) -> Result<String, Failure> {
 
 /// The text output of a post, indented below the "Posts" heading.
 pub(super) fn lines(post: &v1::StatusPagePost) -> Vec<String> {
-    let time = format::time_text(post.create_time.as_ref());
+    let time = format::zoned_text(post.create_time.as_ref());
     let mut lines = vec![format!(
-        "    {:>3}  {time} UTC  {}",
+        "    {:>3}  {time}  {}",
         post.number,
         status_word(post)
     )];

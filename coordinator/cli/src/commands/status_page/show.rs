@@ -150,7 +150,7 @@ mod tests {
             has("  Entries       Core/api=Public API") && has("                shop"),
             "{lines:#?}"
         );
-        assert!(has("      3  - UTC  identified") && !has("      2  - UTC  identified"));
+        assert!(has("      3  -  identified") && !has("      2  -  identified"));
         assert_eq!(
             lines.last().unwrap(),
             "    2 older posts not shown; use -o json to list all"

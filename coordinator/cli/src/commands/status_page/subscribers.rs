@@ -55,7 +55,7 @@ async fn list(name: &str, client: &Client, format: Format) -> Result<u8, Failure
     .await?;
     match format {
         Format::Table => output::wrapped_table(
-            ["EMAIL…", "STATE", "SINCE (UTC)"],
+            ["EMAIL…", "STATE", "SINCE ({zone})"],
             subscribers.iter().map(row).collect(),
         ),
         format => output::data(format, &subscribers.iter().map(to_json).collect::<Value>()),

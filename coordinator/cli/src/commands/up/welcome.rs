@@ -8,6 +8,7 @@ use vigilmon_common::shell::shell_word;
 use vigilmon_coordinator::app::App;
 
 use super::output_target::OutputTarget;
+use super::setup::Offer;
 use crate::{context, output};
 
 /// The column at which values start.
@@ -19,7 +20,7 @@ const EXAMPLES: [&str; 2] = [
     "monitor list",
 ];
 
-pub(super) fn print(app: &App, regions: &[Region], addresses: &AddressPolicy) {
+pub(super) fn print(app: &App, regions: &[Region], addresses: &AddressPolicy, setup: &Offer) {
     let target = OutputTarget::detect();
     let public = app.public_url.as_str().trim_end_matches('/');
     let grpc = match app.grpc.ip().is_unspecified() {
@@ -34,6 +35,12 @@ pub(super) fn print(app: &App, regions: &[Region], addresses: &AddressPolicy) {
         lines.extend(row("Status page", &url));
     }
     lines.extend(row("Dashboard", &format!("{public}/")));
+    match setup {
+        Offer::None => {}
+        Offer::Specified => lines.extend(row("Setup", "enter your setup code in the dashboard")),
+        // The only credential that may appear in a log. It expires with this process or its first use.
+        Offer::Generated(code) => lines.extend(row("Setup code", code)),
+    }
     lines.extend(sign_in(app, target));
     lines.extend(row("gRPC", &grpc));
     lines.extend(row("Regions", &local_regions(regions)));
@@ -106,7 +113,8 @@ fn local_regions(regions: &[Region]) -> String {
 
 fn reaches(addresses: &AddressPolicy) -> String {
     match addresses.allowed() {
-        [] => "public addresses only; to allow private networks, set VIGILMON_ALLOW_NET=private"
+        [] => "public addresses only; to allow private networks, use Settings in the dashboard or set \
+               VIGILMON_ALLOW_NET=private"
             .to_owned(),
         nets => {
             let nets: Vec<String> = nets.iter().map(ToString::to_string).collect();

@@ -6,8 +6,10 @@ use std::time::Duration;
 use vigilmon_common::account::{
     AccountError, Accounts, AuditEvent, Email, INVITATION_LIFETIME, Invitation, MemberRole, Update,
 };
+use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Project;
 use vigilmon_common::project::quota::{QuotaExceeded, Resource};
+use vigilmon_common::server_settings::StoredSettings;
 use vigilmon_common::time::Time;
 use vigilmon_common::web_session::Digest;
 use vigilmon_store::Change;
@@ -15,6 +17,7 @@ use vigilmon_store::Change;
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::Actor;
+use crate::settings::Revision;
 
 /// How often expired sessions, links and invitations are deleted.
 pub(super) const PRUNE_INTERVAL: Duration = Duration::from_mins(1);
@@ -96,6 +99,28 @@ impl ProjectFleet<'_> {
         self.create_project_with(&by, project, changes).await?;
         self.apply_accounts(update);
         Ok(Ok(()))
+    }
+
+    /// Creates the first account in the same commit as the settings, and returns their version.
+    pub(crate) async fn set_up(
+        &mut self,
+        command: impl FnOnce(&Accounts, Time) -> Result<Update, AccountError>,
+        revise: impl FnOnce(&StoredSettings) -> Result<Revision, Problems>,
+    ) -> Result<Result<u64, AccountError>, Failure> {
+        let now = self.context.clock.now();
+        let decided = match self.context.is_in_use() {
+            true => Err(AccountError::SetupDone),
+            false => command(&self.context.accounts.read(), now),
+        };
+        let update = match decided {
+            Ok(update) => update,
+            Err(error) => return Ok(Err(error)),
+        };
+        let by = update.events.first().map_or_else(Actor::coordinator, user);
+        let changes = store_changes(&update, None, now);
+        let version = self.change_settings(&by, revise, changes).await?;
+        self.apply_accounts(update);
+        Ok(Ok(version))
     }
 
     pub(super) async fn prune_accounts(&mut self) -> Result<(), Failure> {

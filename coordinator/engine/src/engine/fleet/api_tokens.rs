@@ -60,6 +60,7 @@ impl ProjectFleet<'_> {
             created_at: now,
             expires_at: new.ttl.map(|ttl| now + ttl),
             revoked_at: None,
+            created_by: by.name.clone(),
         };
         let detail = format!("role {}", record.role.as_str());
         self.save_api_token(by, "token.create", &record, &detail, now)
@@ -74,7 +75,11 @@ impl ProjectFleet<'_> {
     ) -> Result<ApiTokenRecord, Failure> {
         let now = self.context.clock.now();
         let all = self.directory.read().api_tokens();
-        let mut record = find(&all, reference, now)?;
+        let mut record = find(&all, reference, now).or_else(|error| match reference {
+            // Scripts may use the label that the first token had in earlier releases.
+            "context.toml" => find(&all, "local-admin", now),
+            _ => Err(error),
+        })?;
         if record.revoked_at.is_some() {
             return Ok(record);
         }

@@ -54,6 +54,7 @@ mod quota;
 mod references;
 mod regions;
 mod routes;
+mod settings;
 mod silences;
 mod status_pages;
 mod storage;
@@ -129,7 +130,6 @@ pub(crate) struct Fleet {
     steps: ClockSteps,
     /// System incidents, by cause.
     system: BTreeMap<String, IncidentLog>,
-    public_url: String,
 }
 
 impl Fleet {
@@ -139,7 +139,6 @@ impl Fleet {
         heartbeats: mpsc::Sender<HeartbeatMessage>,
         assignments: Assignments,
         system: BTreeMap<String, IncidentLog>,
-        public_url: String,
     ) -> Self {
         let now = context.clock.now();
         Self {
@@ -152,7 +151,6 @@ impl Fleet {
             heartbeats,
             assignments,
             system,
-            public_url,
         }
     }
 

@@ -157,7 +157,8 @@ impl ProjectFleet<'_> {
         let directory = self.directory.read();
         let regions: Vec<Region> = directory.usable_region_ids();
         let channels = directory.channel_names();
-        let local = self.context.probe_addresses.as_deref();
+        let local = self.context.probe_addresses.load_full();
+        let local = local.as_deref();
         draft.check(&Known {
             regions: Some(&regions),
             channels: Some(&channels),

@@ -45,6 +45,7 @@ impl ProjectFleet<'_> {
             created_at: now,
             expires_at: None,
             revoked_at: None,
+            created_by: Actor::coordinator().name,
         };
         let by = Actor::coordinator();
         self.save_api_token(&by, "token.create", &record, "role admin", now)

@@ -1,8 +1,8 @@
-//! Commands that create and end silences and maintenance windows.
+//! Commands that create, change and end silences and maintenance windows.
 
 use vigilmon_common::id::SilenceId;
 use vigilmon_common::name::is_same;
-use vigilmon_common::silence::{SILENCES_MAX, Silence, SilenceDraft};
+use vigilmon_common::silence::{SILENCES_MAX, Silence, SilenceDraft, SilenceEdit};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 use vigilmon_store::Change;
@@ -58,6 +58,33 @@ impl ProjectFleet<'_> {
         }
         self.directory.write().put_silence(silence.clone());
         self.publish_directory();
+        Ok(silence)
+    }
+
+    pub(crate) async fn update_silence(
+        &mut self,
+        by: &Actor,
+        reference: &str,
+        edit: &SilenceEdit,
+    ) -> Result<Silence, Failure> {
+        let now = self.context.clock.now();
+        let all = self.directory.read().silences().to_vec();
+        let index =
+            find(&all, reference, now).ok_or_else(|| not_found(Object::Silence, reference))?;
+        let silence = edit.apply(&all[index], &*self.directory.read(), now)?;
+        if silence == all[index] {
+            return Ok(silence);
+        }
+        self.check_maintenance_limit(std::iter::once(&silence))?;
+        let changes = vec![
+            Change::PutSilence(Box::new(silence.clone())),
+            audit_entry(by, "update", &silence, now),
+        ];
+        self.commit(changes).await?;
+        self.directory.write().put_silence(silence.clone());
+        self.publish_directory();
+        // An edit can release held notifications.
+        self.context.notifier.silence_ended();
         Ok(silence)
     }
 

@@ -28,7 +28,7 @@ impl ProjectFleet<'_> {
             let directory = self.directory.read();
             let known = Known {
                 watched: &|reference| directory.find_watched(reference),
-                public_url: &self.public_url,
+                public_url: &self.context.projects.public_url(),
             };
             let mut page = draft.check(&known)?;
             let former = match replaces {

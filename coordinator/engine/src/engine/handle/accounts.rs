@@ -229,6 +229,28 @@ impl Handle {
         reset.await.map_err(account_error)?
     }
 
+    /// Whether the secret belongs to a valid link from `user reset`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_operator_reset(&self, secret: &str) -> bool {
+        let (digest, now) = (token::digest(secret), self.context.clock.now());
+        let accounts = self.context.accounts.read();
+        accounts.operator_reset(&digest, now).is_some()
+    }
+
+    /// Links an identity with a link from `user reset`, and returns the secret of a new session.
+    ///
+    /// # Errors
+    /// The link is not valid, or the identity belongs to another account.
+    #[doc(hidden)]
+    pub async fn reset_identity(&self, secret: &str, identity: Identity) -> Result<String> {
+        let link = token::digest(secret);
+        let (secret, session) = new_secret();
+        self.as_user(move |accounts, now| accounts.reset_identity(&link, identity, session, now))
+            .await?;
+        Ok(secret)
+    }
+
     /// Sets the password, and ends all sessions except the one with the secret `keep_session`.
     ///
     /// # Errors
@@ -330,7 +352,7 @@ impl Handle {
     }
 }
 
-fn account_error(error: CommandError) -> AccountError {
+pub(super) fn account_error(error: CommandError) -> AccountError {
     match error {
         CommandError::Exists { .. } => AccountError::ProjectExists,
         CommandError::Unavailable(_) => AccountError::Unavailable(error.to_string()),

@@ -10,7 +10,7 @@ use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::public_url::without_project;
-use vigilmon_common::silence::{Silence, SilenceDraft};
+use vigilmon_common::silence::{Silence, SilenceDraft, SilenceEdit};
 use vigilmon_store::DeliveryRecord;
 
 use super::Handle;
@@ -101,7 +101,8 @@ impl Handle {
     ) -> Result<Plan, Problems> {
         self.check_foreign_regions(current, wanted, &mut earlier);
         let routing = self.routing();
-        let local = self.context.probe_addresses.as_deref();
+        let local = self.context.probe_addresses.load_full();
+        let local = local.as_deref();
         let addresses = TargetPolicy::new(&self.project, &self.directory.read(), local);
         let input = PlanInput {
             current,
@@ -197,6 +198,12 @@ fleet_commands! {
     /// # Errors
     /// The draft is invalid, or its name is taken.
     pub fn create_silence(by: Actor, draft: SilenceDraft) -> Silence = create_silence(&by, &draft);
+
+    /// # Errors
+    /// No active or scheduled silence has this name or ID, or the result is invalid.
+    #[doc(hidden)]
+    pub fn update_silence(by: Actor, reference: String, edit: SilenceEdit) -> Silence
+        = update_silence(&by, &reference, &edit);
 
     /// Ends a silence, or deletes it if it has not started.
     ///

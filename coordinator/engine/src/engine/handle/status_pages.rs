@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use vigilmon_common::id::{MonitorId, StatusPageId};
 use vigilmon_common::maintenance::{LISTED_AHEAD, PublicWindow};
-use vigilmon_common::status_page::{Post, PostStatus, Standing, StatusPage, StatusPageDraft};
+use vigilmon_common::status_page::{
+    EntryStatus, Post, PostStatus, Standing, StatusPage, StatusPageDraft,
+};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::Daily;
 
@@ -18,6 +20,13 @@ impl Handle {
     #[must_use]
     pub fn standing(&self, ids: &[MonitorId]) -> Vec<Option<Standing>> {
         self.project.standing(ids, self.context.clock.now())
+    }
+
+    /// Like [`Self::standing`], and also distinguishes inactive entries from unknown ones.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn entry_statuses(&self, ids: &[MonitorId]) -> Vec<Option<EntryStatus>> {
+        self.project.entry_statuses(ids, self.context.clock.now())
     }
 
     /// A counter that is incremented whenever a maintenance window of the project changes.

@@ -4,16 +4,13 @@ use axum::Form;
 use axum::extract::Path;
 use serde::Deserialize;
 use vigilmon_api::api;
+use vigilmon_api::api::fleet::BUILT_IN_LABEL;
 use vigilmon_api::api::{Admin, AgentView};
 use vigilmon_common::plural::counted;
 
 use super::AgentToken;
 use crate::pages::components::code_spans::CodeSpans;
 use crate::pages::{PageResult, see_other};
-
-/// The label of the tokens that `vigilmon up` creates for its own agents. When it starts, it replaces
-/// those that are revoked.
-const BUILT_IN_LABEL: &str = "vigilmon up";
 
 /// The agents and monitors of one region.
 pub(super) struct RegionUse<'a> {

@@ -16,6 +16,7 @@ pub(crate) mod form;
 pub(crate) mod list;
 
 const LIST: &str = "/alerts/silences";
+const TITLE: &str = "Silences and maintenance";
 /// The duration that forms propose for a new silence.
 pub(crate) const DEFAULT_DURATION: &str = "1h";
 /// The most silences that the banner lists.

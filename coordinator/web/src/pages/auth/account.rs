@@ -17,6 +17,7 @@ use super::guard::{cookies, sign_in_path, user};
 use crate::pages::{Pages, error_page, see_other};
 
 pub(crate) mod code;
+mod first_run;
 pub(crate) mod form;
 mod join;
 mod password;
@@ -97,6 +98,7 @@ async fn overview(
         let path = format!("{}/", project.dashboard_path());
         (Link::new(&path, project.name.as_str()), role.as_str())
     });
+    let is_current = |identity| pages.oidc.as_ref().is_none_or(|it| it.is_current(identity));
     let page = OverviewPage {
         base: &pages.base,
         email: account.email.as_str(),
@@ -111,7 +113,7 @@ async fn overview(
         has_password: account.password_hash.is_some(),
         has_totp: account.totp.is_some(),
         offers_sso: pages.has_sso(),
-        has_identity: account.identity.is_some(),
+        has_identity: account.identity.as_ref().is_some_and(is_current),
     };
     render(&page)
 }

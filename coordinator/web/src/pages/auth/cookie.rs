@@ -5,8 +5,9 @@ use std::time::Duration;
 use axum::http::header::{COOKIE, SET_COOKIE};
 use axum::http::{HeaderMap, HeaderValue};
 use axum::response::Response;
+use vigilmon_api::api::ServerSettings;
 
-use super::guard::{cookie_name, is_cookie_secure};
+use super::guard::{cookie_name, is_cookie_secure, origin};
 use crate::pages::Pages;
 
 /// The suffix of the session cookie.
@@ -26,13 +27,20 @@ pub(crate) fn set(
     // Lax, so that a link in a notification opens with the session.
     let mut line =
         format!("{name}{suffix}={value}; Path={path}; HttpOnly; SameSite=Lax; Max-Age={seconds}");
-    if is_cookie_secure(headers, &pages.public_url) {
+    if is_cookie_secure(headers, &pages.public_url) && !is_plain_operator_origin(pages, headers) {
         line.push_str("; Secure");
     }
     if let Ok(line) = HeaderValue::from_str(&line) {
         response.headers_mut().append(SET_COOKIE, line);
     }
     response
+}
+
+/// Without this exception, a wrong `https` public URL would prevent an operator from signing in.
+fn is_plain_operator_origin(pages: &Pages, headers: &HeaderMap) -> bool {
+    let settings = pages.gateway.server_settings();
+    let stored = settings.and_then(ServerSettings::operator_origin);
+    stored.is_some_and(|stored| stored.scheme() == "http" && origin(headers) == Some(stored))
 }
 
 /// The values of a cookie. Other coordinators on the same host can set cookies of the same name.
@@ -48,10 +56,12 @@ pub(crate) fn get<'a>(
 }
 
 pub(crate) fn values(headers: &HeaderMap, name: String) -> impl Iterator<Item = &str> {
+    all(headers).filter_map(move |(key, value)| (key == name).then_some(value))
+}
+
+/// The names and values of a request's cookies. Those of other applications may contain any bytes.
+pub(crate) fn all(headers: &HeaderMap) -> impl Iterator<Item = (&str, &str)> {
     let lines = headers.get_all(COOKIE).into_iter();
-    let pairs = lines
-        .filter_map(|line| line.to_str().ok())
-        .flat_map(|line| line.split(';'));
-    let named = pairs.filter_map(|pair| pair.trim().split_once('='));
-    named.filter_map(move |(key, value)| (key == name).then_some(value))
+    let pairs = lines.flat_map(|line| line.as_bytes().split(|byte| *byte == b';'));
+    pairs.filter_map(|pair| str::from_utf8(pair).ok()?.trim().split_once('='))
 }

@@ -34,8 +34,7 @@ pub(crate) fn cookie_name(public_url: &Url) -> String {
 /// that address, never for the host of the public URL.
 pub(crate) fn is_cookie_secure(headers: &HeaderMap, public_url: &Url) -> bool {
     let text = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
-    let origin = text(ORIGIN).and_then(|origin| Url::parse(origin).ok());
-    let is_direct = origin.is_some_and(|origin| {
+    let is_direct = origin(headers).is_some_and(|origin| {
         origin.scheme() == "http"
             && origin.domain().is_none()
             && origin.host() != public_url.host()
@@ -45,12 +44,28 @@ pub(crate) fn is_cookie_secure(headers: &HeaderMap, public_url: &Url) -> bool {
 }
 
 /// The candidate session secrets of a request. Other coordinators on the same host use the same
-/// cookie name, and browsers send the cookies of all parent paths.
+/// cookie name, and browsers send the cookies of all parent paths. The cookies of other ports come
+/// last, and keep a session alive when the public URL changes.
 pub(crate) fn cookies<'a>(
     headers: &'a HeaderMap,
     public_url: &Url,
 ) -> impl Iterator<Item = &'a str> {
-    super::cookie::values(headers, cookie_name(public_url))
+    let current = cookie_name(public_url);
+    let own = super::cookie::values(headers, current.clone());
+    let others = super::cookie::all(headers).filter(move |(name, _)| {
+        let port = name.strip_prefix("vigilmon_").map(str::parse::<u16>);
+        *name != current && (*name == "vigilmon" || matches!(port, Some(Ok(_))))
+    });
+    own.chain(others.map(|(_, value)| value))
+}
+
+/// The origin of the page that submitted a form.
+pub(crate) fn origin(headers: &HeaderMap) -> Option<Url> {
+    let url = Url::parse(headers.get(ORIGIN)?.to_str().ok()?).ok()?;
+    let is_web = matches!(url.scheme(), "http" | "https");
+    Url::parse(&url.origin().ascii_serialization())
+        .ok()
+        .filter(|_| is_web)
 }
 
 /// The context of a request that has a valid session.
@@ -74,6 +89,9 @@ impl FromRequestParts<Pages> for Viewer {
                 }
             }
             None if has_account(pages, &parts.headers) => no_access(parts, "/account"),
+            None if is_first_page(parts) && pages.gateway.offers_setup() => {
+                see_other("/account/setup")
+            }
             None => signed_out(parts),
         };
         Err((Extension(LeavesProject), rejection).into_response())
@@ -94,6 +112,12 @@ pub(crate) fn has_account(pages: &Pages, headers: &HeaderMap) -> bool {
 
 fn is_from_script(parts: &Parts) -> bool {
     parts.headers.contains_key(PART_HEADER) || parts.uri.path() == "/live"
+}
+
+/// Whether a visitor has opened the root of the dashboard.
+fn is_first_page(parts: &Parts) -> bool {
+    let has_prefix = !project_path::removed_prefix(&parts.extensions).is_empty();
+    parts.uri.path() == "/" && !has_prefix && !is_from_script(parts)
 }
 
 fn signed_out(parts: &Parts) -> Response {
@@ -120,8 +144,7 @@ fn unknown_project() -> Response {
 /// Redirects `/` to `home` and denies everything else. The response does not reveal whether the
 /// project exists.
 fn no_access(parts: &Parts, home: &str) -> Response {
-    let has_prefix = !project_path::removed_prefix(&parts.extensions).is_empty();
-    if parts.uri.path() == "/" && !has_prefix && !is_from_script(parts) {
+    if is_first_page(parts) {
         return see_other(home);
     }
     error_page(
@@ -317,7 +340,10 @@ mod tests {
         headers.append(COOKIE, "vigilmon_8440=another".parse().unwrap());
         let found: Vec<&str> = cookies(&headers, &public).collect();
         assert_eq!(found, ["secret", "another"]);
-        let other = Url::parse("http://127.0.0.1:8450/").unwrap();
-        assert_eq!(cookies(&headers, &other).count(), 0);
+        let line = b"city=Z\xfcrich; vigilmon_8450=new; vigilmon_8450_sso=x; n=\xc3\xa9";
+        headers.append(COOKIE, axum::http::HeaderValue::from_bytes(line).unwrap());
+        let changed = Url::parse("http://127.0.0.1:8450/").unwrap();
+        let found: Vec<&str> = cookies(&headers, &changed).collect();
+        assert_eq!(found, ["new", "secret", "another"]);
     }
 }

@@ -24,7 +24,10 @@ use super::{account, cookie, sign_in};
 use crate::hosts::Peer;
 use crate::pages::{Pages, error_page, plain_error, see_other};
 
-const COOKIE_SUFFIX: &str = "_oidc";
+/// One cookie for each sign-in that a browser can have in progress, such as one per tab.
+const COOKIE_SUFFIXES: [&str; 8] = [
+    "_oidc", "_oidc1", "_oidc2", "_oidc3", "_oidc4", "_oidc5", "_oidc6", "_oidc7",
+];
 const FAILED: &str = "Single sign-on failed";
 /// Characters of a provider's error that are shown.
 const ERROR_MAX: usize = 300;
@@ -33,6 +36,7 @@ const ERROR_MAX: usize = 300;
 pub(crate) struct Start {
     to: Option<String>,
     invitation: Option<String>,
+    reset: Option<String>,
 }
 
 #[derive(Default, Deserialize)]
@@ -60,25 +64,35 @@ struct ProviderLink<'a> {
 pub(crate) async fn start(
     State(pages): State<Pages>,
     ConnectInfo(peer): ConnectInfo<Peer>,
-    Query(Start { to, invitation }): Query<Start>,
+    Query(Start {
+        to,
+        invitation,
+        reset,
+    }): Query<Start>,
     headers: HeaderMap,
 ) -> Response {
     let Some(oidc) = &pages.oidc else {
         return disabled();
     };
-    let (intent, text) = match (invitation, account::signed_in(&pages, &headers)) {
-        (Some(secret), _) => (
+    let (intent, text) = match (invitation, reset, account::signed_in(&pages, &headers)) {
+        (Some(secret), ..) => (
             Intent::Invitation { secret },
             "Continue only if you want to accept an invitation. Your identity at the provider will \
              be linked to the invited account."
                 .to_owned(),
         ),
-        (None, Some(current)) if to.is_none() => {
+        (None, Some(secret), _) => (
+            Intent::Reset { secret },
+            "Continue only if an operator has reset your account. Your identity at the provider \
+             will be linked to it."
+                .to_owned(),
+        ),
+        (None, None, Some(current)) if to.is_none() => {
             let email = current.account.email.to_string();
             let text = format!("Continue to link your identity at the provider to {email}.");
             (Intent::Link { email }, text)
         }
-        (None, _) => {
+        (None, None, _) => {
             let to = safe_redirect_path(to.as_deref().unwrap_or_default()).to_owned();
             (Intent::SignIn { to }, "Sign in at the provider.".to_owned())
         }
@@ -111,7 +125,7 @@ pub(crate) async fn start(
         response,
         &pages,
         &headers,
-        COOKIE_SUFFIX,
+        free_cookie(&pages, &headers, &pending),
         &pending,
         PENDING_LIFETIME,
     )
@@ -126,12 +140,18 @@ pub(crate) async fn callback(
     let Some(oidc) = &pages.oidc else {
         return disabled();
     };
-    let pending = cookie::get(&pages, &headers, COOKIE_SUFFIX)
-        .find_map(|cookie| oidc.pending(cookie, &callback.state));
-    // The cookie is kept, so that a forged callback cannot cancel a sign-in.
-    let Some(pending) = pending else {
+    let pending = COOKIE_SUFFIXES.into_iter().find_map(|suffix| {
+        let mut cookies = cookie::get(&pages, &headers, suffix);
+        let pending = cookies.find_map(|cookie| oidc.pending(cookie, &callback.state));
+        Some((suffix, pending?))
+    });
+    // The cookies are kept, so that a forged callback cannot cancel a sign-in.
+    let Some((suffix, pending)) = pending else {
+        if account::signed_in(&pages, &headers).is_some() {
+            return see_other("/");
+        }
         let text = "This sign-in has expired, was already completed, or was started in another \
-                    browser, tab or hostname.";
+                    browser or at another hostname.";
         let hint = format!("Allow cookies, and start again at {}", pages.public_url);
         return error_page(StatusCode::BAD_REQUEST, FAILED, text, &hint);
     };
@@ -151,14 +171,16 @@ pub(crate) async fn callback(
     } else {
         declined(&callback)
     };
-    cookie::set(
-        response,
-        &pages,
-        &headers,
-        COOKIE_SUFFIX,
-        "",
-        Duration::ZERO,
-    )
+    cookie::set(response, &pages, &headers, suffix, "", Duration::ZERO)
+}
+
+/// The suffix of a cookie that is not in use, or else of any. The search starts at a position that
+/// depends on the random `value`, because tabs that open together send the same cookies.
+fn free_cookie(pages: &Pages, headers: &HeaderMap, value: &str) -> &'static str {
+    let mut suffixes = COOKIE_SUFFIXES;
+    suffixes.rotate_left(value.bytes().map(usize::from).sum::<usize>() % COOKIE_SUFFIXES.len());
+    let is_free = |suffix: &&str| cookie::get(pages, headers, suffix).next().is_none();
+    suffixes.into_iter().find(is_free).unwrap_or(suffixes[0])
 }
 
 /// Whether the user followed a link on the account page or an invitation page.
@@ -211,6 +233,8 @@ fn sign_in_error(error: &SsoError, Peer(peer): Peer) -> Response {
         SsoError::Oidc(OidcError::Algorithm | OidcError::Signature | OidcError::Claims(_))
         | SsoError::Account(_)
         | SsoError::Rejected(_)
+        | SsoError::UnknownAddress(_)
+        | SsoError::NoVerificationClaim(_)
         | SsoError::SessionEnded
         | SsoError::UnknownProject(_) => StatusCode::FORBIDDEN,
     };

@@ -13,6 +13,11 @@ pub(crate) struct CodeSpans(String);
 
 impl askama::filters::HtmlSafe for CodeSpans {}
 
+/// For templates, which call it by its full path.
+pub(crate) fn code(text: &str) -> CodeSpans {
+    CodeSpans::new(text)
+}
+
 impl CodeSpans {
     /// Also turns a lowercase phrase into a sentence.
     pub(crate) fn sentence(phrase: &str) -> Self {

@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use askama::filters::HtmlSafe;
+use vigilmon_api::api::Resources;
 use vigilmon_common::decide::{RegionView, Status, View};
 use vigilmon_common::duration;
 use vigilmon_common::incident::Standing;
@@ -122,11 +123,33 @@ pub(crate) fn failing_since(view: &View) -> Option<Time> {
 
 /// The reason for a monitor's status. Its clock times are plain text, so they get their time zone.
 pub(crate) fn status_reason(view: &View) -> String {
+    // With one region, the cause is more useful than the number of missing votes.
+    if let [region] = view.regions.as_slice()
+        && view.status != Status::Paused
+        && view.down_at.is_none()
+        && !region.because.is_empty()
+    {
+        return region.because.replace("no vote yet", "no results yet");
+    }
     match (view.status, view.failing_since) {
         // The text of a check, not of the quorum.
         (Status::Degraded, None) => view.reason.clone(),
         _ => with_utc(&view.reason),
     }
+}
+
+/// The words for monitors that fail without being down.
+pub(crate) fn failing_label(directory: &Resources) -> &'static str {
+    match directory.usable_region_ids().len() {
+        0 | 1 => "failing",
+        _ => "failing in some regions",
+    }
+}
+
+/// An event type in words: `incident.opened` is `opened`.
+pub(crate) fn event_label(event: &str) -> String {
+    let name = event.rsplit('.').next().unwrap_or(event);
+    name.replace('_', " ")
 }
 
 /// Appends `UTC` to each `HH:MM`.

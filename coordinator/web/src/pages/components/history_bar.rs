@@ -279,7 +279,7 @@ fn reason(causes: &Causes, name: &dyn Fn(&Region) -> String) -> String {
         let names: Vec<String> = regions.into_iter().map(name).collect();
         format!("{reason} ({})", names.join(", "))
     });
-    texts.collect::<Vec<_>>().join("; ")
+    texts.collect::<Vec<_>>().join("; ").replace('`', "")
 }
 
 /// Writes a UTC time with the precision that the interval needs.

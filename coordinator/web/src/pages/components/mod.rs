@@ -2,6 +2,7 @@
 
 pub(crate) mod code_spans;
 pub(crate) mod dependencies;
+pub(crate) mod failure;
 pub(crate) mod format;
 pub(crate) mod history_bar;
 pub(crate) mod list;

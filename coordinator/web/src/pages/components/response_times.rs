@@ -211,6 +211,10 @@ struct ChartSection {
     column: i64,
     charts: Vec<Chart>,
     rows: Vec<Row>,
+    /// The end of the period. The script needs it to convert labels that have no date or year.
+    end: String,
+    /// Whether each point is a UTC day, which has no local equivalent.
+    is_daily: bool,
 }
 
 /// The chart of one region.
@@ -276,6 +280,8 @@ impl ChartSection {
             column: drawing.x(span.from + span.step).max(1),
             charts: regions.iter().map(chart).collect(),
             rows: rows(span, regions, points),
+            end: span.to.to_rfc3339(),
+            is_daily: span.step >= DAY,
         }
     }
 }
@@ -367,10 +373,18 @@ impl Drawing {
     fn axis(&self) -> Vec<String> {
         let whole = self.end.since(self.span.from);
         let moment = |n: u32| self.span.from + whole * n / 4;
-        let text = |at: Time| match self.span.step < HOUR {
-            true => HtmlTime::clock(at).to_string(),
+        let text = |at: Time| {
             // The last step may end at the coming midnight.
-            false => date(at.min(self.span.to)),
+            let past = at.min(self.span.to);
+            match self.span.step {
+                step if step < HOUR => HtmlTime::clock(at).to_string(),
+                step if step < DAY => format!(
+                    "<time datetime=\"{}\" class=\"day\">{}</time>",
+                    past.to_rfc3339(),
+                    date(past)
+                ),
+                _ => date(past),
+            }
         };
         (0..=4).map(moment).map(text).collect()
     }
@@ -430,8 +444,8 @@ fn grid_label(step: Duration, n: u64) -> String {
     }
 }
 
-/// Formats a point's start with the precision of `step`. It uses UTC, because scripts do not
-/// localize tooltips.
+/// Formats a point's start with the precision of `step`. `charts.js` parses this format to show
+/// it in local time.
 fn time_label(at: Time, step: Duration) -> String {
     let iso = at.to_rfc3339();
     let has_seconds = !step.as_secs().is_multiple_of(60);

@@ -20,6 +20,8 @@ use vigilmon_common::{dependency, duration, scalar};
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{self, Key, Syntax, Table, ValueType};
 
+use crate::pages::components::code_spans::CodeSpans;
+
 mod cases;
 mod form_values;
 mod layout;
@@ -28,7 +30,7 @@ mod untouched;
 
 pub(crate) use form_values::FormValues;
 pub(crate) use layout::{
-    ANNOTATIONS, DEPENDENCIES, FieldLayout, Group, Layout, NOTIFY, Values, field_layout,
+    ANNOTATIONS, DEPENDENCIES, FieldLayout, Group, LABELS, Layout, NOTIFY, Values, field_layout,
 };
 use password::PasswordInput;
 
@@ -38,6 +40,8 @@ const ADVANCED_GROUP: &str = "Advanced";
 const SPARE_STEPS: usize = 2;
 /// The maximum number of names suggested below a list.
 const SUGGESTED_NAMES_MAX: usize = 200;
+/// The suggested intervals of a monitor.
+const CHECK_INTERVALS: &[&str] = &["10s", "30s", "1m", "5m", "15m", "1h"];
 
 /// The form for one key table and, if the table has several types, for one of them.
 pub(crate) struct Form<M: 'static> {
@@ -61,6 +65,8 @@ pub(crate) struct FormOptions {
     regions: Vec<(String, String)>,
     /// Names of monitors and heartbeats, for forms that offer them.
     watched: Vec<String>,
+    /// Whether the form creates an object.
+    is_new: bool,
 }
 
 /// A concurrently edited field that saving would overwrite.
@@ -77,6 +83,8 @@ pub(crate) struct Fields {
     groups: Vec<FieldGroup>,
     /// Errors that belong to no field.
     pub(crate) others: Vec<String>,
+    /// Whether the form cannot be saved until an SMTP server is configured.
+    pub(crate) lacks_smtp: bool,
 }
 
 struct FieldGroup {
@@ -98,6 +106,8 @@ struct Field {
     autofocus: bool,
     /// The ID of the field from which a script derives this field's value.
     derived_from: String,
+    /// The name of the enhancement that a script applies, if any.
+    script: &'static str,
     /// Whether the field spans the full width.
     wide: bool,
     /// The case for which it is shown, if any.
@@ -129,8 +139,8 @@ enum Input {
     MultiSelect(Vec<Choice>),
     Cases(Vec<Choice>),
     Checkbox(bool),
-    /// The delay and channels of each escalation step, and the available channel names.
-    Steps(Vec<(String, String)>, Vec<String>),
+    /// The delay and channels of each escalation step.
+    Steps(Vec<(String, Vec<Choice>)>),
 }
 
 /// Names that can be added to a list.
@@ -169,6 +179,9 @@ impl Fields {
             if field_layout.is_some_and(|field| field.values == Values::CheckInterval) {
                 field.placeholder = duration::format(project.default_interval());
                 field.error = field.error.replace('`', "");
+                if let Input::Line(_, presets) = &mut field.input {
+                    presets.retain(|it| duration::parse(it).is_ok_and(|it| it >= minimum));
+                }
                 field.hint += &format!(
                     " The minimum in this project is {}.",
                     duration::format(minimum)
@@ -244,11 +257,19 @@ impl FormOptions {
                 .collect(),
             watched: watched.into_iter().flatten().collect(),
             notify_hint: notify_hint(directory),
+            is_new: false,
         }
     }
 
-    /// Removes the dependents of the edited object, because each would create a cycle as its parent.
-    pub(crate) fn without_dependents(mut self, directory: &Resources, id: &str) -> Self {
+    pub(crate) const fn for_new_object(mut self) -> Self {
+        self.is_new = true;
+        self
+    }
+
+    /// Removes the options that would create a cycle: the edited channel as its own fallback, and the
+    /// dependents of the edited monitor or heartbeat as its parents.
+    pub(crate) fn without_cycles(mut self, directory: &Resources, id: &str) -> Self {
+        self.channels.retain(|(channel, _)| channel != id);
         if let Some((id, _)) = directory.find_watched(id) {
             let dependents = directory.names_of(&directory.dependencies().dependents(id));
             let dependents: BTreeSet<String> = dependents.into_iter().collect();
@@ -347,10 +368,14 @@ impl<M: Default + 'static> Form<M> {
             {
                 continue;
             }
-            let widget = Widget::of(leaf.key, self.layout.field(&leaf.path));
+            let field_layout = self.layout.field(&leaf.path);
+            let widget = Widget::of(leaf.key, field_layout);
             let mut texts = values.texts(&leaf.path, widget, leaf.key);
             let kept = stored.map(|stored| leaf.key.texts(stored));
             for text in &mut texts {
+                if field_layout.is_some_and(|field| field.in_seconds) {
+                    *text = with_unit(text);
+                }
                 let mut kept = kept.iter().flatten();
                 if let Some(kept) =
                     kept.find(|kept| form_values::normalize_line_endings(kept) == *text)
@@ -443,6 +468,7 @@ impl<M: Default + 'static> Form<M> {
         Fields {
             groups,
             others: general_errors,
+            lacks_smtp: false,
         }
     }
 
@@ -475,7 +501,7 @@ impl<M: Default + 'static> Form<M> {
             label: field_layout
                 .map_or_else(|| title(leaf.key.name), |field| field.label.to_owned()),
             hint: field_layout
-                .and_then(|field| field.hint)
+                .and_then(|field| field.new_hint.filter(|_| lists.is_new).or(field.hint))
                 .unwrap_or(if leaf.path == NOTIFY.path {
                     &lists.notify_hint
                 } else {
@@ -493,6 +519,7 @@ impl<M: Default + 'static> Form<M> {
             derived_from: field_layout
                 .map_or("", |field| field.derived_from)
                 .replace('.', "-"),
+            script: field_layout.map_or("", |field| field.script),
             wide: match &input {
                 Input::Line(..) => {
                     !field_layout.is_some_and(|field| field.short) && !is_short(leaf.key)
@@ -501,10 +528,12 @@ impl<M: Default + 'static> Form<M> {
                 _ => true,
             },
             case: field_layout.map_or("", |field| field.case),
-            // Only while the field is hidden: in a visible one, an empty value means UTC.
+            // In a visible field that was stored or submitted, an empty value means UTC.
             local_zone: field_layout.is_some_and(|field_layout| {
+                let is_unsaved = lists.is_new && field_layout.case.is_empty();
                 field_layout.values == Values::TimeZones
-                    && cases::is_hidden(self.layout, field_layout, values)
+                    && (cases::is_hidden(self.layout, field_layout, values)
+                        || (is_unsaved && problems.is_empty()))
             }),
             input,
             name: leaf.path.clone(),
@@ -522,6 +551,10 @@ impl<M: Default + 'static> Form<M> {
             Widget::Line if value_source == Values::Password => {
                 Input::Password(PasswordInput::of(values, path))
             }
+            // Browsers remove the line breaks between URLs from a single-line input.
+            Widget::Line if value_source == Values::Urls && lists.is_new => {
+                Input::Lines(line(), Vec::new())
+            }
             Widget::Line => Input::Line(line(), suggestions(value_source)),
             Widget::TextArea => Input::TextArea(line()),
             Widget::Lines if value_source == Values::Watched => {
@@ -537,10 +570,14 @@ impl<M: Default + 'static> Form<M> {
             ),
             Widget::Checkbox => Input::Checkbox(scalar::truth(&line()) == Ok(true)),
             Widget::Steps => {
-                let names = lists.channels.iter().map(|(_, name)| name.clone());
+                let names = lists.channels.iter();
+                let names = names.map(|(_, name)| (name.clone(), name.clone()));
                 let mut steps = values.steps(path);
                 steps.resize(steps.len() + SPARE_STEPS, Default::default());
-                Input::Steps(steps, names.collect())
+                let rows = steps
+                    .into_iter()
+                    .map(|(after, to)| (after.to_owned(), choices(names.clone().collect(), to)));
+                Input::Steps(rows.collect())
             }
             Widget::Select => {
                 let chosen = match values.one(path) {
@@ -701,6 +738,9 @@ impl Field {
         if !self.derived_from.is_empty() {
             text.push_str(&format!(" data-made-of=\"{}\"", self.derived_from));
         }
+        if !self.script.is_empty() {
+            text.push_str(&format!(" data-script=\"{}\"", self.script));
+        }
         if self.local_zone {
             text.push_str(" data-zone");
         }
@@ -714,6 +754,14 @@ impl Field {
             (true, false) => format!(" aria-describedby=\"{id}-hint\""),
             (true, true) => String::new(),
         }
+    }
+}
+
+/// Appends the unit of seconds to a bare number.
+pub(crate) fn with_unit(duration: &str) -> String {
+    match duration.trim().parse::<u64>() {
+        Ok(seconds) => format!("{seconds}s"),
+        Err(_) => duration.to_owned(),
     }
 }
 
@@ -826,6 +874,7 @@ fn is_short<M>(key: &Key<M>) -> bool {
 fn suggestions(values: Values) -> Vec<String> {
     match values {
         Values::Suggested(values) => values.iter().map(|value| (*value).to_owned()).collect(),
+        Values::CheckInterval => suggestions(Values::Suggested(CHECK_INTERVALS)),
         Values::TimeZones => jiff::tz::db()
             .available()
             .map(|zone| zone.to_string())

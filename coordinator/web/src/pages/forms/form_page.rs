@@ -7,9 +7,12 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use vigilmon_api::api;
 use vigilmon_api::api::{ApiError, Editor, Viewer};
+use vigilmon_common::duration;
+use vigilmon_common::monitor::draft::REGIONAL_AFTER_DEFAULT;
 use vigilmon_common::problem::Problems;
 
 use super::fields::{Fields, Form, FormOptions, FormValues, OverwrittenField};
+use crate::pages::components::code_spans::CodeSpans;
 use crate::pages::monitors::monitor::preview::Preview;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other};
 
@@ -87,6 +90,17 @@ impl FormPage {
         self.can_test && self.action.ends_with("/edit")
     }
 
+    /// A channel can be tested only after it is saved.
+    fn can_save_and_test(&self) -> bool {
+        let mut breadcrumbs = self.breadcrumbs.iter();
+        breadcrumbs.any(|link| link.path == "/alerts/channels")
+    }
+
+    /// The errors that belong to no field.
+    fn other_errors(&self) -> Vec<CodeSpans> {
+        self.fields.others.iter().map(CodeSpans::new).collect()
+    }
+
     fn back(&self) -> &str {
         self.breadcrumbs.last().map_or("/", |link| &link.path)
     }
@@ -137,8 +151,8 @@ impl<M: Default + 'static> FormRequest<'_, M> {
         let directory = self.ctx.resources();
         let lists = FormOptions::of(&directory, self.form.layout);
         match &self.mode {
-            FormMode::New { .. } => lists,
-            FormMode::Edited(stored) => lists.without_dependents(&directory, &stored.id),
+            FormMode::New { .. } => lists.for_new_object(),
+            FormMode::Edited(stored) => lists.without_cycles(&directory, &stored.id),
         }
     }
 
@@ -191,6 +205,16 @@ impl<M: Default + 'static> FormRequest<'_, M> {
         let project = self.ctx.project_settings();
         fields.show_minimum_interval(self.form.layout, &project);
         fields.show_recipient_restriction(&project);
+        if self.ctx.resources().usable_region_ids().len() == 1 {
+            // These have no effect with one region. A stored or invalid value stays visible.
+            let regional_after = duration::format(REGIONAL_AFTER_DEFAULT);
+            for (name, default) in [("quorum", "majority"), ("regional_after", &regional_after)] {
+                if ["", default].contains(&values.one(name)) {
+                    fields.remove(name);
+                }
+            }
+        }
+        fields.lacks_smtp = self.form.kind == "email" && !api::channel::can_send_email(self.ctx);
         FormPage {
             frame: Frame::new(self.pages, self.ctx, self.nav_item, &heading),
             breadcrumbs,

@@ -10,9 +10,10 @@ use vigilmon_proto::convert::heartbeat::heartbeat_to_wire;
 use vigilmon_proto::keys::HEARTBEAT;
 use vigilmon_proto::v1;
 
-use super::form_values::{read, select_schedule};
+use super::form_values::{propose_grace, read, select_schedule};
 use crate::pages::forms::fields::{
-    ANNOTATIONS, DEPENDENCIES, FieldLayout, Form, FormValues, Group, Layout, NOTIFY, field_layout,
+    ANNOTATIONS, DEPENDENCIES, FieldLayout, Form, FormValues, Group, LABELS, Layout, NOTIFY,
+    field_layout,
 };
 use crate::pages::forms::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
 use crate::pages::heartbeats::path;
@@ -23,21 +24,27 @@ const RENAME_HINT: &str =
     "Renaming changes the slug URL. Jobs that ping the old slug receive a 404 response.";
 const SCHEDULE_HINT: &str = "A new schedule starts when you save it.";
 
+const GRACE: FieldLayout = field_layout("grace", "Grace period")
+    .in_seconds()
+    .placeholder("none (10m for cron)")
+    .hint("How late a ping can be before an incident opens. Use 0s for none.");
+const NEW_GRACE: FieldLayout = GRACE.placeholder("automatic").script("grace");
+
 #[rustfmt::skip] // One or two lines per field.
-const fn main_fields(name_hint: &'static str, schedule_hint: &'static str) -> [FieldLayout; 8] {
+const fn main_fields(name_hint: &'static str, schedule_hint: &'static str, grace: FieldLayout) -> [FieldLayout; 9] {
     [
         field_layout("name", "Name").placeholder("nightly-backup").hint(name_hint),
         field_layout("kind", "Schedule").hint(schedule_hint)
             .cases(&[("period", "Fixed interval"), ("cron", "Cron schedule")]),
-        field_layout("every", "Interval").only_for("period").placeholder("25h").suggest(&["1m", "5m", "1h", "25h", "8d"])
-            .hint("Maximum time between pings, such as 5m, 1h30m or 7d. For a daily job, 25h allows a one-hour margin."),
+        field_layout("every", "Interval").only_for("period").placeholder("24h").suggest(&["1m", "5m", "1h", "24h", "7d"])
+            .in_seconds().hint("How often the job runs, such as 5m, 1h30m or 7d. A number without a unit means seconds."),
         field_layout("cron", "Cron expression").only_for("cron").placeholder("0 2 * * *").short()
             .hint("Minute, hour, day of month, month, day of week."),
         field_layout("tz", "Time zone").only_for("cron").time_zones().short().hint(""),
-        field_layout("grace", "Grace period").placeholder("none (10m for cron)")
-            .hint("How late a ping can be before an incident opens."),
+        grace,
         field_layout("severity", "Severity").hint(""),
         NOTIFY,
+        LABELS,
     ]
 }
 
@@ -49,19 +56,17 @@ const ADVANCED: Group = Group {
             .hint("An incident opens if a run takes longer. The job must send a start ping."),
         field_layout("alarm_before_first_ping", "Alert if the first ping never arrives").hint(""),
         field_layout("post_only", "Accept only POST requests").hint("Opening the URL does not send a ping."),
-        field_layout("labels", "Labels").placeholder("team=data")
-            .hint("One key=value pair per line. Used for routing and filtering."),
     ],
 };
 
-/// The layouts differ only in their hints.
+/// The layouts differ only in their hints and in the default grace period.
 macro_rules! layout {
-    ($name_hint:expr, $schedule_hint:expr) => {
+    ($name_hint:expr, $schedule_hint:expr, $grace:expr) => {
         Layout {
             groups: &[
                 Group {
                     title: "",
-                    fields: &main_fields($name_hint, $schedule_hint),
+                    fields: &main_fields($name_hint, $schedule_hint, $grace),
                 },
                 DEPENDENCIES,
                 ANNOTATIONS,
@@ -71,9 +76,9 @@ macro_rules! layout {
     };
 }
 
-static NEW: Layout = layout!("", "");
-static EDIT: Layout = layout!("", SCHEDULE_HINT);
-static EDIT_WITH_SLUG: Layout = layout!(RENAME_HINT, SCHEDULE_HINT);
+static NEW: Layout = layout!("", "", NEW_GRACE);
+static EDIT: Layout = layout!("", SCHEDULE_HINT, GRACE);
+static EDIT_WITH_SLUG: Layout = layout!(RENAME_HINT, SCHEDULE_HINT, GRACE);
 
 pub(crate) async fn page(
     State(pages): State<Pages>,
@@ -88,8 +93,9 @@ pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
     render_mode: RenderMode,
-    values: FormValues,
+    mut values: FormValues,
 ) -> PageResult {
+    propose_grace(&mut values);
     handle_form(form_request(&pages, &ctx, render_mode, None), values).await
 }
 

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
-use vigilmon_common::heartbeat::TIME_ZONE_DEFAULT;
+use vigilmon_common::duration;
+use vigilmon_common::heartbeat::{TIME_ZONE_DEFAULT, proposed_grace};
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::convert;
 use vigilmon_proto::v1::HeartbeatSpec;
 use vigilmon_proto::v1::heartbeat_spec::Schedule;
 
-use crate::pages::forms::fields::{Form, FormValues};
+use crate::pages::forms::fields::{Form, FormValues, with_unit};
 
 /// Replaces a missing or invalid interval, so that the other fields can still be validated.
 const PLACEHOLDER_INTERVAL: Duration = Duration::from_hours(1);
@@ -31,6 +32,16 @@ pub(super) fn select_schedule(
     }
 }
 
+/// Fills in an empty grace period of a new heartbeat.
+pub(super) fn propose_grace(values: &mut FormValues) {
+    if values.one("kind") != "cron"
+        && values.one("grace").trim().is_empty()
+        && let Ok(every) = duration::parse(&with_unit(values.one("every")))
+    {
+        values.set("grace", duration::format(proposed_grace(every)));
+    }
+}
+
 /// Reads the form, ignoring the fields of the kind of schedule that is not selected.
 pub(super) fn read(
     form: &Form<HeartbeatSpec>,
@@ -47,7 +58,7 @@ pub(super) fn read(
         values.take("cron");
         values.take("tz");
         if values.one("every").trim().is_empty() {
-            problems.add("every", "an interval is required", "use 5m, 25h or 7d");
+            problems.add("every", "an interval is required", "use 5m, 24h or 7d");
         }
     }
     let mut spec = form.read(&values, stored, problems);

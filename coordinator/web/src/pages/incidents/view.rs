@@ -1,14 +1,13 @@
 //! The filters of the incident list, as the URL specifies them.
 
-use std::time::Duration;
-
+use jiff::ToSpan as _;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use vigilmon_api::api::Viewer;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
 use vigilmon_common::time_input::{InvalidTimeInput, TimeInput};
-use vigilmon_common::uptime::{DAY, LATELY};
+use vigilmon_common::uptime::LATELY;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::IncidentStatus::{Acknowledged, Open, Resolved};
@@ -33,6 +32,8 @@ pub(super) struct View {
     pub(super) period: String,
     pub(super) since: String,
     pub(super) until: String,
+    /// The IANA time zone of `since` and `until`. Empty for UTC.
+    pub(super) tz: String,
 }
 
 impl View {
@@ -60,6 +61,10 @@ impl View {
             },
             since: since.to_owned(),
             until: until.to_owned(),
+            tz: match since.is_empty() && until.is_empty() {
+                true => String::new(),
+                false => params.one("tz").to_owned(),
+            },
         }
     }
 
@@ -72,6 +77,7 @@ impl View {
             ("period", self.period.as_str()),
             ("since", self.since.as_str()),
             ("until", self.until.as_str()),
+            ("tz", self.tz.as_str()),
             ("behind", behind),
         ];
         link("/incidents", &params)
@@ -87,6 +93,18 @@ impl View {
     /// Whether a filter other than the state is set.
     pub(super) fn is_narrowed(&self) -> bool {
         self.with_state("") != Self::default()
+    }
+
+    /// The zone in which the dates are read, or `None` without dates.
+    pub(super) fn zone_name(&self) -> Option<&str> {
+        let has_dates = !self.since.is_empty() || !self.until.is_empty();
+        has_dates.then(|| {
+            if TimeZone::get(&self.tz).is_ok() {
+                &self.tz
+            } else {
+                "UTC"
+            }
+        })
     }
 
     /// A date input would discard any other text, such as a time or a typo.
@@ -111,9 +129,10 @@ impl View {
         let labels = parse_labels(&self.label, problems);
         let statuses = choose("state", &self.state, &STATES, problems).unwrap_or_default();
         let period = choose("period", &self.period, &LATELY, problems);
-        let since = parse_time("since", &self.since, Duration::ZERO, problems);
+        let zone = TimeZone::get(&self.tz).unwrap_or(TimeZone::UTC);
+        let since = parse_time("since", &self.since, 0, &zone, problems);
         // The last day is included.
-        let until = parse_time("until", &self.until, DAY, problems);
+        let until = parse_time("until", &self.until, 1, &zone, problems);
         request!(ListIncidentsRequest {
             monitor: self.monitor.clone(),
             labels: labels.into_iter().collect(),
@@ -139,12 +158,13 @@ fn choose<T: Copy>(
     chosen.map(|(_, value)| *value)
 }
 
-/// Parses a date or time, in UTC unless it has an offset. A date alone means `time_of_day` after its
-/// midnight.
+/// Parses a date or time, in `zone` unless it has an offset. A date alone means the midnight that is
+/// `days` later.
 fn parse_time(
     field: &str,
     text: &str,
-    time_of_day: Duration,
+    days: i64,
+    zone: &TimeZone,
     problems: &mut Problems,
 ) -> Option<Time> {
     if text.is_empty() {
@@ -154,13 +174,11 @@ fn parse_time(
     let parsed = TimeInput::parse(text).and_then(|input| match input {
         TimeInput::Instant(at) => Ok(time(at)),
         TimeInput::Civil(civil) => {
-            let at = TimeZone::UTC.to_timestamp(civil);
-            let at = time(at.map_err(|_| InvalidTimeInput::Range)?);
-            Ok(if text.contains(':') {
-                at
-            } else {
-                at + time_of_day
-            })
+            let days = if text.contains(':') { 0 } else { days };
+            let at = civil
+                .checked_add(days.days())
+                .and_then(|it| zone.to_timestamp(it));
+            at.map(time).map_err(|_| InvalidTimeInput::Range)
         }
         TimeInput::TimeOfDay(_) => Err(InvalidTimeInput::Format),
     });

@@ -270,17 +270,7 @@ impl BulkPage {
                 let removed = batch.pending.iter().map(|it| (it.id, it.spec.name.clone()));
                 let (edit, now) = (Edit::Remove(removed.collect()), ctx.now());
                 let updates = ctx.resources().follow(&edit, now);
-                // Silences cannot be edited.
-                let reword = |note: String| match note.starts_with("silence ")
-                    || note.starts_with("maintenance ")
-                {
-                    true => note.replace(
-                        "edit or remove it",
-                        "you can end it under Alerts > Silences",
-                    ),
-                    false => note,
-                };
-                let notes = updates.notes.into_iter().map(reword);
+                let notes = updates.notes.into_iter();
                 notes.chain(updates.warnings.into_values()).collect()
             }
             Action::Pause | Action::Resume | Action::Silence | Action::Label => Vec::new(),

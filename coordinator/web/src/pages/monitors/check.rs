@@ -49,6 +49,8 @@ struct RunRow {
     hint: Option<String>,
     /// Whether the row is shown next to a form.
     is_form: bool,
+    /// The start of the body of a failed check, with secrets masked.
+    excerpt: String,
     timing: Option<Timing>,
     facts: Vec<(&'static str, String)>,
 }
@@ -135,6 +137,7 @@ impl RunRow {
             suggested_assertion: None,
             hint: None,
             is_form: false,
+            excerpt: observation.map_or_else(String::new, |it| it.body_excerpt.trim().to_owned()),
             timing: result.map(|result| Timing::of(result, result.took)),
             facts: observation.map(facts).unwrap_or_default(),
         }

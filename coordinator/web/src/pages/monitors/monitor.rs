@@ -23,6 +23,7 @@ use vigilmon_proto::keys::without_flags;
 use super::overview::rows;
 use crate::pages::alerts::silences::Silences;
 use crate::pages::components::dependencies::Dependencies;
+use crate::pages::components::failure::LatestFailure;
 use crate::pages::components::format::{
     HtmlTime, failing_since, format_latency, region_summary, status_reason, vote,
 };
@@ -123,6 +124,8 @@ struct MonitorPage {
     since: HtmlTime,
     duration: HtmlTime,
     why: String,
+    /// The latest failed check of the regions that vote down.
+    failure: Option<LatestFailure>,
     /// Whether no channel is notified when the monitor is down.
     is_unrouted: bool,
     /// The open incident.
@@ -201,6 +204,10 @@ async fn build_page(
     let masked = spec_to_edit(spec);
     let settings = summary::settings(&masked).into_iter();
     let settings = settings.map(|(key, value)| (layout::label(key), value));
+    let is_failing = |one: &&RegionResult| {
+        let mut regions = view.regions.iter();
+        regions.any(|it| it.region == one.region && vote(it.standing) == "down")
+    };
     Ok(MonitorPage {
         frame,
         silences,
@@ -213,6 +220,7 @@ async fn build_page(
         since: HtmlTime::at(since),
         duration: HtmlTime::ongoing(since),
         why: why(&view, &directory),
+        failure: LatestFailure::of(monitor, results.iter().filter(is_failing)),
         is_unrouted: !unheard([monitor.into()], &ctx.routing()).names.is_empty(),
         incident: view.incident.map(|id| id.to_string()),
         rule,
@@ -258,13 +266,18 @@ async fn results(ctx: &Viewer, monitor: &Monitor, now: Time) -> api::Result<Vec<
 
 /// The reason for the status, in one line.
 fn why(view: &View, directory: &Resources) -> String {
+    let has_quorum = view.regions.len() > 1;
     if view.regions.iter().any(|it| vote(it.standing) == "down") {
         let failures = rows::why(view, &|region: &Region| directory.display_name(region));
-        return format!("{failures}; quorum is {}", view.required);
+        return match has_quorum {
+            true => format!("{failures}; quorum is {}", view.required),
+            false => failures,
+        };
     }
     match (view.status, view.reason.is_empty()) {
         (_, false) => status_reason(view),
         (Status::Paused, true) => "checks are paused until you resume the monitor".to_owned(),
+        (_, true) if !has_quorum => String::new(),
         (_, true) => format!("no region votes down; quorum is {}", view.required),
     }
 }

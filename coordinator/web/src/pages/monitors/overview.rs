@@ -11,11 +11,12 @@ use self::rows::Section;
 use super::bulk::Notice;
 use super::first_steps::FirstSteps;
 use crate::pages::alerts::silences::Silences;
+use crate::pages::components::format::failing_label;
 use crate::pages::components::list::{ListControls, count_phrase};
 use crate::pages::components::params::Params;
 use crate::pages::components::system_incidents::SystemIncidents;
 use crate::pages::components::uptime;
-use crate::pages::heartbeats::Summary;
+use crate::pages::heartbeats::{Overdue, Summary};
 use crate::pages::{Frame, PageResult, Pages, RenderMode, heartbeats};
 
 mod causes;
@@ -54,6 +55,7 @@ struct OverviewPage {
     verdict: (&'static str, String),
     /// `None` if there are no heartbeats.
     heartbeats: Option<Summary>,
+    overdue: Vec<Overdue>,
     query: OverviewQuery,
     wall_link: String,
     list_controls: ListControls,
@@ -62,6 +64,7 @@ struct OverviewPage {
     period: &'static str,
     sections: Vec<Section>,
     first_steps: Option<FirstSteps>,
+    has_simulated_regions: bool,
     /// The result of a bulk action.
     notice: Option<Notice>,
 }
@@ -77,6 +80,8 @@ pub(crate) async fn page(
     let selection = selection::select(&ctx, &query);
     let sections = rows::sections(&ctx, &query, &selection).await?;
     let first_steps = FirstSteps::of(&ctx).await;
+    let overdue = heartbeats::overdue(&ctx, frame.down_or_late()).await?;
+    let failing = failing_label(&ctx.resources());
     let controls = Controls::new(&ctx.resources(), &query);
     let mut list_controls = ListControls::new(&query.list_filter(), &selection.selected);
     list_controls.pager.unit = query.group.is_some().then_some("groups");
@@ -95,9 +100,11 @@ pub(crate) async fn page(
                 &selection.selected.counts,
                 list_controls.unfiltered_count,
                 subject,
+                failing,
             )
         },
         heartbeats: heartbeats::summary(&frame.heartbeats),
+        overdue,
         list_controls,
         controls,
         period: uptime::PERIOD_LABELS[query.period],
@@ -105,6 +112,7 @@ pub(crate) async fn page(
         query,
         sections,
         first_steps,
+        has_simulated_regions: !ctx.simulated_regions().is_empty(),
         notice: Notice::read(&params),
         frame,
     };
@@ -116,6 +124,7 @@ pub(crate) fn verdict(
     counts: &[usize],
     unfiltered_count: usize,
     noun: &str,
+    failing_label: &str,
 ) -> (&'static str, String) {
     let total: usize = counts.iter().sum();
     let of = |count: usize| count_phrase(count, total, noun);
@@ -126,12 +135,9 @@ pub(crate) fn verdict(
         () if unfiltered_count == 0 => ("unknown", "No monitors configured".to_owned()),
         () if total == 0 => ("unknown", "No matching monitors".to_owned()),
         () if *down > 0 => ("down", format!("{} down", of(*down))),
-        () if *failing > 0 => (
-            "degraded",
-            format!("{} failing in some regions", of(*failing)),
-        ),
+        () if *failing > 0 => ("degraded", format!("{} {failing_label}", of(*failing))),
         () if *degraded > 0 => ("degraded", format!("{} degraded", of(*degraded))),
-        () if *unknown > 0 => ("unknown", format!("{} waiting for votes", of(*unknown))),
+        () if *unknown > 0 => ("unknown", format!("{} waiting for results", of(*unknown))),
         () if *up > 0 => ("up", format!("{} up", of(*up))),
         () => ("paused", format!("{} paused", of(total))),
     }
@@ -143,6 +149,9 @@ mod tests {
 
     #[test]
     fn the_headline_reports_the_worst_status() {
+        let verdict = |counts: &[usize], all: usize, noun: &str| {
+            verdict(counts, all, noun, "failing in some regions")
+        };
         let headline_for = |counts: [usize; 6]| verdict(&counts, counts.iter().sum(), "monitor").1;
         assert_eq!(headline_for([1, 0, 0, 0, 2, 0]), "1 of 3 monitors is down");
         assert_eq!(headline_for([3, 0, 0, 0, 0, 0]), "All monitors are down");

@@ -14,7 +14,7 @@ use vigilmon_common::plural::counted;
 
 use super::overview::rows::why;
 use super::overview::{OverviewQuery, STATUSES, label, rank};
-use crate::pages::components::format::HtmlTime;
+use crate::pages::components::format::{HtmlTime, failing_label};
 use crate::pages::components::history_bar::{HistoryBar, HistoryBars};
 use crate::pages::components::list::count_phrase;
 use crate::pages::components::params::Params;
@@ -127,7 +127,11 @@ pub(crate) async fn page(
             bar: None,
         };
         WallPage {
-            verdict: verdict(&entries, query.is_filtered() || query.status.is_some()),
+            verdict: verdict(
+                &entries,
+                query.is_filtered() || query.status.is_some(),
+                failing_label(&resources),
+            ),
             counts: board::counts(&entries),
             cards: problems.iter().map(card).collect(),
             tiles: match &query.group {
@@ -198,7 +202,7 @@ const fn heartbeat_state(status: HeartbeatStatus) -> State {
 }
 
 /// The headline. It describes the worst state of monitors and heartbeats together.
-fn verdict(entries: &[Entry<'_>], is_filtered: bool) -> (State, String) {
+fn verdict(entries: &[Entry<'_>], is_filtered: bool, failing: &str) -> (State, String) {
     let Some(worst) = entries.iter().map(|it| it.state).min() else {
         let text = if is_filtered {
             "No matching monitors"
@@ -227,8 +231,8 @@ fn verdict(entries: &[Entry<'_>], is_filtered: bool) -> (State, String) {
         ((count, total), _) => count_phrase(count, total, &format!("{matching}monitor")),
     };
     let state = match worst {
-        State::Failing => "failing in some regions",
-        State::Unknown => "waiting for votes",
+        State::Failing => failing,
+        State::Unknown => "waiting for results",
         State::New => "waiting for a first ping",
         State::Down | State::Late | State::Degraded | State::Up | State::Paused => worst.as_str(),
     };

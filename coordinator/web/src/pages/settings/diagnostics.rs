@@ -100,6 +100,9 @@ impl Row {
             None if finding.check == "silences" && !finding.remedy.is_empty() => {
                 Some(Link::to("/alerts/silences", "View or end silences"))
             }
+            None if finding.remedy.ends_with("`vigilmon channel add`") => {
+                Some(Link::to("/new/channel/email", "Add a channel"))
+            }
             None => None,
         };
         Self {

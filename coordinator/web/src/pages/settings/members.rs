@@ -47,7 +47,7 @@ struct MembersPage {
     errors: FormErrors,
     /// Why a role change or a removal was rejected.
     rejection: Option<String>,
-    /// How the removal in this request affected channels.
+    /// The channels, tokens and invitations to review after the change in this request.
     warnings: Vec<String>,
     /// The invitation that this request created.
     invitation: Option<v1::Invitation>,
@@ -128,8 +128,12 @@ pub(crate) async fn set_role(
         email: input.email,
         role: role.into()
     });
-    if let Err(error) = api::member::update(&ctx, request).await {
-        return rejected(&pages, &ctx, &render_mode, error).await;
+    let warnings = match api::member::update(&ctx, request).await {
+        Ok(member) => member.warnings,
+        Err(error) => return rejected(&pages, &ctx, &render_mode, error).await,
+    };
+    if !loses_access && !warnings.is_empty() {
+        return warned(&pages, &ctx, &render_mode, &warnings).await;
     }
     Ok(see_other(if loses_access { "/" } else { LIST }))
 }
@@ -147,14 +151,30 @@ pub(crate) async fn remove(
         Err(error) => return rejected(&pages, &ctx, &render_mode, error).await,
     };
     if !leaves && !warnings.is_empty() {
-        let mut page = MembersPage::load(&pages, &ctx, &Cursor::default()).await?;
-        page.warnings = warnings;
-        return Ok(render_mode.respond(&page.frame, &page, &page.as_main()));
+        return warned(&pages, &ctx, &render_mode, &warnings).await;
     }
     Ok(match leaves {
         true => (Extension(LeavesProject), see_other("/")).into_response(),
         false => see_other(LIST),
     })
+}
+
+/// The list with the warnings of a change.
+async fn warned(
+    pages: &Pages,
+    ctx: &Admin,
+    render_mode: &RenderMode,
+    warnings: &[String],
+) -> PageResult {
+    // A warning ends with a remedy for the CLI. The page has links instead.
+    let fact = |it: &String| {
+        it.rsplit_once("; ")
+            .map_or(&**it, |it| it.0)
+            .replace('`', "")
+    };
+    let mut page = MembersPage::load(pages, ctx, &Cursor::default()).await?;
+    page.warnings = warnings.iter().map(fact).collect();
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
 /// The list with the reason why a change is not allowed. Other errors get an error page.

@@ -32,6 +32,7 @@ struct Row {
     role: &'static str,
     state: &'static str,
     created: Option<HtmlTime>,
+    created_by: String,
     expires: Option<HtmlTime>,
 }
 
@@ -130,5 +131,6 @@ fn row(token: v1::Token, now: Time) -> Row {
         expires: expires.map(HtmlTime::at),
         id: token.id,
         label: token.label,
+        created_by: token.created_by,
     }
 }

@@ -34,6 +34,7 @@ static LAYOUT: Layout = Layout {
                 field_layout(ENTRIES, "Entries")
                     .placeholder("my-site=Website")
                     .watched()
+                    .script("entries")
                     .hint(
                         "One monitor or heartbeat per line. Use my-api=Public API to set a display name, or \
                          Core/my-api to put it in a group.",

@@ -8,10 +8,10 @@ use axum::response::IntoResponse;
 use serde::Deserialize;
 use url::Url;
 use vigilmon_api::api;
-use vigilmon_api::api::{Editor, PublicPage, Standing, Viewer};
+use vigilmon_api::api::{Editor, PublicPage, Viewer};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::status_page::{
-    PageEntry, Post, PostStatus, StatusPage, Text, open_notice, parts,
+    EntryStatus, Inactivity, PageEntry, Post, PostStatus, StatusPage, Text, open_notice, parts,
 };
 use vigilmon_proto::v1;
 
@@ -174,9 +174,9 @@ fn badge(page: &str, entry: &str) -> Option<String> {
 
 fn entries(ctx: &Viewer, one: &PublicPage) -> Vec<Entry> {
     let entries = &one.page.entries;
-    let standing = ctx.standing(&one.page.watched());
+    let statuses = ctx.entry_statuses(&one.page.watched());
     let directory = ctx.resources();
-    let entry = |(entry, standing): (&PageEntry, Option<Standing>)| {
+    let entry = |(entry, status): (&PageEntry, Option<EntryStatus>)| {
         let id = entry.watched;
         let name = directory.watched_name(id)?;
         Some(Entry {
@@ -184,11 +184,15 @@ fn entries(ctx: &Viewer, one: &PublicPage) -> Vec<Entry> {
             name: entry.name.clone(),
             inner: Some(name.to_string()).filter(|name| *name != entry.name),
             path: subject_path(id, &directory)?,
-            status: standing.map_or("unknown", |one| one.status.as_str()),
-            since: standing.map(|one| HtmlTime::ongoing(one.since)),
+            status: status.map_or("unknown", |one| match one.inactivity {
+                Some(Inactivity::Paused) => "paused",
+                Some(Inactivity::NeverPinged) => "new",
+                None => one.standing.status.as_str(),
+            }),
+            since: status.map(|one| HtmlTime::ongoing(one.standing.since)),
         })
     };
-    entries.iter().zip(standing).filter_map(entry).collect()
+    entries.iter().zip(statuses).filter_map(entry).collect()
 }
 
 pub(crate) async fn post(

@@ -34,8 +34,10 @@ pub(super) fn call_all(up: &Up, fixture: &IsolationFixture, calls: &[Call]) -> V
 
 fn encode(call: &Call) -> Vec<u8> {
     let (input, request) = (call.rpc.input, call.request.clone());
-    // An update names the keys of its resource in the mask.
-    let resource = request.iter().find(|(_, value)| value.is_object());
+    // An update names the keys of its resource in the mask. A silence's `match` is an ordinary field.
+    let resource = request
+        .iter()
+        .find(|(key, value)| value.is_object() && *key != "match");
     let mask = resource.and_then(|(key, value)| Some(input.field(key)?.message()?.mask(value)));
     let mask = mask.zip(input.field("update_mask"));
     let mut problems = Problems::none();

@@ -22,10 +22,15 @@ const PARAMETERS: &[(&str, &[&str])] = &[
     ("/publish/pages/{reference}", &["$page", "zq7xmark-page"]),
     ("/agents/{id}", &["$agent"]),
     ("/agents/tokens/{id}", &["$agent_token"]),
+    ("/agents/regions/{id}", &["$region"]),
+    (
+        "/agents/regions/{id}/{action}",
+        &["assign", "unassign", "remove"],
+    ),
     ("/settings/tokens/{id}", &["$token"]),
     (
         "/monitors/{reference}/{action}",
-        &["pause", "resume", "silence", "remove"],
+        &["pause", "resume", "silence", "use-assertion", "remove"],
     ),
     (
         "/heartbeats/{reference}/{action}",
@@ -33,7 +38,7 @@ const PARAMETERS: &[(&str, &[&str])] = &[
     ),
     (
         "/incidents/{id}/{action}",
-        &["acknowledge", "comment", "resolve"],
+        &["acknowledge", "comment", "silence", "resolve"],
     ),
     ("/alerts/channels/{reference}/{action}", &["test", "remove"]),
     ("/heartbeats/{reference}/pings/{number}", &["1"]),
@@ -100,7 +105,9 @@ pub(super) fn request_all(visitor: &Visitor, fixture: &IsolationFixture) -> Vec<
                 request(is_post, format!("{base}{path}"), &[status]);
             }
             let allowed: &[u16] = match (names_victim, is_post) {
-                _ if path == "/settings/diagnostics" => &[403],
+                _ if ["/settings/diagnostics", "/settings/server"].contains(&path.as_str()) => {
+                    &[403]
+                }
                 (true, _) => &[404],
                 (false, true) => &[200, 201, 303, 404, 422],
                 (false, false) => &[200, 303],
@@ -131,6 +138,9 @@ pub(super) fn request_all(visitor: &Visitor, fixture: &IsolationFixture) -> Vec<
     request(false, "/account".to_owned(), &[200, 303, 403]);
     request(false, "/projects".to_owned(), &[303]);
     request(false, "/status/own-page".to_owned(), &[200]);
+    let incident = fixture.expand("$incident");
+    let page = visitor.post(&format!("{own}/incidents"), &[("incident", &incident)]);
+    failures.extend(fixture.leak(&incident, &page.expect(404).body));
     let monitor = fixture.expand("$monitor");
     for action in ["pause", "resume", "silence", "label", "delete"] {
         let form = [

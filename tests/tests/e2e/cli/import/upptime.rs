@@ -61,7 +61,7 @@ status-website: {{name: Acme status}}
     cli.ok(&["apply", "-f", file.to_str().unwrap()]);
 
     for (name, status) in [
-        ("Sign-in EU", "up"),
+        ("Sign-in (EU)", "up"),
         ("redirected", "down"),
         ("keyword", "down"),
         ("port", "down"),

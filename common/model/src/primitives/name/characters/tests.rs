@@ -28,7 +28,7 @@ fn names_have_letters_and_digits_of_any_script() {
     }
     assert_eq!(
         parse_error("Müller & Söhne"),
-        "remove `&`: names can contain only letters, digits, spaces and . _ -"
+        "remove `&`: names can contain only letters, digits, spaces and . _ - ( ) #"
     );
     for bad in ["a/b", "✅ api", "½", "a\u{20e3}", "\u{e000}a", "\u{378}a"] {
         assert!(parse_error(bad).starts_with("remove `"), "{bad}");

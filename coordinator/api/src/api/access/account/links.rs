@@ -3,7 +3,8 @@
 
 use std::sync::Arc;
 
-use vigilmon_common::account::{AccountError, Email, Joiner, LinkTarget};
+use vigilmon_common::account::{Account, AccountError, Email, Joiner, LinkTarget};
+use vigilmon_common::heartbeat::slug;
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::project::{Project, ProjectName};
 use vigilmon_common::sign_in::mail_limit::MailLimited;
@@ -39,13 +40,26 @@ impl AccountAccess {
         }
     }
 
+    /// Whether the account can get a password by email. That must not bypass the identity provider.
+    pub const fn offers_reset(&self, account: &Account, has_sso: bool) -> bool {
+        self.offers(LinkRequest::PasswordReset) && !(has_sso && account.is_sso_only())
+    }
+
+    /// Whether a link is from `user reset`, and can therefore also link an identity.
+    pub fn is_operator_reset(&self, secret: &str) -> bool {
+        self.engine.is_operator_reset(secret)
+    }
+
     /// Emails a link if the address qualifies and the limits allow it. Only a malformed address is
     /// rejected, so the result does not reveal whether an account exists.
-    pub fn request_link(&self, request: LinkRequest, address: &str) -> Result<()> {
+    pub fn request_link(&self, request: LinkRequest, address: &str, has_sso: bool) -> Result<()> {
         let email = Email::parse(address)?;
-        let has_account = self.engine.account(&email).is_some();
-        let qualifies =
-            self.offers(request) && has_account == (request == LinkRequest::PasswordReset);
+        let qualifies = match (request, self.engine.account(&email)) {
+            (LinkRequest::SignUp, account) => account.is_none() && self.offers(request),
+            (LinkRequest::PasswordReset, account) => {
+                account.is_some_and(|it| self.offers_reset(&it, has_sso))
+            }
+        };
         let Some(mailer) = self.mailer.as_ref().filter(|_| qualifies) else {
             return Ok(());
         };
@@ -115,7 +129,7 @@ impl AccountAccess {
     }
 
     fn available_name(&self, text: &str) -> Result<ProjectName, Rejection> {
-        let name = ProjectName::parse(&text.to_ascii_lowercase())?;
+        let name = ProjectName::parse(text).or_else(|_| ProjectName::parse(&slug(text)))?;
         let exists = self.engine.in_project(name.as_str()).is_some();
         if exists || self.reserved_names.contains(&name) {
             return Err(AccountError::ProjectExists.into());

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use vigilmon_common::account::{AccountError, InvalidEmail};
+use vigilmon_common::problem::Problems;
 use vigilmon_common::project::InvalidProjectName;
 use vigilmon_common::sign_in::password::InvalidPassword;
 use vigilmon_store::secret::OpenError;
@@ -26,6 +27,14 @@ pub enum Rejection {
     /// The address can make its next attempt after this time.
     #[error("Too many failed attempts for this email address. Wait a minute, then try again.")]
     Throttled(Duration),
+    #[error("Wrong setup code. Use the code that the server printed at its latest start.")]
+    WrongSetupCode,
+    /// The client can make its next attempt after this time.
+    #[error("Too many attempts. Wait a minute, then try again.")]
+    SetupThrottled(Duration),
+    /// The public URL is the only setting in the setup form that can be invalid.
+    #[error("Public URL: {}", .0.to_string().trim_start_matches("public_url: "))]
+    InvalidSettings(Problems),
     /// The queue for password hashing is full.
     #[error("Too many sign-in attempts are in progress. Wait a few seconds, then try again.")]
     Busy,

@@ -2,6 +2,7 @@
 //! keeps the stored value. A generated signing secret is shown once.
 
 use std::sync::LazyLock;
+use std::time::Duration;
 
 use askama::Template;
 use axum::extract::{Path, State};
@@ -25,6 +26,10 @@ use crate::pages::forms::fields::{
 use crate::pages::forms::form_page::{FILL, FormMode, FormRequest, Link, Stored, submit, version};
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unknown};
 
+/// How long *Save and test* waits for the first delivery attempt. With the time that saving takes, it
+/// must stay below the 10 s request timeout, or a generated secret would never be shown.
+const TEST_WAIT: Duration = Duration::from_secs(5);
+
 const MAIN: &[FieldLayout] = &[
     field_layout("name", "Name").placeholder("on-call").hint(""),
     field_layout("slack.url", "Webhook URL")
@@ -41,6 +46,11 @@ const MAIN: &[FieldLayout] = &[
         .hint("One email address per line."),
 ];
 
+const TIME_ZONE: FieldLayout = field_layout("tz", "Time zone")
+    .time_zones()
+    .short()
+    .hint("Used for the times in notifications.");
+
 const ADVANCED: &[FieldLayout] = &[
     field_layout("webhook.secret", "Signing secret")
         .placeholder("whsec_…")
@@ -51,8 +61,6 @@ const ADVANCED: &[FieldLayout] = &[
     field_layout("webhook.header", "Headers")
         .placeholder("Authorization: Bearer …")
         .hint("One per line."),
-    field_layout("tz", "Time zone")
-        .hint("Used for the times in notifications, such as Europe/Berlin."),
     field_layout("fallback", "Fallback channel")
         .channels()
         .hint("Receives a copy of notifications that this channel cannot deliver."),
@@ -71,6 +79,7 @@ static LAYOUT: LazyLock<Layout> = LazyLock::new(|| {
             }
         }
     }
+    main.push(TIME_ZONE);
     advanced.extend(ADVANCED);
     let groups = [("", main), ("Advanced", advanced)].map(|(title, field_layouts)| Group {
         title,
@@ -99,11 +108,14 @@ struct SavedWithWarningPage {
     warning: String,
 }
 
-/// The types that can be created, by category. Only the demo has an inbox.
+/// The types that can be created, by category and starting with email. Only the demo has an inbox.
 fn kinds() -> impl Iterator<Item = &'static str> {
     let kinds = CHANNEL.one_of.as_ref().map_or(&[][..], |rule| rule.keys);
     let mut kinds = kinds.to_vec();
-    kinds.sort_by_key(|kind| category(kind));
+    kinds.sort_by_key(|kind| {
+        let category = category(kind);
+        (category != Category::General, category, *kind != "email")
+    });
     kinds.into_iter().filter(|kind| *kind != "inbox")
 }
 
@@ -128,13 +140,13 @@ pub(crate) async fn add(
     ctx: Editor,
     render_mode: RenderMode,
     Path(kind): Path<String>,
-    mut values: FormValues,
+    values: FormValues,
 ) -> PageResult {
     let Some(kind) = kinds().find(|known| *known == kind) else {
         return Ok(unknown("channel type"));
     };
     let request = channel_form(&pages, &ctx, render_mode, kind, None);
-    if values.take("do").as_deref() == Some(FILL) {
+    if values.one("do") == FILL {
         return Ok(request.respond(&values, &Problems::none()));
     }
     handle_submit(request, None, values).await
@@ -232,12 +244,14 @@ async fn handle_submit(
     edited: Option<Channel>,
     values: FormValues,
 ) -> PageResult {
+    let wants_test = values.one("do") == "test";
     // Saving a disabled channel enables it again.
-    if edited
-        .as_ref()
-        .is_some_and(|channel| channel.disabled.is_none())
+    if let Some(channel) = edited.as_ref().filter(|it| it.disabled.is_none())
         && let Some(response) = form_request.skip_untouched(&values)
     {
+        if wants_test {
+            send_test(form_request.ctx, channel.id.to_string()).await?;
+        }
         return Ok(response);
     }
     let mut problems = Problems::none();
@@ -268,9 +282,27 @@ async fn handle_submit(
         submit(ctx, problems, request, validate_create, create).await
     };
     match saved {
-        Ok(saved) => Ok(after_save(&form_request, edited.as_ref(), saved)),
+        Ok(saved) => {
+            let id = saved.id.clone();
+            let response = after_save(&form_request, edited.as_ref(), saved);
+            // An error page must not replace a secret or a warning.
+            if wants_test
+                && let Err(error) = send_test(ctx, id).await
+                && response.status().is_redirection()
+            {
+                return Err(error.into());
+            }
+            Ok(response)
+        }
         Err(error) => form_request.error_response(values, &channel, error),
     }
+}
+
+/// Sends a test notification. The channel's page shows the result.
+async fn send_test(ctx: &Editor, r#ref: String) -> api::Result<()> {
+    let request = request!(TestChannelRequest { r#ref });
+    Box::pin(api::delivery::test_within(ctx, request, TEST_WAIT)).await?;
+    Ok(())
 }
 
 /// Redirects to the channel, unless there is a generated secret or a warning to show.

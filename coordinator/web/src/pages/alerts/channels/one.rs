@@ -133,7 +133,10 @@ fn attempted_delivery(record: &DeliveryRecord) -> Delivery {
 }
 
 fn what(subject: &str, event: &str) -> String {
-    if subject.is_empty() { event } else { subject }.to_owned()
+    match subject {
+        "" => crate::pages::components::format::event_label(event),
+        _ => subject.to_owned(),
+    }
 }
 
 /// Tests or removes a channel.

@@ -34,7 +34,7 @@ static LAYOUT: Layout = Layout {
             title: "Escalation",
             fields: &[field_layout("then", "Escalation steps").hint(
                 "Notify more channels if the incident is not acknowledged. Delays are measured from the start of \
-                 the incident and must increase with each step. Separate channels with commas.",
+                 the incident and must increase with each step.",
             ),
             field_layout("remind", "Remind after")
                 .placeholder("30m")

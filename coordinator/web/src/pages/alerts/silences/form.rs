@@ -1,19 +1,26 @@
-//! The forms that create a silence or a maintenance window.
+//! The forms that create and edit a silence or a maintenance window.
 
-use axum::extract::State;
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use axum::extract::{Path, State};
 use axum::response::Response;
-use vigilmon_api::api::silence::{create, validate_create};
-use vigilmon_api::api::{Editor, Object, not_found};
+use vigilmon_api::api;
+use vigilmon_api::api::silence::{create, find, update, validate_create, validate_update};
+use vigilmon_api::api::{Editor, Viewer};
 use vigilmon_common::duration;
 use vigilmon_common::problem::{Problem, Problems};
+use vigilmon_common::silence::Silence;
+use vigilmon_proto::convert::silence::definition_to_wire;
 use vigilmon_proto::keys::{MAINTENANCE, SILENCE};
 use vigilmon_proto::v1;
 
-use super::{DEFAULT_DURATION, LIST};
+use super::{DEFAULT_DURATION, LIST, TITLE};
 use crate::pages::components::params::Params;
-use crate::pages::forms::fields::{Form, FormValues, Group, Layout, field_layout};
+use crate::pages::forms::fields::{Form, FormOptions, FormValues, Group, Layout, field_layout};
 use crate::pages::forms::filter_form::watched_name;
-use crate::pages::forms::form_page::{FILL, FormMode, FormRequest, Link, field_problems, submit};
+use crate::pages::forms::form_page::{
+    FILL, FormMode, FormPage, FormRequest, Link, Stored, field_problems, submit,
+};
 use crate::pages::{PageResult, Pages, RenderMode, see_other};
 
 #[rustfmt::skip] // One or two lines per field.
@@ -68,6 +75,19 @@ const FORM_WORDING: [(&str, &str); 8] = [
     ("--every", "Repeat"),
     ("--for", "a duration"),
     ("--cron", "a cron expression"),
+];
+
+/// The fields of the request that the edit form sets.
+const EDITED_FIELDS: [&str; 9] = [
+    "reason",
+    "match",
+    "at",
+    "every",
+    "cron",
+    "duration",
+    "until",
+    "time_zone",
+    "announce",
 ];
 
 #[derive(Clone, Copy, PartialEq)]
@@ -127,6 +147,54 @@ pub(crate) async fn add_maintenance(
     form.save(values).await
 }
 
+pub(crate) async fn edit(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    Path(reference): Path<String>,
+) -> PageResult {
+    let silence = find(&ctx, &reference)?;
+    let form = SilenceForm::editing(&pages, &ctx, render_mode, &silence);
+    let mut values = form.form_request.filled(&stored(&ctx, &silence));
+    if silence.monitors.is_empty() && silence.labels.is_empty() {
+        values.set("scope", "all");
+    }
+    Ok(form.render(&values, &Problems::none()))
+}
+
+pub(crate) async fn save(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    Path(reference): Path<String>,
+    values: FormValues,
+) -> PageResult {
+    let silence = find(&ctx, &reference)?;
+    let form = SilenceForm::editing(&pages, &ctx, render_mode, &silence);
+    form.update(&silence, values).await
+}
+
+fn stored(ctx: &Viewer, silence: &Silence) -> Stored<v1::SilenceDefinition> {
+    let mut message = definition_to_wire(silence, &|id| ctx.channel_name(id));
+    message.at = without_seconds(&message.at).to_owned();
+    // Silences have no version, so a hash detects concurrent edits.
+    let mut hasher = DefaultHasher::new();
+    format!("{silence:?}").hash(&mut hasher);
+    Stored {
+        id: silence.id.to_string(),
+        name: silence.name(),
+        message,
+        version: hasher.finish(),
+        page: format!("{LIST}#s-{}", silence.id),
+        form: format!("{LIST}/{}/edit", silence.id),
+    }
+}
+
+/// A silence that started immediately has milliseconds in its start time.
+fn without_seconds(at: &str) -> &str {
+    at.get(.."2027-04-15 22:00".len()).unwrap_or(at)
+}
+
 struct SilenceForm<'a> {
     form_request: FormRequest<'a, v1::SilenceDefinition>,
     kind: Kind,
@@ -143,10 +211,9 @@ impl<'a> SilenceForm<'a> {
             ctx,
             render_mode,
             nav_item: "alerts",
-            list: Link::to(LIST, "Silences"),
+            list: Link::to(LIST, TITLE),
             can_test: false,
-            // Silences cannot be edited.
-            load: |_, reference| Err(not_found(Object::Silence, reference)),
+            load: |ctx, reference| Ok(stored(ctx, &find(ctx, reference)?)),
             form: Form {
                 table,
                 kind: "",
@@ -162,6 +229,21 @@ impl<'a> SilenceForm<'a> {
         Self { form_request, kind }
     }
 
+    fn editing(
+        pages: &'a Pages,
+        ctx: &'a Editor,
+        render_mode: RenderMode,
+        silence: &Silence,
+    ) -> Self {
+        let kind = match silence.maintenance {
+            Some(_) => Kind::Maintenance,
+            None => Kind::Silence,
+        };
+        let mut form = Self::new(pages, ctx, render_mode, kind);
+        form.form_request.mode = FormMode::Edited(stored(ctx, silence));
+        form
+    }
+
     /// The form with the monitors and labels that the URL specifies.
     fn begin(&self, params: &Params) -> Response {
         let name = |reference: &str| watched_name(self.form_request.ctx, reference);
@@ -173,14 +255,19 @@ impl<'a> SilenceForm<'a> {
     }
 
     fn render(&self, values: &FormValues, problems: &Problems) -> Response {
-        let mut page = self.form_request.page(values, problems);
+        self.respond(self.form_request.page(values, problems), problems)
+    }
+
+    fn respond(&self, mut page: FormPage, problems: &Problems) -> Response {
         if self.kind == Kind::Silence {
             // Only configuration files can name a silence.
             page.fields.remove("name");
             page.fields.remove("announce");
         }
-        // In a rejected form, an empty time zone was submitted and means UTC.
-        if problems.is_empty() {
+        if self.form_request.edited_id().is_some() {
+            page.fields.remove("name");
+        } else if problems.is_empty() {
+            // In a rejected form, an empty time zone was submitted and means UTC.
             page.fields.default_to_local_zone("tz");
             page.fields.focus_first();
         }
@@ -192,30 +279,93 @@ impl<'a> SilenceForm<'a> {
         if values.take("do").as_deref() == Some(FILL) {
             return Ok(self.render(&values, &problems));
         }
-        let request = self.request(values.clone(), &mut problems);
-        match submit(
-            self.form_request.ctx,
-            problems,
-            request,
-            validate_create,
-            create,
-        )
-        .await
-        {
+        let request = self.request(&values, &mut problems);
+        let ctx = self.form_request.ctx;
+        let saved = submit(ctx, problems, request, validate_create, create).await;
+        self.saved_response(&values, saved)
+    }
+
+    async fn update(self, silence: &Silence, mut values: FormValues) -> PageResult {
+        let (ctx, mut problems) = (self.form_request.ctx, Problems::none());
+        let current = stored(ctx, silence);
+        values.set("name", current.name.clone());
+        let entered = self.request(&values, &mut problems);
+        if problems.is_empty() && self.form_request.is_stale(&values) {
+            return Ok(self.conflict_response(&current, values));
+        }
+        let exact = silence.schedule_draft().at;
+        let mut paths: Vec<String> = EDITED_FIELDS.map(str::to_owned).into();
+        // A recurrence is stored as a cron expression. A new start time or Repeat modifies it.
+        let has_start = !entered.at.is_empty() || !entered.every.is_empty();
+        if has_start && !entered.cron.is_empty() && entered.cron == current.message.cron {
+            paths.retain(|path| match path.as_str() {
+                "at" => !entered.at.is_empty(),
+                "every" => !entered.every.is_empty(),
+                path => path != "cron",
+            });
+        }
+        let request = request!(UpdateSilenceRequest {
+            r#ref: current.id,
+            reason: entered.reason,
+            r#match: entered.r#match,
+            at: match entered.at == without_seconds(&exact) {
+                true => exact,
+                false => entered.at,
+            },
+            every: entered.every,
+            cron: entered.cron,
+            duration: entered.duration,
+            until: entered.until,
+            time_zone: entered.time_zone,
+            announce: entered.announce,
+            update_mask: Some(prost_types::FieldMask { paths })
+        });
+        let saved = submit(ctx, problems, request, validate_update, update).await;
+        self.saved_response(&values, saved)
+    }
+
+    /// The form with the changes that saving it again would make to the `current` version.
+    fn conflict_response(
+        &self,
+        current: &Stored<v1::SilenceDefinition>,
+        mut values: FormValues,
+    ) -> Response {
+        let (request, mut problems) = (&self.form_request, Problems::none());
+        let submitted = self.definition(values.clone(), &mut problems);
+        let overwritten = request.form.changes(
+            ("", &current.message),
+            ("", &submitted),
+            &FormOptions::default(),
+        );
+        if overwritten.is_empty() {
+            return see_other(&current.page);
+        }
+        values.set("version", current.version.to_string());
+        let mut page = request.page(&values, &problems);
+        page.overwritten = overwritten;
+        self.respond(page, &problems)
+    }
+
+    fn saved_response(&self, values: &FormValues, saved: api::Result<v1::Silence>) -> PageResult {
+        match saved {
             Ok(saved) => Ok(see_other(&format!("{LIST}#s-{}", saved.id))),
             Err(error) => {
-                Ok(self.render(&values, &in_form_wording(&values, &field_problems(error)?)))
+                Ok(self.render(values, &in_form_wording(values, &field_problems(error)?)))
             }
         }
     }
 
-    fn request(&self, mut values: FormValues, problems: &mut Problems) -> v1::CreateSilenceRequest {
-        let applies_to_all = values.one("scope") == "all";
-        if applies_to_all {
+    fn definition(&self, mut values: FormValues, problems: &mut Problems) -> v1::SilenceDefinition {
+        if values.one("scope") == "all" {
             values.set_lines("monitor", Vec::new());
             values.set_lines("labels", Vec::new());
         }
-        let silence = self.form_request.read(&values, problems);
+        self.form_request.read(&values, problems)
+    }
+
+    fn request(&self, values: &FormValues, problems: &mut Problems) -> v1::CreateSilenceRequest {
+        let applies_to_all = values.one("scope") == "all";
+        let silence = self.definition(values.clone(), problems);
         let names = silence.monitors.iter().flat_map(|line| line.split(','));
         let names = names.map(str::trim).filter(|name| !name.is_empty());
         let matchers = v1::SilenceMatch {

@@ -21,7 +21,7 @@ use vigilmon_common::notify::unheard::Watched;
 use vigilmon_common::silence::{End, Schedule, Silence, Window};
 use vigilmon_common::time::Time;
 
-use super::LIST;
+use super::{LIST, TITLE};
 use crate::pages::auth::guard::safe_redirect_path;
 use crate::pages::components::format::{HtmlTime, format_duration};
 use crate::pages::components::list;
@@ -250,7 +250,7 @@ pub(crate) async fn page(
     render_mode: RenderMode,
     params: Params,
 ) -> Response {
-    let frame = Frame::new(&pages, &ctx, "alerts", "Silences");
+    let frame = Frame::new(&pages, &ctx, "alerts", TITLE);
     let (routing, now) = (ctx.routing(), ctx.now());
     let mut entries: Vec<_> = routing
         .silences

@@ -40,16 +40,22 @@ pub(crate) enum Input<'a> {
     NewPassword(&'static str),
     Code,
     Project(&'a str),
+    SetupCode(&'a str),
+    PublicUrl(&'a str),
+    PrivateNetworks(bool),
 }
 
 impl Input<'_> {
-    const fn name(&self) -> &'static str {
+    pub(super) const fn name(&self) -> &'static str {
         match self {
             Self::Email(_) => "email",
             Self::CurrentPassword => "password",
             Self::NewPassword(name) => name,
             Self::Code => "code",
             Self::Project(_) => "project",
+            Self::SetupCode(_) => "setup_code",
+            Self::PublicUrl(_) => "public_url",
+            Self::PrivateNetworks(_) => "private_networks",
         }
     }
 
@@ -60,6 +66,9 @@ impl Input<'_> {
             Self::NewPassword(_) => "New password",
             Self::Code => "Authentication code",
             Self::Project(_) => "Project name",
+            Self::SetupCode(_) => "Setup code",
+            Self::PublicUrl(_) => "Public URL",
+            Self::PrivateNetworks(_) => "Allow private networks",
         }
     }
 
@@ -71,12 +80,20 @@ impl Input<'_> {
             Self::NewPassword(_) => r#"type="password" autocomplete="new-password""#,
             Self::Code => r#"type="text" inputmode="numeric" autocomplete="one-time-code""#,
             Self::Project(_) => r#"type="text" autocomplete="off" autocapitalize="none""#,
+            Self::SetupCode(_) => r#"type="text" autocomplete="off" autocapitalize="characters""#,
+            Self::PublicUrl(_) => r#"type="url" autocomplete="off""#,
+            Self::PrivateNetworks(true) => r#"type="checkbox" checked"#,
+            Self::PrivateNetworks(false) => r#"type="checkbox""#,
         }
     }
 
     const fn value(&self) -> &str {
         match self {
-            Self::Email(value) | Self::Project(value) => value,
+            Self::Email(value)
+            | Self::Project(value)
+            | Self::SetupCode(value)
+            | Self::PublicUrl(value) => value,
+            Self::PrivateNetworks(_) => "true",
             Self::CurrentPassword | Self::NewPassword(_) | Self::Code => "",
         }
     }
@@ -86,6 +103,13 @@ impl Input<'_> {
             Self::NewPassword(_) => format!("{LENGTH_MIN} to {LENGTH_MAX} characters."),
             Self::Project(_) => "Lowercase letters, digits and hyphens, such as my-team. It \
                                  appears in URLs and cannot be changed."
+                .to_owned(),
+            Self::SetupCode(_) => "The server prints it when it starts. In Docker, run \
+                                   \"docker logs vigilmon\". If you set VIGILMON_SETUP_CODE, use that."
+                .to_owned(),
+            Self::PublicUrl(_) => "Ping URLs and the links in notifications begin with this URL.".to_owned(),
+            Self::PrivateNetworks(_) => "Lets the built-in agents and the channels reach this \
+                                         machine and your LAN."
                 .to_owned(),
             Self::Email(_) | Self::CurrentPassword | Self::Code => String::new(),
         }
@@ -98,6 +122,9 @@ impl Input<'_> {
             Self::CurrentPassword => matches!(rejection, R::WrongPassword | R::WrongCredentials),
             Self::NewPassword(_) => matches!(rejection, R::InvalidPassword(_)),
             Self::Code => matches!(rejection, R::WrongCode | R::Account(AccountError::CodeUsed)),
+            Self::SetupCode(_) => matches!(rejection, R::WrongSetupCode),
+            Self::PublicUrl(_) => matches!(rejection, R::InvalidSettings(_)),
+            Self::PrivateNetworks(_) => false,
             Self::Project(_) => matches!(
                 rejection,
                 R::InvalidProject(_) | R::Account(AccountError::ProjectExists)
@@ -163,12 +190,14 @@ impl<'a> AccountForm<'a> {
             return response;
         };
         let wait = match rejection {
-            Rejection::Throttled(wait) => Some(*wait),
+            Rejection::Throttled(wait) | Rejection::SetupThrottled(wait) => Some(*wait),
             Rejection::Busy => Some(BUSY_RETRY_AFTER),
             _ => None,
         };
         *response.status_mut() = match rejection {
-            Rejection::Throttled(_) | Rejection::Busy => StatusCode::TOO_MANY_REQUESTS,
+            Rejection::Throttled(_) | Rejection::SetupThrottled(_) | Rejection::Busy => {
+                StatusCode::TOO_MANY_REQUESTS
+            }
             Rejection::UnreadableSecret(_) => StatusCode::INTERNAL_SERVER_ERROR,
             Rejection::Account(AccountError::Unavailable(_)) => StatusCode::SERVICE_UNAVAILABLE,
             Rejection::Account(AccountError::InvalidLink) => StatusCode::GONE,
@@ -242,7 +271,7 @@ pub(crate) fn render(page: &impl Template) -> Response {
 
 /// Adds the capital letter and the period that an error message lacks.
 fn sentence(message: &str) -> String {
-    let mut text = format!("{}.", message.trim_end_matches('.'));
+    let mut text = format!("{}.", message.trim_end_matches('.').replace('`', "\""));
     if let Some(first) = text.get_mut(..1) {
         first.make_ascii_uppercase();
     }

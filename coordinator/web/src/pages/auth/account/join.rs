@@ -118,9 +118,12 @@ fn form(
         }
         LinkTarget::Reset { email } => {
             let text = format!("Choose a new password for {email}. All its sessions will end.");
+            let sso = format!("/account/oidc?reset={link}");
+            let sso = (pages.has_sso() && pages.accounts.is_operator_reset(link))
+                .then(|| Link::new(&sso, "Use single sign-on instead"));
             AccountForm::new(base, &path, &[password], "Set password", rejections)
                 .username(email.as_str())
-                .page("Reset your password", &text, &[])
+                .page("Reset your password", &text, sso.as_slice())
         }
     }
 }
@@ -183,6 +186,6 @@ fn invalid_link() -> Response {
         "This link is not valid",
         "It has expired, has already been used, or was replaced by a newer link.",
         "Invitations are valid for 7 days, and other links for one hour. Request a new link, or \
-         sign in if you already have a password.",
+         sign in if you already have an account.",
     )
 }

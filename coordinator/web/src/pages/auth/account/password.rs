@@ -5,7 +5,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
-use vigilmon_api::api::access::account::{LinkRequest, Rejections, SignedIn};
+use vigilmon_api::api::access::account::{Rejections, SignedIn};
 
 use super::form::{AccountForm, Input, Link, message};
 use crate::pages::{Pages, see_other};
@@ -34,7 +34,7 @@ pub(super) async fn submit(
 
 fn form(pages: &Pages, user: &SignedIn, rejections: Rejections) -> Response {
     if user.account.password_hash.is_none() {
-        return no_password(pages, &rejections);
+        return no_password(pages, user, &rejections);
     }
     let text = "Enter your current password and a new one. Your other sessions will end.";
     let inputs = [Input::CurrentPassword, Input::NewPassword("new")];
@@ -54,9 +54,9 @@ fn form(pages: &Pages, user: &SignedIn, rejections: Rejections) -> Response {
 }
 
 /// Replaces a form that requires the current password, for an account that has none.
-pub(super) fn no_password(pages: &Pages, rejections: &Rejections) -> Response {
+pub(super) fn no_password(pages: &Pages, user: &SignedIn, rejections: &Rejections) -> Response {
     let mut links = vec![Link::new("/account", "Back to account")];
-    let remedy = if pages.accounts.offers(LinkRequest::PasswordReset) {
+    let remedy = if pages.accounts.offers_reset(&user.account, pages.has_sso()) {
         links.push(Link::new("/account/forgot", "Request a reset link"));
         "request a password reset link"
     } else {

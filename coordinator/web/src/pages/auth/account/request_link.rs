@@ -87,12 +87,20 @@ impl LinkPage {
         if !pages.accounts.offers(self.request) {
             return self.not_found();
         }
-        if let Err(rejections) = pages.accounts.request_link(self.request, email) {
+        let has_sso = pages.has_sso();
+        if let Err(rejections) = pages.accounts.request_link(self.request, email, has_sso) {
             return self.form(pages, email, rejections);
         }
+        let exception = match self.request {
+            LinkRequest::PasswordReset if has_sso => {
+                " Accounts that use only single sign-on receive no link. To recover one, ask an \
+                 operator."
+            }
+            _ => "",
+        };
         let text = format!(
             "{} The link is valid for one hour. An address receives at most one such email per \
-             hour, so check your spam folder if it does not arrive.",
+             hour, so check your spam folder if it does not arrive.{exception}",
             self.sent
         );
         let back = Link::new("/sign-in", "Back to sign-in");

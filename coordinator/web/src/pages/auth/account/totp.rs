@@ -77,7 +77,7 @@ pub(super) async fn submit(
 
 fn form(pages: &Pages, user: &SignedIn, rejections: Rejections) -> Response {
     if user.account.password_hash.is_none() {
-        return no_password(pages, &rejections);
+        return no_password(pages, user, &rejections);
     }
     let (base, is_enabled) = (&pages.base, user.account.totp.is_some());
     let (action, submit) = match is_enabled {

@@ -94,7 +94,7 @@ fn an_axis_of_days_ends_with_today() {
     for (word, length) in LATELY.into_iter().skip(1) {
         let span = SteppedSpan::last(length, late);
         let part = ChartSection::new(word, span, HOUR, &[], &Points::new(), &[]);
-        assert_eq!(part.axis[4], "8 Mar", "{word}");
+        assert!(part.axis[4].contains("8 Mar"), "{word}");
     }
 }
 

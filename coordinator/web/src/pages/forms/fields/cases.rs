@@ -32,6 +32,7 @@ pub(super) fn selector(field_layout: &FieldLayout, values: &FormValues) -> Field
         error: String::new(),
         autofocus: false,
         derived_from: String::new(),
+        script: "",
         wide: true,
         case: "",
         local_zone: false,

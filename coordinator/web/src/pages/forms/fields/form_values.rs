@@ -96,21 +96,24 @@ impl FormValues {
             }
             Widget::Steps => {
                 let steps = texts.iter().filter_map(|text| text.split_once('='));
-                let (after, to) = steps.map(|(a, b)| (a.to_owned(), b.to_owned())).unzip();
-                self.0.insert(format!("{path}.after"), after);
-                self.0.insert(format!("{path}.to"), to);
+                let mut delays = Vec::new();
+                for (row, (after, to)) in steps.enumerate() {
+                    delays.push(after.to_owned());
+                    let to = to.split(',').map(|name| name.trim().to_owned());
+                    self.0.insert(format!("{path}.to.{row}"), to.collect());
+                }
+                self.0.insert(format!("{path}.after"), delays);
             }
         }
     }
 
     /// The unparsed delay and channels of each escalation step. Empty rows are omitted.
-    pub(super) fn steps(&self, path: &str) -> Vec<(String, String)> {
-        let after = self.all(&format!("{path}.after")).iter();
-        let to = self.all(&format!("{path}.to")).iter();
-        let steps = after.zip(to).map(|(after, to)| (after.clone(), to.clone()));
-        let is_used =
-            |(after, to): &(String, String)| !(after.trim().is_empty() && to.trim().is_empty());
-        steps.filter(is_used).collect()
+    pub(super) fn steps(&self, path: &str) -> Vec<(&str, &[String])> {
+        let delays = self.all(&format!("{path}.after")).iter().enumerate();
+        delays
+            .map(|(row, after)| (after.trim(), self.all(&format!("{path}.to.{row}"))))
+            .filter(|(after, to)| !(after.is_empty() && to.is_empty()))
+            .collect()
     }
 
     /// The values for `key` to parse.
@@ -120,7 +123,7 @@ impl FormValues {
             Widget::Steps => {
                 let steps = self.steps(path).into_iter();
                 steps
-                    .map(|(after, to)| format!("{}={to}", after.trim()))
+                    .map(|(after, to)| format!("{after}={}", to.join(",")))
                     .collect()
             }
             Widget::Line if matches!(key.value, ValueType::Durations(_)) => {

@@ -20,7 +20,13 @@ pub(crate) struct FieldLayout {
     pub(crate) placeholder: &'static str,
     /// Overrides the key's help text.
     pub(crate) hint: Option<&'static str>,
+    /// Overrides `hint` in the form for a new object.
+    pub(crate) new_hint: Option<&'static str>,
     pub(crate) values: Values,
+    /// Whether a number without a unit means seconds.
+    pub(crate) in_seconds: bool,
+    /// The name of the enhancement that `forms.js` applies to the field, if any.
+    pub(crate) script: &'static str,
     /// Labels for options that are not displayed as their value.
     pub(crate) option_labels: &'static [(&'static str, &'static str)],
     /// The field from which a script derives this value until the user types one.
@@ -49,6 +55,8 @@ pub(crate) enum Values {
     /// Any text, with these suggestions.
     Suggested(&'static [&'static str]),
     TimeZones,
+    /// A URL. The form for a new monitor accepts several.
+    Urls,
     /// A monitor's interval, whose default and minimum depend on the project's plan.
     CheckInterval,
     /// Not a key: radio buttons that select which fields are shown.
@@ -71,6 +79,11 @@ pub(crate) const ANNOTATIONS: Group = Group {
 /// The channels of a monitor or heartbeat.
 pub(crate) const NOTIFY: FieldLayout = field_layout("notify", "Notify channels").channels();
 
+/// The labels of a monitor or heartbeat.
+pub(crate) const LABELS: FieldLayout = field_layout("labels", "Labels")
+    .placeholder("team=web")
+    .hint("One key=value pair per line. Used for routing and filtering.");
+
 /// The parents of a monitor or heartbeat.
 pub(crate) const DEPENDENCIES: Group = Group {
     title: "Dependencies",
@@ -86,7 +99,10 @@ pub(crate) const fn field_layout(path: &'static str, label: &'static str) -> Fie
         label,
         placeholder: "",
         hint: None,
+        new_hint: None,
         values: Values::FromKey,
+        in_seconds: false,
+        script: "",
         option_labels: &[],
         derived_from: "",
         short: false,
@@ -102,6 +118,26 @@ impl FieldLayout {
 
     pub(crate) const fn hint(mut self, hint: &'static str) -> Self {
         self.hint = Some(hint);
+        self
+    }
+
+    pub(crate) const fn new_hint(mut self, hint: &'static str) -> Self {
+        self.new_hint = Some(hint);
+        self
+    }
+
+    pub(crate) const fn in_seconds(mut self) -> Self {
+        self.in_seconds = true;
+        self
+    }
+
+    pub(crate) const fn script(mut self, name: &'static str) -> Self {
+        self.script = name;
+        self
+    }
+
+    pub(crate) const fn urls(mut self) -> Self {
+        self.values = Values::Urls;
         self
     }
 

@@ -48,6 +48,7 @@ fn lists() -> FormOptions {
         channels: pair(ID, "on-call"),
         regions: pair("eu-west", "EU-West"),
         watched: ["api", "shop", "nightly"].map(str::to_owned).to_vec(),
+        is_new: false,
     }
 }
 
@@ -163,7 +164,7 @@ fn an_invalid_value_is_kept_and_reported_at_its_field() {
 #[test]
 fn form_errors_mention_no_cli_flags_or_commands() {
     let form = form(&ROUTE, "");
-    let pairs = [("then.after", "soon"), ("then.to", "boss")];
+    let pairs = [("then.after", "soon"), ("then.to.0", "boss")];
     let pairs = pairs.map(|(name, text)| (name.to_owned(), text.to_owned()));
     let values = FormValues::from_pairs(pairs.to_vec());
     let mut problems = Problems::none();

@@ -32,11 +32,21 @@ impl<M: Default + 'static> Form<M> {
                 Widget::Line => texts.iter_mut().for_each(|text| text.retain(|c| c != '\n')),
                 Widget::MultiSelect => texts.sort(),
                 Widget::Select => texts.retain(|text| text != (leaf.key.default)(&M::default())),
-                Widget::TextArea | Widget::Lines | Widget::Checkbox | Widget::Steps => {}
+                Widget::Steps => texts.iter_mut().for_each(sort_channels),
+                Widget::TextArea | Widget::Lines | Widget::Checkbox => {}
             }
             texts
         };
         submitted(sent) == submitted(filled)
+    }
+}
+
+/// Sorts the channels of an escalation step, `DELAY=CHANNEL,CHANNEL`.
+fn sort_channels(step: &mut String) {
+    if let Some((after, to)) = step.split_once('=') {
+        let mut to: Vec<&str> = to.split(',').collect();
+        to.sort_unstable();
+        *step = format!("{after}={}", to.join(","));
     }
 }
 

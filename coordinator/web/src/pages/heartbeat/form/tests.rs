@@ -88,6 +88,21 @@ fn empty_fields_use_the_defaults() {
 }
 
 #[test]
+fn a_new_heartbeat_gets_a_grace_period_unless_one_is_entered() {
+    for (every, entered, seconds) in [
+        ("10", "", 5),
+        ("5m", "", 60),
+        ("24h", "", 8640),
+        ("24h", "0", 0),
+        ("24h", "90", 90),
+    ] {
+        let mut values = submitted(&[("name", "job"), ("every", every), ("grace", entered)]);
+        propose_grace(&mut values);
+        assert_eq!(validate(&values).unwrap().grace.as_secs(), seconds);
+    }
+}
+
+#[test]
 fn the_browser_time_zone_never_replaces_that_of_a_cron_schedule() {
     let none = Problems::none();
     let empty = render(&FormValues::default(), &none);

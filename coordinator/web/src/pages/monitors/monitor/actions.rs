@@ -1,6 +1,5 @@
-//! The actions on a monitor's page: pause, resume, silence and delete.
+//! The actions on a monitor's page: pause, resume, silence, apply a suggested fix and delete.
 
-use axum::Form;
 use axum::extract::Path;
 use serde::Deserialize;
 use vigilmon_api::api;
@@ -8,6 +7,8 @@ use vigilmon_api::api::Editor;
 
 use super::path;
 use crate::pages::alerts::silences::silence_for_an_hour;
+use crate::pages::components::failure::use_assertion;
+use crate::pages::forms::fields::FormValues;
 use crate::pages::{PageResult, see_other, unconfirmed, unknown};
 
 /// The confirmation checkbox of a delete form.
@@ -27,7 +28,7 @@ impl ConfirmationForm {
 pub(crate) async fn act(
     ctx: Editor,
     Path((reference, action)): Path<(String, String)>,
-    Form(form): Form<ConfirmationForm>,
+    values: FormValues,
 ) -> PageResult {
     let monitor = ctx.monitor(&reference)?;
     let r#ref = monitor.id.to_string();
@@ -39,7 +40,8 @@ pub(crate) async fn act(
             api::monitor::resume(&ctx, request!(ResumeMonitorRequest { r#ref })).await?;
         }
         "silence" => silence_for_an_hour(&ctx, &monitor.spec.name).await?,
-        "remove" if !form.is_confirmed() => return Ok(unconfirmed("monitor")),
+        "use-assertion" => use_assertion(&ctx, &monitor, values.one("assertion")).await?,
+        "remove" if values.one("sure") != "yes" => return Ok(unconfirmed("monitor")),
         "remove" => {
             api::monitor::delete(&ctx, request!(DeleteMonitorRequest { r#ref })).await?;
             return Ok(see_other("/"));

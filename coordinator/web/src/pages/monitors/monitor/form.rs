@@ -25,11 +25,13 @@ use super::preview::Preview;
 use super::{layout, path};
 use crate::pages::forms::fields::{Form, FormValues, title};
 use crate::pages::forms::form_page::{
-    FILL, FormMode, FormPage, FormRequest, Link, Stored, version,
+    FILL, FormMode, FormPage, FormRequest, Link, Stored, field_problems, version,
 };
 use crate::pages::monitors::check;
 use crate::pages::monitors::check::ROWS;
 use crate::pages::{PageResult, Pages, RenderMode, plain_error, see_other, unknown};
+
+mod targets;
 
 /// The path of the form for a new heartbeat.
 pub(crate) const HEARTBEAT_PATH: &str = "/heartbeats/new";
@@ -278,31 +280,51 @@ async fn handle_form(
         return Ok(response);
     }
 
+    let is_edit = matches!(source, Some(Source::Edited(_)));
     let mut problems = Problems::none();
+    if monitor_type == MonitorType::KEYWORD && !is_edit && !has_body_assertion(&values) {
+        let remedy = "enter the exact text that the body must contain, or select HTTP above";
+        problems.add(CONTAINS, "a keyword is required", remedy);
+    }
+    let urls = targets::urls(values.one(targets::URL));
+    match urls.as_slice() {
+        [] => {}
+        // A stored URL can contain a comma, but no whitespace.
+        _ if is_edit && !values.one(targets::URL).trim().contains(' ') => {}
+        [url] => values.set(targets::URL, url),
+        _ if is_edit => problems.add(targets::URL, "a monitor has one URL", targets::SPACE_REMEDY),
+        _ if is_test => {
+            problems.add(targets::URL, "only one URL can be tested at a time", "");
+            return Ok(form_request.respond(&values, &problems));
+        }
+        _ => {
+            let added = Box::pin(targets::add_all(&form_request, &values, &urls, problems)).await;
+            return match added {
+                Ok(()) => Ok(see_other("/")),
+                Err(error) => Ok(form_request.respond(&values, &field_problems(error)?)),
+            };
+        }
+    }
     let spec = form_request.read(&values, &mut problems);
     // An empty field must not keep the value of the monitor that the secrets come from.
     let complete = spec.clone().with_explicit_defaults();
     if !is_test && problems.is_empty() && form_request.is_stale(&values) {
         return form_request.conflict_response(values, &spec);
     }
-    let is_edit = matches!(source, Some(Source::Edited(_)));
-    if monitor_type == MonitorType::KEYWORD && !is_edit && !has_body_assertion(&values) {
-        let remedy = "enter the exact text that the body must contain, or select HTTP above";
-        problems.add(CONTAINS, "a keyword is required", remedy);
-    }
     let name = match values.one("name").trim() {
-        "" if is_test => api::monitor::INLINE_CHECK_NAME,
-        name => name,
+        "" if is_test => api::monitor::INLINE_CHECK_NAME.to_owned(),
+        "" if !is_edit => targets::proposed_name(&form_request, &values),
+        name => name.to_owned(),
     };
     let source = source.as_ref().map(|source| &**source.monitor());
     // Unlike an update through the API, this rejects moved secrets for admins too.
-    let validated = api::monitor::validate_from(form_request.ctx, name, &complete, source);
+    let validated = api::monitor::validate_from(form_request.ctx, &name, &complete, source);
     let response = match api::combine_problems(problems, validated) {
         Ok(()) if is_edit && button.as_deref() == Some(PREVIEW) => {
             Box::pin(preview(&form_request, &values, &complete)).await
         }
         Ok(()) if is_test => run_test(&form_request, &values, complete, source),
-        Ok(()) => submit(&form_request, &values, complete, source).await,
+        Ok(()) => submit(&form_request, &values, name, complete, source).await,
         Err(error) => Err(error),
     };
     response.or_else(|error| form_request.error_response(values, &spec, error))
@@ -311,11 +333,12 @@ async fn handle_form(
 async fn submit(
     form_request: &FormRequest<'_, v1::MonitorSpec>,
     values: &FormValues,
+    name: String,
     spec: v1::MonitorSpec,
     source: Option<&Monitor>,
 ) -> api::Result<Response> {
     let monitor = Some(v1::Monitor {
-        name: values.one("name").trim().to_owned(),
+        name,
         etag: version(values).to_string(),
         spec: Some(spec),
         ..Default::default()

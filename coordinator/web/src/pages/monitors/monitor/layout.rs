@@ -8,40 +8,48 @@ use vigilmon_proto::keys::ValueType;
 use vigilmon_proto::keys::check::{CONNECTION, CheckType, SpecKey};
 
 use crate::pages::forms::fields::{
-    ANNOTATIONS, DEPENDENCIES, FieldLayout, Group, Layout, NOTIFY, field_layout, sentences, title,
+    ANNOTATIONS, DEPENDENCIES, FieldLayout, Group, LABELS, Layout, NOTIFY, field_layout, sentences,
+    title,
 };
 
 /// The name of the HTTP form that has the assertions on the body at the top.
 pub(super) const KEYWORD: &str = "keyword";
 
-const INCIDENTS: Group = Group {
-    title: "Regions and incidents",
+/// The section whose fields keep their order, which groups them by authentication method.
+const AUTHENTICATION: &str = "Authentication";
+
+const RETRIES: Group = Group {
+    title: "Timeout and retries",
     fields: &[
-        field_layout("regions", "Regions").hint("Select none to use all existing regions."),
-        field_layout("quorum", "Quorum")
-            .short()
-            .hint("Regions that must agree: majority, any, all or a number."),
-        field_layout("regional_after", "Regional incident delay")
-            .hint("Open an incident if a single region fails for this long. Use 0s to disable."),
         field_layout("failures", "Consecutive failures")
             .hint("Failed checks, one second apart, before a region votes down."),
         field_layout("successes", "Consecutive successes")
             .hint("Successful checks before a region votes up again."),
         field_layout("timeout", "Timeout")
             .placeholder("10s")
+            .in_seconds()
             .hint("Time limit for the entire check."),
+    ],
+};
+
+const REGIONS: Group = Group {
+    title: "Regions",
+    fields: &[
+        field_layout("regions", "Regions").hint("Select none to use all existing regions."),
+        field_layout("quorum", "Quorum")
+            .short()
+            .hint("Regions that must agree: majority, any, all or a number."),
+        field_layout("regional_after", "Regional incident delay")
+            .in_seconds()
+            .hint("Open an incident if a single region fails for this long. Use 0s to disable."),
     ],
 };
 
 const ADVANCED: Group = Group {
     title: "Advanced",
-    fields: &[
-        field_layout("invert", "Invert the result")
-            .hint("The monitor is down while the check succeeds. Use this for a port that must stay closed."),
-        field_layout("labels", "Labels")
-            .placeholder("team=web")
-            .hint("One key=value pair per line. Used for routing and filtering."),
-    ],
+    fields: &[field_layout("invert", "Invert the result").hint(
+        "The monitor is down while the check succeeds. Use this for a port that must stay closed.",
+    )],
 };
 
 /// The layout of a check type, or of [`KEYWORD`].
@@ -69,6 +77,7 @@ fn layout(check_type: CheckType, promoted: &[&str]) -> Layout {
         let keys = check_type.table.keys.iter();
         let mut keys: Vec<_> = keys.filter(|key| section(key) == title).collect();
         if !title.is_empty()
+            && title != AUTHENTICATION
             && let Some(first) = keys.iter().position(|key| is_half_width(key))
         {
             // Half-width fields share a row only if they are adjacent, so they follow the first one.
@@ -81,17 +90,27 @@ fn layout(check_type: CheckType, promoted: &[&str]) -> Layout {
         "http" => "my-site",
         _ => "my-server",
     };
-    let mut first = vec![field_layout("name", "Name").placeholder(example).hint("")];
-    first.extend(field_layouts(""));
+    let name = field_layout("name", "Name").placeholder(example).hint("");
+    let mut first = vec![name.new_hint("Leave empty to use the hostname.")];
+    first.extend(field_layouts("").into_iter().map(|field| match field.path {
+        "http.url" => field.urls().new_hint(
+            "HTTP or HTTPS URL to check. To add several monitors, enter one URL per line.",
+        ),
+        _ => field,
+    }));
     first.extend([
         field_layout("every", "Interval")
             .placeholder("30s")
             .check_interval()
-            .hint("Time between checks in each region."),
+            .in_seconds()
+            .hint("Time between checks, such as 5m. A number without a unit means seconds."),
         field_layout("down_after", "Alert after being down for")
+            .in_seconds()
+            .suggest(&["1m", "3m", "5m", "15m"])
             .hint("Shorter outages are ignored. Example: 3m."),
         field_layout("severity", "Severity").hint("Severity of this monitor's incidents."),
         NOTIFY,
+        LABELS,
     ]);
     let mut groups = vec![Group {
         title: "",
@@ -107,7 +126,7 @@ fn layout(check_type: CheckType, promoted: &[&str]) -> Layout {
         }
     }
     groups.sort_by_key(|group| group.title == CONNECTION);
-    groups.extend([INCIDENTS, DEPENDENCIES, ANNOTATIONS, ADVANCED]);
+    groups.extend([RETRIES, REGIONS, DEPENDENCIES, ANNOTATIONS, ADVANCED]);
     Layout {
         groups: groups.leak(),
     }
@@ -151,12 +170,15 @@ mod tests {
     #[test]
     fn the_required_oauth_fields_precede_the_optional_ones() {
         let mut groups = of("http").groups.iter();
-        let oauth = groups.find(|group| group.title == "OAuth2").unwrap();
+        let oauth = groups
+            .find(|group| group.title == "Authentication")
+            .unwrap();
         let paths: Vec<_> = oauth
             .fields
             .iter()
             .map(|field_layout| field_layout.path)
             .collect();
-        assert_eq!(paths[..2], ["http.oauth_token_url", "http.oauth_client"]);
+        assert_eq!(paths[..2], ["http.basic", "http.bearer"]);
+        assert_eq!(paths[2..4], ["http.oauth_token_url", "http.oauth_client"]);
     }
 }

@@ -70,7 +70,7 @@ fn missing_votes(view: &View, directory: &Resources) -> Option<String> {
         .map(|it| directory.display_name(&it.region))
         .collect();
     let is_decided = !matches!(view.status, Status::Unknown | Status::Paused);
-    (is_decided && !missing.is_empty()).then(|| {
+    (is_decided && view.regions.len() > 1 && !missing.is_empty()).then(|| {
         format!(
             "no vote from {}, which leaves {} for a quorum of {}",
             missing.join(", "),

@@ -26,6 +26,7 @@ use crate::pages::components::format::{
 };
 use crate::pages::components::history_bar::{HistoryBar, HistoryBars};
 use crate::pages::components::uptime;
+use crate::pages::incidents::acknowledged;
 use crate::response::entity_tag;
 
 /// The size limits of a row's texts, in bytes of HTML.
@@ -76,6 +77,7 @@ pub(super) struct Row {
     pub(super) status: &'static str,
     /// Down in some regions only.
     pub(super) failing: bool,
+    pub(super) is_acknowledged: bool,
     pub(super) since: HtmlTime,
     pub(super) bar: HistoryBar,
     pub(super) response_time: Option<String>,
@@ -153,6 +155,7 @@ fn rows(
 ) -> HashMap<MonitorId, Row> {
     let (now, routing) = (ctx.now(), ctx.routing());
     let silences = silence::active(&routing, now);
+    let acknowledged = acknowledged(ctx);
     let monitors: Vec<_> = {
         let directory = ctx.resources();
         let found = ids.iter().filter_map(|id| directory.monitor_by_id(*id));
@@ -188,6 +191,7 @@ fn rows(
             target,
             status: view.status.as_str(),
             failing: failing_since(view).is_some(),
+            is_acknowledged: view.incident.is_some_and(|id| acknowledged.contains(&id)),
             since: HtmlTime::ongoing(failing_since(view).unwrap_or(view.since)),
             bar: bars.take(id),
             response_time: readings.response_time.map(format_latency),
@@ -287,6 +291,9 @@ pub(crate) fn why(view: &View, name: &dyn Fn(&Region) -> String) -> String {
     let reasons = shortened(&reasons.join(", "), REASON_MAX);
     if view.down_at.is_some() || (view.status == Status::Down && view.incident.is_none()) {
         return format!("{reasons} — {}", view.reason);
+    }
+    if view.regions.len() == 1 {
+        return reasons;
     }
     let (count, all) = (regions.len(), counted(view.eligible_regions(), "region"));
     // The count comes first, because wall cards cut off the end. The votes' tooltip has all names.

@@ -1,0 +1,42 @@
+//! Adds a region to all monitors, removes it from them, or deletes it.
+
+use axum::extract::Path;
+use axum::http::StatusCode;
+use vigilmon_api::api;
+use vigilmon_api::api::{Admin, ApiError, Editor};
+
+use crate::pages::{PageResult, error_page, see_other, unknown};
+
+/// The most rejected monitors that the error page lists.
+const LISTED_MAX: usize = 5;
+
+pub(crate) async fn act(ctx: Editor, Path((id, action)): Path<(String, String)>) -> PageResult {
+    let request = match action.as_str() {
+        "assign" => request!(ReassignRegionRequest { new_region: id }),
+        "unassign" => request!(ReassignRegionRequest { old_region: id }),
+        "remove" => {
+            let ctx = Admin::try_from(&*ctx)?;
+            api::fleet::delete_region(&ctx, request!(DeleteRegionRequest { id })).await?;
+            return Ok(see_other("/agents"));
+        }
+        _ => return Ok(unknown("action")),
+    };
+    let problems = match api::config::reassign_region(&ctx, request).await {
+        Ok(_) => return Ok(see_other("/agents")),
+        Err(ApiError::Invalid(problems)) => problems,
+        Err(error) => return Err(error.into()),
+    };
+    let problems = problems.as_slice();
+    let listed = problems.iter().take(LISTED_MAX);
+    let listed = listed.map(|it| format!("Monitor “{}”: {}; {}.", it.field, it.message, it.remedy));
+    let hint = match problems.len().saturating_sub(LISTED_MAX) {
+        0 => String::new(),
+        more => format!("Problems not shown: {more}."),
+    };
+    Ok(error_page(
+        StatusCode::UNPROCESSABLE_ENTITY,
+        "No monitor was changed",
+        &listed.collect::<Vec<_>>().join(" "),
+        &hint,
+    ))
+}
