@@ -13,8 +13,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use vigilmon_common::id::MonitorId;
 
 use super::key;
+use super::read::unreadable;
 use crate::HistoryNo;
 use crate::error::Cause;
+use crate::record::results;
 use crate::tables::{Table, Tables};
 
 /// An entry is the hash of a monitor, followed by this many bits for the group's offset in its segment.
@@ -89,7 +91,7 @@ impl LogIndex {
         segments.all.retain(|it| it.groups.end > sealed + 1);
     }
 
-    /// Visits the groups that may contain results of a monitor, oldest first.
+    /// Visits the groups that contain a monitor, oldest first, without the results of other monitors.
     pub(super) fn scan(
         &self,
         tables: &dyn Tables,
@@ -99,7 +101,11 @@ impl LogIndex {
         for range in self.candidates(monitor) {
             let [from, to] = [range.start, range.end].map(|no| key::chunk(HistoryNo(no)));
             tables.scan(Table::Log, (&from, &to), false, |_, group| {
-                visit(group).map(Continue)
+                let own = results::only_monitor(group, monitor);
+                if let Some(own) = own.map_err(unreadable("result group"))? {
+                    visit(&own)?;
+                }
+                Ok(Continue(()))
             })?;
         }
         Ok(())

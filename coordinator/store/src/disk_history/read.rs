@@ -112,7 +112,7 @@ fn block_range(query: &ResultQuery, day: i64) -> Option<(Vec<u8>, Vec<u8>)> {
 fn matching_head(value: &[u8], query: &ResultQuery) -> Result<Option<results::Header>, Cause> {
     let head = results::Header::read(value).map_err(unreadable("result group"))?;
     let overlaps = head.earliest < query.to && head.latest >= query.from;
-    Ok((overlaps && head.contains(query.monitor)).then_some(head))
+    Ok(overlaps.then_some(head))
 }
 
 fn collect_matching(
@@ -120,8 +120,7 @@ fn collect_matching(
     query: &ResultQuery,
     found: &mut Vec<RegionResult>,
 ) -> Result<(), Cause> {
-    let results = results::decode_where(value, |monitor| monitor == query.monitor);
-    let results = results.map_err(unreadable("result group"))?;
+    let results = results::decode(value).map_err(unreadable("result group"))?;
     found.extend(results.into_iter().filter(|r| query.matches(r)));
     Ok(())
 }

@@ -182,7 +182,7 @@ fn sealed(
     let prefix = key::blocks_of_hour(monitor, hour_of_day(hour));
     let range = (prefix.as_slice(), &*key::prefix_end(&prefix));
     tables.scan(Table::Day(day_of(hour)), range, false, |_, value| {
-        results::timings(value, monitor, found).map_err(unreadable("result block"))?;
+        results::timings(value, found).map_err(unreadable("result block"))?;
         Ok(Continue(()))
     })
 }
@@ -224,8 +224,8 @@ fn logged(
     index.scan(tables, monitor, |value| {
         let unreadable = unreadable("result group");
         let head = results::Header::read(value).map_err(&unreadable)?;
-        if head.earliest < span.to && head.latest >= span.results_from && head.contains(monitor) {
-            results::timings(value, monitor, &mut found).map_err(&unreadable)?;
+        if head.earliest < span.to && head.latest >= span.results_from {
+            results::timings(value, &mut found).map_err(&unreadable)?;
         }
         Ok(())
     })?;

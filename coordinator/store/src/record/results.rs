@@ -19,6 +19,10 @@ use super::{
 };
 use crate::RegionResult;
 
+mod filter;
+
+pub(crate) use filter::only_monitor;
+
 /// Encodes a group or block of results.
 pub(crate) fn encode<'a>(
     results: impl ExactSizeIterator<Item = &'a RegionResult> + Clone,
@@ -36,23 +40,11 @@ pub(crate) fn encode_back_filled<'a>(
 }
 
 pub(crate) fn decode(bytes: &[u8]) -> Result<Vec<RegionResult>, Invalid> {
-    decode_where(bytes, |_| true)
+    from_columns(unframe(bytes)?)
 }
 
-/// Decodes only the results whose monitor satisfies `is_wanted`.
-pub(crate) fn decode_where(
-    bytes: &[u8],
-    is_wanted: impl Fn(MonitorId) -> bool,
-) -> Result<Vec<RegionResult>, Invalid> {
-    from_columns(unframe(bytes)?, is_wanted)
-}
-
-/// Appends the timings of one monitor's results in a group or block to `found`.
-pub(crate) fn timings(
-    bytes: &[u8],
-    wanted: MonitorId,
-    found: &mut Vec<Timing>,
-) -> Result<(), Invalid> {
+/// Appends the timings of the results in a group or block to `found`.
+pub(crate) fn timings(bytes: &[u8], found: &mut Vec<Timing>) -> Result<(), Invalid> {
     let m: pb::Results = unframe(bytes)?;
     let count = m.count as usize;
     if count == 0 {
@@ -63,9 +55,6 @@ pub(crate) fn timings(
     let rows = Rows::new(&m, count)?;
     for (number, index) in (0..m.count).zip(0..count) {
         let on_demand = on_demand.next_if(|a| a.index == number);
-        if rows.monitor(index) != wanted {
-            continue;
-        }
         let (agent, region) = source(&sources, rows.source.at(index))?;
         found.push(Timing {
             agent: *agent,
@@ -88,7 +77,6 @@ pub(crate) struct Header {
     pub(crate) latest: Time,
     pub(crate) count: usize,
     pub(crate) back_filled: bool,
-    columns: pb::ResultsHead,
 }
 
 impl Header {
@@ -99,18 +87,7 @@ impl Header {
             latest: time(columns.latest_ms),
             count: columns.count as usize,
             back_filled: columns.back_filled,
-            columns,
         })
-    }
-
-    pub(crate) fn contains(&self, monitor: MonitorId) -> bool {
-        let (high, low) = halves(monitor);
-        let (highs, lows) = (&self.columns.monitor_high, &self.columns.monitor_low);
-        match (highs.as_slice(), lows.as_slice()) {
-            ([one], lows) => *one == high && lows.contains(&low),
-            (highs, [one]) => *one == low && highs.contains(&high),
-            (highs, lows) => highs.iter().zip(lows).any(|(h, l)| *l == low && *h == high),
-        }
     }
 }
 
@@ -247,10 +224,7 @@ impl<'a, T: Copy> Column<'a, T> {
     }
 }
 
-fn from_columns(
-    mut m: pb::Results,
-    is_wanted: impl Fn(MonitorId) -> bool,
-) -> Result<Vec<RegionResult>, Invalid> {
+fn from_columns(mut m: pb::Results) -> Result<Vec<RegionResult>, Invalid> {
     let count = m.count as usize;
     if count == 0 {
         return Ok(Vec::new());
@@ -264,9 +238,6 @@ fn from_columns(
         let detail = details.next_if(|d| d.index == number);
         let on_demand = on_demand.next_if(|a| a.index == number);
         let monitor = rows.monitor(index);
-        if !is_wanted(monitor) {
-            continue;
-        }
         let (agent, region) = source(&sources, rows.source.at(index))?;
         let result = rows.result(index, monitor, *agent, on_demand, detail)?;
         let region = region.clone();

@@ -142,8 +142,10 @@ proptest! {
         for n in 0..6 {
             let monitor = samples::monitor_id(n);
             let own: Vec<_> = all.iter().filter(|r| r.result.monitor == monitor).cloned().collect();
-            prop_assert_eq!(head.contains(monitor), !own.is_empty());
-            prop_assert_eq!(results::decode_where(&bytes, |m| m == monitor).unwrap(), own.clone());
+            let only = results::only_monitor(&bytes, monitor).unwrap();
+            prop_assert_eq!(only.is_none(), own.is_empty());
+            let only = only.map(|it| results::decode(&it).unwrap());
+            prop_assert_eq!(only.unwrap_or_default(), own.clone());
             for result in own {
                 prop_assert!((head.earliest..=head.latest).contains(&result.result.started));
             }
@@ -179,8 +181,9 @@ proptest! {
             damaged[place] ^= byte;
         }
         let _ = results::decode(&damaged);
+        let _ = results::only_monitor(&damaged, samples::monitor_id(1));
         let _ = pings::decode(&damaged);
-        let _ = results::Header::read(&damaged).map(|head| head.contains(samples::monitor_id(1)));
+        let _ = results::Header::read(&damaged);
     }
 
     #[test]
