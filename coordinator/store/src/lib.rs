@@ -356,6 +356,8 @@ impl Stores {
     }
 
     /// Moves pending records from the state store to the history store, and returns their number.
+    /// All records that were committed before the call are moved. Later ones may remain, because it
+    /// ends after the first partial batch.
     ///
     /// # Errors
     /// A store failed. The remaining records stay pending for the next call.
@@ -367,6 +369,7 @@ impl Stores {
             if pending.is_empty() {
                 return Ok(moved);
             }
+            let is_last = pending.len() < SETTLE_MAX;
             moved += pending.len();
             let (ids, records): (Vec<_>, Vec<_>) = pending
                 .into_iter()
@@ -375,6 +378,9 @@ impl Stores {
             self.history.record(records).await?;
             let settled = ids.into_iter().map(Change::Settled).collect();
             self.state.commit(settled).await?;
+            if is_last {
+                return Ok(moved);
+            }
         }
     }
 

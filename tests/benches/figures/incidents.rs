@@ -21,8 +21,8 @@ use crate::{api, env_number, heartbeats};
 const INCIDENTS: u64 = 200_000;
 const JOBS: usize = 1000;
 const JOBS_PER_CONNECTION: usize = 4;
-/// The time for the coordinator to archive the latest incidents.
-const PAUSE: Duration = Duration::from_secs(2);
+/// The time for the coordinator to archive the latest incidents, and to release free memory.
+const PAUSE: Duration = Duration::from_secs(15);
 const LOOKUPS: usize = 5;
 const LOOKUP_BUDGET: Duration = Duration::from_secs(1);
 

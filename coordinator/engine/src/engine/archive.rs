@@ -55,6 +55,9 @@ pub(super) async fn archive(
     now: Time,
 ) -> Result<(), StoreError> {
     let mut selected = select(project, now);
+    if selected.is_empty() {
+        return Ok(());
+    }
     while !selected.is_empty() {
         let batch = selected.split_off(selected.len().saturating_sub(BATCH_MAX));
         let records = batch.iter().map(|it| Box::new(Incident::clone(it)));
@@ -65,9 +68,9 @@ pub(super) async fn archive(
         for incident in batch {
             project.incidents.remove(incident.id);
         }
-        // The events of these incidents would stay in the state store until the next sweep.
-        stores.settle().await?;
     }
+    // The events of these incidents would stay in the state store until the next sweep.
+    stores.settle().await?;
     Ok(())
 }
 

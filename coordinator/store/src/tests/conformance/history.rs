@@ -32,6 +32,7 @@ on_every_engine! {
     a_late_result_joins_those_sealed_before
     days_are_dropped_whole
     records_reach_the_history_once
+    settling_ends_while_records_keep_arriving
     the_records_of_a_large_commit_keep_their_order_across_restarts
     incidents_can_be_filtered_by_monitor
     each_project_reads_only_its_own_records
@@ -413,6 +414,24 @@ async fn the_records_of_a_large_commit_keep_their_order_across_restarts(fixture:
     fixture.reopen().await;
     assert_eq!(fixture.stores.settle().await.unwrap(), 0);
     assert_eq!(audit(fixture, newest, 2000).await, all);
+}
+
+async fn settling_ends_while_records_keep_arriving(fixture: &mut Fixture) {
+    let commit = async |n| {
+        let change = Change::Record(HistoryRecord::Audit(samples::audit(n)));
+        fixture.stores.state.commit(vec![change]).await.unwrap();
+    };
+    commit(0).await;
+    let load = async {
+        for n in 1..1000 {
+            commit(n).await;
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::select! {
+        moved = fixture.stores.settle() => assert!(moved.unwrap() > 0),
+        () = load => panic!("settling lasted as long as the load"),
+    }
 }
 
 async fn records_reach_the_history_once(fixture: &mut Fixture) {
