@@ -10,7 +10,7 @@ use std::thread;
 
 use vigilmon_common::monitor::CompactMonitor;
 
-use super::record::state::{monitor_id, read, read_monitor};
+use super::record::state::{is_monitor, read, read_monitor, without_shard};
 use super::{Entry, Seal, State, StoreError};
 
 const THREADS_MAX: usize = 8;
@@ -28,12 +28,15 @@ pub struct Loaded {
 
 impl Loaded {
     /// Decodes a tree's entries. Returns `None` if the tree was never initialized.
-    pub(super) fn read(entries: Vec<Entry>, seal: &dyn Seal) -> Result<Option<Self>, StoreError> {
-        let (mut encoded, others): (Vec<_>, Vec<_>) = entries
-            .into_iter()
-            .partition(|(key, _)| monitor_id(key).is_some());
-        // This also allocates them in the order in which the engine scans them.
-        encoded.sort_by(|a, b| monitor_id(&a.0).cmp(&monitor_id(&b.0)));
+    pub(super) fn read(
+        mut entries: Vec<Entry>,
+        seal: &dyn Seal,
+    ) -> Result<Option<Self>, StoreError> {
+        // Sorted by table and ID, records are allocated in the order in which the engine scans them,
+        // and each map insertion appends.
+        entries.sort_by(|a, b| without_shard(&a.0).cmp(without_shard(&b.0)));
+        let (encoded, others): (Vec<_>, Vec<_>) =
+            entries.into_iter().partition(|(key, _)| is_monitor(key));
         let decode = |entries: &[Entry]| -> Result<Vec<_>, StoreError> {
             let monitors = entries.iter().map(|(_, value)| read_monitor(value, seal));
             monitors

@@ -385,9 +385,13 @@ pub(crate) fn read_monitor(value: &[u8], seal: &dyn Seal) -> Result<Monitor, Sto
     monitor::decode(value, seal).map_err(|e| unreadable("monitor", &e))
 }
 
-/// The ID in the key of a monitor. `None` for any other key.
-pub(crate) fn monitor_id(key: &[u8]) -> Option<&[u8]> {
-    key.get(5..)?.strip_prefix(&[Table::Monitor as u8])
+/// The table and the ID in a key.
+pub(crate) fn without_shard(key: &[u8]) -> &[u8] {
+    key.get(5..).unwrap_or_default()
+}
+
+pub(crate) fn is_monitor(key: &[u8]) -> bool {
+    without_shard(key).starts_with(&[Table::Monitor as u8])
 }
 
 /// Whether the key belongs to a pending history record.
