@@ -104,8 +104,11 @@ async fn start_tasks(
         // The clock may have been set back since.
         agent.lost_at = agent.lost_at.map(|at| at.min(now));
     }
-    let uptime = SharedUptime::load(&options.stores, &state, now).await?;
+    #[expect(clippy::disallowed_methods, reason = "the task is awaited below")]
+    let uptime = tokio::spawn(SharedUptime::load(options.stores.clone(), now));
     let projects = Projects::load(&state, monitors, &options.public_url, now);
+    let uptime = uptime.await??;
+    state.incidents.values().for_each(|it| uptime.incident(it));
     let context = build_context(&options, constants, &state, projects, uptime);
     let monitors = all_monitors(&context.projects);
     let (owners, (assignments, statuses)) = thread::scope(|scope| {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::sync::mpsc;
 use vigilmon_common::decide::Status;
-use vigilmon_common::id::{AgentId, BootId, MonitorId, SessionId};
+use vigilmon_common::id::{AgentId, BootId, MonitorId, SessionId, TokenId};
 use vigilmon_common::incident::Scope;
 use vigilmon_common::monitor::Meaning;
 use vigilmon_common::monitor::draft::{HttpDraft, MonitorDraft};
@@ -37,6 +37,7 @@ fn down() -> Outcome {
 /// A connected agent.
 struct Agent {
     id: AgentId,
+    token: TokenId,
     region: Region,
     inbox: mpsc::Receiver<ToAgent>,
 }
@@ -153,8 +154,12 @@ async fn connect(fixture: &Fixture, region: &str, number: u8) -> Agent {
         .engine
         .create_agent_token(by(), region.clone(), String::new(), None)
         .await;
+    connect_with(fixture, created.unwrap().0.id, region, number).await
+}
+
+async fn connect_with(fixture: &Fixture, token: TokenId, region: Region, number: u8) -> Agent {
     let arrival = Arrival {
-        token: created.unwrap().0.id,
+        token,
         name: Name::parse(&format!("{region}-{number}")).unwrap(),
         region: region.clone(),
         boot: BootId::from_bytes([number; 16]),
@@ -165,7 +170,12 @@ async fn connect(fixture: &Fixture, region: &str, number: u8) -> Agent {
     let id = arrival.agent();
     let (sender, inbox) = mpsc::channel(SESSION_QUEUE);
     fixture.engine.connect(arrival, sender).await.unwrap();
-    Agent { id, region, inbox }
+    Agent {
+        id,
+        token,
+        region,
+        inbox,
+    }
 }
 
 #[tokio::test]

@@ -2,7 +2,7 @@
 //! heartbeats that cannot be evaluated.
 //!
 //! This task has its own timer, because compaction blocks the janitor's. The first mark after a
-//! start waits for the agents to reconnect, since no status is known until then.
+//! start waits for the agents to restore their votes, since no status is known until then.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -21,12 +21,14 @@ use vigilmon_common::uptime::retention::CLOCK_JUMP;
 use vigilmon_common::uptime::{
     IN_MEMORY, Judged, RUNNING_MAX, UptimeLog, outages, until_next_mark,
 };
-use vigilmon_store::{State, StoreError, Stores};
+use vigilmon_store::{StoreError, Stores};
 
 use super::context::EngineContext;
 
-/// How often to check whether the agents have reconnected.
+/// How often to check whether the votes are restored.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How long to wait for the votes after the agents have reconnected.
+const VOTES_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long shutdown waits for the store to write the last marks.
 const FINAL_MARK_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -40,20 +42,14 @@ pub(crate) struct SharedUptime {
 }
 
 impl SharedUptime {
-    /// Loads the log from the stores in one scan.
-    pub(crate) async fn load(
-        stores: &Stores,
-        state: &State,
-        now: Time,
-    ) -> Result<Self, StoreError> {
+    /// Loads the stored marks in one scan. The caller adds the incidents of the state.
+    pub(crate) async fn load(stores: Stores, now: Time) -> Result<Self, StoreError> {
         // Older versions archived incidents through pending records, which may still be in the state.
         stores.settle().await?;
         let mut log = UptimeLog::default();
         for mark in stores.history.marks(now - IN_MEMORY).await? {
             log.take(&mark);
         }
-        let outages = state.incidents.values().flat_map(outages);
-        outages.for_each(|outage| log.take(&outage));
         Ok(Self {
             log: Arc::new(RwLock::new(log)),
             compared: Arc::default(),
@@ -78,7 +74,7 @@ impl SharedUptime {
 pub(crate) async fn run(context: EngineContext, stop: CancellationToken) -> anyhow::Result<()> {
     let mut previous = context.clock.now();
     let marking = async {
-        wait_for_agents(&context).await;
+        wait_for_votes(&context).await;
         loop {
             let marked = mark(&context).await?;
             if previous.since(marked) > CLOCK_JUMP {
@@ -124,24 +120,50 @@ async fn reload(context: &EngineContext, now: Time) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Waits up to `WARM_UP` for the agents that were connected when the coordinator stopped.
-async fn wait_for_agents(context: &EngineContext) {
-    let began = context.clock.monotonic();
+/// Waits for the agents that were connected until the restart, and then for their votes. An earlier
+/// mark would store an unevaluated period for every monitor.
+async fn wait_for_votes(context: &EngineContext) {
+    let directory = &context.projects.default_project().directory;
+    // A crash records no disconnection. A graceful shutdown does, so only a short one is recognized.
+    let recently = context.clock.now() - WARM_UP;
     let awaited: HashSet<AgentId> = {
-        let directory = context.projects.default_project().directory.read();
+        let directory = directory.read();
         let agents = directory.agents().values().map(|agent| &agent.record);
-        let had_session = agents.filter(|one| one.lost_at.is_none() && one.revoked_at.is_none());
+        let had_session = agents
+            .filter(|one| one.lost_at.is_none_or(|at| at > recently) && one.revoked_at.is_none());
         had_session.map(|one| one.id).collect()
     };
-    let is_back = || {
-        let directory = context.projects.default_project().directory.read();
+    if awaited.is_empty() {
+        return;
+    }
+    let have_reconnected = || {
+        let directory = directory.read();
         let agents = directory.agents();
         let mut awaited = awaited.iter().filter_map(|id| agents.get(id));
         awaited.all(|agent| agent.session.is_some() || agent.record.revoked_at.is_some())
     };
-    while !is_back() && context.clock.monotonic().saturating_sub(began) < WARM_UP {
+    let have_voted = || {
+        let projects = context.projects.all();
+        projects
+            .iter()
+            .all(|it| it.statuses.count(Status::Unknown) == 0)
+    };
+    // An agent that does not return must not delay the mark if the others provide every status.
+    if wait_until(context, WARM_UP, || have_reconnected() || have_voted()).await {
+        wait_until(context, VOTES_TIMEOUT, have_voted).await;
+    }
+}
+
+/// Returns whether the condition became true within the timeout.
+async fn wait_until(context: &EngineContext, timeout: Duration, is_met: impl Fn() -> bool) -> bool {
+    let deadline = context.clock.monotonic() + timeout;
+    while !is_met() {
+        if context.clock.monotonic() >= deadline {
+            return false;
+        }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
+    true
 }
 
 /// Marks the current minute, first in the store and then in memory. Returns the marked time.

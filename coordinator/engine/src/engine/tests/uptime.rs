@@ -2,7 +2,7 @@
 
 use vigilmon_common::heartbeat::Signal;
 use vigilmon_common::status_page::PublicStatus;
-use vigilmon_common::uptime::{Span, Uptime, next_mark};
+use vigilmon_common::uptime::{Marked, Span, Uptime, next_mark};
 use vigilmon_store::DataDir;
 
 use super::*;
@@ -124,6 +124,39 @@ async fn a_restart_keeps_an_outage_that_followed_a_mark_without_votes() {
     world.observe(secs(60), &[UP, UP, UP]).await;
     assert_eq!(world.uptime().await.down, lasted);
     world.fixture.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_graceful_restart_stores_no_unevaluated_periods() {
+    for returning_agents in [3, 2] {
+        let marks = marks_after_a_graceful_restart(returning_agents).await;
+        assert_eq!(marks, [Marked::Running], "{returning_agents} agents");
+    }
+}
+
+async fn marks_after_a_graceful_restart(returning_agents: usize) -> Vec<Marked> {
+    let mut world = World::start(MonitorDraft::default()).await;
+    world.observe(secs(60), &[UP, UP, UP]).await;
+    let (engine, session) = (&world.fixture.engine, SessionId::from_bytes([1; 16]));
+    for agent in &world.agents {
+        engine.disconnect(agent.id, session).await;
+    }
+    tokio::time::sleep(secs(1)).await;
+    world.fixture = world.fixture.restart(secs(60)).await;
+    let restarted = world.fixture.now();
+
+    tokio::time::sleep(secs(2)).await;
+    for agent in &mut world.agents[..returning_agents] {
+        *agent = connect_with(&world.fixture, agent.token, agent.region.clone(), 1).await;
+    }
+    tokio::time::sleep(secs(2)).await;
+    world.report_for(secs(1), &vec![UP; returning_agents]).await;
+    tokio::time::sleep(secs(2)).await;
+
+    let mut marks = world.fixture.stores.history.marks(restarted).await.unwrap();
+    marks.retain(|mark| mark.to.is_none_or(|to| to > restarted));
+    world.fixture.stop().await;
+    marks.iter().map(|mark| mark.what).collect()
 }
 
 #[tokio::test]
