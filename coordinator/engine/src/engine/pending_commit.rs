@@ -56,11 +56,13 @@ pub(crate) fn views<T, V>(
     filter: Option<Vec<MonitorId>>,
     view: impl Fn(&T) -> V,
 ) -> Vec<(MonitorId, V)> {
-    let view = |id| Some((id, view(all.get(&id)?)));
-    match filter {
-        None => all.keys().copied().filter_map(view).collect(),
-        Some(ids) => ids.into_iter().filter_map(view).collect(),
-    }
+    let ids = filter.unwrap_or_else(|| all.keys().copied().collect());
+    let mut views = Vec::with_capacity(ids.len());
+    views.extend(
+        ids.into_iter()
+            .filter_map(|id| Some((id, view(all.get(&id)?)))),
+    );
+    views
 }
 
 impl PendingCommit {

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use prost::Message;
 use vigilmon_common::decide::Status;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::CompactMonitor;
@@ -13,7 +14,7 @@ use vigilmon_proto::{monitor_pages, v1};
 
 use super::to_wire;
 use crate::api::filter::Filter;
-use crate::api::{Reply, Result, Viewer, page};
+use crate::api::{ApiError, Reply, Result, Viewer, page};
 
 /// The fields that need a query to the shard owners.
 const VIEW_FIELDS: [&str; 3] = ["state", "advice", "told_within"];
@@ -21,7 +22,7 @@ const VIEW_FIELDS: [&str; 3] = ["state", "advice", "told_within"];
 pub(crate) async fn list(ctx: &Viewer, request: v1::ListMonitorsRequest) -> Result<Reply> {
     // A newer client may select fields that this version does not have.
     let (fields, _) = Selection::parse("Monitor", &request.fields);
-    let page = monitor_pages::encode(list_page(ctx, request, &fields).await?);
+    let page = encoded_page(ctx, request, &fields).await?;
     Ok(Reply::Message(fields.apply_to_items(page).into()))
 }
 
@@ -31,6 +32,15 @@ pub(crate) async fn list_page(
     request: v1::ListMonitorsRequest,
     fields: &Selection,
 ) -> Result<v1::ListMonitorsResponse> {
+    let page = encoded_page(ctx, request, fields).await?;
+    Message::decode(page.as_slice()).map_err(|error| ApiError::Internal(error.to_string()))
+}
+
+async fn encoded_page(
+    ctx: &Viewer,
+    request: v1::ListMonitorsRequest,
+    fields: &Selection,
+) -> Result<Vec<u8>> {
     let page = page::ByName::from_request(request.page_size, &request.page_token)?;
     let skip = page::skip(request.skip)?;
     let filter = Filter::from_request::<v1::MonitorStatus>(request.statuses, request.labels)?;
@@ -54,12 +64,10 @@ pub(crate) async fn list_page(
         wire.uptime = uptime.map(lately_to_wire).unwrap_or_default();
         wire
     });
-    let (monitors, next_page_token) = page.fill(wire, |monitor| &monitor.name);
-    Ok(v1::ListMonitorsResponse {
-        monitors,
-        next_page_token,
-        total_size: i32::try_from(total).unwrap_or(i32::MAX),
-    })
+    let encoded = wire.map(|monitor| monitor_pages::encode_monitor(&monitor));
+    let (monitors, next_page_token) = page.fill(encoded, |it| monitor_pages::name(it));
+    let total = i32::try_from(total).unwrap_or(i32::MAX);
+    Ok(monitor_pages::encode(&monitors, next_page_token, total))
 }
 
 /// The monitors of a page, and the number of matches on all pages.

@@ -134,7 +134,7 @@ async fn query<T>(
         send(owner, request(of, reply)).await?;
         waiting.push(response);
     }
-    let mut all = HashMap::new();
+    let mut all = HashMap::with_capacity(of.map_or(0, <[_]>::len));
     for response in waiting {
         all.extend(response.await.map_err(|_| CommandError::stopping())?);
     }
