@@ -42,7 +42,7 @@ pub(crate) enum IncidentCommand {
         vigilmon incident resolve 36cc48ca\n  \
         vigilmon incident resolve 36cc48ca --force")]
     Resolve(ResolveArgs),
-    /// Add a comment to an incident
+    /// Add a comment to an unresolved incident
     Comment(CommentArgs),
 }
 

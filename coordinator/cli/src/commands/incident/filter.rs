@@ -19,8 +19,8 @@ pub(crate) struct ListArgs {
     /// List only incidents of this monitor or heartbeat (name or ID)
     #[arg(long, value_name = "MONITOR", value_parser = flags::non_empty)]
     monitor: Option<String>,
-    /// List only incidents of monitors and heartbeats with this label. Repeat to require several
-    /// labels
+    /// List only incidents of monitors and heartbeats that have this label, or had it during the
+    /// incident. Repeat to require several labels
     #[arg(long, value_name = "K=V")]
     label: Vec<String>,
     /// List only incidents with these statuses (comma-separated): open, acknowledged, resolved

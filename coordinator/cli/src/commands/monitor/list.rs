@@ -102,6 +102,9 @@ fn age(since: Time, now: Time) -> String {
 
 /// The votes, unless the status implies them, and the reason for a failure.
 fn detail(state: &v1::MonitorState) -> String {
+    if state.status() == v1::MonitorStatus::Paused {
+        return String::new();
+    }
     let (mut down, mut up, mut missing, mut declined) = (0, 0, 0, 0);
     // The first reason of a region that votes down, or else the first of any region.
     let (mut down_reason, mut any_reason) = (None, None);
@@ -156,6 +159,19 @@ mod tests {
     #[test]
     fn the_requested_fields_exist() {
         assert!(Selection::parse("Monitor", FIELDS).1.is_empty());
+    }
+
+    #[test]
+    fn a_paused_monitor_has_no_missing_votes() {
+        let detail_of = |status: v1::MonitorStatus| {
+            detail(&v1::MonitorState {
+                status: status.into(),
+                regions: vec![v1::RegionState::default(); 3],
+                ..Default::default()
+            })
+        };
+        assert_eq!(detail_of(v1::MonitorStatus::Unknown), "3 missing");
+        assert_eq!(detail_of(v1::MonitorStatus::Paused), "");
     }
 
     #[test]
