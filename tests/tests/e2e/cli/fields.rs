@@ -263,6 +263,8 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
         "silence add --monitor job --at 2099-01-01 --for 1h --reason later",
         "maintenance add one --at 2099-01-01 --for 1h",
         "maintenance add two --at 2099-01-01 --for 1h",
+        "silence edit one --reason upgrade",
+        "maintenance edit two --reason upgrade",
         "silence list",
         "maintenance list",
         "silence remove one",
