@@ -90,6 +90,13 @@ impl CheckCost {
     fn per_cpu(&self) -> f64 {
         self.checks as f64 / self.cpu
     }
+
+    fn add(&mut self, other: Self) {
+        self.checks += other.checks;
+        self.span += other.span;
+        self.cpu += other.cpu;
+        self.took.extend(other.took);
+    }
 }
 
 pub(crate) fn print() {
@@ -125,16 +132,21 @@ pub(crate) fn print() {
 
 fn compare(workload: &Workload<'_>, goal: &str) {
     let span = Duration::from_secs(env_number("VIGILMON_BENCH_SECONDS", SECONDS));
-    let exporter = exporter::check(workload, span / REFERENCE_DIVISOR);
-    workload.print("blackbox_exporter", &exporter);
-    let sockets = sockets::check(workload, span / REFERENCE_DIVISOR);
-    workload.print("plain sockets", &sockets);
+    // The references run before and after the agents, because a shared machine's speed drifts.
+    let reference_span = span / REFERENCE_DIVISOR;
+    let mut exporter = exporter::check(workload, reference_span);
+    let mut sockets = sockets::check(workload, reference_span);
     let agents = Build::compared().into_iter().map(|build| {
         let agent = agent::check(workload, build, span);
         workload.print(&format!("agent {build}"), &agent.cost);
         (build, agent)
     });
-    for (build, agent) in Vec::from_iter(agents) {
+    let agents = Vec::from_iter(agents);
+    sockets.add(sockets::check(workload, reference_span));
+    workload.print("plain sockets", &sockets);
+    exporter.add(exporter::check(workload, reference_span));
+    workload.print("blackbox_exporter", &exporter);
+    for (build, agent) in agents {
         println!(
             "    {build:>7}: {:.1} x blackbox_exporter, {:.2} x plain sockets   (goal >= {goal}); \
              started late by p99 {:.1?}; {:.0} MB",
