@@ -207,7 +207,11 @@ fn in_terminal(folder: &TempDir, before: &[OsString]) -> Process {
         .map(|word| shell_word(&word.to_string_lossy()))
         .collect();
     let arguments = "up --regions local --http 127.0.0.1:0 --grpc 127.0.0.1:0";
-    let line = format!("exec {} {arguments}", words.join(" "));
+    // The server survives the end of its terminal, so it must be killed together with `script`.
+    let line = format!(
+        "exec setpriv --pdeathsig KILL -- {} {arguments}",
+        words.join(" ")
+    );
     let plan = Plan::system("script")
         .args(["--quiet", "--flush", "--command", &line, "/dev/null"])
         .env("SHELL", "/bin/sh")
