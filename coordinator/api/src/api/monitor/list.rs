@@ -1,6 +1,7 @@
 //! Lists monitors. Only the fields that a request selects are computed.
 
 use std::collections::HashMap;
+use std::convert::identity;
 use std::sync::Arc;
 
 use prost::Message;
@@ -14,7 +15,7 @@ use vigilmon_proto::{monitor_pages, v1};
 
 use super::to_wire;
 use crate::api::filter::Filter;
-use crate::api::{ApiError, Reply, Result, Viewer, page};
+use crate::api::{Reply, Result, Viewer, page};
 
 /// The fields that need a query to the shard owners.
 const VIEW_FIELDS: [&str; 3] = ["state", "advice", "told_within"];
@@ -22,7 +23,10 @@ const VIEW_FIELDS: [&str; 3] = ["state", "advice", "told_within"];
 pub(crate) async fn list(ctx: &Viewer, request: v1::ListMonitorsRequest) -> Result<Reply> {
     // A newer client may select fields that this version does not have.
     let (fields, _) = Selection::parse("Monitor", &request.fields);
-    let page = encoded_page(ctx, request, &fields).await?;
+    let encode = |monitor| monitor_pages::encode_monitor(&monitor);
+    let (monitors, next_page_token, total) =
+        converted_page(ctx, request, &fields, encode, |it| monitor_pages::name(it)).await?;
+    let page = monitor_pages::encode(&monitors, next_page_token, total);
     Ok(Reply::Message(fields.apply_to_items(page).into()))
 }
 
@@ -32,15 +36,23 @@ pub(crate) async fn list_page(
     request: v1::ListMonitorsRequest,
     fields: &Selection,
 ) -> Result<v1::ListMonitorsResponse> {
-    let page = encoded_page(ctx, request, fields).await?;
-    Message::decode(page.as_slice()).map_err(|error| ApiError::Internal(error.to_string()))
+    let (monitors, next_page_token, total_size) =
+        converted_page(ctx, request, fields, identity, |it| &it.name).await?;
+    Ok(v1::ListMonitorsResponse {
+        monitors,
+        next_page_token,
+        total_size,
+    })
 }
 
-async fn encoded_page(
+/// The converted monitors of a page, the next page's token and the number of matches on all pages.
+async fn converted_page<M: Message>(
     ctx: &Viewer,
     request: v1::ListMonitorsRequest,
     fields: &Selection,
-) -> Result<Vec<u8>> {
+    convert: fn(v1::Monitor) -> M,
+    name: fn(&M) -> &str,
+) -> Result<(Vec<M>, String, i32)> {
     let page = page::ByName::from_request(request.page_size, &request.page_token)?;
     let skip = page::skip(request.skip)?;
     let filter = Filter::from_request::<v1::MonitorStatus>(request.statuses, request.labels)?;
@@ -64,10 +76,9 @@ async fn encoded_page(
         wire.uptime = uptime.map(lately_to_wire).unwrap_or_default();
         wire
     });
-    let encoded = wire.map(|monitor| monitor_pages::encode_monitor(&monitor));
-    let (monitors, next_page_token) = page.fill(encoded, |it| monitor_pages::name(it));
+    let (monitors, next_page_token) = page.fill(wire.map(convert), name);
     let total = i32::try_from(total).unwrap_or(i32::MAX);
-    Ok(monitor_pages::encode(&monitors, next_page_token, total))
+    Ok((monitors, next_page_token, total))
 }
 
 /// The monitors of a page, and the number of matches on all pages.
