@@ -81,6 +81,7 @@ fn http_checks_go_through_http_and_socks5_proxies() {
     for proxy in [&open_http, &open_socks] {
         cases.push(Case::up(&[&moved, "--proxy", &proxy.url()]));
     }
+    let mut bad_logins = Vec::new();
     for proxy in [&http, &squid, &socks] {
         let (url, wrong) = (proxy.url(), proxy.url_with("ann:hunter3@"));
         cases.extend([
@@ -92,6 +93,8 @@ fn http_checks_go_through_http_and_socks5_proxies() {
                 &[&gone_plain, "--proxy", &url, "--expect-status", "5xx"],
                 "tcp_unreachable",
             ),
+        ]);
+        bad_logins.extend([
             Case::inconclusive(&[&site, "--proxy", &wrong], "proxy_failed").without("hunter3"),
             Case::inconclusive(&[&tls, "--proxy", &wrong], "proxy_failed"),
             Case::inconclusive(&[&site, "--proxy", &proxy.url_with("")], "proxy_failed"),
@@ -103,6 +106,8 @@ fn http_checks_go_through_http_and_socks5_proxies() {
         "proxy_failed",
     ));
     assert_cases(&fixture.cli, &cases);
+    // Squid applies one result to all concurrent logins of a user, whatever their passwords.
+    assert_cases(&fixture.cli, &bad_logins);
     let requests = open_http.requests();
     for line in [
         format!("GET {moved}"),
