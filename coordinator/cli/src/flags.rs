@@ -119,12 +119,14 @@ impl<M> std::fmt::Debug for Flags<M> {
 impl<M: FromFlags> Args for Flags<M> {
     fn augment_args(command: Command) -> Command {
         let is_edit = command.get_name() == "edit";
+        let headings = help::type_headings::<M>();
         command.args(flags::<M>().flat_map(|(key, flag)| {
             let mut args = vec![setting_arg(key, flag, is_edit)];
             if is_edit && entries::list_path(key).is_some() {
                 args.extend(entries::args(key, flag));
             }
-            let heading = help::heading(key, flag).map(Str::from);
+            let heading = key.presentation.heading.map(Str::from);
+            let heading = heading.or_else(|| headings.get(flag.id()).map(Str::from));
             args.into_iter()
                 .map(move |arg| arg.help_heading(Resettable::from(heading.clone())))
         }))
@@ -171,6 +173,12 @@ fn kinds<M: FromFlags>() -> impl Iterator<Item = Kind<M>> {
 }
 
 impl<M> Kind<M> {
+    /// The IDs of this type's flags.
+    fn ids(&self) -> impl Iterator<Item = &'static str> {
+        let keys = self.table.keys.iter();
+        keys.filter_map(|key| key.flag.as_ref().map(Flag::id))
+    }
+
     /// The key that a flag sets for this type.
     fn key(&self, id: &str) -> Option<&'static Key<M>> {
         let has = |key: &&Key<M>| key.flag.as_ref().is_some_and(|flag| flag.id() == id);
@@ -196,10 +204,10 @@ fn flags<M: FromFlags>() -> impl Iterator<Item = (&'static Key<M>, &'static Flag
     let all = keys.filter_map(|key| Some((key, key.flag.as_ref()?)));
     let mut seen = HashSet::new();
     let mut unique: Vec<_> = all.filter(|(_, flag)| seen.insert(flag.id())).collect();
-    unique.sort_by_cached_key(|(_, flag)| {
-        let id = flag.id();
-        !kinds::<M>().any(|kind| kind.is_chosen_by(id))
-    });
+    let type_flags: HashSet<_> = kinds::<M>()
+        .filter_map(|kind| kind.ids().find(|id| kind.is_chosen_by(id)))
+        .collect();
+    unique.sort_by_cached_key(|(_, flag)| !type_flags.contains(flag.id()));
     unique.into_iter()
 }
 

@@ -1,9 +1,11 @@
 //! Help text and headings of the flags that the key tables define.
 
+use std::collections::HashMap;
+
 use vigilmon_proto::keys::{Flag, Key, ValueType};
 
 use super::entries::list_path;
-use super::{FromFlags, kinds};
+use super::{FromFlags, Kind, kinds};
 
 /// The flag's description, how to pass several values, and its default.
 pub(super) fn text<M: FromFlags>(key: &Key<M>, flag: &Flag, is_edit: bool) -> String {
@@ -33,23 +35,31 @@ pub(super) fn text<M: FromFlags>(key: &Key<M>, flag: &Flag, is_edit: bool) -> St
     }
 }
 
-/// The heading of a flag that applies to only some check or channel types.
-pub(super) fn heading<M: FromFlags>(key: &Key<M>, flag: &Flag) -> Option<String> {
-    if let Some(heading) = key.presentation.heading {
-        return Some(heading.to_owned());
-    }
-    let having = kinds::<M>().filter(|kind| kind.key(flag.id()).is_some());
-    match &having.collect::<Vec<_>>()[..] {
-        [] => None,
-        all if all.len() == kinds::<M>().count() => None,
-        [only] => Some(format!("Options for {}s", only.table.noun())),
-        [others @ .., last] => {
-            let others: Vec<String> = others.iter().map(|kind| kind.flag()).collect();
-            Some(format!(
-                "Options for {} and {}",
-                others.join(", "),
-                last.flag()
-            ))
+/// The headings of the flags that apply to only some check or channel types, by flag ID.
+pub(super) fn type_headings<M: FromFlags>() -> HashMap<&'static str, String> {
+    let kinds: Vec<_> = kinds::<M>().collect();
+    let mut supporting: HashMap<_, Vec<_>> = HashMap::new();
+    for kind in &kinds {
+        for id in kind.ids() {
+            supporting.entry(id).or_default().push(kind);
         }
     }
+    supporting.retain(|_, types| types.len() < kinds.len());
+    let headings = supporting.into_iter();
+    headings
+        .filter_map(|(id, types)| Some((id, heading(&types)?)))
+        .collect()
+}
+
+fn heading<M>(types: &[&Kind<M>]) -> Option<String> {
+    let (last, others) = types.split_last()?;
+    if others.is_empty() {
+        return Some(format!("Options for {}s", last.table.noun()));
+    }
+    let others: Vec<String> = others.iter().map(|kind| kind.flag()).collect();
+    Some(format!(
+        "Options for {} and {}",
+        others.join(", "),
+        last.flag()
+    ))
 }
