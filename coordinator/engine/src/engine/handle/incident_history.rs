@@ -17,7 +17,7 @@ use crate::engine::command::{CommandError, Object, not_found};
 
 /// The usual range of the number of incidents that one read of the history returns.
 const BATCH_MIN: usize = 16;
-const BATCH_MAX: usize = 1000;
+const BATCH_MAX: usize = 2000;
 const ALL_TIME: (Time, Time) = (Time::EPOCH, Time::FAR_FUTURE);
 /// A prefix of this length that matches an incident in the state is not checked against the history.
 /// A second match is unlikely, and the scan would delay acknowledgments.
@@ -147,7 +147,8 @@ impl Handle {
     ) -> Result<Vec<Incident>, CommandError> {
         let history = &self.stores().history;
         let mut found = Vec::new();
-        let mut size = limit.saturating_mul(2).clamp(BATCH_MIN, BATCH_MAX);
+        // The margin covers incidents that share a timestamp with the cursor or the batch's last one.
+        let mut size = limit.saturating_add(limit / 4).clamp(BATCH_MIN, BATCH_MAX);
         loop {
             let before = Time::from_millis(newest.as_millis().saturating_add(1));
             let batch = history.incidents_in(self.project.id, monitor, before, size);
