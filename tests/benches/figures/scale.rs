@@ -3,10 +3,12 @@
 //! Both installations wait for the memory reading together. The large one is then timed while the
 //! small one runs, and the small one alone, so other load never makes a ratio look better.
 //! The baseline follows in the same way, but without the operations that have no relative goal.
+//! The machine's speed can change in the meantime, so [`alternating`] compares the builds again.
 //!
 //! `VIGILMON_BENCH_MONITORS` sets the larger size, and `VIGILMON_BENCH_WAIT_SECONDS` the time from
 //! `apply` to the memory reading.
 
+mod alternating;
 mod table;
 
 use std::thread;
@@ -16,7 +18,7 @@ use vigilmon_tests::command_line::words;
 use vigilmon_tests::programs::Build;
 use vigilmon_tests::receiver::Receiver;
 use vigilmon_tests::target::Target;
-use vigilmon_tests::up::REGIONS;
+use vigilmon_tests::up::{REGIONS, Up};
 
 use crate::installation::{self, APPLY, Installation};
 use crate::site::Site;
@@ -37,6 +39,8 @@ const COMMAND_RUNS: usize = 15;
 const COMMAND_BUDGET: Duration = Duration::from_secs(1);
 /// The goal of operations whose time must not depend on the number of monitors.
 const CONSTANT: &str = "2x the smaller size";
+const LIST_GOAL: &str = "0.33 of 0d6d98a";
+const START_GOAL: &str = "0.5 of 0d6d98a";
 const OTHER_COMMANDS: [&str; 3] = ["uptime", "doctor", "export"];
 const OVERVIEWS: [&str; 4] = ["/", "/?group=team", "/?q=load-99", "/?sort=uptime"];
 
@@ -44,33 +48,37 @@ pub(crate) fn print() {
     let monitors = env_number("VIGILMON_BENCH_MONITORS", MONITORS) as usize;
     let sizes = [monitors / 10, monitors];
     let site = Site::with_many_hosts();
-    let current = measure(&site, Build::Current, sizes);
+    let (current, coordinator) = measure(&site, Build::Current, sizes);
     println!(
         "\nscale: separate daemons, {} regions, every {EVERY}, nginx as the target:",
         REGIONS.len()
     );
     table::print(sizes, &current);
-    let baseline = Build::baseline().map(|build| measure(&site, build, sizes));
-    if let Some(baseline) = &baseline {
+    let baseline = Build::baseline().map(|build| {
+        let (baseline, baseline_coordinator) = measure(&site, build, sizes);
         println!(
             "\nscale of {}, and the current build relative to it:",
             Build::Baseline
         );
-        table::print_baseline(sizes, baseline, &current);
-    }
+        table::print_baseline(sizes, &baseline, &current);
+        alternating::print(monitors, [coordinator, baseline_coordinator]);
+        baseline
+    });
     let mut columns = current.iter().chain(baseline.iter().flatten());
     assert!(columns.all(Column::is_complete), "a measurement failed");
 }
 
-fn measure(site: &Site, build: Build, sizes: [usize; 2]) -> [Column; 2] {
+/// Also returns the stopped coordinator of the larger size.
+fn measure(site: &Site, build: Build, sizes: [usize; 2]) -> ([Column; 2], Up) {
     let wait = Duration::from_secs(env_number("VIGILMON_BENCH_WAIT_SECONDS", WAIT_SECONDS));
     let [mut small, mut large] = sizes.map(|monitors| Run::start(site, build, monitors));
     thread::scope(|scope| {
         scope.spawn(|| small.measure_steady_state(wait));
         large.measure_steady_state(wait);
     });
-    let large = large.measure_operations();
-    [small.measure_operations(), large]
+    let (large, coordinator) = large.measure_operations();
+    let (small, _) = small.measure_operations();
+    ([small, large], coordinator)
 }
 
 /// The installation of one size.
@@ -89,7 +97,7 @@ impl Run {
             None => site.monitor(n, EVERY),
         };
         installation::write_monitors(&installation.coordinator, (0..monitors).map(monitor));
-        let took = timing::once(|| command(&installation, APPLY));
+        let took = timing::once(|| command(&installation.coordinator, APPLY));
         let mut column = Column::default();
         column.add("apply", "", || Value::Time(took));
         Self {
@@ -150,17 +158,18 @@ impl Run {
         }
     }
 
-    /// Stops the installation afterwards.
-    fn measure_operations(mut self) -> Column {
+    /// Stops the installation afterwards, and returns its coordinator.
+    fn measure_operations(mut self) -> (Column, Up) {
         self.add_command("monitor show", "monitor show load-99", CONSTANT);
         self.add_page("/monitors/load-1", CONSTANT);
         self.add_page("/agents", CONSTANT);
-        self.add_command("monitor list", "monitor list", "0.33 of 0d6d98a");
+        self.add_command("monitor list", "monitor list", LIST_GOAL);
         if self.installation.coordinator.build() == Build::Current {
             self.add_other_operations();
         }
         self.add_restart();
-        self.column
+        self.installation.coordinator.process().kill();
+        (self.column, self.installation.coordinator)
     }
 
     fn add_other_operations(&mut self) {
@@ -181,7 +190,7 @@ impl Run {
 
     fn add_command(&mut self, label: &str, line: &str, goal: &'static str) {
         self.column.add(label, goal, || {
-            let run = || command(&self.installation, line);
+            let run = || command(&self.installation.coordinator, line);
             Value::Time(median(&timing::repeat(COMMAND_RUNS, COMMAND_BUDGET, run)))
         });
     }
@@ -207,12 +216,11 @@ impl Run {
         let coordinator = &mut self.installation.coordinator;
         let options = Installation::options(coordinator.build());
         let mut monitors_up = 0;
-        self.column
-            .add("restart until ready", "0.5 of 0d6d98a", || {
-                monitors_up = metrics::monitors_up(coordinator);
-                coordinator.stop();
-                Value::Time(timing::once(|| coordinator.start_again(&options)))
-            });
+        self.column.add("restart until ready", START_GOAL, || {
+            monitors_up = metrics::monitors_up(coordinator);
+            coordinator.stop();
+            Value::Time(timing::once(|| coordinator.start_again(&options)))
+        });
         self.column
             .add("  then until the votes are restored", "", || {
                 Value::Time(timing::once(|| {
@@ -222,8 +230,8 @@ impl Run {
     }
 }
 
-fn command(installation: &Installation, line: &str) {
-    let done = installation.coordinator.cli().run(&words(line));
+fn command(coordinator: &Up, line: &str) {
+    let done = coordinator.cli().run(&words(line));
     // `doctor` exits with 1 if its report has a finding.
     let has_report = line == "doctor" && done.code == 1 && !done.out.is_empty();
     assert!(done.code == 0 || has_report, "{line}: {}", done.err);

@@ -101,7 +101,14 @@ pub(super) fn print_baseline(
     }
 }
 
-fn line(label: &str, cells: &[String], goal: &str) {
+/// Prints the times of both builds, and their ratio.
+pub(super) fn print_times(label: &str, [current, baseline]: [Duration; 2], goal: &str) {
+    let ratio = Value::Multiple(current.div_duration_f64(baseline));
+    let cells = [Value::Time(current), Value::Time(baseline), ratio];
+    line(label, &cells.map(Value::text), goal);
+}
+
+pub(super) fn line(label: &str, cells: &[String], goal: &str) {
     let cells: Vec<String> = cells.iter().map(|cell| format!("{cell:>12}")).collect();
     let line = format!("  {label:<38} {}  {goal}", cells.join(" "));
     println!("{}", line.trim_end());
