@@ -1,5 +1,5 @@
-//! Creates and drops the tables of the `vigilmon` schema. History tables are created on first
-//! write.
+//! The SQL that creates, scans and drops the tables of the `vigilmon` schema. History tables are
+//! created on first write.
 
 use std::time::Duration;
 
@@ -76,9 +76,47 @@ pub(super) fn create_history(table: &str) -> String {
     )
 }
 
+/// Selects the first `$3` rows with keys from `$1` up to but excluding `$2`.
+///
+/// The subquery hides the limit from the planner, which then reads the index in order. With a known
+/// limit and missing or outdated statistics, it would sort the entire range for every page.
+pub(super) fn select_range(table: &str, is_reverse: bool) -> String {
+    let order = if is_reverse { "DESC" } else { "ASC" };
+    format!(
+        "SELECT k, v FROM vigilmon.{table} WHERE k >= $1 AND k < $2 ORDER BY k {order} LIMIT (SELECT $3)"
+    )
+}
+
 /// Uses a short lock timeout, because a `DROP` that waits for `pg_dump` blocks all readers.
 pub(super) fn drop_history(table: &str) -> String {
     format!(
         "DO $$ BEGIN SET LOCAL lock_timeout = '2s'; DROP TABLE IF EXISTS vigilmon.{table}; END $$"
     )
+}
+
+#[cfg(test)]
+mod with_postgres {
+    use vigilmon_tests::database::Database;
+
+    use super::*;
+
+    #[test]
+    fn a_page_is_read_without_sorting_when_statistics_are_missing() {
+        let database = Database::create();
+        database.sql(&format!(
+            "{CREATE}; {};
+             ALTER TABLE vigilmon.sample SET (autovacuum_enabled = off);
+             INSERT INTO vigilmon.sample SELECT int8send(n), '' FROM generate_series(1, 20000) n",
+            create_history("sample")
+        ));
+        for is_reverse in [false, true] {
+            let plan = database.sql(&format!(
+                "PREPARE page (bytea, bytea, bigint) AS {};
+                 EXPLAIN EXECUTE page ('', '\\xff', 2048)",
+                select_range("sample", is_reverse)
+            ));
+            assert!(plan.contains("Index Scan"), "{plan}");
+            assert!(!plan.contains("Sort"), "{plan}");
+        }
+    }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::connection::Value::{Bytes, Int};
 use super::connection::{Row, Value};
+use super::schema;
 use super::session::{Changes, ClaimLog, Session};
 use crate::disk_state::Tree;
 use crate::error::Cause;
@@ -62,9 +63,8 @@ impl Tree for PostgresTree {
 
     fn scan(&self, prefix: &[u8], limit: usize) -> Result<Vec<Entry>, Cause> {
         let to = [prefix, END].concat();
-        let sql = "SELECT k, v FROM vigilmon.state WHERE k >= $1 AND k < $2 ORDER BY k LIMIT $3";
         self.select(
-            sql,
+            &schema::select_range(TABLE, false),
             &[
                 Bytes(prefix),
                 Bytes(&to),

@@ -96,10 +96,7 @@ impl PostgresTables {
         if !self.exists(table) {
             return Ok(Vec::new());
         }
-        let (table, order) = (name(table), if is_reverse { "DESC" } else { "ASC" });
-        let sql = format!(
-            "SELECT k, v FROM vigilmon.{table} WHERE k >= $1 AND k < $2 ORDER BY k {order} LIMIT $3"
-        );
+        let sql = schema::select_range(&name(table), is_reverse);
         let values = [Bytes(from), Bytes(to), Int(rows as i64)];
         self.session.wait(async {
             match self.session.query(&sql, &values).await {
