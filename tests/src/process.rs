@@ -12,6 +12,8 @@ use crate::wait;
 
 /// The number of log lines printed when a test fails.
 const LOG_TAIL: usize = 60;
+/// Part of the first line that Rust prints for a panic.
+const PANIC_MARKER: &str = "panicked at";
 
 /// The account for a server that must not run as root: `nobody`, if the tests run as root.
 #[must_use]
@@ -141,7 +143,8 @@ impl Plan {
     }
 }
 
-/// A running process; killed when dropped.
+/// A running process, which is killed when it is dropped. A panic in the log of a Vigilmon binary
+/// then fails the test, because the binaries survive the panics of most tasks.
 pub struct Process {
     name: String,
     child: Child,
@@ -198,6 +201,22 @@ impl Process {
         let lines: Vec<&str> = log.lines().collect();
         lines[lines.len().saturating_sub(LOG_TAIL)..].join("\n")
     }
+
+    fn assert_no_panic(&self) {
+        // A log that is a device or a pipe has no end.
+        if !self.name.starts_with("vigilmon") || !self.log.is_file() {
+            return;
+        }
+        let log = self.log();
+        let from_panic = log.lines().skip_while(|line| !line.contains(PANIC_MARKER));
+        let lines: Vec<&str> = from_panic.take(LOG_TAIL).collect();
+        assert!(
+            lines.is_empty(),
+            "{} logged a panic:\n{}",
+            self.name,
+            lines.join("\n")
+        );
+    }
 }
 
 impl Drop for Process {
@@ -209,6 +228,8 @@ impl Drop for Process {
                 self.name,
                 self.log_tail()
             );
+        } else {
+            self.assert_no_panic();
         }
     }
 }

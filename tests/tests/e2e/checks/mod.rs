@@ -52,6 +52,19 @@ pub(crate) fn check(cli: &Cli, flags: &[&str]) -> Value {
     rows[0].clone()
 }
 
+/// Whether the agent discarded the check because it was short of CPU, so that it must be repeated.
+/// Panics if the check panicked or hung, which has the same reason code.
+#[track_caller]
+pub(crate) fn is_overloaded(result: &Value) -> bool {
+    const INTERNAL_ERRORS: [&str; 2] = [
+        "the check failed with an internal error",
+        "the check did not finish and was aborted",
+    ];
+    let text = result["reason"]["text"].as_str().unwrap_or_default();
+    assert!(!INTERNAL_ERRORS.contains(&text), "{result}");
+    result["reason"]["code"] == "agent_overload"
+}
+
 /// The flags of a check and its expected result.
 #[derive(Debug)]
 pub(crate) struct Case {
@@ -101,10 +114,9 @@ impl Case {
     fn mismatch(&self, cli: &Cli) -> Option<String> {
         let flags: Vec<&str> = self.flags.iter().map(String::as_str).collect();
         let mut result = Value::Null;
-        // An agent that is short of CPU discards its check, which is no result for the target.
         wait::until_true("the agent completes the check", RESULT_TIMEOUT, || {
             result = check(cli, &flags);
-            result["reason"]["code"] != "agent_overload"
+            !is_overloaded(&result)
         });
         let text = result.to_string();
         let is_expected = result["outcome"] == self.outcome

@@ -21,6 +21,7 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
 use vigilmon_tests::{background, ports, wait};
 
+use crate::checks::is_overloaded;
 use crate::checks::ping::{HOST, MACHINES, Machine};
 
 const UP: bool = true;
@@ -203,12 +204,11 @@ fn assert_agreement(
 
 /// Runs the check of a saved monitor.
 fn check(cli: &Cli, name: &str) -> Value {
-    // An agent that is short of CPU discards its check, which is no result for the target.
     wait::until("the agent completes the check", RESULT_TIMEOUT, || {
         let done = cli.run(&["monitor", "check", name, "-o", "json"]);
         let rows: Vec<Value> = serde_json::from_str(&done.out).unwrap_or_default();
         assert_eq!(rows.len(), 1, "{done:#?}");
-        Some(rows[0].clone()).filter(|result| result["reason"]["code"] != "agent_overload")
+        Some(rows[0].clone()).filter(|result| !is_overloaded(result))
     })
 }
 
