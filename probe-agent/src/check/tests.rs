@@ -12,6 +12,7 @@ mod grpc;
 mod hints;
 mod hops;
 mod lenient;
+mod loopback_redirects;
 mod mail;
 mod mqtt;
 mod multistep;

@@ -30,6 +30,8 @@ pub(super) struct Trace {
     pub(super) address: Option<SocketAddr>,
     /// The host's other addresses, which were raced against the first.
     pub(super) raced: Vec<IpAddr>,
+    /// Whether the address policy denied the host, and all its addresses are loopback addresses.
+    pub(super) is_denied_loopback: bool,
     pub(super) certificate: Option<CertificateDer<'static>>,
     /// The earliest expiry among the accepted certificates of all hops.
     pub(super) expiry: Option<Expiry>,
@@ -52,6 +54,7 @@ impl Trace {
             phases: Phases::default(),
             address: None,
             raced: Vec::new(),
+            is_denied_loopback: false,
             certificate: None,
             expiry: None,
             client_auth: None,

@@ -43,6 +43,18 @@ pub(crate) fn too_many(followed: &[String], next: &str) -> Failure {
     Failure::down(ReasonCode::HttpRedirects, text).with_hint(hint)
 }
 
+/// The failure for a redirect to a denied loopback address. Unlike a private address, which a VPN
+/// could make reachable, it leads to the visitor's own machine from everywhere.
+pub(crate) fn to_loopback(url: &str) -> Failure {
+    let text = format!(
+        "redirect to a loopback address: {}",
+        shortened(url, URL_MAX)
+    );
+    Failure::down(ReasonCode::HttpRedirects, text).with_hint(
+        "check the application's base URL, and the Host header that its reverse proxy sends",
+    )
+}
+
 /// Adds the last redirect to the reason, because a notification shows only the monitor's own URL.
 pub(crate) fn name_hop(outcome: &mut Outcome, followed: &[String]) {
     let (Outcome::Down(reason) | Outcome::Inconclusive(reason), Some(url)) =

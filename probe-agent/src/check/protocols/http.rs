@@ -9,6 +9,7 @@ use tokio::net::TcpStream;
 use tokio::time::Instant;
 use vigilmon_model::assertion;
 use vigilmon_model::assertion::{Answer, Needed, Verdict};
+use vigilmon_model::monitor::http::literal_address;
 use vigilmon_model::monitor::oauth::OAuth;
 use vigilmon_model::monitor::{CheckProxy, HttpSpec, OwnCertificates};
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
@@ -25,7 +26,7 @@ use crate::check::http_client::{exchange, oauth, redirect, request, status_hint,
 use crate::check::pause::RunResult;
 use crate::check::trace::Trace;
 use crate::check::transport::tls::Peer;
-use crate::check::transport::{connect, proxy};
+use crate::check::transport::{connect, proxy, resolve};
 use crate::check::{Checker, pause};
 use crate::probe::Checked;
 
@@ -171,6 +172,21 @@ fn mask_host(mut failure: Failure, spec: &HttpSpec, hop: &Hop, secrets: &SentSec
     failure
 }
 
+fn is_localhost(hop: &Hop) -> bool {
+    hop.url.domain().is_some_and(resolve::is_localhost)
+}
+
+/// Whether a hop failed because the address policy denies its loopback address. A proxied check or
+/// that of an untrusted project is denied by its URL alone.
+fn is_denied_loopback(failure: &Failure, hop: &Hop, checker: &Checker, trace: &Trace) -> bool {
+    let code = failure.outcome.reason().map(|reason| reason.code);
+    let is_denied = |ip| connect::is_denied_loopback(ip, &checker.addresses);
+    code == Some(ReasonCode::AddressDenied)
+        && (trace.is_denied_loopback
+            || is_localhost(hop)
+            || literal_address(&hop.url).is_some_and(is_denied))
+}
+
 /// Follows redirects, and returns the final response with its request.
 async fn follow_redirects(
     checker: &Checker,
@@ -181,6 +197,8 @@ async fn follow_redirects(
 ) -> Result<(HttpResponse, Hop), Failure> {
     let spec = request.spec;
     let mut hop = Hop::first(spec);
+    // A server on `localhost` may well redirect to another of its own addresses.
+    let mut is_from_localhost = false;
     loop {
         let response = match send_hop(checker, request, &hop, cookies, deadline, trace).await {
             // Retry once, offering only HTTP/1.1 from now on.
@@ -193,7 +211,15 @@ async fn follow_redirects(
                 return Err(Failure::down(ReasonCode::HttpProtocol, text));
             }
             Err(ExchangeError::Failed(failure)) => {
-                return Err(mask_host(failure, spec, &hop, &trace.secrets));
+                return Err(match trace.redirects.last() {
+                    Some(url)
+                        if !is_from_localhost
+                            && is_denied_loopback(&failure, &hop, checker, trace) =>
+                    {
+                        redirect::to_loopback(url)
+                    }
+                    Some(_) | None => mask_host(failure, spec, &hop, &trace.secrets),
+                });
             }
             Ok(response) => response,
         };
@@ -211,6 +237,7 @@ async fn follow_redirects(
             return Err(redirect::too_many(&trace.redirects, &next));
         }
         trace.hop(next.shown(location.unwrap_or_default(), &trace.secrets));
+        is_from_localhost = is_localhost(&hop);
         hop = next;
     }
 }

@@ -212,7 +212,7 @@ async fn a_redirect_to_a_denied_address_is_not_followed() {
     assert_eq!(check(outer).await.outcome, Outcome::Up);
     assert!(requests.recv().is_ok());
     let checked = check(other).await;
-    assert_eq!(inconclusive(&checked).0, ReasonCode::AddressDenied);
+    assert_eq!(down(&checked).0, ReasonCode::HttpRedirects);
     assert_eq!(checked.observation.unwrap().redirects.len(), 1);
     let accepted = denied_listener.accept();
     assert_eq!(accepted.unwrap_err().kind(), ErrorKind::WouldBlock);

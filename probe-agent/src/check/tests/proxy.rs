@@ -229,7 +229,7 @@ async fn the_address_policy_applies_to_a_literal_address_in_a_redirect() {
     let checked = checker
         .check(&spec("http://shop.test/", http), TEST_TIMEOUT)
         .await;
-    assert_eq!(inconclusive(&checked).0, ReasonCode::AddressDenied);
+    assert_eq!(down(&checked).0, ReasonCode::HttpRedirects);
     let request = requests.recv().unwrap();
     assert!(request.starts_with("GET http://shop.test/ "), "{request}");
     assert_eq!(header_of(&request, "proxy-authorization"), None);

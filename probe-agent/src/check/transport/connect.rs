@@ -13,7 +13,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 use url::{Host, Url};
-use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::address::{AddressClass, AddressPolicy};
 use vigilmon_model::monitor::http::{ConnectTo, IpFamily};
 use vigilmon_model::monitor::{CustomResolver, HostPort, HttpSpec, Options};
 use vigilmon_model::outcome::{Outcome, ReasonCode};
@@ -114,6 +114,7 @@ pub(crate) async fn first<T, F>(
 where
     F: Future<Output = Result<T, Failure>>,
 {
+    trace.is_denied_loopback = ips.iter().all(|&ip| is_denied_loopback(ip, policy));
     let mut addresses = interleaved(permitted(ips, policy)?, port);
     let first = addresses
         .pop_front()
@@ -201,6 +202,13 @@ pub(crate) fn permitted(ips: Vec<IpAddr>, policy: &AddressPolicy) -> Result<Vec<
         }
         _ => Ok(allowed),
     }
+}
+
+/// Also covers a loopback address that is embedded in an IPv6 address.
+pub(crate) fn is_denied_loopback(ip: IpAddr, policy: &AddressPolicy) -> bool {
+    policy
+        .check(ip)
+        .is_err_and(|denied| denied.class == AddressClass::Loopback)
 }
 
 /// Alternates between the families, beginning with that of the first address.

@@ -373,7 +373,7 @@ fn no_address(host: &str, family: IpFamily) -> Failure {
     Failure::down(ReasonCode::DnsFailure, format!("{host} has {what}"))
 }
 
-fn is_localhost(host: &str) -> bool {
+pub(crate) fn is_localhost(host: &str) -> bool {
     let host = host.trim_end_matches('.');
     host == "localhost" || host.ends_with(".localhost")
 }
