@@ -183,7 +183,7 @@ impl WithReferences {
                     && let Ok(ips) = self
                         .checker
                         .resolver
-                        .resolve(name, IpFamily::Any, LOOK_UP_TIMEOUT)
+                        .resolve(name, IpFamily::Any, None, LOOK_UP_TIMEOUT)
                         .await
                 {
                     self.tests().addresses.insert(name.to_owned(), ips);
@@ -286,7 +286,7 @@ impl WithReferences {
             (Some(ip), _) => vec![ip],
             (None, Some(ips)) if path != Path::Dns => ips,
             (None, _) => match resolver
-                .resolve(reference.host_str(), IpFamily::Any, left)
+                .resolve(reference.host_str(), IpFamily::Any, None, left)
                 .await
             {
                 Ok(ips) => ips,

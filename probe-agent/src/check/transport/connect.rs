@@ -163,7 +163,11 @@ async fn resolve(
                 None if policy.is_public_only() => {
                     Box::pin(resolver.resolve_public(name, family, time_limit)).await
                 }
-                None => resolver.resolve(name, family, time_limit).await,
+                None => {
+                    resolver
+                        .resolve(name, family, Some(policy), time_limit)
+                        .await
+                }
             };
             trace.leave();
             return found;

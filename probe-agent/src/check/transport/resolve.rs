@@ -10,26 +10,29 @@
 //! SERVFAIL therefore triggers a query for the root zone, which a working resolver can answer.
 
 mod custom;
+mod families;
 mod public;
 mod search;
 mod system;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::time::Duration;
 
 use hickory_resolver::net::{DnsError, NetError};
 use hickory_resolver::proto::op::{Query, ResponseCode};
 use hickory_resolver::proto::rr::{Name, RecordType};
+use vigilmon_model::address::AddressPolicy;
 use vigilmon_model::monitor::dns::Rcode;
 use vigilmon_model::monitor::http::IpFamily;
 use vigilmon_model::outcome::ReasonCode;
 use vigilmon_runtime::clock;
 
+use self::families::Families;
 use self::search::Searched;
 use self::system::{DnsConfig, Found, Source, System};
 use crate::check::failure;
-use crate::check::failure::Failure;
+use crate::check::failure::{Failure, Routes, SystemRoutes};
 
 /// How long a lookup may take before the resolver's liveness is tested.
 const LIVENESS_PROBE_DELAY: Duration = Duration::from_secs(1);
@@ -44,6 +47,8 @@ pub(crate) struct Resolver {
     system: System,
     /// `RESOLUTION_DELAY`, except in tests.
     resolution_delay: Duration,
+    /// Queries the routing table, except in tests.
+    has_route: fn(SocketAddr) -> bool,
 }
 
 impl Resolver {
@@ -55,14 +60,17 @@ impl Resolver {
         Self {
             system: System::read(source),
             resolution_delay: other_family,
+            has_route: |address| SystemRoutes.lead_to(address),
         }
     }
 
-    /// The addresses of a name, IPv6 first; never an empty list.
+    /// The addresses of a name, IPv6 first; never an empty list. `policy` determines which
+    /// addresses are worth waiting for, and removes none.
     pub(crate) async fn resolve(
         &self,
         host: &str,
         family: IpFamily,
+        policy: Option<&AddressPolicy>,
         time_limit: Duration,
     ) -> Result<Vec<IpAddr>, Failure> {
         let name = parse_name(host)?;
@@ -76,7 +84,8 @@ impl Resolver {
         if !known.is_empty() {
             return Ok(known);
         }
-        self.query(&names, host, &name, family, time_limit).await
+        let families = self.families(family, policy, time_limit);
+        self.query(&names, host, &name, &families, time_limit).await
     }
 
     /// Queries the DNS servers. The search list applies unless `name` is fully qualified.
@@ -85,7 +94,7 @@ impl Resolver {
         names: &DnsConfig,
         host: &str,
         name: &Name,
-        family: IpFamily,
+        families: &Families<'_>,
         time_limit: Duration,
     ) -> Result<Vec<IpAddr>, Failure> {
         if !names.has_servers() {
@@ -95,7 +104,7 @@ impl Resolver {
         let mut watch = pin!(probe_liveness(names, time_limit));
         let mut alive = None;
         let found = tokio::time::timeout_at(end, async {
-            let mut search = pin!(self.search(names, name, family, time_limit));
+            let mut search = pin!(search::search(names, name, families, time_limit));
             loop {
                 tokio::select! {
                     found = &mut search => return found,
@@ -125,9 +134,9 @@ impl Resolver {
         }
         let host = expanded.as_ref().map_or_else(|| host.to_owned(), shown);
         let failure = match found {
-            Ok(found) if found.is_empty() => no_address(&host, family),
+            Ok(found) if found.is_empty() => no_address(&host, families.wanted),
             Ok(found) => return Ok(found),
-            Err(error) => failed(&host, family, &error, alive == Some(true)),
+            Err(error) => failed(&host, families.wanted, &error, alive == Some(true)),
         };
         Err(match failed_expansion {
             // The host may come from a redirect and contain a secret, so only the domain is shown.
@@ -150,25 +159,24 @@ impl Resolver {
             IpFamily::V6 => no_server("DNS server with an IPv6 address"),
         })
     }
+}
 
-    /// Queries the record types of `family`.
-    async fn lookups(
-        &self,
-        names: &DnsConfig,
-        name: &Name,
-        family: IpFamily,
-        time_limit: Duration,
-    ) -> Found {
-        let ask = |record| names.query(name, record, time_limit);
-        match family {
-            IpFamily::V4 => ask(RecordType::A).await,
-            IpFamily::V6 => ask(RecordType::AAAA).await,
-            IpFamily::Any => {
-                let (v6, v4) = (ask(RecordType::AAAA), ask(RecordType::A));
-                tokio::pin!(v6, v4);
-                let (v6, v4) = both_families(v6, v4, self.resolution_delay).await;
-                merge_families(v6, v4)
-            }
+/// Queries the wanted record types.
+async fn lookups(
+    names: &DnsConfig,
+    name: &Name,
+    families: &Families<'_>,
+    time_limit: Duration,
+) -> Found {
+    let ask = |record| names.query(name, record, time_limit);
+    match families.wanted {
+        IpFamily::V4 => ask(RecordType::A).await,
+        IpFamily::V6 => ask(RecordType::AAAA).await,
+        IpFamily::Any => {
+            let (v6, v4) = (ask(RecordType::AAAA), ask(RecordType::A));
+            tokio::pin!(v6, v4);
+            let (v6, v4) = families.both(v6, v4).await;
+            merge_families(v6, v4)
         }
     }
 }
@@ -220,41 +228,6 @@ fn merge_families(v6: Found, v4: Found) -> Found {
             let prefers_v6 = is_no_response(&v4) || (v4.is_nx_domain() && !is_no_response(&v6));
             Err(if prefers_v6 { v6 } else { v4 })
         }
-    }
-}
-
-/// Runs two lookups concurrently. Once one has addresses, the other gets only `more` time.
-async fn both_families<E, F>(
-    mut v6: Pin<&mut F>,
-    mut v4: Pin<&mut F>,
-    more: Duration,
-) -> (F::Output, F::Output)
-where
-    F: Future<Output = Result<Vec<IpAddr>, E>>,
-{
-    tokio::select! {
-        found = &mut v6 => {
-            let other = other_family(&found, v4, more).await;
-            (found, other)
-        }
-        found = &mut v4 => {
-            let other = other_family(&found, v6, more).await;
-            (other, found)
-        }
-    }
-}
-
-async fn other_family<E>(
-    found: &Result<Vec<IpAddr>, E>,
-    other: impl Future<Output = Result<Vec<IpAddr>, E>>,
-    more: Duration,
-) -> Result<Vec<IpAddr>, E> {
-    match found {
-        Ok(found) if !found.is_empty() => {
-            let in_time = tokio::time::timeout(more, other).await;
-            in_time.unwrap_or_else(|_| Ok(Vec::new()))
-        }
-        _ => other.await,
     }
 }
 

@@ -16,7 +16,7 @@ use vigilmon_model::monitor::http::IpFamily;
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_runtime::clock;
 
-use super::{BROKEN, Resolver, both_families, is_forwarded, no_address, parse_name};
+use super::{BROKEN, Resolver, is_forwarded, no_address, parse_name};
 use crate::check::failure::Failure;
 use crate::check::protocols::dns;
 use crate::check::trace::Trace;
@@ -44,7 +44,9 @@ impl Resolver {
             IpFamily::Any => {
                 let (v6, v4) = (query(RecordType::AAAA), query(RecordType::A));
                 tokio::pin!(v6, v4);
-                both_families(v6, v4, self.resolution_delay).await
+                self.families(family, Some(policy), time_limit)
+                    .both(v6, v4)
+                    .await
             }
         };
         let found: Vec<IpAddr> = v6.iter().chain(&v4).flatten().copied().collect();

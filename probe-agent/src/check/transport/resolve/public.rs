@@ -29,12 +29,14 @@ impl Resolver {
         let mut name = parse_name(host)?;
         name.set_fqdn(true);
         let names = self.system.names().await;
-        let mut found = match self.query(&names, host, &name, family, time_limit).await {
+        let policy = AddressPolicy::public_only();
+        let families = self.families(family, Some(&policy), time_limit);
+        let mut found = match self.query(&names, host, &name, &families, time_limit).await {
             Ok(found) => found,
             Err(failure) if matches!(failure.outcome, Outcome::Down(_)) => Vec::new(),
             Err(failure) => return Err(failure),
         };
-        found.retain(|ip| AddressPolicy::public_only().check(*ip).is_ok());
+        found.retain(|ip| policy.check(*ip).is_ok());
         if found.is_empty() {
             // Down rather than inconclusive, or an expired domain would never cause an alert.
             let text = format!("{host} does not resolve to a public address");

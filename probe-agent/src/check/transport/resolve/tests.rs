@@ -179,7 +179,7 @@ const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 async fn resolve(resolver: &Resolver, family: IpFamily) -> Result<Vec<IpAddr>, Outcome> {
     let found = resolver
-        .resolve("api.example.com", family, RESOLVE_TIMEOUT)
+        .resolve("api.example.com", family, None, RESOLVE_TIMEOUT)
         .await;
     found.map_err(|failure| failure.outcome)
 }
@@ -222,6 +222,7 @@ async fn both_families_are_queried_and_ipv6_comes_first() {
 async fn one_family_is_enough_even_when_the_other_is_not_answered() {
     let resolver = Resolver {
         resolution_delay: QUERY_TIMEOUT_SHORT,
+        has_route: |_| true,
         ..name_server(|_, kind| match kind {
             A => ScriptedReply::Addresses(vec![ip("192.0.2.1")]),
             _ => ScriptedReply::Nothing,
@@ -281,7 +282,9 @@ async fn servfail_for_the_root_is_the_agents_fault_unless_a_container_has_stoppe
             ReasonCode::AgentResolver
         );
     }
-    let container = resolver.resolve("db", IpFamily::Any, RESOLVE_TIMEOUT).await;
+    let container = resolver
+        .resolve("db", IpFamily::Any, None, RESOLVE_TIMEOUT)
+        .await;
     assert_eq!(
         down(container.map_err(|failure| failure.outcome)),
         ReasonCode::DnsFailure
@@ -331,7 +334,7 @@ async fn the_check_timeout_applies_to_resolution() {
     let resolver = silent_server(|_, _| ScriptedReply::Nothing);
     let timeout = Duration::from_millis(100);
     let found = resolver
-        .resolve("api.example.com", IpFamily::Any, timeout)
+        .resolve("api.example.com", IpFamily::Any, None, timeout)
         .await;
     assert_eq!(
         inconclusive(found.map_err(|failure| failure.outcome)),
@@ -381,13 +384,13 @@ async fn localhost_resolves_to_loopback_regardless_of_dns() {
     let resolver = name_server(|_, _| ScriptedReply::Addresses(vec![ip("192.0.2.1")]));
     for host in ["localhost", "app.localhost", "localhost."] {
         let found = resolver
-            .resolve(host, IpFamily::Any, RESOLVE_TIMEOUT)
+            .resolve(host, IpFamily::Any, None, RESOLVE_TIMEOUT)
             .await
             .unwrap();
         assert_eq!(found, [ip("127.0.0.1"), ip("::1")], "{host}");
     }
     let found = resolver
-        .resolve("localhost", IpFamily::V6, RESOLVE_TIMEOUT)
+        .resolve("localhost", IpFamily::V6, None, RESOLVE_TIMEOUT)
         .await
         .unwrap();
     assert_eq!(found, [ip("::1")]);
@@ -399,7 +402,11 @@ async fn many_names_are_resolved_concurrently() {
     let resolver = name_server(|_, _| ScriptedReply::Addresses(vec![ip("192.0.2.1")]));
     let lookups = (0..100).map(|n| {
         let (resolver, host) = (&resolver, format!("host-{n}.example.com"));
-        async move { resolver.resolve(&host, IpFamily::V4, RESOLVE_TIMEOUT).await }
+        async move {
+            resolver
+                .resolve(&host, IpFamily::V4, None, RESOLVE_TIMEOUT)
+                .await
+        }
     });
     for found in futures_util::future::join_all(lookups).await {
         assert_eq!(found.unwrap(), [ip("192.0.2.1")]);
@@ -483,13 +490,13 @@ async fn the_search_list_counts_only_where_the_name_is_missing_in_both_families(
     assert_eq!(found.unwrap(), [ip("192.0.2.1")]);
     for host in ["intranet", "wiki.team"] {
         let found = resolver
-            .resolve(host, IpFamily::V4, RESOLVE_TIMEOUT)
+            .resolve(host, IpFamily::V4, None, RESOLVE_TIMEOUT)
             .await
             .unwrap();
         assert_eq!(found, [ip("198.51.100.9")], "{host}");
     }
     let absolute = resolver
-        .resolve("wiki.team.", IpFamily::V4, RESOLVE_TIMEOUT)
+        .resolve("wiki.team.", IpFamily::V4, None, RESOLVE_TIMEOUT)
         .await;
     assert_eq!(
         down(absolute.map_err(|failure| failure.outcome)),
@@ -530,7 +537,11 @@ async fn localhost_has_both_families_even_if_the_hosts_file_lists_one() {
     )
     .unwrap();
     let resolver = Resolver::of(source, QUERY_TIMEOUT_LONG);
-    let found = async |host| resolver.resolve(host, IpFamily::Any, RESOLVE_TIMEOUT).await;
+    let found = async |host| {
+        resolver
+            .resolve(host, IpFamily::Any, None, RESOLVE_TIMEOUT)
+            .await
+    };
     let both = [ip("127.0.0.1"), ip("::1")];
     assert_eq!(found("localhost").await.unwrap(), both);
     assert_eq!(found("own.localhost").await.unwrap(), [ip("127.0.0.5")]);
@@ -563,7 +574,9 @@ async fn search(
         source(directory.path(), &conf, port, 2 * RESOLVE_TIMEOUT),
         QUERY_TIMEOUT_LONG,
     );
-    resolver.resolve(host, IpFamily::Any, RESOLVE_TIMEOUT).await
+    resolver
+        .resolve(host, IpFamily::Any, None, RESOLVE_TIMEOUT)
+        .await
 }
 
 fn text(failure: &Failure) -> &str {
@@ -731,7 +744,9 @@ async fn a_public_lookup_ignores_the_hosts_file_the_search_list_and_private_addr
     let source = source(directory.path(), conf, address.port(), QUERY_TIMEOUT_LONG);
     let resolver = Resolver::of(source, QUERY_TIMEOUT_LONG);
     for host in ["api.prod", "listed.example"] {
-        let found = resolver.resolve(host, IpFamily::V4, RESOLVE_TIMEOUT).await;
+        let found = resolver
+            .resolve(host, IpFamily::V4, None, RESOLVE_TIMEOUT)
+            .await;
         assert_eq!(found, Ok(vec![ip("1.1.1.1")]), "{host}");
         let found = resolver
             .resolve_public(host, IpFamily::V4, RESOLVE_TIMEOUT)

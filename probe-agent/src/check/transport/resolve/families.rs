@@ -1,0 +1,147 @@
+//! Decides how long a dual-stack lookup waits for its second address family.
+//!
+//! Once one family has a usable address, the other gets only a short delay (RFC 8305). An address is
+//! unusable if the agent has no route to it or its policy denies it. The lookup then keeps waiting,
+//! because the check could not reach a healthy target otherwise.
+
+use std::net::{IpAddr, SocketAddr};
+use std::pin::Pin;
+use std::time::Duration;
+
+use tokio::time::{Instant, timeout_at};
+use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::monitor::http::IpFamily;
+use vigilmon_runtime::clock;
+
+use super::Resolver;
+
+/// The port for route lookups, which send nothing.
+const DISCARD_PORT: u16 = 9;
+
+/// The address families of one lookup.
+pub(super) struct Families<'a> {
+    pub(super) wanted: IpFamily,
+    resolver: &'a Resolver,
+    policy: Option<&'a AddressPolicy>,
+    /// When unusable addresses are returned after all. This precedes the lookup's timeout, which
+    /// would count against the target.
+    deadline: Instant,
+}
+
+impl Resolver {
+    pub(super) fn families<'a>(
+        &'a self,
+        wanted: IpFamily,
+        policy: Option<&'a AddressPolicy>,
+        time_limit: Duration,
+    ) -> Families<'a> {
+        Families {
+            wanted,
+            resolver: self,
+            policy,
+            deadline: clock::by_timers() + (time_limit - time_limit / 10),
+        }
+    }
+}
+
+impl Families<'_> {
+    /// Runs both lookups concurrently. One that is abandoned has no addresses.
+    pub(super) async fn both<E, F>(
+        &self,
+        mut v6: Pin<&mut F>,
+        mut v4: Pin<&mut F>,
+    ) -> (F::Output, F::Output)
+    where
+        F: Future<Output = Result<Vec<IpAddr>, E>>,
+    {
+        tokio::select! {
+            found = &mut v6 => {
+                let other = self.second(found.as_deref().unwrap_or_default(), v4).await;
+                (found, other)
+            }
+            found = &mut v4 => {
+                let other = self.second(found.as_deref().unwrap_or_default(), v6).await;
+                (other, found)
+            }
+        }
+    }
+
+    async fn second<E>(
+        &self,
+        first: &[IpAddr],
+        mut lookup: Pin<&mut impl Future<Output = Result<Vec<IpAddr>, E>>>,
+    ) -> Result<Vec<IpAddr>, E> {
+        if first.is_empty() {
+            return lookup.await;
+        }
+        let soon = self
+            .deadline
+            .min(clock::by_timers() + self.resolver.resolution_delay);
+        let mut found = timeout_at(soon, &mut lookup).await;
+        // A route lookup costs system calls, so it is made only for a late response.
+        if found.is_err() && !first.iter().any(|&ip| self.is_usable(ip)) {
+            found = timeout_at(self.deadline, lookup).await;
+        }
+        found.unwrap_or_else(|_| Ok(Vec::new()))
+    }
+
+    fn is_usable(&self, ip: IpAddr) -> bool {
+        self.policy.is_none_or(|policy| policy.check(ip).is_ok())
+            && (self.resolver.has_route)(SocketAddr::new(ip, DISCARD_PORT))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use super::super::RESOLUTION_DELAY;
+    use super::super::system::Source;
+    use super::*;
+
+    const TIME_LIMIT: Duration = Duration::from_secs(10);
+    const LATE: Duration = Duration::from_millis(150);
+    const V4: &str = "192.0.2.1";
+    const V6: &str = "2001:db8::1";
+
+    /// The number of addresses found if `early` arrives immediately and the other family after `delay`.
+    async fn found(
+        early: &str,
+        delay: Duration,
+        allowed: &[&str],
+        has_route: fn(SocketAddr) -> bool,
+    ) -> usize {
+        let resolver = Resolver {
+            has_route,
+            ..Resolver::of(Source::default(), RESOLUTION_DELAY)
+        };
+        let ip = |text: &str| text.parse::<IpAddr>().unwrap();
+        let policy = AddressPolicy::new(allowed.iter().map(|it| ip(it).into()).collect());
+        let lookup = async |address: &str| {
+            if address != early {
+                tokio::time::sleep(delay).await;
+            }
+            Ok::<_, ()>(vec![ip(address)])
+        };
+        let families = resolver.families(IpFamily::Any, Some(&policy), TIME_LIMIT);
+        let (v6, v4) = (pin!(lookup(V6)), pin!(lookup(V4)));
+        let both = tokio::time::timeout(TIME_LIMIT - LATE, families.both(v6, v4));
+        let (v6, v4) = both.await.unwrap();
+        v6.unwrap().len() + v4.unwrap().len()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_late_family_is_awaited_only_without_a_usable_address() {
+        assert_eq!(found(V6, LATE, &[V4, V6], |it| it.is_ipv4()).await, 2);
+        assert_eq!(found(V4, LATE, &[V4, V6], |it| it.is_ipv6()).await, 2);
+        for (early, late) in [(V4, V6), (V6, V4)] {
+            assert_eq!(found(early, LATE, &[late], |_| true).await, 2);
+            assert_eq!(found(early, LATE, &[early, late], |_| true).await, 1);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn unusable_addresses_are_returned_before_the_lookup_times_out() {
+        assert_eq!(found(V4, TIME_LIMIT * 2, &[], |_| true).await, 1);
+    }
+}
