@@ -6,7 +6,7 @@
 //!
 //! A server that the monitor specifies is the target: the address policy applies, and no response
 //! means down. The agent's system resolver usually has a private address and is exempt from the
-//! policy. If it does not respond or cannot resolve any name, the check is inconclusive.
+//! policy. Its timeout or SERVFAIL counts only if it resolves the root zone, and its refusal never.
 //!
 //! A server's hostname is resolved like that of any other target, and its addresses are raced.
 
@@ -31,6 +31,7 @@ use super::udp;
 use crate::check::failure::{Failure, SystemRoutes};
 use crate::check::trace::{Phase, Trace};
 use crate::check::transport::connect;
+use crate::check::transport::resolve::liveness::Liveness;
 use crate::check::transport::resolve::{self, RESOLVER_HINT, shown};
 use crate::check::{Checker, failure, pause};
 use crate::probe::Checked;
@@ -48,12 +49,21 @@ pub(crate) async fn check(checker: &Checker, spec: &DnsSpec, timeout: Duration) 
     let watch = Stopwatch::start();
     let deadline = clock::by_timers() + timeout;
     let mut trace = Trace::begin();
-    let querying = Box::pin(look_up(checker, spec, deadline, &mut trace));
-    let ran = pause::until(deadline, checker.limits.stall_threshold, querying).await;
+    let mut liveness = Liveness::until(deadline);
+    let querying = Box::pin(look_up(checker, spec, deadline, &mut liveness, &mut trace));
+    let mut ran = pause::until(deadline, checker.limits.stall_threshold, querying).await;
     let took = watch.elapsed();
+    let is_domain_silent = ran.done.is_none() && liveness.blames_domain(&trace);
+    if is_domain_silent {
+        ran.done = Some(Err(resolve::unresponsive_name_servers(&spec.name)));
+        // As for any failed lookup: the resolver is not the target, and the references are tested.
+        trace.address = None;
+    }
     match trace.conclude(ran, timeout) {
         Ok(answered) => trace.to_checked(spec.judge(&answered, took)),
-        Err(checked) if spec.uses_system_resolver() => blame_system_resolver(*checked),
+        Err(checked) if spec.uses_system_resolver() && !is_domain_silent => {
+            blame_system_resolver(*checked)
+        }
         Err(checked) => *checked,
     }
 }
@@ -77,12 +87,13 @@ async fn look_up(
     checker: &Checker,
     spec: &DnsSpec,
     deadline: Instant,
+    liveness: &mut Liveness,
     trace: &mut Trace,
 ) -> Result<Answered, Failure> {
     let question = question_of(spec)?;
     let response = match &spec.named_server {
         Some(server) => query_by_name(checker, spec, server, &question, deadline, trace).await?,
-        None => query_by_address(checker, spec, &question, trace).await?,
+        None => query_by_address(checker, spec, &question, liveness, trace).await?,
     };
     let (name, wanted) = (question.queries[0].name(), question.queries[0].query_type());
     let records = records(&response, name, wanted);
@@ -100,6 +111,7 @@ async fn query_by_address(
     checker: &Checker,
     spec: &DnsSpec,
     question: &Message,
+    liveness: &mut Liveness,
     trace: &mut Trace,
 ) -> Result<Message, Failure> {
     let server = match spec.server_address() {
@@ -115,18 +127,24 @@ async fn query_by_address(
     };
     trace.address = Some(server);
     let may_fall_back = spec.rcode != Rcode::FORMERR;
-    let response = query(
+    let querying = query(
         server,
         spec.transport,
         question.clone(),
         may_fall_back,
         trace,
-    )
-    .await?;
-    if response.response_code == ResponseCode::ServFail
-        && spec.uses_system_resolver()
+    );
+    if !spec.uses_system_resolver() {
+        return querying.await;
+    }
+    let response = liveness.watch(server, spec.transport, querying).await?;
+    let code = response.response_code;
+    if code == ResponseCode::Refused && spec.rcode != Rcode(code.into()) {
+        return Err(resolve::refused_by_system_resolver());
+    }
+    if code == ResponseCode::ServFail
         && resolve::is_forwarded(&spec.name)
-        && !resolves_root(server, spec.transport).await
+        && !liveness.test(server, spec.transport).await
     {
         return Err(resolve::broken_system_resolver());
     }
@@ -170,13 +188,6 @@ async fn query_by_name(
     trace.phases.connect = phases.connect;
     trace.phases.first_byte = phases.first_byte;
     Ok(response)
-}
-
-/// Whether a resolver that returned SERVFAIL works for other names. It has no timeout.
-pub(crate) async fn resolves_root(server: SocketAddr, transport: Transport) -> bool {
-    let root = question(Name::root(), RecordType::NS);
-    let response = query(server, transport, root, true, &mut Trace::begin()).await;
-    response.is_ok_and(|response| response.response_code != ResponseCode::ServFail)
 }
 
 /// The records of one type that belong to `name` or to its CNAME chain. Clients ignore all others.

@@ -443,3 +443,58 @@ async fn the_hostname_of_a_server_is_resolved_like_that_of_any_target() {
     let refused = check("refused.test", AddressPolicy::local()).await;
     assert_eq!(inconclusive(&refused).0, ReasonCode::AgentResolver);
 }
+
+#[tokio::test]
+async fn a_silent_domain_is_down_only_if_the_system_resolver_resolves_the_root() {
+    const TIMEOUT: Duration = Duration::from_secs(3);
+    let check = async |root_code, transport: &str| {
+        let server = name_server(
+            move |question, _| match question.queries[0].name().is_root() {
+                true => vec![dns_response(question, root_code, &[])],
+                false => vec![],
+            },
+        );
+        let draft = DnsDraft {
+            transport: Some(transport.to_owned()),
+            ..DnsDraft::default()
+        };
+        let checker = with_system_server(server, AddressPolicy::local());
+        checker.check(&spec(draft, TIMEOUT), TIMEOUT).await
+    };
+    let (working, broken, closing) = tokio::join!(
+        check(ResponseCode::NoError, "udp"),
+        check(ResponseCode::ServFail, "udp"),
+        check(ResponseCode::NoError, "tcp"),
+    );
+    let text = "example.com cannot be resolved: its DNS servers did not respond";
+    assert_eq!(down(&working), (ReasonCode::DnsFailure, text));
+    // Without an address, the references are tested, in case the root zone came from a cache.
+    assert_eq!(working.observation.unwrap().address, "");
+    for checked in [broken, closing] {
+        assert_eq!(inconclusive(&checked).0, ReasonCode::AgentResolver);
+    }
+}
+
+#[tokio::test]
+async fn a_refusal_of_the_system_resolver_is_inconclusive_unless_it_is_expected() {
+    let server =
+        name_server(|question, _| vec![dns_response(question, ResponseCode::Refused, &[])]);
+    let checker = with_system_server(server, AddressPolicy::local());
+    let check = async |rcode: &str| {
+        let draft = DnsDraft {
+            rcode: Some(rcode.to_owned()),
+            ..DnsDraft::default()
+        };
+        checker
+            .check(&spec(draft, TEST_TIMEOUT), TEST_TIMEOUT)
+            .await
+    };
+    for rcode in ["NOERROR", "NXDOMAIN"] {
+        assert_eq!(
+            inconclusive(&check(rcode).await).0,
+            ReasonCode::AgentResolver
+        );
+    }
+    assert_eq!(check("REFUSED").await.outcome, Outcome::Up);
+    assert_eq!(down(&run_check(server).await).0, ReasonCode::DnsRcode);
+}

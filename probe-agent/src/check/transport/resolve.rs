@@ -11,6 +11,7 @@
 
 mod custom;
 mod families;
+pub(in crate::check) mod liveness;
 mod public;
 mod search;
 mod system;
@@ -233,8 +234,12 @@ fn merge_families(v6: Found, v4: Found) -> Found {
 
 /// After a delay, tests whether the resolver works.
 async fn probe_liveness(names: &DnsConfig, time_limit: Duration) -> bool {
-    tokio::time::sleep(LIVENESS_PROBE_DELAY.min(time_limit / 2)).await;
+    tokio::time::sleep(liveness_probe_delay(time_limit)).await;
     resolves_root(names, time_limit).await
+}
+
+fn liveness_probe_delay(time_limit: Duration) -> Duration {
+    LIVENESS_PROBE_DELAY.min(time_limit / 2)
 }
 
 /// Every working resolver knows the root name servers, or denies that it serves the root zone.
@@ -257,6 +262,18 @@ pub(in crate::check) fn broken_system_resolver() -> Failure {
     Failure::inconclusive(ReasonCode::AgentResolver, text).with_hint(format!(
         "{RESOLVER_HINT}, and the servers that they forward to"
     ))
+}
+
+/// An overloaded forwarder refuses queries for any domain, so REFUSED is no evidence about the target.
+pub(in crate::check) fn refused_by_system_resolver() -> Failure {
+    let text = "the agent's DNS resolver refused the query";
+    Failure::inconclusive(ReasonCode::AgentResolver, text).with_hint(RESOLVER_HINT)
+}
+
+/// The failure for a lookup that timed out although the resolver works.
+pub(in crate::check) fn unresponsive_name_servers(host: &str) -> Failure {
+    let text = format!("{host} cannot be resolved: its DNS servers did not respond");
+    Failure::down(ReasonCode::DnsFailure, text)
 }
 
 const fn is_servfail(error: &NetError) -> bool {
@@ -295,11 +312,9 @@ fn failed(host: &str, family: IpFamily, error: &NetError, alive: bool) -> Failur
             };
             Failure::down(ReasonCode::DnsNxdomain, text)
         }
-        NetError::Dns(DnsError::ResponseCode(ResponseCode::Refused)) => Failure::inconclusive(
-            ReasonCode::AgentResolver,
-            "the agent's DNS resolver refused the query",
-        )
-        .with_hint(RESOLVER_HINT),
+        NetError::Dns(DnsError::ResponseCode(ResponseCode::Refused)) => {
+            refused_by_system_resolver()
+        }
         NetError::Dns(DnsError::ResponseCode(code)) => Failure::down(
             ReasonCode::DnsFailure,
             format!(
@@ -309,10 +324,7 @@ fn failed(host: &str, family: IpFamily, error: &NetError, alive: bool) -> Failur
         )
         .with_hint("check the domain's DNS servers and, if it uses DNSSEC, its signatures"),
         NetError::Dns(_) => no_address(host, family),
-        _ if alive => {
-            let text = format!("{host} cannot be resolved: its DNS servers did not respond");
-            Failure::down(ReasonCode::DnsFailure, text)
-        }
+        _ if alive => unresponsive_name_servers(host),
         _ => Failure::inconclusive(
             ReasonCode::AgentResolver,
             "the agent's DNS resolver did not respond",

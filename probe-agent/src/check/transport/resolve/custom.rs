@@ -16,7 +16,8 @@ use vigilmon_model::monitor::http::IpFamily;
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_runtime::clock;
 
-use super::{BROKEN, Resolver, is_forwarded, no_address, parse_name};
+use super::liveness::Liveness;
+use super::{BROKEN, Resolver, is_forwarded, no_address, parse_name, unresponsive_name_servers};
 use crate::check::failure::Failure;
 use crate::check::protocols::dns;
 use crate::check::trace::Trace;
@@ -68,17 +69,22 @@ async fn lookup(
 ) -> Result<Vec<IpAddr>, Failure> {
     let mut name = parse_name(host)?;
     for _ in 0..QUERIES_MAX {
+        let mut liveness = Liveness::until(deadline);
         let question = dns::question(name.clone(), record);
         // The phases of the query are all part of the check's DNS phase.
         let mut trace = Trace::begin();
         let query = dns::query(server.address, server.transport, question, true, &mut trace);
+        let query = liveness.watch(server.address, server.transport, query);
         let response = match timeout_at(deadline, query).await {
             Ok(response) => response.map_err(|failure| unreachable(server, failure))?,
+            Err(_) if liveness.blames_domain(&trace) => {
+                return Err(unresponsive_name_servers(host));
+            }
             Err(_) => return Err(unusable(server, "did not respond")),
         };
         if response.response_code == ResponseCode::ServFail && is_forwarded(host) {
-            let root = dns::resolves_root(server.address, server.transport);
-            if timeout_at(deadline, Box::pin(root)).await != Ok(true) {
+            let root = liveness.test(server.address, server.transport);
+            if timeout_at(deadline, root).await != Ok(true) {
                 return Err(unusable(server, BROKEN));
             }
         }

@@ -1,0 +1,73 @@
+//! The root query for a resolver that is queried directly, by a DNS check or for `--resolver`.
+//!
+//! It distinguishes a broken resolver from one that waits for the target's name servers.
+
+use std::convert::Infallible;
+use std::future::pending;
+use std::net::SocketAddr;
+
+use hickory_resolver::proto::op::ResponseCode;
+use hickory_resolver::proto::rr::{Name, RecordType};
+use tokio::time::Instant;
+use vigilmon_model::monitor::dns::Transport;
+use vigilmon_runtime::clock;
+
+use super::liveness_probe_delay;
+use crate::check::protocols::dns;
+use crate::check::trace::{Phase, Trace};
+
+/// What is known about the resolver. It lives outside the query's future, so it survives a timeout.
+pub(in crate::check) struct Liveness {
+    probe_at: Instant,
+    is_alive: bool,
+}
+
+impl Liveness {
+    /// For a lookup that times out at `deadline`.
+    pub(in crate::check) fn until(deadline: Instant) -> Self {
+        let now = clock::by_timers();
+        Self {
+            probe_at: now + liveness_probe_delay(deadline.saturating_duration_since(now)),
+            is_alive: false,
+        }
+    }
+
+    /// Runs a query, and tests the resolver concurrently if it is slow.
+    pub(in crate::check) async fn watch<T>(
+        &mut self,
+        server: SocketAddr,
+        transport: Transport,
+        query: impl Future<Output = T>,
+    ) -> T {
+        let probe = async {
+            tokio::time::sleep_until(self.probe_at).await;
+            self.test(server, transport).await;
+            pending::<Infallible>().await
+        };
+        tokio::select! {
+            biased;
+            response = query => response,
+            never = probe => match never {},
+        }
+    }
+
+    /// Whether the resolver works for other names. It has no timeout.
+    pub(in crate::check) async fn test(
+        &mut self,
+        server: SocketAddr,
+        transport: Transport,
+    ) -> bool {
+        if !self.is_alive {
+            let (root, mut trace) = (dns::question(Name::root(), RecordType::NS), Trace::begin());
+            let response = Box::pin(dns::query(server, transport, root, true, &mut trace)).await;
+            self.is_alive = response.is_ok_and(|it| it.response_code != ResponseCode::ServFail);
+        }
+        self.is_alive
+    }
+
+    /// Whether the timeout of the query with this trace is the fault of the domain's name servers.
+    /// It is not if the resolver did not accept a TCP connection.
+    pub(in crate::check) fn blames_domain(&self, trace: &Trace) -> bool {
+        self.is_alive && trace.phase() == Phase::FirstByte
+    }
+}
