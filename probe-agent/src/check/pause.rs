@@ -9,6 +9,7 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use tokio::time::Instant;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_runtime::clock;
 
 /// How late a timer may fire. Load causes delays of a few milliseconds, and the check schedule
@@ -28,6 +29,24 @@ pub(super) struct RunResult<T> {
     pub(super) done: Option<T>,
     /// The total time that the process stalled, if significant.
     pub(super) paused: Option<Duration>,
+}
+
+impl<T, E> RunResult<Result<T, E>> {
+    /// Removes the stall if a response arrived, so that the caller can evaluate it first.
+    pub(super) fn take_stall_of_response(&mut self) -> Option<Duration> {
+        let has_response = matches!(self.done, Some(Ok(_)));
+        self.paused.take_if(|_| has_response)
+    }
+}
+
+/// Whether an outcome counts despite a stall, which only an unexpected 5xx status does. A stall can
+/// cause other failures, because it can truncate a body or let a login expire.
+pub(super) fn is_definite(outcome: &Outcome) -> bool {
+    // WebSocket and gRPC checks report an unexpected status with the latter two codes.
+    use ReasonCode::{HttpProtocol, HttpStatus, WsHandshake};
+    matches!(outcome, Outcome::Down(reason)
+        if matches!(reason.code, HttpStatus | WsHandshake | HttpProtocol)
+            && matches!(reason.status_code, Some(500..600)))
 }
 
 /// Runs a future until it completes or the deadline passes. A timer that is more than

@@ -31,6 +31,7 @@ mod secrets;
 mod secure;
 mod secure_ends;
 mod ssh;
+mod stalls;
 pub(super) mod support;
 mod tcp;
 mod udp;

@@ -17,7 +17,7 @@ use vigilmon_model::trace::{CheckTrace, ServerCertificate, address_text};
 use vigilmon_runtime::clock::Stopwatch;
 
 use super::failure::Failure;
-use super::pause::RunResult;
+use super::pause::{self, RunResult};
 use crate::check::transport::tls;
 use crate::probe::Checked;
 
@@ -101,34 +101,43 @@ impl Trace {
         };
     }
 
-    /// Returns the value to evaluate, or the final result if the check failed or timed out. If the
-    /// process stalled, the result is inconclusive, because neither a failure nor the latency can
-    /// be attributed to the target.
+    /// Returns the value to evaluate, or the final result if the check failed, timed out or stalled.
     pub(super) fn conclude<T>(
         &self,
         ran: RunResult<Result<T, Failure>>,
         timeout: Duration,
     ) -> Result<T, Box<Checked>> {
-        let (outcome, hint) = match (ran.paused, ran.done) {
-            (Some(pause), _) => {
-                let pause = duration::rounded(pause);
-                let text = format!("the agent stalled for {pause} during the check");
-                let hint = "check whether the agent's host was suspended or is short of CPU";
-                let reason = Reason::new(ReasonCode::AgentOverload, text);
-                (Outcome::Inconclusive(reason), hint.to_owned())
-            }
+        Err(match (ran.paused, ran.done) {
             (None, Some(Ok(done))) => return Ok(done),
-            (None, Some(Err(failure))) => (failure.outcome, failure.hint),
-            (None, None) => (self.timed_out(timeout), String::new()),
-        };
-        Err(Box::new(self.explained(Checked {
+            (paused, Some(Err(failure)))
+                if paused.is_none() || pause::is_definite(&failure.outcome) =>
+            {
+                self.failed(failure.outcome, failure.hint)
+            }
+            (Some(pause), _) => self.stalled(pause),
+            (None, _) => self.failed(self.timed_out(timeout), String::new()),
+        })
+    }
+
+    /// The result after a stall of the process. It is inconclusive, because neither a failure nor
+    /// the latency can be attributed to the target.
+    pub(super) fn stalled(&self, pause: Duration) -> Box<Checked> {
+        let pause = duration::rounded(pause);
+        let text = format!("the agent stalled for {pause} during the check");
+        let hint = "check whether the agent's host was suspended or is short of CPU";
+        let reason = Reason::new(ReasonCode::AgentOverload, text);
+        self.failed(Outcome::Inconclusive(reason), hint.to_owned())
+    }
+
+    fn failed(&self, outcome: Outcome, hint: String) -> Box<Checked> {
+        Box::new(self.explained(Checked {
             phases: self.phases,
             observation: Some(Box::new(self.observation(hint))),
             certificate: self.expiry.clone(),
             trace: Some(self.summary()),
             unanswered: self.unanswered(&outcome),
             ..Checked::bare(outcome)
-        })))
+        }))
     }
 
     /// Adds the state of the client certificate to a failure that it may have caused.

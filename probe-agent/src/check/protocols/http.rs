@@ -98,14 +98,17 @@ async fn check_until(
     trace.secrets = secrets;
     let spec = &*text::composed_spec(spec);
     let (request, mut cookies) = (Request::new(spec, body_mode), Cookies::default());
-    let ran = send(checker, &request, &mut cookies, deadline, &mut trace).await;
-    let took = watch.elapsed();
+    let mut ran = send(checker, &request, &mut cookies, deadline, &mut trace).await;
+    let (took, stall) = (watch.elapsed(), ran.take_stall_of_response());
     let mut checked = match trace.conclude(ran, timeout) {
         Ok((response, hop)) => {
             trace.explained(build_result(spec, &hop, response, took, &trace).await)
         }
         Err(checked) => *checked,
     };
+    if let Some(stall) = stall.filter(|_| !pause::is_definite(&checked.outcome)) {
+        checked = *trace.stalled(stall);
+    }
     redirect::name_hop(&mut checked.outcome, &trace.redirects);
     checked
 }

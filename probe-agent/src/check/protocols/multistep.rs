@@ -3,6 +3,9 @@
 //! Each step is rendered to an ordinary request and sent by [`super::http`], so the address policy,
 //! redirects and assertions work as in an HTTP check. The steps share variables, cookies and the
 //! secrets to mask. The first failure determines the result, and only `always` steps run after it.
+//!
+//! A step that passes during a stall does not end the run, because a later one may still fail
+//! definitely. Any other result is then inconclusive.
 
 use std::time::Duration;
 
@@ -19,12 +22,12 @@ use vigilmon_runtime::clock::{self, Stopwatch, SystemClock};
 use vigilmon_runtime::random;
 
 use super::http::{self, Request};
-use crate::check::Checker;
 use crate::check::http_client::cookies::Cookies;
 use crate::check::http_client::exchange::HttpResponse;
 use crate::check::http_client::redirect::{self, Hop};
 use crate::check::http_client::text;
 use crate::check::trace::Trace;
+use crate::check::{Checker, pause};
 use crate::probe::Checked;
 
 /// The `always` steps share this fraction of the timeout, so that they also run after a timeout.
@@ -37,6 +40,7 @@ pub(crate) async fn check(checker: &Checker, spec: &MultistepSpec, timeout: Dura
     let mut run = Run::new(checker, spec, spec.variables(random::bytes()));
     let mut result = Checked::bare(Outcome::Up);
     let (mut steps, mut phases, mut expiries) = (Vec::new(), Phases::default(), Vec::new());
+    let mut first_stall = None;
     for (index, step) in spec.steps.iter().enumerate() {
         let has_failed = result.outcome != Outcome::Up;
         let step_watch = Stopwatch::start();
@@ -47,16 +51,21 @@ pub(crate) async fn check(checker: &Checker, spec: &MultistepSpec, timeout: Dura
         if (step.always || !has_failed)
             && let Some(mut checked) = run.step(index, time_limit(spec, index, timeout)).await
         {
-            row.outcome = Some(checked.outcome.kind());
+            let stall = run.stall.take();
+            row.outcome = Some(stall.as_deref().unwrap_or(&checked).outcome.kind());
             row.status_code = checked.trace.as_ref().and_then(|trace| trace.status);
             row.took = Some(step_watch.elapsed());
             phases = sum(phases, checked.phases);
             expiries.extend(checked.certificate.take());
             if !has_failed {
                 result = checked;
+                first_stall = first_stall.or(stall);
             }
         }
         steps.push(row);
+    }
+    if let Some(stall) = first_stall.filter(|_| !pause::is_definite(&result.outcome)) {
+        result = *stall;
     }
     let observation = result.observation.get_or_insert_default();
     observation.steps = steps;
@@ -101,6 +110,8 @@ struct Run<'a> {
     captured: Vec<String>,
     /// The URL of the last response.
     previous: Option<Url>,
+    /// The inconclusive result of the last step, if a stall puts its response in doubt.
+    stall: Option<Box<Checked>>,
 }
 
 impl<'a> Run<'a> {
@@ -116,6 +127,7 @@ impl<'a> Run<'a> {
             secrets,
             captured: Vec::new(),
             previous: None,
+            stall: None,
         }
     }
 
@@ -136,6 +148,17 @@ impl<'a> Run<'a> {
             }
             Ok(request) => self.request(step, &request, limit).await,
         };
+        self.label(index, &mut checked);
+        if let Some(mut stall) = self.stall.take() {
+            self.label(index, &mut stall);
+            self.stall = Some(stall);
+        }
+        Some(checked)
+    }
+
+    /// Adds the step and the last redirect to the reason.
+    fn label(&self, index: usize, checked: &mut Checked) {
+        let step = &self.spec.steps[index];
         let observation = checked.observation.get_or_insert_default();
         if let Outcome::Down(reason) | Outcome::Inconclusive(reason) = &mut checked.outcome {
             let text = format!("{}: {}", step.label(index), reason.text);
@@ -148,7 +171,6 @@ impl<'a> Run<'a> {
             }
         }
         redirect::name_hop(&mut checked.outcome, &observation.redirects);
-        Some(checked)
     }
 
     async fn request(&mut self, step: &Step, spec: &HttpSpec, limit: Duration) -> Checked {
@@ -169,8 +191,8 @@ impl<'a> Run<'a> {
         trace.secrets = std::mem::take(&mut self.secrets);
         trace.secrets.add_request(spec);
         let cookies = &mut self.cookies;
-        let ran = http::send(self.checker, &request, cookies, deadline, &mut trace).await;
-        let took = watch.elapsed();
+        let mut ran = http::send(self.checker, &request, cookies, deadline, &mut trace).await;
+        let (took, stall) = (watch.elapsed(), ran.take_stall_of_response());
         // Capture even if the step fails, because `always` steps need the values.
         let capture_error = match &ran.done {
             Some(Ok((response, hop))) => self.capture(step, response, hop, &mut trace).await,
@@ -202,6 +224,8 @@ impl<'a> Run<'a> {
             let host = spec.url.host_str().unwrap_or_default();
             *expiry = Expiry::new(expiry.validity, host, false);
         }
+        let stall = stall.filter(|_| !pause::is_definite(&checked.outcome));
+        self.stall = stall.map(|stall| trace.stalled(stall));
         self.secrets = trace.secrets;
         checked
     }

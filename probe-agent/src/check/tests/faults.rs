@@ -237,7 +237,7 @@ async fn a_check_is_inconclusive_if_the_agent_stalled() {
     });
     let responds = serve_with(|_| {
         std::thread::sleep(Duration::from_millis(300));
-        response("503 No", &[], b"")
+        response("401 No", &[], b"")
     });
     for (address, timeout) in [
         (hangs_up, TEST_TIMEOUT),
