@@ -12,12 +12,12 @@ use crate::{ports, wait};
 
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A loopback server that serves only its own records and forwards no queries.
+/// A loopback server. It forwards no queries unless it has a `server` option.
 pub struct Dnsmasq {
     // Drop order: the server before its directory.
     server: Option<Process>,
     directory: TempDir,
-    port: u16,
+    address: SocketAddr,
 }
 
 impl Dnsmasq {
@@ -25,10 +25,16 @@ impl Dnsmasq {
     /// Other names get NXDOMAIN below `example.com`, and REFUSED elsewhere.
     #[must_use]
     pub fn start(records: &[&str]) -> Self {
+        Self::start_at(([127, 0, 0, 1], ports::free()).into(), records)
+    }
+
+    /// Like [`Dnsmasq::start`], on an address that the test owns, as in a network namespace.
+    #[must_use]
+    pub fn start_at(address: SocketAddr, records: &[&str]) -> Self {
         let mut dnsmasq = Self {
             server: None,
             directory: TempDir::with_prefix("vigilmon-dnsmasq-").expect("a folder can be made"),
-            port: ports::free(),
+            address,
         };
         dnsmasq.start_again(records);
         dnsmasq
@@ -39,10 +45,10 @@ impl Dnsmasq {
         self.server = None;
         let server = self
             .server
-            .insert(start(self.port, records, self.directory.path()));
+            .insert(start(self.address, records, self.directory.path()));
         wait::until_true("dnsmasq answers", START_TIMEOUT, || {
             server.must_run();
-            std::net::TcpStream::connect(("127.0.0.1", self.port)).is_ok()
+            std::net::TcpStream::connect(self.address).is_ok()
         });
     }
 
@@ -58,7 +64,7 @@ impl Dnsmasq {
 
     #[must_use]
     pub fn address(&self) -> SocketAddr {
-        ([127, 0, 0, 1], self.port).into()
+        self.address
     }
 
     fn running(&self) -> &Process {
@@ -66,7 +72,7 @@ impl Dnsmasq {
     }
 }
 
-fn start(port: u16, records: &[&str], directory: &Path) -> Process {
+fn start(address: SocketAddr, records: &[&str], directory: &Path) -> Process {
     Plan::system("dnsmasq")
         .args([
             "--keep-in-foreground",
@@ -79,13 +85,11 @@ fn start(port: u16, records: &[&str], directory: &Path) -> Process {
             "--bind-interfaces",
             "--local=/example.com/",
         ])
+        .args(["--user=", "--group=", "--pid-file="])
         .args([
-            "--listen-address=127.0.0.1",
-            "--user=",
-            "--group=",
-            "--pid-file=",
+            format!("--listen-address={}", address.ip()),
+            format!("--port={}", address.port()),
         ])
-        .args([format!("--port={port}")])
         .args(records.iter().map(|record| format!("--{record}")))
         .folder(directory)
         .start(&directory.join("log"))

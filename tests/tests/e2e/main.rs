@@ -10,6 +10,7 @@ mod dashboard;
 mod fixture;
 mod heartbeats;
 mod operations;
+mod regions_with_dns;
 mod released_paths;
 mod status_pages;
 mod visit;

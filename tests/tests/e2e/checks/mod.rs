@@ -15,6 +15,7 @@ mod multistep_editing;
 mod oauth;
 mod options;
 pub(crate) mod ping;
+mod resolution;
 mod script;
 mod script_recipes;
 mod secrets;
