@@ -25,7 +25,7 @@ pub(super) struct ReasonChanges {
     pub(super) is_unsaved: bool,
     pub(super) is_unpublished: bool,
     saves: u8,
-    pub(super) saved_at: Time,
+    saved_at: Time,
 }
 
 impl ReasonChanges {
@@ -35,6 +35,16 @@ impl ReasonChanges {
         saves: 0,
         saved_at: Time::EPOCH,
     };
+
+    pub(super) const fn time(&mut self) -> &mut Time {
+        let Self {
+            is_unsaved: _,
+            is_unpublished: _,
+            saves: _,
+            saved_at,
+        } = self;
+        saved_at
+    }
 
     /// Whether to commit the reason now. If so, the commit is counted.
     fn take_save(&mut self, is_new_cause: bool, now: Time) -> bool {

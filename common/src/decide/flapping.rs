@@ -30,10 +30,12 @@ pub struct Flapping {
 
 impl Flapping {
     pub(super) fn times(&mut self) -> impl Iterator<Item = &mut Time> {
-        self.changes
-            .iter_mut()
-            .chain(&mut self.told_at)
-            .chain(&mut self.held_since)
+        let Self {
+            changes,
+            told_at,
+            held_since,
+        } = self;
+        changes.iter_mut().chain(told_at).chain(held_since)
     }
 }
 

@@ -31,6 +31,7 @@ use vigilmon_model::time::Time;
 use crate::incident::{Incident, Refusal};
 
 mod advice;
+mod clock;
 mod constants;
 mod current;
 mod declined;
@@ -343,71 +344,6 @@ impl MonitorState {
     /// notified channels, and why a region has no agent for the monitor.
     pub fn complete(&mut self, committed: &Incident) {
         self.durable.incidents.complete(committed);
-    }
-
-    /// Shifts all timestamps after a wall clock step (negative if backward), so that the step
-    /// neither ages nor renews votes, and fires no timer early. The open incident keeps its
-    /// published times.
-    pub fn clock_set(&mut self, by_millis: i64) {
-        for voter in &mut self.voters {
-            voter.clock_set(by_millis);
-        }
-        for region in &mut self.regions {
-            region.clock_set(by_millis);
-        }
-        self.outvoted = self.find_outvoted();
-        for round in self.round.iter_mut().chain(&mut self.recovery) {
-            round.clock_set(by_millis);
-        }
-        for at in [
-            &mut self.decided_until,
-            &mut self.down_polled_at,
-            &mut self.reason_changes.saved_at,
-            &mut self.since,
-            &mut self.created_at,
-            &mut self.wake,
-        ] {
-            *at = at.moved(by_millis);
-        }
-        for at in [
-            &mut self.refuted_since,
-            &mut self.failing_since,
-            &mut self.fast_since,
-            &mut self.votes_reset_at,
-            &mut self.last_checked_at,
-            &mut self.durable.incidents.last_ended_at,
-        ] {
-            *at = at.map(|at| at.moved(by_millis));
-        }
-        let pending = self.durable.pending.iter_mut().flat_map(|it| it.times());
-        for at in self.durable.flapping.times().chain(pending) {
-            *at = at.moved(by_millis);
-            self.unsaved = true;
-        }
-        if let Some(verification) = &mut self.verification {
-            verification.clock_set(by_millis);
-        }
-        if let Some(incident) = &mut self.durable.incidents.open {
-            incident.scheduled.dependencies.clock_set(by_millis);
-        }
-        if let Some(pending) = &mut self.pending_change {
-            pending.since = pending.since.moved(by_millis);
-        }
-        if let Some(slow) = &mut self.durable.warned.degraded {
-            slow.since = slow.since.moved(by_millis);
-        }
-        for published in self
-            .status_before_restart
-            .iter_mut()
-            .chain(&mut self.durable.said)
-        {
-            published.since = published.since.moved(by_millis);
-        }
-        // Store the shifted times immediately. A healthy monitor may not be evaluated for minutes,
-        // and a restart would load the old times. A replay ends with its own evaluation.
-        if self.unsaved && !self.is_replaying {
-            self.wake = Time::EPOCH;
-        }
     }
 
     /// The state to persist.

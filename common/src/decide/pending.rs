@@ -47,7 +47,14 @@ impl PendingOutage {
     }
 
     pub(super) const fn times(&mut self) -> [&mut Time; 3] {
-        [&mut self.started_at, &mut self.since, &mut self.retry_at]
+        let Self {
+            started_at,
+            since,
+            has_quorum: _,
+            was_met: _,
+            retry_at,
+        } = self;
+        [started_at, since, retry_at]
     }
 }
 

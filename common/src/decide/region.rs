@@ -116,19 +116,33 @@ impl RegionState {
 
     /// Shifts all timestamps after a wall clock step.
     pub(super) fn clock_set(&mut self, by_millis: i64) {
-        for at in [
-            &mut self.down_since,
-            &mut self.run_started,
-            &mut self.newest,
-        ] {
+        let Self {
+            name: _,
+            raw_vote: _,
+            abstains: _,
+            declines: _,
+            vote: _,
+            live: _,
+            in_window: _,
+            confirmed: _,
+            repeated: _,
+            degraded: _,
+            critical: _,
+            down_since,
+            turned_down,
+            run_started,
+            newest,
+            recovered: _,
+            silent_since,
+            rechecked_streak,
+        } = self;
+        for at in [down_since, run_started, newest]
+            .into_iter()
+            .chain(turned_down)
+            .chain(silent_since)
+            .chain(rechecked_streak)
+        {
             *at = at.moved(by_millis);
-        }
-        for at in [
-            &mut self.turned_down,
-            &mut self.silent_since,
-            &mut self.rechecked_streak,
-        ] {
-            *at = at.map(|at| at.moved(by_millis));
         }
     }
 

@@ -43,8 +43,15 @@ pub(super) struct Round {
 impl Round {
     /// Shifts all timestamps after a wall clock step.
     pub(super) fn clock_set(&mut self, by_millis: i64) {
-        self.first_failed_at = self.first_failed_at.moved(by_millis);
-        self.ends = self.ends.moved(by_millis);
+        let Self {
+            first_failed_at,
+            ends,
+            nonces: _,
+            rechecked: _,
+        } = self;
+        for at in [first_failed_at, ends] {
+            *at = at.moved(by_millis);
+        }
     }
 
     fn has_requested(&self, run: Option<Run>) -> bool {

@@ -16,7 +16,14 @@ use crate::incident::snapshot::{self, Cause, Sample};
 #[derive(Clone, Debug)]
 pub(super) struct PendingChange {
     causes: Vec<Cause>,
-    pub(super) since: Time,
+    since: Time,
+}
+
+impl PendingChange {
+    pub(super) const fn time(&mut self) -> &mut Time {
+        let Self { causes: _, since } = self;
+        since
+    }
 }
 
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]

@@ -61,10 +61,24 @@ impl Verification {
     }
 
     pub(super) fn clock_set(&mut self, by_millis: i64) {
-        self.started = self.started.moved(by_millis);
-        self.verified_at = self.verified_at.moved(by_millis);
-        if let Some(checks) = &mut self.running {
-            checks.deadline = checks.deadline.moved(by_millis);
+        let Self {
+            started,
+            verified_at,
+            running,
+            is_wanted: _,
+        } = self;
+        let deadline = running.as_mut().map(|checks| {
+            let Checks {
+                nonce: _,
+                count: _,
+                requested: _,
+                answered: _,
+                deadline,
+            } = checks;
+            deadline
+        });
+        for at in [started, verified_at].into_iter().chain(deadline) {
+            *at = at.moved(by_millis);
         }
     }
 

@@ -309,14 +309,47 @@ impl Voter {
 
     /// Shifts all timestamps after a wall clock step.
     pub(super) fn clock_set(&mut self, by_millis: i64) {
-        if let Some(streak) = &mut self.streak {
-            streak.started = streak.started.moved(by_millis);
-            streak.run_started = streak.run_started.moved(by_millis);
-            streak.last_opposite = streak.last_opposite.map(|at| at.moved(by_millis));
+        let Self {
+            agent: _,
+            region: _,
+            region_index: _,
+            assigned: _,
+            lost,
+            streak,
+            vote: _,
+            down_since,
+            turned_down,
+            renewed: _,
+            degraded: _,
+            critical: _,
+            was_critical: _,
+            // An expiry is a calendar date, and so are its thresholds.
+            expiry: _,
+            expiry_due: _,
+            degraded_change_pending: _,
+            inconclusive: _,
+            replaces: _,
+            superseded: _,
+            rejects: _,
+        } = self;
+        for at in [down_since].into_iter().chain(lost).chain(turned_down) {
+            *at = at.moved(by_millis);
         }
-        self.lost = self.lost.map(|at| at.moved(by_millis));
-        self.down_since = self.down_since.moved(by_millis);
-        self.turned_down = self.turned_down.map(|at| at.moved(by_millis));
+        if let Some(Streak {
+            started,
+            took: _,
+            kind: _,
+            reason: _,
+            trace: _,
+            run_length: _,
+            run_started,
+            last_opposite,
+        }) = streak
+        {
+            for at in [started, run_started].into_iter().chain(last_opposite) {
+                *at = at.moved(by_millis);
+            }
+        }
     }
 
     /// Records whether a response exceeded the critical latency threshold.

@@ -73,9 +73,19 @@ impl Presence {
 
     /// Shifts all timestamps after a wall clock step, so that no region is reported early.
     pub fn clock_set(&mut self, by_millis: i64) {
-        self.warm_up_end = self.warm_up_end.moved(by_millis);
-        for state in self.regions.values_mut() {
-            state.empty_since = state.empty_since.map(|at| at.moved(by_millis));
+        let Self {
+            warm_up_end,
+            regions,
+        } = self;
+        *warm_up_end = warm_up_end.moved(by_millis);
+        for state in regions.values_mut() {
+            let RegionPresence {
+                agents: _,
+                monitors: _,
+                empty_since,
+                is_reported: _,
+            } = state;
+            *empty_since = empty_since.map(|at| at.moved(by_millis));
         }
     }
 

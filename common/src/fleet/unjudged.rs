@@ -178,11 +178,17 @@ impl Watch {
 
     /// Shifts all timestamps after a wall clock step.
     pub fn clock_set(&mut self, by_millis: i64) {
-        self.outages.clock_set(by_millis);
-        self.started = self.started.moved(by_millis);
-        for lacking in self.lacking.values_mut() {
-            lacking.since = lacking.since.moved(by_millis);
-            lacking.listed_at = lacking.listed_at.map(|at| at.moved(by_millis));
+        let Self {
+            outages,
+            started,
+            lacking,
+        } = self;
+        outages.clock_set(by_millis);
+        *started = started.moved(by_millis);
+        for MissingVerdict { since, listed_at } in lacking.values_mut() {
+            for at in [since].into_iter().chain(listed_at) {
+                *at = at.moved(by_millis);
+            }
         }
     }
 

@@ -92,12 +92,29 @@ impl Hold {
 impl Dependencies {
     /// Shifts the running timers after a change of the wall clock.
     pub(crate) fn clock_set(&mut self, by_millis: i64) {
-        if let Some(confirmation) = &mut self.confirmation {
-            confirmation.since = confirmation.since.moved(by_millis);
+        let Self {
+            dependents: _,
+            confirmed_seq: _,
+            confirmation,
+            holds,
+            undelivered: _,
+        } = self;
+        if let Some(Confirmation { since, name: _ }) = confirmation {
+            *since = since.moved(by_millis);
         }
-        for hold in &mut self.holds {
-            if let HoldPhase::Grace(at) | HoldPhase::Recheck(at) = &mut hold.phase {
-                *at = at.moved(by_millis);
+        for hold in holds {
+            let Hold {
+                ancestor: _,
+                name: _,
+                channels: _,
+                escalation: _,
+                phase,
+                interruptions: _,
+            } = hold;
+            match phase {
+                HoldPhase::Grace(at) | HoldPhase::Recheck(at) => *at = at.moved(by_millis),
+                // A release is compared with the published times of incidents.
+                HoldPhase::Down | HoldPhase::Released(_) => {}
             }
         }
     }

@@ -199,26 +199,65 @@ impl Delivery {
     }
 
     fn clock_set(&mut self, by_millis: i64, cx: &mut Context<'_>) {
-        for entry in self.entries.values_mut() {
-            let row = &mut entry.row;
-            row.created_at = row.created_at.moved(by_millis);
-            row.next_at = row.next_at.moved(by_millis);
-            row.first_failed_at = row.first_failed_at.map(|at| at.moved(by_millis));
-            entry.tried_at = entry.tried_at.map(|at| at.moved(by_millis));
+        let Self {
+            entries,
+            queues,
+            takes_digests: _,
+            throttles,
+            digests: _,
+            copy_due,
+            // These entries are settled, so their times schedule nothing.
+            retained: _,
+            waiting,
+            ending: _,
+            settled: _,
+        } = self;
+        for entry in entries.values_mut() {
+            let Entry {
+                row,
+                in_flight: _,
+                tried_at,
+            } = entry;
+            let Row {
+                id: _,
+                key: _,
+                subject: _,
+                seq: _,
+                channel: _,
+                purpose: _,
+                event: _,
+                body: _,
+                region_names: _,
+                created_at,
+                attempts: _,
+                next_at,
+                state: _,
+                fallback: _,
+                fell_back: _,
+                first_failed_at,
+                last_error: _,
+                recipients: _,
+            } = row;
+            for at in [created_at, next_at]
+                .into_iter()
+                .chain(first_failed_at)
+                .chain(tried_at)
+            {
+                *at = at.moved(by_millis);
+            }
         }
-        let copies = std::mem::take(&mut self.copy_due);
-        let copies = copies.into_iter();
-        self.copy_due = copies.map(|(at, id)| (at.moved(by_millis), id)).collect();
-        self.queues.clock_set(by_millis);
-        for throttle in self.throttles.values_mut() {
+        let copies = std::mem::take(copy_due).into_iter();
+        *copy_due = copies.map(|(at, id)| (at.moved(by_millis), id)).collect();
+        queues.clock_set(by_millis);
+        for throttle in throttles.values_mut() {
             throttle.clock_set(by_millis);
         }
-        self.waiting.clock_set(by_millis);
+        waiting.clock_set(by_millis);
         // Silences end by the wall clock.
-        self.waiting.reevaluate_held(cx.now, |_| true);
+        waiting.reevaluate_held(cx.now, |_| true);
         // Only deferred entries are saved: unlike retries, they can wait for days and across a
         // restart.
-        for row in self.waiting.undispatched() {
+        for row in waiting.undispatched() {
             cx.save(row.clone());
         }
     }

@@ -172,7 +172,8 @@ impl Takeovers {
 
     /// Shifts the recorded times after the wall clock was changed.
     pub fn clock_set(&mut self, by_millis: i64) {
-        for at in &mut self.times {
+        let Self { boot: _, times } = self;
+        for at in times {
             *at = at.moved(by_millis);
         }
     }

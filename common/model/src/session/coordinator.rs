@@ -220,10 +220,29 @@ impl CoordinatorEnd {
     /// Shifts all deadlines after a wall clock step (backward if negative), so that the remaining
     /// times are unchanged.
     pub fn clock_stepped(&mut self, by_millis: i64) {
-        let moved = |at: Time| Time::from_millis(at.as_millis().saturating_add(by_millis));
-        self.last_received = moved(self.last_received);
-        self.next_keepalive = moved(self.next_keepalive);
-        self.judge.offset.stepped(by_millis);
+        let Self {
+            judge,
+            position: _,
+            snapshot: _,
+            stale_keepalives: _,
+            next_seq: _,
+            durable: _,
+            refused: _,
+            summary_requests: _,
+            last_received,
+            next_keepalive,
+            clock_skewed: _,
+            closed: _,
+        } = self;
+        for at in [last_received, next_keepalive] {
+            *at = at.moved(by_millis);
+        }
+        let Judge {
+            agent: _,
+            assigned: _,
+            offset,
+        } = judge;
+        offset.stepped(by_millis);
     }
 
     /// When the next [`Input::Tick`] is due.

@@ -97,13 +97,15 @@ impl Outages {
     }
 
     pub(super) fn clock_set(&mut self, by_millis: i64) {
-        let own = [
-            &mut self.started,
-            &mut self.next_review,
-            &mut self.next_group,
-        ];
-        let since = self.conditions.values_mut().map(|(_, since)| since);
-        for at in own.into_iter().chain(since) {
+        let Self {
+            incidents: _,
+            started,
+            next_review,
+            next_group,
+            conditions,
+        } = self;
+        let since = conditions.values_mut().map(|(_, since)| since);
+        for at in [started, next_review, next_group].into_iter().chain(since) {
             *at = at.moved(by_millis);
         }
     }

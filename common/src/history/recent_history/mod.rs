@@ -219,8 +219,17 @@ impl RecentHistory {
 
     /// Moves all segments with a step of the wall clock (backward if negative).
     pub fn clock_set(&mut self, by_millis: i64) {
-        self.newest = self.newest.moved(by_millis).floor(self.interval);
-        self.since = self.since.moved(by_millis);
+        let Self {
+            interval,
+            newest,
+            since,
+            slots: _,
+            causes: _,
+            current: _,
+            current_causes: _,
+        } = self;
+        *newest = newest.moved(by_millis).floor(*interval);
+        *since = since.moved(by_millis);
     }
 
     /// Fills in the time before recording began. `state_in` returns the state in a span of that time.

@@ -202,20 +202,46 @@ impl Queues {
 
     /// Shifts all timestamps after a wall clock jump.
     pub(super) fn clock_set(&mut self, by_millis: i64) {
-        for queue in self.queues.values_mut() {
-            queue.failing_since = queue.failing_since.map(|at| at.moved(by_millis));
-            queue.held_until = queue.held_until.map(|at| at.moved(by_millis));
-            queue.pace.clock_set(by_millis);
-            queue.rejections.clock_set(by_millis);
-            for due in [&mut queue.due, &mut queue.tests] {
+        let Self {
+            limits: _,
+            lines,
+            queues,
+            projects: _,
+            recipient_attempts: _,
+        } = self;
+        for queue in queues.values_mut() {
+            let ChannelQueue {
+                failing_since,
+                last_error: _,
+                reported_failing: _,
+                held_until,
+                due,
+                tests,
+                pace,
+                rejections,
+                connection_limit: _,
+                min_interval: _,
+                in_flight: _,
+                pending: _,
+            } = queue;
+            *failing_since = failing_since.map(|at| at.moved(by_millis));
+            *held_until = held_until.map(|at| at.moved(by_millis));
+            pace.clock_set(by_millis);
+            rejections.clock_set(by_millis);
+            for due in [due, tests] {
                 *due = due
                     .iter()
                     .map(|(at, id)| (at.moved(by_millis), *id))
                     .collect();
             }
         }
-        for line in self.lines.values_mut() {
-            line.armed = line.armed.map(|(at, id)| (at.moved(by_millis), id));
+        for line in lines.values_mut() {
+            let Line {
+                rows: _,
+                in_flight: _,
+                armed,
+            } = line;
+            *armed = armed.map(|(at, id)| (at.moved(by_millis), id));
         }
     }
 

@@ -52,7 +52,8 @@ impl Throttle {
     }
 
     pub(super) fn clock_set(&mut self, by_millis: i64) {
-        for at in &mut self.recent {
+        let Self { limit: _, recent } = self;
+        for at in recent {
             *at = at.moved(by_millis);
         }
     }

@@ -136,9 +136,21 @@ impl Rejections {
     }
 
     pub(super) fn clock_set(&mut self, by_millis: i64) {
-        if let Some(backoff) = &mut self.backoff {
-            backoff.retry_at = backoff.retry_at.moved(by_millis);
-            backoff.fresh_at = backoff.fresh_at.moved(by_millis);
+        let Self {
+            rows: _,
+            streak: _,
+            backoff,
+        } = self;
+        if let Some(Backoff {
+            delay: _,
+            retry_at,
+            fresh_at,
+            oldest_next: _,
+        }) = backoff
+        {
+            for at in [retry_at, fresh_at] {
+                *at = at.moved(by_millis);
+            }
         }
     }
 

@@ -84,11 +84,24 @@ impl Waiting {
 
     /// Shifts due times after a wall clock jump, except for dispatched entries.
     pub(super) fn clock_set(&mut self, by_millis: i64) {
-        self.due.clear();
-        for (&id, held) in self.rows.iter_mut().filter(|(_, held)| !held.is_dispatched) {
-            held.row.next_at = held.row.next_at.moved(by_millis);
-            held.due = held.row.next_at;
-            self.due.insert((held.due, id));
+        let Self {
+            rows,
+            due: schedule,
+            newest: _,
+        } = self;
+        schedule.clear();
+        for (&id, deferred) in rows {
+            let Deferred {
+                row,
+                due,
+                is_dispatched,
+            } = deferred;
+            if !*is_dispatched {
+                // A deferred entry has had no attempt, and its release sets `created_at`.
+                row.next_at = row.next_at.moved(by_millis);
+                *due = row.next_at;
+                schedule.insert((*due, id));
+            }
         }
     }
 

@@ -266,29 +266,65 @@ impl Owner {
     /// The current time. Shifts all timestamps if the wall clock was changed since the last call.
     fn now(&mut self) -> Time {
         let (now, by_millis) = self.steps.now();
-        let Some(by_millis) = by_millis else {
-            return now;
-        };
-        tracing::warn!(by_millis, "system clock changed");
-        self.watermark_stored_at = Time::EPOCH;
-        self.started = self.started.moved(by_millis);
-        self.timers.clear();
-        for (&id, watched) in &mut self.monitors {
-            watched.applied_until = watched.applied_until.moved(by_millis);
-            let verified = Verified::of(&watched.state);
-            watched.state.clock_set(by_millis);
-            if Verified::of(&watched.state) != verified {
-                self.unpublished.push((watched.monitor.project, id));
-            }
-            watched.history.clock_set(by_millis);
-            watched.publish_outvoted(&self.context);
-            watched.armed = watched.state.next_wake();
-            self.timers
-                .extend(watched.armed.map(|at| Reverse((at, id))));
-            watched.summary = watched.state.status_summary();
-            self.summaries.push((id, watched.summary));
+        if let Some(by_millis) = by_millis {
+            tracing::warn!(by_millis, "system clock changed");
+            self.clock_set(by_millis);
         }
         now
+    }
+
+    fn clock_set(&mut self, by_millis: i64) {
+        let Self {
+            context,
+            monitors,
+            timers,
+            effects: _,
+            checks: _,
+            summaries,
+            new_readings: _,
+            page_updates: _,
+            summary_requested: _,
+            quarantined: _,
+            reroutes: _,
+            dependents: _,
+            rechecks: _,
+            unpublished,
+            new_reasons: _,
+            watermark_stored_at,
+            started,
+            steps: _,
+        } = self;
+        *watermark_stored_at = Time::EPOCH;
+        *started = started.moved(by_millis);
+        timers.clear();
+        for (&id, watched) in monitors {
+            let MonitorEntry {
+                monitor,
+                state,
+                armed,
+                summary,
+                readings: _,
+                history,
+                // This is a copy of the state, and is published again below.
+                outvoted: _,
+                allowance: _,
+                // This only detects a change, which evaluates the held entries again.
+                awaited: _,
+                applied_until,
+            } = &mut **watched;
+            *applied_until = applied_until.moved(by_millis);
+            let verified = Verified::of(state);
+            state.clock_set(by_millis);
+            if Verified::of(state) != verified {
+                unpublished.push((monitor.project, id));
+            }
+            history.clock_set(by_millis);
+            *armed = state.next_wake();
+            timers.extend(armed.map(|at| Reverse((at, id))));
+            *summary = state.status_summary();
+            summaries.push((id, *summary));
+            watched.publish_outvoted(context);
+        }
     }
 
     /// Step 1: stores the results.

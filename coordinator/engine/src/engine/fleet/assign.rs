@@ -184,12 +184,31 @@ impl Assignments {
 
     /// Shifts all timestamps after a wall clock change, which preserves disconnection durations.
     pub(crate) fn clock_set(&mut self, by_millis: i64) {
-        for state in self.agents.values_mut() {
-            for at in [
-                &mut state.first_seen,
-                &mut state.lost_since,
-                &mut state.awaited_until,
-            ] {
+        let Self {
+            projects: _,
+            epoch: _,
+            revision: _,
+            agents,
+            checked_by: _,
+            // These are only compared with the current pools, and a difference reassigns.
+            applied: _,
+            records_spans: _,
+        } = self;
+        for state in agents.values_mut() {
+            let AgentAssignment {
+                region: _,
+                first_seen,
+                lost_since,
+                awaited_until,
+                revoked: _,
+                capabilities: _,
+                unsupported: _,
+                revision: _,
+                digest: _,
+                // The time of an assignment is history.
+                monitors: _,
+            } = state;
+            for at in [first_seen, lost_since, awaited_until] {
                 *at = at.map(|at| at.moved(by_millis));
             }
         }

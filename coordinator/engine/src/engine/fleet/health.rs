@@ -98,10 +98,31 @@ impl Health {
 
     /// Shifts all timestamps after the wall clock was changed.
     pub(super) fn clock_set(&mut self, by_millis: i64) {
-        self.started = self.started.moved(by_millis);
-        for health in self.projects.values_mut() {
-            health.presence.clock_set(by_millis);
-            health.unjudged.clock_set(by_millis);
+        let Self {
+            projects,
+            shared_agents_changed: _,
+            declines: _,
+            capacity_log: _,
+            started,
+            thresholds: _,
+        } = self;
+        *started = started.moved(by_millis);
+        for health in projects.values_mut() {
+            let ProjectHealth {
+                project: _,
+                monitored: _,
+                has_agents: _,
+                presence,
+                quarantine: _,
+                // These times are those of published incidents.
+                reported: _,
+                unjudged,
+                skew_unknown_until: _,
+                // This is compared with the published times of incidents.
+                overloaded_since: _,
+            } = health;
+            presence.clock_set(by_millis);
+            unjudged.clock_set(by_millis);
         }
     }
 }

@@ -24,7 +24,7 @@ use vigilmon_store::Change;
 use super::audit;
 use super::command::{CommandError, Object, not_found, owner_of};
 use super::context::EngineContext;
-use super::directory::SharedDirectory;
+use super::directory::{AgentView, SharedDirectory};
 use super::heartbeats::{HeartbeatMessage, OwnDowntimes};
 use super::owner::ShardMessage;
 use super::projects::ProjectState;
@@ -214,16 +214,40 @@ impl Fleet {
 
     /// Shifts all timestamps if the wall clock was changed since the last call.
     fn follow_clock(&mut self) {
-        let (_, Some(by_millis)) = self.steps.now() else {
+        let Self {
+            context,
+            owners: _,
+            heartbeats: _,
+            assignments,
+            health,
+            reviewed_at,
+            // This is compared with the times of skews, which do not move.
+            skew_new_from: _,
+            steps,
+            // Incidents keep their published times.
+            system: _,
+        } = self;
+        let (_, Some(by_millis)) = steps.now() else {
             return;
         };
-        self.health.clock_set(by_millis);
-        self.assignments.clock_set(by_millis);
-        self.reviewed_at = self.reviewed_at.moved(by_millis);
-        for project in self.context.projects.all() {
+        health.clock_set(by_millis);
+        assignments.clock_set(by_millis);
+        *reviewed_at = reviewed_at.moved(by_millis);
+        for project in context.projects.all() {
             for agent in project.directory.write().agents_mut().values_mut() {
-                agent.since = agent.since.moved(by_millis);
-                agent.takeovers.clock_set(by_millis);
+                let AgentView {
+                    // The stored record and the start of a skew are history.
+                    record: _,
+                    session: _,
+                    since,
+                    monitors: _,
+                    rejected: _,
+                    health: _,
+                    takeovers,
+                    clock: _,
+                } = agent;
+                *since = since.moved(by_millis);
+                takeovers.clock_set(by_millis);
             }
         }
     }
