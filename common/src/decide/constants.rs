@@ -39,6 +39,9 @@ pub struct Constants {
     pub dependency_grace: Duration,
     /// The longest wait for the confirmation checks of ancestors, whatever their timeouts.
     pub dependency_confirmation_max: Duration,
+    /// How long a relapse during flapping must last before it is notified.
+    #[doc(hidden)]
+    pub relapse_after: Duration,
 }
 
 impl Default for Constants {
@@ -56,6 +59,7 @@ impl Default for Constants {
             budget_per_monitor: PER_MONITOR,
             dependency_grace: Duration::from_secs(30),
             dependency_confirmation_max: Duration::from_mins(5),
+            relapse_after: Duration::from_secs(60),
         }
     }
 }

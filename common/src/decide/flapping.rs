@@ -4,6 +4,9 @@
 //! During the hold, the incident records when the monitor was up, so that this time is not
 //! downtime. A relapse counts as another opening, so a monitor that keeps flapping keeps a single
 //! incident.
+//!
+//! "Up for now" is notified at most once an hour. The first lasting relapse after it is always
+//! notified, so that it is never the last notification of an outage.
 
 use std::time::Duration;
 
@@ -21,7 +24,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 pub struct Flapping {
     /// The times of the latest openings and scope changes, oldest first.
     pub changes: Vec<Time>,
-    /// The time of the last flapping notification.
+    /// The time of the last "up for now" notification.
     pub told_at: Option<Time>,
     /// When the hold on the open incident's resolution began. A Down vote clears it; a restart does
     /// not.
@@ -119,33 +122,40 @@ impl MonitorState {
                 None => ("up in most regions", "becomes regional"),
             };
             let note = format!(
-                "{state} for now; the incident {next} if this lasts for {hold}, and outages until \
-                 then do not trigger separate notifications"
+                "{state} for now; the incident {next} if this lasts for {hold}, and short outages \
+                 until then do not trigger separate notifications"
             );
+            self.durable.flapping.told_at = Some(now);
             self.notify_flapping(note, now, effects);
         }
     }
 
-    /// When to notify of a sustained relapse, so that "up for now" is not the last notification of
-    /// an outage.
+    /// When a relapse after "up for now" will have lasted long enough to be notified. It is
+    /// recognized only after `down_after`.
     pub(super) fn relapse_due_at(&self) -> Option<Time> {
-        let flapping = &self.durable.flapping;
-        let (notified_at, &counted_at) = flapping.told_at.zip(flapping.changes.last())?;
-        // A relapse during maintenance is not counted.
-        let down_at = counted_at.max(self.incident()?.failing_since());
-        let last_transition = self
-            .incident()?
-            .transitions
-            .iter()
-            .rfind(|it| it.by.is_none())?;
-        let is_unreported =
-            last_transition.kind == TransitionKind::Flapping && notified_at < down_at;
-        (is_unreported && self.is_known_down())
-            .then(|| (notified_at + HOUR).max(down_at + self.rules.constants.flap_hold))
+        let incident = self.incident()?;
+        if incident.up_spans.is_up() || !incident.is_reported_up() {
+            return None;
+        }
+        let required = match incident.scope {
+            Scope::Global | Scope::System => self.rules.quorum.required(),
+            Scope::Regional => 1,
+        };
+        let confirmed = self.regions.iter().filter(|it| it.confirmed);
+        let mut began: Vec<Time> = confirmed.map(|it| it.down_since).collect();
+        began.sort_unstable();
+        let since = *began.get(usize::from(required) - 1)?;
+        Some(since + self.rules.constants.relapse_after)
+    }
+
+    /// Notifies a relapse once it is due.
+    pub(super) fn notify_relapse(&mut self, now: Time, effects: &mut Vec<Effect>) {
+        if self.relapse_due_at().is_some_and(|at| at <= now) {
+            self.notify_flapping("down again and staying down".to_owned(), now, effects);
+        }
     }
 
     fn notify_flapping(&mut self, note: String, now: Time, effects: &mut Vec<Effect>) {
-        self.durable.flapping.told_at = Some(now);
         let author = Author { by: None, note };
         let evidence = Some(self.evidence(&Decision::Flapping, now));
         let incidents = &mut self.durable.incidents;
@@ -156,12 +166,7 @@ impl MonitorState {
     }
 
     /// One Down vote that outlasts `down_after` restarts the hold. Downtime resumes only with confirmed votes.
-    pub(super) fn note_down(&mut self, now: Time, effects: &mut Vec<Effect>) {
-        if self.rules.quorum.is_met(self.count.deciding)
-            && self.relapse_due_at().is_some_and(|at| at <= now)
-        {
-            self.notify_flapping("down again and staying down".to_owned(), now, effects);
-        }
+    pub(super) fn note_down(&mut self, now: Time) {
         if self.rules.quorum.is_met(self.count.deciding)
             || self.regions.iter().any(|it| self.has_lasting_failure(it))
         {

@@ -23,13 +23,14 @@ impl MonitorState {
             self.update_region_history(now);
             self.update_pending(now);
             self.update_reason(now);
-            self.note_down(now, effects);
+            self.note_down(now);
             self.request_due_checks(now, effects);
             for _ in 0..STEPS_MAX {
                 if !self.step(now, effects) {
                     break;
                 }
             }
+            self.notify_relapse(now, effects);
             self.update_pending(now);
             self.request_deadline_checks(now, effects);
             self.request_missing_votes(now, effects);

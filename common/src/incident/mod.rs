@@ -241,6 +241,12 @@ impl Incident {
         scoped.max(relapsed).unwrap_or(self.started_at)
     }
 
+    /// Whether the last automatic notification is the "up for now" of a flapping monitor.
+    pub(crate) fn is_reported_up(&self) -> bool {
+        let last = self.transitions.iter().rfind(|it| it.by.is_none());
+        last.is_some_and(|it| it.kind == TransitionKind::Flapping && !it.is_relapse())
+    }
+
     /// How much of its duration the monitor was up; `None` unless it flapped and has ended.
     #[must_use]
     pub fn up_duration(&self) -> Option<Duration> {
@@ -301,6 +307,21 @@ impl Incident {
     pub fn last_scoped(&self) -> Option<&Transition> {
         let mut newest_first = self.transitions.iter().rev();
         newest_first.find(|t| t.kind.sets_scope())
+    }
+}
+
+impl Transition {
+    /// Whether it reports that a flapping monitor is down again.
+    pub(crate) fn is_relapse(&self) -> bool {
+        let is_down = |evidence: &Evidence| {
+            let regions = evidence.regions.iter();
+            let failing = regions.filter(|it| it.standing == Standing::Failing);
+            match self.scope {
+                Scope::Global | Scope::System => failing.count() >= evidence.required.into(),
+                Scope::Regional => failing.count() > 0,
+            }
+        };
+        self.kind == TransitionKind::Flapping && self.evidence.as_ref().is_some_and(is_down)
     }
 }
 

@@ -238,11 +238,25 @@ impl Body {
         public_url: &str,
         now: Time,
     ) -> Option<Self> {
-        Some(Self {
+        let transition = incident.last_scoped()?;
+        Some(Self::of_delayed(
+            event, incident, transition, public_url, now,
+        ))
+    }
+
+    /// Reports an earlier transition with the incident's current state.
+    pub(super) fn of_delayed(
+        event: &str,
+        incident: &Incident,
+        transition: &Transition,
+        public_url: &str,
+        now: Time,
+    ) -> Self {
+        Self {
             event: event.to_owned(),
             timestamp: now,
-            data: data(incident, incident.last_scoped()?, public_url),
-        })
+            data: data(incident, transition, public_url),
+        }
     }
 
     /// The event that watch streams receive for an incident's last transition, regardless of

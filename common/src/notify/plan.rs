@@ -155,7 +155,7 @@ fn apply_holds(
     };
     let silence_of = |channel| silence_at(channel, now).filter(|_| !may_know(channel));
     row.fallback = row.fallback.filter(|to| silence_of(*to).is_none());
-    if is_opening(row, kind) {
+    if is_opening(row, incident) {
         if let Some(reason) =
             hold::while_failing(incident, (row.channel, Kind::Opening), routing, now)
         {
@@ -170,8 +170,10 @@ fn apply_holds(
 }
 
 /// Whether an entry reports a new outage to its channel. Only such an entry is sent after a hold.
-fn is_opening(row: &Row, kind: TransitionKind) -> bool {
-    row.event == "incident.opened" || kind == TransitionKind::Widened
+fn is_opening(row: &Row, incident: &Incident) -> bool {
+    let last = incident.transitions.last();
+    row.event == "incident.opened"
+        || last.is_some_and(|it| it.kind == TransitionKind::Widened || it.is_relapse())
 }
 
 /// The outbox entry for a `channel test`. `nonce` identifies the test.

@@ -5,7 +5,7 @@
 //!
 //! | Notification                                        | During a silence                  |
 //! |-----------------------------------------------------|-----------------------------------|
-//! | Opening, change to global scope, warning            | Held, then evaluated again        |
+//! | Opening, change to global scope, relapse, warning   | Held, then evaluated again        |
 //! | Escalation step, reminder                           | Postponed                         |
 //! | Acknowledgment or resolution, to a notified channel | Sent                              |
 //! | Anything else                                       | Suppressed                        |
@@ -17,7 +17,7 @@ use std::time::Duration;
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::time::Time;
 
-use crate::incident::{Incident, IncidentStatus};
+use crate::incident::{Incident, IncidentStatus, TransitionKind};
 use crate::notify::body::Body;
 use crate::notify::channel::event;
 use crate::notify::dependencies::Kind;
@@ -125,14 +125,17 @@ fn fire(
         let by = incident.acknowledged_by.as_deref().unwrap_or("a user");
         return withdraw(row, &format!("{by} acknowledged the incident {during}"));
     }
-    let is_same = incident
-        .last_scoped()
-        .is_some_and(|last| last.seq == row.seq);
-    let Some(body) =
-        Body::of_current_state(&row.event, incident, &routing.public_url, now).filter(|_| is_same)
+    // A relapse follows the transition that set the scope.
+    let scoped = incident.last_scoped().map(|it| it.seq);
+    let mut transitions = incident.transitions.iter();
+    let Some(transition) = transitions.find(|it| it.seq == row.seq && Some(it.seq) >= scoped)
     else {
         return withdraw(row, &format!("the incident's scope changed {during}"));
     };
+    if transition.is_relapse() && transitions.any(|it| it.kind == TransitionKind::Flapping) {
+        return withdraw(row, &format!("the monitor recovered {during}"));
+    }
+    let body = Body::of_delayed(&row.event, incident, transition, &routing.public_url, now);
     if let Some(reason) = hold::while_failing(incident, (row.channel, Kind::Opening), routing, now)
     {
         return reason.hold(row, now);
