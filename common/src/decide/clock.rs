@@ -36,6 +36,7 @@ impl MonitorState {
             round,
             recovery,
             verification,
+            downtime,
             votes_reset_at,
             nonce_counter: _,
             down_polled_at,
@@ -83,6 +84,7 @@ impl MonitorState {
             .into_iter()
             .chain(optional.into_iter().flatten())
             .chain(pending_change.as_mut().map(|it| it.time()))
+            .chain(downtime.as_mut().map(|it| it.time()))
             .chain(status_before_restart.as_mut().map(Said::time));
         for at in times {
             *at = at.moved(by_millis);

@@ -233,8 +233,17 @@ impl MonitorState {
             .iter()
             .filter(|region| region.confirmed)
             .count();
+        let full_wait = self
+            .durable
+            .pending
+            .as_ref()
+            .map(|it| it.since + self.rules.down_after);
         let lasting = match self.rules.down_after {
             Duration::ZERO => String::new(),
+            _ if self.down_at() < full_wait => format!(
+                " repeatedly, for at least {} in total",
+                format_seconds(self.downtime_limit())
+            ),
             after => format!(" for at least {}", vigilmon_model::duration::format(after)),
         };
         format!(

@@ -33,6 +33,7 @@ use crate::incident::{Incident, Refusal};
 mod advice;
 mod clock;
 mod constants;
+mod crash_loop;
 mod current;
 mod declined;
 mod durable;
@@ -112,6 +113,7 @@ pub struct MonitorState {
     round: Option<Box<Round>>,
     recovery: Option<Box<Round>>,
     verification: Option<Box<Verification>>,
+    downtime: Option<Box<crash_loop::Downtime>>,
     /// When a restart or an edit discarded the votes. Cleared by the next verdict.
     votes_reset_at: Option<Time>,
     /// Makes nonces unique.
@@ -217,6 +219,7 @@ impl MonitorState {
             round: None,
             recovery: None,
             verification: None,
+            downtime: None,
             votes_reset_at: Some(now),
             nonce_counter: 0,
             down_polled_at: now,

@@ -59,11 +59,14 @@ impl PendingOutage {
 }
 
 impl MonitorState {
-    /// When the pending outage will have lasted for `down_after`.
+    /// When the pending outage will have lasted for `down_after`, or earlier in a crash loop.
     #[doc(hidden)]
     #[must_use]
     pub fn down_at(&self) -> Option<Time> {
-        Some(self.durable.pending.as_ref()?.since + self.rules.down_after)
+        let since = self.durable.pending.as_ref()?.since;
+        let deadline = since + self.rules.down_after;
+        let limit = self.downtime_limit_at().unwrap_or(deadline);
+        Some(limit.clamp(since, deadline))
     }
 
     /// The earliest start of a check that may decide the pending outage.
@@ -83,6 +86,9 @@ impl MonitorState {
         let can_wait = !self.rules.down_after.is_zero()
             && !self.is_known_down()
             && !self.durable.muted_until_not_down;
+        if self.update_downtime(can_wait, now) {
+            self.count_votes(now);
+        }
         if self
             .durable
             .pending

@@ -116,6 +116,7 @@ impl MonitorState {
         self.round = None;
         self.recovery = None;
         self.failing_since = None;
+        self.downtime = None;
         self.unsaved |= self.durable.pending.take().is_some();
         let muted = std::mem::take(&mut self.durable.muted_until_not_down);
         let regions = std::mem::take(&mut self.durable.muted_regions);
