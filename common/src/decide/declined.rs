@@ -3,26 +3,64 @@
 //! An agent declines a monitor if it lacks a capability or if its address policy forbids the target.
 //! That follows from its configuration and is no fault. A lost, blind or overloaded region still
 //! counts, because a fault must not make it easier to open an incident.
+//!
+//! A region that has passed the check can reach the target. If it later denies the address, the
+//! target has changed, as with a wrong DNS record. That is a fault, so the region still counts.
+
+use std::borrow::Cow;
+use std::sync::Arc;
 
 use vigilmon_model::id::AgentId;
 use vigilmon_model::identity;
 use vigilmon_model::identity::Place;
+use vigilmon_model::interner::Interner;
+use vigilmon_model::monitor::Meaning;
 use vigilmon_model::name::Region;
+use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::quorum::Quorum;
 use vigilmon_model::time::Time;
 
 use super::voter::Voter;
 use super::{Effect, MonitorState, WARM_UP};
 
+static REGION_LISTS: Interner<Vec<Region>> = Interner::empty();
+
+/// Why an agent declines a monitor without checking it.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub enum Decline {
+    AddressDenied,
+    Unsupported,
+}
+
+/// The regions that have passed a check.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct PassedRegions {
+    /// An edit is committed before this state, so a crash can leave the regions of the previous check.
+    pub check_hash: Meaning,
+    pub regions: Arc<Vec<Region>>,
+}
+
+impl PassedRegions {
+    /// Shares the list with other monitors, because all are in memory at startup.
+    #[must_use]
+    pub fn new(check_hash: Meaning, regions: Vec<Region>) -> Self {
+        let regions = REGION_LISTS.intern(Cow::Owned(regions));
+        Self {
+            check_hash,
+            regions,
+        }
+    }
+}
+
 impl MonitorState {
     /// Records whether a connected agent rejects the monitor or cannot be assigned to it. This takes
     /// effect with the next input. A denied hostname needs no call, because it is reported as a result.
     #[doc(hidden)]
-    pub fn set_declining(&mut self, agent: AgentId, region: &Region, declines: bool) {
-        let others = self.declining.iter().filter(|(other, _)| *other != agent);
+    pub fn set_declining(&mut self, agent: AgentId, region: &Region, why: Option<Decline>) {
+        let others = self.declining.iter().filter(|(other, ..)| *other != agent);
         self.declining = others
             .cloned()
-            .chain(declines.then(|| (agent, region.clone())))
+            .chain(why.map(|why| (agent, region.clone(), why)))
             .collect();
         self.wake = Time::EPOCH;
     }
@@ -33,7 +71,7 @@ impl MonitorState {
             voter.rejects = self
                 .declining
                 .iter()
-                .any(|(agent, _)| *agent == voter.agent);
+                .any(|(agent, ..)| *agent == voter.agent);
         }
         let mut eligible = 0;
         for index in 0..self.regions.len() {
@@ -50,10 +88,33 @@ impl MonitorState {
     }
 
     fn region_declines(&self, index: usize) -> bool {
-        let mut voters = self.voters_in(index).peekable();
-        let name = &self.regions[index].name;
-        let has_agent = voters.peek().is_some() || self.declining.iter().any(|(_, it)| it == name);
-        has_agent && voters.all(|voter: &Voter| voter.lost.is_none() && voter.declines())
+        let region = &self.regions[index];
+        let mut declines = self
+            .declining
+            .iter()
+            .filter(|(_, it, _)| *it == region.name);
+        let has_agent = self.voters_in(index).next().is_some() || declines.clone().next().is_some();
+        let all_decline = |voter: &Voter| voter.lost.is_none() && voter.declines();
+        if !has_agent || !self.voters_in(index).all(all_decline) {
+            return false;
+        }
+        let mut reasons = self.voters_in(index).filter_map(Voter::inconclusive_reason);
+        let denies_address = declines.any(|(.., why)| *why == Decline::AddressDenied)
+            || reasons.any(|reason| reason.code == ReasonCode::AddressDenied);
+        !(region.has_passed && denies_address)
+    }
+
+    /// Records that a voter's region has passed the check. The caller must then evaluate the monitor.
+    pub(super) fn note_passed_region(&mut self, voter: usize) {
+        if let Some(index) = self.voters[voter].region_index() {
+            self.unsaved |= !std::mem::replace(&mut self.regions[index].has_passed, true);
+        }
+    }
+
+    pub(super) fn passed_regions(&self) -> Option<PassedRegions> {
+        let passed = self.regions.iter().filter(|it| it.has_passed);
+        let names: Vec<Region> = passed.map(|it| it.name.clone()).collect();
+        (!names.is_empty()).then(|| PassedRegions::new(self.check_hash, names))
     }
 
     /// When to call [`Self::request_missing_votes`]. The times of all monitors are spread over the warm-up.

@@ -7,11 +7,11 @@ use std::ops::{Deref, DerefMut};
 
 use vigilmon_model::name::Region;
 
-use super::{Durable, Flapping, PendingOutage, Said};
+use super::{Durable, Flapping, PassedRegions, PendingOutage, Said};
 use crate::incident::{Incident, IncidentLogOf};
 use crate::warning::Warned;
 
-/// The fields of [`Durable`].
+/// The fields of [`Durable`], except for `passed`, which the regions hold.
 #[derive(Clone, Debug)]
 pub(super) struct CompactDurable {
     pub(super) incidents: IncidentLogOf<Box<Incident>>,
@@ -66,7 +66,7 @@ impl CompactDurable {
         }
     }
 
-    pub(super) fn expand(&self) -> Durable {
+    pub(super) fn expand(&self, passed: Option<PassedRegions>) -> Durable {
         Durable {
             incidents: IncidentLogOf {
                 generation: self.incidents.generation,
@@ -80,6 +80,7 @@ impl CompactDurable {
             warned: Warned::clone(&self.warned),
             flapping: Flapping::clone(&self.flapping),
             pending: self.pending.clone(),
+            passed,
         }
     }
 

@@ -9,6 +9,7 @@ use vigilmon_model::result::CheckResult;
 use vigilmon_model::time::Time;
 use vigilmon_model::vote::SummaryEntry;
 
+use super::declined::PassedRegions;
 use super::flapping::Flapping;
 use super::pending::PendingOutage;
 use super::view::Status;
@@ -115,6 +116,8 @@ pub struct DurableOf<I> {
     /// The outage that waits for `down_after`.
     #[doc(hidden)]
     pub pending: Option<Box<PendingOutage>>,
+    #[doc(hidden)]
+    pub passed: Option<PassedRegions>,
 }
 
 impl Default for Durable {
@@ -128,6 +131,7 @@ impl Default for Durable {
             warned: Warned::default(),
             flapping: Flapping::default(),
             pending: None,
+            passed: None,
         }
     }
 }

@@ -68,6 +68,8 @@ pub use advice::{advice, all_advice, detection_bound, detection_time};
 #[doc(hidden)]
 pub use advice::{current_advice, quorum_advice};
 pub use constants::Constants;
+#[doc(hidden)]
+pub use declined::{Decline, PassedRegions};
 pub use flapping::Flapping;
 #[doc(hidden)]
 pub use interface::Checks;
@@ -98,7 +100,7 @@ pub struct MonitorState {
     voters: Vec<Voter>,
     quarantined: Box<[Region]>,
     /// The connected agents that reject the monitor or cannot be assigned to it.
-    declining: Box<[(AgentId, Region)]>,
+    declining: Box<[(AgentId, Region, Decline)]>,
     outvoted: Vec<Outvoted>,
     count: Count,
     durable: CompactDurable,
@@ -180,7 +182,7 @@ impl MonitorState {
     #[must_use]
     pub fn sharing(
         monitor: &Arc<CompactMonitor>,
-        durable: Durable,
+        mut durable: Durable,
         epoch: Epoch,
         constants: Arc<Constants>,
         now: Time,
@@ -190,6 +192,7 @@ impl MonitorState {
             false => Status::Unknown,
         };
         let known = durable.said.filter(|published| published.status == status);
+        let passed = durable.passed.take();
         let mut state = Self {
             facts: Facts(Arc::clone(monitor)),
             rules: Rules::of(&monitor.spec.expand(), constants, epoch),
@@ -264,6 +267,9 @@ impl MonitorState {
         state.assign(&monitor.spec.regions, now);
         for region in &mut state.regions {
             region.recovered = state.durable.recovered.contains(&region.name);
+            region.has_passed = passed.as_ref().is_some_and(|it| {
+                it.check_hash == state.check_hash && it.regions.contains(&region.name)
+            });
         }
         state.wake = state.next_due(now);
         state.durable.shrink();
@@ -352,7 +358,7 @@ impl MonitorState {
     /// The state to persist.
     #[must_use]
     pub fn durable(&self) -> Durable {
-        self.durable.expand()
+        self.durable.expand(self.passed_regions())
     }
 
     /// The monitor's current state, for display.
@@ -410,6 +416,9 @@ impl MonitorState {
             return;
         }
         let was_down = voter.is_failing(now, window);
+        if !result.outcome.is_down() {
+            self.note_passed_region(index);
+        }
         self.inherit_down_vote(index, result.outcome.is_down());
         let voter = &mut self.voters[index];
         let turns_up = !result.outcome.is_down() && voter.vote == Some(Vote::Down);

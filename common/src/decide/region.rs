@@ -28,6 +28,8 @@ pub(super) struct RegionState {
     pub(super) abstains: bool,
     /// All of its agents decline the monitor.
     pub(super) declines: bool,
+    /// Whether it has passed the current check since the monitor was last resumed.
+    pub(super) has_passed: bool,
     pub(super) vote: Option<Vote>,
     pub(super) live: bool,
     pub(super) in_window: bool,
@@ -88,6 +90,7 @@ impl RegionState {
             raw_vote: None,
             abstains: false,
             declines: false,
+            has_passed: false,
             vote: None,
             live: false,
             in_window: false,
@@ -121,6 +124,7 @@ impl RegionState {
             raw_vote: _,
             abstains: _,
             declines: _,
+            has_passed: _,
             vote: _,
             live: _,
             in_window: _,

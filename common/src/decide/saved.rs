@@ -112,6 +112,7 @@ impl MonitorState {
         }
         for region in &mut self.regions {
             region.recovered = false;
+            self.unsaved |= std::mem::take(&mut region.has_passed);
         }
         self.round = None;
         self.recovery = None;

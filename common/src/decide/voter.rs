@@ -155,6 +155,11 @@ impl Voter {
             && self.streak.as_ref().is_some_and(Streak::is_down)
     }
 
+    /// Why the latest result was inconclusive, if it was.
+    pub(super) fn inconclusive_reason(&self) -> Option<&Reason> {
+        self.inconclusive.as_deref()
+    }
+
     pub(super) fn is_blind(&self) -> bool {
         self.inconclusive
             .as_ref()

@@ -3,7 +3,8 @@
 use super::*;
 
 fn decline(world: &mut World, r: usize, declines: bool) {
-    world.state.set_declining(agent(r, 0), &region(r), declines);
+    let why = declines.then_some(Decline::AddressDenied);
+    world.state.set_declining(agent(r, 0), &region(r), why);
     world.on(Input::Tick).unwrap();
 }
 
@@ -30,8 +31,9 @@ fn the_remaining_region_decides_whichever_way_the_other_declines() {
         .iter()
         .flat_map(|way| [(way, Policy::Majority), (way, Policy::All)])
     {
-        let mut world = World::up(monitor(2));
+        let mut world = World::without_results(monitor(2));
         world.save(|it| it.spec.quorum = policy);
+        world.report(0, &Outcome::Up);
         way(&mut world);
         assert_eq!((world.status(), required(&world)), (Status::Up, 1));
         world.advance_with(secs(60), &[down()]);
@@ -109,4 +111,54 @@ fn a_majority_of_two_regions_is_advised_to_add_a_third() {
     assert!(advice(&spec).unwrap().ends_with("; add a third region"));
     spec.quorum = Policy::All;
     assert!(advice(&spec).unwrap().contains("use `majority`"));
+}
+
+#[test]
+fn an_address_denial_after_a_pass_keeps_the_quorum_also_after_a_restart() {
+    let ways: [fn(&mut World, usize); 2] = [
+        |world, r| decline(world, r, true),
+        |world, r| world.report(r, &unable(ReasonCode::AddressDenied)),
+    ];
+    for deny in ways {
+        let mut world = World::up(monitor(3));
+        for _ in 0..2 {
+            world.advance(secs(1));
+            (1..3).for_each(|r| deny(&mut world, r));
+            world.report(0, &Outcome::Up);
+            assert_eq!((world.status(), required(&world)), (Status::Unknown, 2));
+            world.restart();
+            (0..3).for_each(|r| world.set_status(r, AgentStatus::Connected));
+        }
+    }
+}
+
+#[test]
+fn a_changed_check_or_a_resumption_forgets_the_passes() {
+    let ways: [fn(&mut World); 3] = [
+        |world| world.save(|it| it.spec.kind = kind("http://nas.lan")),
+        |world| {
+            [true, false]
+                .into_iter()
+                .for_each(|paused| world.save(|it| it.paused = paused))
+        },
+        |world| {
+            // The coordinator crashes between the commits of the edit and of the state.
+            world.monitor.spec.kind = kind("http://nas.lan");
+            world.restart();
+            (0..2).for_each(|r| world.set_status(r, AgentStatus::Connected));
+        },
+    ];
+    for way in ways {
+        let mut world = World::up(monitor(2));
+        way(&mut world);
+        world.report(1, &unable(ReasonCode::AddressDenied));
+        assert_eq!(required(&world), 1);
+    }
+}
+
+#[test]
+fn an_unsupported_check_lowers_the_quorum_even_after_a_pass() {
+    let mut world = World::up(monitor(2));
+    world.report(1, &unable(ReasonCode::AgentCapability));
+    assert_eq!(required(&world), 1);
 }

@@ -6,9 +6,10 @@ use std::num::NonZeroU8;
 use std::time::Duration;
 
 use vigilmon_common::annotations::Annotations;
-use vigilmon_common::decide::{Durable, Flapping, PendingOutage, Said, Status};
+use vigilmon_common::decide::{Durable, Flapping, PassedRegions, PendingOutage, Said, Status};
 use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, WarningId};
 use vigilmon_common::incident::IncidentLog;
+use vigilmon_common::monitor::Meaning;
 use vigilmon_common::monitor::draft::common;
 use vigilmon_common::monitor::{Monitor, MonitorSpec};
 use vigilmon_common::quorum::Quorum;
@@ -149,6 +150,7 @@ fn spec_message(spec: &MonitorSpec) -> pb::Spec {
 pub(super) fn durable_message(durable: &Durable) -> pb::Durable {
     let open = durable.incidents.open.as_ref();
     let flapping = &durable.flapping;
+    let passed = durable.passed.iter().flat_map(|it| it.regions.iter());
     pb::Durable {
         generation: durable.incidents.generation,
         open_incident: open.map(|i| raw(i.id.as_bytes())).unwrap_or_default(),
@@ -175,6 +177,8 @@ pub(super) fn durable_message(durable: &Durable) -> pb::Durable {
             since_ms: it.since.as_millis(),
             has_quorum: it.has_quorum,
         }),
+        passed_regions: passed.map(ToString::to_string).collect(),
+        passed_check_hash: durable.passed.as_ref().map_or(0, |it| it.check_hash.0),
         degraded: durable
             .warned
             .degraded
@@ -242,6 +246,8 @@ pub(super) fn durable(
     };
     let muted = m.muted_regions.iter().map(|r| region(r));
     let recovered = m.recovered_regions.iter().map(|r| region(r));
+    let passed = m.passed_regions.iter().map(|r| region(r));
+    let passed: Vec<_> = passed.collect::<Result<_, _>>()?;
     let last_status = Status::parse(&m.status).map(|status| Said {
         status,
         since: time(m.status_since_ms),
@@ -263,6 +269,8 @@ pub(super) fn durable(
                 it.has_quorum,
             ))
         }),
+        passed: (!passed.is_empty())
+            .then(|| PassedRegions::new(Meaning(m.passed_check_hash), passed)),
         warned: warned(m.degraded, &m.certificates)?,
         flapping: Flapping {
             changes: m.changes_ms.into_iter().map(time).collect(),

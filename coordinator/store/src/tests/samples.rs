@@ -266,6 +266,10 @@ pub(super) fn durable(n: u64, open: Option<Incident>) -> Durable {
                 true,
             ))
         }),
+        passed: (n == 2).then(|| {
+            let check_hash = vigilmon_common::monitor::Meaning(7);
+            vigilmon_common::decide::PassedRegions::new(check_hash, vec![region(1)])
+        }),
         muted_regions: vec![region(1)],
         recovered: vec![region(2)],
         said: Some(Said {

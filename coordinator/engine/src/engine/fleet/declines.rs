@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use vigilmon_common::decide::Decline;
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::name::Region;
 use vigilmon_common::session::assignment::RejectWhy;
@@ -10,7 +11,7 @@ use super::Fleet;
 use crate::engine::owner::ShardMessage;
 
 /// The declined monitors of each agent that has any, sorted.
-pub(super) type Declines = BTreeMap<(AgentId, Region), Vec<MonitorId>>;
+pub(super) type Declines = BTreeMap<(AgentId, Region, Decline), Vec<MonitorId>>;
 
 impl Fleet {
     pub(super) async fn publish_declines(&mut self) {
@@ -18,9 +19,10 @@ impl Fleet {
         if current == self.health.declines {
             return;
         }
-        self.send_difference(&current, &self.health.declines, true)
-            .await;
+        // A monitor whose reason has changed is in both differences.
         self.send_difference(&self.health.declines, &current, false)
+            .await;
+        self.send_difference(&current, &self.health.declines, true)
             .await;
         self.health.declines = current;
     }
@@ -34,16 +36,22 @@ impl Fleet {
                 .iter()
                 .filter(|(_, it)| it.session.is_some())
             {
-                // Too many monitors are an overload, which must not lower the quorum.
-                let rejected = agent
-                    .rejected
-                    .iter()
-                    .filter(|it| it.why != RejectWhy::Limit);
-                let mut monitors: Vec<_> = self.assignments.unsupported(id).collect();
-                monitors.extend(rejected.map(|reject| reject.monitor));
-                if !monitors.is_empty() {
-                    monitors.sort();
-                    declines.insert((id, agent.record.region.clone()), monitors);
+                let rejected = agent.rejected.iter().filter_map(|it| match it.why {
+                    RejectWhy::AddressDenied => Some((it.monitor, Decline::AddressDenied)),
+                    RejectWhy::Unsupported | RejectWhy::Invalid => {
+                        Some((it.monitor, Decline::Unsupported))
+                    }
+                    // Too many monitors are an overload, which must not lower the quorum.
+                    RejectWhy::Limit => None,
+                });
+                let unsupported = self.assignments.unsupported(id);
+                // One reason per monitor.
+                let all: BTreeMap<_, _> = rejected
+                    .chain(unsupported.map(|it| (it, Decline::Unsupported)))
+                    .collect();
+                for (monitor, why) in all {
+                    let key = (id, agent.record.region.clone(), why);
+                    declines.entry(key).or_default().push(monitor);
                 }
             }
         }
@@ -52,7 +60,7 @@ impl Fleet {
 
     /// Sends the entries of `all` that are not in `except`. Each owner ignores the monitors of others.
     async fn send_difference(&self, all: &Declines, except: &Declines, declines: bool) {
-        for (key @ (agent, region), monitors) in all {
+        for (key @ (agent, region, why), monitors) in all {
             let except = except.get(key).map_or(&[][..], Vec::as_slice);
             let mut monitors = monitors.clone();
             monitors.retain(|monitor| except.binary_search(monitor).is_err());
@@ -61,7 +69,7 @@ impl Fleet {
                     agent: *agent,
                     region: region.clone(),
                     monitors: monitors.clone(),
-                    declines,
+                    why: declines.then_some(*why),
                 };
                 // Sending fails only while the engine is stopping.
                 let _ = owner.send(message).await;

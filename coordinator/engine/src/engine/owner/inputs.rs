@@ -47,11 +47,11 @@ impl Owner {
                 agent,
                 region,
                 monitors,
-                declines,
+                why,
             } => {
                 for id in monitors {
                     if let Some(watched) = self.monitors.get_mut(&id) {
-                        watched.state.set_declining(agent, &region, declines);
+                        watched.state.set_declining(agent, &region, why);
                         let _ = self.decide(id, Input::Tick, now, out);
                     }
                 }

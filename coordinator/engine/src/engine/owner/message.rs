@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use tokio::sync::{mpsc, oneshot};
-use vigilmon_common::decide::{AgentStatus, View};
+use vigilmon_common::decide::{AgentStatus, Decline, View};
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
@@ -43,7 +43,8 @@ pub(crate) enum ShardMessage {
         agent: AgentId,
         region: Region,
         monitors: Vec<MonitorId>,
-        declines: bool,
+        /// `None` if it has stopped.
+        why: Option<Decline>,
     },
     /// A manual check of a saved monitor has completed in a region.
     ManualCheck(MonitorId, Region, OutcomeKind),
