@@ -119,8 +119,8 @@ impl MonitorState {
 
     /// When to call [`Self::request_missing_votes`]. The times of all monitors are spread over the warm-up.
     pub(super) fn missing_votes_due_at(&self) -> Option<Time> {
-        let is_partial = (1..self.rules.quorum.required()).contains(&self.count.reporting());
-        (is_partial && self.was_stored && !self.has_requested_votes).then(|| {
+        let lacks_votes = !self.rules.quorum.is_heard(self.count.reporting());
+        (lacks_votes && self.was_stored && !self.has_requested_votes).then(|| {
             self.created_at
                 + WARM_UP / 3
                 + identity::phase(self.facts.id(), WARM_UP / 2, Place::ALONE)
@@ -128,7 +128,7 @@ impl MonitorState {
     }
 
     /// Requests a check from agents that have reported nothing since the start. Their summaries omit
-    /// a denied hostname, which would leave the monitor unknown for up to an interval.
+    /// inconclusive results, which would leave the monitor unknown for up to an interval.
     pub(super) fn request_missing_votes(&mut self, now: Time, effects: &mut Vec<Effect>) {
         if self.missing_votes_due_at().is_none_or(|at| now < at) {
             return;

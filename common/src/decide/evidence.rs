@@ -137,7 +137,7 @@ impl MonitorState {
 
     fn why_abstaining(&self, index: usize) -> String {
         let mut voters = self.voters_in(index);
-        match voters.find_map(|voter| voter.inconclusive.as_deref()) {
+        match voters.find_map(Voter::inconclusive_reason) {
             Some(reason) => format!("inconclusive: {reason}"),
             None if self.voters_in(index).next().is_none() => {
                 "no agent is checking the monitor".to_owned()

@@ -4,7 +4,7 @@
 use vigilmon_model::time::Time;
 
 use super::region::{RegionState, tally};
-use super::voter::Vote;
+use super::voter::{Vote, Voter};
 use super::{Activity, Effect, MonitorState, STEPS_MAX, Said, Status, WARM_UP};
 use crate::incident::Scope;
 
@@ -34,6 +34,7 @@ impl MonitorState {
             self.update_pending(now);
             self.request_deadline_checks(now, effects);
             self.request_missing_votes(now, effects);
+            self.request_retries(now, effects);
             self.update_snapshot(now);
         }
         self.outvoted = self.find_outvoted();
@@ -232,6 +233,7 @@ impl MonitorState {
             .chain(self.degraded_clears_at())
             .chain(self.next_deadline_checks())
             .chain(self.missing_votes_due_at())
+            .chain(self.voters.iter().filter_map(Voter::retry_at))
             .chain(warm_up_end)
             .filter(|&at| at > now)
             .min()

@@ -41,6 +41,7 @@ mod evidence;
 mod facts;
 mod flapping;
 mod handover;
+mod inconclusive;
 mod interface;
 mod judge;
 mod manual;
@@ -71,6 +72,7 @@ pub use constants::Constants;
 #[doc(hidden)]
 pub use declined::{Decline, PassedRegions};
 pub use flapping::Flapping;
+pub(crate) use inconclusive::is_fault;
 #[doc(hidden)]
 pub use interface::Checks;
 pub use interface::{AgentStatus, CheckNow, Durable, DurableOf, Effect, Input, Said};
@@ -404,16 +406,7 @@ impl MonitorState {
             return;
         }
         if let Outcome::Inconclusive(reason) = &result.outcome {
-            // Another inconclusive result, such as an overload, does not show that a blind agent
-            // has regained connectivity.
-            if !voter.is_blind() {
-                let declined = voter.declines();
-                voter.inconclusive = Some(Box::new(reason.clone()));
-                if voter.is_blind() || voter.declines() != declined {
-                    self.evaluate(now, effects);
-                }
-            }
-            return;
+            return self.on_inconclusive(index, reason, started, now, effects);
         }
         let was_down = voter.is_failing(now, window);
         if !result.outcome.is_down() {

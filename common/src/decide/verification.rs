@@ -253,7 +253,7 @@ impl MonitorState {
         let is_starting = self.awaits_agents(now);
         let is_expected = |voter: &Voter| {
             voter.assigned
-                && !voter.is_blind()
+                && !voter.is_suspended()
                 && !voter.declines()
                 && (voter.lost.is_none() || is_starting)
         };

@@ -188,7 +188,7 @@ impl MonitorState {
             voters.max_by_key(|(_, streak)| (streak.is_down() == region.is_down(), streak.started));
         let inconclusive = || {
             let mut connected = self.voters_in(index).filter(|voter| voter.lost.is_none());
-            connected.find_map(|voter| voter.inconclusive.as_deref().cloned())
+            connected.find_map(|voter| voter.inconclusive_reason().cloned())
         };
         let latest_reason = newest.and_then(|(_, streak)| streak.reason.as_deref().cloned());
         let reason: Option<Reason> = match region.vote {
@@ -275,10 +275,7 @@ impl MonitorState {
     fn persistent_error(&self) -> Option<&Reason> {
         use ReasonCode::{DomainUnknown, ProxyFailed, ScriptUnavailable, ScriptUnknown};
         let codes = [DomainUnknown, ProxyFailed, ScriptUnavailable, ScriptUnknown];
-        let mut reasons = self
-            .voters
-            .iter()
-            .filter_map(|it| it.inconclusive.as_deref());
+        let mut reasons = self.voters.iter().filter_map(|it| it.inconclusive_reason());
         reasons.find(|reason| codes.contains(&reason.code))
     }
 

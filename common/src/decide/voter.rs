@@ -2,8 +2,8 @@
 //!
 //! An agent votes Down after `failures` consecutive Down results, and Up after `successes`
 //! consecutive passes. Until then, it keeps its previous vote. An agent without a vote needs only
-//! one pass to vote Up. `Inconclusive` results neither renew nor break a streak, but one from a
-//! blind agent (one without connectivity) suspends its vote until the next conclusive result.
+//! one pass to vote Up. [Inconclusive](super::inconclusive) results neither renew nor break a
+//! streak, but they can suspend the vote.
 //!
 //! The caller drops out-of-order results, and [`super::region`] combines the votes of several
 //! agents.
@@ -14,12 +14,13 @@ use std::time::Duration;
 use vigilmon_model::certificate::Expiry;
 use vigilmon_model::id::AgentId;
 use vigilmon_model::name::Region;
-use vigilmon_model::outcome::{Outcome, OutcomeKind, Reason, ReasonCode};
+use vigilmon_model::outcome::{Outcome, OutcomeKind, Reason};
 use vigilmon_model::result::CheckResult;
 use vigilmon_model::time::Time;
 use vigilmon_model::trace::CheckTrace;
 use vigilmon_model::vote::SummaryEntry;
 
+use super::inconclusive::Inconclusive;
 use super::rules::Rules;
 
 /// How long a disconnected agent's vote still counts.
@@ -80,8 +81,7 @@ pub(super) struct Voter {
     pub(super) expiry: Option<Arc<Expiry>>,
     pub(super) expiry_due: Time,
     degraded_change_pending: bool,
-    /// Why the latest result was inconclusive, if it was.
-    pub(super) inconclusive: Option<Box<Reason>>,
+    pub(super) inconclusive: Option<Box<Inconclusive>>,
     /// The agent that this one replaces. Cleared by the first vote.
     pub(super) replaces: Option<Box<AgentId>>,
     /// Whether another agent has taken over its vote. Cleared when it reconnects.
@@ -157,18 +157,27 @@ impl Voter {
 
     /// Why the latest result was inconclusive, if it was.
     pub(super) fn inconclusive_reason(&self) -> Option<&Reason> {
-        self.inconclusive.as_deref()
+        self.inconclusive.as_ref().map(|it| &it.reason)
     }
 
-    pub(super) fn is_blind(&self) -> bool {
+    /// Whether inconclusive results have suspended the vote.
+    pub(super) fn is_suspended(&self) -> bool {
         self.inconclusive
             .as_ref()
-            .is_some_and(|reason| reason.code == ReasonCode::AgentBlind)
+            .is_some_and(|it| it.suspends_vote)
+    }
+
+    /// When to retry an inconclusive check.
+    pub(super) fn retry_at(&self) -> Option<Time> {
+        self.inconclusive
+            .as_ref()?
+            .retry_at
+            .filter(|_| self.is_available())
     }
 
     /// See [`super::declined`].
     pub(super) fn declines(&self) -> bool {
-        self.rejects || self.inconclusive.as_deref().is_some_and(Reason::is_decline)
+        self.rejects || self.inconclusive_reason().is_some_and(Reason::is_decline)
     }
 
     /// Whether the vote is still valid.
@@ -179,7 +188,7 @@ impl Voter {
     /// When the vote expires unless it is renewed.
     pub(super) fn counts_until(&self, window: Duration) -> Option<Time> {
         self.vote
-            .filter(|_| !self.is_blind() && !self.superseded && !self.declines())?;
+            .filter(|_| !self.is_suspended() && !self.superseded && !self.declines())?;
         let stale = self.streak.as_ref()?.started + window;
         Some(
             self.lost
@@ -332,12 +341,13 @@ impl Voter {
             expiry: _,
             expiry_due: _,
             degraded_change_pending: _,
-            inconclusive: _,
+            inconclusive,
             replaces: _,
             superseded: _,
             rejects: _,
         } = self;
-        for at in [down_since].into_iter().chain(lost).chain(turned_down) {
+        let times = [down_since].into_iter().chain(lost).chain(turned_down);
+        for at in times.chain(inconclusive.iter_mut().flat_map(|it| it.times())) {
             *at = at.moved(by_millis);
         }
         if let Some(Streak {

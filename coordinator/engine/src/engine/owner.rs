@@ -97,14 +97,24 @@ impl MonitorEntry {
     }
 }
 
+/// How a check request is rate-limited.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Budget {
+    /// By its monitor's own allowance, and then like [`Self::Shared`].
+    Allowance,
+    /// By the budgets of its agent and host, unless dependents wait for the result.
+    Shared,
+    /// Always by the budgets of its agent and host.
+    Retry,
+}
+
 pub(crate) struct Owner {
     context: EngineContext,
     /// Boxed, because up to half of a hash table is empty.
     monitors: HashMap<MonitorId, Box<MonitorEntry>>,
     timers: BinaryHeap<Reverse<(Time, MonitorId)>>,
     effects: Vec<Effect>,
-    /// Pending check requests, each with whether it may use its monitor's own budget.
-    checks: Vec<(MonitorId, CheckNow, bool)>,
+    checks: Vec<(MonitorId, CheckNow, Budget)>,
     summaries: Vec<(MonitorId, StatusSummary)>,
     /// Monitors whose readings are newer than those in the cache.
     new_readings: Vec<(ProjectId, MonitorId)>,
@@ -387,7 +397,14 @@ impl Owner {
         }
         for effect in self.effects.drain(..) {
             match effect {
-                Effect::CheckNow(check) => self.checks.push((id, check, is_spread)),
+                Effect::CheckNow(check) => {
+                    let budget = match (watched.state.is_retry(&check), is_spread) {
+                        (true, _) => Budget::Retry,
+                        (false, true) => Budget::Allowance,
+                        (false, false) => Budget::Shared,
+                    };
+                    self.checks.push((id, check, budget));
+                }
                 Effect::Transition(mut incident) => {
                     let state = self.context.projects.get(project);
                     let directory = state.directory.read();
@@ -450,16 +467,18 @@ impl Owner {
     /// Sends the pending `CheckNow` requests. They notify nobody, so they can precede the commit.
     fn request_checks(&mut self) {
         let now = self.context.clock.monotonic();
-        for (monitor, check, is_spread) in self.checks.drain(..) {
+        for (monitor, check, budget) in self.checks.drain(..) {
             if let Some(watched) = self.monitors.get_mut(&monitor) {
                 let (requests, interval) = (
                     self.context.constants.budget_per_monitor,
                     watched.monitor.spec.interval,
                 );
                 // In a large outage, the dependents must not use up the budget of their root cause.
-                let is_exempt = watched.state.is_verifying()
-                    || has_dependents(&self.context, watched.monitor.project, monitor)
-                    || (is_spread && watched.allowance.take(check.agent, requests, interval, now));
+                let is_exempt = budget != Budget::Retry
+                    && (watched.state.is_verifying()
+                        || has_dependents(&self.context, watched.monitor.project, monitor)
+                        || (budget == Budget::Allowance
+                            && watched.allowance.take(check.agent, requests, interval, now)));
                 let host = (!is_exempt).then(|| watched.monitor.spec.kind.host());
                 self.context.dispatch.check_now(monitor, host, &check, now);
             }

@@ -13,7 +13,7 @@ use vigilmon_common::time::Time;
 use vigilmon_common::vote::SummaryEntry;
 use vigilmon_store::{Change, RegionResult};
 
-use super::{AgentStatusChange, Owner, STEPS_WARM_UP, ShardMessage};
+use super::{AgentStatusChange, Budget, Owner, STEPS_WARM_UP, ShardMessage};
 use crate::engine::command::OperatorAction;
 use crate::engine::pending_commit::{PendingCommit, views};
 use crate::engine::reroutes::{POSTPONE, has_current_routes};
@@ -60,7 +60,7 @@ impl Owner {
                 let watched = self.monitors.get_mut(&id).into_iter();
                 for effect in watched.flat_map(|it| it.state.reconcile(&region, seen, now)) {
                     if let Effect::CheckNow(check) = effect {
-                        self.checks.push((id, check, true));
+                        self.checks.push((id, check, Budget::Allowance));
                     }
                 }
             }
