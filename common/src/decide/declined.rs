@@ -73,10 +73,11 @@ impl MonitorState {
                 .iter()
                 .any(|(agent, ..)| *agent == voter.agent);
         }
+        self.mark_redundant_regions();
         let mut eligible = 0;
         for index in 0..self.regions.len() {
             self.regions[index].declines = self.region_declines(index);
-            eligible += usize::from(!self.regions[index].declines);
+            eligible += usize::from(self.regions[index].is_eligible());
         }
         // If too few are left, the quorum stays as configured and cannot be reached.
         let quorum = |regions| Quorum::new(self.rules.policy, regions).ok();

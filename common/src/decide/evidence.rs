@@ -77,6 +77,9 @@ impl MonitorState {
         match self.regions[index].vote {
             Some(Vote::Down) => (Standing::Failing, String::new()),
             Some(Vote::Up) => (Standing::Passing, String::new()),
+            None if self.regions[index].is_redundant => {
+                (Standing::Abstaining, self.describe_redundancy())
+            }
             None if self.regions[index].abstains => {
                 (Standing::Abstaining, "the region is quarantined".to_owned())
             }

@@ -31,6 +31,7 @@ use vigilmon_model::time::Time;
 use crate::incident::{Incident, Refusal};
 
 mod advice;
+mod built_in;
 mod clock;
 mod constants;
 mod crash_loop;
@@ -197,7 +198,7 @@ impl MonitorState {
         let passed = durable.passed.take();
         let mut state = Self {
             facts: Facts(Arc::clone(monitor)),
-            rules: Rules::of(&monitor.spec.expand(), constants, epoch),
+            rules: Rules::of(&monitor.spec.expand(), constants, Arc::default(), epoch),
             check_hash: monitor.spec.meaning(),
             activity: match monitor.paused {
                 true => Activity::Paused,

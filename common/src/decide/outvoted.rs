@@ -31,7 +31,9 @@ impl MonitorState {
         let quorum = self.rules.quorum;
         // A quorum of `any` cannot be refuted, so it requires Up votes from all other regions.
         let needed = usize::from(quorum.refuting().min(quorum.assigned() - 1).max(1));
-        let fails = |region: &&RegionState| region.raw_vote == Some(Vote::Down) && region.repeated;
+        let fails = |region: &&RegionState| {
+            region.raw_vote == Some(Vote::Down) && region.repeated && !region.is_redundant
+        };
         let is_refuted = |region: &&RegionState| self.regions_up_during_failure(region) >= needed;
         let outvoted = self.regions.iter().filter(fails).filter(is_refuted);
         outvoted
@@ -50,6 +52,7 @@ impl MonitorState {
                 .voters_in(index)
                 .filter_map(|voter| voter.streak.as_ref());
             self.regions[index].raw_vote == Some(Vote::Up)
+                && !self.regions[index].is_redundant
                 && streaks.any(|streak| {
                     !streak.is_down()
                         && streak.started > failing.down_since
@@ -65,10 +68,11 @@ impl MonitorState {
         let trusted = self
             .regions
             .iter()
-            .filter(|region| !region.declines && !self.quarantined.contains(&region.name));
+            .filter(|region| region.is_eligible() && !self.quarantined.contains(&region.name));
         let is_spare = trusted.count() >= usize::from(self.rules.quorum.required());
         for region in &mut self.regions {
-            region.abstains = is_spare && self.quarantined.contains(&region.name);
+            region.abstains =
+                region.is_redundant || (is_spare && self.quarantined.contains(&region.name));
         }
     }
 }

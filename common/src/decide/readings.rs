@@ -104,7 +104,7 @@ impl MonitorState {
         history.record(result.started, state, causes, response_time, now);
     }
 
-    /// Whether the voter's region is assigned and not excluded by a quarantine.
+    /// Whether the voter's region is assigned and does not abstain.
     fn takes_part(&self, voter: &Voter) -> bool {
         let region = voter
             .region_index()

@@ -24,10 +24,12 @@ pub(super) struct RegionState {
     pub(super) name: Region,
     /// The combined vote of the agents. It equals `vote` unless the region `abstains`.
     pub(super) raw_vote: Option<Vote>,
-    /// The region is quarantined, and the others can reach the quorum.
+    /// The region is redundant, or it is quarantined and the others can reach the quorum.
     pub(super) abstains: bool,
     /// All of its agents decline the monitor.
     pub(super) declines: bool,
+    /// Another [built-in](super::built_in) region votes in its place.
+    pub(super) is_redundant: bool,
     /// Whether it has passed the current check since the monitor was last resumed.
     pub(super) has_passed: bool,
     pub(super) vote: Option<Vote>,
@@ -90,6 +92,7 @@ impl RegionState {
             raw_vote: None,
             abstains: false,
             declines: false,
+            is_redundant: false,
             has_passed: false,
             vote: None,
             live: false,
@@ -108,6 +111,11 @@ impl RegionState {
         }
     }
 
+    /// Whether the region counts toward the quorum.
+    pub(super) const fn is_eligible(&self) -> bool {
+        !self.declines && !self.is_redundant
+    }
+
     pub(super) fn is_down(&self) -> bool {
         self.vote == Some(Vote::Down)
     }
@@ -124,6 +132,7 @@ impl RegionState {
             raw_vote: _,
             abstains: _,
             declines: _,
+            is_redundant: _,
             has_passed: _,
             vote: _,
             live: _,

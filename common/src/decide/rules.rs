@@ -11,6 +11,7 @@ use vigilmon_model::id::Epoch;
 use vigilmon_model::interner::Interner;
 use vigilmon_model::monitor::http::DegradedLatency;
 use vigilmon_model::monitor::{MonitorSpec, Severity};
+use vigilmon_model::name::Region;
 use vigilmon_model::quorum::{Policy, Quorum};
 
 use super::Constants;
@@ -28,6 +29,8 @@ static SHARED: Interner<Rules> = Interner::empty();
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Rules {
     pub(super) constants: Arc<Constants>,
+    /// See [`super::built_in`].
+    pub(super) built_in: Arc<[Region]>,
     pub(super) epoch: Epoch,
     pub(super) quorum: Quorum,
     pub(super) policy: Policy,
@@ -48,11 +51,17 @@ pub(super) struct Rules {
 }
 
 impl Rules {
-    pub(super) fn of(spec: &MonitorSpec, constants: Arc<Constants>, epoch: Epoch) -> Arc<Self> {
+    pub(super) fn of(
+        spec: &MonitorSpec,
+        constants: Arc<Constants>,
+        built_in: Arc<[Region]>,
+        epoch: Epoch,
+    ) -> Arc<Self> {
         let quorum = Quorum::new(spec.quorum, spec.regions.len())
             .expect("a specification is made only with a quorum that its regions can make");
         SHARED.intern(Cow::Owned(Self {
             constants,
+            built_in,
             epoch,
             quorum,
             policy: spec.quorum,
@@ -79,6 +88,13 @@ impl Rules {
         }))
     }
 
+    pub(super) fn with_built_in(&self, regions: &Arc<[Region]>) -> Arc<Self> {
+        SHARED.intern(Cow::Owned(Self {
+            built_in: Arc::clone(regions),
+            ..self.clone()
+        }))
+    }
+
     /// How long a result is valid as a vote.
     pub(super) fn window(&self) -> Duration {
         self.interval * 2 + self.timeout + self.constants.window_slack
@@ -100,7 +116,7 @@ impl Hash for Rules {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.epoch, self.quorum, self.policy, self.severity).hash(state);
         (self.interval, self.timeout, self.failures, self.successes).hash(state);
-        (self.regional_after, self.down_after).hash(state);
+        (self.regional_after, self.down_after, self.built_in.len()).hash(state);
         (&self.degraded_latency, &self.expiry_warnings).hash(state);
         (self.has_script_warnings, self.is_cached).hash(state);
     }

@@ -36,6 +36,7 @@ impl MonitorState {
         let rules = Rules::of(
             &monitor.spec,
             self.rules.constants.clone(),
+            self.rules.built_in.clone(),
             self.rules.epoch,
         );
         let check_hash = self.facts.0.spec.meaning();

@@ -112,7 +112,8 @@ pub struct RegionView {
     pub reason: Option<Reason>,
     /// Why the region has no vote. Empty if it has one.
     pub because: String,
-    /// Whether its agents decline the monitor, so that it does not count toward the quorum.
+    /// Whether it does not count toward the quorum: its agents decline the monitor, or another
+    /// built-in region votes in its place. The latter has no `reason`.
     #[doc(hidden)]
     pub declines: bool,
 }
@@ -193,6 +194,7 @@ impl MonitorState {
         let latest_reason = newest.and_then(|(_, streak)| streak.reason.as_deref().cloned());
         let reason: Option<Reason> = match region.vote {
             Some(_) => latest_reason,
+            None if region.is_redundant => None,
             None if region.abstains => {
                 let report = match (region.raw_vote, latest_reason) {
                     (None, _) => "nothing".to_owned(),
@@ -214,7 +216,7 @@ impl MonitorState {
             outcome: newest.map(|(_, streak)| streak.kind),
             reason,
             because,
-            declines: region.declines,
+            declines: !region.is_eligible(),
         }
     }
 

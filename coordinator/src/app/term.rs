@@ -104,7 +104,12 @@ impl Term {
             ..Constants::default()
         };
         let retention = self.process.extra.retention;
-        let engine = engine::start_from(loaded, engine, constants, retention, &self.core).await?;
+        let built_in = match self.process.extra.has_built_in_agents {
+            true => options.regions.clone(),
+            false => Vec::new(),
+        };
+        let engine =
+            engine::start_from(loaded, engine, constants, built_in, retention, &self.core).await?;
         // Any project can take a free region ID, which must not prevent a start or a failover.
         let is_available = |region: &Region| {
             let is_foreign = engine.is_foreign_region(region);

@@ -33,6 +33,20 @@ pub struct ExtraOptions {
     pub(crate) has_default_min_free: bool,
     /// Whether `sign_up` is specified, which locks it even if it is false.
     pub(crate) locks_sign_up: bool,
+    /// Whether the agents of `regions` run in this process.
+    pub(crate) has_built_in_agents: bool,
+}
+
+impl ExtraOptions {
+    /// Declares that the agents of the configured regions run in this process.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_built_in_agents(self) -> Self {
+        Self {
+            has_built_in_agents: true,
+            ..self
+        }
+    }
 }
 
 impl StorageFlags {
@@ -65,6 +79,7 @@ impl StorageFlags {
             retention,
             has_default_min_free,
             locks_sign_up,
+            has_built_in_agents: false,
         }
     }
 }

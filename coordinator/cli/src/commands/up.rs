@@ -228,6 +228,7 @@ async fn serve(
         demo,
     };
     let limits = vigilmon_runtime::capacity::reserve_built_in(regions.len());
+    let extra = extra.with_built_in_agents();
     let coordinator =
         Coordinator::start_with(options, extra, local, SharedClock::clone(&clock)).await?;
     if let Some(context) = coordinator.standing_by(&stop).await {

@@ -10,6 +10,7 @@ use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::decide::{Constants, Durable, MonitorState, Outvoted};
 use vigilmon_common::id::{ChannelId, Epoch, IncidentId};
 use vigilmon_common::monitor::CompactMonitor;
+use vigilmon_common::name::Region;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::row::Row;
 use vigilmon_common::server_settings::StoredSettings;
@@ -84,6 +85,8 @@ pub(crate) struct EngineContext {
     pub(crate) clock: SharedClock,
     pub(crate) epoch: Epoch,
     pub(crate) constants: Arc<Constants>,
+    /// The regions whose agents run in this process, sorted.
+    pub(crate) built_in: Arc<[Region]>,
     pub(crate) dispatch: Arc<Dispatch>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) applied: AppliedWatermark,
@@ -123,12 +126,14 @@ impl EngineContext {
         durable: Durable,
         now: Time,
     ) -> MonitorState {
-        MonitorState::sharing(
+        let mut state = MonitorState::sharing(
             monitor,
             durable,
             self.epoch,
             Arc::clone(&self.constants),
             now,
-        )
+        );
+        state.set_built_in(&self.built_in);
+        state
     }
 }

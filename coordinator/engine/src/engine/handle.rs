@@ -212,6 +212,13 @@ impl Handle {
             .ok_or_else(|| not_found(Object::Monitor, reference))
     }
 
+    /// The regions whose agents run in this process, sorted.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn built_in_regions(&self) -> &[vigilmon_common::name::Region] {
+        &self.context.built_in
+    }
+
     /// The current state of these monitors, or of all if `None`.
     pub async fn views(
         &self,

@@ -66,7 +66,7 @@ pub use heartbeats::{InFlightPing, IntakeStatus, LimitReached, PingRefusal, Ping
 pub use incidents::SharedIncidents;
 pub(crate) use mailings::{EmailResult, SubscriberEmail};
 pub use mailings::{MailingStatus, StalledPage};
-pub use start::{Options, start, start_from, start_with};
+pub use start::{Options, start, start_from, start_with, start_with_built_in};
 pub use statuses::{HeartbeatStatuses, MonitorReadings, MonitorStatuses, StatusCache};
 pub use trust::{StreamPermit, Throttled};
 pub use vigilmon_common::status_page::Standing;

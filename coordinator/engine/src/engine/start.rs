@@ -14,6 +14,7 @@ use vigilmon_common::fleet::budget::Budgets;
 use vigilmon_common::fleet::system;
 use vigilmon_common::incident::IncidentLog;
 use vigilmon_common::monitor::CompactMonitor;
+use vigilmon_common::name::Region;
 use vigilmon_common::storage::retention::Retention;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
@@ -72,21 +73,42 @@ pub async fn start_with(
     constants: Constants,
     tasks: &Supervisor,
 ) -> anyhow::Result<Handle> {
-    let loaded = options.stores.state.load_compact().await?;
-    start_from(loaded, options, constants, Retention::default(), tasks).await
+    start_with_built_in(options, constants, Vec::new(), tasks).await
 }
 
-/// Like [`start_with`], for a caller that has already loaded the state.
+/// Like `start_with`, with the regions whose agents run in this process.
+pub async fn start_with_built_in(
+    options: Options,
+    constants: Constants,
+    built_in: Vec<Region>,
+    tasks: &Supervisor,
+) -> anyhow::Result<Handle> {
+    let loaded = options.stores.state.load_compact().await?;
+    start_from(
+        loaded,
+        options,
+        constants,
+        built_in,
+        Retention::default(),
+        tasks,
+    )
+    .await
+}
+
+/// Like [`start_with_built_in`], for a caller that has already loaded the state.
 ///
 /// The future is boxed, so that the owner tasks are compiled in this crate and not in the caller's.
 pub fn start_from(
     loaded: Loaded,
     options: Options,
     constants: Constants,
+    built_in: Vec<Region>,
     retention: Retention,
     tasks: &Supervisor,
 ) -> BoxFuture<'_, anyhow::Result<Handle>> {
-    Box::pin(start_tasks(loaded, options, constants, retention, tasks))
+    Box::pin(start_tasks(
+        loaded, options, constants, built_in, retention, tasks,
+    ))
 }
 
 async fn start_tasks(
@@ -96,6 +118,7 @@ async fn start_tasks(
     }: Loaded,
     options: Options,
     constants: Constants,
+    built_in: Vec<Region>,
     retention: Retention,
     tasks: &Supervisor,
 ) -> anyhow::Result<Handle> {
@@ -109,7 +132,7 @@ async fn start_tasks(
     let projects = Projects::load(&state, monitors, &options.public_url, now);
     let uptime = uptime.await??;
     state.incidents.values().for_each(|it| uptime.incident(it));
-    let context = build_context(&options, constants, &state, projects, uptime);
+    let context = build_context(&options, constants, built_in, &state, projects, uptime);
     let monitors = all_monitors(&context.projects);
     let (owners, (assignments, statuses)) = thread::scope(|scope| {
         let assigning = scope.spawn(|| assign(&state, &context.projects, &monitors, now));
@@ -183,6 +206,7 @@ async fn start_tasks(
 fn build_context(
     options: &Options,
     constants: Constants,
+    mut built_in: Vec<Region>,
     state: &State,
     projects: Projects,
     uptime: SharedUptime,
@@ -191,11 +215,13 @@ fn build_context(
     // Finished entries are no longer in the state, but the commit number bounds their IDs.
     let newest_row = newest_row.max(state.commit.0 << OUTBOX_ID_BITS_PER_COMMIT);
     let budgets = Budgets::new(constants.budget_per_agent, constants.budget_per_host);
+    built_in.sort();
     EngineContext {
         stores: options.stores.clone(),
         clock: Arc::clone(&options.clock),
         epoch: state.epoch,
         constants: Arc::new(constants),
+        built_in: built_in.into(),
         dispatch: Arc::new(Dispatch::new(budgets)),
         metrics: Arc::clone(&options.metrics),
         applied: AppliedWatermark::new(state.applied),
