@@ -44,6 +44,7 @@ mod flapping;
 mod handover;
 mod inconclusive;
 mod interface;
+mod issues;
 mod judge;
 mod manual;
 mod outvoted;
@@ -77,6 +78,8 @@ pub(crate) use inconclusive::is_fault;
 #[doc(hidden)]
 pub use interface::Checks;
 pub use interface::{AgentStatus, CheckNow, Durable, DurableOf, Effect, Input, Said};
+#[doc(hidden)]
+pub use issues::{AgentIssue, AgentIssueKind};
 pub use outvoted::Outvoted;
 #[doc(hidden)]
 pub use pending::PendingOutage;

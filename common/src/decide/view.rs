@@ -10,7 +10,7 @@ use vigilmon_model::plural::counted;
 use vigilmon_model::time::Time;
 
 use super::region::RegionState;
-use super::{Activity, MonitorState};
+use super::{Activity, AgentIssueKind, MonitorState};
 use crate::incident::Standing;
 
 /// A monitor's overall status.
@@ -256,6 +256,17 @@ impl MonitorState {
             return format!(
                 "flapping: up since {since}; the incident resolves at {until} if the monitor \
                  stays up"
+            );
+        }
+        let mut issues = self.agent_issues(now);
+        if let Some(issue) =
+            issues.find(|it| it.kind == AgentIssueKind::Disagrees && self.status != Status::Down)
+        {
+            return format!(
+                "the agents of {} have disagreed since {}, so it votes up; one reports: {}",
+                issue.region,
+                format_hour_minute(issue.since),
+                issue.reason
             );
         }
         match self.failing_since {

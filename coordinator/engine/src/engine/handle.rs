@@ -219,6 +219,27 @@ impl Handle {
         &self.context.built_in
     }
 
+    /// The lasting problems with the agents of the project's monitors, ordered by monitor ID.
+    #[doc(hidden)]
+    pub async fn agent_issues(
+        &self,
+    ) -> Result<Vec<(MonitorId, vigilmon_common::decide::AgentIssue)>, CommandError> {
+        let own: Vec<MonitorId> = self
+            .directory
+            .read()
+            .compact_monitors()
+            .map(|it| it.id)
+            .collect();
+        let found = super::owner::agent_issues(&self.owners, &own)
+            .await?
+            .into_iter();
+        let mut all: Vec<_> = found
+            .flat_map(|(id, issues)| issues.into_iter().map(move |it| (id, it)))
+            .collect();
+        all.sort_by_key(|(id, issue)| (*id, issue.agent));
+        Ok(all)
+    }
+
     /// The current state of these monitors, or of all if `None`.
     pub async fn views(
         &self,

@@ -56,7 +56,7 @@ mod page_updates;
 mod reroute;
 
 use dependencies::Rechecks;
-pub(crate) use message::{AgentStatusChange, ShardMessage, histories, views};
+pub(crate) use message::{AgentStatusChange, ShardMessage, agent_issues, histories, views};
 use page_updates::PageUpdates;
 
 struct MonitorEntry {

@@ -101,6 +101,13 @@ impl Owner {
                 let views = views(&self.monitors, of, |watched| watched.state.view(now));
                 out.replies.push(Box::new(move || drop(reply.send(views))));
             }
+            ShardMessage::AgentIssues { of, reply } => {
+                let mut issues: Vec<(_, Vec<_>)> = views(&self.monitors, Some(of), |it| {
+                    it.state.agent_issues(now).collect()
+                });
+                issues.retain(|(_, issues)| !issues.is_empty());
+                out.replies.push(Box::new(move || drop(reply.send(issues))));
+            }
             ShardMessage::Histories { of, reply } => {
                 let histories = views(&self.monitors, Some(of), |it| it.history.clone());
                 out.replies

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use tokio::sync::{mpsc, oneshot};
-use vigilmon_common::decide::{AgentStatus, Decline, View};
+use vigilmon_common::decide::{AgentIssue, AgentStatus, Decline, View};
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
@@ -80,6 +80,11 @@ pub(crate) enum ShardMessage {
         of: Option<Vec<MonitorId>>,
         reply: Reply<View>,
     },
+    /// Requests the lasting problems with the agents of monitors.
+    AgentIssues {
+        of: Vec<MonitorId>,
+        reply: Reply<Vec<AgentIssue>>,
+    },
     /// Requests the recent history of monitors.
     Histories {
         of: Vec<MonitorId>,
@@ -115,6 +120,18 @@ pub(crate) async fn histories(
     of: &[MonitorId],
 ) -> Result<HashMap<MonitorId, RecentHistory>, CommandError> {
     let request = |of: Option<Vec<MonitorId>>, reply| ShardMessage::Histories {
+        of: of.unwrap_or_default(),
+        reply,
+    };
+    query(owners, Some(of), request).await
+}
+
+/// The agent issues of those monitors that have any.
+pub(crate) async fn agent_issues(
+    owners: &[mpsc::Sender<ShardMessage>],
+    of: &[MonitorId],
+) -> Result<HashMap<MonitorId, Vec<AgentIssue>>, CommandError> {
+    let request = |of: Option<Vec<MonitorId>>, reply| ShardMessage::AgentIssues {
         of: of.unwrap_or_default(),
         reply,
     };
