@@ -36,6 +36,7 @@ impl MonitorState {
             round,
             recovery,
             verification,
+            backstop,
             downtime,
             votes_reset_at,
             nonce_counter: _,
@@ -84,6 +85,7 @@ impl MonitorState {
             .into_iter()
             .chain(optional.into_iter().flatten())
             .chain(pending_change.as_mut().map(|it| it.time()))
+            .chain(backstop.times())
             .chain(downtime.as_mut().map(|it| it.time()))
             .chain(status_before_restart.as_mut().map(Said::time));
         for at in times {

@@ -35,6 +35,7 @@ impl MonitorState {
             self.request_deadline_checks(now, effects);
             self.request_missing_votes(now, effects);
             self.request_retries(now, effects);
+            self.update_backstop(now, effects);
             self.update_snapshot(now);
         }
         self.outvoted = self.find_outvoted();
@@ -234,6 +235,7 @@ impl MonitorState {
             .chain(self.next_deadline_checks())
             .chain(self.missing_votes_due_at())
             .chain(self.voters.iter().filter_map(Voter::retry_at))
+            .chain([self.backstop_due_at()])
             .chain(warm_up_end)
             .filter(|&at| at > now)
             .min()

@@ -15,6 +15,8 @@
 //! each input, `evaluate` recounts the votes and applies all possible transitions. Due timers fire
 //! before an input is processed, so the order of timers and inputs never affects a decision.
 //!
+//! [`backstop`] bounds the time for which these rules can leave an outage unreported.
+//!
 //! Storing results, check budgets, notification routing and decisions that span several monitors
 //! are handled elsewhere.
 
@@ -31,6 +33,7 @@ use vigilmon_model::time::Time;
 use crate::incident::{Incident, Refusal};
 
 mod advice;
+mod backstop;
 mod built_in;
 mod clock;
 mod constants;
@@ -70,6 +73,8 @@ mod tests;
 pub use advice::{advice, all_advice, detection_bound, detection_time};
 #[doc(hidden)]
 pub use advice::{current_advice, quorum_advice};
+#[doc(hidden)]
+pub use backstop::Unreported;
 pub use constants::Constants;
 #[doc(hidden)]
 pub use declined::{Decline, PassedRegions};
@@ -86,6 +91,7 @@ pub use pending::PendingOutage;
 pub use readings::Readings;
 pub use view::{RegionView, Status, StatusSummary, View};
 
+use backstop::Backstop;
 use durable::CompactDurable;
 use facts::Facts;
 use region::{Count, RegionState};
@@ -121,6 +127,7 @@ pub struct MonitorState {
     round: Option<Box<Round>>,
     recovery: Option<Box<Round>>,
     verification: Option<Box<Verification>>,
+    backstop: Backstop,
     downtime: Option<Box<crash_loop::Downtime>>,
     /// When a restart or an edit discarded the votes. Cleared by the next verdict.
     votes_reset_at: Option<Time>,
@@ -228,6 +235,7 @@ impl MonitorState {
             round: None,
             recovery: None,
             verification: None,
+            backstop: Backstop::new(now),
             downtime: None,
             votes_reset_at: Some(now),
             nonce_counter: 0,
@@ -396,6 +404,9 @@ impl MonitorState {
         }
         if result.outcome.is_conclusive() {
             self.last_checked_at = self.last_checked_at.max(Some(started));
+            if !result.outcome.is_down() && self.voters[index].region_index().is_some() {
+                self.note_pass(started.min(now));
+            }
         }
         let up = result.outcome == Outcome::Up;
         if self.steady && up && self.voters[index].renew(result, now, window) {
@@ -481,6 +492,9 @@ impl MonitorState {
                 voter.renewed &= status != AgentStatus::Connected;
                 voter.superseded &= status != AgentStatus::Connected;
                 self.add_to_round(index, now, effects);
+                if self.backstop.awaits_check() && self.round.is_none() {
+                    self.request_renewal(index, now, effects);
+                }
                 if let Some(pending) = &mut self.durable.pending {
                     pending.retry_at = Time::EPOCH;
                 }

@@ -135,7 +135,7 @@ impl MonitorState {
         self.set_pending(Some(pending), now);
     }
 
-    fn is_down_without_quorum(&self) -> bool {
+    pub(super) fn is_down_without_quorum(&self) -> bool {
         self.count.down > 0 && self.count.up == 0 && !self.rules.quorum.is_met(self.count.down)
     }
 

@@ -105,7 +105,7 @@ impl MonitorState {
     }
 
     /// Whether the voter's region is assigned and does not abstain.
-    fn takes_part(&self, voter: &Voter) -> bool {
+    pub(super) fn takes_part(&self, voter: &Voter) -> bool {
         let region = voter
             .region_index()
             .and_then(|index| self.regions.get(index));

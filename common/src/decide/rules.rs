@@ -14,7 +14,7 @@ use vigilmon_model::monitor::{MonitorSpec, Severity};
 use vigilmon_model::name::Region;
 use vigilmon_model::quorum::{Policy, Quorum};
 
-use super::Constants;
+use super::{Constants, detection_bound};
 
 /// The upper limit of `correlation_window`.
 const CORRELATION_WINDOW_MAX: Duration = Duration::from_secs(600);
@@ -41,6 +41,8 @@ pub(super) struct Rules {
     /// `None` if regional incidents are disabled, or if one region is a quorum by itself.
     pub(super) regional_after: Option<Duration>,
     pub(super) down_after: Duration,
+    /// The longest time to alert if only one region sees the target up.
+    pub(super) detection_bound: Duration,
     pub(super) severity: Severity,
     pub(super) degraded_latency: Option<Box<DegradedLatency>>,
     pub(super) has_script_warnings: bool,
@@ -73,6 +75,7 @@ impl Rules {
                 .has_regional_incidents()
                 .then_some(spec.regional_after.max(spec.down_after)),
             down_after: spec.down_after,
+            detection_bound: detection_bound(spec, 1),
             severity: spec.severity,
             degraded_latency: spec.degraded_latency().map(Box::new),
             has_script_warnings: spec.has_script_warnings(),

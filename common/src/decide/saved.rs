@@ -14,6 +14,7 @@
 use vigilmon_model::monitor::{CompactMonitor, Monitor};
 use vigilmon_model::time::Time;
 
+use super::backstop::Backstop;
 use super::facts::Facts;
 use super::region::RegionState;
 use super::rules::Rules;
@@ -44,6 +45,7 @@ impl MonitorState {
         if resumed || check_hash != self.check_hash {
             self.forget_votes();
             self.status_before_restart = None;
+            self.backstop = Backstop::new(now);
             self.votes_reset_at = Some(now);
         }
         // New regions have yet to vote.

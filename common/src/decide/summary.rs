@@ -33,6 +33,13 @@ impl MonitorState {
         if self.voters[voter].region_index().is_none() {
             return;
         }
+        let passed_age = match entry.outcome.is_down() {
+            true => entry.other_age,
+            false => Some(entry.age),
+        };
+        if let Some(age) = passed_age {
+            self.note_pass(now - age);
+        }
         let window = self.rules.window();
         let was_down = self.voters[voter].is_failing(now, window);
         if !self.is_known(voter, entry, now) {

@@ -247,6 +247,12 @@ impl Incident {
         last.is_some_and(|it| it.kind == TransitionKind::Flapping && !it.is_relapse())
     }
 
+    /// Whether this open incident reports an ongoing global outage, or a person has acknowledged one.
+    pub(crate) fn reports_outage(&self) -> bool {
+        let is_down = !self.up_spans.is_up() && !self.is_reported_up();
+        self.scope == Scope::Global && (is_down || self.status == IncidentStatus::Acknowledged)
+    }
+
     /// How much of its duration the monitor was up; `None` unless it flapped and has ended.
     #[must_use]
     pub fn up_duration(&self) -> Option<Duration> {
