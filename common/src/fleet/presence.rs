@@ -1,7 +1,8 @@
 //! Detects regions without agents. A region that has monitors but no agent for [`LOST_AFTER`] gets
 //! one system incident, whether or not its monitors can still reach a quorum.
 //!
-//! Nothing is reported during the [`WARM_UP`] after startup, while agents reconnect.
+//! Nothing is reported during the [`WARM_UP`] after startup, while agents reconnect. A monitor that is
+//! [overdue](crate::decide::Unreported) shortens both waits.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -130,6 +131,28 @@ impl Presence {
             }
         }
         effects
+    }
+
+    /// Whether a region is reported as lost, or has had no agent for long enough to
+    /// [report it now](Self::report_now).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_absent(&self, region: &Region, now: Time) -> bool {
+        self.regions.get(region).is_some_and(|state| {
+            state
+                .empty_since
+                .is_some_and(|at| state.is_reported || now.since(at) >= LOST_AFTER / 2)
+        })
+    }
+
+    /// Reports a region without agents ahead of time, because it leaves a monitor overdue.
+    #[doc(hidden)]
+    pub fn report_now(&mut self, region: &Region) -> Option<Effect> {
+        let state = self.regions.get_mut(region).filter(|it| !it.is_reported)?;
+        let since = state.empty_since?;
+        state.is_reported = true;
+        let region = region.clone();
+        Some(Effect::Lost { region, since })
     }
 
     #[must_use]

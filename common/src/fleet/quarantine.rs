@@ -306,7 +306,7 @@ pub fn quarantined_region(incident: &Incident) -> Option<Region> {
 }
 
 /// Only the incident of a quarantined region lists the region in `named`.
-fn is_about_blindness(incident: &Incident) -> bool {
+pub(super) fn is_about_blindness(incident: &Incident) -> bool {
     incident.named.is_empty()
 }
 

@@ -4,9 +4,11 @@
 use vigilmon_model::id::{Epoch, ProjectId};
 use vigilmon_model::identity::system_incident_id;
 use vigilmon_model::monitor::Severity;
+use vigilmon_model::name::Region;
 use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::time::Time;
 
+use super::quarantine::is_about_blindness;
 use crate::incident::{
     AFFECTED_MAX, Incident, IncidentLog, Resolution, Scope, Subject, SystemFacts,
 };
@@ -93,6 +95,20 @@ pub fn revise(incident: &mut Incident, cause: Cause) -> bool {
     incident.reason = Reason::new(cause.code, cause.summary.as_str());
     facts.summary = cause.summary;
     true
+}
+
+/// The region that an incident reports as lost or blind.
+#[doc(hidden)]
+#[must_use]
+pub fn unavailable_region(incident: &Incident) -> Option<Region> {
+    let Subject::System(facts) = &incident.subject else {
+        return None;
+    };
+    let code = incident.reason.code;
+    let is_blind = code == ReasonCode::RegionQuarantined && is_about_blindness(incident);
+    Region::parse(&facts.about)
+        .ok()
+        .filter(|_| is_blind || code == ReasonCode::RegionLost)
 }
 
 /// When the last resolved incident with this code recovered. `None` if it was resolved manually.

@@ -2,9 +2,10 @@
 //! because of an unresponsive resolver, a denied address or an unsupported check type. An outage of
 //! such a monitor would otherwise go unnoticed.
 //!
-//! All such monitors share one system incident. A monitor that lacks a verdict only because regions
-//! have no agent is left to [`super::presence`]. If it is down in its other regions, [`outages`]
-//! reports it.
+//! A monitor is reported once it has lacked a verdict for some minutes, or as soon as the backstop
+//! finds it [overdue](crate::decide::Unreported). [`groups`] assigns it to a system incident. A monitor
+//! whose regions are lost or blind is left to their incidents. If it is down in the regions that do
+//! report, [`outages`] reports it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,14 +20,18 @@ use vigilmon_model::time::Time;
 
 use super::presence::WARM_UP;
 use super::system::Cause;
-use crate::decide::{RegionView, View};
+use crate::decide::{RegionView, View, is_fault};
 use crate::incident::Standing;
 
+#[doc(hidden)]
+pub mod groups;
 pub mod outages;
 
 /// How long a monitor may lack a verdict before it is reported.
 pub const TOLD_AFTER: Duration = Duration::from_secs(5 * 60);
-/// The subject of the incident.
+/// The same delay if the cause is a fault, which the retries have not overcome by then.
+const FAULT_REPORTED_AFTER: Duration = Duration::from_secs(60);
+/// The subject of the first incident.
 pub const ABOUT: &str = "monitors";
 /// The maximum number of distinct reasons in the summary.
 const REASONS_MAX: usize = 3;
@@ -99,10 +104,15 @@ impl Unjudged {
             return None;
         }
         let without_vote = view.regions.iter().filter(|r| !has_vote(r));
-        let without_vote: Vec<_> = without_vote.filter(|r| has_agent(&r.region)).collect();
-        let known = without_vote
-            .iter()
-            .find_map(|r| r.reason.as_ref().filter(is_inconclusive));
+        let without_vote: Vec<_> = without_vote
+            .filter(|r| has_agent(&r.region) && !is_redundant(r))
+            .collect();
+        let fault = without_vote.iter().find_map(|r| fault_of(r));
+        let known = fault.or_else(|| {
+            without_vote
+                .iter()
+                .find_map(|r| r.reason.as_ref().filter(is_inconclusive))
+        });
         Some(Self {
             name: name.to_owned(),
             reason: match known {
@@ -118,11 +128,50 @@ impl Unjudged {
                 Some(reason) if reason.code == ReasonCode::DomainUnknown => {
                     TOLD_AFTER + rdap::RETRY_AFTER + interval
                 }
+                Some(_) if fault.is_some() => FAULT_REPORTED_AFTER,
                 Some(_) => TOLD_AFTER,
                 None => TOLD_AFTER + interval * 2,
             },
         })
     }
+
+    /// Describes an overdue monitor, which is reported without delay.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn overdue(name: &str, view: &View) -> Self {
+        let mut reasons = view.regions.iter().filter_map(|r| r.reason.as_ref());
+        let fault = view.regions.iter().find_map(fault_of);
+        let known = fault.or_else(|| reasons.find(is_inconclusive));
+        Self {
+            name: name.to_owned(),
+            reason: known.map_or_else(
+                || "no recent check has passed".to_owned(),
+                Reason::to_string,
+            ),
+            told_after: Duration::ZERO,
+        }
+    }
+}
+
+/// Whether another built-in region votes in its place.
+const fn is_redundant(region: &RegionView) -> bool {
+    region.declines && region.reason.is_none()
+}
+
+/// The fault that prevents a region's vote. Blindness is omitted, because it has its own incident.
+fn fault_of(region: &RegionView) -> Option<&Reason> {
+    let reason = region.reason.as_ref().filter(is_inconclusive)?;
+    (!region.declines && is_fault(reason) && reason.code != ReasonCode::AgentBlind)
+        .then_some(reason)
+}
+
+/// Whether every region that can check a monitor is unavailable. One such region is not enough: its
+/// incident may be weeks old, and must not hide a new fault of the others.
+#[doc(hidden)]
+#[must_use]
+pub fn is_covered(view: &View, is_unavailable: impl Fn(&Region) -> bool) -> bool {
+    let mut eligible = view.regions.iter().filter(|r| !r.declines).peekable();
+    eligible.peek().is_some() && eligible.all(|r| is_unavailable(&r.region))
 }
 
 /// Whether a reason explains the missing vote, instead of an earlier failure of the target.
@@ -154,8 +203,12 @@ pub enum Report {
 pub struct Watch {
     /// The monitors that lack agents for a quorum and are down in their other regions.
     pub outages: outages::Outages,
+    #[doc(hidden)]
+    pub groups: groups::Groups,
     started: Time,
     lacking: BTreeMap<MonitorId, MissingVerdict>,
+    /// When each region was last reported as no longer lost or blind.
+    returned: BTreeMap<Region, Time>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -171,8 +224,10 @@ impl Watch {
     pub const fn new(now: Time) -> Self {
         Self {
             outages: outages::Outages::new(now),
+            groups: groups::Groups::new(),
             started: now,
             lacking: BTreeMap::new(),
+            returned: BTreeMap::new(),
         }
     }
 
@@ -180,11 +235,16 @@ impl Watch {
     pub fn clock_set(&mut self, by_millis: i64) {
         let Self {
             outages,
+            groups,
             started,
             lacking,
+            returned,
         } = self;
         outages.clock_set(by_millis);
-        *started = started.moved(by_millis);
+        groups.clock_set(by_millis);
+        for at in returned.values_mut().chain([started]) {
+            *at = at.moved(by_millis);
+        }
         for MissingVerdict { since, listed_at } in lacking.values_mut() {
             for at in [since].into_iter().chain(listed_at) {
                 *at = at.moved(by_millis);
@@ -192,11 +252,39 @@ impl Watch {
         }
     }
 
-    /// Evaluates the complete set of monitors that lack a verdict.
-    pub fn on(&mut self, found: &BTreeMap<MonitorId, Unjudged>, now: Time) -> Report {
+    /// Whether agents may still be reconnecting after the start.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_starting(&self, now: Time) -> bool {
+        now < self.started + WARM_UP
+    }
+
+    /// Records that the incident of a lost or blind region was resolved.
+    #[doc(hidden)]
+    pub fn region_returned(&mut self, region: Region, now: Time) {
+        self.returned.insert(region, now);
+    }
+
+    /// Whether a region has returned so recently that its first results may be outstanding.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_returned_within(
+        &self,
+        region: &Region,
+        period: impl Fn() -> Duration,
+        now: Time,
+    ) -> bool {
+        self.returned
+            .get(region)
+            .is_some_and(|at| now < *at + period())
+    }
+
+    /// Records the complete set of monitors that lack a verdict, and returns those whose delay has elapsed.
+    #[doc(hidden)]
+    pub fn due(&mut self, found: &BTreeMap<MonitorId, Unjudged>, now: Time) -> Vec<MonitorId> {
         self.lacking
             .retain(|monitor, _| found.contains_key(monitor));
-        let mut reportable = Vec::new();
+        let mut due = Vec::new();
         for (&monitor, entry) in found {
             let fresh = MissingVerdict {
                 since: now,
@@ -207,14 +295,52 @@ impl Watch {
             lacking.listed_at = lacking
                 .listed_at
                 .or((report_at <= now).then_some(report_at));
-            if let Some(joined) = lacking.listed_at {
-                // A monitor without a verdict at startup may have been reported before the restart.
-                let from_start = lacking.since < self.started + WARM_UP;
-                let joined = if from_start { Time::EPOCH } else { joined };
-                reportable.push((entry, lacking.since, joined));
-            }
+            due.extend(lacking.listed_at.map(|_| monitor));
         }
-        let Some(joined) = reportable.iter().map(|(_, _, joined)| *joined).max() else {
+        due
+    }
+
+    /// Describes some of the monitors that were passed to [`Self::due`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn cause(
+        &self,
+        monitors: &[MonitorId],
+        found: &BTreeMap<MonitorId, Unjudged>,
+        now: Time,
+    ) -> Cause {
+        let entries = monitors.iter().filter_map(|id| found.get(id));
+        let mut affected: Vec<_> = entries.clone().map(|it| it.name.clone()).collect();
+        affected.sort_unstable();
+        let since = monitors
+            .iter()
+            .filter_map(|id| self.lacking.get(id))
+            .map(|it| it.since);
+        Cause {
+            code: ReasonCode::MonitorsUnjudged,
+            about: ABOUT.to_owned(),
+            summary: summary(entries),
+            affected,
+            since: since.min().unwrap_or(now),
+            project: ProjectId::DEFAULT,
+        }
+    }
+
+    /// Evaluates the complete set of monitors that lack a verdict, for a caller that reports all of
+    /// them in one incident.
+    pub fn on(&mut self, found: &BTreeMap<MonitorId, Unjudged>, now: Time) -> Report {
+        let due = self.due(found, now);
+        // A monitor without a verdict at startup may have been reported before the restart.
+        let joined = self.lacking.values().filter_map(|it| {
+            it.listed_at.map(|at| {
+                if self.is_starting(it.since) {
+                    Time::EPOCH
+                } else {
+                    at
+                }
+            })
+        });
+        let Some(joined) = joined.max() else {
             // An incident from before the restart stays open until each of its monitors has a
             // verdict or could be reported again.
             let longest = found.values().map(|entry| entry.told_after).max();
@@ -224,20 +350,7 @@ impl Watch {
                 false => Report::Nothing,
             };
         };
-        let since = reportable.iter().map(|(_, since, _)| *since).min();
-        let mut affected: Vec<_> = reportable
-            .iter()
-            .map(|(entry, ..)| entry.name.clone())
-            .collect();
-        affected.sort_unstable();
-        let cause = Cause {
-            code: ReasonCode::MonitorsUnjudged,
-            about: ABOUT.to_owned(),
-            summary: summary(reportable.iter().map(|(entry, ..)| *entry)),
-            affected,
-            since: since.unwrap_or(now),
-            project: ProjectId::DEFAULT,
-        };
+        let cause = self.cause(&due, found, now);
         Report::This { cause, joined }
     }
 }
@@ -278,215 +391,4 @@ fn with_names((reason, names): &(&str, Vec<&str>)) -> String {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::decide::Status;
-
-    fn region(id: &str, standing: Standing, reason: Option<Reason>) -> RegionView {
-        RegionView {
-            region: Region::parse(id).unwrap(),
-            standing,
-            age: None,
-            took: None,
-            declines: false,
-            outcome: None,
-            reason,
-            because: "no vote yet".to_owned(),
-        }
-    }
-
-    fn unknown(regions: Vec<RegionView>) -> View {
-        View {
-            status: Status::Unknown,
-            since: at(0),
-            reason: String::new(),
-            required: 2,
-            incident: None,
-            failing_since: None,
-            last_checked_at: None,
-            regions,
-            certificate_expires_at: None,
-            certificate_name: String::new(),
-            domain_expires_at: None,
-            flap_hold: None,
-            down_at: None,
-        }
-    }
-
-    fn silent_resolver() -> Option<Reason> {
-        let text = "the resolver does not answer";
-        Some(Reason::new(ReasonCode::AgentResolver, text))
-    }
-
-    fn at(secs: i64) -> Time {
-        Time::from_secs(secs)
-    }
-
-    fn found(monitors: &[(u8, &str, &str)]) -> BTreeMap<MonitorId, Unjudged> {
-        let entry = |&(id, name, reason): &(u8, &str, &str)| {
-            let unjudged = Unjudged {
-                name: name.to_owned(),
-                reason: reason.to_owned(),
-                told_after: TOLD_AFTER,
-            };
-            (MonitorId::from_bytes([id; 16]), unjudged)
-        };
-        monitors.iter().map(entry).collect()
-    }
-
-    #[test]
-    fn a_monitor_that_only_lacks_agents_is_not_reported() {
-        let view = unknown(vec![
-            region("ap-south", Standing::Passing, None),
-            region("eu-west", Standing::Abstaining, silent_resolver()),
-            region("us-east", Standing::Stale, None),
-        ]);
-        let interval = Duration::from_secs(30);
-        let find = |has: fn(&Region) -> bool| Unjudged::find("api", interval, &view, has);
-        assert_eq!(find(|region| region.as_str() != "us-east"), None);
-        let found = find(|_| true).unwrap();
-        assert_eq!(found.reason, "the resolver does not answer");
-        assert_eq!(found.told_after, TOLD_AFTER);
-    }
-
-    #[test]
-    fn a_failed_domain_lookup_is_reported_with_its_reason_after_a_retry() {
-        let reason = Reason::new(ReasonCode::DomainUnknown, "HTTP 429");
-        let view = unknown(vec![region("eu-west", Standing::Stale, Some(reason))]);
-        let found = Unjudged::find("shop", Duration::from_secs(30), &view, |_| true).unwrap();
-        assert_eq!(found.reason, "HTTP 429");
-        assert!(found.told_after > rdap::RETRY_AFTER);
-    }
-
-    #[test]
-    fn an_inconclusive_script_is_reported_with_its_reason_at_any_interval() {
-        for code in [ReasonCode::ScriptUnavailable, ReasonCode::ScriptUnknown] {
-            let reason = Some(Reason::new(code, "cause"));
-            let view = unknown(vec![region("db", Standing::Abstaining, reason)]);
-            let found = Unjudged::find("disk", Duration::from_secs(3600), &view, |_| true).unwrap();
-            assert_eq!((&*found.reason, found.told_after), ("cause", TOLD_AFTER));
-        }
-    }
-
-    #[test]
-    fn other_missing_votes_are_not_attributed_to_a_blind_region() {
-        let silent = |id, code| region(id, Standing::Abstaining, Some(Reason::new(code, "")));
-        let view = unknown(vec![
-            silent("ap-south", ReasonCode::AgentBlind),
-            silent("eu-west", ReasonCode::AddressDenied),
-            region("us-east", Standing::Abstaining, None),
-        ]);
-        let blind = view.regions.iter().map(|r| is_blind_in(&view, &r.region));
-        assert_eq!(blind.collect::<Vec<_>>(), [true, false, false]);
-    }
-
-    #[test]
-    fn outstanding_results_extend_the_reporting_delay() {
-        let before = Reason::new(ReasonCode::HttpStatus, "503 Service Unavailable");
-        let view = unknown(vec![
-            region("eu-west", Standing::Stale, Some(before)),
-            region("us-east", Standing::Abstaining, None),
-        ]);
-        let hour = Duration::from_secs(3600);
-        let found = Unjudged::find("api", hour, &view, |_| true).unwrap();
-        assert_eq!(found.reason, "no vote yet");
-        assert_eq!(found.told_after, TOLD_AFTER + hour * 2);
-    }
-
-    #[test]
-    fn a_rejection_is_the_regions_reason_unless_another_agent_votes() {
-        let reject = Reject {
-            monitor: MonitorId::from_bytes([1; 16]),
-            why: RejectWhy::AddressDenied,
-            text: "10.0.0.7 is private".to_owned(),
-        };
-        let mut view = unknown(vec![
-            region("eu-west", Standing::Passing, None),
-            region("us-east", Standing::Abstaining, None),
-        ]);
-        for id in ["eu-west", "us-east"] {
-            note_reject(&mut view, &Region::parse(id).unwrap(), &reject);
-        }
-        assert_eq!(view.regions[0].reason, None);
-        let reason = view.regions[1].reason.as_ref().unwrap();
-        assert_eq!(reason.code, ReasonCode::AddressDenied);
-        assert!(view.regions[1].because.contains("10.0.0.7 is private"));
-    }
-
-    #[test]
-    fn monitors_without_a_verdict_for_five_minutes_are_reported_together() {
-        let mut watch = Watch::new(at(0));
-        let api = found(&[(1, "api", "the resolver does not answer")]);
-        let both = found(&[
-            (1, "api", "the resolver does not answer"),
-            (2, "cam", "10.0.0.7 is private"),
-        ]);
-        assert_eq!(watch.on(&api, at(1000)), Report::Nothing);
-        assert_eq!(watch.on(&both, at(1299)), Report::Nothing);
-        let Report::This { cause, joined } = watch.on(&both, at(1300)) else {
-            panic!("one is told")
-        };
-        assert_eq!(cause.key(), "monitors_unjudged:monitors");
-        assert_eq!((cause.since, joined), (at(1000), at(1300)));
-        assert_eq!(cause.affected, ["api"]);
-        let Report::This { cause, joined } = watch.on(&both, at(1599)) else {
-            panic!("both are told")
-        };
-        assert_eq!((cause.since, joined), (at(1000), at(1599)));
-        assert_eq!(cause.affected, ["api", "cam"]);
-        assert_eq!(
-            cause.summary,
-            "2 monitors cannot be evaluated although agents are connected: 10.0.0.7 is private \
-             (cam); the resolver does not answer (api)"
-        );
-        assert_eq!(watch.on(&found(&[]), at(1600)), Report::Nothing);
-        assert_eq!(watch.on(&api, at(1601)), Report::Nothing, "it counts anew");
-    }
-
-    #[test]
-    fn a_reconnect_without_results_keeps_the_monitor_listed() {
-        let mut watch = Watch::new(at(0));
-        let mut api = found(&[(1, "api", "10.0.0.7 is private")]);
-        watch.on(&api, at(1000));
-        assert!(matches!(watch.on(&api, at(1300)), Report::This { .. }));
-        for entry in api.values_mut() {
-            entry.reason = "no vote yet".to_owned();
-            entry.told_after = Duration::from_secs(7200);
-        }
-        let Report::This { joined, .. } = watch.on(&api, at(1310)) else {
-            panic!("it is told until it has a verdict")
-        };
-        assert_eq!(joined, at(1300));
-    }
-
-    #[test]
-    fn a_restart_neither_resolves_nor_repeats_the_incident() {
-        let mut watch = Watch::new(at(0));
-        let api = found(&[(1, "api", "the resolver does not answer")]);
-        assert_eq!(watch.on(&found(&[]), at(1)), Report::Same);
-        assert_eq!(watch.on(&api, at(20)), Report::Same);
-        assert_eq!(watch.on(&api, at(319)), Report::Same);
-        assert!(matches!(watch.on(&api, at(320)), Report::This { .. }));
-        let mut watch = Watch::new(at(0));
-        assert_eq!(watch.on(&found(&[]), at(90)), Report::Nothing);
-    }
-
-    #[test]
-    fn a_long_summary_is_abbreviated() {
-        let names: Vec<_> = (0..200).map(|n| format!("monitor-{n:03}")).collect();
-        let reasons: Vec<_> = (0..10).map(|n| format!("{n}{}", "x".repeat(300))).collect();
-        let many = names.iter().enumerate().map(|(n, name)| Unjudged {
-            name: name.clone(),
-            reason: reasons[n % 10].clone(),
-            told_after: TOLD_AFTER,
-        });
-        let many: Vec<_> = many.collect();
-        let text = summary(many.iter());
-        assert!(
-            text.starts_with("200 monitors cannot be evaluated"),
-            "{text}"
-        );
-        assert!(text.contains("and 15 more)") && text.ends_with("other reasons (140 more)"));
-        assert!(text.len() < 1000);
-    }
-}
+mod tests;

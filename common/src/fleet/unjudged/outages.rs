@@ -1,5 +1,5 @@
 //! Outages below the quorum: a monitor is down in every region that reports, but too many of its
-//! regions have no agent, or decline it, for it to open an incident of its own.
+//! regions have no agent, decline it or cannot check it, for it to open an incident of its own.
 //!
 //! Such monitors are reported in groups. Each group is a separate `region_lost` system incident,
 //! because an update to an existing incident pages nobody on services that deduplicate by incident.
@@ -12,11 +12,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use vigilmon_model::id::{IncidentId, ProjectId};
+use vigilmon_model::monitor::CompactSpec;
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::time::Time;
 
-use crate::decide::{Status, View};
+use crate::decide::{RegionView, Status, Unreported, View};
 use crate::fleet::coverage::abbreviated;
 use crate::fleet::presence::WARM_UP;
 use crate::fleet::system::Cause;
@@ -133,13 +134,42 @@ impl Outages {
         match (view.status, failing, passing) {
             (Status::Paused, ..) => Condition::Paused,
             _ if view.down_at.is_some() => Condition::Undetermined,
-            (Status::Up | Status::Degraded, _, 1..) | (Status::Unknown, 0, 1..) => {
+            (Status::Up | Status::Degraded, _, 1..) | (Status::Unknown | Status::Down, 0, 1..) => {
                 Condition::Recovered
             }
             (Status::Unknown, 1.., 0) if view.lacks_votes() && missing > 0 && !awaits_votes => {
                 Condition::Down
             }
             _ => Condition::Undetermined,
+        }
+    }
+
+    /// Classifies any monitor. `incident` is its own open incident.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn classify(
+        &self,
+        spec: &CompactSpec,
+        view: &View,
+        unreported: Option<Unreported>,
+        incident: Option<&Incident>,
+        with_agents: &BTreeSet<Region>,
+        now: Time,
+    ) -> Condition {
+        // After a restart, the last vote of an agent that has stopped checking counts again.
+        let has_passed = |r: &RegionView| {
+            let is_recent = r.age.is_none_or(|age| age <= spec.interval + spec.timeout);
+            r.standing == Standing::Passing && (r.took.is_some() || is_recent)
+        };
+        match (unreported, self.condition(view, with_agents, now)) {
+            _ if incident.is_some_and(Incident::reports_outage) => Condition::Superseded,
+            (Some(Unreported::QuorumUnreachable | Unreported::Outage), _)
+            | (_, Condition::Down) => Condition::Down,
+            (Some(Unreported::Unevaluated), _) => Condition::Undetermined,
+            (None, Condition::Recovered) if !view.regions.iter().any(has_passed) => {
+                Condition::Undetermined
+            }
+            (None, condition) => condition,
         }
     }
 
@@ -220,22 +250,33 @@ pub fn cause(
     now: Time,
 ) -> Cause {
     let views = || monitors.iter().map(|(_, view)| *view);
-    let missing: BTreeSet<&str> = views()
+    let mut missing: BTreeSet<&str> = views()
         .flat_map(|view| missing_regions(view, with_agents))
         .map(Region::as_str)
         .collect();
     let names = || monitors.iter().map(|(name, _)| *name);
     let verb = if monitors.len() == 1 { "is" } else { "are" };
-    let is_declined = views().any(|view| view.eligible_regions() < view.regions.len());
-    let lack = if is_declined {
+    let regions = || {
+        views()
+            .flat_map(|view| &view.regions)
+            .filter(|r| !super::is_redundant(r))
+    };
+    let lack = if missing.is_empty() {
+        let others = regions().filter(|r| r.standing != Standing::Failing);
+        missing.extend(others.map(|r| r.region.as_str()));
+        "no conclusive result"
+    } else if regions().any(|r| r.declines) {
         "no agent can run the check"
     } else {
         "no agent"
     };
+    let why = match missing.is_empty() {
+        true => String::new(),
+        false => format!(": {lack} in {}", abbreviated(missing)),
+    };
     let summary = format!(
-        "{} {verb} down in every reporting region (no quorum: {lack} in {})",
+        "{} {verb} down in every reporting region (no quorum{why})",
         abbreviated(names()),
-        abbreviated(missing),
     );
     let since = views().filter_map(|view| view.failing_since).min();
     Cause {
@@ -273,7 +314,7 @@ fn missing_regions<'a>(
 ) -> impl Iterator<Item = &'a Region> {
     let silent = view.regions.iter().filter(|r| !super::has_vote(r));
     silent
-        .filter(|r| r.declines || !with_agents.contains(&r.region))
+        .filter(|r| (r.declines && !super::is_redundant(r)) || !with_agents.contains(&r.region))
         .map(|r| &r.region)
 }
 

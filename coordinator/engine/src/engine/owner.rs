@@ -17,7 +17,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::decide::{
-    CheckNow, Effect, Input, MonitorState, Outvoted, Readings, Status, StatusSummary,
+    CheckNow, Effect, Input, MonitorState, Outvoted, Readings, Status, StatusSummary, Unreported,
 };
 use vigilmon_common::fleet::budget::Allowance;
 use vigilmon_common::id::{AgentId, MonitorId, ProjectId};
@@ -43,6 +43,8 @@ pub(crate) const MAILBOX: usize = 4096;
 const BATCH_MAX: usize = 256;
 /// Limits how long a wall clock change can go unnoticed.
 const SLEEP_MAX: Duration = Duration::from_secs(1);
+/// A longer gap between two readings of the clock means that the process was suspended.
+const SUSPENDED_AFTER: Duration = Duration::from_secs(10);
 /// After a start or an edit, a due notification waits up to this long for new check results.
 const STEPS_WARM_UP: Duration = Duration::from_secs(90);
 /// How often the watermark of applied results is stored.
@@ -68,6 +70,8 @@ struct MonitorEntry {
     readings: Readings,
     history: RecentHistory,
     outvoted: Box<[Outvoted]>,
+    /// As last published.
+    unreported: Option<Unreported>,
     allowance: Allowance,
     awaited: Option<Box<holds::AwaitedChecks>>,
     /// The state loaded from the store already reflects all results that started up to this time.
@@ -81,6 +85,17 @@ impl MonitorEntry {
         self.state
             .update_history(&mut self.history, result, readings.response_time, now);
         std::mem::replace(&mut self.readings, readings) != readings
+    }
+
+    fn publish_unreported(&mut self, context: &EngineContext, now: Time) {
+        let unreported = self.state.unreported(now);
+        if std::mem::replace(&mut self.unreported, unreported) != unreported {
+            let project = context.projects.get(self.monitor.project);
+            match unreported {
+                Some(unreported) => project.unreported.put([(self.monitor.id, unreported)]),
+                None => project.unreported.remove(self.monitor.id),
+            }
+        }
     }
 
     fn publish_outvoted(&mut self, context: &EngineContext) {
@@ -133,6 +148,8 @@ pub(crate) struct Owner {
     watermark_stored_at: Time,
     started: Time,
     steps: ClockSteps,
+    /// The monotonic time of the last reading of the clock.
+    awake_at: Duration,
 }
 
 impl Owner {
@@ -140,6 +157,7 @@ impl Owner {
         let started = context.clock.now();
         Self {
             steps: ClockSteps::new(Arc::clone(&context.clock)),
+            awake_at: context.clock.monotonic(),
             dependents: Dependents::new(&context),
             context,
             monitors: HashMap::new(),
@@ -178,6 +196,7 @@ impl Owner {
             state,
             armed: None,
             outvoted: Box::default(),
+            unreported: None,
             allowance: Allowance::default(),
             awaited: None,
         };
@@ -273,12 +292,20 @@ impl Owner {
         self.store_watermark(false).await
     }
 
-    /// The current time. Shifts all timestamps if the wall clock was changed since the last call.
+    /// The current time. Shifts all timestamps if the wall clock was changed since the last call,
+    /// and accounts for a suspension.
     fn now(&mut self) -> Time {
         let (now, by_millis) = self.steps.now();
         if let Some(by_millis) = by_millis {
             tracing::warn!(by_millis, "system clock changed");
             self.clock_set(by_millis);
+        }
+        let monotonic = self.context.clock.monotonic();
+        let gap = monotonic.saturating_sub(std::mem::replace(&mut self.awake_at, monotonic));
+        if gap > SUSPENDED_AFTER {
+            for watched in self.monitors.values_mut() {
+                watched.state.skip_suspension(gap, now);
+            }
         }
         now
     }
@@ -303,6 +330,7 @@ impl Owner {
             watermark_stored_at,
             started,
             steps: _,
+            awake_at: _,
         } = self;
         *watermark_stored_at = Time::EPOCH;
         *started = started.moved(by_millis);
@@ -317,6 +345,7 @@ impl Owner {
                 history,
                 // This is a copy of the state, and is published again below.
                 outvoted: _,
+                unreported: _,
                 allowance: _,
                 // This only detects a change, which evaluates the held entries again.
                 awaited: _,
@@ -432,6 +461,7 @@ impl Owner {
             out.changed(project);
         }
         watched.publish_outvoted(&self.context);
+        watched.publish_unreported(&self.context, now);
         let summary = watched.state.status_summary();
         if summary != watched.summary {
             watched.summary = summary;

@@ -43,6 +43,8 @@ pub struct ProjectState {
     pub(crate) maintenance: SharedMaintenance,
     pub(crate) statuses: MonitorStatuses,
     pub(crate) readings: MonitorReadings,
+    /// The failures that system incidents must report. Usually empty.
+    pub(crate) unreported: super::StatusCache<vigilmon_common::decide::Unreported>,
     pub(crate) heartbeat_statuses: HeartbeatStatuses,
     /// Incremented when something that a page may show has changed.
     pub(crate) changed: watch::Sender<u64>,
@@ -341,6 +343,7 @@ fn new_state(
         maintenance: SharedMaintenance::default(),
         statuses: MonitorStatuses::default(),
         readings: MonitorReadings::default(),
+        unreported: Default::default(),
         heartbeat_statuses: HeartbeatStatuses::default(),
         changed: watch::Sender::new(0),
         throttle: Throttle::default(),

@@ -52,6 +52,8 @@ impl Counted for heartbeat::StatusSummary {
 
 impl Counted for decide::Readings {}
 
+impl Counted for decide::Unreported {}
+
 impl Counted for Vec<decide::Outvoted> {}
 
 impl<B> Clone for StatusCache<B> {

@@ -101,7 +101,11 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
-    async fn presence_effects(&mut self, effects: Vec<Effect>, now: Time) -> Result<(), Failure> {
+    pub(super) async fn presence_effects(
+        &mut self,
+        effects: Vec<Effect>,
+        now: Time,
+    ) -> Result<(), Failure> {
         for effect in effects {
             match effect {
                 Effect::Lost { region, since } => self.region_lost(&region, since, now).await?,

@@ -151,6 +151,15 @@ impl ProjectFleet<'_> {
         log.is_some_and(|log| log.open.is_some())
     }
 
+    /// The first of a cause's numbered subjects that has no open incident.
+    pub(super) fn unused_subject(&self, code: ReasonCode, about: fn(usize) -> String) -> String {
+        let mut number = 1;
+        while self.is_open(code, &about(number)) {
+            number += 1;
+        }
+        about(number)
+    }
+
     /// Resolves the project's incident with this cause, if one is open.
     pub(super) async fn resolve_cause(
         &mut self,
@@ -271,6 +280,10 @@ impl ProjectFleet<'_> {
         let key = system::key_of(&incident);
         if let Some(incidents) = key.and_then(|key| self.system.get_mut(&key)) {
             incidents.complete(&incident);
+        }
+        if let Some(region) = system::unavailable_region(&incident).filter(|_| !incident.is_open())
+        {
+            self.health().unjudged.region_returned(region, now);
         }
         self.project.incidents.put(incident);
         if !rows.is_empty() {

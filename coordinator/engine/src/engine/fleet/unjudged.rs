@@ -1,15 +1,17 @@
-//! The `monitors_unjudged` system incident of each project, which is open while it lists a monitor
-//! that cannot be evaluated. Further monitors are added without a notification.
+//! Opens, updates and resolves the `monitors_unjudged` system incidents of each project. The rules
+//! are in [`vigilmon_common::fleet::unjudged`].
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use vigilmon_common::decide::{Status, View};
+use vigilmon_common::decide::{Status, Unreported, View, detection_bound};
 use vigilmon_common::fleet::system::Cause;
-use vigilmon_common::fleet::unjudged::{ABOUT, Report, Unjudged, is_blind_in};
+use vigilmon_common::fleet::unjudged::{Unjudged, groups, is_blind_in, is_covered};
 use vigilmon_common::id::{MonitorId, ProjectId};
+use vigilmon_common::incident::Subject;
 use vigilmon_common::name::Region;
+use vigilmon_common::notify::matching::{Case, silenced};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 
@@ -21,9 +23,10 @@ mod outages;
 #[cfg(test)]
 mod tests;
 
-/// The time between two reviews. It is short compared to the minutes before a monitor is reported.
-const REVIEW_INTERVAL: Duration = Duration::from_secs(15);
+/// The time between two reviews. An overdue monitor must be reported within 15 seconds.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(10);
 
+type Found = BTreeMap<MonitorId, Unjudged>;
 type Views = HashMap<MonitorId, View>;
 
 impl Fleet {
@@ -35,7 +38,7 @@ impl Fleet {
         self.reviewed_at = now;
         let projects = self.health.projects.values();
         let unknown: Vec<_> = projects
-            .map(|it| (Arc::clone(&it.project), unknown_monitors(&it.project)))
+            .map(|it| (Arc::clone(&it.project), candidates(&it.project)))
             .collect();
         let ids: Vec<_> = unknown.iter().flat_map(|(_, ids)| ids).copied().collect();
         let Some(mut all) = self.views_in_any_project(&ids).await else {
@@ -63,41 +66,141 @@ impl Fleet {
 
 impl ProjectFleet<'_> {
     async fn review_unjudged(&mut self, views: &Views, now: Time) -> Result<(), Failure> {
-        let found = self.find_unjudged(views, now);
-        match self.health().unjudged.on(&found, now) {
-            Report::Same => Ok(()),
-            Report::This { cause, joined } => {
-                let project = self.project.id;
-                self.upsert_system(Cause { project, ..cause }, Some(joined), now)
-                    .await
-            }
-            Report::Nothing => {
-                self.resolve_cause(ReasonCode::MonitorsUnjudged, ABOUT, now)
-                    .await
-            }
+        let (found, lost) = self.find_unjudged(views, now);
+        let presence = &mut self.health().presence;
+        let effects = lost
+            .iter()
+            .filter_map(|it| presence.report_now(it))
+            .collect();
+        self.presence_effects(effects, now).await?;
+
+        let mut due = self.health().unjudged.due(&found, now);
+        match self.health().unjudged.is_starting(now) {
+            true => self.restore_groups(&found, views),
+            false => self.update_groups(&found, now).await?,
         }
+        let groups = &self.health().unjudged.groups;
+        due.retain(|id| !groups.contains(*id));
+        self.retain_notifiable(&mut due, now);
+        let spacing = self.context.constants.unjudged_spacing;
+        if !self
+            .health()
+            .unjudged
+            .groups
+            .begin(!due.is_empty(), spacing, now)
+        {
+            return Ok(());
+        }
+        let cause = Cause {
+            about: self.unused_subject(ReasonCode::MonitorsUnjudged, groups::about),
+            project: self.project.id,
+            ..self.health().unjudged.cause(&due, &found, now)
+        };
+        let (incident, first) = self.begin_system(cause, now, |_| {});
+        self.health().unjudged.groups.add(incident.id, due);
+        self.system_changed(incident, first, now).await
     }
 
-    fn find_unjudged(&self, views: &Views, now: Time) -> BTreeMap<MonitorId, Unjudged> {
-        if views.is_empty() {
-            return BTreeMap::new();
-        }
+    /// Returns the monitors that cannot be evaluated, and the regions without agents that explain why
+    /// other monitors are overdue.
+    fn find_unjudged(&self, views: &Views, now: Time) -> (Found, BTreeSet<Region>) {
+        let (mut found, mut lost) = (Found::new(), BTreeSet::new());
+        let projects = &self.fleet.health.projects;
+        let Some(health) = projects.get(&self.project.id).filter(|_| !views.is_empty()) else {
+            return (found, lost);
+        };
         let is_reported = |region: &Region| {
             let owners = [self.project.id, ProjectId::DEFAULT].into_iter();
-            let mut owners = owners.filter_map(|id| self.fleet.health.projects.get(&id));
+            let mut owners = owners.filter_map(|id| projects.get(&id));
             owners.any(|owner| owner.quarantine.is_told(region))
         };
         let directory = self.directory.read();
         let with_agents = directory.regions_with_agents(now);
-        let found = views.iter().filter_map(|(&id, view)| {
+        let unreported = self.project.unreported.read().clone();
+        for (&id, view) in views {
+            let Some(spec) = directory.compact_by_id(id).map(|it| &it.spec) else {
+                continue;
+            };
             // A blind region has its own incident.
-            let is_explained = |region: &Region| is_reported(region) && is_blind_in(view, region);
-            let has_agent = |region: &Region| with_agents.contains(region) && !is_explained(region);
-            let spec = &directory.compact_by_id(id)?.spec;
-            let one = Unjudged::find(spec.name.as_str(), spec.interval, view, has_agent)?;
-            Some((id, one))
+            let is_blind = |region: &Region| is_reported(region) && is_blind_in(view, region);
+            if unreported.get(&id) == Some(&Unreported::Unevaluated) {
+                let is_absent = |region: &Region| health.presence.is_absent(region, now);
+                // The backstop's wait restarts when the incident of a region ends.
+                let wait =
+                    || detection_bound(&spec.expand(), 1) + self.context.constants.backstop_delay;
+                let has_returned =
+                    |region: &Region| health.unjudged.has_returned_within(region, wait, now);
+                if !is_covered(view, |it| is_absent(it) || is_blind(it) || has_returned(it)) {
+                    found.insert(id, Unjudged::overdue(spec.name.as_str(), view));
+                    continue;
+                }
+                lost.extend(spec.regions.iter().filter(|it| is_absent(it)).cloned());
+            }
+            let has_agent = |region: &Region| with_agents.contains(region) && !is_blind(region);
+            let entry = Unjudged::find(spec.name.as_str(), spec.interval, view, has_agent);
+            found.extend(entry.map(|it| (id, it)));
+        }
+        (found, lost)
+    }
+
+    /// Finds the monitors that incidents from before the start have reported.
+    fn restore_groups(&mut self, found: &Found, views: &Views) {
+        if found.is_empty() {
+            return;
+        }
+        let mut incidents = self.project.incidents.all();
+        incidents.retain(|it| groups::is_group(it));
+        let groups = &mut self.health().unjudged.groups;
+        for (&id, entry) in found {
+            let since = views.get(&id).map_or(Time::FAR_FUTURE, |view| view.since);
+            let incident = incidents
+                .iter()
+                .find(|it| groups::has_reported(it, &entry.name, since));
+            if let Some(incident) = incident.filter(|_| !groups.contains(id)) {
+                groups.add(incident.id, [id]);
+            }
+        }
+    }
+
+    /// Removes the monitors that can be evaluated from the open incidents, and resolves the empty ones.
+    async fn update_groups(&mut self, found: &Found, now: Time) -> Result<(), Failure> {
+        let remaining = self.health().unjudged.groups.remaining(found);
+        for incident in self.project.incidents.open() {
+            let (Subject::System(facts), true) = (&incident.subject, groups::is_group(&incident))
+            else {
+                continue;
+            };
+            let Some(monitors) = remaining.get(&incident.id) else {
+                self.resolve_cause(incident.reason.code, &facts.about, now)
+                    .await?;
+                continue;
+            };
+            let cause = Cause {
+                about: facts.about.clone(),
+                project: self.project.id,
+                ..self.health().unjudged.cause(monitors, found, now)
+            };
+            self.upsert_system(cause, None, now).await?;
+        }
+        Ok(())
+    }
+
+    /// Omits the monitors that are silenced, or reported as an outage without a quorum.
+    fn retain_notifiable(&mut self, monitors: &mut Vec<MonitorId>, now: Time) {
+        if monitors.is_empty() {
+            return;
+        }
+        let outages = self.health().active_outages();
+        let outages = outages::reported_monitors(&outages);
+        let (routing, directory) = (self.project.routing(), self.directory.read());
+        monitors.retain(|id| {
+            directory.compact_by_id(*id).is_some_and(|monitor| {
+                let spec = &monitor.spec;
+                let case = Case::outage(&spec.name, &spec.labels, spec.severity);
+                !outages.contains(spec.name.as_str())
+                    && silenced(&case, None, &routing, now).is_none()
+            })
         });
-        found.collect()
     }
 
     /// The state of some of the project's monitors. `None` while the engine is stopping.
@@ -106,10 +209,18 @@ impl ProjectFleet<'_> {
     }
 }
 
-fn unknown_monitors(project: &ProjectState) -> Vec<MonitorId> {
+/// The monitors that are unknown or overdue.
+fn candidates(project: &ProjectState) -> Vec<MonitorId> {
     let statuses = project.statuses.read();
     let unknown = statuses.iter().filter(|(_, s)| s.status == Status::Unknown);
-    unknown.map(|(&id, _)| id).collect()
+    let mut ids: Vec<_> = unknown.map(|(&id, _)| id).collect();
+    let is_known = |id: &&MonitorId| {
+        statuses
+            .get(id)
+            .is_some_and(|it| it.status != Status::Unknown)
+    };
+    ids.extend(project.unreported.read().keys().filter(is_known));
+    ids
 }
 
 /// Moves one project's views out of `all`, and adds the reasons for their missing votes.

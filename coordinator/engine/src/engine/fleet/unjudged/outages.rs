@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use vigilmon_common::decide::{Status, View};
+use vigilmon_common::decide::{Status, Unreported, View};
 use vigilmon_common::fleet::system::{self, Cause};
 use vigilmon_common::fleet::unjudged::outages::{self, Condition};
 use vigilmon_common::id::{ChannelId, MonitorId, RouteId};
-use vigilmon_common::incident::{AFFECTED_MAX, Author, Incident, NotifiedChannel, Scope, Subject};
+use vigilmon_common::incident::{AFFECTED_MAX, Author, Incident, NotifiedChannel, Subject};
 use vigilmon_common::monitor::{CompactMonitor, Monitor, Severity};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::outage_escalation;
@@ -79,7 +79,7 @@ impl ProjectHealth {
         })
     }
 
-    fn active_outages(&mut self) -> Vec<Arc<Incident>> {
+    pub(super) fn active_outages(&mut self) -> Vec<Arc<Incident>> {
         let shared = &self.project.incidents;
         let mut active = match &self.unjudged.outages.incidents {
             Some(ids) => ids.iter().filter_map(|id| shared.get(*id)).collect(),
@@ -106,19 +106,31 @@ impl ProjectFleet<'_> {
 
         let removed = |name: &&str| ((*name).to_owned(), Condition::Removed);
         let mut current: BTreeMap<_, _> = reported.iter().map(removed).collect();
+        let mut overdue = Vec::new();
         for (name, monitor) in monitors {
-            let condition = match views.get(&monitor.id) {
-                Some(view) if self.has_global_incident(view) => Condition::Superseded,
-                Some(view) => self
-                    .health()
-                    .unjudged
-                    .outages
-                    .condition(view, &with_agents, now),
-                None => Condition::Undetermined,
-            };
+            let unreported = self.project.unreported.read().get(&monitor.id).copied();
+            let condition = views
+                .get(&monitor.id)
+                .map_or(Condition::Undetermined, |view| {
+                    let incident = view.incident.and_then(|id| self.project.incidents.get(id));
+                    let outages = &self.health().unjudged.outages;
+                    outages.classify(
+                        &monitor.spec,
+                        view,
+                        unreported,
+                        incident.as_deref(),
+                        &with_agents,
+                        now,
+                    )
+                });
+            if unreported == Some(Unreported::Outage) {
+                overdue.push((name.clone(), condition));
+            }
             current.insert(name.clone(), condition);
         }
-        let settled = self.health().unjudged.outages.settle(current, now);
+        let mut settled = self.health().unjudged.outages.settle(current, now);
+        // These have already lasted long enough.
+        settled.extend(overdue);
         for incident in active {
             self.end_outages(incident, &settled, now).await?;
         }
@@ -129,12 +141,6 @@ impl ProjectFleet<'_> {
             .filter_map(|monitor| Some((&**monitor, views.get(&monitor.id)?)))
             .collect();
         self.report_outages(&new, &with_agents, now).await
-    }
-
-    /// A regional incident does not count, because most routes ignore it.
-    fn has_global_incident(&self, view: &View) -> bool {
-        let incident = view.incident.and_then(|id| self.project.incidents.get(id));
-        incident.is_some_and(|incident| incident.scope == Scope::Global)
     }
 
     /// Removes the monitors whose outage has ended from an incident, and resolves it with the last.
@@ -200,9 +206,10 @@ impl ProjectFleet<'_> {
             batches.extend(group.chunks(AFFECTED_MAX).map(|batch| (audience, batch)));
         }
         for ((severity, channels, _), batch) in batches.into_iter().take(OPENED_MAX) {
+            let about = self.unused_subject(ReasonCode::RegionLost, outages::about);
             let cause = Cause {
                 project: self.project.id,
-                ..outages::cause(self.unused_outage_name(), batch, with_agents, now)
+                ..outages::cause(about, batch, with_agents, now)
             };
             let recipient = |channel: &ChannelId| NotifiedChannel {
                 channel: *channel,
@@ -255,18 +262,9 @@ impl ProjectFleet<'_> {
         let found = names.iter().filter_map(find);
         Some(found.map(|it| Arc::new(it.expand())).collect())
     }
-
-    fn unused_outage_name(&self) -> String {
-        let is_open = |number| self.is_open(ReasonCode::RegionLost, &outages::about(number));
-        let mut number = 1;
-        while is_open(number) {
-            number += 1;
-        }
-        outages::about(number)
-    }
 }
 
-fn reported_monitors(active: &[Arc<Incident>]) -> BTreeSet<&str> {
+pub(super) fn reported_monitors(active: &[Arc<Incident>]) -> BTreeSet<&str> {
     let lists = active.iter().filter_map(|it| outages::monitors_of(it));
     lists.flatten().map(String::as_str).collect()
 }
@@ -282,10 +280,16 @@ fn outage_candidates(
         .iter()
         .filter(|(_, it)| it.status == Status::Unknown && it.failing)
         .filter_map(|(id, _)| directory.compact_by_id(*id));
+    let unreported = project.unreported.read();
+    let unreported = unreported
+        .iter()
+        .filter(|(_, it)| **it != Unreported::Unevaluated)
+        .filter_map(|(id, _)| directory.compact_by_id(*id));
     let reported = reported
         .iter()
         .filter_map(|name| directory.compact_named(&Name::parse(name).ok()?));
     failing
+        .chain(unreported)
         .chain(reported)
         .map(|monitor| (monitor.spec.name.to_string(), Arc::clone(monitor)))
         .collect()

@@ -1,0 +1,155 @@
+//! Groups the monitors that cannot be evaluated into `monitors_unjudged` incidents.
+//!
+//! An open incident never absorbs a monitor, because that would notify nobody. All monitors that are
+//! due share the next incident instead, and a backoff limits how often one opens. An incident is
+//! resolved when its last monitor can be evaluated again.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use vigilmon_model::id::{IncidentId, MonitorId};
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::time::Time;
+
+use super::{ABOUT, Unjudged};
+use crate::incident::{AFFECTED_MAX, Incident, Resolution, Subject};
+
+/// The limit of the backoff, and the quiet time that resets it.
+const SPACING_MAX: Duration = Duration::from_hours(1);
+
+/// The incident of each reported monitor of one project.
+#[derive(Debug)]
+pub struct Groups {
+    /// A monitor stays in an incident that was resolved manually, or it would be reported again.
+    members: BTreeMap<MonitorId, IncidentId>,
+    opened_at: Option<Time>,
+    /// The time from `opened_at` to the earliest next incident.
+    spacing: Duration,
+    /// Whether monitors are waiting for the next incident.
+    has_backlog: bool,
+}
+
+impl Groups {
+    pub(super) const fn new() -> Self {
+        Self {
+            members: BTreeMap::new(),
+            opened_at: None,
+            spacing: Duration::ZERO,
+            has_backlog: false,
+        }
+    }
+
+    pub(super) fn clock_set(&mut self, by_millis: i64) {
+        let Self {
+            members: _,
+            opened_at,
+            spacing: _,
+            has_backlog: _,
+        } = self;
+        *opened_at = opened_at.map(|at| at.moved(by_millis));
+    }
+
+    /// Removes the monitors that can be evaluated again, and returns the others by incident.
+    pub fn remaining(
+        &mut self,
+        found: &BTreeMap<MonitorId, Unjudged>,
+    ) -> BTreeMap<IncidentId, Vec<MonitorId>> {
+        self.members.retain(|id, _| found.contains_key(id));
+        let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (&monitor, &incident) in &self.members {
+            groups.entry(incident).or_default().push(monitor);
+        }
+        groups
+    }
+
+    /// Whether the monitor has been reported.
+    #[must_use]
+    pub fn contains(&self, monitor: MonitorId) -> bool {
+        self.members.contains_key(&monitor)
+    }
+
+    /// Records that an incident reports these monitors.
+    pub fn add(&mut self, incident: IncidentId, monitors: impl IntoIterator<Item = MonitorId>) {
+        self.members
+            .extend(monitors.into_iter().map(|id| (id, incident)));
+    }
+
+    /// Returns whether an incident opens now, and doubles the backoff from `spacing_min` if so. Call
+    /// it at every review.
+    pub fn begin(&mut self, has_due_monitors: bool, spacing_min: Duration, now: Time) -> bool {
+        let elapsed = self.opened_at.map_or(Duration::MAX, |at| now.since(at));
+        let opens = has_due_monitors && elapsed >= self.spacing;
+        if opens {
+            self.spacing = match elapsed >= SPACING_MAX && !self.has_backlog {
+                true => spacing_min,
+                false => (self.spacing * 2).min(SPACING_MAX),
+            };
+            self.opened_at = Some(now);
+        }
+        self.has_backlog = has_due_monitors && !opens;
+        opens
+    }
+}
+
+/// The `about` field of the open incident with this number. Numbers are reused, which limits the
+/// stored generation counters.
+#[must_use]
+pub fn about(number: usize) -> String {
+    match number {
+        1 => ABOUT.to_owned(),
+        _ => format!("{ABOUT}/{number}"),
+    }
+}
+
+/// Whether an incident reports monitors that cannot be evaluated.
+#[must_use]
+pub fn is_group(incident: &Incident) -> bool {
+    incident.reason.code == ReasonCode::MonitorsUnjudged
+}
+
+/// Whether an incident from before a restart has reported a monitor whose status dates from `since`.
+/// An incident stores only the first names.
+#[must_use]
+pub fn has_reported(incident: &Incident, name: &str, since: Time) -> bool {
+    let Subject::System(facts) = &incident.subject else {
+        return false;
+    };
+    let is_listed = facts.affected.iter().any(|it| it == name);
+    let is_omitted = facts.affected.len() == AFFECTED_MAX
+        && facts
+            .affected
+            .last()
+            .is_some_and(|last| last.as_str() < name);
+    let is_unchanged = since <= incident.decided_at;
+    match incident.resolution {
+        None => is_listed || (is_omitted && is_unchanged),
+        Some(Resolution::Forced) => (is_listed || is_omitted) && is_unchanged,
+        Some(_) => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The minutes at which incidents open, if monitors are due whenever the predicate holds.
+    fn openings(minutes: i64, is_due: fn(i64) -> bool) -> Vec<i64> {
+        let mut groups = Groups::new();
+        let first = Duration::from_secs(60);
+        let opens = |&at: &i64| groups.begin(is_due(at), first, Time::from_secs(at * 60));
+        (0..minutes).filter(opens).collect()
+    }
+
+    #[test]
+    fn the_backoff_doubles_from_a_minute_to_an_hour() {
+        assert_eq!(openings(200, |_| true), [0, 1, 3, 7, 15, 31, 63, 123, 183]);
+    }
+
+    #[test]
+    fn a_quiet_hour_resets_the_backoff() {
+        assert_eq!(
+            openings(80, |at| !(16..75).contains(&at)),
+            [0, 1, 3, 7, 15, 75, 76, 78]
+        );
+    }
+}

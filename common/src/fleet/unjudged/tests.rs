@@ -1,0 +1,218 @@
+
+use super::*;
+use crate::decide::Status;
+
+fn region(id: &str, standing: Standing, reason: Option<Reason>) -> RegionView {
+    RegionView {
+        region: Region::parse(id).unwrap(),
+        standing,
+        age: None,
+        took: None,
+        declines: false,
+        outcome: None,
+        reason,
+        because: "no vote yet".to_owned(),
+    }
+}
+
+fn unknown(regions: Vec<RegionView>) -> View {
+    View {
+        status: Status::Unknown,
+        since: at(0),
+        reason: String::new(),
+        required: 2,
+        incident: None,
+        failing_since: None,
+        last_checked_at: None,
+        regions,
+        certificate_expires_at: None,
+        certificate_name: String::new(),
+        domain_expires_at: None,
+        flap_hold: None,
+        down_at: None,
+    }
+}
+
+fn silent_resolver() -> Option<Reason> {
+    let text = "the resolver does not answer";
+    Some(Reason::new(ReasonCode::AgentResolver, text))
+}
+
+fn at(secs: i64) -> Time {
+    Time::from_secs(secs)
+}
+
+fn found(monitors: &[(u8, &str, &str)]) -> BTreeMap<MonitorId, Unjudged> {
+    let entry = |&(id, name, reason): &(u8, &str, &str)| {
+        let unjudged = Unjudged {
+            name: name.to_owned(),
+            reason: reason.to_owned(),
+            told_after: TOLD_AFTER,
+        };
+        (MonitorId::from_bytes([id; 16]), unjudged)
+    };
+    monitors.iter().map(entry).collect()
+}
+
+#[test]
+fn a_monitor_that_only_lacks_agents_is_not_reported() {
+    let view = unknown(vec![
+        region("ap-south", Standing::Passing, None),
+        region("eu-west", Standing::Abstaining, silent_resolver()),
+        region("us-east", Standing::Stale, None),
+    ]);
+    let interval = Duration::from_secs(30);
+    let find = |has: fn(&Region) -> bool| Unjudged::find("api", interval, &view, has);
+    assert_eq!(find(|region| region.as_str() != "us-east"), None);
+    let found = find(|_| true).unwrap();
+    assert_eq!(found.reason, "the resolver does not answer");
+    assert_eq!(found.told_after, FAULT_REPORTED_AFTER);
+}
+
+#[test]
+fn a_failed_domain_lookup_is_reported_with_its_reason_after_a_retry() {
+    let reason = Reason::new(ReasonCode::DomainUnknown, "HTTP 429");
+    let view = unknown(vec![region("eu-west", Standing::Stale, Some(reason))]);
+    let found = Unjudged::find("shop", Duration::from_secs(30), &view, |_| true).unwrap();
+    assert_eq!(found.reason, "HTTP 429");
+    assert!(found.told_after > rdap::RETRY_AFTER);
+}
+
+#[test]
+fn an_inconclusive_script_is_reported_with_its_reason_at_any_interval() {
+    for code in [ReasonCode::ScriptUnavailable, ReasonCode::ScriptUnknown] {
+        let reason = Some(Reason::new(code, "cause"));
+        let view = unknown(vec![region("db", Standing::Abstaining, reason)]);
+        let found = Unjudged::find("disk", Duration::from_secs(3600), &view, |_| true).unwrap();
+        assert_eq!(
+            (&*found.reason, found.told_after),
+            ("cause", FAULT_REPORTED_AFTER)
+        );
+    }
+}
+
+#[test]
+fn other_missing_votes_are_not_attributed_to_a_blind_region() {
+    let silent = |id, code| region(id, Standing::Abstaining, Some(Reason::new(code, "")));
+    let view = unknown(vec![
+        silent("ap-south", ReasonCode::AgentBlind),
+        silent("eu-west", ReasonCode::AddressDenied),
+        region("us-east", Standing::Abstaining, None),
+    ]);
+    let blind = view.regions.iter().map(|r| is_blind_in(&view, &r.region));
+    assert_eq!(blind.collect::<Vec<_>>(), [true, false, false]);
+}
+
+#[test]
+fn outstanding_results_extend_the_reporting_delay() {
+    let before = Reason::new(ReasonCode::HttpStatus, "503 Service Unavailable");
+    let view = unknown(vec![
+        region("eu-west", Standing::Stale, Some(before)),
+        region("us-east", Standing::Abstaining, None),
+    ]);
+    let hour = Duration::from_secs(3600);
+    let found = Unjudged::find("api", hour, &view, |_| true).unwrap();
+    assert_eq!(found.reason, "no vote yet");
+    assert_eq!(found.told_after, TOLD_AFTER + hour * 2);
+}
+
+#[test]
+fn a_rejection_is_the_regions_reason_unless_another_agent_votes() {
+    let reject = Reject {
+        monitor: MonitorId::from_bytes([1; 16]),
+        why: RejectWhy::AddressDenied,
+        text: "10.0.0.7 is private".to_owned(),
+    };
+    let mut view = unknown(vec![
+        region("eu-west", Standing::Passing, None),
+        region("us-east", Standing::Abstaining, None),
+    ]);
+    for id in ["eu-west", "us-east"] {
+        note_reject(&mut view, &Region::parse(id).unwrap(), &reject);
+    }
+    assert_eq!(view.regions[0].reason, None);
+    let reason = view.regions[1].reason.as_ref().unwrap();
+    assert_eq!(reason.code, ReasonCode::AddressDenied);
+    assert!(view.regions[1].because.contains("10.0.0.7 is private"));
+}
+
+#[test]
+fn monitors_without_a_verdict_for_five_minutes_are_reported_together() {
+    let mut watch = Watch::new(at(0));
+    let api = found(&[(1, "api", "the resolver does not answer")]);
+    let both = found(&[
+        (1, "api", "the resolver does not answer"),
+        (2, "cam", "10.0.0.7 is private"),
+    ]);
+    assert_eq!(watch.on(&api, at(1000)), Report::Nothing);
+    assert_eq!(watch.on(&both, at(1299)), Report::Nothing);
+    let Report::This { cause, joined } = watch.on(&both, at(1300)) else {
+        panic!("one monitor is reported")
+    };
+    assert_eq!(cause.key(), "monitors_unjudged:monitors");
+    assert_eq!((cause.since, joined), (at(1000), at(1300)));
+    assert_eq!(cause.affected, ["api"]);
+    let Report::This { cause, joined } = watch.on(&both, at(1599)) else {
+        panic!("both monitors are reported")
+    };
+    assert_eq!((cause.since, joined), (at(1000), at(1599)));
+    assert_eq!(cause.affected, ["api", "cam"]);
+    assert_eq!(
+        cause.summary,
+        "2 monitors cannot be evaluated although agents are connected: 10.0.0.7 is private \
+             (cam); the resolver does not answer (api)"
+    );
+    assert_eq!(watch.on(&found(&[]), at(1600)), Report::Nothing);
+    assert_eq!(
+        watch.on(&api, at(1601)),
+        Report::Nothing,
+        "the delay restarts"
+    );
+}
+
+#[test]
+fn a_reconnect_without_results_keeps_the_monitor_listed() {
+    let mut watch = Watch::new(at(0));
+    let mut api = found(&[(1, "api", "10.0.0.7 is private")]);
+    watch.on(&api, at(1000));
+    assert!(matches!(watch.on(&api, at(1300)), Report::This { .. }));
+    for entry in api.values_mut() {
+        entry.reason = "no vote yet".to_owned();
+        entry.told_after = Duration::from_secs(7200);
+    }
+    let Report::This { joined, .. } = watch.on(&api, at(1310)) else {
+        panic!("it stays listed until it has a verdict")
+    };
+    assert_eq!(joined, at(1300));
+}
+
+#[test]
+fn a_restart_neither_resolves_nor_repeats_the_incident() {
+    let mut watch = Watch::new(at(0));
+    let api = found(&[(1, "api", "the resolver does not answer")]);
+    assert_eq!(watch.on(&found(&[]), at(1)), Report::Same);
+    assert_eq!(watch.on(&api, at(20)), Report::Same);
+    assert_eq!(watch.on(&api, at(319)), Report::Same);
+    assert!(matches!(watch.on(&api, at(320)), Report::This { .. }));
+    let mut watch = Watch::new(at(0));
+    assert_eq!(watch.on(&found(&[]), at(90)), Report::Nothing);
+}
+
+#[test]
+fn a_long_summary_is_abbreviated() {
+    let names: Vec<_> = (0..200).map(|n| format!("monitor-{n:03}")).collect();
+    let reasons: Vec<_> = (0..10).map(|n| format!("{n}{}", "x".repeat(300))).collect();
+    let many = names.iter().enumerate().map(|(n, name)| Unjudged {
+        name: name.clone(),
+        reason: reasons[n % 10].clone(),
+        told_after: TOLD_AFTER,
+    });
+    let many: Vec<_> = many.collect();
+    let text = summary(many.iter());
+    assert!(
+        text.starts_with("200 monitors cannot be evaluated"),
+        "{text}"
+    );
+    assert!(text.contains("and 15 more)") && text.ends_with("other reasons (140 more)"));
+    assert!(text.len() < 1000);
+}
