@@ -87,6 +87,7 @@ impl MonitorState {
                 None => RegionState::new(name.clone(), now),
             });
         }
+        self.unsaved |= known.iter().any(|removed| removed.has_passed);
         for voter in &mut self.voters {
             voter.locate(regions.iter());
             if voter.region_index().is_none() {
