@@ -1,9 +1,9 @@
 //! Data that a release stored opens completely, and the commands of the first release still exist.
 //!
 //! Each directory in `tests/samples` has a data directory and a backup that a release wrote, and what
-//! that release printed about them: `format-1` is from commit `827cbcb`, `format-4` from `c44d56a` and
-//! `format-12` from `0d6d98a`. `format-5` has agent tokens only, as a data directory and as a PostgreSQL dump.
-//! Nothing listens at the addresses in them.
+//! that release printed about them: `format-1` is from commit `827cbcb`, `format-4` from `c44d56a`,
+//! `format-12` from `0d6d98a` and `format-17` from `56c8854`. `format-5` has agent tokens only, as a data directory
+//! and as a PostgreSQL dump. Nothing listens at the addresses in them.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -243,13 +243,15 @@ fn a_backup_of_format_4_is_restored_without_loss() {
 }
 
 #[test]
-fn a_data_directory_and_a_backup_of_format_12_keep_all_projects() {
-    for open in [open_and_verify, restore_and_verify] {
-        let up = open(12);
-        assert_eq!(
-            up.cli().ok(&["--project", "acme", "export"]),
-            recorded_output(12)["acme_export"]
-        );
+fn data_directories_and_backups_of_formats_12_and_17_keep_all_projects() {
+    for format in [12, 17] {
+        for open in [open_and_verify, restore_and_verify] {
+            let up = open(format);
+            assert_eq!(
+                up.cli().ok(&["--project", "acme", "export"]),
+                recorded_output(format)["acme_export"]
+            );
+        }
     }
 }
 
