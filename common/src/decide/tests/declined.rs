@@ -8,10 +8,6 @@ fn decline(world: &mut World, r: usize, declines: bool) {
     world.on(Input::Tick).unwrap();
 }
 
-fn unable(code: ReasonCode) -> Outcome {
-    Outcome::Inconclusive(Reason::new(code, ""))
-}
-
 fn required(world: &World) -> u8 {
     world.state.view(world.now).required
 }
@@ -36,6 +32,7 @@ fn the_remaining_region_decides_whichever_way_the_other_declines() {
         world.report(0, &Outcome::Up);
         way(&mut world);
         assert_eq!((world.status(), required(&world)), (Status::Up, 1));
+        world.advance(secs(1));
         world.advance_with(secs(60), &[down()]);
         assert_eq!(world.scope(), Some(Scope::Global));
         world.report(0, &Outcome::Up);

@@ -15,7 +15,7 @@ fn flap(world: &mut World, times: usize) {
     }
 }
 
-fn flapping() -> World {
+pub(super) fn flapping() -> World {
     let mut world = World::up(monitor(3));
     flap(&mut world, 3);
     world.effects.clear();
@@ -104,8 +104,51 @@ fn a_manual_resolution_during_the_hold_counts_as_recovered() {
 }
 
 #[test]
-fn staying_down_after_flapping_notifies_once() {
+fn a_regional_relapse_is_notified_too() {
+    let mut world = World::up(monitor(3));
+    for _ in 0..3 {
+        world.advance_with(secs(360), &[down(), Outcome::Up, Outcome::Up]);
+        world.advance_with(secs(60), &UP);
+    }
+    assert_eq!(world.transitions().last(), Some(&Flapping));
+    world.advance_with(secs(3600), &[down(), Outcome::Up, Outcome::Up]);
+    assert_eq!(world.transitions(), [Flapping]);
+}
+
+#[test]
+fn repeated_lasting_relapses_cause_two_notifications_per_hour() {
     let mut world = flapping();
+    for _ in 0..15 {
+        world.advance_with(secs(120), &[down(), down(), down()]);
+        world.advance_with(secs(60), &UP);
+    }
+    assert_eq!(world.transitions(), [Flapping]);
+    for _ in 0..20 {
+        world.advance_with(secs(120), &[down(), down(), down()]);
+        world.advance_with(secs(60), &UP);
+    }
+    assert_eq!(world.transitions(), [Flapping, Flapping]);
+}
+
+#[test]
+fn a_relapse_waits_for_down_after_if_that_is_longer() {
+    let mut world = flapping();
+    world.save(|it| it.spec.down_after = secs(150));
+    world.advance_with(secs(150), &[down(), down(), down()]);
+    assert_eq!(world.transitions(), []);
+    world.advance(secs(1));
+    world.report_all(&down());
+    assert_eq!(world.transitions(), [Flapping]);
+}
+
+#[test]
+fn staying_down_after_flapping_notifies_once_after_a_minute() {
+    let mut world = flapping();
+    world.report_all(&down());
+    world.advance(secs(59));
+    assert_eq!(world.transitions(), []);
+    world.advance(secs(1));
+    assert_eq!(world.last_incident().transitions.len(), 3);
     world.advance_with(secs(3 * 3600), &[down(), down(), down()]);
     let last = world.last_incident().transitions.pop().unwrap();
     assert_eq!(last.note, "down again and staying down");

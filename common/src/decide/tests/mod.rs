@@ -18,6 +18,8 @@ use crate::incident::{
     ActionKind, IncidentStatus, NotifiedChannel, Resolution, Scope, TransitionKind,
 };
 
+mod backstop;
+mod built_in;
 mod clock;
 mod confirmation;
 mod current;
@@ -29,6 +31,7 @@ mod evidence;
 mod examples;
 mod flapping;
 mod handover;
+mod inconclusive;
 mod invariants;
 mod manual;
 mod opening;
@@ -90,6 +93,10 @@ fn degraded() -> Outcome {
 
 fn inconclusive() -> Outcome {
     Outcome::Inconclusive(Reason::new(ReasonCode::AgentOverload, "too many checks"))
+}
+
+fn unable(code: ReasonCode) -> Outcome {
+    Outcome::Inconclusive(Reason::new(code, ""))
 }
 
 /// A monitor with the given number of regions, a 30 s interval and a 5 s timeout.

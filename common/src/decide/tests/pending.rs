@@ -52,10 +52,60 @@ fn repeated_short_outages_cause_no_incident_and_no_flapping() {
     for _ in 0..5 {
         world.advance(AFTER);
         world.report_all(&Outcome::Up);
+        world.advance(AFTER);
         world.report_all(&down());
     }
     assert_eq!(world.transitions(), []);
     assert_eq!(world.state.durable().flapping, Flapping::default());
+}
+
+/// Checks every 5 s with a `down_after` of one minute. The target fails for 45 of every 50 seconds.
+/// Returns the seconds until an incident opens. `each_cycle` runs while the target is up.
+fn crash_loop(each_cycle: fn(&mut World)) -> Option<(u64, World)> {
+    let mut world = World::up(monitor(3));
+    world.save(|it| (it.spec.interval, it.spec.down_after) = (secs(5), secs(60)));
+    for at in (0..3600).step_by(5) {
+        let outcome = if at % 50 < 45 { down() } else { Outcome::Up };
+        world.advance_with(secs(5), &vec![outcome; 3]);
+        if world.scope().is_some() {
+            return Some((at, world));
+        }
+        if at % 50 == 45 {
+            each_cycle(&mut world);
+        }
+    }
+    None
+}
+
+#[test]
+fn a_crash_loop_opens_an_incident_at_three_times_down_after() {
+    let (at, world) = crash_loop(|_| {}).unwrap();
+    // Each cycle adds 40 s, so the fifth reaches 180 s after 20 s.
+    assert_eq!(at, 220);
+    let evidence = world.last_incident().transitions[0]
+        .evidence
+        .clone()
+        .unwrap();
+    assert!(
+        evidence
+            .rule
+            .contains("repeatedly, for at least 3m in total"),
+        "{}",
+        evidence.rule
+    );
+}
+
+#[test]
+fn maintenance_a_changed_check_and_a_restart_reset_the_downtime_of_a_crash_loop() {
+    let ways: [fn(&mut World); 3] = [
+        |world| world.state.set_in_maintenance(true),
+        |world| world.save(|it| it.spec.timeout += Duration::from_millis(1)),
+        |world| {
+            world.restart();
+            (0..3).for_each(|r| world.set_status(r, AgentStatus::Connected));
+        },
+    ];
+    assert!(ways.into_iter().all(|way| crash_loop(way).is_none()));
 }
 
 #[test]

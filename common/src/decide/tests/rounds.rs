@@ -252,6 +252,7 @@ fn a_recovery_without_an_incident_requests_no_checks() {
     let mut world = World::up(monitor(3));
     world.advance(secs(30));
     world.report(0, &down());
+    world.report(1, &Outcome::Up);
     world.effects.clear();
     world.advance(secs(30));
     world.report(0, &Outcome::Up);

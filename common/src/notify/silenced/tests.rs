@@ -111,6 +111,19 @@ fn reminding(minutes: u32, route: Route) -> Route {
 }
 
 #[test]
+fn a_relapse_during_a_silence_is_notified_when_it_ends() {
+    let mut outage = Outage::new(route(1, &[1]));
+    outage.silence(1, 60);
+    // The evidence of this transition has a quorum of failing regions.
+    outage
+        .transitions(&[Opened, TransitionKind::Flapping])
+        .until(999);
+    assert_eq!(outage.received(1), [("opened", 0), ("updated", 60)]);
+    let body = &outage.sent().last().unwrap().body;
+    assert!(body.contains("flapping"), "{body}");
+}
+
+#[test]
 fn an_ongoing_outage_notifies_when_silences_end_and_escalates_from_then() {
     let mut outage = Outage::new(then(route(1, &[1]), &[(300, &[2])]));
     outage.silence(0, 60);

@@ -85,7 +85,8 @@ async fn unevaluated_monitors_share_one_incident_until_all_have_a_verdict() {
         add_monitor(&fixture, name, &["us-east"]).await;
     }
     report(&fixture, &agent, "web", Outcome::Up).await;
-    report(&fixture, &agent, "api", no_resolver()).await;
+    let overload = Reason::new(ReasonCode::AgentOverload, "the check started too late");
+    report(&fixture, &agent, "api", Outcome::Inconclusive(overload)).await;
     let rejection = Reject {
         monitor: fixture.engine.monitor("cam").unwrap().id,
         why: RejectWhy::AddressDenied,
@@ -94,7 +95,7 @@ async fn unevaluated_monitors_share_one_incident_until_all_have_a_verdict() {
     fixture
         .engine
         .agent_said(agent.id, None, Some(vec![rejection]));
-    assert_eq!(region_reason(&fixture, "api").await.code, "agent_resolver");
+    assert_eq!(region_reason(&fixture, "api").await.code, "agent_overload");
     let reason = region_reason(&fixture, "cam").await;
     assert_eq!(reason.text, "10.0.0.7 is a private address");
 
@@ -104,10 +105,7 @@ async fn unevaluated_monitors_share_one_incident_until_all_have_a_verdict() {
     assert!(open.decided_at.since(open.started_at) >= MINUTE * 5);
     assert_eq!(affected(&open), ["api", "cam"]);
     let text = &open.reason.text;
-    assert!(
-        text.contains("the resolver does not answer (api)"),
-        "{text}"
-    );
+    assert!(text.contains("the check started too late (api)"), "{text}");
     let mut admin = AdminServiceClient::new(fixture.authorized());
     let diagnosis = admin.diagnose(v1::DiagnoseRequest {}).await.unwrap();
     let findings = diagnosis.into_inner().findings;

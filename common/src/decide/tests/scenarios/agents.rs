@@ -293,7 +293,7 @@ impl Sim {
         let r = usize::try_from(self.rng.below(regions as u64)).unwrap();
         let at = usize::try_from(self.rng.below(self.agents.len() as u64)).unwrap();
         let by = "ann".to_owned();
-        match self.rng.below(21) {
+        match self.rng.below(22) {
             0..3 => self.target_down[r] = !self.target_down[r],
             3 | 4 => self.target_down.fill(true),
             5..8 => self.target_down.fill(false),
@@ -319,6 +319,17 @@ impl Sim {
                     let regions = (0..regions).filter(|r| keep >> r & 1 == 1 || *r == 0);
                     monitor.spec.regions = regions.map(region).collect();
                 });
+            }
+            20 => {
+                // A region fails alone, and then loses its agents.
+                self.target_down.fill(false);
+                self.target_down[r] = true;
+                self.run(secs(400));
+                for at in 0..self.agents.len() {
+                    if self.agents[at].region() == r {
+                        self.disconnect(at);
+                    }
+                }
             }
             _ => {
                 let policy = self

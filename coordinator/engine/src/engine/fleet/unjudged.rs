@@ -30,7 +30,10 @@ type Found = BTreeMap<MonitorId, Unjudged>;
 type Views = HashMap<MonitorId, View>;
 
 impl Fleet {
-    pub(super) async fn review_all_unjudged(&mut self, now: Time) -> Result<(), Failure> {
+    pub(in crate::engine) async fn review_all_unjudged(
+        &mut self,
+        now: Time,
+    ) -> Result<(), Failure> {
         self.review_outages(now).await?;
         if now.since(self.reviewed_at) < REVIEW_INTERVAL {
             return Ok(());

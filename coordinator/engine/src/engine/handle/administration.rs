@@ -115,10 +115,10 @@ fleet_commands! {
 
 #[cfg(test)]
 impl Handle {
-    /// Reviews outages below the quorum without waiting for the fleet owner's timer.
-    pub(in crate::engine) async fn review_outages(&self) {
+    /// Reviews the monitors without a quorum or a verdict, without waiting for the fleet owner's timer.
+    pub(in crate::engine) async fn review_unjudged(&self) {
         let now = self.clock().now();
-        let review = self.fleet(move |fleet| Box::pin(fleet.review_outages(now)));
+        let review = self.fleet(move |fleet| Box::pin(fleet.review_all_unjudged(now)));
         review.await.unwrap();
     }
 }

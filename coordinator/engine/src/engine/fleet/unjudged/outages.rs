@@ -39,7 +39,7 @@ struct Review {
 }
 
 impl Fleet {
-    pub(in crate::engine) async fn review_outages(&mut self, now: Time) -> Result<(), Failure> {
+    pub(super) async fn review_outages(&mut self, now: Time) -> Result<(), Failure> {
         let projects = self.health.projects.values_mut();
         let reviews: Vec<Review> = projects
             .filter_map(|it| it.begin_outage_review(now))

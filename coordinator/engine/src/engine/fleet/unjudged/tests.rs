@@ -1,4 +1,4 @@
-//! Outages below the quorum, on the whole engine. Only one of three regions has an agent.
+//! Monitors without a quorum or a verdict, on the whole engine. Only one of three regions has an agent.
 
 use std::sync::Arc;
 
@@ -17,6 +17,8 @@ use vigilmon_common::silence::SilenceDraft;
 use crate::engine::testkit::{Fixture, by, secs};
 use crate::engine::{Arrival, SESSION_QUEUE, ToAgent};
 
+mod overdue;
+
 const MONITORS: [&str; 3] = ["api", "db", "web"];
 
 struct World {
@@ -32,10 +34,15 @@ fn region(name: &str) -> Region {
 
 impl World {
     async fn start() -> Self {
+        Self::with_regions(&["b", "c"]).await
+    }
+
+    /// The regions in addition to `a` have no agent.
+    async fn with_regions(others: &[&str]) -> Self {
         let fixture = Fixture::start().await;
         fixture.channel("ops").await;
         let engine = &fixture.engine;
-        for name in ["b", "c"] {
+        for name in others {
             engine.add_region(by(), region(name)).await.unwrap();
         }
         let token = engine.create_agent_token(by(), region("a"), String::new(), None);
@@ -84,8 +91,17 @@ impl World {
 
     /// Two minutes pass, in which the agent reports these monitors as down and the others as up.
     async fn run(&mut self, down: &[&str]) {
+        let outcome = |name: &str| match down.contains(&name) {
+            true => Outcome::Down(Reason::new(ReasonCode::TcpRefused, "refused")),
+            false => Outcome::Up,
+        };
+        self.report(120, outcome).await;
+    }
+
+    /// Time passes, in which the agent reports each monitor every five seconds.
+    async fn report(&mut self, seconds: u64, outcome: impl Fn(&str) -> Outcome) {
         let engine = &self.fixture.engine;
-        for _ in 0..24 {
+        for _ in 0..seconds / 5 {
             let started = self.fixture.now();
             let result = |name| {
                 let monitor = engine.monitor(name).unwrap();
@@ -97,10 +113,7 @@ impl World {
                     started,
                     took: secs(0),
                     lateness: secs(0),
-                    outcome: match down.contains(&name) {
-                        true => Outcome::Down(Reason::new(ReasonCode::TcpRefused, "refused")),
-                        false => Outcome::Up,
-                    },
+                    outcome: outcome(name),
                     phases: Phases::default(),
                     observation: None,
                     certificate: None,
@@ -112,7 +125,7 @@ impl World {
             stored.durable().await.unwrap();
             engine.views(None).await.unwrap();
             self.fixture.clock.advance(secs(5));
-            engine.review_outages().await;
+            engine.review_unjudged().await;
             while self.inbox.try_recv().is_ok() {}
         }
     }
@@ -188,7 +201,7 @@ async fn missing_results_do_not_resolve_an_outage_but_pausing_closes_it() {
     for _ in 0..3 {
         world.fixture.clock.advance(secs(600));
         engine.views(None).await.unwrap();
-        engine.review_outages().await;
+        engine.review_unjudged().await;
     }
     assert!(world.incidents()[0].is_open());
     engine.pause_monitor(by(), "api", true).await.unwrap();
