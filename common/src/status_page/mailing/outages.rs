@@ -6,6 +6,7 @@ use vigilmon_model::id::MonitorId;
 use vigilmon_model::time::Time;
 
 use super::{Event, Observation, Outage};
+use crate::incident::Incident;
 use crate::status_page::PublicStatus;
 
 /// The limits of the grouping interval.
@@ -21,6 +22,29 @@ pub struct EntryStatus {
     pub status: PublicStatus,
     /// Since when the page has shown this status.
     pub since: Time,
+}
+
+impl EntryStatus {
+    /// Excludes the time in which only flapping kept the entry's latest incident open. Returns `None`
+    /// while the checks pass, unless subscribers already know of the outage. Its resolution then waits
+    /// for that of the incident, so that flapping causes no series of emails.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_flapping(self, incident: &Incident, is_announced: bool) -> Option<Self> {
+        let since = match self.status {
+            PublicStatus::Down if incident.up_since().is_some() && !is_announced => return None,
+            PublicStatus::Down => {
+                let relapsed_at = incident.up_spans.ended.last().map(|&(_, at)| at);
+                relapsed_at.map(|at| at.max(self.since))
+            }
+            PublicStatus::Up | PublicStatus::Degraded => {
+                incident.up_duration().and(incident.ended_at)
+            }
+            PublicStatus::Unknown | PublicStatus::Maintenance | PublicStatus::Partial => None,
+        };
+        let since = since.unwrap_or(self.since);
+        Some(Self { since, ..self })
+    }
 }
 
 /// An outage that has lasted for the page's `notify_after`, and whose resolution is not announced yet.

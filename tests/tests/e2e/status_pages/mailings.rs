@@ -5,9 +5,11 @@ use std::time::{Duration, SystemTime};
 use reqwest::Method;
 use serde_json::{Value, json};
 use vigilmon_common::time::Time;
+use vigilmon_tests::agent::Agent;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::command_line::{add_project, json, ok};
 use vigilmon_tests::mail::{HOLD, Mail, MailServer};
+use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{background, wait};
 
@@ -194,6 +196,41 @@ fn each_event_is_sent_once_and_contains_only_public_text() {
         assert_eq!(one_click, "List-Unsubscribe=One-Click");
         assert_eq!(mail.headers["Auto-Submitted"], "auto-generated");
     }
+}
+
+#[test]
+fn a_flapping_monitor_is_announced_only_when_a_relapse_lasts() {
+    let (acme, target) = (Acme::start(1, ""), Target::start());
+    let _agent = Agent::start(&acme.up, "local");
+    let add = format!("monitor add api --http {} --every 1s", target.url());
+    ok(&acme.cli, &add);
+    ok(
+        &acme.cli,
+        "status-page edit acme --monitors api --notify-after 15s",
+    );
+    let respond_with = |status, vote: &str| {
+        target.behave(Behaviour::status(status));
+        wait::until_a_command_says(vote, WAIT_TIMEOUT, || {
+            let monitor = json(&acme.cli, "monitor show api");
+            monitor["regions"][0]["vote"] == vote && (vote == "up" || monitor["status"] == "down")
+        });
+    };
+    respond_with(200, "up");
+    for _ in 0..3 {
+        respond_with(503, "down");
+        respond_with(200, "up");
+    }
+    target.wait_for_hits(&["local"], 20, WAIT_TIMEOUT);
+    assert_eq!(json(&acme.cli, "monitor show api")["status"], "down");
+    assert_eq!(acme.inbox(1).len(), 1);
+
+    respond_with(503, "down");
+    target.wait_for_hits(&["local"], 3, WAIT_TIMEOUT);
+    respond_with(200, "up");
+    assert_eq!(acme.inbox(1).len(), 1);
+
+    respond_with(503, "down");
+    assert_eq!(acme.received(1, 1).subject, "[Acme] api is down");
 }
 
 #[test]

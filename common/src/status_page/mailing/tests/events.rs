@@ -4,9 +4,12 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
-use vigilmon_model::id::{MonitorId, SilenceId};
+use vigilmon_model::id::{IncidentId, MonitorId, SilenceId};
+use vigilmon_model::monitor::Severity;
+use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::time::Time;
 
+use crate::incident::{Incident, IncidentStatus, Scope, Subject, SystemFacts};
 use crate::silence::Window;
 use crate::status_page::PublicStatus::{self, Degraded, Down, Maintenance, Unknown, Up};
 use crate::status_page::mailing::{
@@ -180,6 +183,40 @@ fn an_outage_that_outlasts_a_window_counts_from_its_end() {
     let mut page = Page::new(1, 10);
     page.set(0, Maintenance).pass(100).set(0, Down).pass(20);
     assert_eq!(page.jobs(), ["110: down [0]"]);
+}
+
+#[test]
+fn the_hold_of_a_flapping_incident_is_not_part_of_an_outage() {
+    let mut page = Page::new(1, 10);
+    let down = page.set(0, Down).entries[0];
+    let mut incident = Incident::new(
+        IncidentId::from_bytes([1; 16]),
+        Scope::Global,
+        Severity::Critical,
+        Subject::System(SystemFacts {
+            about: String::new(),
+            summary: String::new(),
+            affected: Vec::new(),
+            project: Default::default(),
+        }),
+        Reason::new(ReasonCode::HttpStatus, "503"),
+        at(0),
+        at(0),
+    );
+    incident.up_spans.begin(at(5));
+    assert_eq!(down.without_flapping(&incident, false), None);
+    assert_eq!(down.without_flapping(&incident, true), Some(down));
+
+    incident.up_spans.end(at(60));
+    assert_eq!(
+        down.without_flapping(&incident, false).unwrap().since,
+        at(60)
+    );
+
+    incident.up_spans.begin(at(100));
+    (incident.status, incident.ended_at) = (IncidentStatus::Resolved, Some(at(100)));
+    let up = page.pass(1000).set(0, Up).entries[0];
+    assert_eq!(up.without_flapping(&incident, true).unwrap().since, at(100));
 }
 
 #[test]

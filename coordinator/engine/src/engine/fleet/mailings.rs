@@ -2,14 +2,15 @@
 //!
 //! None of these commits wakes the dashboard, because there is one for every email.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::id::{MonitorId, StatusPageId};
+use vigilmon_common::incident::Subject;
 use vigilmon_common::status_page::PublicStatus;
 use vigilmon_common::status_page::mailing::{
-    Delivery, EntryStatus, Job, Mailings, Observation, Outcome,
+    Delivery, EntryStatus, Job, Mailings, Observation, Outcome, TrackedOutage,
 };
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
@@ -65,7 +66,7 @@ impl ProjectFleet<'_> {
             has_subscribers,
             notify_after: public.page.notify_after,
             posts: &public.posts,
-            entries: &entries,
+            entries: &self.without_flapping(&entries, &former.tracker.outages),
             windows: &windows,
         };
         let mut mailings = Mailings::clone(&former);
@@ -249,6 +250,45 @@ impl ProjectFleet<'_> {
 
     fn public_page(&self, id: StatusPageId) -> Option<Arc<PublicPage>> {
         self.directory.read().status_pages().get(&id).cloned()
+    }
+
+    /// See [`EntryStatus::without_flapping`].
+    fn without_flapping(
+        &self,
+        entries: &[EntryStatus],
+        tracked: &[TrackedOutage],
+    ) -> Vec<EntryStatus> {
+        let tracked: HashMap<_, _> = tracked.iter().map(|it| (it.outage.watched, it)).collect();
+        let is_down = |entry: &EntryStatus| entry.status == PublicStatus::Down;
+        let has_recovered = |entry: &EntryStatus| {
+            matches!(entry.status, PublicStatus::Up | PublicStatus::Degraded)
+                && tracked
+                    .get(&entry.watched)
+                    .is_some_and(|it| it.outage.ended_at.is_none())
+        };
+        let incidents = if entries.iter().any(has_recovered) {
+            self.project.incidents.all()
+        } else if entries.iter().any(is_down) {
+            self.project.incidents.open()
+        } else {
+            return entries.to_vec();
+        };
+        let mut latest = HashMap::new();
+        for incident in &incidents {
+            if let Subject::Monitor(facts) = &incident.subject {
+                latest.entry(facts.id).or_insert(incident);
+            }
+        }
+        let adjust = |entry: &EntryStatus| match latest.get(&entry.watched) {
+            Some(incident) => {
+                let is_announced = tracked
+                    .get(&entry.watched)
+                    .is_some_and(|it| it.is_announced);
+                entry.without_flapping(incident, is_announced)
+            }
+            None => Some(*entry),
+        };
+        entries.iter().filter_map(adjust).collect()
     }
 
     fn entry_statuses(&self, watched: &[MonitorId], now: Time) -> Vec<EntryStatus> {
