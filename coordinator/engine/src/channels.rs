@@ -20,8 +20,11 @@ use vigilmon_store::secret::SecretKey;
 
 use crate::smtp::{Smtp, address};
 
+mod blocked;
 mod seal;
 
+#[doc(hidden)]
+pub use blocked::Blocked;
 pub use seal::show_once;
 
 /// Maximum length of a channel URL, in bytes.
@@ -83,7 +86,7 @@ impl Checker {
         if !matches!(url.scheme(), "http" | "https") {
             let message = format!("unsupported scheme `{}`", url.scheme());
             problems.add(&field, message, remedy);
-        } else if let Err(denied) = self.check_host(&url) {
+        } else if let Err(denied) = check_host(&self.addresses, &url) {
             let remedy = match self.addresses.is_public_only() {
                 true => PUBLIC_URL_REMEDY.to_owned(),
                 false => format!(
@@ -170,16 +173,16 @@ impl Checker {
         }
         problems.or(recipients)
     }
+}
 
-    fn check_host(&self, url: &Url) -> Result<(), Denied> {
-        let address = match url.host() {
-            Some(Host::Ipv4(v4)) => IpAddr::V4(v4),
-            Some(Host::Ipv6(v6)) => IpAddr::V6(v6),
-            Some(Host::Domain(name)) if is_localhost(name) => IpAddr::from([127, 0, 0, 1]),
-            Some(Host::Domain(_)) | None => return Ok(()),
-        };
-        self.addresses.check(address)
-    }
+fn check_host(policy: &AddressPolicy, url: &Url) -> Result<(), Denied> {
+    let address = match url.host() {
+        Some(Host::Ipv4(v4)) => IpAddr::V4(v4),
+        Some(Host::Ipv6(v6)) => IpAddr::V6(v6),
+        Some(Host::Domain(name)) if is_localhost(name) => IpAddr::from([127, 0, 0, 1]),
+        Some(Host::Domain(_)) | None => return Ok(()),
+    };
+    policy.check(address)
 }
 
 /// Parses a channel name, or records a problem and returns `None`.

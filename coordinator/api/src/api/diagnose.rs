@@ -4,7 +4,7 @@ use vigilmon_common::plural::counted;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1::{self, Finding, FindingLevel};
 
-use super::{ApiError, Operator, Result};
+use super::{ApiError, Operator, Result, ServerSettings};
 use crate::disk_space::DiskSpace;
 
 mod alerting;
@@ -23,6 +23,8 @@ pub async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseR
     let outbox = stores.state.rows().await.unwrap_or_default();
     let (configuration, routing) = (ctx.compact_configuration(), ctx.effective_routing());
     let others = ctx.other_projects();
+    let blocked = ctx.server_settings().map(ServerSettings::blocked_channels);
+    let blocked = blocked.unwrap_or_default();
     let mut findings = Vec::new();
     let monitors = {
         let directory = ctx.directory();
@@ -31,7 +33,7 @@ pub async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseR
         findings.extend(fleet::capacity(&directory));
         findings.extend(fleet::agent_tokens(&directory, now));
         findings.extend(fleet::duplicates(&directory, now));
-        findings.extend(alerting::channels(&routing, &outbox));
+        findings.extend(alerting::channels(&routing, &blocked, &outbox));
         findings.extend(alerting::links(&directory, ctx.public_url()));
         findings.extend(alerting::status_pages(&directory));
         findings.extend(alerting::routes(&directory));

@@ -24,6 +24,7 @@ mod delegate;
 pub mod access;
 pub mod audit;
 mod backup;
+mod blocked_channels;
 pub mod channel;
 pub mod config;
 mod context;

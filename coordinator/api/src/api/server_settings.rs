@@ -10,7 +10,7 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::server_settings::StoredSettings;
 use vigilmon_common::setup_code::{CodeRejected, SetupCode};
 use vigilmon_common::web_session::Digest;
-use vigilmon_engine::engine::Handle;
+use vigilmon_engine::engine::{BlockedChannel, Handle};
 use vigilmon_engine::settings::{Configured, Edit, Effective, Revision};
 use vigilmon_store::secret::SecretKey;
 
@@ -93,6 +93,10 @@ impl ServerSettings {
 
     pub(super) fn current(&self) -> Arc<Effective> {
         Arc::clone(&self.effective.borrow())
+    }
+
+    pub(super) fn blocked_channels(&self) -> Vec<BlockedChannel> {
+        self.engine.blocked_channels(&self.current())
     }
 
     /// Counts an attempt, and returns the digest of the code if it is correct.

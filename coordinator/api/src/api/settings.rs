@@ -8,7 +8,7 @@ use vigilmon_engine::settings::{Edit, Effective};
 pub use vigilmon_engine::smtp::{Encryption, Server};
 use vigilmon_proto::v1;
 
-use super::{ApiError, Operator, Result, ServerSettings};
+use super::{ApiError, Operator, Result, ServerSettings, blocked_channels};
 
 pub async fn get(ctx: &Operator, _: v1::GetSettingsRequest) -> Result<v1::Settings> {
     let settings = ctx.require_settings()?;
@@ -99,5 +99,6 @@ fn to_wire(settings: &ServerSettings, effective: &Effective) -> v1::Settings {
         sign_up: effective.sign_up,
         allowed_networks: allowed.map(ToString::to_string).collect(),
         locked: settings.locked().map(str::to_owned).collect(),
+        warnings: blocked_channels::warnings(&settings.blocked_channels()),
     }
 }

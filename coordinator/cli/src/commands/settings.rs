@@ -73,7 +73,11 @@ pub(crate) async fn run(
             return Ok(done(format, &text, &json!({ "to": to })));
         }
     };
-    print(&settings.into_inner(), format);
+    let settings = settings.into_inner();
+    print(&settings, format);
+    for warning in &settings.warnings {
+        output::note(&format!("warning: {warning}"));
+    }
     Ok(exit::DONE)
 }
 

@@ -64,6 +64,7 @@ pub use observe::ProjectSummary;
 pub(crate) use on_demand::PendingChecks;
 pub use on_demand::{CheckRow, CheckTarget};
 pub use recent_history::MonitorHistory;
+pub use settings::BlockedChannel;
 pub use simulation::SimulationPermit;
 pub use uptime::{UptimeLately, Watched};
 use vigilmon_store::{AgentTokenRecord, ApiTokenRecord, Stores};

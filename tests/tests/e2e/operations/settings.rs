@@ -151,6 +151,50 @@ fn private_networks_change_for_running_agents_and_channels() {
 }
 
 #[test]
+fn channels_that_the_settings_block_are_named() {
+    let (up, mail, hook) = (Up::start(&local()), MailServer::start(), Receiver::start());
+    let (cli, operator) = (up.cli(), with_token(&up));
+    let smtp = format!("--smtp-url {} --smtp-from v@example.org", mail.url());
+    for line in [
+        format!("settings set {smtp}"),
+        format!("channel add mail --email {OPERATOR}"),
+        format!("channel add hook --webhook {}", hook.url("a")),
+        "channel add phone --ntfy http://ntfy/alerts".to_owned(),
+        "channel add public --webhook https://hooks.example.org/".to_owned(),
+        "project add acme --trusted".to_owned(),
+        format!("--project acme channel add team --email {OPERATOR}"),
+    ] {
+        ok(&cli, &line);
+    }
+    assert_eq!(cli.run(&["settings", "show"]).err, "");
+
+    let warned = cli.run(&["settings", "set", "--smtp-url", ""]).err;
+    let no_smtp = "mail, team (project acme) cannot deliver: no SMTP server is configured";
+    assert!(
+        warned.contains(no_smtp) && !warned.contains("hook"),
+        "{warned}"
+    );
+    let loopback = "hook cannot deliver: a loopback address is not allowed";
+    let page = operator.post("/settings/server", &[]).expect(200);
+    page.shows(no_smtp).shows(loopback);
+    let doctor = cli.run(&["doctor", "-o", "json"]);
+    assert_eq!(doctor.code, 1);
+    for text in [
+        "mail cannot deliver",
+        "team (project acme) cannot deliver",
+        loopback,
+        "phone probably cannot deliver",
+    ] {
+        assert!(doctor.out.contains(text), "{text}: {}", doctor.out);
+    }
+    assert_eq!(doctor.out.matches("cannot deliver").count(), 4);
+    assert!(mail.messages().is_empty() && hook.attempts("a").is_empty());
+
+    ok(&cli, &format!("settings set {smtp} --private-networks"));
+    assert!(!cli.run(&["doctor"]).out.contains("deliver"));
+}
+
+#[test]
 fn email_and_links_follow_the_settings_which_are_audited_and_backed_up() {
     let mail = MailServer::start_with(Protection::None, Some(("me", SMTP_PASSWORD)));
     let mut up = Up::start(&local().embedded());

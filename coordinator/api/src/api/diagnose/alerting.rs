@@ -11,21 +11,36 @@ use vigilmon_common::plural::counted;
 use vigilmon_common::shell::shell_word;
 use vigilmon_common::silence;
 use vigilmon_common::time::Time;
-use vigilmon_engine::engine::{CompactConfiguration, Directory};
+use vigilmon_engine::channels::Blocked;
+use vigilmon_engine::engine::{BlockedChannel, CompactConfiguration, Directory};
 use vigilmon_proto::v1::{Finding, FindingLevel};
 
 use super::{FINDINGS_MAX, finding, or_ok};
+use crate::api::blocked_channels;
 
 /// The maximum number of unrouted monitors with their own finding. The rest are counted.
 const UNROUTED_MAX: usize = 10;
 
-pub(super) fn channels(routing: &Routing, outbox: &[Row]) -> Vec<Finding> {
+pub(super) fn channels(
+    routing: &Routing,
+    blocked: &[BlockedChannel],
+    outbox: &[Row],
+) -> Vec<Finding> {
     let all = &routing.channels;
-    if all.is_empty() {
+    let missing = all.is_empty().then(|| {
         let remedy = "add one with `vigilmon channel add`";
         let text = "there are no channels, so no notifications are sent".to_owned();
-        return vec![finding("channels", FindingLevel::Warn, text, remedy)];
-    }
+        finding("channels", FindingLevel::Warn, text, remedy)
+    });
+    let blocked = blocked.iter().map(|channel| {
+        let level = match channel.cause {
+            Blocked::NoSmtp | Blocked::Address(_) => FindingLevel::Fail,
+            Blocked::LocalName => FindingLevel::Warn,
+        };
+        let (problem, remedy) = blocked_channels::explain(&channel.cause);
+        let text = format!("{} {problem}", blocked_channels::name(channel));
+        finding("channels", level, text, remedy)
+    });
     let disabled = all.values().filter_map(|channel| {
         let reason = channel.disabled.as_ref()?;
         let text = format!("{} is disabled: {reason}", channel.name);
@@ -49,7 +64,12 @@ pub(super) fn channels(routing: &Routing, outbox: &[Row]) -> Vec<Finding> {
     });
     or_ok(
         "channels",
-        disabled.chain(failing).collect(),
+        missing
+            .into_iter()
+            .chain(disabled)
+            .chain(failing)
+            .chain(blocked)
+            .collect(),
         format!("{}, none disabled", counted(all.len(), "channel")),
     )
 }

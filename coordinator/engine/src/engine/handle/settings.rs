@@ -6,13 +6,23 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use vigilmon_common::account::{AccountError, Accounts, Email};
 use vigilmon_common::address::AddressPolicy;
+use vigilmon_common::name::Name;
 use vigilmon_common::problem::Problems;
+use vigilmon_common::project::Project;
 use vigilmon_common::server_settings::StoredSettings;
 
 use super::Handle;
 use super::accounts::{account_error, new_secret};
+use crate::channels::Blocked;
 use crate::engine::command::{Actor, CommandError};
-use crate::settings::Revision;
+use crate::settings::{Effective, Revision};
+
+/// An enabled channel that the server settings prevent from delivering.
+pub struct BlockedChannel {
+    pub project: Arc<Project>,
+    pub name: Name,
+    pub cause: Blocked,
+}
 
 #[doc(hidden)]
 impl Handle {
@@ -26,6 +36,29 @@ impl Handle {
     #[must_use]
     pub fn is_in_use(&self) -> bool {
         self.context.is_in_use()
+    }
+
+    /// The channels of all projects that these settings prevent from delivering.
+    #[must_use]
+    pub fn blocked_channels(&self, settings: &Effective) -> Vec<BlockedChannel> {
+        let mut found = Vec::new();
+        for state in self.context.projects.all() {
+            let (project, directory) = (state.settings(), state.directory.read());
+            let channels = directory.channels().values();
+            found.extend(
+                channels
+                    .filter(|it| it.disabled.is_none())
+                    .filter_map(|channel| {
+                        Some(BlockedChannel {
+                            cause: Blocked::of(&channel.kind, project.trusted, settings)?,
+                            name: channel.name.clone(),
+                            project: Arc::clone(&project),
+                        })
+                    }),
+            );
+        }
+        found.sort_by_key(|it| !it.project.id.is_default());
+        found
     }
 
     /// Stores revised settings, and returns their version.
