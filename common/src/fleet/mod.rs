@@ -8,6 +8,8 @@ pub mod coverage;
 pub mod outdated;
 #[doc(hidden)]
 pub mod overload;
+#[doc(hidden)]
+pub mod pending;
 pub mod pool;
 pub mod presence;
 pub mod quarantine;

@@ -23,7 +23,7 @@ pub struct Agent {
 }
 
 impl Agent {
-    /// Creates a token, which also creates the region, and starts an agent with it.
+    /// Creates the region and a token, and starts an agent with it.
     #[must_use]
     pub fn start(up: &Up, region: &str) -> Self {
         Self::start_with(up, region, &[] as &[(&str, &str)])
@@ -86,6 +86,11 @@ impl Agent {
         environment: Vec<(String, OsString)>,
     ) -> Self {
         let up = coordinators[0];
+        // Unlike one that a token creates, this region is a default region before its agent connects.
+        // The command fails if the region exists.
+        let _ = up
+            .cli()
+            .run(&["--project", project, "region", "add", region]);
         let add = [
             "--project",
             project,
@@ -127,6 +132,7 @@ impl Agent {
     /// Like [`Agent::start`], with a config file.
     #[must_use]
     pub fn start_from_file(up: &Up, region: &str) -> Self {
+        let _ = up.cli().run(&["region", "add", region]);
         let created = up.cli().ok(&["agent", "token", "add", "--region", region]);
         let directory = TempDir::with_prefix("vigilmon-agent-").expect("a folder can be made");
         let (file, token) = (

@@ -60,7 +60,7 @@ pub async fn plan(ctx: &Editor, request: Request) -> Result<v1::PlanResponse> {
             response.steps = plan_steps(ctx, &planned.current, &plan);
             RegionGrowth::of(&plan).warn(ctx, &mut response.steps, false);
             response.unheard = planned.unrouted;
-            response.notes = [plan.notes, plan.references.notes].concat();
+            response.notes = notes(ctx, &plan);
             add_warnings(&mut response.steps, &planned.moved);
         }
         Err(problems) => response.problems = problems_to_wire(&problems),
@@ -85,7 +85,7 @@ pub async fn apply(ctx: &Editor, request: Request) -> Result<v1::ApplyResponse> 
         unchanged: count(plan.unchanged),
         steps: plan_steps(ctx, &planned.current, &plan),
         secrets: planned.generated_secrets,
-        notes: [plan.notes.as_slice(), &plan.references.notes].concat(),
+        notes: notes(ctx, &plan),
         unheard: planned.unrouted,
     };
     add_warnings(&mut response.steps, &planned.moved);
@@ -155,6 +155,24 @@ struct Planned {
     unrouted: Option<v1::Unheard>,
     /// The monitors whose stored secrets an admin sends to a new destination.
     moved: BTreeMap<Name, MovedSecrets>,
+}
+
+fn notes(ctx: &Viewer, plan: &CompactPlan) -> Vec<String> {
+    let defaults = ctx.directory().default_regions();
+    let omission = plan.monitors.iter().find_map(|save| {
+        let regions = &save.now.spec.regions;
+        let is_unchanged = save
+            .former
+            .as_ref()
+            .is_some_and(|it| it.spec.regions == *regions);
+        (!is_unchanged).then(|| defaults.omission(regions))?
+    });
+    [
+        plan.notes.as_slice(),
+        &plan.references.notes,
+        omission.as_slice(),
+    ]
+    .concat()
 }
 
 fn add_warnings(steps: &mut [v1::ConfigStep], moved: &BTreeMap<Name, MovedSecrets>) {

@@ -298,6 +298,14 @@ async fn after_change(ctx: &Viewer, stored: Option<&Monitor>, monitor: &Monitor)
     if let Some(warning) = quorum_warning(&monitor.spec, &with_agents).filter(|_| !monitor.paused) {
         add_warning(&mut wire.advice, &warning);
     }
+    if stored.is_none_or(|stored| stored.spec.regions != monitor.spec.regions)
+        && let Some(notice) = ctx
+            .directory()
+            .default_regions()
+            .omission(&monitor.spec.regions)
+    {
+        add_warning(&mut wire.advice, &notice);
+    }
     for region in monitor.spec.regions.iter().filter(|_| !monitor.paused) {
         if let Some(warning) = ctx.directory().capacity_warning(region, 0) {
             add_warning(&mut wire.advice, &warning);

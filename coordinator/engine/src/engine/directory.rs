@@ -30,6 +30,7 @@ use vigilmon_common::time::Time;
 
 mod capacity;
 mod catalog;
+mod default_regions;
 mod dependencies;
 mod heartbeats;
 mod index;

@@ -3,7 +3,12 @@
 use std::time::Duration;
 
 use serde_json::json;
+use vigilmon_tests::agent::Agent;
+use vigilmon_tests::command_line::{json, ok, words};
 use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::Visitor;
+use vigilmon_tests::wait;
 
 use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
 
@@ -67,11 +72,59 @@ fn a_region_is_changed_in_the_selected_monitors_and_audited() {
         applied.out.contains("applied: 0 new, 1 changed"),
         "{applied:#?}"
     );
-    vigilmon_tests::wait::until_a_command_says("the change is audited", WAIT_TIMEOUT, || {
+    wait::until_a_command_says("the change is audited", WAIT_TIMEOUT, || {
         fixture.cli.rows(&["audit"]).iter().any(|entry| {
             entry["name"] == "single" && entry["detail"] == "region replace us-east eu-west"
         })
     });
+}
+
+#[test]
+fn the_default_regions_omit_a_new_region_until_its_first_agent_connects() {
+    const OMITTED: &str = "the default regions omit frankfurt";
+    let options = Options::new().args(&["--regions", "local"]);
+    let (mut up, target) = (Up::start(&options), Target::start());
+    let (cli, url) = (up.cli(), target.url());
+    let add = |name: &str| {
+        cli.run(&words(&format!("monitor add {name} --http {url}")))
+            .err
+    };
+    let regions = |name: &str| {
+        let monitor = json(&cli, &format!("monitor show {name}"));
+        monitor["regions"].as_array().unwrap().len()
+    };
+    let apply = |names: &[&str]| {
+        let monitor = |name| json!({ "name": name, "http": { "url": url } });
+        let file = json!({ "monitors": Vec::from_iter(names.iter().map(monitor)) });
+        std::fs::write(up.folder().join("monitors.yaml"), file.to_string()).unwrap();
+        cli.run(&words("apply -f monitors.yaml"))
+    };
+    apply(&["old"]);
+    ok(&cli, "agent token add --region frankfurt");
+    assert!(apply(&["old"]).out.contains("no changes"));
+    assert!(apply(&["old", "applied"]).err.contains(OMITTED));
+    let again = apply(&["old", "applied"]);
+    assert!(
+        again.out.contains("no changes") && again.err.is_empty(),
+        "{again:#?}"
+    );
+
+    up.start_again(&options);
+    assert!(add("added").contains(OMITTED));
+    let operator = Visitor::operator(&up);
+    let fields = [("name", "saved"), ("http.url", &url)];
+    let saved = operator.post("/new/monitor/http", &fields);
+    operator.follow(saved).shows(OMITTED);
+    assert!(!operator.get("/monitors/old").body.contains(OMITTED));
+    assert_eq!(["applied", "added", "saved"].map(regions), [1; 3]);
+
+    let mut agent = Agent::start(&up, "frankfurt");
+    wait::until_a_command_says("the agent connects", WAIT_TIMEOUT, || {
+        cli.rows(&["agent", "list"]).len() == 2
+    });
+    agent.process().kill();
+    assert!(!add("later").contains(OMITTED));
+    assert_eq!(regions("later"), 2);
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, RwLockReadGuard};
 
 use vigilmon_common::dependency::Graph;
+use vigilmon_common::fleet::pending::DefaultRegions;
 use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::id::{AgentId, ChannelId, MonitorId, RouteId, StatusPageId};
 use vigilmon_common::monitor::CompactMonitor;
@@ -69,6 +70,15 @@ impl Resources<'_> {
 
     pub fn rejected_by<'a>(&self, agent: &'a AgentView) -> Vec<&'a Reject> {
         self.0.rejected_by(agent)
+    }
+
+    /// The default regions, without those that became pending after `at`.
+    pub fn default_regions_at(&self, at: Time) -> DefaultRegions {
+        let mut defaults = self.0.default_regions();
+        for later in self.0.usable_regions().filter(|it| it.created_at > at) {
+            defaults.pending.retain(|region| *region != later.region);
+        }
+        defaults
     }
 
     pub fn has_ping_key(&self) -> bool {

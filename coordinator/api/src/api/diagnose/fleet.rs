@@ -191,6 +191,7 @@ fn idle_regions<'a>(
     let mut used: BTreeSet<&Region> = directory.region_counts().keys().collect();
     used.extend(others.iter().flat_map(|it| it.shared_regions.keys()));
     let has_monitors = !used.is_empty();
+    let pending = directory.default_regions().pending;
     let idle = directory
         .regions()
         .keys()
@@ -203,7 +204,14 @@ fn idle_regions<'a>(
                 format!("run `vigilmon region assign {region}` to add it to all monitors"),
             ),
             None => (
-                format!("{region} has no agent and no monitors; new monitors use it by default"),
+                match pending.contains(region) {
+                    true => format!(
+                        "{region} has no agent and no monitors; it waits for its first agent"
+                    ),
+                    false => format!(
+                        "{region} has no agent and no monitors; new monitors use it by default"
+                    ),
+                },
                 format!("start an agent there, or run `vigilmon region remove {region}`"),
             ),
         };

@@ -153,7 +153,9 @@ fn new_region(token: &v1::AgentToken, known: &[&str]) -> Vec<String> {
         many => format!(" (in addition to {} others)", many.len()),
     };
     vec![
-        format!("created region {region}{others}; new monitors will be checked from it"),
+        format!(
+            "created region {region}{others}; new monitors will use it once its agent has connected"
+        ),
         format!(
             "hint: to undo this, run `vigilmon agent token revoke {}`, then `vigilmon region remove {region}`",
             token.id

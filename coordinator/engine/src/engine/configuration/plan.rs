@@ -137,6 +137,8 @@ pub(crate) struct PlanInput<'a> {
     pub(crate) monitors: &'a WantedMonitors<'a>,
     /// The addresses that agents may check.
     pub(crate) addresses: TargetPolicy<'a>,
+    /// The regions that the default regions omit.
+    pub(crate) pending_regions: Vec<Region>,
     pub(crate) now: Time,
     pub(crate) public_url: &'a str,
     /// Generates the ping token of a new heartbeat.

@@ -161,6 +161,9 @@ impl ProjectFleet<'_> {
         let channels = directory.channel_names();
         let local = self.context.probe_addresses.load_full();
         let local = local.as_deref();
+        let stored = replaces.and_then(|id| directory.compact_by_id(id));
+        let stored = stored.map_or(&[][..], |it| &it.spec.regions);
+        let draft = &*directory.default_regions().apply(draft, stored);
         draft.check_to_save(&Known {
             regions: Some(&regions),
             channels: Some(&channels),

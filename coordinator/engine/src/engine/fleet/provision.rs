@@ -64,7 +64,7 @@ impl ProjectFleet<'_> {
             return Ok(existing(known.is_good(now), known.region == *region));
         }
         let (at, bytes) = random::for_id(now);
-        let record = AgentTokenRecord {
+        let mut record = AgentTokenRecord {
             project: self.project.id,
             id: TokenId::new(at, bytes),
             digest: file.digest,
@@ -75,7 +75,9 @@ impl ProjectFleet<'_> {
             expires_at: None,
             revoked_at: None,
         };
-        self.add_agent_token(&Actor::coordinator(), &record).await?;
+        // Provisioned agents start together with the first monitors, in any order.
+        self.add_agent_token(&Actor::coordinator(), &mut record, false)
+            .await?;
         Ok(Registration::Added)
     }
 }

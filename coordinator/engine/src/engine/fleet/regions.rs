@@ -119,7 +119,7 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
-    fn known_region(&self, region: &Region) -> Result<RegionRecord, CommandError> {
+    pub(super) fn known_region(&self, region: &Region) -> Result<RegionRecord, CommandError> {
         let known = self.directory.read().regions().get(region).cloned();
         known.ok_or_else(|| not_found(Object::Region, region.as_str()))
     }

@@ -27,7 +27,7 @@ impl ProjectFleet<'_> {
         let now = self.context.clock.now();
         let secret = random::token(token::AGENT_PREFIX);
         let (at, bytes) = random::for_id(now);
-        let record = AgentTokenRecord {
+        let mut record = AgentTokenRecord {
             project: self.project.id,
             id: TokenId::new(at, bytes),
             digest: token::digest(&secret),
@@ -38,18 +38,27 @@ impl ProjectFleet<'_> {
             expires_at: ttl.map(|ttl| now + ttl),
             revoked_at: None,
         };
-        self.add_agent_token(by, &record).await?;
+        self.add_agent_token(by, &mut record, true).await?;
         Ok((record, secret))
     }
 
-    /// Stores a new agent token, and creates its region if necessary.
+    /// Stores a new agent token, and creates its region if necessary. With `awaits_agent`, a new region
+    /// is pending, which is recorded by giving the token the same creation time.
     pub(super) async fn add_agent_token(
         &mut self,
         by: &Actor,
-        record: &AgentTokenRecord,
+        record: &mut AgentTokenRecord,
+        awaits_agent: bool,
     ) -> Result<(), Failure> {
         self.check_quotas(&[Change::PutAgentToken(record.clone())])?;
+        let is_new = !self.directory.read().regions().contains_key(&record.region);
         self.add_region(by, record.region.clone()).await?;
+        let region_created_at = self.known_region(&record.region)?.created_at;
+        if is_new && awaits_agent {
+            record.created_at = region_created_at;
+        } else if record.created_at == region_created_at {
+            record.created_at = region_created_at.moved(1);
+        }
         let now = self.context.clock.now();
         let object = format!("agent_token {}", record.id);
         let detail = match &record.agent_name {

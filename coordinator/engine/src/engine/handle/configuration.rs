@@ -127,10 +127,12 @@ impl Handle {
         let local = self.context.probe_addresses.load_full();
         let local = local.as_deref();
         let addresses = TargetPolicy::new(&self.project, &self.directory.read(), local);
+        let pending_regions = self.directory.read().default_regions().pending;
         let input = PlanInput {
             current,
             monitors,
             addresses,
+            pending_regions,
             now: self.context.clock.now(),
             public_url: without_project(&routing.public_url, self.project.id),
             new_token,

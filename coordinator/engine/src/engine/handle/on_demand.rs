@@ -178,6 +178,8 @@ impl Handle {
         let regions: Vec<Region> = directory.usable_region_ids();
         let channels = directory.channel_names();
         let replaced = replaces.and_then(|name| directory.compact_named(name));
+        let stored = replaced.map_or(&[][..], |it| &it.spec.regions);
+        let draft = &*directory.default_regions().apply(draft, stored);
         draft.check(&Known {
             dependencies: Some(directory.dependency_scope(replaced.map(|it| it.id))),
             regions: Some(&regions),

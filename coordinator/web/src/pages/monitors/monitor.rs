@@ -260,7 +260,7 @@ async fn build_page(
         settings: settings.collect(),
         annotations: spec.annotations.clone(),
         dependencies,
-        warnings: warnings::of(spec, &view, &directory),
+        warnings: warnings::of(monitor, &view, &directory),
         history,
         response_time: readings.and_then(|it| it.response_time).map(format_latency),
         expiry: Expiry::of(&view, now),

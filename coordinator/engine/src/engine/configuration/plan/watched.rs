@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use vigilmon_common::dependency::{Candidates, Scope};
+use vigilmon_common::fleet::pending::DefaultRegions;
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, HeartbeatSpec, slug, slug_taken};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::draft::Known;
@@ -125,14 +126,17 @@ impl Planner<'_> {
 
     fn monitors(&mut self, wanted: &Wanted, known: &Known<'_>, watched: &Watched, seen: &mut Seen) {
         let existing = &self.input.current.monitors;
+        let regions = known.regions.unwrap_or_default().iter().cloned();
+        let (pending, established) =
+            regions.partition(|it| self.input.pending_regions.contains(it));
+        let defaults = DefaultRegions {
+            established,
+            pending,
+        };
         for index in 0..self.input.monitors.outlines.len() {
             let draft = &(self.input.monitors.draft)(index);
             let path = format!("monitors[{index}]");
             self.claim_name(Object::Monitor, &path, draft.name.as_deref(), seen);
-            let known = Known {
-                addresses: self.input.addresses.of(draft),
-                ..*known
-            };
             let name = draft
                 .name
                 .as_deref()
@@ -140,6 +144,11 @@ impl Planner<'_> {
             let stored = name.and_then(|name| existing.get(&name));
             let stored = stored.map(|it| it.spec.expand());
             let stored = stored.as_ref();
+            let draft = &*defaults.apply(draft, stored.map_or(&[][..], |it| &it.regions));
+            let known = Known {
+                addresses: self.input.addresses.of(draft),
+                ..*known
+            };
             let project = self.input.project;
             match project.check_monitor(draft, stored, |draft| draft.check_to_save(&known)) {
                 Ok(mut spec) => {

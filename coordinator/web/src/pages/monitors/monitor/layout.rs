@@ -35,7 +35,8 @@ const RETRIES: Group = Group {
 const REGIONS: Group = Group {
     title: "Regions",
     fields: &[
-        field_layout("regions", "Regions").hint("Select none to use all existing regions."),
+        field_layout("regions", "Regions")
+            .hint("Select none to use all, except new regions that wait for their first agent."),
         field_layout("quorum", "Quorum")
             .short()
             .hint("Regions that must agree: majority, any, all or a number."),

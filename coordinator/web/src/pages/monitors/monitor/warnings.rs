@@ -4,7 +4,7 @@ use vigilmon_api::api::Resources;
 use vigilmon_common::decide::{Status, View, quorum_advice};
 use vigilmon_common::duration;
 use vigilmon_common::incident::Standing;
-use vigilmon_common::monitor::MonitorSpec;
+use vigilmon_common::monitor::Monitor;
 use vigilmon_common::plural::counted;
 use vigilmon_proto::keys::without_flags;
 
@@ -15,7 +15,9 @@ pub(super) struct Warning {
     pub(super) text: CodeSpans,
 }
 
-pub(super) fn of(spec: &MonitorSpec, view: &View, directory: &Resources) -> Vec<Warning> {
+pub(super) fn of(monitor: &Monitor, view: &View, directory: &Resources) -> Vec<Warning> {
+    let spec = &monitor.spec;
+    let defaults = directory.default_regions_at(monitor.updated_at);
     let flapping = view.flap_hold.map(|hold| {
         format!(
             "the status changed repeatedly within an hour, so an incident is resolved only after \
@@ -26,6 +28,7 @@ pub(super) fn of(spec: &MonitorSpec, view: &View, directory: &Resources) -> Vec<
     let all = [
         ("Flapping", flapping),
         ("Quorum warning", quorum_advice(spec, Some(view))),
+        ("Regions", defaults.omission(&spec.regions)),
         ("Regions", declined_regions(view, directory)),
         ("Quorum warning", missing_votes(view, directory)),
     ];
