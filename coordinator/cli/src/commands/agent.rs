@@ -46,9 +46,9 @@ pub(crate) struct Named {
 pub(crate) enum TokenCommand {
     /// Create an agent token, and its region if it does not exist
     #[command(after_help = "Examples:\n  \
-        vigilmon agent token add --region eu-west --join\n  \
+        vigilmon agent token add --region frankfurt --join\n  \
         vigilmon agent token add --region eu --join --address 10.0.0.5 --name eu-1\n  \
-        vigilmon agent token add --region us-east --ttl 90d --label rack-2")]
+        vigilmon agent token add --region tokyo --ttl 90d --label rack-2")]
     Add(token_add::TokenAddArgs),
     /// List agent tokens, newest first
     List,

@@ -24,8 +24,8 @@ pub(crate) enum RegionCommand {
     Remove(Id),
     /// Add a region to all monitors except script monitors
     #[command(after_help = "Examples:\n  \
-        vigilmon region assign eu-west --dry-run\n  \
-        vigilmon region assign eu-west --label team=web")]
+        vigilmon region assign frankfurt --dry-run\n  \
+        vigilmon region assign frankfurt --label team=web")]
     Assign(AssignArgs),
     /// Remove a region from all monitors
     ///

@@ -52,7 +52,7 @@ const LAST_REGIONS: &str = "_regions";
 #[command(after_help = "Examples:\n  \
     vigilmon up\n  \
     vigilmon up --demo\n  \
-    vigilmon up --data /var/lib/vigilmon -f vigilmon.yaml")]
+    vigilmon up --regions local --data /var/lib/vigilmon -f vigilmon.yaml")]
 pub(crate) struct UpArgs {
     #[command(flatten)]
     flags: Flags,

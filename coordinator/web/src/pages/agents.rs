@@ -166,7 +166,7 @@ pub(super) async fn page(
 /// A region ID that is probably free. Region IDs are unique across projects.
 fn example_region(project: &Project) -> String {
     if project.id.is_default() {
-        return "eu-west".to_owned();
+        return "frankfurt".to_owned();
     }
     let id = format!("{}-office", project.name);
     Region::parse(&id).map_or_else(|_| project.name.to_string(), |_| id)

@@ -53,7 +53,7 @@ fn a_default_release_gains_regions_alerts_and_survives_reinstallation() {
     let host = format!("GRPC_HOST={}\n", service_ip(&cluster, "vigilmon-grpc"));
     cluster.run(&(host + &documented("sh", "agent token add")));
     cluster.run(&documented("sh", "coordinator.enabled=false"));
-    agents.insert(0, "vigilmon-agent-eu-west-0");
+    agents.insert(0, "vigilmon-agent-frankfurt-0");
     wait_for_agents(&mut cluster, FIRST, &agents);
 
     cluster.run("helm uninstall vigilmon -n vigilmon-agents");

@@ -98,7 +98,7 @@ fn the_documented_commands_add_an_agent_behind_an_address_that_no_certificate_li
 
     let reader = Reader::new();
     reader.link(&up.data(), "vigilmon-data");
-    let create = blocks[0].replace("eu-west", "eu");
+    let create = blocks[0].replace("frankfurt", "eu");
     let token = reader.types(&format!("{create} --address 127.0.0.77"));
     let start = blocks[1].replace("vtj_…", token.trim());
     let _agent = reader

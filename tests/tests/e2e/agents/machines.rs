@@ -83,7 +83,7 @@ impl Agent {
             .replace("#coordinator =", "coordinator =")
             .replace("#ca_file =", "ca_file =")
             .replace("coordinator.example.org", address)
-            .replace("#region = \"eu-west\"", &format!("region = \"{region}\""));
+            .replace("#region = \"frankfurt\"", &format!("region = \"{region}\""));
         assert!(settings.contains(address) && settings.contains(region));
         fs::write(at("agent.toml"), settings).unwrap();
         let process = Plan::new(programs::vigilmon("vigilmon-agent"))

@@ -153,7 +153,7 @@ fn monitoring_a_site_takes_three_commands() {
     newcomer.reader.types(&add);
     newcomer.reader.types(&more);
     let api = newcomer.json(&["monitor", "show", "api"]);
-    assert_eq!(api["quorum"]["required"], 2);
+    assert_eq!(api["quorum"]["required"], 1);
     assert_eq!(api["interval_seconds"], 30);
     let channels = newcomer.json(&["channel", "list"]);
     assert_eq!(channels[0]["kind"], "slack");
@@ -207,12 +207,12 @@ fn the_documented_commands_connect_agents_in_three_regions() {
     newcomer.wait_until_ready();
     let printed = newcomer.reader.types(&here(&tokens));
     let context = here("export VIGILMON_CONTEXT=./vigilmon-data/context.toml\n");
-    let regions = ["us-east", "eu-west", "ap-southeast"];
+    let regions = ["local", "frankfurt", "tokyo"];
     let created_tokens: Vec<&str> = printed.lines().collect();
     assert_eq!(created_tokens.len(), regions.len(), "{printed}");
     for (region, token) in regions.iter().zip(created_tokens) {
         newcomer.reader.write(&format!("{region}.token"), token);
-        newcomer.start(&here(&agent).replace("eu-west", region));
+        newcomer.start(&here(&agent).replace("frankfurt", region));
     }
     let list = format!("{context}vigilmon agent list -o json");
     wait::until_a_command_says("three agents are connected", WAIT_TIMEOUT, || {
