@@ -9,6 +9,7 @@ use crate::disk_space::DiskSpace;
 
 mod alerting;
 mod fleet;
+mod heartbeats;
 mod host;
 mod incidents;
 mod mailings;
@@ -58,6 +59,7 @@ pub async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseR
     let open = ctx.incidents(true);
     let unreachable = incidents::with_unreachable_quorum(ctx, &open).await;
     findings.extend(incidents::monitors(&open, &unreachable, monitors));
+    findings.extend(heartbeats::never_pinged(ctx).await);
     findings.extend(incidents::incidents(&open, now));
     findings.extend(incidents::resolved_while_down(ctx));
     findings.extend(projects::system_incidents(&others));
@@ -82,6 +84,11 @@ fn or_ok(check: &str, mut found: Vec<Finding>, ok: String) -> Vec<Finding> {
     if found.is_empty() {
         found.push(finding(check, FindingLevel::Ok, ok, ""));
     }
+    limited(check, found)
+}
+
+/// Replaces the findings above the limit with their count.
+fn limited(check: &str, mut found: Vec<Finding>) -> Vec<Finding> {
     if found.len() > FINDINGS_MAX {
         let omitted = found.split_off(FINDINGS_MAX);
         let fails = omitted.iter().any(|one| one.level() == FindingLevel::Fail);

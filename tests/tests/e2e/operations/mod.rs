@@ -4,6 +4,7 @@ pub(crate) mod backups;
 mod cluster;
 mod daemons;
 mod deploy;
+mod doctor;
 mod folders;
 mod idle_connections;
 mod provisioning;

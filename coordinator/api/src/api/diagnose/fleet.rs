@@ -15,7 +15,7 @@ use vigilmon_common::time::Time;
 use vigilmon_engine::engine::{AgentView, Directory, ProjectSummary};
 use vigilmon_proto::v1::{Finding, FindingLevel};
 
-use super::{FINDINGS_MAX, finding, or_ok};
+use super::{FINDINGS_MAX, finding, limited, or_ok};
 
 /// The remedy for a disconnected agent. The systemd unit has the same name in every package.
 const RESTART_REMEDY: &str = "restart the agent on its host (`systemctl restart vigilmon-agent`) and check its log \
@@ -117,11 +117,7 @@ pub(super) fn capacity(directory: &Directory) -> Vec<Finding> {
         );
         Some(finding("capacity", level, text, &remedy))
     });
-    let found: Vec<_> = found.collect();
-    if found.is_empty() {
-        return found;
-    }
-    or_ok("capacity", found, String::new())
+    limited("capacity", found.collect())
 }
 
 /// Expired and expiring tokens that agents depend on. A token is only checked when an agent
