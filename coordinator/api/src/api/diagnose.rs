@@ -14,6 +14,7 @@ mod host;
 mod incidents;
 mod mailings;
 mod projects;
+mod votes;
 
 /// The maximum number of findings per check.
 const FINDINGS_MAX: usize = 50;
@@ -58,7 +59,8 @@ pub async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseR
     ));
     let open = ctx.incidents(true);
     let unreachable = incidents::with_unreachable_quorum(ctx, &open).await;
-    findings.extend(incidents::monitors(&open, &unreachable, monitors));
+    let issues = votes::agent_issues(ctx).await?;
+    findings.extend(incidents::monitors(&open, &unreachable, issues, monitors));
     findings.extend(heartbeats::never_pinged(ctx).await);
     findings.extend(incidents::incidents(&open, now));
     findings.extend(incidents::resolved_while_down(ctx));

@@ -1,9 +1,15 @@
 //! `doctor` reports the conditions in which an outage cannot alert.
 
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::time::Duration;
+
 use serde_json::{Value, json};
+use vigilmon_tests::agent::Agent;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::command_line::{json, ok};
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::{background, wait};
 
 use crate::fixture::WAIT_TIMEOUT;
@@ -44,11 +50,62 @@ fn heartbeats_that_miss_their_first_ping_are_listed() {
 
     let heartbeat = |n| json!({ "name": format!("job-{n}"), "every": "1s" });
     let file = json!({ "heartbeats": Vec::from_iter((0..199).map(heartbeat)) });
-    std::fs::write(up.folder().join("jobs.yaml"), file.to_string()).unwrap();
+    fs::write(up.folder().join("jobs.yaml"), file.to_string()).unwrap();
     ok(&cli, "apply -f jobs.yaml");
     wait::until_a_command_says("the list is limited", WAIT_TIMEOUT, || {
         warnings(&cli, "heartbeats")
             .get(50)
             .is_some_and(|it| it == "150 more findings not shown")
     });
+}
+
+#[test]
+fn agents_that_are_inconclusive_or_disagree_are_listed_once() {
+    let up = Up::start(&Options::coordinator());
+    let cli = up.cli();
+    let start = |region, name: &str, script: Option<&str>| {
+        let directory = up.folder().join(name);
+        fs::create_dir(&directory).unwrap();
+        if let Some(script) = script {
+            let file = directory.join("probe");
+            fs::write(&file, format!("#!/bin/sh\n{script}\n")).unwrap();
+            fs::set_permissions(file, fs::Permissions::from_mode(0o755)).unwrap();
+        }
+        let scripts = directory.to_str().unwrap();
+        Agent::start_with(
+            &up,
+            region,
+            &[("VIGILMON_NAME", name), ("VIGILMON_SCRIPTS", scripts)],
+        )
+    };
+    let _agents = [
+        start("frankfurt", "healthy", Some("exit 0")),
+        start("frankfurt", "stale", Some("exit 1")),
+        start("tokyo", "broken", None),
+    ];
+    let flags = "--script probe --every 5s --regions frankfurt,tokyo --quorum any";
+    for line in [
+        "project add acme --trusted".to_owned(),
+        format!("--project acme monitor add foreign {flags}"),
+        format!("monitor add api {flags}"),
+        format!("monitor add web {flags}"),
+    ] {
+        ok(&cli, &line);
+    }
+    assert_eq!(warnings(&cli, "monitors"), [] as [&str; 0]);
+    wait::until_a_command_says("both agents are listed", Duration::from_mins(2), || {
+        matches!(&warnings(&cli, "monitors")[..], [stale, broken]
+            if stale.starts_with("stale in frankfurt reports api, web down (")
+                && broken.starts_with("broken in tokyo has only inconclusive results for api, web ("))
+    });
+
+    let monitor = json(&cli, "monitor show api");
+    assert_eq!(monitor["status"], "up");
+    assert!(
+        ok(&cli, "monitor show api").contains("disagree"),
+        "{monitor}"
+    );
+    Visitor::operator(&up)
+        .get("/monitors/api")
+        .shows("disagree");
 }

@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::account::{Account, Email, Member, MemberRole};
+use vigilmon_common::decide::AgentIssue;
+use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Project;
@@ -113,6 +115,7 @@ impl Operator {
     }
 
     delegate! {
+        pub(in crate::api) async fn agent_issues() -> Result<Vec<(MonitorId, AgentIssue)>, CommandError>;
         pub(in crate::api) async fn checkpoint_heartbeats() -> Result<Time, CommandError>;
         pub(in crate::api) async fn checkpoint_uptime() -> Result<(), CommandError>;
     }

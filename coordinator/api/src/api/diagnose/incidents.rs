@@ -51,6 +51,7 @@ pub(super) async fn with_unreachable_quorum(
 pub(super) fn monitors(
     open: &[std::sync::Arc<Incident>],
     unreachable: &HashSet<String>,
+    agent_issues: Vec<Finding>,
     count: usize,
 ) -> Vec<Finding> {
     let found = open.iter().flat_map(|incident| match &incident.subject {
@@ -67,7 +68,7 @@ pub(super) fn monitors(
     });
     or_ok(
         "monitors",
-        found.collect(),
+        found.chain(agent_issues).collect(),
         format!(
             "{}, no persistent evaluation problems",
             counted(count, "monitor")

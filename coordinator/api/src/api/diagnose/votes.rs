@@ -1,0 +1,51 @@
+//! Findings about connected agents whose results cannot lead to an alert.
+
+use std::collections::BTreeMap;
+
+use vigilmon_common::decide::{AgentIssue, AgentIssueKind};
+use vigilmon_common::fleet::coverage::abbreviated;
+use vigilmon_common::name::Name;
+use vigilmon_common::shell::shell_word;
+use vigilmon_proto::v1::{Finding, FindingLevel};
+
+use super::{Operator, Result, finding};
+
+/// One finding for each agent, however many of the project's monitors it affects.
+pub(super) async fn agent_issues(ctx: &Operator) -> Result<Vec<Finding>> {
+    let issues = ctx.agent_issues().await?;
+    let directory = ctx.directory();
+    let mut agents: BTreeMap<_, BTreeMap<&Name, &AgentIssue>> = BTreeMap::new();
+    for (monitor, issue) in &issues {
+        if let Some(monitor) = directory.compact_by_id(*monitor) {
+            let monitors = agents.entry((&issue.region, issue.agent)).or_default();
+            monitors.insert(&monitor.spec.name, issue);
+        }
+    }
+    let found = agents.into_iter().filter_map(|((region, agent), monitors)| {
+        let kinds = [AgentIssueKind::Inconclusive, AgentIssueKind::Disagrees];
+        let problems: Vec<_> = kinds.into_iter().filter_map(|kind| problem(kind, &monitors)).collect();
+        let agent = directory.agent_name(agent)?;
+        let text = format!("{agent} in {region} {}", problems.join(", and "));
+        let remedy = format!(
+            "check the agent's DNS, network and log; `vigilmon monitor results {}` lists the reasons",
+            shell_word(monitors.keys().next()?.as_str())
+        );
+        Some(finding("monitors", FindingLevel::Warn, text, &remedy))
+    });
+    Ok(found.collect())
+}
+
+/// The monitors with this kind of issue, and the reason of the first.
+fn problem(kind: AgentIssueKind, monitors: &BTreeMap<&Name, &AgentIssue>) -> Option<String> {
+    let affected = monitors.iter().filter(|(_, issue)| issue.kind == kind);
+    let reason = &affected.clone().next()?.1.reason;
+    let names = abbreviated(affected.map(|(name, _)| name.as_str()));
+    Some(match kind {
+        AgentIssueKind::Inconclusive => {
+            format!("has only inconclusive results for {names} ({reason})")
+        }
+        AgentIssueKind::Disagrees => {
+            format!("reports {names} down ({reason}) while another agent of the region does not")
+        }
+    })
+}
