@@ -3,6 +3,8 @@
 
 pub mod assignment;
 pub mod budget;
+#[doc(hidden)]
+pub mod built_in;
 pub mod capacity;
 pub mod coverage;
 pub mod outdated;

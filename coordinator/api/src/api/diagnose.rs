@@ -27,10 +27,16 @@ pub async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseR
     let others = ctx.other_projects();
     let blocked = ctx.server_settings().map(ServerSettings::blocked_channels);
     let blocked = blocked.unwrap_or_default();
+    let outvoted = super::fleet::outvoted_regions(ctx).await?;
     let mut findings = Vec::new();
     let monitors = {
         let directory = ctx.directory();
-        findings.extend(fleet::regions(&directory, &others));
+        findings.extend(fleet::regions(
+            &directory,
+            &others,
+            ctx.built_in_regions(),
+            outvoted,
+        ));
         findings.extend(fleet::agents(&directory, now));
         findings.extend(fleet::capacity(&directory));
         findings.extend(fleet::agent_tokens(&directory, now));

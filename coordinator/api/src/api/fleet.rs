@@ -1,6 +1,7 @@
 //! The API methods for agents, regions, agent tokens and coordinators.
 
 use vigilmon_common::cluster::Listed;
+use vigilmon_common::fleet::built_in::{self, Outvoted};
 use vigilmon_common::fleet::coverage;
 use vigilmon_common::id::TokenId;
 use vigilmon_common::name::{self, Region};
@@ -12,6 +13,7 @@ use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 use vigilmon_store::{AgentTokenRecord, RegionRecord};
 
+use super::warnings::add_warning;
 use super::{Admin, ApiError, Object, Result, Viewer, error, names};
 
 mod enrollment;
@@ -25,6 +27,8 @@ pub const BUILT_IN_LABEL: &str = "vigilmon up";
 
 /// The maximum number of rejected monitors per agent in a response.
 const REJECTED_MAX: usize = 100;
+/// The most monitors whose votes [`outvoted_regions`] reads, because a live page calls it.
+const VIEWS_MAX: usize = 1000;
 
 pub(crate) async fn list_agents(
     ctx: &Viewer,
@@ -144,8 +148,12 @@ pub async fn create_agent_token(
     let (record, secret) = ctx
         .create_agent_token_for(region, agent_name, label, ttl)
         .await?;
+    let mut warning = idle_warning(ctx, &record.region);
+    if let Some(built_in) = built_in::name_warning(ctx.built_in_regions(), &record.region) {
+        add_warning(&mut warning, &built_in);
+    }
     let token = Some(v1::AgentToken {
-        warning: idle_warning(ctx, &record.region),
+        warning,
         ..token_to_wire(&record)
     });
     Ok(v1::CreateAgentTokenResponse {
@@ -184,6 +192,34 @@ pub async fn revoke_agent_token(
         warning: vacancy_warning(ctx, &record.region),
         ..token_to_wire(&record)
     })
+}
+
+/// The problem and its fix, if the built-in regions can form a quorum without a monitor's remote region.
+pub async fn outvoted_regions(ctx: &Viewer) -> Result<Option<(String, String)>> {
+    let built_in = ctx.built_in_regions();
+    if built_in.len() < 2 {
+        return Ok(None);
+    }
+    let candidates: Vec<_> = {
+        let directory = ctx.directory();
+        let active = directory.compact_monitors().filter(|it| !it.paused);
+        let found =
+            active.filter(|it| built_in::can_outvote(built_in, it.spec.quorum, &it.spec.regions));
+        found.cloned().collect()
+    };
+    let ids: Vec<_> = candidates.iter().take(VIEWS_MAX).map(|it| it.id).collect();
+    let views = ctx.views(Some(&ids)).await?;
+    let mut outvoted = Outvoted::new(built_in);
+    for monitor in &candidates {
+        let spec = &monitor.spec;
+        outvoted.add(
+            &spec.name,
+            spec.quorum,
+            &spec.regions,
+            views.get(&monitor.id),
+        );
+    }
+    Ok(outvoted.warning())
 }
 
 /// Empty unless active monitors use the region and it has no agent.

@@ -17,6 +17,7 @@ use vigilmon_proto::{convert, v1};
 use self::condition::{AgentState, Problem, Quarantines};
 use self::revoke::{Confirmation, RegionUse};
 use super::{Frame, PageResult, Pages, RenderMode};
+use crate::pages::components::code_spans::CodeSpans;
 use crate::pages::components::format::HtmlTime;
 
 pub(super) mod add;
@@ -45,6 +46,8 @@ struct AgentsPage {
     shared: Vec<SharedRegion>,
     /// The names of the regions that `vigilmon up` simulates.
     simulated: Vec<String>,
+    /// A warning if the built-in regions can form a quorum without a remote region.
+    outvoted: Option<CodeSpans>,
     /// The number of the project's monitors, including paused ones.
     monitors: usize,
     /// Valid tokens that no agent uses, newest first. Empty unless the user is an admin.
@@ -131,6 +134,7 @@ pub(super) async fn page(
     };
     tokens.retain(|token| token.is_valid);
     let simulated = ctx.simulated_regions();
+    let outvoted = api::fleet::outvoted_regions(&ctx).await?;
     let (quarantines, now) = (condition::quarantines(&ctx), ctx.now());
     let fleet = Fleet {
         resources: ctx.resources(),
@@ -156,6 +160,7 @@ pub(super) async fn page(
         regions,
         shared,
         simulated,
+        outvoted: outvoted.map(|(problem, fix)| CodeSpans::sentence(&format!("{problem}; {fix}"))),
         monitors,
         unused_tokens: tokens,
         unlisted_tokens,

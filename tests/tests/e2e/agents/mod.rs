@@ -2,6 +2,7 @@
 
 mod agent_program;
 mod agent_storage;
+mod built_in;
 mod bursts;
 mod declining;
 mod hanging;

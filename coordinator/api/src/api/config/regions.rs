@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use vigilmon_common::fleet::built_in::Outvoted;
 use vigilmon_common::fleet::coverage::RegionChange;
 use vigilmon_common::monitor::{CompactMonitor, Kind, Monitor};
 use vigilmon_common::name::Region;
@@ -37,8 +38,15 @@ pub async fn reassign_region(
     let mut response = v1::ReassignRegionResponse {
         steps: plan_steps(ctx, &current, &plan),
         unchanged: count(plan.unchanged),
-        problems: Vec::new(),
+        ..Default::default()
     };
+    let mut outvoted = Outvoted::new(ctx.built_in_regions());
+    for spec in plan.monitors.iter().map(|save| &save.now.spec) {
+        outvoted.add(&spec.name, spec.quorum, &spec.regions, None);
+    }
+    if let Some((problem, fix)) = outvoted.warning() {
+        response.warnings.push(format!("{problem}; {fix}"));
+    }
     let growth = RegionGrowth::of(&plan);
     if !request.dry_run {
         ctx.apply_compact(plan).await?;

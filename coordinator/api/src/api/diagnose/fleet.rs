@@ -24,7 +24,12 @@ const RESTART_REMEDY: &str = "restart the agent on its host (`systemctl restart 
 const TOKEN_EXPIRY_WARNING: Duration = Duration::from_secs(14 * 24 * 3600);
 
 /// The regions of `default`, with the monitors of all projects.
-pub(super) fn regions(directory: &Directory, others: &[ProjectSummary]) -> Vec<Finding> {
+pub(super) fn regions(
+    directory: &Directory,
+    others: &[ProjectSummary],
+    built_in: &[Region],
+    outvoted: Option<(String, String)>,
+) -> Vec<Finding> {
     let mut monitor_counts: BTreeMap<&Region, usize> = BTreeMap::new();
     let own = directory
         .region_counts()
@@ -67,9 +72,13 @@ pub(super) fn regions(directory: &Directory, others: &[ProjectSummary]) -> Vec<F
         0 => format!("{count}, no missing agents"),
         idle => format!("{count}, {idle} unused and without an agent"),
     };
+    let outvoted = outvoted.map(|(text, fix)| finding("regions", FindingLevel::Warn, text, &fix));
     or_ok(
         "regions",
-        empty.chain(idle_regions(directory, others)).collect(),
+        empty
+            .chain(outvoted)
+            .chain(idle_regions(directory, others, built_in))
+            .collect(),
         ok_text,
     )
 }
@@ -183,18 +192,27 @@ pub(super) fn duplicates(directory: &Directory, now: Time) -> Vec<Finding> {
 fn idle_regions<'a>(
     directory: &'a Directory,
     others: &'a [ProjectSummary],
+    built_in: &'a [Region],
 ) -> impl Iterator<Item = Finding> {
     let mut used: BTreeSet<&Region> = directory.region_counts().keys().collect();
     used.extend(others.iter().flat_map(|it| it.shared_regions.keys()));
     let has_monitors = !used.is_empty();
     let pending = directory.default_regions().pending;
-    let idle = directory
-        .regions()
-        .keys()
-        .filter(move |r| !used.contains(r));
-    idle.filter_map(move |region| {
+    let all = directory.regions().keys();
+    all.filter_map(move |region| {
+        if used.contains(region) {
+            return None;
+        }
         let (text, remedy) = match directory.connected_agent(region) {
             Some(_) if !has_monitors => return None,
+            // Assigning it could let the built-in regions outvote the others.
+            Some(_) if built_in.contains(region) && built_in.iter().any(|it| used.contains(it)) => (
+                format!("no monitor uses the built-in region {region}, but new ones use it by default"),
+                format!(
+                    "restart `vigilmon up` with --regions that omit it, revoke its token, and run \
+                     `vigilmon region remove {region}`"
+                ),
+            ),
             Some(_) => (
                 format!("{region} has an agent, but no monitor uses it"),
                 format!("run `vigilmon region assign {region}` to add it to all monitors"),

@@ -44,10 +44,18 @@ pub(super) async fn run(args: &CheckArgs, client: &Client, format: Format) -> Re
             hint,
         ));
     }
+    let mut surplus = Vec::new();
     let (required, target) = match saved_name {
         Some(name) => {
             let target = v1::check_monitor_request::Target::Ref(name.to_owned());
-            (saved_quorum(client, name).await?, target)
+            let state = saved_state(client, name).await?;
+            surplus = state.regions;
+            surplus.retain(super::show::is_surplus);
+            let required = state.quorum.unwrap_or_default().required;
+            (
+                Required::Known(usize::try_from(required).unwrap_or(usize::MAX)),
+                target,
+            )
         }
         None => {
             for warning in warnings(&spec) {
@@ -73,6 +81,7 @@ pub(super) async fn run(args: &CheckArgs, client: &Client, format: Format) -> Re
         }
         Format::Table => print(&rows),
     }
+    rows.retain(|row| surplus.iter().all(|it| it.region != row.region));
     Ok(match verdict(&rows, &required) {
         Verdict::Up => exit::DONE,
         Verdict::Down | Verdict::Undecided => exit::FAILED,
@@ -86,16 +95,12 @@ fn warnings(spec: &v1::MonitorSpec) -> Vec<String> {
     kind.map(|kind| kind.warnings()).unwrap_or_default()
 }
 
-async fn saved_quorum(client: &Client, name: &str) -> Result<Required, Failure> {
+async fn saved_state(client: &Client, name: &str) -> Result<v1::MonitorState, Failure> {
     let request = v1::GetStateRequest {
         project: client.project.clone(),
         r#ref: name.to_owned(),
     };
-    let state = client.monitors().get_state(request).await?.into_inner();
-    let required = state.quorum.unwrap_or_default().required;
-    Ok(Required::Known(
-        usize::try_from(required).unwrap_or(usize::MAX),
-    ))
+    Ok(client.monitors().get_state(request).await?.into_inner())
 }
 
 /// The outcome that a quorum agrees on.

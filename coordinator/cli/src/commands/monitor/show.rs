@@ -104,6 +104,11 @@ fn declined_regions(state: &v1::MonitorState) -> Vec<&str> {
     declined.map(|region| region.region.as_str()).collect()
 }
 
+/// Whether this is a built-in region that does not count. A region that declines has a reason.
+pub(super) const fn is_surplus(region: &v1::RegionState) -> bool {
+    region.declined && region.reason.is_none()
+}
+
 /// The target as text output displays it.
 pub(super) fn target(monitor: &v1::Monitor) -> String {
     let invert = monitor.spec.as_ref().is_some_and(v1::MonitorSpec::invert);
@@ -156,12 +161,19 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
     if state.regions.len() != 1 {
         lines.push(format::field("Quorum", &rule));
     }
-    if !declined.is_empty() {
-        let note = format!(
-            "not counting {}, which cannot check this monitor",
-            declined.join(", ")
-        );
-        lines.extend(format::wrapped_field("", &note));
+    for (is_built_in, cause) in [
+        (false, ", which cannot check this monitor"),
+        (true, ", because the built-in regions count as one"),
+    ] {
+        let regions = state
+            .regions
+            .iter()
+            .filter(|it| it.declined && is_surplus(it) == is_built_in);
+        let names: Vec<&str> = regions.map(|it| it.region.as_str()).collect();
+        if !names.is_empty() {
+            let note = format!("not counting {}{cause}", names.join(", "));
+            lines.extend(format::wrapped_field("", &note));
+        }
     }
     if !monitor.advice.is_empty() {
         lines.extend(format::wrapped_field("Warning", &monitor.advice));

@@ -9,7 +9,7 @@ use crate::client::Client;
 use crate::commands::configuration::print_steps;
 use crate::failure::{Failure, exit};
 use crate::flags::labels;
-use crate::output::Format;
+use crate::output::{self, Format};
 
 /// The flags that all three commands share.
 #[derive(Args, Debug)]
@@ -52,6 +52,9 @@ pub(super) async fn run(
         !options.dry_run,
         format,
     );
+    for warning in &response.warnings {
+        output::note(&format!("warning: {warning}"));
+    }
     Ok(exit::DONE)
 }
 

@@ -10,7 +10,9 @@ use axum::response::IntoResponse;
 use serde::Deserialize;
 use vigilmon_api::api;
 use vigilmon_api::api::{Admin, Object};
+use vigilmon_common::fleet::built_in;
 use vigilmon_common::join_token::StartCommand;
+use vigilmon_common::name::Region;
 use vigilmon_common::redact::contains_token;
 use vigilmon_proto::v1;
 
@@ -41,6 +43,8 @@ struct AddPage {
     errors: FormErrors,
     /// The IDs of the project's own regions.
     regions: Vec<String>,
+    /// Those of them whose agents run in the coordinator's process. `regions` omits them.
+    built_in: Vec<String>,
     example_region: String,
     default_addresses: String,
     warning: Option<CodeSpans>,
@@ -50,16 +54,17 @@ impl AddPage {
     fn new(pages: &Pages, ctx: &Admin, input: Input) -> Self {
         let frame = Frame::new(pages, ctx, HERE, "Add agent");
         let resources = ctx.resources();
+        let own = resources.regions().keys();
+        let (built_in, regions): (Vec<_>, Vec<_>) =
+            own.partition(|it| ctx.built_in_regions().contains(it));
+        let ids = |regions: Vec<&Region>| regions.iter().map(ToString::to_string).collect();
         Self {
             example_region: example_region(&frame.project),
             frame,
             input,
             errors: FormErrors::none(),
-            regions: resources
-                .regions()
-                .keys()
-                .map(ToString::to_string)
-                .collect(),
+            regions: ids(regions),
+            built_in: ids(built_in),
             default_addresses: String::new(),
             warning: None,
         }
@@ -100,6 +105,7 @@ struct TokenPage {
     is_used: bool,
     /// Whether the project has monitors, none of which uses the token's region.
     is_region_idle: bool,
+    built_in_warning: Option<CodeSpans>,
 }
 
 pub(crate) async fn form(
@@ -193,7 +199,10 @@ pub(crate) async fn token(
         .collect();
     let connected = agents.iter().filter(|agent| agent.session.is_some());
     let used_regions = resources.region_counts();
+    let region = Region::parse(&token.region).ok();
+    let built_in = region.and_then(|it| built_in::name_warning(ctx.built_in_regions(), &it));
     let page = TokenPage {
+        built_in_warning: built_in.as_deref().map(CodeSpans::sentence),
         frame,
         instructions,
         connected: connected.map(|it| it.record.name.to_string()).collect(),

@@ -51,7 +51,11 @@ pub(super) fn of(monitor: &Monitor, view: &View, directory: &Resources) -> Vec<W
 }
 
 fn declined_regions(view: &View, directory: &Resources) -> Option<String> {
-    let declined = view.regions.iter().filter(|it| it.declines);
+    // A built-in region that does not count has no reason, and needs no warning.
+    let declined = view
+        .regions
+        .iter()
+        .filter(|it| it.declines && it.reason.is_some());
     let names: Vec<String> = declined
         .map(|it| directory.display_name(&it.region))
         .collect();

@@ -1,0 +1,85 @@
+//! Remote regions in addition to the three built-in regions of a plain `vigilmon up`.
+
+use vigilmon_tests::agent::Agent;
+use vigilmon_tests::command_line::{ok, words};
+use vigilmon_tests::target::{Behaviour, Target};
+use vigilmon_tests::up::REGIONS;
+use vigilmon_tests::visitor::Visitor;
+use vigilmon_tests::wait;
+
+use crate::fixture::{Fixture, WAIT_TIMEOUT};
+
+const REMOTE: [&str; 2] = ["frankfurt", "tokyo"];
+const OUTVOTED: &str = "can form a quorum without frankfurt";
+
+#[test]
+fn built_in_regions_do_not_outvote_two_remote_ones() {
+    let (fixture, site, uplink) = (Fixture::start(), Target::start(), Target::start());
+    let (cli, operator) = (&fixture.cli, Visitor::operator(&fixture.up));
+    let run = |line| cli.run(&words(line));
+    fixture.add_monitor("site", &site.url(), &[]);
+    fixture.add_monitor("uplink", &uplink.url(), &[]);
+    let _agents = REMOTE.map(|region| Agent::start(&fixture.up, region));
+
+    assert!(run("region assign frankfurt").err.contains(OUTVOTED));
+    let doctor = run("doctor -o json").out;
+    assert!(
+        doctor.contains(OUTVOTED) && doctor.contains("region unassign eu-west"),
+        "{doctor}"
+    );
+    operator.get("/agents").shows(OUTVOTED);
+    assert!(!run("region assign tokyo").err.contains(OUTVOTED));
+    wait::until_a_command_says("the built-in regions count as one", WAIT_TIMEOUT, || {
+        !run("doctor -o json").out.contains(OUTVOTED)
+    });
+    let shown = ok(cli, "monitor show site");
+    for text in [
+        "majority (2 of 3)",
+        "not counting eu-west, us-east, because the built-in",
+    ] {
+        assert!(shown.contains(text), "{shown}");
+    }
+    let page = operator.get("/monitors/site").shows("built-in").body;
+    assert!(!(shown + &page).contains("cannot check"));
+    assert!(!operator.get("/agents").body.contains(OUTVOTED));
+
+    for region in REGIONS {
+        uplink.behave_in(region, Behaviour::status(503));
+    }
+    for region in REMOTE {
+        site.behave_in(region, Behaviour::status(503));
+    }
+    assert_eq!(
+        fixture
+            .wait_for("incident.opened", "site")
+            .regions("failing"),
+        REMOTE
+    );
+    let exit_codes = ["monitor check site", "monitor check uplink"].map(|it| run(it).code);
+    assert_eq!(exit_codes, [1, 0]);
+    site.behave(Behaviour::well());
+    fixture.wait_for("incident.resolved", "site");
+    uplink.wait_for_hits(&REGIONS, 5, WAIT_TIMEOUT);
+    assert_eq!(fixture.monitor("uplink")["status"], "up");
+    assert!(fixture.webhook_events("uplink").is_empty());
+}
+
+#[test]
+fn a_token_for_a_built_in_region_causes_a_warning() {
+    const WARNING: &str = "is a built-in region";
+    let fixture = Fixture::start();
+    let add = |region| {
+        fixture
+            .cli
+            .run(&["agent", "token", "add", "--region", region])
+            .err
+    };
+    assert!(add("eu-west").contains(WARNING));
+    assert!(!add("frankfurt").contains(WARNING));
+    let operator = Visitor::operator(&fixture.up);
+    operator
+        .get("/new/agent")
+        .shows("Avoid the built-in regions");
+    let created = operator.post("/new/agent", &[("region", "eu-west")]);
+    operator.follow(created).shows(WARNING);
+}
