@@ -81,9 +81,10 @@ fn agents_that_are_inconclusive_or_disagree_are_listed_once() {
     let _agents = [
         start("frankfurt", "healthy", Some("exit 0")),
         start("frankfurt", "stale", Some("exit 1")),
+        start("paris", "failing", Some("exit 1")),
         start("tokyo", "broken", None),
     ];
-    let flags = "--script probe --every 5s --regions frankfurt,tokyo --quorum any";
+    let flags = "--script probe --every 5s --regions frankfurt,paris,tokyo";
     for line in [
         "project add acme --trusted".to_owned(),
         format!("--project acme monitor add foreign {flags}"),

@@ -137,7 +137,13 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
         "" => None,
         reason if failing.is_some() && reason.contains(" failing since ") => None,
         reason if reason.starts_with("flapping") => Some(with_local_clocks(reason)),
-        reason => Some(reason.to_owned()),
+        reason => Some(match reason.split_once(" since ") {
+            Some((before, after)) => {
+                let (time, rest) = after.split_at(after.find(' ').unwrap_or(after.len()));
+                format!("{before} since {}{rest}", with_local_clocks(time))
+            }
+            None => reason.to_owned(),
+        }),
     };
     for detail in [reason, failing].into_iter().flatten() {
         lines.extend(format::wrapped_field("", &detail));

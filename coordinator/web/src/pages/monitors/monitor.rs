@@ -1,6 +1,6 @@
 //! The monitor page: status, history, response times, regions, recent failures and incidents.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use vigilmon_common::decide::{RegionView, Status, View, detection_time};
 use vigilmon_common::monitor::{Monitor, display_target};
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::unheard::unheard;
+use vigilmon_common::outcome::OutcomeKind;
 use vigilmon_common::result::{CheckResult, Observation};
 use vigilmon_common::time::Time;
 use vigilmon_common::{certificate, duration};
@@ -246,7 +247,7 @@ async fn build_page(
         failing: failing_since(&view).is_some(),
         since: HtmlTime::at(since),
         duration: HtmlTime::ongoing(since),
-        why: why(&view, &directory),
+        why: why(&view, &results, &directory),
         failure: LatestFailure::of(monitor, failing.clone()),
         steps: LatestSteps::of(failing.chain(&results), &directory),
         is_unrouted: !unheard([monitor.into()], &ctx.routing()).names.is_empty(),
@@ -293,11 +294,14 @@ async fn results(ctx: &Viewer, monitor: &Monitor, now: Time) -> api::Result<Vec<
 }
 
 /// The reason for the status, in one line.
-fn why(view: &View, directory: &Resources) -> String {
+fn why(view: &View, results: &[RegionResult], directory: &Resources) -> String {
     let has_quorum = view.regions.len() > 1;
     if view.regions.iter().any(|it| vote(it.standing) == "down") {
         let failures = rows::why(view, &|region: &Region| directory.display_name(region));
         return match has_quorum {
+            true if has_disagreement(view, results) => {
+                format!("{failures}; {}", status_reason(view))
+            }
             true => format!("{failures}; quorum is {}", view.required),
             false => failures,
         };
@@ -308,6 +312,19 @@ fn why(view: &View, directory: &Resources) -> String {
         (_, true) if !has_quorum => String::new(),
         (_, true) => format!("no region votes down; quorum is {}", view.required),
     }
+}
+
+/// Whether an agent reports down in a region that votes up, while no outage is in progress.
+fn has_disagreement(view: &View, results: &[RegionResult]) -> bool {
+    let votes_up = |region: &Region| {
+        let mut regions = view.regions.iter();
+        regions.any(|it| it.region == *region && vote(it.standing) == "up")
+    };
+    let mut agents = BTreeSet::new();
+    let mut latest = results.iter().filter(|it| agents.insert(it.result.agent));
+    view.status != Status::Down
+        && view.down_at.is_none()
+        && latest.any(|it| it.result.outcome.kind() == OutcomeKind::Down && votes_up(&it.region))
 }
 
 fn regions(
