@@ -35,8 +35,8 @@ pub fn can_outvote(built_in: &[Region], policy: Policy, regions: &[Region]) -> b
 pub fn name_warning(built_in: &[Region], region: &Region) -> Option<String> {
     built_in.contains(region).then(|| {
         format!(
-            "{region} is a built-in region, so the coordinator's own agent can override the new \
-             agent's failures; for another location, use a new region name"
+            "the coordinator's own agent can override the new agent's failures, because {region} \
+             is a built-in region; for another location, use a new region name"
         )
     })
 }
