@@ -32,6 +32,8 @@ pub mod row;
 pub mod service;
 pub mod silenced;
 pub mod steps;
+#[doc(hidden)]
+pub mod system;
 pub mod template;
 pub mod unheard;
 pub mod warnings;

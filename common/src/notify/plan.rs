@@ -39,7 +39,7 @@ use crate::notify::{matching, reminders, reroute, silenced, steps};
 
 mod outage;
 
-pub use outage::outage_recipients;
+pub use outage::{outage_channels, outage_recipients};
 
 /// Creates the outbox entries for an incident's last transition, and updates `incident.told`.
 /// `notify` is the monitor's own list, and `ids` allocates increasing entry IDs.
@@ -278,7 +278,7 @@ fn event_for(
 }
 
 /// The channels that the configuration currently selects for an incident, with their event filters.
-/// An empty filter means all.
+/// An empty filter means all. For a system incident, `notify` lists additional recipients.
 pub(super) fn selected_channels(
     incident: &Incident,
     notify: &[ChannelId],
@@ -297,6 +297,9 @@ pub(super) fn selected_channels(
             .entry(channel)
             .and_modify(|known: &mut Vec<String>| *known = joined(known, events))
             .or_insert_with(|| events.to_vec());
+    }
+    if is_system {
+        picked.extend(notify.iter().map(|channel| (*channel, Vec::new())));
     }
     picked.retain(|channel, _| !routing.is_own_failure(incident, *channel));
     picked

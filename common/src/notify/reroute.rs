@@ -12,7 +12,7 @@
 //!
 //! [`reroute`] is idempotent, so the caller may run it after any change and after a restart. It
 //! cancels nothing: a waiting row is evaluated again when it is due, and a notified channel always
-//! receives the resolution. System incidents are not rerouted.
+//! receives the resolution. System incidents follow [`crate::notify::system`] instead.
 
 use std::time::Duration;
 
@@ -287,13 +287,13 @@ fn is_needed(row: &Row, incident: &Incident, routing: &Routing, now: Time) -> bo
     })
 }
 
-fn is_held(incident: &Incident, channel: ChannelId) -> bool {
+pub(super) fn is_held(incident: &Incident, channel: ChannelId) -> bool {
     let known = incident.scheduled.find(channel, false);
     known.is_some_and(|row| row.kind == ScheduledKind::Held)
 }
 
 /// An outbox entry without an ID or a body.
-fn new_row(
+pub(super) fn new_row(
     incident: &Incident,
     seq: u32,
     channel: ChannelId,

@@ -302,7 +302,7 @@ pub(super) fn is_notified(incident: &Incident, channel: ChannelId) -> bool {
     })
 }
 
-const fn first_event(incident: &Incident) -> &'static str {
+pub(super) const fn first_event(incident: &Incident) -> &'static str {
     match incident.subject {
         Subject::Monitor(_) => "incident.opened",
         Subject::System(_) => "system.opened",

@@ -23,6 +23,20 @@ pub fn outage_recipients(
     routing: &Routing,
     now: Time,
 ) -> Option<BTreeSet<ChannelId>> {
+    let mut channels = outage_channels(monitor, notify, routing);
+    let selected = channels.len();
+    channels.retain(|channel| silenced(monitor, Some(*channel), routing, now).is_none());
+    (selected == 0 || !channels.is_empty()).then_some(channels)
+}
+
+/// Like [`outage_recipients`], but includes the silenced channels.
+#[doc(hidden)]
+#[must_use]
+pub fn outage_channels(
+    monitor: &Case<'_>,
+    notify: &[ChannelId],
+    routing: &Routing,
+) -> BTreeSet<ChannelId> {
     let system = Case {
         scope: Scope::System,
         about: About::System,
@@ -36,9 +50,7 @@ pub fn outage_recipients(
     if channels.is_empty() {
         channels.extend(routing.channels.keys());
     }
-    let selected = channels.len();
-    channels.retain(|channel| silenced(monitor, Some(*channel), routing, now).is_none());
-    (selected == 0 || !channels.is_empty()).then_some(channels)
+    channels
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! The engine test fixture, with a manual clock, a recording notifier, and a state store that can
 //! simulate a crash.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::{AtomicI64, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -15,7 +16,7 @@ use vigilmon_common::id::{ChannelId, Epoch, IncidentId, MonitorId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::{Row, RowState};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::Clock;
 use vigilmon_runtime::supervisor::Supervisor;
@@ -24,11 +25,13 @@ use vigilmon_store::{
     Stores, backup, memory, open, token,
 };
 
+use crate::engine::fleet::Failure;
 use crate::engine::{
     self, Actor, CommandError, Handle, InFlightPing, IntakeStatus, Notifier, PingRefusal,
     PingRequest, Waiting,
 };
 use crate::metrics::Metrics;
+use crate::notify::Channels;
 
 const MILLI: Duration = Duration::from_millis(1);
 /// The step by which simulated time advances.
@@ -449,6 +452,34 @@ impl Fixture {
 
     pub(in crate::engine) fn rows(&self) -> Vec<Row> {
         self.notifications.rows.lock().unwrap().clone()
+    }
+
+    /// Runs the fleet owner's periodic work, and then lets the owners evaluate the waiting outbox
+    /// entries that are due, as the notifier would.
+    pub(in crate::engine) async fn dispatch_due(&self) {
+        let tick = self
+            .engine
+            .fleet(|fleet| Box::pin(async { fleet.tick().await.map_err(Failure::Store) }));
+        tick.await.unwrap();
+        let latest: BTreeMap<_, _> = self.rows().into_iter().map(|it| (it.id, it)).collect();
+        for row in latest.into_values() {
+            if row.is_waiting() && row.next_at <= self.now() {
+                self.engine.step_due(row).await;
+            }
+        }
+        let barrier = self.engine.fleet(|_| Box::pin(async { Ok(()) }));
+        barrier.await.unwrap();
+        self.engine.views(None).await.unwrap();
+        self.settle().await;
+    }
+
+    /// The event types that were queued for delivery to a channel, in order.
+    pub(in crate::engine) fn queued_for(&self, channel: &Channel) -> Vec<String> {
+        let is_queued = |row: &Row| row.state == RowState::Pending && !row.is_waiting();
+        let rows = self.rows().into_iter().filter(is_queued);
+        rows.filter(|row| row.channel == channel.id)
+            .map(|row| row.event)
+            .collect()
     }
 
     /// The incidents whose holds have changed since the last call.

@@ -19,6 +19,7 @@ use super::{Arrival, SESSION_QUEUE, ToAgent};
 
 mod accounts;
 mod archive;
+mod channels;
 mod dependencies;
 mod maintenance;
 mod open_incidents;

@@ -20,7 +20,7 @@ use crate::engine::owner::{AgentStatusChange, ShardMessage};
 
 impl Fleet {
     /// The periodic work: reassigns the monitors of lost agents, and reviews the system incidents.
-    pub(super) async fn tick(&mut self) -> anyhow::Result<()> {
+    pub(in crate::engine) async fn tick(&mut self) -> anyhow::Result<()> {
         self.follow_clock();
         self.forget_removed_projects().await;
         let now = self.context.clock.now();
@@ -45,6 +45,7 @@ impl Fleet {
         self.publish_declines().await;
         log_rejection(self.review_presence(now).await)?;
         log_rejection(self.review_quarantine(now).await)?;
+        log_rejection(self.reroute_system(now).await)?;
         log_rejection(self.review_mailings(now).await)?;
         log_rejection(self.review_all_unjudged(now).await)
     }

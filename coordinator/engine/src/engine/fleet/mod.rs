@@ -52,6 +52,7 @@ mod projects;
 mod provision;
 mod quarantine;
 mod quota;
+mod recipients;
 mod references;
 mod regions;
 mod routes;
@@ -136,6 +137,8 @@ pub(crate) struct Fleet {
     steps: ClockSteps,
     /// System incidents, by cause.
     system: BTreeMap<String, IncidentLog>,
+    /// The routing version that the open system incidents reflect, if any.
+    rerouted: Option<u64>,
 }
 
 impl Fleet {
@@ -157,6 +160,7 @@ impl Fleet {
             heartbeats,
             assignments,
             system,
+            rerouted: None,
         }
     }
 
@@ -226,6 +230,7 @@ impl Fleet {
             steps,
             // Incidents keep their published times.
             system: _,
+            rerouted: _,
         } = self;
         let (_, Some(by_millis)) = steps.now() else {
             return;

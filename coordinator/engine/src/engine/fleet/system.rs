@@ -219,7 +219,7 @@ impl ProjectFleet<'_> {
         Ok(*changed)
     }
 
-    /// Handles a due escalation step of a system incident.
+    /// Handles a due escalation step, reminder or held notification of a system incident.
     pub(crate) async fn step_due(&mut self, row: Row) -> Result<(), Failure> {
         let now = self.context.clock.now();
         let mut all = self.system.values().filter_map(|log| log.open.as_ref());
@@ -249,7 +249,8 @@ impl ProjectFleet<'_> {
             return out.row(later);
         }
         let routing = self.system_routing(&open);
-        let committed = out.fire(&self.context, row, open, &[], &routing, now);
+        let recipients = self.recipients(&open);
+        let committed = out.fire(&self.context, row, open, &recipients, &routing, now);
         if let Some(log) = system::key_of(committed).and_then(|key| self.system.get_mut(&key)) {
             log.complete(committed);
         }
@@ -263,9 +264,12 @@ impl ProjectFleet<'_> {
         now: Time,
     ) -> Result<(), Failure> {
         let routing = self.system_routing(&incident);
-        let rows = plan(&mut incident, &[], &routing, now, &mut || {
+        let mut rows = plan(&mut incident, &[], &routing, now, &mut || {
             self.context.outbox_ids.next()
         });
+        if incident.seq() == 1 {
+            rows.extend(self.add_recipients(&mut incident, now));
+        }
         changes.push(Change::PutIncident(Box::new(incident.clone())));
         changes.extend(rows.iter().map(|row| Change::PutRow(Box::new(row.clone()))));
         let event = Body::of_transition(&incident, &routing.public_url);

@@ -12,7 +12,7 @@ use vigilmon_common::incident::{AFFECTED_MAX, Author, Incident, NotifiedChannel,
 use vigilmon_common::monitor::{CompactMonitor, Monitor, Severity};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::outage_escalation;
-use vigilmon_common::notify::plan::outage_recipients;
+use vigilmon_common::notify::plan::{outage_channels, outage_recipients};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::Row;
 use vigilmon_common::outcome::ReasonCode;
@@ -27,8 +27,14 @@ use crate::engine::projects::ProjectState;
 /// other work. The remaining monitors are reported with the next group.
 const OPENED_MAX: usize = 50;
 
-/// Monitors share an incident only if they have the same severity, recipients and escalation routes.
-type Audience = (Severity, BTreeSet<ChannelId>, BTreeSet<RouteId>);
+/// Monitors share an incident only if they have the same severity, recipients, escalation routes and
+/// silenced recipients.
+type Audience = (
+    Severity,
+    BTreeSet<ChannelId>,
+    BTreeSet<RouteId>,
+    BTreeSet<ChannelId>,
+);
 
 /// The inputs of one project's review.
 struct Review {
@@ -194,7 +200,10 @@ impl ProjectFleet<'_> {
             let case = outage_escalation::case(spec);
             if let Some(channels) = outage_recipients(&case, &spec.notify, &routing, now) {
                 let routes = outage_escalation::routes(spec, &routing);
-                let group = groups.entry((spec.severity, channels, routes)).or_default();
+                let silenced = &outage_channels(&case, &spec.notify, &routing) - &channels;
+                let group = groups
+                    .entry((spec.severity, channels, routes, silenced))
+                    .or_default();
                 group.push((monitor.spec.name.as_str(), view));
             }
         }
@@ -205,7 +214,7 @@ impl ProjectFleet<'_> {
         for (audience, group) in &groups {
             batches.extend(group.chunks(AFFECTED_MAX).map(|batch| (audience, batch)));
         }
-        for ((severity, channels, _), batch) in batches.into_iter().take(OPENED_MAX) {
+        for ((severity, channels, ..), batch) in batches.into_iter().take(OPENED_MAX) {
             let about = self.unused_subject(ReasonCode::RegionLost, outages::about);
             let cause = Cause {
                 project: self.project.id,
@@ -256,7 +265,10 @@ impl ProjectFleet<'_> {
         outage_escalation::postponed(row, &failing, &self.project.routing(), now)
     }
 
-    fn outage_monitors(&self, incident: &Incident) -> Option<Vec<Arc<Monitor>>> {
+    pub(in crate::engine::fleet) fn outage_monitors(
+        &self,
+        incident: &Incident,
+    ) -> Option<Vec<Arc<Monitor>>> {
         let (names, directory) = (outages::monitors_of(incident)?, self.directory.read());
         let find = |name: &String| directory.compact_named(&Name::parse(name).ok()?);
         let found = names.iter().filter_map(find);

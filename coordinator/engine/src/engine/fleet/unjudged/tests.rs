@@ -9,7 +9,7 @@ use vigilmon_common::incident::{Incident, Resolution};
 use vigilmon_common::monitor::draft::{HttpDraft, MonitorDraft};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::route::RouteDraft;
-use vigilmon_common::notify::row::RowSubject;
+use vigilmon_common::notify::row::{RowState, RowSubject};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::result::{CheckResult, Phases, Run};
 use vigilmon_common::silence::SilenceDraft;
@@ -235,4 +235,43 @@ async fn the_routes_and_silences_of_the_monitor_apply() {
     assert_eq!(world.notifications(), ["system.opened: api is"]);
     assert_eq!(world.incidents()[0].told[0].channel, team.id);
     world.fixture.stop().await;
+}
+
+#[tokio::test]
+async fn a_silenced_channel_is_notified_of_an_outage_when_its_silence_ends() {
+    for ends_in_silence in [false, true] {
+        let mut world = World::start().await;
+        let quiet = world.fixture.channel("quiet").await;
+        let silence = SilenceDraft {
+            reason: "night".to_owned(),
+            channels: vec!["quiet".to_owned()],
+            span: Some(secs(300)),
+            ..SilenceDraft::default()
+        };
+        let engine = &world.fixture.engine;
+        engine.create_silence(by(), silence).await.unwrap();
+        let outage = |world: &World| {
+            let subject = RowSubject::Incident(world.incidents()[0].id);
+            let mut rows = world.fixture.rows();
+            rows.retain(|row| row.subject == subject && row.channel == quiet.id);
+            rows.retain(|row| row.state == RowState::Pending && !row.is_waiting());
+            rows.into_iter().map(|row| row.event).collect::<Vec<_>>()
+        };
+        world.run(&["api"]).await;
+        world.fixture.dispatch_due().await;
+        assert!(outage(&world).is_empty());
+        let mut world = world.restart().await;
+        for _ in 0..3 {
+            world
+                .run(if ends_in_silence { &[] } else { &["api"] })
+                .await;
+            world.fixture.dispatch_due().await;
+        }
+        world.run(&[]).await;
+        match ends_in_silence {
+            true => assert!(outage(&world).is_empty()),
+            false => assert_eq!(outage(&world), ["system.opened", "system.resolved"]),
+        }
+        world.fixture.stop().await;
+    }
 }

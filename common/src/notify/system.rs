@@ -1,0 +1,88 @@
+//! Notifies the recipients of a system incident that [`plan`] did not notify when it opened.
+//!
+//! - A recipient of an outage without a quorum that is silenced is notified when the silence ends.
+//! - An incident that has reached no channel follows the configuration until it reaches one.
+//!
+//! Each channel is added once, through a held entry that the incident's owner evaluates. An
+//! acknowledgment therefore cancels it.
+
+use std::collections::BTreeSet;
+
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::monitor::MonitorSpec;
+use vigilmon_model::time::Time;
+
+use crate::incident::{Incident, IncidentStatus};
+use crate::notify::body::Body;
+use crate::notify::routing::Routing;
+use crate::notify::row::{Purpose, Row};
+use crate::notify::{outage_escalation, plan, reroute, steps};
+
+/// The channels that should receive a system incident, whether or not they are silenced.
+/// `monitors` is present for an outage without a quorum.
+#[must_use]
+pub fn recipients(
+    incident: &Incident,
+    monitors: Option<&[&MonitorSpec]>,
+    routing: &Routing,
+) -> Vec<ChannelId> {
+    let of_monitor = |spec: &&MonitorSpec| {
+        plan::outage_channels(&outage_escalation::case(spec), &spec.notify, routing)
+    };
+    let selected: BTreeSet<ChannelId> = match monitors {
+        Some(monitors) => monitors.iter().flat_map(of_monitor).collect(),
+        None => plan::selected_channels(incident, &[], routing)
+            .into_keys()
+            .collect(),
+    };
+    selected.into_iter().collect()
+}
+
+/// Whether an unacknowledged incident has no channel that was notified or is about to be.
+#[must_use]
+pub fn is_unreported(incident: &Incident, routing: &Routing) -> bool {
+    let mut channels = routing.channels.keys();
+    incident.status == IncidentStatus::Open
+        && !channels.any(|channel| has_entry(incident, *channel))
+}
+
+/// Returns a held entry that is due now for each recipient without a notification, and records it
+/// in the incident. Commit both together.
+pub fn add_missing(
+    incident: &mut Incident,
+    recipients: &[ChannelId],
+    routing: &Routing,
+    now: Time,
+    ids: &mut dyn FnMut() -> u64,
+) -> Vec<Row> {
+    let is_missing = |channel: &&ChannelId| {
+        routing.channels.contains_key(channel) && !has_entry(incident, **channel)
+    };
+    let missing = recipients.iter().filter(is_missing);
+    let rows: Vec<Row> = missing
+        .filter_map(|channel| held_opening(incident, *channel, routing, now, ids))
+        .collect();
+    reroute::record(incident, &rows);
+    rows
+}
+
+fn held_opening(
+    incident: &Incident,
+    channel: ChannelId,
+    routing: &Routing,
+    now: Time,
+    ids: &mut dyn FnMut() -> u64,
+) -> Option<Row> {
+    let (event, seq) = (steps::first_event(incident), incident.last_scoped()?.seq);
+    let body = Body::of_current_state(event, incident, &routing.public_url, now)?;
+    Some(Row {
+        id: ids(),
+        event: event.to_owned(),
+        body: body.to_json(),
+        ..reroute::new_row(incident, seq, channel, Purpose::Held, routing, now)
+    })
+}
+
+fn has_entry(incident: &Incident, channel: ChannelId) -> bool {
+    steps::is_notified(incident, channel) || reroute::is_held(incident, channel)
+}

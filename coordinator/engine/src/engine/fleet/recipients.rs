@@ -1,0 +1,65 @@
+//! Adds recipients to open system incidents. The rules are in [`vigilmon_common::notify::system`].
+
+use vigilmon_common::fleet::system::key_of;
+use vigilmon_common::id::ChannelId;
+use vigilmon_common::incident::Incident;
+use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::system;
+use vigilmon_common::time::Time;
+use vigilmon_store::Change;
+
+use super::{Failure, Fleet, ProjectFleet};
+
+impl Fleet {
+    /// Routes the incidents that have reached no channel again, if any routing has changed.
+    pub(super) async fn reroute_system(&mut self, now: Time) -> Result<(), Failure> {
+        let version = self.context.projects.routing_version();
+        if self.rerouted.replace(version) == Some(version) {
+            return Ok(());
+        }
+        let open = self.system.values().filter_map(|log| log.open.clone());
+        for incident in open.collect::<Vec<_>>() {
+            if let Some(project) = self.context.projects.find(incident.project()) {
+                self.in_project(project).reroute(incident, now).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl ProjectFleet<'_> {
+    async fn reroute(&mut self, mut incident: Incident, now: Time) -> Result<(), Failure> {
+        if !system::is_unreported(&incident, &self.project.routing()) {
+            return Ok(());
+        }
+        let rows = self.add_recipients(&mut incident, now);
+        if rows.is_empty() {
+            return Ok(());
+        }
+        let mut changes = vec![Change::PutIncident(Box::new(incident.clone()))];
+        changes.extend(rows.iter().cloned().map(Box::new).map(Change::PutRow));
+        self.commit(changes).await?;
+        if let Some(log) = key_of(&incident).and_then(|key| self.system.get_mut(&key)) {
+            log.complete(&incident);
+        }
+        self.project.incidents.put(incident);
+        self.context.notifier.added(rows);
+        Ok(())
+    }
+
+    /// Returns the outbox entries for the recipients that an open system incident lacks.
+    pub(super) fn add_recipients(&self, incident: &mut Incident, now: Time) -> Vec<Row> {
+        let (recipients, routing) = (self.recipients(incident), self.project.routing());
+        system::add_missing(incident, &recipients, &routing, now, &mut || {
+            self.context.outbox_ids.next()
+        })
+    }
+
+    pub(super) fn recipients(&self, incident: &Incident) -> Vec<ChannelId> {
+        let monitors = self.outage_monitors(incident);
+        let specs: Option<Vec<_>> = monitors
+            .as_ref()
+            .map(|all| all.iter().map(|it| &it.spec).collect());
+        system::recipients(incident, specs.as_deref(), &self.project.routing())
+    }
+}
