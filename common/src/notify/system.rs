@@ -2,6 +2,8 @@
 //!
 //! - A recipient of an outage without a quorum that is silenced is notified when the silence ends.
 //! - An incident that has reached no channel follows the configuration until it reaches one.
+//! - A channel that is failing or disabled does not count, unless its fallback channel works. If no
+//!   recipient remains, every channel is notified.
 //!
 //! Each channel is added once, through a held entry that the incident's owner evaluates. An
 //! acknowledgment therefore cancels it.
@@ -19,11 +21,13 @@ use crate::notify::row::{Purpose, Row};
 use crate::notify::{outage_escalation, plan, reroute, steps};
 
 /// The channels that should receive a system incident, whether or not they are silenced.
-/// `monitors` is present for an outage without a quorum.
+/// `monitors` is present for an outage without a quorum. `failing` lists the channels that are
+/// reported as failing.
 #[must_use]
 pub fn recipients(
     incident: &Incident,
     monitors: Option<&[&MonitorSpec]>,
+    failing: &BTreeSet<ChannelId>,
     routing: &Routing,
 ) -> Vec<ChannelId> {
     let of_monitor = |spec: &&MonitorSpec| {
@@ -35,15 +39,27 @@ pub fn recipients(
             .into_keys()
             .collect(),
     };
-    selected.into_iter().collect()
+    if selected
+        .iter()
+        .any(|it| is_reachable(*it, failing, routing))
+    {
+        return selected.into_iter().collect();
+    }
+    let all = routing.channels.keys().copied();
+    all.filter(|it| !routing.is_own_failure(incident, *it))
+        .collect()
 }
 
-/// Whether an unacknowledged incident has no channel that was notified or is about to be.
+/// Whether an unacknowledged incident has no reachable channel that was notified or is about to be.
 #[must_use]
-pub fn is_unreported(incident: &Incident, routing: &Routing) -> bool {
+pub fn is_unreported(
+    incident: &Incident,
+    failing: &BTreeSet<ChannelId>,
+    routing: &Routing,
+) -> bool {
     let mut channels = routing.channels.keys();
     incident.status == IncidentStatus::Open
-        && !channels.any(|channel| has_entry(incident, *channel))
+        && !channels.any(|it| has_entry(incident, *it) && is_reachable(*it, failing, routing))
 }
 
 /// Returns a held entry that is due now for each recipient without a notification, and records it
@@ -85,4 +101,12 @@ fn held_opening(
 
 fn has_entry(incident: &Incident, channel: ChannelId) -> bool {
     steps::is_notified(incident, channel) || reroute::is_held(incident, channel)
+}
+
+fn is_reachable(channel: ChannelId, failing: &BTreeSet<ChannelId>, routing: &Routing) -> bool {
+    let works = |id: ChannelId| {
+        let channel = routing.channels.get(&id);
+        channel.is_some_and(|it| it.disabled.is_none()) && !failing.contains(&id)
+    };
+    works(channel) || routing.fallback(channel).is_some_and(works)
 }

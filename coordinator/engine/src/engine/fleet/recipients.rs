@@ -1,17 +1,21 @@
 //! Adds recipients to open system incidents. The rules are in [`vigilmon_common::notify::system`].
 
+use std::collections::BTreeSet;
+
 use vigilmon_common::fleet::system::key_of;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::incident::Incident;
 use vigilmon_common::notify::row::Row;
 use vigilmon_common::notify::system;
+use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
 
 use super::{Failure, Fleet, ProjectFleet};
 
 impl Fleet {
-    /// Routes the incidents that have reached no channel again, if any routing has changed.
+    /// Routes the incidents that have reached no channel again, after a change of any routing or
+    /// of a channel's health.
     pub(super) async fn reroute_system(&mut self, now: Time) -> Result<(), Failure> {
         let version = self.context.projects.routing_version();
         if self.rerouted.replace(version) == Some(version) {
@@ -29,7 +33,7 @@ impl Fleet {
 
 impl ProjectFleet<'_> {
     async fn reroute(&mut self, mut incident: Incident, now: Time) -> Result<(), Failure> {
-        if !system::is_unreported(&incident, &self.project.routing()) {
+        if !system::is_unreported(&incident, &self.failing_channels(), &self.project.routing()) {
             return Ok(());
         }
         let rows = self.add_recipients(&mut incident, now);
@@ -60,6 +64,18 @@ impl ProjectFleet<'_> {
         let specs: Option<Vec<_>> = monitors
             .as_ref()
             .map(|all| all.iter().map(|it| &it.spec).collect());
-        system::recipients(incident, specs.as_deref(), &self.project.routing())
+        system::recipients(
+            incident,
+            specs.as_deref(),
+            &self.failing_channels(),
+            &self.project.routing(),
+        )
+    }
+
+    fn failing_channels(&self) -> BTreeSet<ChannelId> {
+        let routing = self.project.routing();
+        let all = routing.channels.values();
+        let failing = all.filter(|it| self.is_open(ReasonCode::ChannelFailing, it.name.as_str()));
+        failing.map(|it| it.id).collect()
     }
 }

@@ -1,5 +1,5 @@
 //! Opens, updates and resolves system incidents, which are keyed by their cause. Notifications
-//! follow the routes that match `system`, or go to every channel if there are none.
+//! follow the routes that match `system`, or go to every channel if those reach none.
 
 use std::time::Duration;
 
@@ -55,6 +55,8 @@ impl ProjectFleet<'_> {
             since: now,
             project: self.project.id,
         };
+        // It may have been the last reachable channel of another system incident.
+        self.rerouted = None;
         self.open_system(cause, now).await
     }
 
