@@ -18,7 +18,7 @@ pub struct Dependencies {
     /// At most one for each ancestor, root causes first.
     pub holds: Vec<Hold>,
     /// The channels whose notification of this incident was skipped or could not be delivered. The
-    /// incident does not hold them for its dependents.
+    /// incident does not hold them for its dependents, and notifies them again once they are repaired.
     pub undelivered: BTreeSet<ChannelId>,
 }
 

@@ -26,6 +26,8 @@ pub mod outage_escalation;
 pub mod plan;
 pub mod reminders;
 pub mod reroute;
+#[doc(hidden)]
+pub mod resend;
 pub mod route;
 pub mod routing;
 pub mod row;

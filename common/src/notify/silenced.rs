@@ -24,7 +24,7 @@ use crate::notify::dependencies::Kind;
 use crate::notify::matching::asks_for;
 use crate::notify::routing::Routing;
 use crate::notify::row::{Purpose, Row, RowState};
-use crate::notify::{hold, plan, reminders, reroute, steps};
+use crate::notify::{hold, plan, reminders, reroute, resend, steps};
 
 /// Postpones an entry. The due time always changes, because that is how the outbox distinguishes
 /// the owner's decision from an unchanged entry.
@@ -87,12 +87,22 @@ pub fn decide(
     now: Time,
     ids: &mut dyn FnMut() -> u64,
 ) -> Vec<Row> {
+    let is_repetition = resend::is_repetition(&row, incident);
+    let is_undelivered = incident
+        .scheduled
+        .dependencies
+        .undelivered
+        .contains(&row.channel);
     let (row, next) = match row.purpose {
         _ if !incident.is_open() => return vec![over(row)],
         _ if reroute::is_replaced(&row, incident) => {
             let reason = "it was rescheduled after a configuration change";
             return vec![steps::withdraw(row, reason)];
         }
+        _ if is_repetition && !is_undelivered => (
+            steps::withdraw(row, "the channel was already notified of the incident"),
+            1,
+        ),
         Purpose::Reminder(n) => (
             reminders::fire(row, incident, routing, now),
             n.saturating_add(1),
@@ -103,7 +113,16 @@ pub fn decide(
         }
     };
     let is_sent = row.state == RowState::Pending && !row.is_waiting();
-    let reminder = is_sent.then(|| reminders::plan(next, row.channel, incident, routing, now, ids));
+    if is_sent && is_repetition {
+        incident
+            .scheduled
+            .dependencies
+            .undelivered
+            .remove(&row.channel);
+    }
+    // The first opening has already started the reminders.
+    let reminder = (is_sent && !is_repetition)
+        .then(|| reminders::plan(next, row.channel, incident, routing, now, ids));
     let rows: Vec<Row> = [row].into_iter().chain(reminder.flatten()).collect();
     reroute::record(incident, &rows);
     rows

@@ -82,7 +82,8 @@ pub fn add_missing(
     rows
 }
 
-fn held_opening(
+/// An opening that is due now, but that the incident's owner evaluates first.
+pub(super) fn held_opening(
     incident: &Incident,
     channel: ChannelId,
     routing: &Routing,

@@ -13,7 +13,7 @@ use vigilmon_common::time::Time;
 use super::command::CommandError;
 use super::context::Notifier;
 use super::directory::Key;
-use super::fleet;
+use super::fleet::{self, Repair};
 use super::handle::Handle;
 use super::heartbeats::HeartbeatMessage;
 use super::owner::ShardMessage;
@@ -120,17 +120,33 @@ impl Channels for Handle {
         let _ = self.fleet.send(command).await;
     }
 
+    async fn reconfigured(&self, id: ChannelId) {
+        // As in `disable`. The next start has the same effect.
+        let project = self.context.projects.owner(&Key::Channel(id));
+        let (command, _) = fleet::command(&project, move |fleet| {
+            Box::pin(fleet.resend_openings(id, Repair::Reconfigured))
+        });
+        let _ = self.fleet.send(command).await;
+    }
+
     async fn undelivered(&self, row: &Row) {
         let RowSubject::Incident(id) = row.subject else {
             return;
         };
         let project = self.context.projects.owner(&Key::Channel(row.channel));
         let incident = project.incidents.get(id).filter(|it| it.is_open());
-        let Some(Subject::Monitor(facts)) = incident.as_ref().map(|it| &it.subject) else {
+        let Some(incident) = incident else {
             return;
         };
         let row = Box::new(row.clone());
         // Sending fails only while the engine stops.
+        let Subject::Monitor(facts) = &incident.subject else {
+            let (command, _) = fleet::command(&project, move |fleet| {
+                Box::pin(async move { fleet.system_undelivered(&row).await })
+            });
+            let _ = self.fleet.send(command).await;
+            return;
+        };
         if facts.is_heartbeat() {
             let heartbeat = facts.id;
             let message = HeartbeatMessage::Undelivered { heartbeat, row };

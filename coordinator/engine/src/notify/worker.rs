@@ -88,6 +88,11 @@ pub trait Channels: Send + Sync {
     /// that channel. May be called twice.
     async fn undelivered(&self, _row: &Row) {}
 
+    /// The settings of a channel or of the senders may have changed, so undelivered notifications
+    /// may now be accepted.
+    #[doc(hidden)]
+    async fn reconfigured(&self, _id: ChannelId) {}
+
     /// Reports that an escalation step is due. The incident's owner evaluates it, stores the
     /// updated entry and queues it like a new one.
     async fn step_due(&self, row: Row);
@@ -186,7 +191,7 @@ impl Worker {
                 () = stop.cancelled() => return self.drain().await,
                 Some(event) = mailbox.events.recv() => match event {
                     Event::Added(rows) => self.apply(Input::Added(rows)).await?,
-                    Event::ChannelSaved(id) => self.apply(Input::ChannelSaved(id)).await?,
+                    Event::ChannelSaved(id) => self.channel_saved(id).await?,
                     Event::SilenceEnded => self.apply(Input::SilenceEnded).await?,
                     Event::HoldsChanged(ids) => self.apply(Input::HoldsChanged(ids)).await?,
                     Event::ListPending(id, reply) => self.reply_pending(id, reply),
@@ -232,8 +237,14 @@ impl Worker {
             self.reply_pending(id, reply);
         }
         for id in saved {
-            self.apply(Input::ChannelSaved(id)).await?;
+            self.channel_saved(id).await?;
         }
+        Ok(())
+    }
+
+    async fn channel_saved(&mut self, id: ChannelId) -> anyhow::Result<()> {
+        self.apply(Input::ChannelSaved(id)).await?;
+        self.shared.channels.reconfigured(id).await;
         Ok(())
     }
 

@@ -78,7 +78,14 @@ fn each_service_follows_an_incident_and_an_invalid_recipient_disables_its_channe
         });
     }
     cli.ok(&words("channel edit opted-out"));
-    assert!(cli.json(&words("channel show opted-out"))["disabled"].is_null());
+    wait::until_a_command_says("the enabled channel is tried again", WAIT_TIMEOUT, || {
+        let deliveries = cli.rows(&["channel", "deliveries", "opted-out"]);
+        deliveries
+            .iter()
+            .filter(|it| it["result"] == "dead")
+            .count()
+            == 2
+    });
 
     let new_key = ["channel", "edit", "jira", "--jira"];
     let warned = cli.run(&[&new_key[..], &["other-key"]].concat()).err;

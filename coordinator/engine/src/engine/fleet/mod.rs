@@ -5,7 +5,7 @@
 //! and assignment changes. Only then is it published to the directory, the shard owners and the
 //! agents. Shard owners come before agents, so that no result arrives before its agent's status.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::fleet::presence::WARM_UP;
-use vigilmon_common::id::MonitorId;
+use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, ProjectId};
 use vigilmon_common::incident::IncidentLog;
 use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::time::Time;
@@ -55,6 +55,7 @@ mod quota;
 mod recipients;
 mod references;
 mod regions;
+mod resend;
 mod routes;
 mod settings;
 mod silences;
@@ -73,6 +74,7 @@ pub(crate) use health::stored_quarantines;
 pub use heartbeats::CREATED_BY_SLUG_MAX;
 pub use ping_urls::{OVERLAP_DEFAULT, OVERLAP_MAX};
 pub use regions::RegionSettings;
+pub(crate) use resend::Repair;
 
 use assign::Assignments;
 use health::Health;
@@ -139,6 +141,8 @@ pub(crate) struct Fleet {
     system: BTreeMap<String, IncidentLog>,
     /// The routing version that the open system incidents reflect, if any.
     rerouted: Option<u64>,
+    /// The openings that were sent again because their channel had recovered.
+    resent: BTreeSet<(ProjectId, IncidentId, ChannelId)>,
 }
 
 impl Fleet {
@@ -161,6 +165,7 @@ impl Fleet {
             assignments,
             system,
             rerouted: None,
+            resent: BTreeSet::new(),
         }
     }
 
@@ -172,6 +177,7 @@ impl Fleet {
         stop: CancellationToken,
     ) -> anyhow::Result<()> {
         agents::log_rejection(self.log_stored_windows().await)?;
+        agents::log_rejection(self.resend_all_openings().await)?;
         // Also process the downtime found at startup.
         downtime.mark_changed();
         let mut tick = tokio::time::interval(TICK);
@@ -231,6 +237,7 @@ impl Fleet {
             // Incidents keep their published times.
             system: _,
             rerouted: _,
+            resent: _,
         } = self;
         let (_, Some(by_millis)) = steps.now() else {
             return;

@@ -16,7 +16,7 @@ use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
 
-use super::{Failure, ProjectFleet};
+use super::{Failure, ProjectFleet, Repair};
 use crate::engine::command::{Actor, CommandError, Object, not_found};
 use crate::engine::pending_commit::PendingCommit;
 use crate::engine::{audit, events};
@@ -40,6 +40,7 @@ impl ProjectFleet<'_> {
         };
         let Some(name) = name else { return Ok(()) };
         let Some(error) = failing else {
+            self.resend_openings(channel, Repair::Recovered).await?;
             return self
                 .resolve_cause(ReasonCode::ChannelFailing, &name, now)
                 .await;

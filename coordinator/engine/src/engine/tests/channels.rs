@@ -1,9 +1,13 @@
 //! Open incidents whose channels are missing, failing or repaired.
 
+use std::collections::BTreeSet;
+
+use vigilmon_common::heartbeat::Signal;
 use vigilmon_common::notify::channel::{Channel, ChannelOptions};
 use vigilmon_common::notify::route::RouteDraft;
 
 use super::*;
+use crate::engine::testkit::every;
 use crate::notify::Channels;
 
 const OPENED: &str = "system.opened";
@@ -112,4 +116,121 @@ async fn a_disabled_channel_is_replaced_unless_its_fallback_works() {
         assert_eq!(fixture.queued_for(&other), expected);
         fixture.stop().await;
     }
+}
+
+/// Abandons the last notification that was queued for a channel.
+async fn abandon(fixture: &Fixture, channel: &Channel) {
+    let mut rows = fixture.rows().into_iter();
+    let last = rows.rfind(|row| row.channel == channel.id && !row.is_waiting());
+    fixture.engine.undelivered(&last.unwrap()).await;
+    fixture.dispatch_due().await;
+}
+
+async fn reconfigure(fixture: &Fixture, channel: &Channel) {
+    fixture.engine.reconfigured(channel.id).await;
+    fixture.dispatch_due().await;
+}
+
+/// Opens a heartbeat's incident, whose notification is abandoned.
+async fn with_abandoned_opening() -> (Fixture, Channel) {
+    let fixture = Fixture::start().await;
+    let ops = fixture.channel("ops").await;
+    let id = fixture.create("export", every(3600)).await;
+    fixture.ping(id, Signal::Fail).await;
+    fixture.settle().await;
+    abandon(&fixture, &ops).await;
+    (fixture, ops)
+}
+
+#[tokio::test]
+async fn an_abandoned_opening_is_sent_again_once_after_an_edit_or_a_start() {
+    let (fixture, ops) = with_abandoned_opening().await;
+    fixture.channel("unrelated").await;
+    fixture.dispatch_due().await;
+    assert_eq!(fixture.queued_for(&ops).len(), 1);
+    fixture.engine.reconfigured(ops.id).await;
+    reconfigure(&fixture, &ops).await;
+    reconfigure(&fixture, &ops).await;
+    assert_eq!(fixture.queued_for(&ops), ["incident.opened"; 2]);
+
+    abandon(&fixture, &ops).await;
+    let mut fixture = fixture;
+    for _ in 0..2 {
+        fixture = fixture.restart(secs(1)).await;
+        fixture.dispatch_due().await;
+        assert_eq!(fixture.queued_for(&ops), ["incident.opened"; 3]);
+    }
+    let rows = fixture.rows();
+    let keys: BTreeSet<_> = rows.iter().map(|row| &row.key).collect();
+    let ids: BTreeSet<_> = rows.iter().map(|row| row.id).collect();
+    assert_eq!(keys.len(), ids.len());
+    fixture.stop().await;
+}
+
+#[tokio::test]
+async fn recoveries_of_a_channel_repeat_an_opening_only_once() {
+    let (fixture, ops) = with_abandoned_opening().await;
+    for _ in 0..3 {
+        report(&fixture, &ops, true).await;
+        report(&fixture, &ops, false).await;
+        assert_eq!(fixture.queued_for(&ops), ["incident.opened"; 2]);
+        abandon(&fixture, &ops).await;
+    }
+    fixture.stop().await;
+}
+
+#[tokio::test]
+async fn an_opening_is_not_repeated_to_a_disabled_channel_or_after_an_acknowledgment() {
+    for is_disabled in [false, true] {
+        let (fixture, ops) = with_abandoned_opening().await;
+        let (engine, id) = (&fixture.engine, fixture.only_incident().id);
+        match is_disabled {
+            true => engine.disable(ops.id, "410 Gone".to_owned()).await,
+            false => drop(engine.acknowledge(by(), id, String::new()).await.unwrap()),
+        }
+        let before = fixture.queued_for(&ops);
+        reconfigure(&fixture, &ops).await;
+        assert_eq!(fixture.queued_for(&ops), before);
+        fixture.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn the_abandoned_opening_of_a_system_incident_is_sent_again() {
+    let fixture = Fixture::start().await;
+    let (ops, broken) = (
+        fixture.channel("ops").await,
+        fixture.channel("broken").await,
+    );
+    report(&fixture, &broken, true).await;
+    abandon(&fixture, &ops).await;
+    reconfigure(&fixture, &ops).await;
+    report(&fixture, &broken, false).await;
+    assert_eq!(fixture.queued_for(&ops), [OPENED, OPENED, RESOLVED]);
+    fixture.stop().await;
+}
+
+#[tokio::test]
+async fn the_repeated_opening_of_a_monitor_adds_no_reminder() {
+    let world = World::start(MonitorDraft::default()).await;
+    let fixture = &world.fixture;
+    let ops = fixture.channel("ops").await;
+    let route = RouteDraft {
+        name: "all".to_owned(),
+        to: vec!["ops".to_owned()],
+        remind: Some(secs(3600)),
+        ..RouteDraft::default()
+    };
+    fixture.engine.save_route(by(), route, None).await.unwrap();
+    world.report_for(secs(120), &[down(), down(), down()]).await;
+    fixture.dispatch_due().await;
+    let reminders = || {
+        let events = fixture.notifications().into_iter();
+        events.filter(|it| it == "incident.reminder").count()
+    };
+    let (mut expected, planned) = (fixture.queued_for(&ops), reminders());
+    abandon(fixture, &ops).await;
+    reconfigure(fixture, &ops).await;
+    expected.push("incident.opened".to_owned());
+    assert_eq!((fixture.queued_for(&ops), reminders()), (expected, planned));
 }

@@ -20,6 +20,7 @@ use crate::notify::testkit::{self, Planned, Receiver, channel_id, key, row, wait
 struct FakeChannels {
     channels: Mutex<BTreeMap<ChannelId, Channel>>,
     reports: Mutex<Vec<String>>,
+    reconfigured: Mutex<Vec<ChannelId>>,
     next: AtomicU64,
 }
 
@@ -45,6 +46,10 @@ impl Channels for FakeChannels {
             .lock()
             .unwrap()
             .push(failure.unwrap_or_default());
+    }
+
+    async fn reconfigured(&self, id: ChannelId) {
+        self.reconfigured.lock().unwrap().push(id);
     }
 
     async fn step_due(&self, row: Row) {
@@ -444,4 +449,16 @@ async fn a_worker_with_an_expired_lease_leaves_entries_to_the_next_leader() {
     assert_eq!(bench.stores.state.load().await.unwrap().rows.len(), 1);
     bench.run();
     assert_eq!(results(&bench.log(1).await), [DeliveryResult::Sent]);
+}
+
+#[tokio::test]
+async fn a_saved_channel_is_reported_to_the_engine() {
+    let fixture = Fixture::start(Vec::new(), Vec::new()).await;
+    fixture.sender.channel_saved(channel_id(1));
+    // The worker handles its events in order.
+    fixture.sender.waiting(channel_id(1)).await.unwrap();
+    assert_eq!(
+        *fixture.channels.reconfigured.lock().unwrap(),
+        [channel_id(1)]
+    );
 }

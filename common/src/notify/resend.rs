@@ -1,0 +1,64 @@
+//! Sends the opening of an open incident again if it was skipped or abandoned.
+//!
+//! The new entry is held, so the incident's owner evaluates it: silences, dependencies, passing
+//! checks, an acknowledgment and the resolution apply as they do to a first notification. The
+//! caller decides when a channel is worth another try.
+
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::identity::notification_key;
+use vigilmon_model::time::Time;
+
+use crate::incident::{Incident, IncidentStatus};
+use crate::notify::routing::Routing;
+use crate::notify::row::{Purpose, Row};
+use crate::notify::{steps, system};
+
+/// Whether a channel lacks the opening of an unacknowledged incident.
+#[must_use]
+pub fn is_owed(incident: &Incident, channel: ChannelId) -> bool {
+    incident.status == IncidentStatus::Open
+        && incident
+            .scheduled
+            .dependencies
+            .undelivered
+            .contains(&channel)
+        && was_opened(incident, channel)
+}
+
+/// The entry that repeats an opening, if it [is owed](is_owed) and the channel is enabled.
+pub fn row(
+    incident: &Incident,
+    channel: ChannelId,
+    routing: &Routing,
+    now: Time,
+    ids: &mut dyn FnMut() -> u64,
+) -> Option<Row> {
+    if !is_owed(incident, channel) || routing.channels.get(&channel)?.disabled.is_some() {
+        return None;
+    }
+    let row = system::held_opening(incident, channel, routing, now, ids)?;
+    // The body differs from that of the abandoned entry, so the key must too. Other openings count
+    // up from zero.
+    let serial = u32::MAX - u32::try_from(row.id % (1 << 31)).ok()?;
+    let key = notification_key(
+        routing.epoch,
+        &row.subject,
+        row.seq,
+        channel,
+        row.purpose,
+        serial,
+    );
+    Some(Row { key, ..row })
+}
+
+/// Whether a waiting entry repeats an opening.
+pub(super) fn is_repetition(row: &Row, incident: &Incident) -> bool {
+    row.purpose == Purpose::Held
+        && row.event == steps::first_event(incident)
+        && was_opened(incident, row.channel)
+}
+
+fn was_opened(incident: &Incident, channel: ChannelId) -> bool {
+    let mut notified = incident.told.iter();
+    notified.any(|it| it.channel == channel && it.opened)
+}

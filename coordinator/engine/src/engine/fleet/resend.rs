@@ -1,0 +1,98 @@
+//! Decides when the undelivered openings of a channel are [sent again](vigilmon_common::notify::resend):
+//! after an edit, a change of the server settings or a start, and once after a recovery.
+
+use vigilmon_common::fleet::system::key_of;
+use vigilmon_common::id::ChannelId;
+use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::{dependencies, resend};
+use vigilmon_store::Change;
+
+use super::{Failure, Fleet, ProjectFleet};
+
+/// Why a channel may now accept a notification that it did not accept before.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum Repair {
+    /// Its settings or those of the coordinator may have changed.
+    Reconfigured,
+    /// It accepted another notification.
+    Recovered,
+}
+
+impl Fleet {
+    /// Call at startup, because the config file may have changed.
+    pub(super) async fn resend_all_openings(&mut self) -> Result<(), Failure> {
+        for project in self.context.projects.all() {
+            let routing = project.routing();
+            let mut fleet = self.in_project(project);
+            for channel in routing.channels.keys() {
+                fleet
+                    .resend_openings(*channel, Repair::Reconfigured)
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl ProjectFleet<'_> {
+    pub(crate) async fn resend_openings(
+        &mut self,
+        channel: ChannelId,
+        repair: Repair,
+    ) -> Result<(), Failure> {
+        let mut open = self.project.incidents.open();
+        open.retain(|incident| resend::is_owed(incident, channel));
+        if open.is_empty() {
+            return Ok(());
+        }
+        if repair == Repair::Recovered {
+            // A service may reject just this notification. Each rejection notifies the other
+            // channels, so two such channels would otherwise trigger each other forever.
+            let Fleet {
+                context, resent, ..
+            } = &mut *self.fleet;
+            resent.retain(|(project, id, _)| {
+                let incident = context
+                    .projects
+                    .find(*project)
+                    .and_then(|it| it.incidents.get(*id));
+                incident.is_some_and(|it| it.is_open())
+            });
+            open.retain(|incident| resent.insert((incident.project(), incident.id, channel)));
+        }
+        let (routing, now) = (self.project.routing(), self.context.clock.now());
+        let oldest_first = open.iter().rev();
+        let rows: Vec<Row> = oldest_first
+            .filter_map(|it| {
+                resend::row(it, channel, &routing, now, &mut || {
+                    self.context.outbox_ids.next()
+                })
+            })
+            .collect();
+        if !rows.is_empty() {
+            let changes = rows
+                .iter()
+                .cloned()
+                .map(Box::new)
+                .map(Change::PutRow)
+                .collect();
+            self.commit(changes).await?;
+            self.context.notifier.added(rows);
+        }
+        Ok(())
+    }
+
+    /// Records that an outbox entry of a system incident was skipped or abandoned.
+    pub(crate) async fn system_undelivered(&mut self, row: &Row) -> Result<(), Failure> {
+        let mut open = self.system.values().filter_map(|log| log.open.as_ref());
+        let found = open.find_map(|it| Some((dependencies::undelivered(it, row)?, it.clone())));
+        let Some((record, mut incident)) = found else {
+            return Ok(());
+        };
+        incident.scheduled.dependencies = record;
+        if let Some(log) = key_of(&incident).and_then(|key| self.system.get_mut(&key)) {
+            log.complete(&incident);
+        }
+        self.save_revised(incident).await
+    }
+}
