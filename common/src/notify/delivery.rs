@@ -5,6 +5,7 @@
 //! # Rules
 //! - The entries of one subject and channel form a *line* and are delivered in order, so Up never
 //!   overtakes Down. A failing channel delays only its own queue.
+//! - The line of a monitor's open incident follows those of its resolved incidents ([`successors`]).
 //! - Failures are retried with jittered [`backoff`] for [`EXPIRY`]. `Retry-After` pauses the whole
 //!   queue. When a failing channel accepts an entry, the others are retried immediately.
 //! - Repeated HTTP 4xx responses back off the whole channel ([`rejections`]).
@@ -54,6 +55,7 @@ mod rejections;
 mod settled;
 #[doc(hidden)]
 pub mod smtp;
+mod successors;
 mod waiting;
 
 use context::Context;
@@ -86,12 +88,18 @@ struct Entry {
     in_flight: bool,
     /// The time of the last attempt by this process.
     tried_at: Option<Time>,
+    /// The ID of the incident's monitor or heartbeat.
+    monitor: Option<String>,
+    /// Whether it has let earlier lines go first since its last attempt.
+    has_yielded: bool,
 }
 
 /// The unsettled outbox entries and the delivery state of their channels.
 #[derive(Debug, Default)]
 pub struct Delivery {
     entries: BTreeMap<u64, Entry>,
+    /// The monitor, channel and ID of each entry that has a monitor.
+    by_monitor: BTreeSet<(String, ChannelId, u64)>,
     queues: Queues,
     takes_digests: BTreeSet<ChannelId>,
     /// Only for channels whose service has a [`RateLimit`].
@@ -201,6 +209,7 @@ impl Delivery {
     fn clock_set(&mut self, by_millis: i64, cx: &mut Context<'_>) {
         let Self {
             entries,
+            by_monitor: _,
             queues,
             takes_digests: _,
             throttles,
@@ -217,6 +226,8 @@ impl Delivery {
                 row,
                 in_flight: _,
                 tried_at,
+                monitor: _,
+                has_yielded: _,
             } = entry;
             let Row {
                 id: _,
@@ -311,10 +322,15 @@ impl Delivery {
         let follows_copy = row
             .fallback
             .is_some_and(|to| self.has_fallback_copy(&row.subject, row.channel, to));
+        let monitor = successors::monitor_of(&row);
+        self.by_monitor
+            .extend(monitor.clone().map(|it| (it, row.channel, id)));
         let entry = Entry {
             row: row.clone(),
             in_flight: false,
             tried_at: None,
+            monitor,
+            has_yielded: false,
         };
         self.entries.insert(id, entry);
         self.queues.join(&row, next_at(&self.entries));
@@ -343,8 +359,10 @@ impl Delivery {
             return;
         };
         entry.in_flight = false;
+        entry.has_yielded = false;
         entry.tried_at = Some(cx.now);
         let row = entry.row.clone();
+        let related = self.of_same_monitor(id);
         self.queues
             .set_in_flight(&row, false, next_at(&self.entries));
         match outcome {
@@ -368,6 +386,7 @@ impl Delivery {
                 self.settle(id, RowState::Suppressed(reason), cx);
             }
         }
+        self.resume(related, self.entries.contains_key(&id), cx.now);
     }
 
     fn delivered(&mut self, mut row: Row, cx: &mut Context<'_>) {
@@ -375,6 +394,7 @@ impl Delivery {
         let (id, channel) = (row.id, row.channel);
         let to = Destination::of(&row);
         self.update(row.clone());
+        self.supersede_earlier(&row, cx);
         self.settle(id, RowState::Sent(cx.now), cx);
         self.supersede_copy(&row, cx);
         // Keep `held_until`: this attempt may have started before the service requested a pause.
@@ -391,15 +411,23 @@ impl Delivery {
     /// Cuts the backoff of pending retries short, because the channel may have recovered.
     fn expedite_retries(&mut self, to: &Destination, now: Time) {
         for id in self.queues.waiting(to) {
-            let Some(entry) = self.entries.get_mut(&id) else {
-                continue;
-            };
-            let soonest = entry.tried_at.map_or(now, |at| now.max(at + RETRY_MIN));
-            if entry.row.attempts > 0 && entry.row.next_at > soonest {
-                entry.row.next_at = soonest;
-                let row = entry.row.clone();
-                self.queues.rearm(&row, next_at(&self.entries));
+            let entry = self.entries.get(&id);
+            if entry.is_some_and(|it| it.row.attempts > 0 && !it.has_yielded) {
+                self.retry_soon(id, now);
             }
+        }
+    }
+
+    /// Cuts an entry's wait short, but keeps the shortest delay between its attempts.
+    fn retry_soon(&mut self, id: u64, now: Time) {
+        let Some(entry) = self.entries.get_mut(&id) else {
+            return;
+        };
+        let soonest = entry.tried_at.map_or(now, |at| now.max(at + RETRY_MIN));
+        if entry.row.next_at > soonest {
+            entry.row.next_at = soonest;
+            let row = entry.row.clone();
+            self.queues.rearm(&row, next_at(&self.entries));
         }
     }
 
@@ -505,6 +533,9 @@ impl Delivery {
         while let Some(id) = self.queues.start_next(cx.now, |id| {
             self.entries.get(&id).map(|e| e.row.subject.clone())
         }) {
+            if self.yield_to_earlier(id, cx.now) {
+                continue;
+            }
             self.split(id, cx);
             if let Some(entry) = self.entries.get_mut(&id) {
                 entry.in_flight = true;
@@ -530,9 +561,15 @@ impl Delivery {
 
     /// Gives an entry its final state and removes it from its queue.
     fn settle(&mut self, id: u64, state: RowState, cx: &mut Context<'_>) {
-        let Some(Entry { mut row, .. }) = self.entries.remove(&id) else {
+        let Some(Entry {
+            mut row, monitor, ..
+        }) = self.entries.remove(&id)
+        else {
             return;
         };
+        if let Some(monitor) = monitor {
+            self.by_monitor.remove(&(monitor, row.channel, id));
+        }
         self.settled.insert(id);
         self.copy_due.remove(&(row.created_at + COPY_AFTER, id));
         self.queues.leave(&row, next_at(&self.entries));

@@ -13,6 +13,7 @@ mod recipients;
 mod rejections;
 mod steps;
 mod storms;
+mod successors;
 
 const A: u8 = 1;
 const B: u8 = 2;
