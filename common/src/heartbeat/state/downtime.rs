@@ -6,7 +6,8 @@
 //! deadline that expired before the downtime still alerts.
 //!
 //! Short downtimes accumulate until the next ping. Beyond [`MOVED_MAX`], they count as long ones,
-//! whose misses are reported, so that repeated downtime cannot silently suppress alerts forever.
+//! whose misses are reported. Separate long downtimes excuse at most two misses in a row, so that
+//! they cannot suppress alerts forever.
 
 use std::time::Duration;
 
@@ -128,6 +129,9 @@ impl HeartbeatState {
         }
         for run in &mut durable.runs {
             back(&mut run.started);
+        }
+        if let Some(miss) = &mut durable.unobserved {
+            back(&mut miss.due);
         }
         let unobserved = durable.unobserved.as_mut().map(|miss| &mut miss.downtime);
         for downtime in durable.downtime.as_mut().into_iter().chain(unobserved) {

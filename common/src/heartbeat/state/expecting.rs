@@ -15,8 +15,11 @@ use vigilmon_model::time::Time;
 
 use super::HeartbeatState;
 use super::incident::Cause;
-use crate::heartbeat::interface::{Effect, OpenRun, Unobserved};
+use crate::heartbeat::interface::{Downtime, Effect, OpenRun, Unobserved};
 use crate::heartbeat::{HeartbeatStatus, Schedule};
+
+/// How long the coordinator must be available for the next downtime to count as another one.
+const DOWNTIMES_APART: Duration = Duration::from_mins(5);
 
 /// The ping that is expected next, or is overdue.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -233,6 +236,9 @@ impl HeartbeatState {
         let (Some(awaited), Some(downtime)) = (self.awaited(), downtime) else {
             return false;
         };
+        if self.is_recurring(downtime) {
+            return false;
+        }
         self.durable.unobserved = Some(Unobserved {
             due: awaited.due,
             downtime,
@@ -241,6 +247,18 @@ impl HeartbeatState {
         effects.push(Effect::Unobserved);
         self.reset_awaited();
         true
+    }
+
+    /// Whether two misses in a row were already excused, so that recurring downtime may be hiding a
+    /// dead job. A downtime that closely follows the previous one is part of it, or a crash loop of
+    /// the coordinator would alert for every job.
+    fn is_recurring(&self, downtime: Downtime) -> bool {
+        let Some(previous) = self.durable.unobserved else {
+            return false;
+        };
+        let first = self.durable.anchor.and_then(|it| self.awaited_after(it));
+        first.is_some_and(|first| first.due < previous.due)
+            && downtime.from > previous.downtime.to + DOWNTIMES_APART
     }
 
     /// Clears the unobserved miss. Returns whether there was one.

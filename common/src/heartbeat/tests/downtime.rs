@@ -217,6 +217,45 @@ fn consecutive_downtimes_excuse_consecutive_misses() {
 }
 
 #[test]
+fn recurring_downtime_excuses_two_misses_in_a_row() {
+    for mut world in [hourly(), nightly()] {
+        for _ in 0..2 {
+            let known = world.incidents.len();
+            for miss in 1..=3 {
+                let due = world.state.view(world.now).due.unwrap();
+                down_from(&mut world, due - mins(1), mins(2));
+                world.advance(mins(10));
+                assert_eq!(world.incidents.len() > known, miss == 3, "miss {miss}");
+                world.restart();
+            }
+            world.success();
+        }
+    }
+}
+
+#[test]
+fn a_clock_set_back_does_not_use_up_an_excuse() {
+    let mut world = hourly();
+    down_from(&mut world, at(BEGIN) + mins(60), mins(30));
+    world.now = world.now - hours(3);
+    world.apply(Input::SetBack(hours(3))).unwrap();
+    world.advance(mins(60));
+    world.down_for(mins(30));
+    assert!(world.incidents.is_empty());
+}
+
+#[test]
+fn a_crash_loop_of_the_coordinator_counts_as_one_downtime() {
+    let mut world = World::begin(&every(mins(1)), at(BEGIN));
+    world.success();
+    for _ in 0..10 {
+        world.advance(secs(5));
+        world.down_for(mins(10));
+    }
+    assert!(world.incidents.is_empty());
+}
+
+#[test]
 fn two_downtimes_with_no_tick_between_lose_neither() {
     let mut world = hourly();
     world.now = at(BEGIN) + mins(60);

@@ -118,6 +118,8 @@ struct DeadlineModel {
     anchor: Time,
     moved: Duration,
     excused: Option<(Time, Time)>,
+    /// The number of misses that were excused since the last ping.
+    misses: u32,
 }
 
 proptest! {
@@ -151,7 +153,7 @@ proptest! {
         let allowance = mins(minutes + grace);
         let mut world = World::begin(&draft, at("2026-10-23T00:00:00Z"));
         world.success();
-        let fresh = |anchor| DeadlineModel { anchor, moved: Duration::ZERO, excused: None };
+        let fresh = |anchor| DeadlineModel { anchor, moved: Duration::ZERO, excused: None, misses: 0 };
         let mut owed = fresh(world.now);
         for event in &events {
             let (before, opened) = (world.now, world.incidents.len());
@@ -182,8 +184,9 @@ proptest! {
             }
             let mut deadline = owed.anchor + allowance + owed.moved;
             let excuse = owed.excused.filter(|(from, to)| is_long(to.since(*from), owed.moved));
+            let excuse = excuse.filter(|(from, _)| owed.misses < 2 || *from <= owed.anchor + mins(5));
             if let Some((_, up_again)) = excuse.filter(|_| world.now > deadline) {
-                owed = fresh(up_again);
+                owed = DeadlineModel { misses: owed.misses + 1, ..fresh(up_again) };
                 deadline = up_again + allowance;
             }
             if matches!(event, Event::Ping(..)) {
