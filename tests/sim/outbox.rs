@@ -89,6 +89,11 @@ pub(crate) async fn run(
         for input in stepped.map(Input::ClockSet).into_iter().chain(inputs) {
             effects.then(delivery.on(input, now, &mut || engine.next_row()));
         }
+        for change in &effects.changes {
+            if let delivery::Change::Save(row) | delivery::Change::Settle(row) = change {
+                sim.record().messages.changed(sim, row);
+            }
+        }
         if !effects.changes.is_empty() {
             let changes = effects.changes.into_iter().map(|change| match change {
                 delivery::Change::Save(row) => Change::PutRow(Box::new(row)),

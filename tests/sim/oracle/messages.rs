@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::TransitionKind;
+use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::row::{Purpose, Row, RowState, RowSubject};
 
 use crate::coordinator::receiver;
 use crate::faults::Receiver;
 use crate::outbox::RETRY_AFTER;
 use crate::simulation::Sim;
-use crate::world::{HOOK, RECEIVERS, secs};
+use crate::world::{HOOK, MAIL, RECEIVERS, secs};
 
 #[derive(Default)]
 pub(crate) struct Messages {
@@ -28,13 +29,39 @@ struct Message {
     received_at: Option<Duration>,
     /// The sender cannot know that the notification arrived.
     may_be_redelivered: bool,
+    /// An alert for the monitor's next incident arrived first.
+    is_superseded: bool,
 }
 
 impl Messages {
     pub(crate) fn are_delivered(&self) -> bool {
         self.stored
             .values()
-            .all(|message| message.received_at.is_some())
+            .all(|message| message.received_at.is_some() || message.is_superseded)
+    }
+
+    /// Call this for each entry that the outbox changes.
+    pub(crate) fn changed(&mut self, sim: &Sim, row: &Row) {
+        let RowState::Superseded(key) = &row.state else {
+            return;
+        };
+        let Some(message) = self.stored.get_mut(&row.id) else {
+            return;
+        };
+        message.is_superseded = true;
+        let monitor = |row: &Row| Some(Body::from_json(&row.body).ok()?.data.monitor?.id);
+        let is_later_alert = |by: &Message| {
+            by.row.key == *key
+                && by.received_at.is_some()
+                && by.row.id > row.id
+                && by.row.subject != row.subject
+                && monitor(&by.row).is_some_and(|it| Some(it) == monitor(row))
+        };
+        sim.require(
+            receiver(row.channel) == MAIL && self.stored.values().any(is_later_alert),
+            "only an email is dropped, after one about the monitor's next incident",
+            &row.key,
+        );
     }
 
     pub(super) fn is_hook_notified(&self, incident: IncidentId) -> bool {
@@ -76,6 +103,7 @@ impl Messages {
                 row: row.clone(),
                 received_at: None,
                 may_be_redelivered: false,
+                is_superseded: false,
             },
         );
         true
