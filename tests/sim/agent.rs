@@ -17,7 +17,7 @@ use vigilmon_common::session::assignment::{Reject, RejectWhy};
 use vigilmon_common::time::Time;
 use vigilmon_proto::convert::session::{agent_message_to_wire, batch_to_wire};
 
-use crate::faults::{FOREVER, Kind, Link};
+use crate::faults::{FOREVER, Kind, Link, Obstacle};
 use crate::link::{self, Receiver, Sender};
 use crate::mutants::Defect;
 use crate::oracle::{Check, Load, Observed};
@@ -236,7 +236,10 @@ impl Agent {
                 let upserts = change.upserts.into_iter().map(|upsert| upsert.assignment);
                 let world = &self.sim.world;
                 let (denied, accepted): (Vec<_>, Vec<_>) = upserts.partition(|it| {
-                    world.rejects_assignments() && world.declines(self.region, it.check.kind.host())
+                    let host = world.host(world.monitor(it.monitor));
+                    world.rejects_assignments()
+                        && (world.declines(self.region, it.check.kind.host())
+                            || self.obstacle(host) == Some(Obstacle::AddressDenied))
                 });
                 let mut rejects = change.rejects;
                 rejects.extend(denied.iter().map(|it| Reject {
@@ -244,6 +247,8 @@ impl Agent {
                     why: RejectWhy::AddressDenied,
                     text: String::new(),
                 }));
+                let denied = denied.iter().map(|it| it.monitor).collect();
+                self.schedule(schedule::Input::Unassign(denied));
                 self.schedule(schedule::Input::Assign(accepted));
                 if let Some(position) = change.position {
                     self.session(Input::Applied { position, rejects });
@@ -331,6 +336,11 @@ impl Agent {
         }
     }
 
+    fn obstacle(&self, host: usize) -> Option<Obstacle> {
+        let mut faults = self.sim.active().into_iter();
+        faults.find_map(|it| it.kind.obstacle(&self.sim.world, self.number, host))
+    }
+
     /// The outcome and duration of a check that starts now in this region.
     fn simulate_check(&mut self, run: &DueRun) -> (Observed, Duration) {
         let (sim, own_region) = (&self.sim, self.region);
@@ -338,6 +348,12 @@ impl Agent {
         let latency = self.rng.span(millis(150));
         if sim.world.declines(own_region, run.check.kind.host()) {
             return (Observed::Denied, latency);
+        }
+        match self.obstacle(target) {
+            Some(Obstacle::DeadResolver) => return (Observed::Unresolved, run.timeout),
+            Some(Obstacle::Overload) => return (Observed::Nothing, latency),
+            Some(Obstacle::AddressDenied) => return (Observed::Denied, latency),
+            None => {}
         }
         let mut result = (Observed::Up, latency);
         for fault in sim.active() {
@@ -364,6 +380,13 @@ impl Agent {
                 Kind::Flapping { host, period }
                     if host == target
                         && (sim.now() - fault.at).div_duration_f64(period).fract() < 0.5 =>
+                {
+                    (Observed::Down, latency)
+                }
+                Kind::CrashLoop { host, down, up }
+                    if host == target
+                        && (sim.now() - fault.at).as_millis() % (down + up).as_millis()
+                            < down.as_millis() =>
                 {
                     (Observed::Down, latency)
                 }
@@ -401,6 +424,9 @@ impl Agent {
                 }
                 Observed::Nothing => {
                     Outcome::Inconclusive(Reason::new(ReasonCode::AgentOverload, ""))
+                }
+                Observed::Unresolved => {
+                    Outcome::Inconclusive(Reason::new(ReasonCode::AgentResolver, ""))
                 }
                 Observed::Denied => {
                     Outcome::Inconclusive(Reason::new(ReasonCode::AddressDenied, ""))

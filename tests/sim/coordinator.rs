@@ -18,7 +18,7 @@ use vigilmon_engine::metrics::Metrics;
 use vigilmon_runtime::supervisor::Supervisor;
 use vigilmon_store::{AgentTokenRecord, Change, RegionRecord, Stores, memory};
 
-use crate::mutants::Mutant;
+use crate::mutants::{Defect, Mutant};
 use crate::outbox;
 use crate::simulation::{CoordinatorClock, Sim};
 use crate::store::WatchedState;
@@ -60,9 +60,12 @@ impl Coordinator {
             bodies_max: BODIES_TOTAL_MAX,
         };
         let tasks = Supervisor::new(CancellationToken::new());
+        let built_in = (0..sim.world.regions.len())
+            .filter(|&it| sim.world.is_built_in(it) && !sim.has(Defect::BuiltInRegionsUnknown))
+            .map(|it| sim.world.regions[it].clone());
         let coordinator = Arc::new(Self {
             sim: sim.clone(),
-            engine: engine::start_with(options, constants, &tasks)
+            engine: engine::start_with_built_in(options, constants, built_in.collect(), &tasks)
                 .await
                 .unwrap(),
             state,

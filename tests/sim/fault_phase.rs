@@ -28,9 +28,7 @@ pub(crate) async fn run(sim: &Arc<Sim>) -> vigilmon_store::Stores {
     for job in 0..world.jobs.len() {
         tokio::spawn(ping(sim.clone(), job));
     }
-    if world.has_holds() {
-        tokio::spawn(watch_deadlines(sim.clone()));
-    }
+    tokio::spawn(watch_deadlines(sim.clone()));
     for &fault in &world.faults {
         tokio::spawn(operate(sim.clone(), fault));
     }

@@ -1,6 +1,7 @@
 //! Plans the faults of a world. Each world uses only some fault types, because all of them together
 //! would mask each other.
 
+pub(crate) mod ambiguous;
 pub(crate) mod holds;
 
 use std::collections::VecDeque;
@@ -99,6 +100,55 @@ pub(crate) enum Kind {
         starts_in: i64,
         lasts: Duration,
     },
+    /// The checks of one host, or of all, are inconclusive.
+    CannotCheck {
+        agents: Agents,
+        host: Option<usize>,
+        why: Obstacle,
+    },
+    /// A host is down and then up for these times, repeatedly.
+    CrashLoop {
+        host: usize,
+        down: Duration,
+        up: Duration,
+    },
+}
+
+/// A selection of agents, by number or by region.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Agents {
+    One(usize),
+    In(usize),
+    Outside(usize),
+    All,
+}
+
+impl Agents {
+    pub(crate) fn contains(self, world: &World, agent: usize) -> bool {
+        match self {
+            Self::One(it) => it == agent,
+            Self::In(region) => world.agents[agent] == region,
+            Self::Outside(region) => world.agents[agent] != region,
+            Self::All => true,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Obstacle {
+    DeadResolver,
+    Overload,
+    AddressDenied,
+}
+
+impl Kind {
+    /// What this fault puts in the way of an agent's checks of a host.
+    pub(crate) fn obstacle(self, world: &World, agent: usize, target: usize) -> Option<Obstacle> {
+        let Self::CannotCheck { agents, host, why } = self else {
+            return None;
+        };
+        (agents.contains(world, agent) && host.is_none_or(|it| it == target)).then_some(why)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]

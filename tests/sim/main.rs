@@ -72,9 +72,11 @@ const REGRESSIONS: &[u64] = &[
 ];
 /// The minimum coverage of the default seeds, so that the oracles cannot pass vacuously.
 const HOURS_MIN: f64 = 1000.0;
-const SITUATIONS: [&str; 28] = [
+const SITUATIONS: &[&str] = &[
     "back-fills",
     "blind regions",
+    "crash loops timed",
+    "denials timed after a pass",
     "escalations",
     "flapping monitors",
     "global incidents",
@@ -90,14 +92,21 @@ const SITUATIONS: [&str; 28] = [
     "outages timed on a hanging host",
     "outages timed through a restart",
     "outages timed with a declining region",
+    "outages timed with built-in regions",
+    "outages timed with dead resolvers",
     "outages timed with dependencies",
+    "outages without a quorum",
+    "overdue monitors with a verdict",
     "quarantines",
     "receivers that an ancestor does not cover",
     "refuted incidents",
     "regional incidents",
+    "relapses",
     "repeated messages",
+    "reports of unevaluated monitors",
     "rollouts",
     "short outages ignored",
+    "suspensions",
     "unobserved ends",
     "widenings",
     "windows ended early",
@@ -210,7 +219,7 @@ fn all_seeds_pass(seeds: &[u64], repeated: usize) -> bool {
     if seeds.len() as u64 >= DEFAULT_SEEDS {
         assert!(simulated / 3600.0 >= HOURS_MIN, "too little simulated time");
         assert!(
-            counts.into_keys().eq(SITUATIONS),
+            counts.into_keys().eq(SITUATIONS.iter().copied()),
             "an expected scenario was never reached"
         );
     }

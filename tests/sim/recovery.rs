@@ -3,6 +3,7 @@
 //! It verifies that open incidents resolve in time, that isolated faults are then notified in time,
 //! and finally that nothing was lost.
 
+mod ambiguous;
 mod dependencies;
 mod detection;
 mod rollout;
@@ -59,6 +60,7 @@ pub(crate) async fn run(sim: &Arc<Sim>, stores: &Stores) {
     {
         recovery.hanging_host(stores).await;
     }
+    recovery.ambiguous_faults(stores).await;
     if !sim.world.spare_agents.is_empty() {
         recovery.rollout().await;
     }
@@ -144,6 +146,12 @@ impl<'a> Recovery<'a> {
         });
     }
 
+    fn end_fault(&self, kind: Kind) {
+        self.sim.trace(format_args!("ends: {kind:?}"));
+        let mut faults = self.sim.faults.lock().unwrap();
+        faults.iter_mut().rfind(|it| it.kind == kind).unwrap().until = self.sim.now();
+    }
+
     fn end_last_fault(&self) {
         self.sim.trace(format_args!("mended"));
         self.sim.faults.lock().unwrap().last_mut().unwrap().until = self.sim.now();
@@ -157,15 +165,35 @@ impl<'a> Recovery<'a> {
         regions
     }
 
+    /// Those of them that vote.
+    fn voting_regions(&self, spec: &MonitorSpec) -> Vec<usize> {
+        let redundant = self
+            .sim
+            .record()
+            .redundant_regions(self.sim, self.number(spec));
+        let mut regions = self.checking_regions(spec);
+        regions.retain(|region| !redundant.contains(region));
+        regions
+    }
+
+    fn number(&self, spec: &MonitorSpec) -> usize {
+        let mut monitors = self.monitors.iter();
+        monitors.find(|it| it.1.name == spec.name).unwrap().0
+    }
+
+    /// The monitor as its quorum applies.
     fn for_quorum(&self, spec: &MonitorSpec) -> MonitorSpec {
+        let declining = |region: usize| {
+            self.sim.world.declines(region, spec.kind.host()) && !self.agents[region].is_empty()
+        };
         self.sim
-            .world
-            .for_quorum(spec, |region| !self.agents[region].is_empty())
+            .record()
+            .for_quorum(self.sim, self.number(spec), declining)
     }
 
     /// Whether a monitor has no incident, and enough regions to open one.
     fn can_alert(&self, monitor: usize, spec: &MonitorSpec) -> bool {
-        self.checking_regions(spec).len() >= required(&self.for_quorum(spec))
+        self.voting_regions(spec).len() >= required(&self.for_quorum(spec))
             && self.sim.record().monitors[monitor].open.is_none()
     }
 
@@ -212,7 +240,7 @@ impl<'a> Recovery<'a> {
         let began = sim.now();
         for (monitor, spec) in &self.monitors {
             let spec = &self.for_quorum(spec);
-            let (watching, needed) = (self.checking_regions(spec), required(spec));
+            let (watching, needed) = (self.voting_regions(spec), required(spec));
             let Some(open) = sim.record().monitors[*monitor].open.clone() else {
                 continue;
             };
@@ -283,7 +311,7 @@ impl<'a> Recovery<'a> {
         };
         let (host, watching, name) = (
             sim.world.host(monitor),
-            self.checking_regions(&spec),
+            self.voting_regions(&spec),
             &spec.name,
         );
         let downtime = || sim.record().monitors[monitor].downtime;
@@ -296,7 +324,9 @@ impl<'a> Recovery<'a> {
                 self.one_failed_check(monitor, &spec, watching[0]).await;
             }
             sim.count("outages timed");
-            if required(&self.for_quorum(&spec)) < required(&spec) {
+            if required(&self.for_quorum(&spec)) < required(&spec)
+                && !World::has_built_in_regions(sim.world.seed)
+            {
                 sim.count("outages timed with a declining region");
             }
             let began = sim.now();
@@ -408,7 +438,7 @@ impl<'a> Recovery<'a> {
         let quick = self.monitors.iter().filter(|(_, spec)| {
             spec.interval <= secs(30)
                 && spec.failures.get() == 1
-                && self.checking_regions(spec).len() == world.regions.len()
+                && self.voting_regions(spec).len() == world.regions.len()
         });
         let hosts: BTreeSet<usize> = quick
             .clone()

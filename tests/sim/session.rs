@@ -239,6 +239,7 @@ impl Session<'_> {
                     {
                         (entry.run_age, entry.other_age) = (entry.age, Some(entry.age + secs(1)));
                     }
+                    sim.record().summary_delivered(sim, entry);
                 }
                 engine.summary(self.id, entries).await.ok()?;
             }

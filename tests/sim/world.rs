@@ -70,15 +70,43 @@ impl World {
     /// Dependencies and windows are limited to ranges that contain no regression seed and no seed that catches a mutant
     /// of another feature.
     pub(crate) fn has_dependencies(seed: u64) -> bool {
-        (850..950).contains(&(seed % 1000))
+        matches!(seed % 1000, 380..395 | 600..620 | 850..950)
     }
 
     pub(crate) fn has_windows(seed: u64) -> bool {
-        seed % 1000 >= 900
+        matches!(seed % 1000, 390..400 | 610..630 | 900..)
     }
 
     pub(crate) fn has_down_after(seed: u64) -> bool {
-        (740..790).contains(&(seed % 1000))
+        matches!(seed % 1000, 400..420 | 630..640 | 740..790)
+    }
+
+    /// Whether checks become inconclusive, or addresses are denied, for a time.
+    pub(crate) fn has_obstacles(seed: u64) -> bool {
+        matches!(seed % 1000, 500..510 | 560..640)
+    }
+
+    /// Whether a lasting outage follows flapping.
+    pub(crate) fn has_relapses(seed: u64) -> bool {
+        (370..405).contains(&(seed % 1000))
+    }
+
+    pub(crate) fn has_crash_loops(seed: u64) -> bool {
+        (405..420).contains(&(seed % 1000))
+    }
+
+    /// Whether the recovery phase suspends the coordinator together with its agents.
+    pub(crate) fn has_suspension(seed: u64) -> bool {
+        (420..430).contains(&(seed % 1000))
+    }
+
+    pub(crate) fn has_built_in_regions(seed: u64) -> bool {
+        (480..510).contains(&(seed % 1000))
+    }
+
+    /// Whether the coordinator runs a region's agents in its own process. The faults ignore that.
+    pub(crate) fn is_built_in(&self, region: usize) -> bool {
+        Self::has_built_in_regions(self.seed) && region < 3
     }
 
     fn has_declines(seed: u64) -> bool {
@@ -100,23 +128,6 @@ impl World {
         self.seed.is_multiple_of(2)
     }
 
-    /// The monitor as its quorum applies: without a declining region that has a connected agent.
-    pub(crate) fn for_quorum(
-        &self,
-        spec: &MonitorSpec,
-        is_connected: impl Fn(usize) -> bool,
-    ) -> MonitorSpec {
-        let mut reduced = spec.clone();
-        reduced.regions.retain(|name| {
-            let region = self.region(name.as_str());
-            !(self.declines(region, spec.kind.host()) && is_connected(region))
-        });
-        match (1..=reduced.regions.len()).contains(&crate::oracle::required(&reduced)) {
-            true => reduced,
-            false => spec.clone(),
-        }
-    }
-
     /// Whether a dependency or a maintenance window can hold notifications.
     pub(crate) fn has_holds(&self) -> bool {
         Self::has_dependencies(self.seed) || Self::has_windows(self.seed)
@@ -130,6 +141,7 @@ impl World {
         let monitors = if seed % 50 == 49 { 20 } else { monitors };
         let (regions, monitors) = match Self::is_crowded(seed) {
             true => (0..1 + seed as usize % 2 * 2, 70),
+            false if Self::has_built_in_regions(seed) => (0..rng.pick(&[4, 5, 5, 5, 6]), monitors),
             false => (regions, monitors),
         };
         let has_dependencies = Self::has_dependencies(seed);
@@ -161,6 +173,9 @@ impl World {
         if Self::is_crowded(seed) {
             (world.hosts, world.fault_phase) = (1, secs(420));
         }
+        if Self::has_relapses(seed) || Self::has_crash_loops(seed) {
+            world.fault_phase = secs(1200);
+        }
         // Monitors on the same host always fail together.
         if has_dependencies && rng.percent(80) {
             world.hosts = monitors;
@@ -185,6 +200,7 @@ impl World {
         if seed % 10 == 7 {
             faults::add_rollouts(&mut world, rng);
         }
+        faults::ambiguous::add(&mut world, rng);
         if seed % 5 == 2 && !Self::has_declines(seed) {
             let first = world.agents.len();
             for region in 0..world.regions.len() {

@@ -191,6 +191,7 @@ impl Record {
                 | Kind::AgentKilled { .. }
                 | Kind::AgentStopped { .. }
                 | Kind::AgentFrozen { .. }
+                | Kind::CannotCheck { .. }
                 | Kind::Blind { .. } => start < fault.until + VOTE_AGE_MAX,
                 _ => false,
             })

@@ -1,4 +1,4 @@
-//! The invariant that no outage goes unreported.
+//! The invariant that no held notification is forgotten.
 //!
 //! Each receiver of an open incident has a deadline for its opening. Only a reason that the world can confirm extends
 //! that deadline.
@@ -72,7 +72,7 @@ fn check_bounds(world: &World, node: usize) -> (Duration, Duration) {
 pub(crate) async fn watch_deadlines(sim: Arc<Sim>) {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
-        sim.record().check_deadlines(&sim);
+        sim.record().check_timeliness(&sim);
     }
 }
 

@@ -30,6 +30,7 @@ impl Record {
         };
         check_structure(sim, incident);
         self.record_alert(sim, incident, new_transitions);
+        self.record_reports(sim, incident, new_transitions);
         self.uptime_changed_at = sim.now();
         for transition in new_transitions {
             self.messages.transition(incident.id, transition.kind);
@@ -176,10 +177,7 @@ impl Record {
         if now < monitor.edited_at + LAG {
             return;
         }
-        let spec = &sim.world.for_quorum(&monitor.spec, |region| {
-            let mut agents = sim.world.agents_in(region).map(|agent| &self.agents[agent]);
-            agents.any(|agent| agent.lost_at.is_none_or(|at| now < at + secs(1)))
-        });
+        let spec = &self.for_smallest_quorum(sim, number);
         let needed = required(spec);
         let require = |holds, invariant| sim.require(holds, invariant, &spec.name);
         let named = incident
@@ -322,14 +320,25 @@ impl Record {
         }
         let is_notified = transition.by.is_none() && !self.may_be_in_maintenance(sim, number);
         let monitor = &mut self.monitors[number];
-        if transition.kind == Flapping {
+        if transition.kind == Flapping && incident.up_since().is_none() {
+            sim.count("relapses");
+            let earlier = incident
+                .transitions
+                .iter()
+                .filter(|it| it.seq < transition.seq);
+            let previous = earlier.rev().find(|it| it.by.is_none());
+            require(
+                previous.is_some_and(|it| self.backstop.is_up_for_now(incident.id, it.seq)),
+                "only the first relapse after \"up for now\" is notified",
+            );
+        } else if transition.kind == Flapping {
             sim.count("flapping monitors");
             require(
                 monitor
                     .flapping_notified_at
                     .replace(now)
                     .is_none_or(|at| now >= at + HOUR),
-                "flapping is told once an hour at most",
+                "\"up for now\" is notified once an hour at most",
             );
         }
         monitor.notified_at.retain(|&at| now < at + HOUR);
@@ -438,9 +447,16 @@ impl Record {
                         | Kind::AgentFrozen { agent } => {
                             world.agents[agent] == region && touches(fault.at, fault.until)
                         }
+                        Kind::CannotCheck { .. } => {
+                            let mut agents = world.agents_in(region);
+                            agents.any(|it| {
+                                fault.kind.obstacle(world, it, world.host(number)).is_some()
+                            }) && touches(fault.at, fault.until)
+                        }
                         kind => kind == Kind::Blind { region } && touches(fault.at, fault.until),
                     };
                     !self.regions[region].was_quarantined
+                        && !(world.is_built_in(region) && region > world.regions_of(spec)[0])
                         && !world.declines(region, spec.kind.host())
                         && !world.faults.iter().any(disturbs)
                 };

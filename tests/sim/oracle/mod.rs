@@ -11,6 +11,8 @@ mod deadlines;
 mod incidents;
 mod maintenance;
 mod messages;
+mod quorum;
+mod silence;
 mod votes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -57,6 +59,7 @@ pub(crate) struct Record {
     alerts: BTreeMap<IncidentId, alerts::Alert>,
     /// Outages without a quorum that opened while the webhook was silenced for their monitors.
     silenced_outages: BTreeSet<IncidentId>,
+    backstop: silence::Backstop,
     nodes: Vec<ancestors::Node>,
     /// The committed dependencies.
     pub(crate) graph: Graph,
@@ -72,6 +75,8 @@ pub(crate) struct MonitorRecord {
     edited_at: Duration,
     /// Per agent, in order of completion.
     pub(crate) checks: Vec<Vec<Check>>,
+    /// The regions that are stored as having passed the current check.
+    passed: BTreeSet<usize>,
     pub(crate) open: Option<Incident>,
     opened_at: Duration,
     last_end: Time,
@@ -127,6 +132,7 @@ impl Record {
             is_active: true,
             edited_at: Duration::ZERO,
             checks: vec![Vec::new(); world.agents.len()],
+            passed: BTreeSet::new(),
             open: None,
             opened_at: Duration::ZERO,
             last_end: Time::EPOCH,
@@ -144,6 +150,7 @@ impl Record {
             jobs: vec![JobRecord::default(); world.jobs.len()],
             nodes: vec![ancestors::Node::default(); world.nodes()],
             graph: world.graph.clone(),
+            backstop: silence::Backstop::new(world),
             ..Self::default()
         }
     }
@@ -165,6 +172,7 @@ impl Record {
                 .is_some_and(|at| killed_at < at + secs(62));
             self.messages.restarted(killed_at);
         }
+        self.backstop.restart(sim.now());
         for agent in &mut self.agents {
             agent.session = None;
             agent.connected_at = sim.now();
@@ -193,7 +201,11 @@ impl Record {
                         describe(&saved.spec),
                         saved.paused
                     ));
+                    self.update_wait(sim, saved);
                     let monitor = &mut self.monitors[sim.world.monitor(saved.id)];
+                    if monitor.spec.meaning() != saved.spec.meaning() {
+                        monitor.passed.clear();
+                    }
                     monitor.spec = saved.spec.clone();
                     monitor.is_active = !saved.paused;
                     monitor.edited_at = sim.now();
@@ -204,7 +216,13 @@ impl Record {
                 }
                 Change::PutDurable(id, durable) => {
                     let is_unknown = durable.said.is_some_and(|it| it.status == Status::Unknown);
-                    self.nodes[sim.world.node(*id)].is_unknown = is_unknown;
+                    let node = sim.world.node(*id);
+                    self.nodes[node].is_unknown = is_unknown;
+                    if node < self.monitors.len() {
+                        self.passes_stored(sim, node, durable);
+                        self.backstop
+                            .status_stored(node, durable.said.map(|it| it.status));
+                    }
                 }
                 Change::PutSilence(silence) => self.window_saved(sim, silence),
                 Change::RemoveSilence(id) => {
@@ -225,6 +243,7 @@ impl Record {
         self.update_ancestors(sim);
         for row in queued {
             self.queued(sim, row);
+            self.record_notification(sim, row);
         }
         for change in changes {
             if let Change::PutIncident(incident) = change
@@ -233,6 +252,11 @@ impl Record {
                 self.check_resolution(sim, incident.id);
             }
         }
+        self.check_timeliness(sim);
+    }
+
+    fn check_timeliness(&mut self, sim: &Sim) {
+        self.check_silence(sim);
         if sim.world.has_holds() {
             self.check_deadlines(sim);
         }

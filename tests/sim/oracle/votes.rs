@@ -19,7 +19,14 @@ pub(crate) enum Observed {
     Down,
     Blind,
     Denied,
+    Unresolved,
     Nothing,
+}
+
+impl Observed {
+    fn is_conclusive(self) -> bool {
+        matches!(self, Self::Up | Self::Down)
+    }
 }
 
 #[derive(Clone)]
@@ -98,6 +105,9 @@ impl Record {
             .iter()
             .map(|result| self.check_index(sim, agent, result))
             .collect();
+        for result in results {
+            self.result_delivered(sim, result);
+        }
         for &(monitor, index) in &indexes {
             let monitor = &mut self.monitors[monitor];
             let is_assigned = monitor
@@ -150,8 +160,12 @@ impl Record {
     }
 
     pub(super) fn votes<'a>(&'a self, sim: &'a Sim, monitor: usize) -> Votes<'a> {
+        let redundant = self.redundant_regions(sim, monitor);
+        let number = monitor;
         let monitor = &self.monitors[monitor];
         Votes {
+            number,
+            redundant,
             sim,
             record: self,
             monitor,
@@ -166,7 +180,10 @@ impl Record {
 pub(super) struct Votes<'a> {
     sim: &'a Sim,
     record: &'a Record,
+    number: usize,
     monitor: &'a MonitorRecord,
+    /// The built-in regions that do not vote.
+    redundant: Vec<usize>,
     spec: &'a MonitorSpec,
     check_hash: Meaning,
     now: Duration,
@@ -218,24 +235,56 @@ impl Votes<'_> {
             .min();
         let mut conclusive = self
             .known(number)
-            .filter(|check| matches!(check.observed, Observed::Up | Observed::Down));
+            .filter(|check| check.observed.is_conclusive());
         gone_at.is_none_or(|at| self.now < at + LAG) && conclusive.any(|check| self.is_fresh(check))
     }
 
-    /// The latest live result with this outcome since the agent last connected, unless the agent
-    /// has since gone blind.
+    /// Whether the engine has counted a blind or denied check, or two failed lookups, since the agent's last
+    /// conclusive result.
+    fn is_suspended(&self, agent: usize) -> bool {
+        let since = self.record.agents[agent]
+            .connected_at
+            .max(self.monitor.edited_at);
+        let run = self
+            .known(agent)
+            .rev()
+            .take_while(|it| !it.observed.is_conclusive());
+        let counted = run.filter(|it| it.is_counted && it.handed_at > Some(since));
+        let weights = counted.map(|check| match check.observed {
+            Observed::Blind | Observed::Denied => 2,
+            Observed::Unresolved => 1,
+            Observed::Up | Observed::Down | Observed::Nothing => 0,
+        });
+        weights.sum::<usize>() >= 2
+    }
+
+    pub(super) fn has_passed(&self, region: usize) -> bool {
+        self.agents_in(region)
+            .any(|agent| self.observed(agent, Observed::Up).next().is_some())
+    }
+
+    /// Whether the latest result of one of a region's connected agents is conclusive and was counted.
+    pub(super) fn surely_checks(&self, region: usize) -> bool {
+        self.agents_in(region).any(|number| {
+            let agent = &self.record.agents[number];
+            let latest = self.known(number).next_back();
+            agent.lost_at.or(agent.revoked_at).is_none()
+                && latest.is_some_and(|it| {
+                    it.observed.is_conclusive()
+                        && it.handed_at > Some(agent.connected_at.max(self.monitor.edited_at))
+                })
+        })
+    }
+
+    /// The latest live result with this outcome since the agent last connected, unless its vote is suspended.
     fn live(&self, agent: usize, outcome: Observed) -> Option<&Check> {
         let connected_at = self.record.agents[agent].connected_at;
         let is_live = |at| at + LAG >= connected_at || self.now < connected_at + LAG;
-        let is_blind = self
-            .known(agent)
-            .next_back()
-            .is_some_and(|last| last.observed == Observed::Blind && last.is_counted);
         let live = self
             .observed(agent, outcome)
             .filter(|check| check.handed_at.is_some_and(is_live));
         live.max_by_key(|check| check.latest_start)
-            .filter(|_| self.is_reporting(agent) && !is_blind)
+            .filter(|_| self.is_reporting(agent) && !self.is_suspended(agent))
     }
 
     fn down_vote(&self, agent: usize) -> Option<DownVote> {
@@ -337,11 +386,12 @@ impl Votes<'_> {
     /// Excludes quarantined regions if the others can reach the quorum.
     fn voting_regions(&self) -> Vec<usize> {
         let mut regions = self.sim.world.regions_of(self.spec);
+        regions.retain(|region| !self.redundant.contains(region));
         let trusted = regions
             .iter()
-            .filter(|&&region| !self.sim.world.declines(region, self.spec.kind.host()))
+            .filter(|&&region| !self.record.may_decline(self.sim, self.number, region))
             .filter(|&&region| self.record.regions[region].quarantined_at.is_none());
-        if trusted.count() >= required(self.spec) {
+        if trusted.count() >= required(&self.record.for_quorum(self.sim, self.number, |_| false)) {
             regions.retain(|&region| !self.is_quarantined(region));
         }
         regions
@@ -364,7 +414,8 @@ impl Votes<'_> {
 
     /// Whether so many regions may vote Up that the others cannot reach the quorum.
     pub(super) fn may_refute(&self) -> bool {
-        self.up() > self.spec.regions.len() - required(self.spec)
+        let spec = self.record.for_smallest_quorum(self.sim, self.number);
+        self.up() > spec.regions.len() - required(&spec)
     }
 
     /// Regions that failed twice, a second apart, or turned Down together with another.

@@ -140,12 +140,6 @@ impl Recovery<'_> {
         outage
     }
 
-    fn end_fault(&self, kind: Kind) {
-        self.sim.trace(format_args!("ends: {kind:?}"));
-        let mut faults = self.sim.faults.lock().unwrap();
-        faults.iter_mut().rfind(|it| it.kind == kind).unwrap().until = self.sim.now();
-    }
-
     async fn wait_until_down(&self, (monitor, spec): &Monitor) -> IncidentId {
         self.within(
             detection_bound(spec, self.checking_regions(spec).len()),

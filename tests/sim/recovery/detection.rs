@@ -14,7 +14,7 @@ use crate::oracle::Record;
 use crate::world::{World, secs};
 
 /// The time in which a monitor regains its whole allowance of confirmation checks.
-const REFILL: Duration = secs(240);
+pub(super) const REFILL: Duration = secs(240);
 /// A restart happens this long before the deadline, so that the agents are back in time.
 const RESTART_LEAD: Duration = secs(30);
 
@@ -40,7 +40,7 @@ impl Recovery<'_> {
         for (monitor, spec) in &self.monitors {
             if sim.world.host(*monitor) == 0 && self.can_alert(*monitor, spec) {
                 deadlines.push((
-                    sim.now() + detection_bound(spec, self.checking_regions(spec).len()),
+                    sim.now() + detection_bound(spec, self.voting_regions(spec).len()),
                     *monitor,
                 ));
             }
@@ -95,7 +95,7 @@ impl Recovery<'_> {
             &spec.name,
         );
 
-        let deadline = sim.now() + detection_bound(&spec, self.checking_regions(&spec).len());
+        let deadline = sim.now() + detection_bound(&spec, self.voting_regions(&spec).len());
         self.inject(outage);
         if let Some(wait) = spec.down_after.checked_sub(RESTART_LEAD) {
             sleep(wait).await;

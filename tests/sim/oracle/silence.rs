@@ -1,0 +1,411 @@
+//! The general rule: a monitor that no agent has passed for too long is reported, whatever the reason.
+//!
+//! This oracle compares the results that reached the engine with the outbox. It ignores votes and faults, so its only
+//! exceptions are an operator's choices. It also checks the converse, that timely passes never trigger the rule.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use vigilmon_common::decide::{Status, detection_bound};
+use vigilmon_common::fleet::unjudged::outages::monitors_of;
+use vigilmon_common::id::IncidentId;
+use vigilmon_common::incident::{
+    AFFECTED_MAX, Incident, IncidentStatus, Scope, Subject, Transition, TransitionKind,
+};
+use vigilmon_common::monitor::{Meaning, Monitor, MonitorSpec};
+use vigilmon_common::notify::row::{Row, RowSubject};
+use vigilmon_common::outcome::{Outcome, ReasonCode};
+use vigilmon_common::result::CheckResult;
+use vigilmon_common::vote::SummaryEntry;
+
+use super::ancestors::{GRACE, WARM_UP};
+use super::{LAG, Record};
+use crate::coordinator::receiver;
+use crate::simulation::Sim;
+use crate::world::{HOOK, World, secs};
+
+/// The time from the request for a check until the monitor is overdue.
+const BACKSTOP_DELAY: Duration = secs(60);
+const SLACK: Duration = secs(15);
+/// The time between two groups of outages without a quorum.
+const OUTAGE_SPACING: Duration = secs(30);
+/// The time between two `monitors_unjudged` incidents doubles from this to an hour.
+const UNJUDGED_SPACING: Duration = secs(60);
+const HOUR: Duration = secs(3600);
+
+#[derive(Default)]
+pub(super) struct Backstop {
+    waits: Vec<Wait>,
+    /// The open system incidents whose opening has entered the outbox.
+    reports: BTreeMap<IncidentId, Report>,
+    /// The transitions that report a flapping monitor as up for now.
+    up_for_now: BTreeSet<(IncidentId, u32)>,
+    next_outage_group: Duration,
+    /// When the latest `monitors_unjudged` incident opened, and how long the next must wait.
+    unjudged: Option<(Duration, Duration)>,
+}
+
+/// How long one monitor has gone without a passed check.
+struct Wait {
+    check_hash: Meaning,
+    /// How long it may do so before a check is requested.
+    limit: Duration,
+    restarted_at: Duration,
+    /// When the incidents of its regions last covered it. The wait may restart then too.
+    covered_at: Duration,
+    /// Whether its committed status is known.
+    has_verdict: bool,
+    /// The start of the latest passed check that reached the engine.
+    passed_at: Duration,
+    /// The same for live results that arrived within the limit.
+    timely_pass_at: Duration,
+    /// Since when the limit has been exceeded without a report.
+    exceeded_at: Option<Duration>,
+    silenced_at: Duration,
+    /// The incident of the webhook's latest notification, if that reports a global failure.
+    alert: Option<IncidentId>,
+    /// The reason of the latest result, if that was inconclusive.
+    obstacle: Option<ReasonCode>,
+}
+
+/// What a system incident has notified.
+enum Report {
+    /// The monitors that were listed in the opening, and still are.
+    Outage(BTreeSet<usize>),
+    Unjudged(BTreeSet<usize>),
+    /// The region is lost or blind, unless the incident names it as quarantined.
+    Region(usize),
+}
+
+impl Backstop {
+    pub(super) fn new(world: &World) -> Self {
+        let waits = world.monitors.iter().map(|monitor| Wait {
+            check_hash: monitor.spec.meaning(),
+            limit: limit(&monitor.spec),
+            restarted_at: Duration::ZERO,
+            covered_at: Duration::ZERO,
+            has_verdict: false,
+            passed_at: Duration::ZERO,
+            timely_pass_at: Duration::ZERO,
+            exceeded_at: None,
+            silenced_at: Duration::ZERO,
+            alert: None,
+            obstacle: None,
+        });
+        Self {
+            waits: waits.collect(),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn restart(&mut self, now: Duration) {
+        self.waits.iter_mut().for_each(|wait| wait.restart(now));
+        self.unjudged = None;
+    }
+
+    pub(super) fn status_stored(&mut self, monitor: usize, status: Option<Status>) {
+        self.waits[monitor].has_verdict =
+            matches!(status, Some(Status::Up | Status::Degraded | Status::Down));
+    }
+
+    pub(super) fn is_up_for_now(&self, incident: IncidentId, seq: u32) -> bool {
+        self.up_for_now.contains(&(incident, seq))
+    }
+
+    /// When both types of report may be sent again.
+    fn next_group(&self) -> Duration {
+        let unjudged = self.unjudged.map(|(at, spacing)| at + spacing);
+        self.next_outage_group.max(unjudged.unwrap_or_default())
+    }
+}
+
+impl Wait {
+    fn passed(&mut self, now: Duration, age: Duration) {
+        let started = now.saturating_sub(age);
+        if started > self.passed_at.max(self.restarted_at) {
+            (self.passed_at, self.exceeded_at) = (started, None);
+        }
+    }
+
+    fn restart(&mut self, now: Duration) {
+        (self.restarted_at, self.exceeded_at) = (now, None);
+    }
+}
+
+fn limit(spec: &MonitorSpec) -> Duration {
+    detection_bound(spec, 1)
+}
+
+/// The monitors that a system incident lists.
+fn listed(world: &World, incident: &Incident) -> BTreeSet<usize> {
+    let Subject::System(facts) = &incident.subject else {
+        return BTreeSet::new();
+    };
+    let monitors = 0..world.monitors.len();
+    monitors
+        .filter(|&it| facts.affected.contains(&world.name(it)))
+        .collect()
+}
+
+impl Record {
+    pub(super) fn result_delivered(&mut self, sim: &Sim, result: &CheckResult) {
+        let wait = &mut self.backstop.waits[sim.world.monitor(result.monitor)];
+        if result.meaning != wait.check_hash {
+            return;
+        }
+        wait.obstacle = None;
+        let age = sim.wall().since(result.started);
+        match &result.outcome {
+            Outcome::Up | Outcome::Degraded(_) => {
+                wait.passed(sim.now(), age);
+                if age + LAG < wait.limit {
+                    wait.timely_pass_at = wait.timely_pass_at.max(sim.now().saturating_sub(age));
+                }
+            }
+            Outcome::Down(_) => {}
+            Outcome::Inconclusive(reason) => wait.obstacle = Some(reason.code),
+        }
+    }
+
+    pub(crate) fn summary_delivered(&mut self, sim: &Sim, entry: &SummaryEntry) {
+        let wait = &mut self.backstop.waits[sim.world.monitor(entry.monitor)];
+        let age = match entry.outcome {
+            Outcome::Up | Outcome::Degraded(_) => Some(entry.age),
+            Outcome::Down(_) => entry.other_age,
+            Outcome::Inconclusive(_) => None,
+        };
+        if let Some(age) = age.filter(|_| entry.meaning == wait.check_hash) {
+            wait.passed(sim.now(), age);
+        }
+    }
+
+    /// Excludes a suspension of the coordinator from all waits. Call this when it begins.
+    pub(crate) fn suspended(&mut self, duration: Duration) {
+        for wait in &mut self.backstop.waits {
+            let times = [
+                &mut wait.restarted_at,
+                &mut wait.covered_at,
+                &mut wait.passed_at,
+                &mut wait.timely_pass_at,
+            ];
+            for at in times.into_iter().chain(&mut wait.exceeded_at) {
+                *at += duration;
+            }
+        }
+    }
+
+    /// Call this before the monitor's record is updated.
+    pub(super) fn update_wait(&mut self, sim: &Sim, saved: &Monitor) {
+        let number = sim.world.monitor(saved.id);
+        let wait = &mut self.backstop.waits[number];
+        if wait.check_hash != saved.spec.meaning() || !self.monitors[number].is_active {
+            wait.restart(sim.now());
+        }
+        (wait.check_hash, wait.limit) = (saved.spec.meaning(), limit(&saved.spec));
+    }
+
+    pub(super) fn record_reports(&mut self, sim: &Sim, incident: &Incident, new: &[Transition]) {
+        let (now, backstop) = (sim.now(), &mut self.backstop);
+        for transition in new.iter().filter(|it| it.kind == TransitionKind::Flapping) {
+            if incident.up_since().is_some() {
+                backstop.up_for_now.insert((incident.id, transition.seq));
+            }
+        }
+        if !incident.is_open() {
+            backstop.reports.remove(&incident.id);
+        }
+        if let Some(Report::Outage(monitors) | Report::Unjudged(monitors)) =
+            backstop.reports.get_mut(&incident.id)
+        {
+            let listed = listed(&sim.world, incident);
+            if listed.len() < AFFECTED_MAX {
+                monitors.retain(|it| listed.contains(it));
+            }
+        }
+        if new.iter().all(|it| it.kind != TransitionKind::Opened) {
+            return;
+        }
+        if monitors_of(incident).is_some() {
+            sim.count("outages without a quorum");
+            backstop.next_outage_group = now + OUTAGE_SPACING;
+        } else if incident.reason.code == ReasonCode::MonitorsUnjudged {
+            sim.count("reports of unevaluated monitors");
+            let spacing = match backstop.unjudged {
+                Some((at, spacing)) if now < at + HOUR + LAG || spacing == HOUR => {
+                    HOUR.min(spacing * 2)
+                }
+                _ => UNJUDGED_SPACING,
+            };
+            backstop.unjudged = Some((now, spacing));
+        } else {
+            return;
+        }
+        for monitor in listed(&sim.world, incident) {
+            self.check_report_is_due(sim, monitor);
+        }
+    }
+
+    /// A monitor that has a verdict is listed in a system incident only if it is overdue.
+    fn check_report_is_due(&self, sim: &Sim, monitor: usize) {
+        let (now, wait) = (sim.now(), &self.backstop.waits[monitor]);
+        let edited_at = self.edited_at(monitor);
+        // The unknown status is not committed during the warm-up.
+        if !wait.has_verdict || now < self.last_start().max(edited_at) + WARM_UP + LAG {
+            return;
+        }
+        sim.count("overdue monitors with a verdict");
+        // An earlier pass may have exceeded the limit that applied before the edit.
+        let since = wait.timely_pass_at.max(wait.restarted_at);
+        sim.require(
+            since < edited_at || now + LAG >= since + wait.limit + BACKSTOP_DELAY,
+            "timely passes never trigger the general rule",
+            sim.world.name(monitor),
+        );
+    }
+
+    /// Records a notification that has just become ready to be sent.
+    pub(super) fn record_notification(&mut self, sim: &Sim, row: &Row) {
+        let RowSubject::Incident(id) = row.subject else {
+            return;
+        };
+        let (world, incident) = (&sim.world, &self.incidents[&id]);
+        match &incident.subject {
+            Subject::Monitor(facts) if !facts.is_heartbeat() && receiver(row.channel) == HOOK => {
+                let mut transitions = incident.transitions.iter();
+                if transitions.any(|it| it.seq == row.seq && it.by.is_none()) {
+                    let is_failure = incident.scope == Scope::Global
+                        && !self.backstop.is_up_for_now(id, row.seq);
+                    self.backstop.waits[world.monitor(facts.id)].alert = is_failure.then_some(id);
+                }
+            }
+            Subject::System(facts) if incident.is_open() && row.event.ends_with(".opened") => {
+                let mut monitors = listed(world, incident);
+                let report = match incident.reason.code {
+                    _ if monitors_of(incident).is_some() => Report::Outage(monitors),
+                    ReasonCode::MonitorsUnjudged => {
+                        // The summary counts the monitors that do not fit in the list.
+                        if monitors.len() == AFFECTED_MAX {
+                            monitors.extend(0..world.monitors.len());
+                        }
+                        Report::Unjudged(monitors)
+                    }
+                    ReasonCode::RegionLost | ReasonCode::RegionQuarantined => {
+                        Report::Region(world.region(&facts.about))
+                    }
+                    _ => return,
+                };
+                self.backstop.reports.entry(id).or_insert(report);
+            }
+            _ => {}
+        }
+    }
+
+    /// Whether a monitor's own incident has reported its failure, or an operator has chosen that it should not.
+    fn has_alerted(&self, sim: &Sim, monitor: usize) -> bool {
+        let open = self.monitors[monitor].open.as_ref();
+        let Some(open) = open.filter(|it| it.scope == Scope::Global) else {
+            return false;
+        };
+        // The deadlines of held openings have their own oracle.
+        let is_held = || {
+            let mut ancestors = self.graph.ancestors(monitor).into_iter();
+            self.notified_at(open.id, HOOK).is_none()
+                || ancestors.any(|it| self.may_hold(sim, it, HOOK, GRACE))
+        };
+        open.status == IncidentStatus::Acknowledged
+            || (open.up_since().is_none()
+                && (self.backstop.waits[monitor].alert == Some(open.id) || is_held()))
+    }
+
+    /// Whether a notified outage without a quorum lists the monitor.
+    pub(crate) fn is_in_outage_report(&self, monitor: usize) -> bool {
+        let mut reports = self.backstop.reports.values();
+        reports.any(|it| matches!(it, Report::Outage(monitors) if monitors.contains(&monitor)))
+    }
+
+    pub(crate) fn is_in_unjudged_report(&self, monitor: usize) -> bool {
+        let mut reports = self.backstop.reports.values();
+        reports.any(|it| matches!(it, Report::Unjudged(monitors) if monitors.contains(&monitor)))
+    }
+
+    /// Whether each region that could check the monitor is reported as lost or blind.
+    fn are_regions_reported(&self, sim: &Sim, monitor: usize) -> bool {
+        let is_reported = |region: usize| {
+            self.backstop.reports.iter().any(|(id, report)| {
+                matches!(report, Report::Region(it) if *it == region)
+                    && self.incidents[id].named.is_empty()
+            })
+        };
+        if self.backstop.reports.is_empty() {
+            return false;
+        }
+        let regions = sim.world.regions_of(&self.monitors[monitor].spec);
+        // A blind region that never checks the monitor explains nothing.
+        let declines = |region: usize| {
+            let mut agents = sim.world.agents_in(region).map(|it| &self.agents[it]);
+            sim.world
+                .declines(region, self.monitors[monitor].spec.kind.host())
+                && agents.all(|it| it.lost_at.or(it.revoked_at).is_none())
+        };
+        regions.iter().any(|&it| is_reported(it) && !declines(it))
+            && (regions.iter()).all(|&it| is_reported(it) || self.may_decline(sim, monitor, it))
+    }
+
+    /// The longest time from now until a monitor without further passes must be reported.
+    pub(crate) fn report_bound(&self, sim: &Sim, monitor: usize) -> Duration {
+        let grouping = self.backstop.next_group().saturating_sub(sim.now());
+        grouping.max(self.backstop.waits[monitor].limit + BACKSTOP_DELAY) + SLACK
+    }
+
+    pub(super) fn check_silence(&mut self, sim: &Sim) {
+        let now = sim.now();
+        if self.killed_at.len() > self.started_at.len() {
+            return;
+        }
+        for monitor in (0..self.monitors.len()).filter(|&it| self.monitors[it].is_active) {
+            let is_covered = self.are_regions_reported(sim, monitor);
+            let wait = &mut self.backstop.waits[monitor];
+            if is_covered {
+                wait.covered_at = now;
+            }
+            if now < wait.passed_at.max(wait.restarted_at).max(wait.covered_at) + wait.limit {
+                wait.exceeded_at = None;
+                continue;
+            }
+            let is_reported = self.has_alerted(sim, monitor)
+                || self.is_in_outage_report(monitor)
+                || self.is_in_unjudged_report(monitor);
+            let is_silenced = self.is_silenced(monitor, HOOK, sim.wall());
+            let next_group = self.backstop.next_group();
+            let wait = &mut self.backstop.waits[monitor];
+            if is_silenced {
+                wait.silenced_at = now;
+            }
+            if is_reported {
+                wait.exceeded_at = None;
+                continue;
+            }
+            let overdue_at = *wait.exceeded_at.get_or_insert(now) + BACKSTOP_DELAY;
+            if now > overdue_at.max(wait.silenced_at).max(next_group) + SLACK {
+                let about = format!("m{monitor}, overdue since {overdue_at:?}");
+                sim.require(false, self.silence_invariant(monitor), about);
+            }
+        }
+    }
+
+    /// Names the likely cause of a violation, so that each mutant must be caught in its own scenario.
+    fn silence_invariant(&self, monitor: usize) -> &'static str {
+        let mut reports = self.backstop.reports.values();
+        let is_absorbed = reports.any(|it| matches!(it, Report::Unjudged(_)));
+        let open = self.monitors[monitor].open.as_ref();
+        match self.backstop.waits[monitor].obstacle {
+            _ if is_absorbed => "no outage stays silent behind an open system incident",
+            Some(ReasonCode::AddressDenied) => "no outage stays silent when an address is denied",
+            Some(_) => "no outage stays silent when checks are inconclusive",
+            None if open.is_some_and(|it| it.scope == Scope::Global) => {
+                "no outage stays silent after flapping"
+            }
+            None => "no outage stays silent",
+        }
+    }
+}
