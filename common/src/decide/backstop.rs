@@ -58,6 +58,14 @@ impl Backstop {
         Self { phase, ..self }
     }
 
+    /// Keeps a shortened wait from expiring in the past. It ends at the previous deadline, or one new
+    /// wait from now if that is earlier.
+    pub(super) fn keep_deadline(&mut self, shortened_by: Duration, now: Time) {
+        if self.phase == Phase::Waiting {
+            self.since = now.min(self.since + shortened_by);
+        }
+    }
+
     pub(super) const fn awaits_check(self) -> bool {
         matches!(self.phase, Phase::Requested(_))
     }

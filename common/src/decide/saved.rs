@@ -60,6 +60,12 @@ impl MonitorState {
         if resumed {
             self.activity = Activity::Active;
         }
+        // Until now, the agents have checked at the previous interval.
+        let shortened_by = self
+            .rules
+            .detection_bound
+            .saturating_sub(rules.detection_bound);
+        self.backstop.keep_deadline(shortened_by, now);
         self.rules = rules;
         self.check_hash = check_hash;
         for voter in &mut self.voters {

@@ -184,3 +184,15 @@ fn an_agent_that_connects_during_the_minute_also_gets_the_request() {
     world.set_status(0, AgentStatus::Connected);
     assert_eq!(world.check_requests(), [(0, 0, 1)]);
 }
+
+#[test]
+fn a_shorter_interval_applies_from_the_edit() {
+    let mut world = passed(3);
+    world.save(|it| it.spec.interval = secs(3600));
+    world.advance(secs(3000));
+    world.save(|it| it.spec.interval = secs(30));
+    world.advance(BOUND - MOMENT);
+    assert_eq!(unreported(&world), None);
+    world.advance(MOMENT);
+    assert_eq!(unreported(&world), Some(Unreported::Unevaluated));
+}
