@@ -135,6 +135,13 @@ impl Unjudged {
         })
     }
 
+    /// Whether [`Self::overdue`] has described the monitor.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_overdue(&self) -> bool {
+        self.told_after.is_zero()
+    }
+
     /// Describes an overdue monitor, which is reported without delay.
     #[doc(hidden)]
     #[must_use]
@@ -326,8 +333,8 @@ impl Watch {
         }
     }
 
-    /// Evaluates the complete set of monitors that lack a verdict, for a caller that reports all of
-    /// them in one incident.
+    /// Evaluates the complete set of monitors that lack a verdict, and reports all of them in one
+    /// incident. Kept for compatibility: the engine uses [`Self::due`] and [`groups`].
     pub fn on(&mut self, found: &BTreeMap<MonitorId, Unjudged>, now: Time) -> Report {
         let due = self.due(found, now);
         // A monitor without a verdict at startup may have been reported before the restart.

@@ -3,15 +3,19 @@
 //! An open incident never absorbs a monitor, because that would notify nobody. All monitors that are
 //! due share the next incident instead, and a backoff limits how often one opens. An incident is
 //! resolved when its last monitor can be evaluated again.
+//!
+//! A monitor that lacks only some votes keeps passing, so its incident does not cover a later outage.
+//! It is reported again if it becomes overdue, until its next pass.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use vigilmon_model::id::{IncidentId, MonitorId};
-use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::outcome::{OutcomeKind, ReasonCode};
 use vigilmon_model::time::Time;
 
 use super::{ABOUT, Unjudged};
+use crate::decide::View;
 use crate::incident::{AFFECTED_MAX, Incident, Resolution, Subject};
 
 /// The limit of the backoff, and the quiet time that resets it.
@@ -21,7 +25,9 @@ const SPACING_MAX: Duration = Duration::from_hours(1);
 #[derive(Debug)]
 pub struct Groups {
     /// A monitor stays in an incident that was resolved manually, or it would be reported again.
-    members: BTreeMap<MonitorId, IncidentId>,
+    members: BTreeMap<MonitorId, Membership>,
+    /// The members that were reported again.
+    repeats: BTreeMap<MonitorId, Membership>,
     opened_at: Option<Time>,
     /// The time from `opened_at` to the earliest next incident.
     spacing: Duration,
@@ -29,10 +35,28 @@ pub struct Groups {
     has_backlog: bool,
 }
 
+#[derive(Clone, Copy, Debug)]
+struct Membership {
+    incident: IncidentId,
+    reported_at: Time,
+}
+
+impl Membership {
+    fn has_passed_since(self, view: &View, now: Time) -> bool {
+        let passed = view
+            .regions
+            .iter()
+            .filter(|it| it.outcome != Some(OutcomeKind::Down));
+        let age = passed.filter_map(|it| it.age).min();
+        age.is_some_and(|age| now - age >= self.reported_at)
+    }
+}
+
 impl Groups {
     pub(super) const fn new() -> Self {
         Self {
             members: BTreeMap::new(),
+            repeats: BTreeMap::new(),
             opened_at: None,
             spacing: Duration::ZERO,
             has_backlog: false,
@@ -41,23 +65,37 @@ impl Groups {
 
     pub(super) fn clock_set(&mut self, by_millis: i64) {
         let Self {
-            members: _,
+            members,
+            repeats,
             opened_at,
             spacing: _,
             has_backlog: _,
         } = self;
-        *opened_at = opened_at.map(|at| at.moved(by_millis));
+        let all = members.values_mut().chain(repeats.values_mut());
+        let reported = all.map(
+            |Membership {
+                 incident: _,
+                 reported_at,
+             }| reported_at,
+        );
+        for at in reported.chain(opened_at) {
+            *at = at.moved(by_millis);
+        }
     }
 
     /// Removes the monitors that can be evaluated again, and returns the others by incident.
-    pub fn remaining(
+    pub fn remaining<'a>(
         &mut self,
         found: &BTreeMap<MonitorId, Unjudged>,
+        view: impl Fn(MonitorId) -> Option<&'a View>,
+        now: Time,
     ) -> BTreeMap<IncidentId, Vec<MonitorId>> {
         self.members.retain(|id, _| found.contains_key(id));
+        self.repeats
+            .retain(|&id, it| view(id).is_some_and(|view| !it.has_passed_since(view, now)));
         let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for (&monitor, &incident) in &self.members {
-            groups.entry(incident).or_default().push(monitor);
+        for (&monitor, membership) in self.members.iter().chain(&self.repeats) {
+            groups.entry(membership.incident).or_default().push(monitor);
         }
         groups
     }
@@ -68,10 +106,23 @@ impl Groups {
         self.members.contains_key(&monitor)
     }
 
-    /// Records that an incident reports these monitors.
-    pub fn add(&mut self, incident: IncidentId, monitors: impl IntoIterator<Item = MonitorId>) {
-        self.members
-            .extend(monitors.into_iter().map(|id| (id, incident)));
+    /// Whether the monitor has been reported since its last pass.
+    #[must_use]
+    pub fn is_current(&self, monitor: MonitorId, view: &View, now: Time) -> bool {
+        let latest = self.repeats.get(&monitor).or(self.members.get(&monitor));
+        latest.is_some_and(|it| !it.has_passed_since(view, now))
+    }
+
+    /// Records that an incident reports a monitor.
+    pub fn add(&mut self, incident: &Incident, monitor: MonitorId) {
+        let membership = Membership {
+            incident: incident.id,
+            reported_at: incident.decided_at,
+        };
+        match self.contains(monitor) {
+            true => self.repeats.insert(monitor, membership),
+            false => self.members.insert(monitor, membership),
+        };
     }
 
     /// Returns whether an incident opens now, and doubles the backoff from `spacing_min` if so. Call

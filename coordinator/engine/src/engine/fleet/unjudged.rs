@@ -69,6 +69,10 @@ impl Fleet {
 
 impl ProjectFleet<'_> {
     async fn review_unjudged(&mut self, views: &Views, now: Time) -> Result<(), Failure> {
+        let is_starting = self.health().unjudged.is_starting(now);
+        if is_starting {
+            self.restore_groups(views);
+        }
         let (found, lost) = self.find_unjudged(views, now);
         let presence = &mut self.health().presence;
         let effects = lost
@@ -78,12 +82,19 @@ impl ProjectFleet<'_> {
         self.presence_effects(effects, now).await?;
 
         let mut due = self.health().unjudged.due(&found, now);
-        match self.health().unjudged.is_starting(now) {
-            true => self.restore_groups(&found, views),
-            false => self.update_groups(&found, now).await?,
+        if !is_starting {
+            self.update_groups(&found, views, now).await?;
         }
         let groups = &self.health().unjudged.groups;
-        due.retain(|id| !groups.contains(*id));
+        due.retain(|id| {
+            let is_overdue = found.get(id).is_some_and(Unjudged::is_overdue);
+            let is_current = || {
+                views
+                    .get(id)
+                    .is_none_or(|view| groups.is_current(*id, view, now))
+            };
+            !groups.contains(*id) || (is_overdue && !is_current())
+        });
         self.retain_notifiable(&mut due, now);
         let spacing = self.context.constants.unjudged_spacing;
         if !self
@@ -100,7 +111,8 @@ impl ProjectFleet<'_> {
             ..self.health().unjudged.cause(&due, &found, now)
         };
         let (incident, first) = self.begin_system(cause, now, |_| {});
-        self.health().unjudged.groups.add(incident.id, due);
+        let groups = &mut self.health().unjudged.groups;
+        due.into_iter().for_each(|id| groups.add(&incident, id));
         self.system_changed(incident, first, now).await
     }
 
@@ -141,33 +153,45 @@ impl ProjectFleet<'_> {
             }
             let has_agent = |region: &Region| with_agents.contains(region) && !is_blind(region);
             let entry = Unjudged::find(spec.name.as_str(), spec.interval, view, has_agent);
+            // Only a pass ends a report. The backstop's wait may just have restarted.
+            let is_reported = || health.unjudged.groups.is_current(id, view, now);
+            let entry = entry
+                .or_else(|| is_reported().then(|| Unjudged::overdue(spec.name.as_str(), view)));
             found.extend(entry.map(|it| (id, it)));
         }
         (found, lost)
     }
 
     /// Finds the monitors that incidents from before the start have reported.
-    fn restore_groups(&mut self, found: &Found, views: &Views) {
-        if found.is_empty() {
+    fn restore_groups(&mut self, views: &Views) {
+        if views.is_empty() {
             return;
         }
         let mut incidents = self.project.incidents.all();
         incidents.retain(|it| groups::is_group(it));
-        let groups = &mut self.health().unjudged.groups;
-        for (&id, entry) in found {
-            let since = views.get(&id).map_or(Time::FAR_FUTURE, |view| view.since);
-            let incident = incidents
-                .iter()
-                .find(|it| groups::has_reported(it, &entry.name, since));
-            if let Some(incident) = incident.filter(|_| !groups.contains(id)) {
-                groups.add(incident.id, [id]);
+        let directory = self.directory.read();
+        let groups = &mut self.fleet.health.of(&self.project).unjudged.groups;
+        for (&id, view) in views {
+            let Some(monitor) = directory.compact_by_id(id).filter(|_| !groups.contains(id)) else {
+                continue;
+            };
+            for incident in incidents.iter().rev() {
+                if groups::has_reported(incident, monitor.spec.name.as_str(), view.since) {
+                    groups.add(incident, id);
+                }
             }
         }
     }
 
     /// Removes the monitors that can be evaluated from the open incidents, and resolves the empty ones.
-    async fn update_groups(&mut self, found: &Found, now: Time) -> Result<(), Failure> {
-        let remaining = self.health().unjudged.groups.remaining(found);
+    async fn update_groups(
+        &mut self,
+        found: &Found,
+        views: &Views,
+        now: Time,
+    ) -> Result<(), Failure> {
+        let groups = &mut self.health().unjudged.groups;
+        let remaining = groups.remaining(found, |id| views.get(&id), now);
         for incident in self.project.incidents.open() {
             let (Subject::System(facts), true) = (&incident.subject, groups::is_group(&incident))
             else {

@@ -32,6 +32,32 @@ fn region(name: &str) -> Region {
     Region::parse(name).unwrap()
 }
 
+fn draft(name: &str) -> MonitorDraft {
+    let http = HttpDraft {
+        url: Some(format!("https://{name}.example.com")),
+        ..HttpDraft::default()
+    };
+    MonitorDraft {
+        name: Some(name.to_owned()),
+        kind: Some(http.into()),
+        ..MonitorDraft::default()
+    }
+}
+
+fn arrival(token: TokenId) -> Arrival {
+    Arrival {
+        token,
+        name: Name::parse("a-1").unwrap(),
+        region: region("a"),
+        boot: BootId::from_bytes([1; 16]),
+        build: "test".to_owned(),
+        capabilities: (vigilmon_common::monitor::CAPABILITIES.iter())
+            .map(ToString::to_string)
+            .collect(),
+        session: SessionId::from_bytes([2; 16]),
+    }
+}
+
 impl World {
     async fn start() -> Self {
         Self::with_regions(&["b", "c"]).await
@@ -48,32 +74,13 @@ impl World {
         let token = engine.create_agent_token(by(), region("a"), String::new(), None);
         let token = token.await.unwrap().0.id;
         for name in MONITORS {
-            let http = HttpDraft {
-                url: Some(format!("https://{name}.example.com")),
-                ..HttpDraft::default()
-            };
-            let draft = MonitorDraft {
-                name: Some(name.to_owned()),
-                kind: Some(http.into()),
-                ..MonitorDraft::default()
-            };
-            engine.create_monitor(by(), draft).await.unwrap();
+            engine.create_monitor(by(), draft(name)).await.unwrap();
         }
         Self::connect(fixture, token).await
     }
 
     async fn connect(fixture: Fixture, token: TokenId) -> Self {
-        let arrival = Arrival {
-            token,
-            name: Name::parse("a-1").unwrap(),
-            region: region("a"),
-            boot: BootId::from_bytes([1; 16]),
-            build: "test".to_owned(),
-            capabilities: (vigilmon_common::monitor::CAPABILITIES.iter())
-                .map(ToString::to_string)
-                .collect(),
-            session: SessionId::from_bytes([2; 16]),
-        };
+        let arrival = arrival(token);
         let agent = arrival.agent();
         let (sender, inbox) = mpsc::channel(SESSION_QUEUE);
         fixture.engine.connect(arrival, sender).await.unwrap();

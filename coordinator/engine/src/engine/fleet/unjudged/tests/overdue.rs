@@ -122,6 +122,10 @@ async fn lost_regions_do_not_hide_a_new_fault_of_the_remaining_one() {
     assert!(reports(&world).is_empty());
     world.report(125, no_resolver(&["api"])).await;
     assert_eq!(reports(&world), ["api"]);
+    // The backstop's wait restarts, and outlasts the warm-up.
+    let mut world = world.restart().await;
+    world.report(200, no_resolver(&["api"])).await;
+    assert_eq!(reports(&world), ["api"]);
     world.fixture.stop().await;
 }
 
@@ -147,5 +151,31 @@ async fn a_lost_region_is_the_only_notification_also_while_its_agent_returns() {
         .report(20, unable(ReasonCode::AgentOverload, &["api"]))
         .await;
     assert_eq!(reports(&world), ["api"]);
+    world.fixture.stop().await;
+}
+
+#[tokio::test]
+async fn a_reported_monitor_that_kept_passing_is_reported_again_when_it_is_overdue() {
+    let mut world = World::with_regions(&[]).await;
+    let engine = world.fixture.engine.clone();
+    // A second region has an agent that never sends a result.
+    let token = engine.create_agent_token(by(), region("b"), String::new(), None);
+    let arrival = Arrival {
+        name: Name::parse("b-1").unwrap(),
+        region: region("b"),
+        ..arrival(token.await.unwrap().0.id)
+    };
+    let (sender, _inbox) = mpsc::channel(SESSION_QUEUE);
+    engine.connect(arrival, sender).await.unwrap();
+    for name in MONITORS {
+        engine.remove_monitor(by(), name, None).await.unwrap();
+        engine.create_monitor(by(), draft(name)).await.unwrap();
+    }
+    world.report(420, no_resolver(&[])).await;
+    assert_eq!(reports(&world), ["api db web"]);
+    world.report(300, no_resolver(&["db"])).await;
+    assert_eq!(reports(&world), ["api db web", "db"]);
+    world.run(&[]).await;
+    assert_eq!(reports(&world), ["api db web", "(db)"]);
     world.fixture.stop().await;
 }
