@@ -9,6 +9,7 @@ use std::time::Duration;
 use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::time::Time;
 
+use super::pending::BACKOFF_DIVISOR;
 use super::rounds::check_now;
 use super::{CheckNow, Effect, MonitorState, rules};
 
@@ -129,7 +130,8 @@ impl MonitorState {
             if let Some(run) = &mut voter.inconclusive {
                 // The request is repeated if no result arrives, as when it exceeds a budget.
                 let allowed = rules::round_duration(self.rules.timeout, 1);
-                run.retry_at = Some(now + allowed + run.retry_delay());
+                let backoff = now.since(run.started) / BACKOFF_DIVISOR;
+                run.retry_at = Some(now + allowed + run.retry_delay().max(backoff));
                 run.retry_nonce = Some(nonce);
             }
         }

@@ -15,8 +15,8 @@ use super::{Effect, MonitorState, rules};
 
 /// The start of a check is converted from its agent's clock, and must not fall before the deadline.
 const CLOCK_MARGIN: Duration = Duration::from_millis(250);
-/// Unanswered requests are repeated at intervals of at least this fraction of the time since the deadline.
-const BACKOFF_DIVISOR: u32 = 10;
+/// Unanswered requests are repeated at intervals of at least this fraction of the time without a result.
+pub(super) const BACKOFF_DIVISOR: u32 = 10;
 
 /// An outage that has no global incident yet.
 #[derive(Clone, Debug, Eq, PartialEq)]

@@ -202,9 +202,16 @@ impl Outages {
             .is_some_and(|(condition, _)| condition.end().is_some())
     }
 
+    /// Whether new outages may be reported now.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_group_due(&self, now: Time) -> bool {
+        now >= self.next_group
+    }
+
     /// Returns whether new outages may be reported now, and starts the next group if so.
     pub fn begin_group(&mut self, now: Time) -> bool {
-        let is_due = now >= self.next_group;
+        let is_due = self.is_group_due(now);
         if is_due {
             self.next_group = now + GROUP_INTERVAL;
         }

@@ -140,6 +140,9 @@ impl ProjectFleet<'_> {
         for incident in active {
             self.end_outages(incident, &settled, now).await?;
         }
+        if !self.health().unjudged.outages.is_group_due(now) {
+            return Ok(());
+        }
         let new: Vec<_> = settled
             .iter()
             .filter(|(name, state)| **state == Condition::Down && !reported.contains(name.as_str()))
