@@ -34,8 +34,11 @@ pub(super) fn channels(
     });
     let blocked = blocked.iter().map(|channel| {
         let level = match channel.cause {
-            Blocked::NoSmtp | Blocked::Address(_) => FindingLevel::Fail,
-            Blocked::LocalName => FindingLevel::Warn,
+            // A tenant's channel must not fail the operator's diagnosis.
+            Blocked::NoSmtp | Blocked::Address(_) if channel.project.id.is_default() => {
+                FindingLevel::Fail
+            }
+            Blocked::NoSmtp | Blocked::Address(_) | Blocked::LocalName => FindingLevel::Warn,
         };
         let (problem, remedy) = blocked_channels::explain(&channel.cause);
         let text = format!("{} {problem}", blocked_channels::name(channel));
