@@ -12,12 +12,12 @@ use super::MonitorState;
 
 /// The counter, represented by the time at which it is zero.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Downtime {
+pub(super) enum DowntimeCounter {
     Rising { from: Time },
     Falling { until: Time },
 }
 
-impl Downtime {
+impl DowntimeCounter {
     fn value(self, now: Time) -> Duration {
         match self {
             Self::Rising { from } => now.since(from),
@@ -41,9 +41,9 @@ impl MonitorState {
         let value = value.unwrap_or_default();
         let downtime = match self.rules.quorum.is_met(self.count.down) {
             _ if !can_wait || self.is_in_maintenance => None,
-            true => Some(Downtime::Rising { from: now - value }),
+            true => Some(DowntimeCounter::Rising { from: now - value }),
             false if value.is_zero() => None,
-            false => Some(Downtime::Falling { until: now + value }),
+            false => Some(DowntimeCounter::Falling { until: now + value }),
         };
         if self.downtime.as_deref() != downtime.as_ref() {
             self.downtime = downtime.map(Box::new);
@@ -54,8 +54,8 @@ impl MonitorState {
     /// When the rising counter reaches its limit.
     pub(super) fn downtime_limit_at(&self) -> Option<Time> {
         match self.downtime.as_deref()? {
-            Downtime::Rising { from } => Some(*from + self.downtime_limit()),
-            Downtime::Falling { .. } => None,
+            DowntimeCounter::Rising { from } => Some(*from + self.downtime_limit()),
+            DowntimeCounter::Falling { .. } => None,
         }
     }
 

@@ -128,7 +128,7 @@ pub struct MonitorState {
     recovery: Option<Box<Round>>,
     verification: Option<Box<Verification>>,
     backstop: Backstop,
-    downtime: Option<Box<crash_loop::Downtime>>,
+    downtime: Option<Box<crash_loop::DowntimeCounter>>,
     /// When a restart or an edit discarded the votes. Cleared by the next verdict.
     votes_reset_at: Option<Time>,
     /// Makes nonces unique.

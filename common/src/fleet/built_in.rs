@@ -13,7 +13,7 @@ use crate::decide::View;
 
 /// The monitors for which the built-in regions can form a quorum without a remote region.
 #[derive(Debug)]
-pub struct Outvoted<'a> {
+pub struct BuiltInQuorum<'a> {
     built_in: &'a [Region],
     monitors: BTreeSet<Name>,
     remote: BTreeSet<Region>,
@@ -41,7 +41,7 @@ pub fn name_warning(built_in: &[Region], region: &Region) -> Option<String> {
     })
 }
 
-impl<'a> Outvoted<'a> {
+impl<'a> BuiltInQuorum<'a> {
     #[must_use]
     pub const fn new(built_in: &'a [Region]) -> Self {
         Self {
@@ -102,7 +102,7 @@ mod tests {
     fn warning(policy: &str, ids: &str) -> Option<(String, String)> {
         let regions = |ids: &str| Vec::from_iter(ids.split(' ').flat_map(Region::parse));
         let (built_in, name) = (regions("a b c"), Name::parse("api").unwrap());
-        let mut outvoted = Outvoted::new(&built_in);
+        let mut outvoted = BuiltInQuorum::new(&built_in);
         outvoted.add(&name, policy.parse().unwrap(), &regions(ids), None);
         outvoted.warning()
     }

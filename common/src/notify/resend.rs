@@ -2,7 +2,7 @@
 //!
 //! The new entry is held, so the incident's owner evaluates it: silences, dependencies, passing
 //! checks, an acknowledgment and the resolution apply as they do to a first notification. The
-//! caller decides when a channel is worth another try.
+//! caller decides when to retry.
 
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::identity::notification_key;
@@ -15,7 +15,7 @@ use crate::notify::{steps, system};
 
 /// Whether a channel lacks the opening of an unacknowledged incident.
 #[must_use]
-pub fn is_owed(incident: &Incident, channel: ChannelId) -> bool {
+pub fn is_undelivered(incident: &Incident, channel: ChannelId) -> bool {
     incident.status == IncidentStatus::Open
         && incident
             .scheduled
@@ -25,7 +25,7 @@ pub fn is_owed(incident: &Incident, channel: ChannelId) -> bool {
         && was_opened(incident, channel)
 }
 
-/// The entry that repeats an opening, if it [is owed](is_owed) and the channel is enabled.
+/// The entry that repeats an opening, if it [is undelivered](is_undelivered) and the channel is enabled.
 pub fn row(
     incident: &Incident,
     channel: ChannelId,
@@ -33,7 +33,7 @@ pub fn row(
     now: Time,
     ids: &mut dyn FnMut() -> u64,
 ) -> Option<Row> {
-    if !is_owed(incident, channel) || routing.channels.get(&channel)?.disabled.is_some() {
+    if !is_undelivered(incident, channel) || routing.channels.get(&channel)?.disabled.is_some() {
         return None;
     }
     let row = system::held_opening(incident, channel, routing, now, ids)?;

@@ -5,7 +5,7 @@
 //! It proceeds when they are settled, when one of them fails or after [`YIELD_MAX`], so that a
 //! notification that is always rejected cannot block an alert.
 //!
-//! If the entry is then delivered first, a channel that people read no longer gets the earlier
+//! If the entry is then delivered first, a channel with digests no longer gets the earlier
 //! ones. Other channels still do, because they track each incident and need its resolution.
 
 use std::time::Duration;

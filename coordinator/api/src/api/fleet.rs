@@ -1,7 +1,7 @@
 //! The API methods for agents, regions, agent tokens and coordinators.
 
 use vigilmon_common::cluster::Listed;
-use vigilmon_common::fleet::built_in::{self, Outvoted};
+use vigilmon_common::fleet::built_in::{self, BuiltInQuorum};
 use vigilmon_common::fleet::coverage;
 use vigilmon_common::id::TokenId;
 use vigilmon_common::name::{self, Region};
@@ -209,7 +209,7 @@ pub async fn outvoted_regions(ctx: &Viewer) -> Result<Option<(String, String)>> 
     };
     let ids: Vec<_> = candidates.iter().take(VIEWS_MAX).map(|it| it.id).collect();
     let views = ctx.views(Some(&ids)).await?;
-    let mut outvoted = Outvoted::new(built_in);
+    let mut outvoted = BuiltInQuorum::new(built_in);
     for monitor in &candidates {
         let spec = &monitor.spec;
         outvoted.add(

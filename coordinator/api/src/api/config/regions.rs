@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use vigilmon_common::fleet::built_in::Outvoted;
+use vigilmon_common::fleet::built_in::BuiltInQuorum;
 use vigilmon_common::fleet::coverage::RegionChange;
 use vigilmon_common::monitor::{CompactMonitor, Kind, Monitor};
 use vigilmon_common::name::Region;
@@ -40,7 +40,7 @@ pub async fn reassign_region(
         unchanged: count(plan.unchanged),
         ..Default::default()
     };
-    let mut outvoted = Outvoted::new(ctx.built_in_regions());
+    let mut outvoted = BuiltInQuorum::new(ctx.built_in_regions());
     for spec in plan.monitors.iter().map(|save| &save.now.spec) {
         outvoted.add(&spec.name, spec.quorum, &spec.regions, None);
     }

@@ -50,7 +50,7 @@ pub(super) async fn run(args: &CheckArgs, client: &Client, format: Format) -> Re
             let target = v1::check_monitor_request::Target::Ref(name.to_owned());
             let state = saved_state(client, name).await?;
             surplus = state.regions;
-            surplus.retain(super::show::is_surplus);
+            surplus.retain(super::show::is_redundant);
             let required = state.quorum.unwrap_or_default().required;
             (
                 Required::Known(usize::try_from(required).unwrap_or(usize::MAX)),

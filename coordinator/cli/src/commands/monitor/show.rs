@@ -105,7 +105,7 @@ fn declined_regions(state: &v1::MonitorState) -> Vec<&str> {
 }
 
 /// Whether this is a built-in region that does not count. A region that declines has a reason.
-pub(super) const fn is_surplus(region: &v1::RegionState) -> bool {
+pub(super) const fn is_redundant(region: &v1::RegionState) -> bool {
     region.declined && region.reason.is_none()
 }
 
@@ -174,7 +174,7 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
         let regions = state
             .regions
             .iter()
-            .filter(|it| it.declined && is_surplus(it) == is_built_in);
+            .filter(|it| it.declined && is_redundant(it) == is_built_in);
         let names: Vec<&str> = regions.map(|it| it.region.as_str()).collect();
         if !names.is_empty() {
             let note = format!("not counting {}{cause}", names.join(", "));

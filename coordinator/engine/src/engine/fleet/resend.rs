@@ -41,7 +41,7 @@ impl ProjectFleet<'_> {
         repair: Repair,
     ) -> Result<(), Failure> {
         let mut open = self.project.incidents.open();
-        open.retain(|incident| resend::is_owed(incident, channel));
+        open.retain(|incident| resend::is_undelivered(incident, channel));
         if open.is_empty() {
             return Ok(());
         }
