@@ -25,6 +25,7 @@ mod routes;
 mod self_hosted_channels;
 mod services;
 mod silences;
+mod silent_outages;
 mod storms;
 mod templates;
 mod uptime;
