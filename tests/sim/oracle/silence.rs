@@ -201,6 +201,12 @@ impl Record {
         if wait.check_hash != saved.spec.meaning() || !self.monitors[number].is_active {
             wait.restart(sim.now());
         }
+        // A shorter limit applies from the edit, unless the previous one ends earlier.
+        let shortened_by = wait.limit.saturating_sub(limit(&saved.spec));
+        if !shortened_by.is_zero() && wait.exceeded_at.is_none() {
+            let since = wait.passed_at.max(wait.restarted_at);
+            wait.restart(sim.now().min(since + shortened_by));
+        }
         (wait.check_hash, wait.limit) = (saved.spec.meaning(), limit(&saved.spec));
     }
 
