@@ -1,6 +1,8 @@
 //! Warnings about regions without agents, and region changes in many monitors.
 
 use tonic::{Code, Status};
+use vigilmon_common::name::Region;
+use vigilmon_engine::engine::Actor;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::admin_service_client::AdminServiceClient;
 use vigilmon_proto::v1::config_service_client::ConfigServiceClient;
@@ -66,7 +68,9 @@ async fn region_findings(fixture: &Fixture) -> Vec<v1::Finding> {
 async fn saving_a_monitor_warns_if_too_few_regions_have_agents() {
     let fixture = Fixture::start().await;
     let _agent = fixture.agent("a").await;
-    add_token(&fixture, "b").await;
+    // The default regions would omit a region that a token has created.
+    let (by, b) = (Actor::coordinator(), Region::parse("b").unwrap());
+    fixture.engine.add_region(by, b).await.unwrap();
     let warning = "the quorum (2 of 2 regions) cannot be reached because there is no agent in b";
     let added = add(&fixture, "api", spec(&[])).await;
     assert!(added.advice.contains(warning), "{}", added.advice);

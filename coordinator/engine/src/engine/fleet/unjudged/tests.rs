@@ -68,7 +68,7 @@ impl World {
         let fixture = Fixture::start().await;
         fixture.channel("ops").await;
         let engine = &fixture.engine;
-        for name in others {
+        for name in others.iter().chain(&["a"]) {
             engine.add_region(by(), region(name)).await.unwrap();
         }
         let token = engine.create_agent_token(by(), region("a"), String::new(), None);
