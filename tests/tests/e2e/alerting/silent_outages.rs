@@ -170,7 +170,10 @@ fn newly_unevaluated_monitors_open_a_further_incident() {
     };
     ok(
         &scenario.regions.cli,
-        &format!("monitor add backup --script misspelled {FREQUENT}"),
+        &format!(
+            "monitor add backup --script misspelled --regions {} {FREQUENT}",
+            REGIONS[0]
+        ),
     );
     scenario.add_passing("shop");
     let first = scenario.wait_for_system_incident(UNJUDGED, &["backup"]);
