@@ -142,6 +142,13 @@ impl Unjudged {
         self.told_after.is_zero()
     }
 
+    /// Whether a fault prevents the verdict, so that the monitor is about to be reported.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_fault(&self) -> bool {
+        self.told_after == FAULT_REPORTED_AFTER
+    }
+
     /// Describes an overdue monitor, which is reported without delay.
     #[doc(hidden)]
     #[must_use]

@@ -105,6 +105,15 @@ impl ProjectFleet<'_> {
         {
             return Ok(());
         }
+        // One fault reaches monitors at different times. These would wait for the backoff.
+        let groups = &self.health().unjudged.groups;
+        let imminent = found
+            .iter()
+            .filter(|(id, it)| it.has_fault() && !groups.contains(**id));
+        let mut imminent: Vec<_> = imminent.map(|(id, _)| *id).collect();
+        imminent.retain(|id| due.binary_search(id).is_err());
+        self.retain_notifiable(&mut imminent, now);
+        due.extend(imminent);
         let cause = Cause {
             about: self.unused_subject(ReasonCode::MonitorsUnjudged, groups::about),
             project: self.project.id,

@@ -179,3 +179,12 @@ async fn a_reported_monitor_that_kept_passing_is_reported_again_when_it_is_overd
     assert_eq!(reports(&world), ["api db web", "(db)"]);
     world.fixture.stop().await;
 }
+
+#[tokio::test]
+async fn monitors_that_a_fault_reaches_at_different_times_share_one_incident() {
+    let mut world = healthy(&[]).await;
+    world.report(40, no_resolver(&["db"])).await;
+    world.report(200, no_resolver(&MONITORS)).await;
+    assert_eq!(reports(&world), ["api db web"]);
+    world.fixture.stop().await;
+}
