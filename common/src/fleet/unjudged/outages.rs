@@ -281,8 +281,15 @@ pub fn cause(
         true => String::new(),
         false => format!(": {lack} in {}", abbreviated(missing)),
     };
+    let failing = regions().filter(|r| r.standing == Standing::Failing);
+    let mut reasons = failing.filter_map(|r| r.reason.as_ref());
+    let reason = match reasons.next() {
+        Some(first) if reasons.all(|it| it == first) => format!(": {first}"),
+        Some(first) => format!(": {first}, and other reasons"),
+        None => String::new(),
+    };
     let summary = format!(
-        "{} {verb} down in every reporting region (no quorum{why})",
+        "{} {verb} down in every reporting region (no quorum{why}){reason}",
         abbreviated(names()),
     );
     let since = views().filter_map(|view| view.failing_since).min();

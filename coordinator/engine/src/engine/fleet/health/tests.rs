@@ -304,7 +304,7 @@ async fn an_outage_below_the_quorum_is_reported_only_in_its_project() {
     };
     assert_eq!(outages("default"), NONE);
     for project in ["acme", "team"] {
-        let summary = "is down in every reporting region (no quorum: no agent in b, c)";
+        let summary = "is down in every reporting region (no quorum: no agent in b, c): refused";
         assert_eq!(
             outages(project),
             [format!("{project}-0 {summary} [{project}-0]")]
