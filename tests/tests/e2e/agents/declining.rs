@@ -89,7 +89,7 @@ fn an_unreachable_quorum_causes_a_warning_and_an_outage_that_escalates_after_a_s
     let opened = receives(HOOK, "system.opened");
     let doctor = fixture.cli.run(&["doctor", "-o", "json"]).out;
     assert!(
-        doctor.contains("lower the quorum") && !doctor.contains("start the missing agents"),
+        doctor.contains("lower the quorum") && !doctor.contains("start or repair the agents"),
         "{doctor}"
     );
     assert_eq!(

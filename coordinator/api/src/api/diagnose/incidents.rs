@@ -83,7 +83,10 @@ fn without_quorum(down: &[String], unreachable: &HashSet<String>) -> Vec<Finding
         .map(String::as_str)
         .partition(|name| unreachable.contains(*name));
     let causes = [
-        (lost, "fix the targets, and start the missing agents"),
+        (
+            lost,
+            "fix the targets, and start or repair the agents that do not vote",
+        ),
         (
             declined,
             "fix the targets; too few regions can check them, so lower the quorum, use `majority`, \

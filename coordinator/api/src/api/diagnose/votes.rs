@@ -21,17 +21,22 @@ pub(super) async fn agent_issues(ctx: &Operator) -> Result<Vec<Finding>> {
             monitors.insert(&monitor.spec.name, issue);
         }
     }
-    let found = agents.into_iter().filter_map(|((region, agent), monitors)| {
-        let kinds = [AgentIssueKind::Inconclusive, AgentIssueKind::Disagrees];
-        let problems: Vec<_> = kinds.into_iter().filter_map(|kind| problem(kind, &monitors)).collect();
-        let agent = directory.agent_name(agent)?;
-        let text = format!("{agent} in {region} {}", problems.join(", and "));
-        let remedy = format!(
-            "check the agent's DNS, network and log; `vigilmon monitor results {}` lists the reasons",
-            shell_word(monitors.keys().next()?.as_str())
-        );
-        Some(finding("monitors", FindingLevel::Warn, text, &remedy))
-    });
+    let found = agents
+        .into_iter()
+        .filter_map(|((region, agent), monitors)| {
+            let kinds = [AgentIssueKind::Inconclusive, AgentIssueKind::Disagrees];
+            let problems: Vec<_> = kinds
+                .into_iter()
+                .filter_map(|kind| problem(kind, &monitors))
+                .collect();
+            let agent = directory.agent_name(agent)?;
+            let text = format!("{agent} in {region} {}", problems.join(", and "));
+            let remedy = format!(
+                "run `vigilmon monitor results {}` to see the reasons, and check the agent's log",
+                shell_word(monitors.keys().next()?.as_str())
+            );
+            Some(finding("monitors", FindingLevel::Warn, text, &remedy))
+        });
     Ok(found.collect())
 }
 

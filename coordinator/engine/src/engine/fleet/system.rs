@@ -175,8 +175,20 @@ impl ProjectFleet<'_> {
     }
 
     pub(super) async fn close_system(&mut self, key: &str, now: Time) -> Result<(), Failure> {
+        self.close_with_note(key, "", now).await
+    }
+
+    pub(super) async fn close_with_note(
+        &mut self,
+        key: &str,
+        note: &str,
+        now: Time,
+    ) -> Result<(), Failure> {
         let closed = self.system.get_mut(key).and_then(|incidents| {
-            let author = Author::default();
+            let author = Author {
+                by: None,
+                note: note.to_owned(),
+            };
             incidents.close(Resolution::Recovered, now, author, None, now)
         });
         match closed {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::decide::{Status, Unreported, View, detection_bound};
-use vigilmon_common::fleet::system::Cause;
+use vigilmon_common::fleet::system::{Cause, project_key};
 use vigilmon_common::fleet::unjudged::{Unjudged, groups, is_blind_in, is_covered};
 use vigilmon_common::id::{MonitorId, ProjectId};
 use vigilmon_common::incident::Subject;
@@ -25,6 +25,10 @@ mod tests;
 
 /// The time between two reviews. An overdue monitor must be reported within 15 seconds.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The resolution can directly follow a monitor's alert, and must not read like its recovery.
+const RESOLUTION_NOTE: &str =
+    "this does not mean that the targets are up; outages are notified separately";
 
 type Found = BTreeMap<MonitorId, Unjudged>;
 type Views = HashMap<MonitorId, View>;
@@ -207,8 +211,8 @@ impl ProjectFleet<'_> {
                 continue;
             };
             let Some(monitors) = remaining.get(&incident.id) else {
-                self.resolve_cause(incident.reason.code, &facts.about, now)
-                    .await?;
+                let key = project_key(self.project.id, incident.reason.code, &facts.about);
+                self.close_with_note(&key, RESOLUTION_NOTE, now).await?;
                 continue;
             };
             let cause = Cause {
