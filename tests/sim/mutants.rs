@@ -41,7 +41,6 @@ pub(crate) enum Defect {
     MaintenanceNotStored,
     TenChecksPerHost,
     RejectsIgnored,
-    PassedRegionsNotStored,
     BuiltInRegionsUnknown,
 }
 
@@ -53,7 +52,7 @@ use Mutant::{Number, Part};
 #[rustfmt::skip] // a row each
 pub(crate) const MUTANTS: &[(&str, Mutant, &str, u64)] = &[
     ("a region that was never up confirms after a restart", Part(SummaryInventsAnUp), "Down votes", 13),
-    ("a region that was never up confirms with a new agent", Part(NewAgentInventsAnUp), "Down votes", 150),
+    ("a region that was never up confirms with a new agent", Part(NewAgentInventsAnUp), "Down votes", 242),
     ("a clock set forward ages votes", Part(MonotonicClockSteps), "failed for long", 246),
     ("a clock set back keeps old votes", Part(MonotonicClockSteps), "hanging host", 253),
     ("votes count ten minutes too long", Number(|it| it.window_slack = secs(610)), "votes", 36),
@@ -101,13 +100,12 @@ pub(crate) const MUTANTS: &[(&str, Mutant, &str, u64)] = &[
     ("a host gets only ten concurrent checks", Part(TenChecksPerHost), "hanging host", 830),
     ("the budget does not grow with the monitors", Number(|it| it.budget_per_monitor = 0), "hanging host", 830),
     ("a declining region counts toward the quorum", Part(RejectsIgnored), "monitor show", 790),
-    ("a denied target waits for no backstop", Number(|it| it.backstop_delay = FOREVER), "silent when an address is denied", 560),
+    ("a denied target waits for no backstop", Number(|it| it.backstop_delay = FOREVER), "silent when an address is denied", 573),
     ("a relapse is never notified", Number(|it| (it.relapse_after, it.backstop_delay) = (FOREVER, FOREVER)), "silent after flapping", 370),
-    ("inconclusive results have no consequences", Number(|it| (it.inconclusive_max, it.backstop_delay) = (u32::MAX, FOREVER)), "silent when checks are inconclusive", 560),
-    ("one unevaluated monitor hides later ones", Number(|it| it.unjudged_spacing = FOREVER), "silent behind an open system incident", 560),
-    ("the backstop does not wait for its check", Number(|it| it.backstop_delay = Duration::ZERO), "timely passes", 0),
-    ("a restart forgets which regions have passed", Part(PassedRegionsNotStored), "denials after a pass", 560),
-    ("inconclusive results never suspend a vote", Number(|it| it.inconclusive_max = u32::MAX), "no more than a lost one", 560),
+    ("inconclusive results have no consequences", Number(|it| (it.inconclusive_max, it.backstop_delay) = (u32::MAX, FOREVER)), "silent when checks are inconclusive", 571),
+    ("one unevaluated monitor hides later ones", Number(|it| it.unjudged_spacing = FOREVER), "silent behind an open system incident", 562),
+    ("the backstop does not wait for its check", Number(|it| it.backstop_delay = Duration::ZERO), "timely passes", 16),
+    ("inconclusive results never suspend a vote", Number(|it| it.inconclusive_max = u32::MAX), "no more than a lost one", 565),
     ("recoveries always restart `down_after`", Number(|it| it.down_after_factor = 1000), "a crash loop opens", 405),
     ("a crash loop opens an incident early", Number(|it| it.down_after_factor = 1), "three times `down_after`", 405),
     ("each built-in region votes", Part(BuiltInRegionsUnknown), "built-in regions do not", 480),

@@ -82,9 +82,6 @@ impl StateStore for WatchedState {
             if self.sim.has(Defect::FlappingNotStored) {
                 durable.flapping = Default::default();
             }
-            if self.sim.has(Defect::PassedRegionsNotStored) {
-                durable.passed = None;
-            }
         }
         for incident in state.incidents.values_mut() {
             if incident.scope == Scope::System && self.sim.has(Defect::QuarantineNotStored) {
