@@ -81,7 +81,7 @@ fn sample_config_files_are_valid_as_shipped_and_uncommented() {
     write("channels-ca.pem", &certificate.cert.pem());
     let join = JoinToken::new(
         vec!["https://coordinator.example.org:8441".parse().unwrap()],
-        Region::parse("eu-west").unwrap(),
+        Region::parse("frankfurt").unwrap(),
         Secret::new("vta_0123"),
         certificate.cert.der().to_vec(),
         None,

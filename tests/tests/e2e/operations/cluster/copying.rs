@@ -88,7 +88,9 @@ fn the_documented_migration_to_three_coordinators_and_back_works() {
     reader.types(&here(keys, &folders[0]));
     let nodes = folders.each_ref().map(|data| {
         let [http, grpc] = [(); 2].map(|()| format!("127.0.0.1:{}", ports::free()));
-        let line = here(&format!("exec {start}"), data)
+        // The webhook is on this machine, and `doctor` fails if it cannot be reached.
+        let start = format!("exec {} --allow-net 127.0.0.0/8", start.trim_end());
+        let line = here(&start, data)
             .replace("0.0.0.0:8440", &http)
             .replace("0.0.0.0:8441", &grpc);
         let node = reader
