@@ -53,7 +53,7 @@ impl Backstop {
             _ if is_reported => Phase::Waiting,
             Phase::Waiting if now >= self.since + wait => Phase::Requested(now),
             Phase::Requested(at) if now >= at + delay => Phase::Overdue,
-            phase => phase,
+            Phase::Waiting | Phase::Requested(_) | Phase::Overdue => self.phase,
         };
         Self { phase, ..self }
     }

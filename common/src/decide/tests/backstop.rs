@@ -102,7 +102,8 @@ fn up_for_now_does_not_report_the_failure() {
 
 #[test]
 fn a_changed_check_a_resumption_and_a_restart_restart_the_wait_but_other_edits_do_not() {
-    let ways: [(fn(&mut World), bool); 4] = [
+    type Way = fn(&mut World);
+    let ways: [(Way, bool); 4] = [
         (
             |world| world.save(|it| it.spec.kind = kind("https://example.org")),
             true,
