@@ -40,6 +40,7 @@ const REGRESSIONS: &[u64] = &[
     141,       // a resolution in the future misdated the next incident
     553,       // an idle agent hid that its region was blind
     644,       // no confirmation check after too few successes
+    708,       // a returned and a lost region covered a monitor, although never together
     730,       // an outage joined a round that had found nothing
     1168,      // replayed votes opened an incident later
     2352,      // an agent that was lost in the future kept its monitors

@@ -7,7 +7,7 @@
 //! whose regions are lost or blind is left to their incidents. If it is down in the regions that do
 //! report, [`outages`] reports it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use vigilmon_model::id::{MonitorId, ProjectId};
@@ -221,8 +221,8 @@ pub struct Watch {
     pub groups: groups::Groups,
     started: Time,
     lacking: BTreeMap<MonitorId, MissingVerdict>,
-    /// When each region was last reported as no longer lost or blind.
-    returned: BTreeMap<Region, Time>,
+    /// For each set of regions that were lost or blind together, when one of them last returned.
+    returned: BTreeMap<BTreeSet<Region>, Time>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -273,24 +273,23 @@ impl Watch {
         now < self.started + WARM_UP
     }
 
-    /// Records that the incident of a lost or blind region was resolved.
+    /// Records that one of these regions has returned, all of which were reported as lost or blind.
     #[doc(hidden)]
-    pub fn region_returned(&mut self, region: Region, now: Time) {
-        self.returned.insert(region, now);
+    pub fn region_returned(&mut self, unavailable: BTreeSet<Region>, now: Time) {
+        self.returned
+            .retain(|regions, _| !regions.is_subset(&unavailable));
+        self.returned.insert(unavailable, now);
     }
 
-    /// Whether a region has returned so recently that its first results may be outstanding.
+    /// When the monitor was last [covered](is_covered) by the incidents of its regions, if that has ended.
     #[doc(hidden)]
     #[must_use]
-    pub fn has_returned_within(
-        &self,
-        region: &Region,
-        period: impl Fn() -> Duration,
-        now: Time,
-    ) -> bool {
-        self.returned
-            .get(region)
-            .is_some_and(|at| now < *at + period())
+    pub fn covered_until(&self, view: &View) -> Option<Time> {
+        let covering = self
+            .returned
+            .iter()
+            .filter(|(regions, _)| is_covered(view, |it| regions.contains(it)));
+        covering.map(|(_, at)| *at).max()
     }
 
     /// Records the complete set of monitors that lack a verdict, and returns those whose delay has elapsed.

@@ -300,9 +300,13 @@ impl ProjectFleet<'_> {
         if let Some(incidents) = key.and_then(|key| self.system.get_mut(&key)) {
             incidents.complete(&incident);
         }
-        if let Some(region) = system::unavailable_region(&incident).filter(|_| !incident.is_open())
-        {
-            self.health().unjudged.region_returned(region, now);
+        if !incident.is_open() && system::unavailable_region(&incident).is_some() {
+            // The cache still has this incident as open.
+            let open = self.project.incidents.open();
+            let regions = open.iter().filter_map(|it| system::unavailable_region(it));
+            self.health()
+                .unjudged
+                .region_returned(regions.collect(), now);
         }
         self.project.incidents.put(incident);
         if !rows.is_empty() {

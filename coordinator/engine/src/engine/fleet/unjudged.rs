@@ -153,16 +153,18 @@ impl ProjectFleet<'_> {
             let is_blind = |region: &Region| is_reported(region) && is_blind_in(view, region);
             if unreported.get(&id) == Some(&Unreported::Unevaluated) {
                 let is_absent = |region: &Region| health.presence.is_absent(region, now);
-                // The backstop's wait restarts when the incident of a region ends.
-                let wait =
-                    || detection_bound(&spec.expand(), 1) + self.context.constants.backstop_delay;
-                let has_returned =
-                    |region: &Region| health.unjudged.has_returned_within(region, wait, now);
-                if !is_covered(view, |it| is_absent(it) || is_blind(it) || has_returned(it)) {
+                // The backstop's wait restarts when the incidents of its regions no longer cover it.
+                let is_waiting = health.unjudged.covered_until(view).is_some_and(|at| {
+                    now < at
+                        + detection_bound(&spec.expand(), 1)
+                        + self.context.constants.backstop_delay
+                });
+                if is_covered(view, |it| is_absent(it) || is_blind(it)) {
+                    lost.extend(spec.regions.iter().filter(|it| is_absent(it)).cloned());
+                } else if !is_waiting {
                     found.insert(id, Unjudged::overdue(spec.name.as_str(), view));
                     continue;
                 }
-                lost.extend(spec.regions.iter().filter(|it| is_absent(it)).cloned());
             }
             let has_agent = |region: &Region| with_agents.contains(region) && !is_blind(region);
             let entry = Unjudged::find(spec.name.as_str(), spec.interval, view, has_agent);
