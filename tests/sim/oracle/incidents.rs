@@ -456,7 +456,7 @@ impl Record {
                         kind => kind == Kind::Blind { region } && touches(fault.at, fault.until),
                     };
                     !self.regions[region].was_quarantined
-                        && !(world.is_built_in(region) && region > world.regions_of(spec)[0])
+                        && (!world.is_built_in(region) || region <= world.regions_of(spec)[0])
                         && !world.declines(region, spec.kind.host())
                         && !world.faults.iter().any(disturbs)
                 };
