@@ -32,6 +32,7 @@ use crate::check::failure::{Failure, SystemRoutes};
 use crate::check::trace::{Phase, Trace};
 use crate::check::transport::connect;
 use crate::check::transport::resolve::liveness::Liveness;
+use crate::check::transport::resolve::root::ResolverId;
 use crate::check::transport::resolve::{self, RESOLVER_HINT, shown};
 use crate::check::{Checker, failure, pause};
 use crate::probe::Checked;
@@ -49,7 +50,7 @@ pub(crate) async fn check(checker: &Checker, spec: &DnsSpec, timeout: Duration) 
     let watch = Stopwatch::start();
     let deadline = clock::by_timers() + timeout;
     let mut trace = Trace::begin();
-    let mut liveness = Liveness::until(deadline);
+    let mut liveness = checker.resolver.liveness(ResolverId::System, deadline);
     let querying = Box::pin(look_up(checker, spec, deadline, &mut liveness, &mut trace));
     let mut ran = pause::until(deadline, checker.limits.stall_threshold, querying).await;
     let took = watch.elapsed();
@@ -87,7 +88,7 @@ async fn look_up(
     checker: &Checker,
     spec: &DnsSpec,
     deadline: Instant,
-    liveness: &mut Liveness,
+    liveness: &mut Liveness<'_>,
     trace: &mut Trace,
 ) -> Result<Answered, Failure> {
     let question = question_of(spec)?;
@@ -111,7 +112,7 @@ async fn query_by_address(
     checker: &Checker,
     spec: &DnsSpec,
     question: &Message,
-    liveness: &mut Liveness,
+    liveness: &mut Liveness<'_>,
     trace: &mut Trace,
 ) -> Result<Message, Failure> {
     let server = match spec.server_address() {

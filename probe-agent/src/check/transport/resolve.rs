@@ -13,6 +13,7 @@ mod custom;
 mod families;
 pub(in crate::check) mod liveness;
 mod public;
+pub(in crate::check) mod root;
 mod search;
 mod system;
 
@@ -30,6 +31,7 @@ use vigilmon_model::outcome::ReasonCode;
 use vigilmon_runtime::clock;
 
 use self::families::Families;
+use self::root::{Refusals, ResolverId, RootQuery};
 use self::search::Searched;
 use self::system::{DnsConfig, Found, Source, System};
 use crate::check::failure;
@@ -46,6 +48,7 @@ const BROKEN: &str = "returned SERVFAIL and cannot resolve the root zone either"
 #[derive(Debug)]
 pub(crate) struct Resolver {
     system: System,
+    refusals: Refusals,
     /// `RESOLUTION_DELAY`, except in tests.
     resolution_delay: Duration,
     /// Queries the routing table, except in tests.
@@ -60,6 +63,7 @@ impl Resolver {
     fn of(source: Source, other_family: Duration) -> Self {
         Self {
             system: System::read(source),
+            refusals: Refusals::default(),
             resolution_delay: other_family,
             has_route: |address| SystemRoutes.lead_to(address),
         }
@@ -103,13 +107,13 @@ impl Resolver {
         }
         let end = clock::by_timers() + time_limit;
         let mut watch = pin!(probe_liveness(names, time_limit));
-        let mut alive = None;
+        let mut root = None;
         let found = tokio::time::timeout_at(end, async {
             let mut search = pin!(search::search(names, name, families, time_limit));
             loop {
                 tokio::select! {
                     found = &mut search => return found,
-                    answers = &mut watch, if alive.is_none() => alive = Some(answers),
+                    result = &mut watch, if root.is_none() => root = Some(result),
                 }
             }
         });
@@ -120,24 +124,27 @@ impl Resolver {
         } = found
             .await
             .unwrap_or_else(|_| Searched::of(Err(NetError::Timeout)));
-        if alive.is_none() && found.as_ref().is_err_and(is_no_response) {
-            // Reuse the liveness query, which may be in progress, instead of starting over.
-            alive = tokio::time::timeout_at(end, watch).await.ok();
+        let error = found.as_ref().err();
+        if error.and_then(response_code) == Some(ResponseCode::Refused) {
+            self.refusals.record(ResolverId::System);
         }
-        if found.as_ref().is_err_and(is_servfail) && is_forwarded(host) {
-            if alive.is_none() {
-                let root = resolves_root(names, time_limit);
-                alive = tokio::time::timeout_at(end, root).await.ok();
-            }
-            if alive != Some(true) {
-                return Err(broken_system_resolver());
-            }
+        let is_upstream_failure = error.is_some_and(is_servfail) && is_forwarded(host);
+        if root.is_none() && error.is_some_and(is_no_response) {
+            // Reuse the liveness query, which may be in progress, instead of starting over.
+            root = tokio::time::timeout_at(end, watch).await.ok();
+        } else if root.is_none() && is_upstream_failure {
+            let query = query_root(names, time_limit);
+            root = tokio::time::timeout_at(end, query).await.ok();
+        }
+        let is_working = root.is_some_and(|it| self.refusals.is_working(ResolverId::System, it));
+        if is_upstream_failure && !is_working {
+            return Err(broken_system_resolver());
         }
         let host = expanded.as_ref().map_or_else(|| host.to_owned(), shown);
         let failure = match found {
             Ok(found) if found.is_empty() => no_address(&host, families.wanted),
             Ok(found) => return Ok(found),
-            Err(error) => failed(&host, families.wanted, &error, alive == Some(true)),
+            Err(error) => failed(&host, families.wanted, &error, is_working),
         };
         Err(match failed_expansion {
             // The host may come from a redirect and contain a secret, so only the domain is shown.
@@ -233,9 +240,9 @@ fn merge_families(v6: Found, v4: Found) -> Found {
 }
 
 /// After a delay, tests whether the resolver works.
-async fn probe_liveness(names: &DnsConfig, time_limit: Duration) -> bool {
+async fn probe_liveness(names: &DnsConfig, time_limit: Duration) -> RootQuery {
     tokio::time::sleep(liveness_probe_delay(time_limit)).await;
-    resolves_root(names, time_limit).await
+    query_root(names, time_limit).await
 }
 
 fn liveness_probe_delay(time_limit: Duration) -> Duration {
@@ -243,10 +250,11 @@ fn liveness_probe_delay(time_limit: Duration) -> Duration {
 }
 
 /// Every working resolver knows the root name servers, or denies that it serves the root zone.
-async fn resolves_root(names: &DnsConfig, time_limit: Duration) -> bool {
+async fn query_root(names: &DnsConfig, time_limit: Duration) -> RootQuery {
     match names.query(&Name::root(), RecordType::NS, time_limit).await {
-        Ok(_) => true,
-        Err(error) => !is_no_response(&error) && !is_servfail(&error),
+        Ok(_) => RootQuery::Answered,
+        Err(error) if is_no_response(&error) => RootQuery::Failed,
+        Err(error) => response_code(&error).map_or(RootQuery::Answered, RootQuery::from),
     }
 }
 
@@ -276,11 +284,16 @@ pub(in crate::check) fn unresponsive_name_servers(host: &str) -> Failure {
     Failure::down(ReasonCode::DnsFailure, text)
 }
 
-const fn is_servfail(error: &NetError) -> bool {
-    matches!(
-        error,
-        NetError::Dns(DnsError::ResponseCode(ResponseCode::ServFail))
-    )
+fn is_servfail(error: &NetError) -> bool {
+    response_code(error) == Some(ResponseCode::ServFail)
+}
+
+/// The code of an error response, other than a negative answer.
+const fn response_code(error: &NetError) -> Option<ResponseCode> {
+    match error {
+        NetError::Dns(DnsError::ResponseCode(code)) => Some(*code),
+        _ => None,
+    }
 }
 
 /// Whether no name server responded.

@@ -1,6 +1,6 @@
 //! Name resolution through a forwarding dnsmasq whose upstream server is slow or ignores a domain.
 
-use std::net::UdpSocket;
+use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 
 use vigilmon_tests::dnsmasq::Dnsmasq;
@@ -26,6 +26,64 @@ fn query(id: u16, name: &str) -> Vec<u8> {
     query
 }
 
+/// Sends more queries for `shop.test` than dnsmasq forwards concurrently.
+fn fill_queue(resolver: SocketAddr) {
+    let client = UdpSocket::bind("127.0.0.1:0").unwrap();
+    for id in 0..FORWARD_MAX + 20 {
+        client
+            .send_to(&query(id, &format!("host{id}.shop.test")), resolver)
+            .unwrap();
+    }
+}
+
+/// The flags of a check for each way to query the first region's resolver.
+fn checks_of(regions: &RegionsWithDns, host: &str) -> [Vec<String>; 3] {
+    let custom = format!("--resolver={}", regions.resolvers[0].address());
+    let (dns, http) = (
+        format!("--dns={host}"),
+        format!("--http={}", regions.url(host)),
+    );
+    [vec![dns], vec![http.clone(), custom], vec![http]]
+        .map(|flags| [flags, vec!["--timeout=5s".to_owned()]].concat())
+}
+
+fn cases_of(regions: &RegionsWithDns, host: &str, case: &dyn Fn(&[&str]) -> Case) -> [Case; 3] {
+    checks_of(regions, host)
+        .map(|flags| case(&flags.iter().map(String::as_str).collect::<Vec<_>>()))
+}
+
+fn down(flags: &[&str]) -> Case {
+    Case::down(flags, "dns_failure").containing("its DNS servers did not respond")
+}
+
+fn inconclusive(flags: &[&str]) -> Case {
+    Case::inconclusive(flags, "agent_resolver")
+}
+
+#[test]
+fn an_unresponsive_domain_is_down_if_the_resolver_always_refuses_the_root_query() {
+    if !namespaces::enter_network_with(SITE) {
+        return;
+    }
+    let _never_read = UdpSocket::bind(UPSTREAM).unwrap();
+    let regions = RegionsWithDns::start(&REGIONS[..1], &["server=/shop.test/127.0.53.100"]);
+    assert_cases(&regions.cli, &cases_of(&regions, "www.shop.test", &down));
+}
+
+#[test]
+fn a_timeout_is_inconclusive_if_the_resolver_refuses_the_root_query_and_other_lookups() {
+    if !namespaces::enter_network_with(SITE) {
+        return;
+    }
+    // Like a forwarder whose upstream server is down: the queries that it has accepted time out, and
+    // it refuses all others because its queue is full.
+    let _never_read = UdpSocket::bind(UPSTREAM).unwrap();
+    let regions = RegionsWithDns::start(&REGIONS[..1], &["server=/shop.test/127.0.53.100"]);
+    for host in ["www.other.test", "www.shop.test"] {
+        assert_cases(&regions.cli, &cases_of(&regions, host, &inconclusive));
+    }
+}
+
 #[test]
 fn an_unresponsive_domain_is_down_and_other_domains_are_not() {
     if !namespaces::enter_network_with(SITE) {
@@ -43,37 +101,17 @@ fn an_unresponsive_domain_is_down_and_other_domains_are_not() {
     );
     let regions = RegionsWithDns::start(&REGIONS[..1], &[FORWARD_TO_UPSTREAM]);
     let (cli, resolver) = (&regions.cli, regions.resolvers[0].address());
-    let custom = format!("--resolver={resolver}");
-    let checks_of = |host: &str| {
-        let (dns, http) = (
-            format!("--dns={host}"),
-            format!("--http={}", regions.url(host)),
-        );
-        [vec![dns], vec![http.clone(), custom.clone()], vec![http]]
-            .map(|flags| [flags, vec!["--timeout=5s".to_owned()]].concat())
-    };
-    let cases = |host, case: &dyn Fn(&[&str]) -> Case| {
-        checks_of(host).map(|flags| case(&flags.iter().map(String::as_str).collect::<Vec<_>>()))
-    };
+    let cases = |host, case: &dyn Fn(&[&str]) -> Case| cases_of(&regions, host, case);
     assert_cases(cli, &cases("www.other.test", &Case::up));
-    let down = |flags: &[&str]| {
-        Case::down(flags, "dns_failure").containing("its DNS servers did not respond")
-    };
     assert_cases(cli, &cases("www.shop.test", &down));
 
     upstream.fall_silent();
-    let inconclusive = |flags: &[&str]| Case::inconclusive(flags, "agent_resolver");
     assert_cases(cli, &cases("www.other.test", &inconclusive));
     upstream.speak_again();
 
     // While its queue is full, dnsmasq refuses queries for every domain.
-    let client = UdpSocket::bind("127.0.0.1:0").unwrap();
-    for id in 0..FORWARD_MAX + 20 {
-        client
-            .send_to(&query(id, &format!("host{id}.shop.test")), resolver)
-            .unwrap();
-    }
-    for flags in checks_of("www.other.test") {
+    fill_queue(resolver);
+    for flags in checks_of(&regions, "www.other.test") {
         let result = check(cli, &flags.iter().map(String::as_str).collect::<Vec<_>>());
         assert_ne!(result["outcome"], "down", "{result}");
     }

@@ -16,7 +16,7 @@ use vigilmon_model::monitor::http::IpFamily;
 use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_runtime::clock;
 
-use super::liveness::Liveness;
+use super::root::ResolverId;
 use super::{BROKEN, Resolver, is_forwarded, no_address, parse_name, unresponsive_name_servers};
 use crate::check::failure::Failure;
 use crate::check::protocols::dns;
@@ -38,7 +38,7 @@ impl Resolver {
     ) -> Result<Vec<IpAddr>, Failure> {
         connect::permitted(vec![server.address.ip()], policy)?;
         let deadline = clock::by_timers() + time_limit;
-        let query = |record| lookup(server, host, record, deadline);
+        let query = |record| lookup(self, server, host, record, deadline);
         let (v6, v4) = match family {
             IpFamily::V4 => (Ok(Vec::new()), query(RecordType::A).await),
             IpFamily::V6 => (query(RecordType::AAAA).await, Ok(Vec::new())),
@@ -62,6 +62,7 @@ impl Resolver {
 
 /// The addresses of one record type; empty if the name exists without any.
 async fn lookup(
+    resolver: &Resolver,
     server: &CustomResolver,
     host: &str,
     record: RecordType,
@@ -69,7 +70,7 @@ async fn lookup(
 ) -> Result<Vec<IpAddr>, Failure> {
     let mut name = parse_name(host)?;
     for _ in 0..QUERIES_MAX {
-        let mut liveness = Liveness::until(deadline);
+        let mut liveness = resolver.liveness(ResolverId::Custom(server.address), deadline);
         let question = dns::question(name.clone(), record);
         // The phases of the query are all part of the check's DNS phase.
         let mut trace = Trace::begin();

@@ -6,49 +6,65 @@ use std::convert::Infallible;
 use std::future::pending;
 use std::net::SocketAddr;
 
-use hickory_resolver::proto::op::ResponseCode;
+use hickory_resolver::proto::op::{Message, ResponseCode};
 use hickory_resolver::proto::rr::{Name, RecordType};
 use tokio::time::Instant;
 use vigilmon_model::monitor::dns::Transport;
 use vigilmon_runtime::clock;
 
-use super::liveness_probe_delay;
+use super::root::{Refusals, ResolverId, RootQuery};
+use super::{Resolver, liveness_probe_delay};
+use crate::check::failure::Failure;
 use crate::check::protocols::dns;
 use crate::check::trace::{Phase, Trace};
 
 /// What is known about the resolver. It lives outside the query's future, so it survives a timeout.
-pub(in crate::check) struct Liveness {
+pub(in crate::check) struct Liveness<'a> {
+    resolver: ResolverId,
+    refusals: &'a Refusals,
     probe_at: Instant,
-    is_alive: bool,
+    root: RootQuery,
 }
 
-impl Liveness {
+impl Resolver {
     /// For a lookup that times out at `deadline`.
-    pub(in crate::check) fn until(deadline: Instant) -> Self {
+    pub(in crate::check) fn liveness(
+        &self,
+        resolver: ResolverId,
+        deadline: Instant,
+    ) -> Liveness<'_> {
         let now = clock::by_timers();
-        Self {
+        Liveness {
+            resolver,
+            refusals: &self.refusals,
             probe_at: now + liveness_probe_delay(deadline.saturating_duration_since(now)),
-            is_alive: false,
+            root: RootQuery::Failed,
         }
     }
+}
 
+impl Liveness<'_> {
     /// Runs a query, and tests the resolver concurrently if it is slow.
-    pub(in crate::check) async fn watch<T>(
+    pub(in crate::check) async fn watch(
         &mut self,
         server: SocketAddr,
         transport: Transport,
-        query: impl Future<Output = T>,
-    ) -> T {
+        query: impl Future<Output = Result<Message, Failure>>,
+    ) -> Result<Message, Failure> {
         let probe = async {
             tokio::time::sleep_until(self.probe_at).await;
             self.test(server, transport).await;
             pending::<Infallible>().await
         };
-        tokio::select! {
+        let response = tokio::select! {
             biased;
-            response = query => response,
+            response = query => response?,
             never = probe => match never {},
+        };
+        if response.response_code == ResponseCode::Refused {
+            self.refusals.record(self.resolver);
         }
+        Ok(response)
     }
 
     /// Whether the resolver works for other names. It has no timeout.
@@ -57,17 +73,21 @@ impl Liveness {
         server: SocketAddr,
         transport: Transport,
     ) -> bool {
-        if !self.is_alive {
+        if self.root == RootQuery::Failed {
             let (root, mut trace) = (dns::question(Name::root(), RecordType::NS), Trace::begin());
             let response = Box::pin(dns::query(server, transport, root, true, &mut trace)).await;
-            self.is_alive = response.is_ok_and(|it| it.response_code != ResponseCode::ServFail);
+            self.root = response.map_or(RootQuery::Failed, |it| it.response_code.into());
         }
-        self.is_alive
+        self.is_working()
+    }
+
+    fn is_working(&self) -> bool {
+        self.refusals.is_working(self.resolver, self.root)
     }
 
     /// Whether the timeout of the query with this trace is the fault of the domain's name servers.
     /// It is not if the resolver did not accept a TCP connection.
     pub(in crate::check) fn blames_domain(&self, trace: &Trace) -> bool {
-        self.is_alive && trace.phase() == Phase::FirstByte
+        self.is_working() && trace.phase() == Phase::FirstByte
     }
 }
