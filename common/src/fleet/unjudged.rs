@@ -92,7 +92,8 @@ pub struct Unjudged {
 }
 
 impl Unjudged {
-    /// Classifies a monitor. Returns `None` if it has a verdict, or only lacks agents.
+    /// Classifies a monitor. Returns `None` if it has a verdict, or only lacks agents. The incident of
+    /// a lost region may be weeks old, so it does not cover a fault in another region.
     #[must_use]
     pub fn find(
         name: &str,
@@ -100,7 +101,7 @@ impl Unjudged {
         view: &View,
         has_agent: impl Fn(&Region) -> bool,
     ) -> Option<Self> {
-        if !view.lacks_votes() || lacks_agents(view, &has_agent) {
+        if !view.lacks_votes() {
             return None;
         }
         let without_vote = view.regions.iter().filter(|r| !has_vote(r));
@@ -108,6 +109,9 @@ impl Unjudged {
             .filter(|r| has_agent(&r.region) && !is_redundant(r))
             .collect();
         let fault = without_vote.iter().find_map(|r| fault_of(r));
+        if fault.is_none() && lacks_agents(view, &has_agent) {
+            return None;
+        }
         let known = fault.or_else(|| {
             without_vote
                 .iter()

@@ -54,18 +54,20 @@ fn found(monitors: &[(u8, &str, &str)]) -> BTreeMap<MonitorId, Unjudged> {
 }
 
 #[test]
-fn a_monitor_that_only_lacks_agents_is_not_reported() {
+fn a_lost_region_does_not_cover_a_fault_in_another_region() {
     let view = unknown(vec![
         region("ap-south", Standing::Passing, None),
         region("eu-west", Standing::Abstaining, silent_resolver()),
         region("us-east", Standing::Stale, None),
     ]);
     let interval = Duration::from_secs(30);
-    let find = |has: fn(&Region) -> bool| Unjudged::find("api", interval, &view, has);
-    assert_eq!(find(|region| region.as_str() != "us-east"), None);
-    let found = find(|_| true).unwrap();
-    assert_eq!(found.reason, "the resolver does not answer");
-    assert_eq!(found.told_after, FAULT_REPORTED_AFTER);
+    let find = |lost: &str| Unjudged::find("api", interval, &view, |it| it.as_str() != lost);
+    assert_eq!(find("eu-west"), None, "the monitor only lacks an agent");
+    for lost in ["us-east", "none"] {
+        let found = find(lost).unwrap();
+        assert_eq!(found.reason, "the resolver does not answer");
+        assert_eq!(found.told_after, FAULT_REPORTED_AFTER);
+    }
 }
 
 #[test]
