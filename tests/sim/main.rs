@@ -70,6 +70,10 @@ const REGRESSIONS: &[u64] = &[
     2_014_854, // a clock that was set back extended a heartbeat's grace period
     2_016_536, // a crash during an edit kept the recoveries of the previous target
     3_003_777, // a first failure in a vote summary started no confirmation round
+    6_000_503, // the oracle took the failure of a redundant built-in region for a vote
+    6_002_596, // the oracle ignored a named region that had begun to decline
+    6_003_568, // the incident of a lost region hid a denial in another region
+    6_003_635, // the oracle ignored that `down_after` began with a smaller quorum
 ];
 /// The minimum coverage of the default seeds, so that the oracles cannot pass vacuously.
 const HOURS_MIN: f64 = 1000.0;

@@ -183,7 +183,7 @@ impl Record {
         let named = incident
             .named
             .iter()
-            .filter(|region| spec.regions.contains(region));
+            .filter(|region| monitor.spec.regions.contains(region));
         let mut named = named.map(|region| sim.world.region(region.as_str()));
         match (transition.kind, incident.resolution) {
             (Opened | Widened, _) if transition.scope == Scope::Global => {
@@ -196,8 +196,11 @@ impl Record {
                     votes.confirmed_down() >= needed,
                     "a global incident needs a quorum of confirmed, fresh, live Down votes",
                 );
+                // The wait may have begun while a region declined.
+                let declined = |region| self.may_decline(sim, number, region);
+                let needed_then = required(&self.for_quorum(sim, number, declined));
                 require(
-                    votes.failed_before(spec.down_after) >= needed
+                    votes.failed_before(spec.down_after) >= needed_then.min(needed)
                         || monitor.edited_at > Duration::ZERO,
                     "a global incident waits for `down_after`",
                 );
@@ -255,7 +258,9 @@ impl Record {
                     "a recovery needs a quorum of live Up votes",
                 );
                 require(
-                    named.all(|region| votes.was_seen_up(region)),
+                    named
+                        .filter(|&region| spec.regions.contains(&sim.world.regions[region]))
+                        .all(|region| votes.was_seen_up(region)),
                     "a recovery was seen in every named region",
                 );
             }
