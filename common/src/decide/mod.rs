@@ -351,6 +351,14 @@ impl MonitorState {
         (wake < Time::FAR_FUTURE).then_some(wake)
     }
 
+    /// Updates [`Self::next_wake`] after renewed votes, which is much cheaper than a tick.
+    #[doc(hidden)]
+    pub fn postpone_wake(&mut self, now: Time) {
+        if self.steady && !self.unsaved && !self.is_replaying && now < self.wake {
+            self.wake = self.next_due(now);
+        }
+    }
+
     /// The open incident.
     #[must_use]
     pub fn incident(&self) -> Option<&Incident> {

@@ -36,6 +36,21 @@ fn a_check_is_requested_at_the_detection_bound_and_is_overdue_a_minute_later() {
 }
 
 #[test]
+fn a_postponed_wake_follows_the_latest_pass_and_skips_no_deadline() {
+    let mut world = passed(1);
+    world.advance(Duration::from_secs(100));
+    world.report(0, &Outcome::Up);
+    world.advance(Duration::from_secs(30));
+    world.report(0, &Outcome::Up);
+    let deadline = world.now + world.state.rules.detection_bound;
+    assert!(world.state.next_wake() < Some(deadline));
+    world.state.postpone_wake(world.now);
+    assert_eq!(world.state.next_wake(), Some(deadline));
+    world.state.postpone_wake(deadline);
+    assert_eq!(world.state.next_wake(), Some(deadline));
+}
+
+#[test]
 fn timely_passes_of_one_agent_never_trigger_the_rule() {
     let mut world = passed(3);
     world.advance_with(secs(3600), &[Outcome::Up]);

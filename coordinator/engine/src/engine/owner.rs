@@ -477,20 +477,30 @@ impl Owner {
         outcome
     }
 
+    /// Fires the due timers. Those of the next sleep are moved if results have postponed them, or every
+    /// healthy monitor would wake the owner about once per interval.
     fn fire_timers(&mut self, now: Time, out: &mut PendingCommit) {
-        while let Some(&Reverse((at, id))) = self.timers.peek() {
-            if at > now {
-                return;
-            }
-            self.timers.pop();
-            let Some(watched) = self.monitors.get_mut(&id) else {
+        while let Some(&Reverse((at, id))) = self.timers.peek()
+            && at <= now + SLEEP_MAX
+        {
+            let watched = self.monitors.get_mut(&id);
+            let Some(watched) = watched.filter(|it| it.armed == Some(at)) else {
+                self.timers.pop();
                 continue;
             };
-            if watched.armed != Some(at) {
+            if at <= now {
+                self.timers.pop();
+                watched.armed = None;
+                let _ = self.decide(id, Input::Tick, now, out);
                 continue;
             }
-            watched.armed = None;
-            let _ = self.decide(id, Input::Tick, now, out);
+            watched.state.postpone_wake(now);
+            let Some(wake) = watched.state.next_wake().filter(|&wake| wake > at) else {
+                return;
+            };
+            watched.armed = Some(wake);
+            self.timers.pop();
+            self.timers.push(Reverse((wake, id)));
         }
     }
 
