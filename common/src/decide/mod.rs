@@ -108,12 +108,12 @@ pub struct MonitorState {
     check_hash: Meaning,
     activity: Activity,
     /// The assigned regions, in the order of the specification.
-    regions: Vec<RegionState>,
+    regions: Box<[RegionState]>,
     voters: Vec<Voter>,
     quarantined: Box<[Region]>,
     /// The connected agents that reject the monitor or cannot be assigned to it.
     declining: Box<[(AgentId, Region, Decline)]>,
-    outvoted: Vec<Outvoted>,
+    outvoted: Box<[Outvoted]>,
     count: Count,
     durable: CompactDurable,
     /// Results that started up to this time were evaluated before the restart, and are ignored.
@@ -214,11 +214,11 @@ impl MonitorState {
                 true => Activity::Paused,
                 false => Activity::Active,
             },
-            regions: Vec::new(),
+            regions: Box::default(),
             voters: Vec::with_capacity(monitor.spec.regions.len()),
             quarantined: Box::default(),
             declining: Box::default(),
-            outvoted: Vec::new(),
+            outvoted: Box::default(),
             count: Count::default(),
             // The clock may have been set back.
             decided_until: last_decision_at(&durable).min(now),

@@ -23,10 +23,10 @@ impl MonitorState {
         &self.outvoted
     }
 
-    pub(super) fn find_outvoted(&self) -> Vec<Outvoted> {
+    pub(super) fn find_outvoted(&self) -> Box<[Outvoted]> {
         // A region whose cache is newer than the others' does not have a network problem.
         if self.rules.is_cached {
-            return Vec::new();
+            return Box::default();
         }
         let quorum = self.rules.quorum;
         // A quorum of `any` cannot be refuted, so it requires Up votes from all other regions.

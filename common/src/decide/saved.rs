@@ -12,6 +12,7 @@
 //! it.
 
 use vigilmon_model::monitor::{CompactMonitor, Monitor};
+use vigilmon_model::name::Region;
 use vigilmon_model::time::Time;
 
 use super::backstop::Backstop;
@@ -83,16 +84,13 @@ impl MonitorState {
     }
 
     /// Sets the assigned regions, and keeps the state of those that remain.
-    pub(super) fn assign(&mut self, regions: &[vigilmon_model::name::Region], now: Time) {
-        let mut known = std::mem::take(&mut self.regions);
-        self.regions.reserve_exact(regions.len());
-        for name in regions {
-            let same = known.iter().position(|region| region.name == *name);
-            self.regions.push(match same {
-                Some(at) => known.swap_remove(at),
-                None => RegionState::new(name.clone(), now),
-            });
-        }
+    pub(super) fn assign(&mut self, regions: &[Region], now: Time) {
+        let mut known = std::mem::take(&mut self.regions).into_vec();
+        let state = |name: &Region| match known.iter().position(|region| region.name == *name) {
+            Some(at) => known.swap_remove(at),
+            None => RegionState::new(name.clone(), now),
+        };
+        self.regions = regions.iter().map(state).collect();
         self.unsaved |= known.iter().any(|removed| removed.has_passed);
         for voter in &mut self.voters {
             voter.locate(regions.iter());

@@ -64,7 +64,8 @@ use page_updates::PageUpdates;
 struct MonitorEntry {
     monitor: Arc<CompactMonitor>,
     state: MonitorState,
-    armed: Option<Time>,
+    /// The time of its entry in `timers`, or [`Time::FAR_FUTURE`] if it has none.
+    armed: Time,
     /// The latest summary for the status cache.
     summary: StatusSummary,
     readings: Readings,
@@ -77,6 +78,9 @@ struct MonitorEntry {
     /// The state loaded from the store already reflects all results that started up to this time.
     applied_until: Time,
 }
+
+// The allocator's next size class is 896 bytes, which costs 13 MB more with 100,000 monitors.
+const _: () = assert!(size_of::<MonitorEntry>() <= 768);
 
 impl MonitorEntry {
     /// Updates the history and the readings after an input. Returns whether the readings changed.
@@ -194,7 +198,7 @@ impl Owner {
             history: RecentHistory::new(monitor.spec.interval, recorded_since),
             monitor,
             state,
-            armed: None,
+            armed: Time::FAR_FUTURE,
             outvoted: Box::default(),
             unreported: None,
             allowance: Allowance::default(),
@@ -358,8 +362,8 @@ impl Owner {
                 unpublished.push((monitor.project, id));
             }
             history.clock_set(by_millis);
-            *armed = state.next_wake();
-            timers.extend(armed.map(|at| Reverse((at, id))));
+            *armed = state.next_wake().unwrap_or(Time::FAR_FUTURE);
+            timers.extend(state.next_wake().map(|at| Reverse((at, id))));
             *summary = state.status_summary();
             summaries.push((id, *summary));
             watched.publish_outvoted(context);
@@ -469,9 +473,9 @@ impl Owner {
             out.changed(project);
         }
         if let Some(wake) = watched.state.next_wake()
-            && watched.armed.is_none_or(|armed| wake < armed)
+            && wake < watched.armed
         {
-            watched.armed = Some(wake);
+            watched.armed = wake;
             self.timers.push(Reverse((wake, id)));
         }
         outcome
@@ -484,13 +488,13 @@ impl Owner {
             && at <= now + SLEEP_MAX
         {
             let watched = self.monitors.get_mut(&id);
-            let Some(watched) = watched.filter(|it| it.armed == Some(at)) else {
+            let Some(watched) = watched.filter(|it| it.armed == at) else {
                 self.timers.pop();
                 continue;
             };
             if at <= now {
                 self.timers.pop();
-                watched.armed = None;
+                watched.armed = Time::FAR_FUTURE;
                 let _ = self.decide(id, Input::Tick, now, out);
                 continue;
             }
@@ -498,7 +502,7 @@ impl Owner {
             let Some(wake) = watched.state.next_wake().filter(|&wake| wake > at) else {
                 return;
             };
-            watched.armed = Some(wake);
+            watched.armed = wake;
             self.timers.pop();
             self.timers.push(Reverse((wake, id)));
         }
