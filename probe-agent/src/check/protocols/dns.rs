@@ -141,6 +141,7 @@ async fn query_by_address(
     let response = liveness.watch(server, spec.transport, querying).await?;
     let code = response.response_code;
     if code == ResponseCode::Refused && spec.rcode != Rcode(code.into()) {
+        liveness.record_refusal();
         return Err(resolve::refused_by_system_resolver());
     }
     if code == ResponseCode::ServFail

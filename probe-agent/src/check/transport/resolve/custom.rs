@@ -69,8 +69,13 @@ async fn lookup(
     deadline: Instant,
 ) -> Result<Vec<IpAddr>, Failure> {
     let mut name = parse_name(host)?;
+    let system = resolver.system.names().await;
+    let id = match system.addresses.contains(&server.address) {
+        true => ResolverId::System,
+        false => ResolverId::Custom(server.address),
+    };
     for _ in 0..QUERIES_MAX {
-        let mut liveness = resolver.liveness(ResolverId::Custom(server.address), deadline);
+        let mut liveness = resolver.liveness(id, deadline);
         let question = dns::question(name.clone(), record);
         // The phases of the query are all part of the check's DNS phase.
         let mut trace = Trace::begin();
@@ -83,6 +88,9 @@ async fn lookup(
             }
             Err(_) => return Err(unusable(server, "did not respond")),
         };
+        if response.response_code == ResponseCode::Refused {
+            liveness.record_refusal();
+        }
         if response.response_code == ResponseCode::ServFail && is_forwarded(host) {
             let root = liveness.test(server.address, server.transport);
             if timeout_at(deadline, root).await != Ok(true) {

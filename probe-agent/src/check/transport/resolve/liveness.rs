@@ -6,7 +6,6 @@ use std::convert::Infallible;
 use std::future::pending;
 use std::net::SocketAddr;
 
-use hickory_resolver::proto::op::{Message, ResponseCode};
 use hickory_resolver::proto::rr::{Name, RecordType};
 use tokio::time::Instant;
 use vigilmon_model::monitor::dns::Transport;
@@ -14,7 +13,6 @@ use vigilmon_runtime::clock;
 
 use super::root::{Refusals, ResolverId, RootQuery};
 use super::{Resolver, liveness_probe_delay};
-use crate::check::failure::Failure;
 use crate::check::protocols::dns;
 use crate::check::trace::{Phase, Trace};
 
@@ -45,26 +43,27 @@ impl Resolver {
 
 impl Liveness<'_> {
     /// Runs a query, and tests the resolver concurrently if it is slow.
-    pub(in crate::check) async fn watch(
+    pub(in crate::check) async fn watch<T>(
         &mut self,
         server: SocketAddr,
         transport: Transport,
-        query: impl Future<Output = Result<Message, Failure>>,
-    ) -> Result<Message, Failure> {
+        query: impl Future<Output = T>,
+    ) -> T {
         let probe = async {
             tokio::time::sleep_until(self.probe_at).await;
             self.test(server, transport).await;
             pending::<Infallible>().await
         };
-        let response = tokio::select! {
+        tokio::select! {
             biased;
-            response = query => response?,
+            response = query => response,
             never = probe => match never {},
-        };
-        if response.response_code == ResponseCode::Refused {
-            self.refusals.record(self.resolver);
         }
-        Ok(response)
+    }
+
+    /// Records a refusal that the check did not expect.
+    pub(in crate::check) fn record_refusal(&self) {
+        self.refusals.record(self.resolver);
     }
 
     /// Whether the resolver works for other names. It has no timeout.

@@ -2,7 +2,8 @@
 //!
 //! `REFUSED` is ambiguous. A resolver that serves only some zones always refuses the root query. A
 //! forwarder refuses it while its queue is full, for example because its upstream server is down.
-//! Only the latter has also just refused other lookups.
+//! The latter also refuses other lookups, so a recent refusal makes the result inconclusive. That
+//! is safe for the former too, because monitors that stay inconclusive are reported.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
