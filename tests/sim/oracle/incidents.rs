@@ -185,6 +185,7 @@ impl Record {
             .iter()
             .filter(|region| monitor.spec.regions.contains(region));
         let mut named = named.map(|region| sim.world.region(region.as_str()));
+        let counts = |region: &usize| spec.regions.contains(&sim.world.regions[*region]);
         match (transition.kind, incident.resolution) {
             (Opened | Widened, _) if transition.scope == Scope::Global => {
                 sim.count(if transition.kind == Opened {
@@ -223,7 +224,9 @@ impl Record {
                         self.ages_unknown || vote.lasts >= spec.regional_after.max(spec.down_after)
                     })
                 };
-                let is_due = named.any(|region| lasts(region) && !votes.is_quarantined(region));
+                let is_due = named
+                    .filter(counts)
+                    .any(|region| lasts(region) && !votes.is_quarantined(region));
                 require(
                     is_due && required(&monitor.spec) > 1 && !spec.regional_after.is_zero(),
                     "a regional incident needs a trusted region that has failed for long",
@@ -258,9 +261,7 @@ impl Record {
                     "a recovery needs a quorum of live Up votes",
                 );
                 require(
-                    named
-                        .filter(|&region| spec.regions.contains(&sim.world.regions[region]))
-                        .all(|region| votes.was_seen_up(region)),
+                    named.filter(counts).all(|region| votes.was_seen_up(region)),
                     "a recovery was seen in every named region",
                 );
             }
@@ -308,10 +309,12 @@ impl Record {
             && now < *first + HOUR
         {
             let votes = self.votes(sim, number);
+            let redundant = self.redundant_regions(sim, number);
             let down = sim
                 .world
                 .regions_of(&monitor.spec)
                 .into_iter()
+                .filter(|region| !redundant.contains(region))
                 .filter_map(|region| votes.last_voted_down(region));
             let since = down
                 .filter(|_| {

@@ -498,7 +498,7 @@ impl Votes<'_> {
     pub(super) fn last_voted_down(&self, region: usize) -> Option<Duration> {
         let agent = self
             .only_agent(region)
-            .filter(|_| self.spec.failures.get() == 1 && !self.redundant.contains(&region))?;
+            .filter(|_| self.spec.failures.get() == 1)?;
         let not_before = self
             .monitor
             .edited_at
