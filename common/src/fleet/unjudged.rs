@@ -4,8 +4,8 @@
 //!
 //! A monitor is reported once it has lacked a verdict for some minutes, or as soon as the backstop
 //! finds it [overdue](crate::decide::Unreported). [`groups`] assigns it to a system incident. A monitor
-//! whose regions are lost or blind is left to their incidents. If it is down in the regions that do
-//! report, [`outages`] reports it.
+//! whose regions are lost or blind is left to their incidents, unless another region has a fault. If
+//! it is down in the regions that do report, [`outages`] reports it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

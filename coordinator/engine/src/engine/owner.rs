@@ -481,8 +481,8 @@ impl Owner {
         outcome
     }
 
-    /// Fires the due timers. Those of the next sleep are moved if results have postponed them, or every
-    /// healthy monitor would wake the owner about once per interval.
+    /// Fires due timers. Also moves those due within [`SLEEP_MAX`] that newer results have postponed, so
+    /// that healthy monitors do not wake the owner.
     fn fire_timers(&mut self, now: Time, out: &mut PendingCommit) {
         while let Some(&Reverse((at, id))) = self.timers.peek()
             && at <= now + SLEEP_MAX
