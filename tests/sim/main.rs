@@ -74,6 +74,7 @@ const REGRESSIONS: &[u64] = &[
     6_002_596, // the oracle ignored a named region that had begun to decline
     6_003_568, // the incident of a lost region hid a denial in another region
     6_003_635, // the oracle ignored that `down_after` began with a smaller quorum
+    6_009_399, // the oracle counted the veto of an agent that was still reconnecting
 ];
 /// The minimum coverage of the default seeds, so that the oracles cannot pass vacuously.
 const HOURS_MIN: f64 = 1000.0;

@@ -82,7 +82,7 @@ pub(crate) async fn serve(
         .unwrap()
         .admit(id, hello.boot)
         .ok()?;
-    sim.record().agents[agent].lost_at = None;
+    sim.record().connecting(agent);
     let unnoticed = coordinator.unnoticed.lock().unwrap().remove(&agent);
     let (assignment, mut from_engine) = match unnoticed {
         Some(from_engine) => (engine.snapshot(id).await.ok()?, from_engine),

@@ -34,6 +34,12 @@ impl Record {
             number,
         );
         (agent.id, agent.connected_at, agent.lost_at) = (Some(id), sim.now(), None);
+        agent.is_connecting = false;
+    }
+
+    pub(crate) fn connecting(&mut self, agent: usize) {
+        let agent = &mut self.agents[agent];
+        (agent.lost_at, agent.is_connecting) = (None, true);
     }
 
     pub(crate) fn disconnected(&mut self, sim: &Sim, agent: usize, session: SessionId) {

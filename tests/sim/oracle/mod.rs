@@ -101,6 +101,8 @@ pub(crate) struct AgentRecord {
     session: Option<SessionId>,
     connected_at: Duration,
     pub(crate) lost_at: Option<Duration>,
+    /// The engine may or may not have processed its new connection.
+    is_connecting: bool,
     /// How much of a confirmation budget was in use, and when, by host and by whether only renewals count.
     budget_used: BTreeMap<(usize, bool), (f64, Duration)>,
 }

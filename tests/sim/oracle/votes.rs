@@ -366,6 +366,7 @@ impl Votes<'_> {
             let is_recent =
                 |since| since > agent.connected_at && self.now < since + window(self.spec);
             agent.lost_at.or(agent.revoked_at).is_none()
+                && !agent.is_connecting
                 && self.surely_up_since(number).is_some_and(is_recent)
         };
         if agents.len() == 2 && agents.iter().any(objects) {
