@@ -304,7 +304,9 @@ impl Record {
             return;
         }
         let mut counted = monitor.changes.clone();
-        counted.retain(|at| !monitor.planned_changes.contains(at));
+        // One commit can both open and resolve an incident, before the opening is recorded as planned.
+        let planned_now = self.may_be_in_maintenance(sim, number).then_some(now);
+        counted.retain(|at| !monitor.planned_changes.contains(at) && Some(*at) != planned_now);
         if let ([.., first, _, last], Resolved | Narrowed) = (&counted[..], transition.kind)
             && now < *first + HOUR
         {
