@@ -33,6 +33,7 @@ mod older_marks;
 mod owner;
 mod pending_commit;
 mod projects;
+mod replay;
 mod reroutes;
 pub mod start;
 mod statuses;

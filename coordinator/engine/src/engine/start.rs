@@ -34,16 +34,15 @@ use super::handle::{Handle, PendingChecks};
 use super::heartbeats::{self, Heartbeats, IntakeStatus, OwnDowntimes};
 use super::janitor;
 use super::mailings::SharedMailings;
-use super::owner::{AgentStatusChange, MAILBOX, Owner, ShardMessage, views};
+use super::owner::{AgentStatusChange, MAILBOX, Owner, ShardMessage};
 use super::projects::Projects;
+use super::replay::replay;
 use super::reroutes::StoredOutbox;
 use super::uptime::{self, SharedUptime};
 use crate::metrics::Metrics;
 
 /// One commit creates fewer than `2^n` outbox entries.
 const OUTBOX_ID_BITS_PER_COMMIT: u32 = 16;
-/// The number of result batches per read during replay.
-const REPLAY_STEP: usize = 256;
 
 pub struct Options {
     pub stores: Stores,
@@ -358,44 +357,6 @@ async fn send_initial_inputs(
     for monitor in saved {
         let owner = &senders[owner_of(monitor.id, senders.len())];
         owner.send(ShardMessage::Saved(monitor)).await?;
-    }
-    Ok(())
-}
-
-/// Replays the results above the watermark, except backfilled ones, which never vote.
-async fn replay(
-    context: &EngineContext,
-    senders: &[mpsc::Sender<ShardMessage>],
-    state: &State,
-) -> anyhow::Result<()> {
-    let mut after = state.applied;
-    let mut count = 0;
-    loop {
-        let chunks = context.stores.history.replay(after, REPLAY_STEP).await?;
-        let Some(last) = chunks.last() else { break };
-        after = last.no;
-        let mut groups: Vec<Vec<_>> = senders.iter().map(|_| Vec::new()).collect();
-        let live = chunks.into_iter().filter(|chunk| !chunk.back_filled);
-        for result in live.flat_map(|chunk| chunk.results) {
-            count += 1;
-            groups[owner_of(result.result.monitor, senders.len())].push(result);
-        }
-        for (owner, results) in senders.iter().zip(groups) {
-            owner.send(ShardMessage::Replay(results)).await?;
-        }
-    }
-    for owner in senders {
-        owner.send(ShardMessage::Replayed).await?;
-    }
-    if count > 0 {
-        // Wait until all owners have committed the effects, before any advances the watermark.
-        views(
-            senders,
-            &context.projects.default_project().directory,
-            Some(&[]),
-        )
-        .await?;
-        tracing::info!(results = count, "stored results replayed");
     }
     Ok(())
 }
