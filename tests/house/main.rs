@@ -9,6 +9,7 @@ mod compilation;
 mod files;
 mod layers;
 mod links;
+mod released;
 mod style;
 mod text;
 
