@@ -15,7 +15,7 @@ pub mod session;
 mod settings;
 
 pub use formats::{
-    csv, difference, exposition, form_data, percent, plural, redact, scalar, shell, text,
+    csv, difference, exposition, form_data, percent, phrase, plural, redact, scalar, shell, text,
     time_input,
 };
 pub use network::{address, certificate, join_token, proxy, public_url, rdap, server_names};

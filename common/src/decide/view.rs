@@ -6,6 +6,7 @@ use vigilmon_model::duration;
 use vigilmon_model::id::IncidentId;
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::{OutcomeKind, Reason, ReasonCode};
+use vigilmon_model::phrase::{FAILING_SINCE, FLAPPING};
 use vigilmon_model::plural::counted;
 use vigilmon_model::time::Time;
 
@@ -254,7 +255,7 @@ impl MonitorState {
         if let Some((since, until)) = self.durable.flapping.held_since.zip(self.held_until()) {
             let (since, until) = (format_hour_minute(since), format_hour_minute(until));
             return format!(
-                "flapping: up since {since}; the incident resolves at {until} if the monitor \
+                "{FLAPPING}: up since {since}; the incident resolves at {until} if the monitor \
                  stays up"
             );
         }
@@ -271,7 +272,7 @@ impl MonitorState {
         }
         match self.failing_since {
             Some(since) => format!(
-                "{} of {assigned} regions failing since {} ({}); {required} required",
+                "{} of {assigned} regions{FAILING_SINCE}{} ({}); {required} required",
                 self.count.down,
                 format_hour_minute(since),
                 self.names(RegionState::is_down, ", "),

@@ -7,6 +7,7 @@ use vigilmon_model::annotations::AnnotationsDraft;
 use vigilmon_model::dependency::check_parents;
 use vigilmon_model::duration;
 use vigilmon_model::monitor::draft::{Known, common};
+use vigilmon_model::phrase::NEEDS_SCHEDULE;
 use vigilmon_model::problem::Problems;
 
 use super::schedule::TIME_ZONE_DEFAULT;
@@ -83,7 +84,7 @@ impl HeartbeatDraft {
                 None
             }
             (None, None) => {
-                let message = "a heartbeat needs a schedule";
+                let message = NEEDS_SCHEDULE;
                 let remedy =
                     "specify an interval (--every 25h) or a cron expression (--cron '0 2 * * *')";
                 problems.add("every", message, remedy);

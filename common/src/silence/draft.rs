@@ -8,6 +8,7 @@ use jiff::civil::{self, Date, DateTime};
 use jiff::tz::TimeZone;
 use vigilmon_model::id::{ProjectId, SilenceId};
 use vigilmon_model::name::{Name, composed_values};
+use vigilmon_model::phrase::ENDS_BEFORE_START;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::time::Time;
 use vigilmon_model::time_input::TimeInput;
@@ -351,7 +352,7 @@ impl SilenceDraft {
             ),
             None => problems.add(
                 field,
-                format!("with `{value}`, the silence ends before it starts"),
+                format!("with `{value}`, the silence {ENDS_BEFORE_START}"),
                 "the end must be in the future and after the start; also check --at and --tz",
             ),
         }

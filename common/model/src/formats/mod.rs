@@ -5,6 +5,7 @@ pub mod difference;
 pub mod exposition;
 pub mod form_data;
 pub mod percent;
+pub mod phrase;
 pub mod plural;
 pub mod redact;
 pub mod scalar;

@@ -28,6 +28,7 @@ use crate::annotations::AnnotationsDraft;
 use crate::dependency::{Scope, check_parents};
 use crate::id::ChannelId;
 use crate::name::{Name, Region};
+use crate::phrase::NEEDS_CHECK_TYPE;
 use crate::problem::Problems;
 use crate::quorum::Policy;
 
@@ -189,7 +190,7 @@ impl MonitorDraft {
         let Some(kind) = &self.kind else {
             problems.add(
                 "http",
-                "a monitor needs a check type",
+                NEEDS_CHECK_TYPE,
                 "specify a check type, such as --http URL or --tcp HOST:PORT",
             );
             return None;

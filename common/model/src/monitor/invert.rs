@@ -3,16 +3,14 @@
 //! The agent inverts each outcome, so votes, incidents and uptime need no special cases. Only a
 //! failure that shows the target to be unavailable, or a failed assertion, becomes up.
 
+use super::dns::Rcode;
 use super::{Kind, ProxyProtocol};
 use crate::outcome::{Outcome, Reason, ReasonCode};
+use crate::phrase::{GRPC_ERROR, GRPC_SERVING_STATUS, INSTEAD_OF, UNEXPLAINED_PROXY_ERROR};
 use crate::trace::{CheckTrace, Phase};
 
 /// The capability to invert outcomes. An older agent would report the opposite.
 pub const INVERT: &str = "invert";
-
-/// Marks the reason of a proxy error that may be the proxy's own, such as a failed DNS lookup.
-#[doc(hidden)]
-pub const UNEXPLAINED_PROXY_ERROR: &str = "did not specify why it cannot reach";
 
 /// A target as text output displays it.
 #[must_use]
@@ -93,12 +91,10 @@ impl Evidence {
             // These codes also cover an unexpected HTTP status.
             Code::WsHandshake if status.is_some_and(|status| status != 101) => Self::Unavailable,
             Code::HttpProtocol if status.is_some_and(|status| status >= 300) => Self::Unavailable,
-            Code::GrpcStatus
-                if text.ends_with("NOT_SERVING") || text.contains("returned Unavailable") =>
-            {
-                Self::Unavailable
+            Code::GrpcStatus if is_grpc_unavailable(text) => Self::Unavailable,
+            Code::DnsRcode if text.contains(&format!("{}{INSTEAD_OF}", Rcode::SERVFAIL)) => {
+                Self::Nothing
             }
-            Code::DnsRcode if text.contains("SERVFAIL instead of") => Self::Nothing,
             Code::TcpUnreachable if text.contains(UNEXPLAINED_PROXY_ERROR) => Self::Nothing,
             Code::TcpRefused
             | Code::TcpReset
@@ -177,6 +173,14 @@ impl Evidence {
             Code::TcpReset if is_connected => Self::Reachable,
             _ => Self::of_reason(reason),
         }
+    }
+}
+
+/// Whether the status is `UNAVAILABLE` or `NOT_SERVING`. The server's own message is ignored.
+fn is_grpc_unavailable(text: &str) -> bool {
+    match text.strip_prefix(GRPC_ERROR) {
+        Some(error) => error.split(':').next() == Some("Unavailable"),
+        None => text.ends_with(&format!("{GRPC_SERVING_STATUS}NOT_SERVING")),
     }
 }
 

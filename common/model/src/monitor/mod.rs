@@ -31,8 +31,6 @@ pub use compact::{CompactKind, CompactMonitor, CompactSpec, SharedSettings};
 pub use destination::{Destination, MovedSecrets};
 pub use draft::{Known, MonitorDraft};
 pub use fields::{description_field, fields, labels_field, notify_field, runbook_field};
-#[doc(hidden)]
-pub use invert::UNEXPLAINED_PROXY_ERROR;
 pub(crate) use invert::missing_capability;
 pub use invert::{INVERT, display_target};
 pub use kind::*;

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use http::{HeaderMap, header};
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::account::{Account, Email};
+use vigilmon_common::phrase::ONLY_OPERATORS;
 use vigilmon_common::project::{Project, ProjectName};
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::{Actor, Handle};
@@ -330,7 +331,7 @@ impl Viewer {
         };
         let (role, action) = (self.role().as_str(), action.unwrap_or(default));
         let message = match needs_operator {
-            true => format!("permission denied: only operators can {action}"),
+            true => format!("permission denied: {ONLY_OPERATORS} can {action}"),
             false => format!("permission denied: the {role} role cannot {action}"),
         };
         Err(ApiError::Denied { message, hint })

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use vigilmon_common::phrase::ONLY_OPERATORS;
 use vigilmon_common::time::Time;
 use vigilmon_proto::v1;
 
@@ -80,7 +81,7 @@ async fn run_checks(flags: &ContextFlags, lines: &mut Vec<Line>) -> Result<(), D
         Err(status) => {
             // A role that is too low exits with 1, which scripts may rely on.
             let is_denied = status.code() == tonic::Code::PermissionDenied
-                && status.message().contains("only operators");
+                && status.message().contains(ONLY_OPERATORS);
             lines.push(Line::failed("connection", &Failure::from(status)));
             return if is_denied { Err(Denied) } else { Ok(()) };
         }

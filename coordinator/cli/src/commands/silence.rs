@@ -9,6 +9,7 @@ use tonic::Code;
 use vigilmon_common::duration;
 use vigilmon_common::monitor::Severity;
 use vigilmon_common::name::is_same;
+use vigilmon_common::phrase::ENDS_BEFORE_START;
 use vigilmon_common::status_page::EntryParts;
 use vigilmon_proto::{convert, v1};
 
@@ -319,7 +320,7 @@ async fn edit(
     let updated = client.silences().update_silence(request).await;
     // The coordinator reports this at the duration, which the user did not specify.
     let updated = updated.map_err(|status| {
-        match keeps_end && status.message().contains("ends before it starts") {
+        match keeps_end && status.message().contains(ENDS_BEFORE_START) {
             true => Failure::usage(
                 "the new schedule has no window in the future",
                 "check --at, --cron and --tz",

@@ -4,6 +4,9 @@ use std::rc::Rc;
 
 use vigilmon_common::heartbeat::Spelling;
 use vigilmon_common::monitor::multistep::placeholders;
+use vigilmon_common::phrase::{
+    NEEDS_CHANNEL_TYPE, NEEDS_CHECK_TYPE, NEEDS_SCHEDULE, NO_STORED_VALUE,
+};
 use vigilmon_common::plural::counted;
 use vigilmon_common::status_page::EntryParts;
 use vigilmon_common::text::Lookalike;
@@ -166,7 +169,7 @@ impl Problems {
                 true => text,
                 false => text.replace("`…`", "`keep`"),
             };
-            if problem.message.contains("no value is stored") {
+            if problem.message.contains(NO_STORED_VALUE) {
                 text += ", or export the file again with `vigilmon export --show-secrets`";
             }
             let problem = match self.find(&problem.field) {
@@ -299,9 +302,9 @@ impl Object {
         let below = |a: &str, b: &str| a == b || a.starts_with(&format!("{b}."));
         // The coordinator reports a misspelled type or schedule as missing.
         let kind_missing = [
-            "needs a check type",
-            "needs a type",
-            "needs a schedule",
+            NEEDS_CHECK_TYPE,
+            NEEDS_CHANNEL_TYPE,
+            NEEDS_SCHEDULE,
             // From coordinators before 0.2.0.
             "needs a kind",
         ]

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use vigilmon_common::notify::channel::{ChannelKind, Sealed, StoredValue};
 use vigilmon_common::notify::service::{self, Service, Settings, URL};
 use vigilmon_common::notify::{SERVICES, template};
+use vigilmon_common::phrase::{NEEDS_CHANNEL_TYPE, NO_STORED_VALUE};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::is_secret_header;
 use vigilmon_proto::convert::channel::service_from_wire;
@@ -72,7 +73,7 @@ impl Checker {
             Some(post) => self.service(&service_from_wire(post)?, stored, problems)?,
             None => {
                 let remedy = format!("use one of: {}", ChannelKind::choices().join(", "));
-                problems.add("kind", "a channel needs a type", remedy);
+                problems.add("kind", NEEDS_CHANNEL_TYPE, remedy);
                 return None;
             }
         };
@@ -334,7 +335,7 @@ fn reuse_stored(field: &str, kept: Option<&Sealed>, has_moved: bool) -> Result<S
 
 /// The error for a `…` without a stored value.
 fn not_stored(field: &str) -> Problems {
-    let message = "`…` keeps the stored value, but no value is stored";
+    let message = format!("`…` keeps the stored value, but {NO_STORED_VALUE}");
     problem(field, message, "specify the value")
 }
 

@@ -17,6 +17,7 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 use vigilmon_model::monitor::GrpcSpec;
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_model::phrase::{GRPC_ERROR, GRPC_SERVING_STATUS};
 use vigilmon_model::redact::SentSecrets;
 use vigilmon_runtime::clock;
 
@@ -192,7 +193,7 @@ async fn read(response: Response<Incoming>, spec: &GrpcSpec, trace: &Trace) -> R
                 "" => "the server".to_owned(),
                 service => service.to_owned(),
             };
-            let text = format!("{what} is {}", status.as_str_name());
+            let text = format!("{what}{GRPC_SERVING_STATUS}{}", status.as_str_name());
             let hint = "the server reported this status; check its logs and its dependencies";
             Err(Failure::down(ReasonCode::GrpcStatus, text).with_hint(hint))
         }
@@ -249,8 +250,8 @@ fn status_failure(status: &Status, spec: &GrpcSpec, secrets: &SentSecrets) -> Fa
         code => {
             let message = secrets.quote(status.message(), QUOTED_MAX);
             let text = match message.replace(char::is_control, " ").trim() {
-                "" => format!("the health service returned {code:?}"),
-                message => format!("the health service returned {code:?}: {message}"),
+                "" => format!("{GRPC_ERROR}{code:?}"),
+                message => format!("{GRPC_ERROR}{code:?}: {message}"),
             };
             let hint = match code {
                 Code::Unauthenticated | Code::PermissionDenied => {

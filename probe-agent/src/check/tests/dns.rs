@@ -409,6 +409,26 @@ async fn servfail_for_every_name_is_inconclusive_only_from_the_system_resolver()
 }
 
 #[tokio::test]
+async fn an_inverted_check_is_inconclusive_for_servfail_and_up_for_other_codes() {
+    for (code, expected_rcode, is_up) in [
+        (ResponseCode::ServFail, "NOERROR", false),
+        (ResponseCode::Refused, "NOERROR", true),
+        (ResponseCode::Refused, "SERVFAIL", true),
+    ] {
+        let server = name_server(move |question, _| vec![dns_response(question, code, &[])]);
+        let draft = DnsDraft {
+            rcode: Some(expected_rcode.to_owned()),
+            ..draft_for(server)
+        };
+        let spec = spec(draft, TEST_TIMEOUT);
+        let checked = checker().check(&spec, TEST_TIMEOUT).await;
+        let outcome = checked.inverted(&spec.kind).outcome;
+        let verdict = (outcome == Outcome::Up, outcome.is_conclusive());
+        assert_eq!(verdict, (is_up, is_up), "{code}: {outcome:?}");
+    }
+}
+
+#[tokio::test]
 async fn the_hostname_of_a_server_is_resolved_like_that_of_any_target() {
     let resolver = name_server(|question, _| {
         let (code, records) = match question.queries[0].name().to_ascii().as_str() {

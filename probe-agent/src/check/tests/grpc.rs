@@ -109,6 +109,32 @@ async fn serve_fixed_reply(
 }
 
 #[tokio::test]
+async fn an_inverted_check_is_up_by_the_status_and_not_by_the_message() {
+    let mut servers = JoinSet::new();
+    let not_serving: &[u8] = &[0, 0, 0, 0, 2, 8, 2];
+    for (status, message, is_up) in [
+        ("0", "", true),
+        ("14", "", true),
+        ("14", "lookup failed", true),
+        ("13", "lookup failed", false),
+        ("13", "backend returned Unavailable", false),
+        ("13", "the health service returned Unavailable", false),
+        ("13", "the backend is NOT_SERVING", false),
+    ] {
+        let trailers = vec![("grpc-status", status), ("grpc-message", message)];
+        let address = serve_fixed_reply(not_serving, trailers.leak(), &mut servers).await;
+        let spec = spec_of(GrpcDraft {
+            address: Some(address.to_string()),
+            ..GrpcDraft::default()
+        });
+        let checked = checker().check(&spec, TEST_TIMEOUT).await;
+        let outcome = checked.inverted(&spec.kind).outcome;
+        let verdict = (outcome == Outcome::Up, outcome.is_down());
+        assert_eq!(verdict, (is_up, !is_up), "{status} {message}: {outcome:?}");
+    }
+}
+
+#[tokio::test]
 async fn malformed_responses_are_down_with_a_readable_reason() {
     let mut servers = JoinSet::new();
     let ok: &[(&str, &str)] = &[("grpc-status", "0")];

@@ -2,6 +2,7 @@
 //! the placeholder back. A client can therefore edit a monitor without knowing its secrets.
 
 use vigilmon_common::monitor::{Kind, ServerUrl};
+use vigilmon_common::phrase::NO_STORED_VALUE;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact;
 
@@ -49,11 +50,11 @@ pub(in crate::convert) fn restore(
             Restored::Nothing => {}
             Restored::Secret => reused.push(key.name),
             Restored::Missing if key.syntax == Syntax::WebUrl => {
-                let message = "`…` is a placeholder, but no value is stored for this URL";
+                let message = format!("`…` is a placeholder, but {NO_STORED_VALUE} for this URL");
                 problems.add(key.name, message, "enter the value again");
             }
             Restored::Missing => {
-                let message = "`…` is a placeholder, but no value is stored";
+                let message = format!("`…` is a placeholder, but {NO_STORED_VALUE}");
                 problems.add(key.name, message, "enter the actual value");
             }
         }

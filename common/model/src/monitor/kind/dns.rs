@@ -24,6 +24,7 @@ use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
 use crate::monitor::meaning::MeaningBytes;
 use crate::outcome::{Outcome, Reason, ReasonCode};
+use crate::phrase::INSTEAD_OF;
 use crate::problem::InvalidWord;
 
 mod draft;
@@ -150,7 +151,7 @@ impl DnsSpec {
                 return Err(Outcome::Inconclusive(reason));
             }
             rcode => {
-                let text = format!("{name}: {rcode} instead of {}", self.rcode);
+                let text = format!("{name}: {rcode}{INSTEAD_OF}{}", self.rcode);
                 return down(ReasonCode::DnsRcode, text);
             }
         }

@@ -3,6 +3,7 @@
 use std::mem::take;
 
 use vigilmon_common::monitor::display_target;
+use vigilmon_common::phrase::FLAPPING;
 use vigilmon_common::time::Time;
 use vigilmon_proto::v1;
 
@@ -142,7 +143,7 @@ fn detail(state: &v1::MonitorState) -> String {
             }
         }
     }
-    if state.reason.starts_with("flapping") {
+    if state.reason.starts_with(FLAPPING) {
         add(", ", "flapping".to_owned());
     }
     add(": ", format::reason_text(down_reason.or(any_reason)));

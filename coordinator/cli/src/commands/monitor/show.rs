@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 use vigilmon_common::certificate;
 use vigilmon_common::monitor::display_target;
 use vigilmon_common::outcome::ReasonCode;
+use vigilmon_common::phrase::{FAILING_SINCE, FLAPPING};
 use vigilmon_proto::keys::check::CheckType;
 use vigilmon_proto::v1;
 
@@ -135,8 +136,8 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
     // The coordinator's reason may repeat that line, and its times are in UTC.
     let reason = match state.reason.as_str() {
         "" => None,
-        reason if failing.is_some() && reason.contains(" failing since ") => None,
-        reason if reason.starts_with("flapping") => Some(with_local_clocks(reason)),
+        reason if failing.is_some() && reason.contains(FAILING_SINCE) => None,
+        reason if reason.starts_with(FLAPPING) => Some(with_local_clocks(reason)),
         reason => Some(match reason.split_once(" since ") {
             Some((before, after)) => {
                 let (time, rest) = after.split_at(after.find(' ').unwrap_or(after.len()));

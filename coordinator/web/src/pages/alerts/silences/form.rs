@@ -9,6 +9,7 @@ use vigilmon_api::api;
 use vigilmon_api::api::silence::{create, find, update, validate_create, validate_update};
 use vigilmon_api::api::{Editor, Viewer};
 use vigilmon_common::duration;
+use vigilmon_common::phrase::ENDS_BEFORE_START;
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::silence::Silence;
 use vigilmon_common::time_input::TimeInput;
@@ -461,7 +462,7 @@ fn in_form_wording(values: &FormValues, problems: &Problems) -> Problems {
     };
     let mut reworded = Problems::none();
     for problem in problems.as_slice() {
-        if problem.message.ends_with("ends before it starts") {
+        if problem.message.ends_with(ENDS_BEFORE_START) {
             let (field, message) = never_active(values, problem);
             reworded.add(field, message, "");
             continue;

@@ -1,0 +1,31 @@
+//! Phrases that one component writes into a message, and that another one looks for.
+//!
+//! The released types that carry these messages have no field for the same fact. Keep the wording,
+//! because a CLI may call an older coordinator.
+
+/// Starts the reason of a gRPC error. The status code follows, and then the server's own message.
+pub const GRPC_ERROR: &str = "the health service returned ";
+/// Precedes the status at the end of the reason of a gRPC service that is not serving.
+pub const GRPC_SERVING_STATUS: &str = " is ";
+/// Separates the received DNS response code from the expected one.
+pub const INSTEAD_OF: &str = " instead of ";
+/// Marks the reason of a proxy error that may be the proxy's own, such as a failed DNS lookup.
+pub const UNEXPLAINED_PROXY_ERROR: &str = "did not specify why it cannot reach";
+
+/// Starts the reason of a monitor whose incident stays open because it is flapping.
+pub const FLAPPING: &str = "flapping";
+/// Part of the reason of a monitor that has failing regions.
+pub const FAILING_SINCE: &str = " failing since ";
+
+/// Marks a denial that no role within the caller's project would avoid.
+pub const ONLY_OPERATORS: &str = "only operators";
+/// Ends the error of a silence that would never be active.
+pub const ENDS_BEFORE_START: &str = "ends before it starts";
+/// Marks the error of a secret placeholder that has nothing to keep.
+pub const NO_STORED_VALUE: &str = "no value is stored";
+/// The error of a monitor without a check type.
+pub const NEEDS_CHECK_TYPE: &str = "a monitor needs a check type";
+/// The error of a channel without a type.
+pub const NEEDS_CHANNEL_TYPE: &str = "a channel needs a type";
+/// The error of a heartbeat without a schedule.
+pub const NEEDS_SCHEDULE: &str = "a heartbeat needs a schedule";
