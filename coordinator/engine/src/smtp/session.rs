@@ -59,6 +59,22 @@ pub struct Sessions {
     free: Mutex<VecDeque<AsyncSmtpConnection>>,
 }
 
+/// Counts an email as waiting for a session, until it gets one or is canceled.
+struct Waiter<'a>(&'a AtomicUsize);
+
+impl<'a> Waiter<'a> {
+    fn count_in(waiting: &'a AtomicUsize) -> Self {
+        waiting.fetch_add(1, Ordering::Relaxed);
+        Self(waiting)
+    }
+}
+
+impl Drop for Waiter<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
 pub struct Session<'a> {
     connection: AsyncSmtpConnection,
     /// Set after an error. A late reply could otherwise be attributed to the next command.
@@ -118,9 +134,9 @@ impl Sessions {
     }
 
     async fn open_with<'a>(&'a self, claim: Claim<'a>) -> Result<Session<'a>, Failure> {
-        self.waiting.fetch_add(1, Ordering::Relaxed);
+        let waiter = Waiter::count_in(&self.waiting);
         let permit = timeout(REPLY_TIMEOUT, self.permits.acquire()).await;
-        self.waiting.fetch_sub(1, Ordering::Relaxed);
+        drop(waiter);
         let Ok(Ok(permit)) = permit else {
             let text = format!("all {SESSIONS_MAX} connections to the SMTP server are busy");
             return Err(Failure::transient(text));
@@ -481,5 +497,25 @@ impl StepError {
             },
             _ => Failure::transient(text),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+    use vigilmon_common::redact::Secret;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_canceled_email_is_no_longer_counted_as_waiting() {
+        let url = Secret::new("smtp://127.0.0.1:1?tls=none");
+        let sessions = Sessions::new(Smtp::parse(&url, "vigilmon@example.org").unwrap()).unwrap();
+        sessions.permits.forget_permits(SESSIONS_MAX);
+        let mut opening = Box::pin(sessions.open());
+        assert!(opening.as_mut().now_or_never().is_none());
+        assert_eq!(sessions.waiting.load(Ordering::Relaxed), 1);
+        drop(opening);
+        assert_eq!(sessions.waiting.load(Ordering::Relaxed), 0);
     }
 }
