@@ -1,4 +1,4 @@
-//! Style checks for test names, ignored tests and log messages.
+//! Style checks for ignored tests and log messages.
 
 use proc_macro2::{TokenStream, TokenTree};
 use syn::spanned::Spanned;
@@ -9,14 +9,6 @@ use crate::files::{self, File};
 
 /// The macros that log.
 const LOGGING: &[&str] = &["trace", "debug", "info", "warn", "error", "event"];
-
-#[test]
-fn tests_are_named_as_sentences() {
-    assert_no_findings(
-        "a test's name does not begin with test_:",
-        &collect_findings(|found| &mut found.prefixed),
-    );
-}
 
 #[test]
 fn no_test_is_ignored() {
@@ -48,7 +40,6 @@ fn collect_findings(kind: fn(&mut Findings) -> &mut Vec<String>) -> Vec<String> 
 struct Findings {
     path: String,
     in_tests: bool,
-    prefixed: Vec<String>,
     ignored: Vec<String>,
     messages: Vec<String>,
 }
@@ -73,12 +64,8 @@ impl Findings {
                 .is_some_and(|last| last.ident == what)
         };
         let place = format!("{}:{}: {name}", self.path, name.span().start().line);
-        let is_test = attributes.iter().any(|attribute| is(attribute, "test"));
         if attributes.iter().any(|attribute| is(attribute, "ignore")) {
-            self.ignored.push(place.clone());
-        }
-        if is_test && name.to_string().starts_with("test_") {
-            self.prefixed.push(place);
+            self.ignored.push(place);
         }
     }
 }

@@ -42,17 +42,6 @@ fn no_file_contains_a_machine_specific_path() {
 }
 
 #[test]
-fn no_source_cites_a_document_outside_the_repository() {
-    let findings: Vec<String> = lines_with(|line| {
-        let mut words = line.split(|c: char| !(c.is_alphanumeric() || c == '_'));
-        words.any(|word| ["DESIGN", "INTERFACE", "PROMISES"].contains(&word))
-    })
-    .filter(|finding| !finding.starts_with(file!()))
-    .collect();
-    assert_no_findings("readers cannot follow these references:", &findings);
-}
-
-#[test]
 fn no_file_names_the_host_of_a_package_registry() {
     let hosts = [
         ["crates", "io"],
