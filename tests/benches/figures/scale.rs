@@ -39,8 +39,6 @@ const COMMAND_RUNS: usize = 15;
 const COMMAND_BUDGET: Duration = Duration::from_secs(1);
 /// The goal of operations whose time must not depend on the number of monitors.
 const CONSTANT: &str = "2x the smaller size";
-const LIST_GOAL: &str = "0.33 of 0d6d98a";
-const START_GOAL: &str = "0.5 of 0d6d98a";
 const OTHER_COMMANDS: [&str; 3] = ["uptime", "doctor", "export"];
 const OVERVIEWS: [&str; 4] = ["/", "/?group=team", "/?q=load-99", "/?sort=uptime"];
 
@@ -163,7 +161,7 @@ impl Run {
         self.add_command("monitor show", "monitor show load-99", CONSTANT);
         self.add_page("/monitors/load-1", CONSTANT);
         self.add_page("/agents", CONSTANT);
-        self.add_command("monitor list", "monitor list", LIST_GOAL);
+        self.add_command("monitor list", "monitor list", "");
         if self.installation.coordinator.build() == Build::Current {
             self.add_other_operations();
         }
@@ -216,7 +214,7 @@ impl Run {
         let coordinator = &mut self.installation.coordinator;
         let options = Installation::options(coordinator.build());
         let mut monitors_up = 0;
-        self.column.add("restart until ready", START_GOAL, || {
+        self.column.add("restart until ready", "", || {
             monitors_up = metrics::monitors_up(coordinator);
             coordinator.stop();
             Value::Time(timing::once(|| coordinator.start_again(&options)))

@@ -7,7 +7,7 @@ use std::time::Duration;
 use vigilmon_tests::programs::Build;
 use vigilmon_tests::up::Up;
 
-use super::{LIST_GOAL, START_GOAL, command, table};
+use super::{command, table};
 use crate::installation::Installation;
 use crate::timing::{self, median};
 
@@ -24,8 +24,8 @@ pub(super) fn print(monitors: usize, mut coordinators: [Up; 2]) {
     let medians = |time: fn(&Times) -> Duration| {
         [0, 1].map(|build| median(&rounds.each_ref().map(|round| time(&round[build]))))
     };
-    table::print_times("start until ready", medians(|it| it.start), START_GOAL);
-    table::print_times("monitor list", medians(|it| it.list), LIST_GOAL);
+    table::print_times("start until ready", medians(|it| it.start));
+    table::print_times("monitor list", medians(|it| it.list));
 }
 
 struct Times {

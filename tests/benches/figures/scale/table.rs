@@ -102,10 +102,10 @@ pub(super) fn print_baseline(
 }
 
 /// Prints the times of both builds, and their ratio.
-pub(super) fn print_times(label: &str, [current, baseline]: [Duration; 2], goal: &str) {
+pub(super) fn print_times(label: &str, [current, baseline]: [Duration; 2]) {
     let ratio = Value::Multiple(current.div_duration_f64(baseline));
     let cells = [Value::Time(current), Value::Time(baseline), ratio];
-    line(label, &cells.map(Value::text), goal);
+    line(label, &cells.map(Value::text), "");
 }
 
 pub(super) fn line(label: &str, cells: &[String], goal: &str) {
