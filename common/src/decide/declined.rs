@@ -14,7 +14,7 @@ use vigilmon_model::id::AgentId;
 use vigilmon_model::identity;
 use vigilmon_model::identity::Place;
 use vigilmon_model::interner::Interner;
-use vigilmon_model::monitor::Meaning;
+use vigilmon_model::monitor::CheckHash;
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::quorum::Quorum;
@@ -36,14 +36,14 @@ pub enum Decline {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct PassedRegions {
     /// An edit is committed before this state, so a crash can leave the regions of the previous check.
-    pub check_hash: Meaning,
+    pub check_hash: CheckHash,
     pub regions: Arc<Vec<Region>>,
 }
 
 impl PassedRegions {
     /// Shares the list with other monitors, because all are in memory at startup.
     #[must_use]
-    pub fn new(check_hash: Meaning, regions: Vec<Region>) -> Self {
+    pub fn new(check_hash: CheckHash, regions: Vec<Region>) -> Self {
         let regions = REGION_LISTS.intern(Cow::Owned(regions));
         Self {
             check_hash,

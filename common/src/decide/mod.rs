@@ -24,7 +24,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_model::id::{AgentId, Epoch};
-use vigilmon_model::monitor::{CompactMonitor, Meaning, Monitor};
+use vigilmon_model::monitor::{CheckHash, CompactMonitor, Monitor};
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::Outcome;
 use vigilmon_model::result::CheckResult;
@@ -105,7 +105,7 @@ use voter::{Vote, Voter};
 pub struct MonitorState {
     facts: Facts,
     rules: Arc<Rules>,
-    check_hash: Meaning,
+    check_hash: CheckHash,
     activity: Activity,
     /// The assigned regions, in the order of the specification.
     regions: Box<[RegionState]>,

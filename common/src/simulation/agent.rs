@@ -4,7 +4,7 @@
 //! of its latest results, which can date an incident back to the time when it was disconnected.
 
 use vigilmon_model::id::AgentId;
-use vigilmon_model::monitor::Meaning;
+use vigilmon_model::monitor::CheckHash;
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::Outcome;
 use vigilmon_model::result::CheckResult;
@@ -21,7 +21,7 @@ pub(super) struct Agent {
     pub(super) region: Region,
     pub(super) unassigned_at: Option<Time>,
     /// The check hash of its latest result.
-    pub(super) check_hash: Option<Meaning>,
+    pub(super) check_hash: Option<CheckHash>,
     is_connected: bool,
     streak: Option<Streak>,
     /// The latest conclusive outcome, if it was backfilled.

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_model::id::AgentId;
-use vigilmon_model::monitor::{Meaning, Monitor, MonitorSpec};
+use vigilmon_model::monitor::{CheckHash, Monitor, MonitorSpec};
 use vigilmon_model::name::Region;
 use vigilmon_model::result::CheckResult;
 use vigilmon_model::time::Time;
@@ -116,9 +116,9 @@ pub struct Simulation {
     running: Vec<RecordedResult>,
     check_duration_max: Duration,
     /// The hash of today's check. Results of earlier checks are replayed under it.
-    check_hash: Meaning,
+    check_hash: CheckHash,
     /// The hash of the check at the simulated time, and the start of its first result.
-    active_check: Option<(Meaning, Time)>,
+    active_check: Option<(CheckHash, Time)>,
     first_result_at: Option<Time>,
     results_in_period: u64,
 }

@@ -52,7 +52,7 @@ impl History {
         };
         let spec = draft.check(&Known::default()).unwrap();
         let monitor = Monitor::new(MonitorId::from_bytes([7; 16]), spec, at(0));
-        let meaning = monitor.spec.meaning();
+        let check_hash = monitor.spec.meaning();
         let mut results = Vec::new();
         for agent in 0..agents {
             for second in (u64::from(agent)..until).step_by(10) {
@@ -67,7 +67,7 @@ impl History {
                         monitor: monitor.id,
                         agent: AgentId::from_bytes([agent; 16]),
                         run: Run::Slot(at(second)),
-                        meaning,
+                        meaning: check_hash,
                         started: at(second),
                         took: Duration::ZERO,
                         lateness: Duration::ZERO,
@@ -264,7 +264,7 @@ fn results_from_before_an_edit_of_the_check_count_until_the_edit() {
     history.monitor.spec.failures = NonZeroU8::new(3).unwrap();
     history
         .between(0, 500)
-        .for_each(|one| one.result.meaning = Meaning(1));
+        .for_each(|one| one.result.meaning = CheckHash(1));
     // The edit splits the four failures of the second outage.
     assert_eq!(history.current(), [(Scope::Global, 100, 121, Some(200))]);
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use vigilmon_model::id::{AgentId, MonitorId};
 use vigilmon_model::identity::Place;
-use vigilmon_model::monitor::{HttpSpec, Kind, Meaning};
+use vigilmon_model::monitor::{CheckHash, HttpSpec, Kind};
 use vigilmon_model::outcome::Outcome;
 use vigilmon_model::result::{CheckResult, Phases, Run};
 use vigilmon_model::schedule::{Assignment, CheckSpec};
@@ -38,7 +38,7 @@ fn assignment(last_contact: i64) -> SavedAssignment {
             CompactAssignment::from(Assignment {
                 project: 0,
                 monitor: MONITOR,
-                meaning: Meaning(2),
+                meaning: CheckHash(2),
                 spec_hash: 3,
                 interval: Duration::from_secs(30),
                 place: Place::ALONE,
@@ -61,7 +61,7 @@ fn result(started: i64) -> CheckResult {
         monitor: MONITOR,
         agent: AgentId::from_bytes([0; 16]),
         run: Run::Slot(Time::from_secs(900)),
-        meaning: Meaning(2),
+        meaning: CheckHash(2),
         started: Time::from_secs(started),
         took: Duration::from_millis(80),
         lateness: Duration::ZERO,

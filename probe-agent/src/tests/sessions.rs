@@ -6,7 +6,7 @@ use std::time::Duration;
 use vigilmon_model::address::AddressPolicy;
 use vigilmon_model::id::MonitorId;
 use vigilmon_model::identity::Place;
-use vigilmon_model::monitor::{HttpSpec, Kind, Meaning};
+use vigilmon_model::monitor::{CheckHash, HttpSpec, Kind};
 use vigilmon_model::name::{Name, Region};
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_model::redact::Secret;
@@ -68,7 +68,7 @@ fn monitor(n: u8, url: &str) -> Assignment {
     Assignment {
         project: 0,
         monitor: MonitorId::from_bytes([n; 16]),
-        meaning: Meaning(u64::from(n)),
+        meaning: CheckHash(u64::from(n)),
         spec_hash: u64::from(n),
         interval: Duration::from_secs(86_400),
         place: Place::ALONE,

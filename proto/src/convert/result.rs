@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use vigilmon_common::certificate::{Expiry, Validity};
 use vigilmon_common::id::{AgentId, MonitorId};
-use vigilmon_common::monitor::Meaning;
+use vigilmon_common::monitor::CheckHash;
 use vigilmon_common::outcome::OutcomeKind;
 use vigilmon_common::result::{CheckResult, Observation, Run};
 use vigilmon_common::time::Time;
@@ -78,7 +78,7 @@ pub fn result_from_wire(
         monitor: MonitorId::from_bytes(id16("Result", "monitor", &wire.monitor)?),
         agent,
         run,
-        meaning: Meaning(wire.meaning),
+        meaning: CheckHash(wire.meaning),
         started: received - Duration::from_millis(wire.age_ms),
         took: Duration::from_micros(wire.took_us),
         lateness: Duration::from_micros(wire.lateness_us),
@@ -143,7 +143,7 @@ impl TryFrom<v1::SummaryEntry> for SummaryEntry {
         }
         Ok(Self {
             monitor: MonitorId::from_bytes(id16(NAME, "monitor", &wire.monitor)?),
-            meaning: Meaning(wire.meaning),
+            meaning: CheckHash(wire.meaning),
             outcome,
             age: Duration::from_millis(wire.age_ms),
             run_length: wire.run_length,

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use prost::Message;
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::draft::HttpDraft;
-use vigilmon_common::monitor::{Kind, Meaning};
+use vigilmon_common::monitor::{CheckHash, Kind};
 use vigilmon_common::outcome::Outcome;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::result::{CheckResult, Phases, Run};
@@ -68,7 +68,7 @@ fn sample_result(outcome: Outcome) -> CheckResult {
         monitor: MonitorId::from_bytes([1; 16]),
         agent: AGENT,
         run: Run::Slot(SENT - Duration::from_secs(1)),
-        meaning: Meaning(0x1234_5678_9abc_def0),
+        meaning: CheckHash(0x1234_5678_9abc_def0),
         started: SENT - Duration::from_millis(990),
         took: Duration::from_millis(42),
         lateness: Duration::from_micros(900),

@@ -212,11 +212,11 @@ impl Agent {
         let slot = wall_clock();
         let mut results = Vec::with_capacity(BATCH_MAX);
         for _ in 0..BATCH_MAX {
-            let (monitor, meaning) = &self.monitors[self.next];
+            let (monitor, check_hash) = &self.monitors[self.next];
             self.next = (self.next + 1) % self.monitors.len();
             results.push(v1::Result {
                 monitor: monitor.clone(),
-                meaning: *meaning,
+                meaning: *check_hash,
                 run: Some(v1::result::Run::SlotMs(slot)),
                 age_ms: 1,
                 took_us: 12_345,

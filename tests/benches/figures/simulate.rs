@@ -127,7 +127,7 @@ async fn store_results(data: &Path) -> (Time, Duration) {
 /// The results of the `n`th check in all regions. Every day has a 10-minute outage, a 20-second outage
 /// and 30 minutes in which one region fails.
 fn results(monitor: &Monitor, since: Time, n: u32) -> Vec<RegionResult> {
-    let meaning = monitor.spec.meaning();
+    let check_hash = monitor.spec.meaning();
     let in_region = |(agent, region): (u8, &str)| {
         let is_down = match n % (24 * 360) {
             1000..1060 | 3000..3002 => true,
@@ -139,7 +139,7 @@ fn results(monitor: &Monitor, since: Time, n: u32) -> Vec<RegionResult> {
             region: Region::parse(region).expect("it is a region"),
             result: CheckResult {
                 monitor: monitor.id,
-                meaning,
+                meaning: check_hash,
                 outcome: match is_down {
                     true => Outcome::Down(Reason::new(ReasonCode::TcpRefused, "refused")),
                     false => Outcome::Up,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::id::{AgentId, Epoch, MonitorId};
-use vigilmon_common::monitor::Meaning;
+use vigilmon_common::monitor::CheckHash;
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::Outcome;
 use vigilmon_common::result::{CheckResult, Phases, Run};
@@ -103,7 +103,7 @@ pub(crate) fn result(monitor: u64, agent: u8, slot: Time) -> CheckResult {
         monitor: MonitorId::from_bytes(id),
         agent: AgentId::from_bytes([agent; 16]),
         run: Run::Slot(slot),
-        meaning: Meaning(monitor),
+        meaning: CheckHash(monitor),
         started: slot + Duration::from_millis(1),
         took,
         lateness: Duration::from_micros(1000 + random % 500),

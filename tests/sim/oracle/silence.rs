@@ -12,7 +12,7 @@ use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::{
     AFFECTED_MAX, Incident, IncidentStatus, Scope, Subject, Transition, TransitionKind,
 };
-use vigilmon_common::monitor::{Meaning, Monitor, MonitorSpec};
+use vigilmon_common::monitor::{CheckHash, Monitor, MonitorSpec};
 use vigilmon_common::notify::row::{Row, RowSubject};
 use vigilmon_common::outcome::{Outcome, ReasonCode};
 use vigilmon_common::result::CheckResult;
@@ -47,7 +47,7 @@ pub(super) struct Backstop {
 
 /// How long one monitor has gone without a passed check.
 struct Wait {
-    check_hash: Meaning,
+    check_hash: CheckHash,
     /// How long it may do so before a check is requested.
     limit: Duration,
     restarted_at: Duration,

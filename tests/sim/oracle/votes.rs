@@ -4,7 +4,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use vigilmon_common::monitor::{Meaning, MonitorSpec};
+use vigilmon_common::monitor::{CheckHash, MonitorSpec};
 use vigilmon_common::quorum::Policy;
 use vigilmon_common::result::{CheckResult, Run};
 use vigilmon_common::schedule::DueRun;
@@ -33,7 +33,7 @@ impl Observed {
 pub(crate) struct Check {
     pub(crate) run: Run,
     pub(crate) observed: Observed,
-    check_hash: Meaning,
+    check_hash: CheckHash,
     pub(crate) started: Duration,
     ended: Duration,
     /// The latest start time that the coordinator may infer, given a delay that it cannot measure.
@@ -185,7 +185,7 @@ pub(super) struct Votes<'a> {
     /// The built-in regions that do not vote.
     redundant: Vec<usize>,
     spec: &'a MonitorSpec,
-    check_hash: Meaning,
+    check_hash: CheckHash,
     now: Duration,
 }
 

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use url::Url;
 
-use super::{Kind, Meaning, MeaningBytes, Monitor, MonitorSpec, Severity, missing_capability};
+use super::{CheckHash, CheckHasher, Kind, Monitor, MonitorSpec, Severity, missing_capability};
 use crate::annotations::Annotations;
 use crate::id::{ChannelId, MonitorId, ProjectId};
 use crate::interner::Interner;
@@ -58,7 +58,7 @@ pub struct CompactSpec {
     pub labels: Arc<BTreeMap<String, String>>,
     pub annotations: Annotations,
     settings: Arc<SharedSettings>,
-    meaning: Meaning,
+    check_hash: CheckHash,
 }
 
 /// The fields of a [`MonitorSpec`] that are usually equal for many monitors.
@@ -117,7 +117,7 @@ impl From<&Monitor> for CompactMonitor {
                 labels: LABELS.intern(Cow::Borrowed(&spec.labels)),
                 annotations: spec.annotations.clone(),
                 settings: SETTINGS.intern(Cow::Owned(settings)),
-                meaning: spec.meaning(),
+                check_hash: spec.meaning(),
             },
             paused: monitor.paused,
             created_at: monitor.created_at,
@@ -197,8 +197,8 @@ impl CompactSpec {
 
     /// The check hash.
     #[must_use]
-    pub const fn meaning(&self) -> Meaning {
-        self.meaning
+    pub const fn meaning(&self) -> CheckHash {
+        self.check_hash
     }
 
     /// See [`MonitorSpec::missing_capability`].
@@ -284,8 +284,8 @@ impl fmt::Debug for CompactKind {
 
 impl Hash for Template {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        let mut request = MeaningBytes::begin(b"");
-        self.0.meaning(&mut request);
+        let mut request = CheckHasher::begin(b"");
+        self.0.update_hash(&mut request);
         let expiry_warnings = self.0.expiry_warnings();
         (request.bytes, self.0.degraded_latency(), expiry_warnings).hash(state);
     }

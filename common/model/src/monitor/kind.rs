@@ -7,8 +7,8 @@
 use std::net::IpAddr;
 use std::ops::Deref;
 
+use super::check_hash::CheckHasher;
 use super::destination::Destination;
-use super::meaning::MeaningBytes;
 use crate::address::AddressPolicy;
 use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
@@ -251,7 +251,7 @@ pub trait Check {
 
     /// Writes the request and assertions to the check hash input. Type-specific tags start at 16,
     /// and those of shared options at 100. Unset fields write nothing.
-    fn meaning(&self, bytes: &mut MeaningBytes);
+    fn update_hash(&self, hasher: &mut CheckHasher);
 
     /// The fields by their user-facing names, with secrets marked.
     fn fields(&self) -> Vec<Field>;

@@ -16,16 +16,21 @@ use crate::problem::InvalidWord;
 use crate::quorum::{Policy, Quorum};
 use crate::time::Time;
 
+mod check_hash;
 mod compact;
 mod destination;
 pub mod draft;
 mod fields;
 mod invert;
 mod kind;
-mod meaning;
 mod misread_login;
 mod status_set;
 
+#[doc(hidden)]
+pub use check_hash::CheckHash as Meaning;
+#[doc(hidden)]
+pub use check_hash::CheckHasher as MeaningBytes;
+pub use check_hash::{CheckHash, CheckHasher};
 #[doc(hidden)]
 pub use compact::{CompactKind, CompactMonitor, CompactSpec, SharedSettings};
 pub use destination::{Destination, MovedSecrets};
@@ -34,7 +39,6 @@ pub use fields::{description_field, fields, labels_field, notify_field, runbook_
 pub(crate) use invert::missing_capability;
 pub use invert::{INVERT, display_target};
 pub use kind::*;
-pub use meaning::{Meaning, MeaningBytes};
 #[doc(hidden)]
 pub use misread_login::{MISREAD_LOGIN, has_misread_login};
 pub use status_set::{InvalidStatusSet, StatusSet};

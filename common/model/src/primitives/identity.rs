@@ -13,7 +13,7 @@ use std::time::Duration;
 use sha2::{Digest, Sha256};
 
 use crate::id::{AgentId, ChannelId, Epoch, IncidentId, MonitorId, TokenId, WarningId};
-use crate::monitor::Meaning;
+use crate::monitor::CheckHash;
 use crate::time::Time;
 
 /// The number of monitor shards, independent of the number of shard owners.
@@ -131,7 +131,12 @@ pub fn phase(monitor: MonitorId, interval: Duration, place: Place) -> Duration {
 /// The hash of one assignment, for the digest. `check_hash` covers the type, target, request,
 /// assertions and timeout. The other arguments determine the schedule.
 #[must_use]
-pub fn spec_hash(check_hash: Meaning, interval: Duration, timeout: Duration, place: Place) -> u64 {
+pub fn spec_hash(
+    check_hash: CheckHash,
+    interval: Duration,
+    timeout: Duration,
+    place: Place,
+) -> u64 {
     let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
     let hash = Hash::of("assignment")
         .number(check_hash.0)

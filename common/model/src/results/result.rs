@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::certificate::Expiry;
 use crate::id::{AgentId, MonitorId};
-use crate::monitor::Meaning;
+use crate::monitor::CheckHash;
 use crate::outcome::{Outcome, OutcomeKind};
 use crate::time::Time;
 use crate::trace::CheckTrace;
@@ -100,7 +100,7 @@ pub struct CheckResult {
     pub agent: AgentId,
     pub run: Run,
     /// The check hash of the configuration that was used.
-    pub meaning: Meaning,
+    pub meaning: CheckHash,
     /// The start time. The coordinator converts it to its own clock on receipt.
     pub started: Time,
     /// The total duration.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::id::MonitorId;
-use crate::monitor::Meaning;
+use crate::monitor::CheckHash;
 use crate::outcome::Outcome;
 
 /// An agent's latest state of one monitor, sent after Welcome and on request. Votes are restored
@@ -12,7 +12,7 @@ use crate::outcome::Outcome;
 pub struct SummaryEntry {
     pub monitor: MonitorId,
     /// The check hash of the newest conclusive result.
-    pub meaning: Meaning,
+    pub meaning: CheckHash,
     /// The newest conclusive result.
     pub outcome: Outcome,
     /// How long ago that result's check started.

@@ -104,7 +104,7 @@ impl Entry {
         let check = self.assignment.check();
         DueRun {
             monitor: self.assignment.monitor(),
-            meaning: self.assignment.meaning(),
+            meaning: self.assignment.check_hash(),
             run: Run::Slot(self.slot),
             timeout: check.timeout,
             check,
@@ -272,7 +272,7 @@ impl Scheduler {
             return Some(index);
         };
         let entry = self.assigned.get_mut(index)?;
-        let hash_changed = entry.assignment.meaning() != assignment.meaning();
+        let hash_changed = entry.assignment.check_hash() != assignment.check_hash();
         let moved = entry.grid != grid;
         let same_interval = entry.grid.interval() == interval;
         // Rescheduling invalidates the monitor's entry in the first-check queue.

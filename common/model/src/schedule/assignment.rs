@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use crate::id::MonitorId;
 use crate::identity::{self, Place};
-use crate::monitor::{Kind, Meaning, MonitorSpec, missing_capability};
+use crate::monitor::{CheckHash, Kind, MonitorSpec, missing_capability};
 use crate::name::Region;
 
 /// The definition of a check. Shared by an assignment, its running checks and the agents of all
@@ -38,7 +38,7 @@ impl CheckSpec {
 pub struct Assignment {
     pub monitor: MonitorId,
     /// The check hash, which is copied into results.
-    pub meaning: Meaning,
+    pub meaning: CheckHash,
     /// The hash that the coordinator included in the digest. Agents never recompute it, because a
     /// newer coordinator may hash fields that they do not know.
     pub spec_hash: u64,
@@ -57,7 +57,7 @@ impl Assignment {
     #[must_use]
     pub fn of(
         monitor: MonitorId,
-        meaning: Meaning,
+        check_hash: CheckHash,
         spec: &MonitorSpec,
         region: &Region,
         replica: u16,
@@ -66,8 +66,8 @@ impl Assignment {
         let place = place(&spec.regions, region, replica, replicas)?;
         Some(Self {
             monitor,
-            meaning,
-            spec_hash: identity::spec_hash(meaning, spec.interval, spec.timeout, place),
+            meaning: check_hash,
+            spec_hash: identity::spec_hash(check_hash, spec.interval, spec.timeout, place),
             interval: spec.interval,
             place,
             project: 0,

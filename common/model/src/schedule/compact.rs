@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::assignment::{Assignment, CheckSpec};
 use crate::id::MonitorId;
 use crate::identity::Place;
-use crate::monitor::{CompactKind, Kind, Meaning};
+use crate::monitor::{CheckHash, CompactKind, Kind};
 
 /// An assignment that the session, the scheduler and local storage share. Cheap to clone.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -18,7 +18,7 @@ pub struct CompactAssignment(Arc<Fields>);
 #[derive(Debug, Eq, PartialEq)]
 struct Fields {
     monitor: MonitorId,
-    meaning: Meaning,
+    check_hash: CheckHash,
     spec_hash: u64,
     interval: Duration,
     place: Place,
@@ -44,8 +44,8 @@ impl CompactAssignment {
         self.0.monitor
     }
 
-    pub(crate) fn meaning(&self) -> Meaning {
-        self.0.meaning
+    pub(crate) fn check_hash(&self) -> CheckHash {
+        self.0.check_hash
     }
 
     pub(crate) fn spec_hash(&self) -> u64 {
@@ -99,7 +99,7 @@ impl From<Assignment> for CompactAssignment {
         };
         Self(Arc::new(Fields {
             monitor: assignment.monitor,
-            meaning: assignment.meaning,
+            check_hash: assignment.meaning,
             spec_hash: assignment.spec_hash,
             interval: assignment.interval,
             place: assignment.place,
@@ -113,7 +113,7 @@ impl From<CompactAssignment> for Assignment {
     fn from(compact: CompactAssignment) -> Self {
         Self {
             monitor: compact.monitor(),
-            meaning: compact.meaning(),
+            meaning: compact.check_hash(),
             spec_hash: compact.spec_hash(),
             interval: compact.interval(),
             place: compact.place(),
@@ -146,7 +146,7 @@ mod tests {
         }));
         let compact = CompactAssignment::from(Assignment {
             monitor: MonitorId::from_bytes([1; 16]),
-            meaning: Meaning(2),
+            meaning: CheckHash(2),
             spec_hash: 3,
             interval: Duration::from_secs(30),
             place: Place::ALONE,
@@ -167,7 +167,7 @@ mod tests {
             let url = format!("https://example.org/{n}").parse().unwrap();
             Assignment {
                 monitor: MonitorId::from_bytes([n; 16]),
-                meaning: Meaning(2),
+                meaning: CheckHash(2),
                 spec_hash: 3,
                 interval: Duration::from_secs(30),
                 place: Place::new(1, 3, 0, 2).unwrap(),

@@ -7,7 +7,7 @@ use super::assignment::{Assignment, CheckSpec};
 use super::concurrency::Permit;
 use super::timers::RunRef;
 use crate::id::MonitorId;
-use crate::monitor::Meaning;
+use crate::monitor::CheckHash;
 use crate::outcome::{Outcome, ReasonCode};
 use crate::result::Run;
 use crate::time::Time;
@@ -104,7 +104,7 @@ pub struct DueRun {
     /// [`NO_MONITOR`] for an inline check.
     pub monitor: MonitorId,
     /// The check hash.
-    pub meaning: Meaning,
+    pub meaning: CheckHash,
     pub run: Run,
     pub check: Arc<CheckSpec>,
     /// The timeout of the entire check.

@@ -13,7 +13,7 @@ use super::events::{Ask, DueRun, Effect, NO_MONITOR, Now, Refusal, Target, Ticke
 use super::scheduler::{ASKS_MAX, ASKS_PER_MONITOR, Scheduler};
 use super::timers::RunRef;
 use crate::id::MonitorId;
-use crate::monitor::Meaning;
+use crate::monitor::CheckHash;
 use crate::result::Run;
 
 /// The state of an active on-demand check request.
@@ -33,7 +33,7 @@ pub(super) struct RequestState {
 struct ResolvedTarget {
     monitor: MonitorId,
     project: u32,
-    meaning: Meaning,
+    check_hash: CheckHash,
     check: Arc<CheckSpec>,
 }
 
@@ -41,7 +41,7 @@ impl RequestState {
     fn due_run(&self, target: ResolvedTarget, lateness: Duration) -> DueRun {
         DueRun {
             monitor: target.monitor,
-            meaning: target.meaning,
+            meaning: target.check_hash,
             run: Run::Asked {
                 nonce: self.request.nonce,
                 n: self.run_index,
@@ -105,14 +105,14 @@ impl Scheduler {
                 Some(ResolvedTarget {
                     monitor: *monitor,
                     project: assignment.project(),
-                    meaning: assignment.meaning(),
+                    check_hash: assignment.check_hash(),
                     check: assignment.check(),
                 })
             }
             Target::Inline(check) => Some(ResolvedTarget {
                 monitor: NO_MONITOR,
                 project: 0,
-                meaning: Meaning(0),
+                check_hash: CheckHash(0),
                 check: check.clone(),
             }),
         }

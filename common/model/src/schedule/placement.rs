@@ -6,14 +6,14 @@ use std::time::Duration;
 use super::assignment::{self, Assignment, CheckSpec};
 use crate::id::MonitorId;
 use crate::identity::{self, Place};
-use crate::monitor::{CompactMonitor, Meaning, Monitor};
+use crate::monitor::{CheckHash, CompactMonitor, Monitor};
 use crate::name::Region;
 
 /// An assignment that refers to its monitor instead of holding a copy of the check.
 #[derive(Clone, Debug)]
 pub struct Placement {
     monitor: Arc<CompactMonitor>,
-    meaning: Meaning,
+    check_hash: CheckHash,
     place: Place,
     public_only: bool,
 }
@@ -23,7 +23,7 @@ impl Placement {
     #[must_use]
     pub fn new(
         monitor: &Arc<Monitor>,
-        meaning: Meaning,
+        check_hash: CheckHash,
         region: &Region,
         replica: (u16, u16),
         public_only: bool,
@@ -31,7 +31,7 @@ impl Placement {
         let monitor = CompactMonitor::shared(monitor);
         let placement = Self::of(&monitor, region, replica, public_only)?;
         Some(Self {
-            meaning,
+            check_hash,
             ..placement
         })
     }
@@ -48,7 +48,7 @@ impl Placement {
         Some(Self {
             place: assignment::place(&monitor.spec.regions, region, replica, replicas)?,
             monitor: Arc::clone(monitor),
-            meaning: monitor.spec.meaning(),
+            check_hash: monitor.spec.meaning(),
             public_only,
         })
     }
@@ -73,7 +73,7 @@ impl Placement {
     #[must_use]
     pub fn spec_hash(&self) -> u64 {
         let spec = &self.monitor.spec;
-        let hash = identity::spec_hash(self.meaning, spec.interval, spec.timeout, self.place);
+        let hash = identity::spec_hash(self.check_hash, spec.interval, spec.timeout, self.place);
         match self.public_only {
             true => identity::public_only_hash(hash),
             false => hash,
@@ -86,7 +86,7 @@ impl Placement {
         let (monitor, spec) = (&self.monitor, &self.monitor.spec);
         Assignment {
             monitor: monitor.id,
-            meaning: self.meaning,
+            meaning: self.check_hash,
             spec_hash: self.spec_hash(),
             interval: spec.interval,
             place: self.place,

@@ -8,7 +8,7 @@ use super::assignment::{Assigned, Delta, Position, Reject, RejectWhy, Snapshot, 
 use super::messages::{Batch, CoordinatorMessage, Sync, Welcome};
 use crate::id::{AgentId, BootId, Epoch, MonitorId, SessionId};
 use crate::identity::Place;
-use crate::monitor::{HttpSpec, Kind, Meaning};
+use crate::monitor::{CheckHash, HttpSpec, Kind};
 use crate::name::{Name, Region};
 use crate::outcome::{Outcome, Reason, ReasonCode};
 use crate::result::{CheckResult, Phases, Run};
@@ -58,7 +58,7 @@ pub(super) fn assigned(n: u8, version: u64) -> Assigned {
     Assigned::Known(Assignment {
         project: 0,
         monitor: monitor(n),
-        meaning: Meaning(version),
+        meaning: CheckHash(version),
         spec_hash: version,
         interval: INTERVAL,
         place: Place::ALONE,
@@ -148,7 +148,7 @@ pub(super) fn result(n: u8, outcome: Outcome, started: Time) -> CheckResult {
         monitor: monitor(n),
         agent: AgentId::from_bytes([0; 16]),
         run: Run::Slot(started),
-        meaning: Meaning(1),
+        meaning: CheckHash(1),
         started,
         took: Duration::from_millis(80),
         lateness: Duration::ZERO,

@@ -164,7 +164,7 @@ fn a_summary_with_another_check_hash_is_ignored() {
     let mut world = World::without_results(monitor(1));
     let entry = SummaryEntry {
         monitor: world.monitor.id,
-        meaning: vigilmon_model::monitor::Meaning(world.state.check_hash.0 ^ 1),
+        meaning: vigilmon_model::monitor::CheckHash(world.state.check_hash.0 ^ 1),
         outcome: down(),
         age: secs(1),
         run_length: 9,

@@ -121,7 +121,7 @@ impl AppliedChecks {
 mod tests {
     use std::time::Duration;
 
-    use vigilmon_common::monitor::Meaning;
+    use vigilmon_common::monitor::CheckHash;
     use vigilmon_common::name::Region;
     use vigilmon_common::outcome::Outcome;
     use vigilmon_common::result::{Phases, Run};
@@ -138,7 +138,7 @@ mod tests {
             monitor: MonitorId::from_bytes([1; 16]),
             agent: AgentId::from_bytes([agent; 16]),
             run: Run::Slot(at(started)),
-            meaning: Meaning(1),
+            meaning: CheckHash(1),
             started: at(started),
             took: Duration::ZERO,
             lateness: Duration::ZERO,

@@ -6,7 +6,7 @@ use tokio::sync::mpsc;
 use vigilmon_common::decide::Status;
 use vigilmon_common::id::{AgentId, BootId, MonitorId, SessionId, TokenId};
 use vigilmon_common::incident::Scope;
-use vigilmon_common::monitor::Meaning;
+use vigilmon_common::monitor::CheckHash;
 use vigilmon_common::monitor::draft::{HttpDraft, MonitorDraft};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
@@ -61,7 +61,7 @@ struct World {
     fixture: Fixture,
     agents: Vec<Agent>,
     monitor: MonitorId,
-    meaning: Meaning,
+    meaning: CheckHash,
 }
 
 impl World {

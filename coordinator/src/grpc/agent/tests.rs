@@ -210,7 +210,7 @@ impl Agent {
             monitor,
             agent: AgentId::from_bytes([0; 16]),
             run: Run::Slot(started),
-            meaning: vigilmon_common::monitor::Meaning(1),
+            meaning: vigilmon_common::monitor::CheckHash(1),
             started,
             took: Duration::from_millis(5),
             lateness: Duration::ZERO,

@@ -16,7 +16,7 @@ use vigilmon_api::api::Gateway;
 use vigilmon_api::web_sessions::WebSessions;
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::id::{AgentId, BootId, Epoch, MonitorId, SessionId};
-use vigilmon_common::monitor::{CAPABILITIES, Meaning};
+use vigilmon_common::monitor::{CAPABILITIES, CheckHash};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::redact::Secret;
@@ -190,7 +190,7 @@ impl FakeAgent {
     pub(super) fn result(
         &self,
         monitor: MonitorId,
-        meaning: Meaning,
+        check_hash: CheckHash,
         started: Time,
         outcome: Outcome,
     ) -> CheckResult {
@@ -198,7 +198,7 @@ impl FakeAgent {
             monitor,
             agent: self.id,
             run: Run::Slot(started),
-            meaning,
+            meaning: check_hash,
             started,
             took: Duration::from_millis(20),
             lateness: Duration::ZERO,

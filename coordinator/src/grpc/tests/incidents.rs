@@ -32,12 +32,12 @@ async fn start_outage_with(
     let mut monitors = MonitorServiceClient::new(fixture.authorized());
     monitors.create_monitor(create("api", spec)).await.unwrap();
     let monitor = fixture.engine.monitor("api").unwrap();
-    let meaning = monitor.spec.meaning();
+    let check_hash = monitor.spec.meaning();
     let now = fixture.engine.clock().now();
     let at = |secs| now - Duration::from_secs(secs);
-    let up = agent.result(monitor.id, meaning, at(9), Outcome::Up);
-    let first = agent.result(monitor.id, meaning, at(6), down());
-    let second = agent.result(monitor.id, meaning, at(2), down());
+    let up = agent.result(monitor.id, check_hash, at(9), Outcome::Up);
+    let first = agent.result(monitor.id, check_hash, at(6), down());
+    let second = agent.result(monitor.id, check_hash, at(2), down());
     agent.report(vec![up, first, second]).await;
     let mut incidents = IncidentServiceClient::new(fixture.authorized());
     let open = v1::ListIncidentsRequest {

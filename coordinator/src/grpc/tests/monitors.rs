@@ -341,7 +341,7 @@ async fn an_on_demand_check_returns_one_result_per_region() {
     let now = fixture.engine.clock().now();
     let seen = agent.result(
         vigilmon_common::id::MonitorId::from_bytes([0; 16]),
-        vigilmon_common::monitor::Meaning(0),
+        vigilmon_common::monitor::CheckHash(0),
         now,
         down(),
     );

@@ -9,7 +9,7 @@ use vigilmon_common::annotations::Annotations;
 use vigilmon_common::decide::{Durable, Flapping, PassedRegions, PendingOutage, Said, Status};
 use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, WarningId};
 use vigilmon_common::incident::IncidentLog;
-use vigilmon_common::monitor::Meaning;
+use vigilmon_common::monitor::CheckHash;
 use vigilmon_common::monitor::draft::common;
 use vigilmon_common::monitor::{Monitor, MonitorSpec};
 use vigilmon_common::quorum::Quorum;
@@ -270,7 +270,7 @@ pub(super) fn durable(
             ))
         }),
         passed: (!passed.is_empty())
-            .then(|| PassedRegions::new(Meaning(m.passed_check_hash), passed)),
+            .then(|| PassedRegions::new(CheckHash(m.passed_check_hash), passed)),
         warned: warned(m.degraded, &m.certificates)?,
         flapping: Flapping {
             changes: m.changes_ms.into_iter().map(time).collect(),

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use vigilmon_common::id::{AgentId, MonitorId};
-use vigilmon_common::monitor::Meaning;
+use vigilmon_common::monitor::CheckHash;
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::{Outcome, OutcomeKind, Reason};
 use vigilmon_common::response_times::Timing;
@@ -339,7 +339,7 @@ impl<'a> Rows<'a> {
             monitor,
             agent,
             run: self.run(index, on_demand),
-            meaning: Meaning(self.meaning.at(index)),
+            meaning: CheckHash(self.meaning.at(index)),
             started: self.started(index),
             took: Duration::from_micros(self.took.at(index)),
             lateness: Duration::from_micros(self.late.at(index)),

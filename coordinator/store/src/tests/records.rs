@@ -6,7 +6,7 @@ use std::time::Duration;
 use proptest::prelude::*;
 use vigilmon_common::heartbeat::{Heartbeat, Method, Ping, Signal};
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::monitor::Meaning;
+use vigilmon_common::monitor::CheckHash;
 use vigilmon_common::name::composed;
 use vigilmon_common::notify::SERVICES;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Sealed, StoredValue};
@@ -104,7 +104,7 @@ prop_compose! {
     fn any_result()(
         (monitor, agent) in (0..5_u64, 0..3_u64),
         run in runs(),
-        meaning in any::<u64>(),
+        check_hash in any::<u64>(),
         started in times(),
         (took, lateness) in (spans(), spans()),
         outcome in outcomes(),
@@ -118,7 +118,7 @@ prop_compose! {
                 monitor: samples::monitor_id(monitor),
                 agent: samples::agent_id(agent),
                 run,
-                meaning: Meaning(meaning),
+                meaning: CheckHash(check_hash),
                 started,
                 took,
                 lateness,

@@ -20,7 +20,7 @@ use vigilmon_common::incident::{
 };
 use vigilmon_common::maintenance::{FormerIdentity, Record, Revision};
 use vigilmon_common::monitor::draft::{HttpDraft, Known, MonitorDraft};
-use vigilmon_common::monitor::{Meaning, Monitor, Severity};
+use vigilmon_common::monitor::{CheckHash, Monitor, Severity};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, Step};
 use vigilmon_common::notify::row::{Purpose, Recipients, Row, RowState, RowSubject};
@@ -267,7 +267,7 @@ pub(super) fn durable(n: u64, open: Option<Incident>) -> Durable {
             ))
         }),
         passed: (n == 2).then(|| {
-            let check_hash = vigilmon_common::monitor::Meaning(7);
+            let check_hash = vigilmon_common::monitor::CheckHash(7);
             vigilmon_common::decide::PassedRegions::new(check_hash, vec![region(1)])
         }),
         muted_regions: vec![region(1)],
@@ -653,7 +653,7 @@ pub(crate) fn up(monitor: u64, agent: u64, started: Time) -> RegionResult {
             monitor: monitor_id(monitor),
             agent: agent_id(agent),
             run: Run::Slot(started),
-            meaning: Meaning(monitor),
+            meaning: CheckHash(monitor),
             started,
             took: Duration::from_micros(1234),
             lateness: Duration::from_micros(10),

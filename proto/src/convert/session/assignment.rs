@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use vigilmon_common::id::{Epoch, MonitorId};
 use vigilmon_common::identity::{AssignmentDigest, Place};
-use vigilmon_common::monitor::Meaning;
+use vigilmon_common::monitor::CheckHash;
 use vigilmon_common::monitor::draft::TIMEOUT_MIN;
 use vigilmon_common::schedule::{Assignment, CheckSpec};
 use vigilmon_common::session::assignment::{Assigned, Position, Reject, RejectWhy};
@@ -118,7 +118,7 @@ fn known_from_wire(
     .map_err(|error| invalid(error.to_string()))?;
     Ok(Assignment {
         monitor,
-        meaning: Meaning(wire.meaning),
+        meaning: CheckHash(wire.meaning),
         spec_hash: wire.spec_hash,
         project: wire.project_hash,
         interval,

@@ -12,7 +12,7 @@ use vigilmon_common::id::{BootId, Epoch, MonitorId};
 use vigilmon_common::identity::{AssignmentDigest, Place};
 use vigilmon_common::monitor::draft::HttpDraft;
 use vigilmon_common::monitor::http::HttpSpec;
-use vigilmon_common::monitor::{Meaning, OwnCertificatesDraft};
+use vigilmon_common::monitor::{CheckHash, OwnCertificatesDraft};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::outcome::{Outcome, OutcomeKind, Reason, ReasonCode};
 use vigilmon_common::result::{CheckResult, Observation, Phases, Run, StepResult};
@@ -131,13 +131,13 @@ fn result() -> impl Strategy<Value = CheckResult> {
         ),
     )
         .prop_map(
-            |(monitor, run, meaning, started, (took, lateness), outcome, phases, observed)| {
+            |(monitor, run, check_hash, started, (took, lateness), outcome, phases, observed)| {
                 let (observed, certificate, trace) = observed;
                 CheckResult {
                     monitor,
                     agent: AGENT,
                     run,
-                    meaning: Meaning(meaning),
+                    meaning: CheckHash(check_hash),
                     started,
                     took,
                     lateness,
@@ -211,9 +211,9 @@ fn entry() -> impl Strategy<Value = SummaryEntry> {
         option::of(ms()),
     )
         .prop_map(
-            |(monitor, meaning, outcome, age, run_length, longer, other_age)| SummaryEntry {
+            |(monitor, check_hash, outcome, age, run_length, longer, other_age)| SummaryEntry {
                 monitor,
-                meaning: Meaning(meaning),
+                meaning: CheckHash(check_hash),
                 outcome,
                 age,
                 run_length,
@@ -307,11 +307,11 @@ pub(super) fn http() -> impl Strategy<Value = HttpSpec> {
 fn assigned() -> impl Strategy<Value = Assigned> {
     let numbers = (1..10_u16, 1..4_u16, any::<u64>(), any::<u64>());
     (monitor(), numbers, 100..10_000_u64, http()).prop_map(
-        |(monitor, (regions, replicas, meaning, spec_hash), timeout, http)| {
+        |(monitor, (regions, replicas, check_hash, spec_hash), timeout, http)| {
             Assigned::Known(Assignment {
                 project: 0,
                 monitor,
-                meaning: Meaning(meaning),
+                meaning: CheckHash(check_hash),
                 spec_hash,
                 interval: Duration::from_millis(timeout * 3),
                 place: Place::new(regions - 1, regions, replicas - 1, replicas).unwrap(),

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use rustls_pki_types::pem::{PemObject, SectionKind};
 
 use crate::difference::Field;
-use crate::monitor::meaning::MeaningBytes;
+use crate::monitor::check_hash::CheckHasher;
 use crate::problem::Problems;
 use crate::redact::Secret;
 
@@ -106,7 +106,7 @@ impl OwnCertificates {
 
     /// Writes the check hash input under three consecutive tags, starting at `first`. Uses digests
     /// because the values are long and the key is secret.
-    pub(super) fn meaning(&self, fields: &mut MeaningBytes, first: u8) {
+    pub(super) fn update_hash(&self, fields: &mut CheckHasher, first: u8) {
         let client = self.client.as_ref();
         let all = [
             self.authorities.as_deref(),

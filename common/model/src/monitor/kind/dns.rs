@@ -22,7 +22,7 @@ use super::options::{ConnectTo, DegradedLatency, Options, joined, option_names};
 use crate::assertion::{self, Verdict};
 use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
-use crate::monitor::meaning::MeaningBytes;
+use crate::monitor::check_hash::CheckHasher;
 use crate::outcome::{Outcome, Reason, ReasonCode};
 use crate::phrase::INSTEAD_OF;
 use crate::problem::InvalidWord;
@@ -211,7 +211,7 @@ impl Check for DnsSpec {
         None
     }
 
-    fn meaning(&self, fields: &mut MeaningBytes) {
+    fn update_hash(&self, fields: &mut CheckHasher) {
         fields.text(16, &self.name);
         fields.text(17, self.record.as_str());
         if let Some(server) = self.server_text() {
@@ -226,7 +226,7 @@ impl Check for DnsSpec {
         if self.rcode != Rcode::default() {
             fields.text(21, &self.rcode.to_string());
         }
-        self.options.meaning(fields);
+        self.options.update_hash(fields);
     }
 
     fn fields(&self) -> Vec<Field> {

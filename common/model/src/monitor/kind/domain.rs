@@ -15,7 +15,7 @@ use super::options::{self, DegradedLatency, Options, OptionsDraft, SpeaksTls};
 use crate::address::AddressPolicy;
 use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
-use crate::monitor::meaning::MeaningBytes;
+use crate::monitor::check_hash::CheckHasher;
 use crate::problem::Problems;
 use crate::{identity, rdap};
 
@@ -114,7 +114,7 @@ impl Check for DomainSpec {
         Some(&self.options.own)
     }
 
-    fn meaning(&self, fields: &mut MeaningBytes) {
+    fn update_hash(&self, fields: &mut CheckHasher) {
         fields.text(16, &self.name);
         if let Some(url) = &self.rdap_url {
             fields.text(17, url.as_str());
@@ -122,7 +122,7 @@ impl Check for DomainSpec {
         if let Some(minimum) = self.min_validity {
             fields.span(18, minimum.duration());
         }
-        self.options.meaning(fields);
+        self.options.update_hash(fields);
     }
 
     fn fields(&self) -> Vec<Field> {

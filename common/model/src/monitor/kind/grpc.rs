@@ -9,9 +9,9 @@ use super::options::{Options, OptionsDraft, SpeaksTls};
 use super::server::{Names, ServerCheck, names};
 use crate::address::AddressPolicy;
 use crate::difference::Field;
+use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::destination::Destination;
 use crate::monitor::draft::bounds::cut;
-use crate::monitor::meaning::MeaningBytes;
 use crate::problem::Problems;
 use crate::redact::Secret;
 
@@ -148,7 +148,7 @@ impl ServerCheck for GrpcSpec {
         }
     }
 
-    fn own_meaning(&self, fields: &mut MeaningBytes) {
+    fn update_own_hash(&self, fields: &mut CheckHasher) {
         fields.text(16, &self.address.to_string());
         if !self.service.is_empty() {
             fields.text(17, &self.service);

@@ -18,8 +18,8 @@ use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
 use crate::duration;
 use crate::monitor::StatusSet;
+use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::destination::Destination;
-use crate::monitor::meaning::MeaningBytes;
 use crate::monitor::misread_login::{MISREAD_LOGIN, has_misread_login};
 use crate::problem::InvalidWord;
 use crate::redact::{self, Secret};
@@ -219,7 +219,7 @@ impl Check for HttpSpec {
         Some(&self.own)
     }
 
-    fn meaning(&self, fields: &mut MeaningBytes) {
+    fn update_hash(&self, fields: &mut CheckHasher) {
         fields.text(16, self.url.as_str());
         fields.text(17, self.method.as_str());
         for header in &self.headers {
@@ -267,8 +267,8 @@ impl Check for HttpSpec {
         if let Some(connect_to) = self.connect_to {
             fields.text(48, &connect_to.to_string());
         }
-        self.own.meaning(fields, 49);
-        self.extras().meaning(fields);
+        self.own.update_hash(fields, 49);
+        self.extras().update_hash(fields);
     }
 
     fn fields(&self) -> Vec<Field> {

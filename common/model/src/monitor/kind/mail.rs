@@ -7,7 +7,7 @@ use super::options::{Options, OptionsDraft, SpeaksTls};
 use super::server::{Names, ServerCheck, names};
 use crate::address::AddressPolicy;
 use crate::difference::Field;
-use crate::monitor::meaning::MeaningBytes;
+use crate::monitor::check_hash::CheckHasher;
 use crate::problem::Problems;
 
 /// The protocol of a mail check. Each is a check type.
@@ -202,12 +202,12 @@ impl ServerCheck for MailSpec {
         )]
     }
 
-    fn own_meaning(&self, bytes: &mut MeaningBytes) {
-        bytes.text(16, &self.address.to_string());
+    fn update_own_hash(&self, hasher: &mut CheckHasher) {
+        hasher.text(16, &self.address.to_string());
         match self.tls {
             MailTls::None => {}
-            MailTls::Implicit => bytes.put(17, &[1]),
-            MailTls::StartTls => bytes.put(18, &[1]),
+            MailTls::Implicit => hasher.put(17, &[1]),
+            MailTls::StartTls => hasher.put(18, &[1]),
         }
     }
 

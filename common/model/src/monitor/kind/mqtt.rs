@@ -9,8 +9,8 @@ use super::server::{Names, ServerCheck, names};
 use super::server_url::{Scheme, ServerUrl, UrlSyntax};
 use crate::address::AddressPolicy;
 use crate::difference::Field;
+use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::draft::bounds::cut;
-use crate::monitor::meaning::MeaningBytes;
 use crate::problem::Problems;
 use crate::redact::Secret;
 
@@ -197,14 +197,14 @@ impl ServerCheck for MqttSpec {
         self.url.to_string()
     }
 
-    fn own_meaning(&self, bytes: &mut MeaningBytes) {
-        self.url.meaning(bytes);
-        bytes.text(18, self.topic());
+    fn update_own_hash(&self, hasher: &mut CheckHasher) {
+        self.url.update_hash(hasher);
+        hasher.text(18, self.topic());
         if let Some(expect) = self.expect() {
-            bytes.put(19, expect.as_bytes());
+            hasher.put(19, expect.as_bytes());
         }
         if self.ignores_retained() {
-            bytes.put(20, &[1]);
+            hasher.put(20, &[1]);
         }
     }
 

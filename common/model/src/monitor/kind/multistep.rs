@@ -12,8 +12,8 @@ use super::http::DegradedLatency;
 use super::{Check, HttpSpec, MinValidity, Options, OwnCertificates};
 use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
+use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::destination::Destination;
-use crate::monitor::meaning::MeaningBytes;
 use crate::redact::Secret;
 use crate::result::STEPS_MAX;
 
@@ -159,15 +159,15 @@ impl Check for MultistepSpec {
         self.base.own_certificates()
     }
 
-    fn meaning(&self, bytes: &mut MeaningBytes) {
-        self.base.meaning(bytes);
+    fn update_hash(&self, hasher: &mut CheckHasher) {
+        self.base.update_hash(hasher);
         for (name, value) in &self.secrets {
-            bytes.pair(90, name, value.expose());
+            hasher.pair(90, name, value.expose());
         }
         for step in &self.steps {
-            bytes.put(91, &[]);
+            hasher.put(91, &[]);
             for (key, value) in step.template.entries() {
-                bytes.pair(92, key, &value);
+                hasher.pair(92, key, &value);
             }
         }
     }

@@ -8,8 +8,8 @@ use url::{Url, form_urlencoded};
 use super::http::{Basic, Header, HttpSpec, Method};
 use super::web_url::{self, TOKEN_SCHEMES};
 use crate::difference::Field;
+use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::draft::bounds::cut;
-use crate::monitor::meaning::MeaningBytes;
 use crate::problem::Problems;
 use crate::redact::{self, Secret};
 
@@ -228,12 +228,12 @@ impl OAuth {
     }
 
     /// Uses the tags from 64 to 68.
-    pub(super) fn meaning(&self, bytes: &mut MeaningBytes) {
-        bytes.text(64, self.token_url.as_str());
-        bytes.pair(65, &self.client.user, self.client.password.expose());
-        bytes.text(66, &self.scope);
-        bytes.text(67, &self.audience);
-        bytes.text(68, self.auth.as_str());
+    pub(super) fn update_hash(&self, hasher: &mut CheckHasher) {
+        hasher.text(64, self.token_url.as_str());
+        hasher.pair(65, &self.client.user, self.client.password.expose());
+        hasher.text(66, &self.scope);
+        hasher.text(67, &self.audience);
+        hasher.text(68, self.auth.as_str());
     }
 
     /// The fields of an HTTP check, which are empty without OAuth2.

@@ -18,9 +18,9 @@ use crate::address::AddressPolicy;
 use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
 use crate::duration;
+use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::destination::Destination;
 use crate::monitor::draft::bounds::{cut, whole_millis};
-use crate::monitor::meaning::MeaningBytes;
 use crate::problem::{InvalidWord, Problems};
 
 /// Unvalidated options. Empty strings, empty lists and zero durations count as absent.
@@ -253,7 +253,7 @@ impl Options {
     }
 
     /// Writes the check hash input, with tags from 100. Unset options and `cert_warn` are omitted.
-    pub(super) fn meaning(&self, fields: &mut MeaningBytes) {
+    pub(super) fn update_hash(&self, fields: &mut CheckHasher) {
         if self.ip != IpFamily::Any {
             fields.text(100, self.ip.as_str());
         }
@@ -272,7 +272,7 @@ impl Options {
         if let Some(connect_to) = self.connect_to {
             fields.text(105, &connect_to.to_string());
         }
-        self.own.meaning(fields, 106);
+        self.own.update_hash(fields, 106);
         if let Some(resolver) = &self.resolver {
             fields.text(110, &resolver.to_string());
         }

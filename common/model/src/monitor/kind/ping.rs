@@ -15,8 +15,8 @@ use crate::address::AddressPolicy;
 use crate::assertion::{self, Verdict};
 use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
+use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::draft::bounds::cut;
-use crate::monitor::meaning::MeaningBytes;
 use crate::outcome::{Outcome, Reason, ReasonCode};
 use crate::plural::counted;
 use crate::problem::Problems;
@@ -99,11 +99,11 @@ impl Check for PingSpec {
         None
     }
 
-    fn meaning(&self, fields: &mut MeaningBytes) {
+    fn update_hash(&self, fields: &mut CheckHasher) {
         fields.text(16, self.host.as_str());
         fields.put(17, &[self.packets]);
         fields.put(18, &[self.max_loss.0]);
-        self.options.meaning(fields);
+        self.options.update_hash(fields);
     }
 
     fn fields(&self) -> Vec<Field> {

@@ -8,7 +8,7 @@ use super::server::{Names, ServerCheck, names};
 use super::server_url::{Scheme, ServerUrl, UrlSyntax};
 use crate::address::AddressPolicy;
 use crate::difference::Field;
-use crate::monitor::meaning::MeaningBytes;
+use crate::monitor::check_hash::CheckHasher;
 use crate::problem::Problems;
 use crate::redact::Secret;
 
@@ -116,8 +116,8 @@ impl ServerCheck for RedisSpec {
         self.url.to_string()
     }
 
-    fn own_meaning(&self, bytes: &mut MeaningBytes) {
-        self.url.meaning(bytes);
+    fn update_own_hash(&self, hasher: &mut CheckHasher) {
+        self.url.update_hash(hasher);
     }
 
     fn own_fields(&self) -> Vec<Field> {

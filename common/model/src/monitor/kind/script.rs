@@ -15,9 +15,9 @@ use crate::address::AddressPolicy;
 use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
 use crate::duration;
+use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::destination::Destination;
 use crate::monitor::draft::bounds::cut;
-use crate::monitor::meaning::MeaningBytes;
 use crate::name::Region;
 use crate::problem::Problems;
 use crate::redact::Secret;
@@ -196,18 +196,18 @@ impl Check for ScriptSpec {
         None
     }
 
-    fn meaning(&self, bytes: &mut MeaningBytes) {
-        bytes.text(16, self.name());
+    fn update_hash(&self, hasher: &mut CheckHasher) {
+        hasher.text(16, self.name());
         for (key, value) in &self.params {
-            bytes.pair(17, key, value);
+            hasher.pair(17, key, value);
         }
         if let Some(password) = &self.password {
-            bytes.text(18, password.expose());
+            hasher.text(18, password.expose());
         }
         if self.nagios {
-            bytes.put(19, &[1]);
+            hasher.put(19, &[1]);
         }
-        self.options.meaning(bytes);
+        self.options.update_hash(hasher);
     }
 
     fn fields(&self) -> Vec<Field> {

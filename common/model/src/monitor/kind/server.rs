@@ -8,8 +8,8 @@ use super::options::{DegradedLatency, OptionNames, Options};
 use super::{Check, MinValidity};
 use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
+use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::destination::Destination;
-use crate::monitor::meaning::MeaningBytes;
 
 /// The name of a check type, and the names of the shared options below it.
 #[derive(Clone, Copy, Debug)]
@@ -43,7 +43,7 @@ pub trait ServerCheck {
     fn uses_tls(&self) -> bool;
 
     /// Writes the input of the check hash, with tags from 16 to 99.
-    fn own_meaning(&self, bytes: &mut MeaningBytes);
+    fn update_own_hash(&self, hasher: &mut CheckHasher);
 
     /// The fields that plans and the audit log compare.
     fn own_fields(&self) -> Vec<Field>;
@@ -109,9 +109,9 @@ impl<T: ServerCheck> Check for T {
         self.uses_tls().then(|| &self.options().own)
     }
 
-    fn meaning(&self, bytes: &mut MeaningBytes) {
-        self.own_meaning(bytes);
-        self.options().meaning(bytes);
+    fn update_hash(&self, hasher: &mut CheckHasher) {
+        self.update_own_hash(hasher);
+        self.options().update_hash(hasher);
     }
 
     fn fields(&self) -> Vec<Field> {

@@ -13,7 +13,7 @@ use super::address::tls_request::requested_mode;
 use super::options::check_host;
 use crate::address::AddressPolicy;
 use crate::difference::Field;
-use crate::monitor::meaning::MeaningBytes;
+use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::{CHECK_TYPES, SslMode};
 use crate::problem::Problems;
 use crate::redact::Secret;
@@ -219,10 +219,10 @@ impl ServerUrl {
     }
 
     /// Writes the tags 16 and 17.
-    pub(super) fn meaning(&self, bytes: &mut MeaningBytes) {
-        bytes.text(16, &self.base(&self.user));
+    pub(super) fn update_hash(&self, hasher: &mut CheckHasher) {
+        hasher.text(16, &self.base(&self.user));
         if !self.password.is_empty() {
-            bytes.text(17, self.password.expose());
+            hasher.text(17, self.password.expose());
         }
     }
 

@@ -8,7 +8,7 @@ use super::server::{Names, ServerCheck, names};
 use super::server_url::{Scheme, ServerUrl, UrlSyntax};
 use crate::address::AddressPolicy;
 use crate::difference::Field;
-use crate::monitor::meaning::MeaningBytes;
+use crate::monitor::check_hash::CheckHasher;
 use crate::problem::Problems;
 use crate::redact::Secret;
 
@@ -209,14 +209,14 @@ impl ServerCheck for SqlSpec {
         self.url.to_string()
     }
 
-    fn own_meaning(&self, bytes: &mut MeaningBytes) {
-        self.url.meaning(bytes);
-        bytes.text(18, self.ssl_mode.as_str());
+    fn update_own_hash(&self, hasher: &mut CheckHasher) {
+        self.url.update_hash(hasher);
+        hasher.text(18, self.ssl_mode.as_str());
         if let Some(query) = &self.query {
-            bytes.text(19, query);
+            hasher.text(19, query);
         }
         if let Some(value) = &self.expect_value {
-            bytes.text(20, value);
+            hasher.text(20, value);
         }
     }
 

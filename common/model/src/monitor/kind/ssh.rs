@@ -7,7 +7,7 @@ use super::options::{Options, OptionsDraft, SpeaksTls};
 use super::server::{Names, ServerCheck, names};
 use crate::address::AddressPolicy;
 use crate::difference::Field;
-use crate::monitor::meaning::MeaningBytes;
+use crate::monitor::check_hash::CheckHasher;
 use crate::problem::Problems;
 
 /// An SSH check before validation.
@@ -80,10 +80,10 @@ impl ServerCheck for SshSpec {
         false
     }
 
-    fn own_meaning(&self, bytes: &mut MeaningBytes) {
-        bytes.text(16, &self.address.to_string());
+    fn update_own_hash(&self, hasher: &mut CheckHasher) {
+        hasher.text(16, &self.address.to_string());
         if let Some(expect) = &self.expect {
-            bytes.put(17, expect.as_bytes());
+            hasher.put(17, expect.as_bytes());
         }
     }
 

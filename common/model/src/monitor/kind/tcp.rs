@@ -8,7 +8,7 @@ use super::options::{Options, OptionsDraft, SpeaksTls};
 use super::server::{Names, ServerCheck, names};
 use crate::address::AddressPolicy;
 use crate::difference::Field;
-use crate::monitor::meaning::MeaningBytes;
+use crate::monitor::check_hash::CheckHasher;
 use crate::problem::Problems;
 
 const MYSQL_PORT: u16 = 3306;
@@ -101,7 +101,7 @@ impl ServerCheck for TcpSpec {
         is_mysql.then(|| warning.to_owned()).into_iter().collect()
     }
 
-    fn own_meaning(&self, fields: &mut MeaningBytes) {
+    fn update_own_hash(&self, fields: &mut CheckHasher) {
         fields.text(16, &self.address.to_string());
         if self.over_tls {
             fields.put(17, &[1]);

@@ -8,7 +8,7 @@ use super::options::{Options, OptionsDraft, SpeaksTls};
 use super::server::{Names, ServerCheck, names};
 use crate::address::AddressPolicy;
 use crate::difference::Field;
-use crate::monitor::meaning::MeaningBytes;
+use crate::monitor::check_hash::CheckHasher;
 use crate::problem::Problems;
 
 /// An unvalidated `tls` check.
@@ -73,7 +73,7 @@ impl ServerCheck for TlsSpec {
         true
     }
 
-    fn own_meaning(&self, fields: &mut MeaningBytes) {
+    fn update_own_hash(&self, fields: &mut CheckHasher) {
         fields.text(16, &self.address.to_string());
     }
 

@@ -7,7 +7,7 @@ use super::options::{Options, OptionsDraft, SpeaksTls};
 use super::server::{Names, ServerCheck, names};
 use crate::address::AddressPolicy;
 use crate::difference::Field;
-use crate::monitor::meaning::MeaningBytes;
+use crate::monitor::check_hash::CheckHasher;
 use crate::problem::Problems;
 
 /// A UDP check before validation.
@@ -84,11 +84,11 @@ impl ServerCheck for UdpSpec {
         false
     }
 
-    fn own_meaning(&self, bytes: &mut MeaningBytes) {
-        bytes.text(16, &self.address.to_string());
-        bytes.put(17, self.send.as_bytes());
+    fn update_own_hash(&self, hasher: &mut CheckHasher) {
+        hasher.text(16, &self.address.to_string());
+        hasher.put(17, self.send.as_bytes());
         if let Some(expect) = &self.expect {
-            bytes.put(18, expect.as_bytes());
+            hasher.put(18, expect.as_bytes());
         }
     }
 

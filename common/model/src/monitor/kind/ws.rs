@@ -16,8 +16,8 @@ use super::{Check, MinValidity};
 use crate::address::AddressPolicy;
 use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
+use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::destination::Destination;
-use crate::monitor::meaning::MeaningBytes;
 use crate::monitor::misread_login::{MISREAD_LOGIN, has_misread_login};
 use crate::problem::Problems;
 use crate::redact::Secret;
@@ -199,13 +199,13 @@ impl Check for WsSpec {
         self.request.own_certificates()
     }
 
-    fn meaning(&self, bytes: &mut MeaningBytes) {
-        self.request.meaning(bytes);
+    fn update_hash(&self, hasher: &mut CheckHasher) {
+        self.request.update_hash(hasher);
         if let Some(send) = &self.send {
-            bytes.put(90, send.as_bytes());
+            hasher.put(90, send.as_bytes());
         }
         if let Some(expect) = &self.expect {
-            bytes.put(91, expect.as_bytes());
+            hasher.put(91, expect.as_bytes());
         }
     }
 

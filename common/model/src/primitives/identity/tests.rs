@@ -83,7 +83,7 @@ fn the_spec_hash_matches_its_golden_value() {
     let hash = |seconds| {
         let timeout = Duration::from_secs(seconds);
         spec_hash(
-            Meaning(9),
+            CheckHash(9),
             INTERVAL,
             timeout,
             Place::new(2, 3, 1, 2).unwrap(),

@@ -205,7 +205,7 @@ proptest! {
         world.on(Input::Assign(vec![on_host(0, secs(interval), "h.example.org")]));
         prop_assert_eq!(world.starts_of(0).len(), 1);
         let mut edited = on_host(0, secs(interval), "h.example.org");
-        edited.meaning = Meaning(2);
+        edited.meaning = CheckHash(2);
         world.on(Input::Assign(vec![edited]));
         prop_assert_eq!(world.starts_of(0).len(), 2);
     }

@@ -114,7 +114,7 @@ fn edits_of_a_waiting_monitor_do_not_accumulate_stale_entries() {
     world.on(Input::Assign(vec![assignment(1, secs(3600))]));
     for n in 0..10_000 {
         let mut edited = assignment(2, secs(3600));
-        edited.meaning = Meaning(n);
+        edited.meaning = CheckHash(n);
         world.on(Input::Assign(vec![edited]));
     }
     assert_eq!(world.scheduler.take_load().waiting, 1);

@@ -17,7 +17,7 @@ use std::time::Duration;
 use super::*;
 use crate::id::MonitorId;
 use crate::identity::{self, Place};
-use crate::monitor::{HttpSpec, Kind, Meaning};
+use crate::monitor::{CheckHash, HttpSpec, Kind};
 use crate::outcome::{Outcome, Reason, ReasonCode};
 use crate::result::Run;
 use crate::time::Time;
@@ -57,7 +57,7 @@ pub(super) fn on_host(n: u16, interval: Duration, host: &str) -> Assignment {
     Assignment {
         project: 0,
         monitor: id(n),
-        meaning: Meaning(1),
+        meaning: CheckHash(1),
         spec_hash: 0,
         interval,
         place: Place::ALONE,
@@ -77,7 +77,7 @@ pub(super) struct Started {
     pub(super) at: Duration,
     pub(super) wall: Time,
     pub(super) lateness: Duration,
-    pub(super) meaning: Meaning,
+    pub(super) meaning: CheckHash,
 }
 
 pub(super) struct World {

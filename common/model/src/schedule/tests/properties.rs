@@ -47,10 +47,10 @@ fn play(events: &[Event], world: &mut World) -> Touched {
                 world.on(Input::Tick);
             }
             Event::Step(step) => world.step_wall(*step),
-            Event::Assign(n, meaning, interval) => {
+            Event::Assign(n, check_hash, interval) => {
                 touched.insert(id(*n), now);
                 let mut one = on_host(*n, secs(*interval), &format!("h{}.example.org", n % 3));
-                one.meaning = Meaning(*meaning);
+                one.meaning = CheckHash(*check_hash);
                 world.on(Input::Assign(vec![one]));
             }
             Event::Unassign(n) => {

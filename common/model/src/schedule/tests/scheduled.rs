@@ -133,11 +133,11 @@ fn a_new_check_hash_triggers_an_immediate_check() {
     world.on(Input::Assign(vec![assignment(1, secs(60))]));
     world.advance(secs(1));
     let mut edited = assignment(1, secs(60));
-    edited.meaning = Meaning(2);
+    edited.meaning = CheckHash(2);
     world.on(Input::Assign(vec![edited]));
     let starts = world.starts_of(1);
     assert_eq!(starts.len(), 2, "it does not wait for the run under way");
-    assert_eq!(starts[1].meaning, Meaning(2));
+    assert_eq!(starts[1].meaning, CheckHash(2));
 }
 
 #[test]

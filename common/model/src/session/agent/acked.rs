@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::compact_outcome::CompactOutcome;
 use crate::certificate::Expiry;
 use crate::id::{AgentId, MonitorId};
-use crate::monitor::Meaning;
+use crate::monitor::CheckHash;
 use crate::result::{CheckResult, Observation, Phases, Run};
 use crate::time::Time;
 
@@ -19,7 +19,7 @@ pub(super) struct AckedResult {
     monitor: MonitorId,
     agent: AgentId,
     run: Run,
-    meaning: Meaning,
+    check_hash: CheckHash,
     started: Time,
     took: Duration,
     lateness: Duration,
@@ -61,7 +61,7 @@ impl AckedResult {
             monitor: result.monitor,
             agent: result.agent,
             run: result.run,
-            meaning: result.meaning,
+            check_hash: result.meaning,
             started: result.started,
             took: result.took,
             lateness: result.lateness,
@@ -78,7 +78,7 @@ impl AckedResult {
             monitor: self.monitor,
             agent: self.agent,
             run: self.run,
-            meaning: self.meaning,
+            meaning: self.check_hash,
             started: self.started,
             took: self.took,
             lateness: self.lateness,

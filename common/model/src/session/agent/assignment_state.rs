@@ -304,13 +304,15 @@ impl AssignmentState {
         if before != Some(&item) {
             self.rejected.remove(&item.monitor());
         }
-        let previous_hash = before.and_then(Held::known).map(CompactAssignment::meaning);
+        let previous_hash = before
+            .and_then(Held::known)
+            .map(CompactAssignment::check_hash);
         match &item {
             Held::Known(_) if before == Some(&item) => {}
             Held::Known(assignment) => match &mut self.compact_upserts {
                 Some(upserts) => upserts.push(assignment.clone()),
                 None => change.upserts.push(Upsert {
-                    fresh: previous_hash != Some(assignment.meaning()),
+                    fresh: previous_hash != Some(assignment.check_hash()),
                     assignment: assignment.clone().into(),
                 }),
             },

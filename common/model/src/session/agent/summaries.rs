@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::compact_outcome::CompactOutcome;
 use crate::id::MonitorId;
-use crate::monitor::Meaning;
+use crate::monitor::CheckHash;
 use crate::outcome::{Outcome, OutcomeKind, ReasonCode};
 use crate::result::CheckResult;
 use crate::time::Time;
@@ -19,7 +19,7 @@ pub(super) struct Summaries {
 
 #[derive(Debug)]
 struct MonitorSummary {
-    meaning: Meaning,
+    check_hash: CheckHash,
     last: (OutcomeKind, Option<ReasonCode>),
     /// The number of consecutive Up results.
     ups: u16,
@@ -56,13 +56,13 @@ impl Summaries {
             .by_monitor
             .entry(result.monitor)
             .or_insert(MonitorSummary {
-                meaning: result.meaning,
+                check_hash: result.meaning,
                 last: (OutcomeKind::Up, None),
                 ups: 0,
                 newest: None,
             });
-        if summary.meaning != result.meaning {
-            summary.meaning = result.meaning;
+        if summary.check_hash != result.meaning {
+            summary.check_hash = result.meaning;
             summary.ups = 0;
             summary.newest = None;
         }
@@ -145,7 +145,7 @@ impl MonitorSummary {
         let newest = self.newest.as_ref()?;
         Some(SummaryEntry {
             monitor,
-            meaning: self.meaning,
+            meaning: self.check_hash,
             outcome: newest.outcome.get().clone(),
             age: now.since(newest.started),
             run_length: newest.run_length,

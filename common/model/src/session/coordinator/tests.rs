@@ -395,7 +395,7 @@ fn results_of_a_monitor_removed_by_a_delta_are_rejected() {
 fn a_summary_of_unassigned_monitors_is_ignored() {
     let entry = |n| SummaryEntry {
         monitor: monitor(n),
-        meaning: crate::monitor::Meaning(1),
+        meaning: crate::monitor::CheckHash(1),
         outcome: down(),
         age: Duration::from_secs(1),
         run_length: 1,

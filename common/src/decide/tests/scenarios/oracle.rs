@@ -50,7 +50,7 @@ impl Oracle {
     pub(super) fn record_result(
         &mut self,
         result: &CheckResult,
-        check_hash: vigilmon_model::monitor::Meaning,
+        check_hash: vigilmon_model::monitor::CheckHash,
     ) {
         let live = self.live.entry(result.agent).or_default();
         let newer = live.last().is_none_or(|last| last.started < result.started);

@@ -3,12 +3,12 @@
 
 use crate::assertion::Pattern;
 use crate::difference::Field;
+use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::kind::oauth::{self, OAuth};
 use crate::monitor::kind::options::joined;
 use crate::monitor::kind::{
     CheckProxy, CustomResolver, MinValidity, min_validity, proxy, resolver,
 };
-use crate::monitor::meaning::MeaningBytes;
 use crate::redact::Secret;
 
 /// The rarely used settings of an [`HttpSpec`](super::HttpSpec).
@@ -53,21 +53,21 @@ impl HttpExtras {
     }
 
     /// Uses the tags from 60 on.
-    pub(super) fn meaning(&self, bytes: &mut MeaningBytes) {
+    pub(super) fn update_hash(&self, hasher: &mut CheckHasher) {
         if let Some(resolver) = self.resolver {
-            bytes.text(60, &resolver.to_string());
+            hasher.text(60, &resolver.to_string());
         }
         if let Some(proxy) = &self.proxy {
-            bytes.text(61, proxy.url().expose());
+            hasher.text(61, proxy.url().expose());
         }
         for pattern in &self.not_matches {
-            bytes.text(62, pattern.as_str());
+            hasher.text(62, pattern.as_str());
         }
         if let Some(oauth) = &self.oauth {
-            oauth.meaning(bytes);
+            oauth.update_hash(hasher);
         }
         if let Some(minimum) = self.cert_min_validity {
-            bytes.span(80, minimum.duration());
+            hasher.span(80, minimum.duration());
         }
     }
 

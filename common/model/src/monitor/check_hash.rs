@@ -15,18 +15,18 @@ use crate::identity;
 /// The check hash. It covers the check type, target, request, assertions and timeout, but not the
 /// name, labels, severity, interval, regions or quorum. Votes with a different hash are ignored.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub struct Meaning(pub u64);
+pub struct CheckHash(pub u64);
 
 impl MonitorSpec {
     /// The check hash.
     #[must_use]
-    pub fn meaning(&self) -> Meaning {
-        Meaning(identity::h(&self.check_hash_input()))
+    pub fn meaning(&self) -> CheckHash {
+        CheckHash(identity::h(&self.check_hash_input()))
     }
 
     /// The canonical input of the check hash.
     pub(super) fn check_hash_input(&self) -> Vec<u8> {
-        let mut fields = MeaningBytes::begin(b"vigilmon.meaning.1");
+        let mut fields = CheckHasher::begin(b"vigilmon.meaning.1");
         fields.span(1, self.timeout);
         if self.kind.http().is_none() {
             // HTTP predates this tag, and its hashes must not change.
@@ -35,18 +35,18 @@ impl MonitorSpec {
         if self.invert {
             fields.put(3, &[1]);
         }
-        self.kind.meaning(&mut fields);
+        self.kind.update_hash(&mut fields);
         fields.bytes
     }
 }
 
 /// The encoder for the check hash input. Tags must never be reused.
 #[derive(Debug)]
-pub struct MeaningBytes {
+pub struct CheckHasher {
     pub(super) bytes: Vec<u8>,
 }
 
-impl MeaningBytes {
+impl CheckHasher {
     pub(super) fn begin(version: &[u8]) -> Self {
         let mut fields = Self {
             bytes: Vec::with_capacity(256),

@@ -56,8 +56,8 @@ fn full() -> HttpDraft {
 fn check_hashes_never_change_between_versions() {
     let plain = spec(&draft(HttpDraft::default()));
     let full = spec(&draft(full()));
-    assert_eq!(plain.meaning(), Meaning(PLAIN));
-    assert_eq!(full.meaning(), Meaning(FULL));
+    assert_eq!(plain.meaning(), CheckHash(PLAIN));
+    assert_eq!(full.meaning(), CheckHash(FULL));
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn hashes_of_mail_and_port_checks_never_change() {
             kind: Some(kind),
             ..draft(HttpDraft::default())
         };
-        assert_eq!(spec(&monitor).meaning(), Meaning(hash));
+        assert_eq!(spec(&monitor).meaning(), CheckHash(hash));
     }
 }
 
@@ -140,7 +140,7 @@ fn hashes_of_tcp_tls_and_grpc_checks_never_change() {
         options,
         ..GrpcDraft::default()
     };
-    let meaning = |kind: KindDraft| {
+    let check_hash = |kind: KindDraft| {
         let kind = Some(kind);
         spec(&MonitorDraft {
             kind,
@@ -149,7 +149,7 @@ fn hashes_of_tcp_tls_and_grpc_checks_never_change() {
         .meaning()
         .0
     };
-    let seen = [minimal.into(), tcp.into(), tls.into(), grpc.into()].map(meaning);
+    let seen = [minimal.into(), tcp.into(), tls.into(), grpc.into()].map(check_hash);
     assert_eq!(seen, TCP_TLS_AND_GRPC, "{seen:#x?}");
 }
 
@@ -288,9 +288,9 @@ fn every_request_setting_and_assertion_affects_the_hash() {
     ];
     let mut seen = vec![base];
     for variant in changed {
-        let meaning = spec(&draft(variant)).meaning();
-        assert!(!seen.contains(&meaning), "the one after {}", seen.len());
-        seen.push(meaning);
+        let check_hash = spec(&draft(variant)).meaning();
+        assert!(!seen.contains(&check_hash), "the one after {}", seen.len());
+        seen.push(check_hash);
     }
     let slower = MonitorDraft {
         timeout: Some(Duration::from_secs(3)),
@@ -427,7 +427,7 @@ fn the_hash_of_a_domain_check_is_stable_and_excludes_its_thresholds() {
         kind: Some(domain.into()),
         ..draft(HttpDraft::default())
     });
-    assert_eq!(monitor.meaning(), Meaning(0x29e5_f51b_fcae_5c9c));
+    assert_eq!(monitor.meaning(), CheckHash(0x29e5_f51b_fcae_5c9c));
     assert_eq!(monitor.kind.lacks(&["http", "dns"]), Some("domain"));
 }
 
@@ -455,14 +455,14 @@ fn hashes_of_websocket_and_mqtt_checks_never_change() {
         ignore_retained: true,
         ..MqttDraft::default()
     });
-    let meanings = [ws, mqtt].map(|kind| {
+    let check_hashes = [ws, mqtt].map(|kind| {
         let monitor = MonitorDraft {
             kind: Some(kind),
             ..draft(full())
         };
         spec(&monitor).meaning().0
     });
-    assert_eq!(meanings, [0x98bd_1bbd_e68b_b03e, 0x55a8_e433_a9ac_1afb]);
+    assert_eq!(check_hashes, [0x98bd_1bbd_e68b_b03e, 0x55a8_e433_a9ac_1afb]);
 }
 
 #[test]
@@ -478,7 +478,7 @@ fn the_hash_of_a_script_check_never_changes() {
         kind: Some(script.into()),
         ..draft(HttpDraft::default())
     });
-    assert_eq!(monitor.meaning(), Meaning(0x3d16_c452_199c_5c66));
+    assert_eq!(monitor.meaning(), CheckHash(0x3d16_c452_199c_5c66));
 }
 
 #[test]
@@ -497,7 +497,7 @@ fn the_hash_of_a_multistep_check_never_changes() {
         kind: Some(multistep.into()),
         ..draft(HttpDraft::default())
     });
-    assert_eq!(monitor.meaning(), Meaning(0xa409_2635_d49e_f38b));
+    assert_eq!(monitor.meaning(), CheckHash(0xa409_2635_d49e_f38b));
 }
 
 #[test]
@@ -532,7 +532,7 @@ fn hashes_of_ping_and_dns_checks_never_change() {
         rcode: Some("NXDOMAIN".into()),
         ..dns.clone()
     };
-    let meaning = |kind: KindDraft| {
+    let check_hash = |kind: KindDraft| {
         let kind = Some(kind);
         spec(&MonitorDraft {
             kind,
@@ -548,7 +548,7 @@ fn hashes_of_ping_and_dns_checks_never_change() {
         strict_dns.into(),
         gone.into(),
     ];
-    let seen = all.map(meaning);
+    let seen = all.map(check_hash);
     assert_eq!(seen, PING_AND_DNS, "{seen:#x?}");
 }
 
