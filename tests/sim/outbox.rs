@@ -8,7 +8,9 @@ use tokio::sync::mpsc;
 use tokio::time::timeout_at;
 use vigilmon_common::id::{ChannelId, IncidentId};
 use vigilmon_common::notify::channel::Channel;
-use vigilmon_common::notify::delivery::{self, Answer, Delivery, Failure, Input, Limits, Report};
+use vigilmon_common::notify::delivery::{
+    self, Delivery, DeliveryOutcome, Failure, Input, Limits, Report,
+};
 use vigilmon_common::notify::row::{Row, RowSubject};
 use vigilmon_engine::engine::{Notifier, Waiting};
 use vigilmon_engine::notify::Channels;
@@ -146,7 +148,7 @@ pub(crate) async fn run(
     }
 }
 
-fn send(sim: &Sim, rows: &[Row]) -> Answer {
+fn send(sim: &Sim, rows: &[Row]) -> DeliveryOutcome {
     let to = receiver(rows[0].channel);
     let fault = sim.active().into_iter().find_map(|fault| match fault.kind {
         Kind::Receiver { receiver, how } if receiver == to => Some(how),
@@ -154,12 +156,14 @@ fn send(sim: &Sim, rows: &[Row]) -> Answer {
     });
     sim.record().messages.attempted(sim, rows, fault);
     match fault {
-        None => Answer::Delivered,
-        Some(Receiver::Fails) => Answer::of_status(503, None),
-        Some(Receiver::LimitsRate) => Answer::of_status(
+        None => DeliveryOutcome::Delivered,
+        Some(Receiver::Fails) => DeliveryOutcome::of_status(503, None),
+        Some(Receiver::LimitsRate) => DeliveryOutcome::of_status(
             429,
             Some(RETRY_AFTER).filter(|_| !sim.has(Defect::RetryAfterIgnored)),
         ),
-        Some(Receiver::AcceptsThenResets) => Answer::Failed(Failure::transient("connection reset")),
+        Some(Receiver::AcceptsThenResets) => {
+            DeliveryOutcome::Failed(Failure::transient("connection reset"))
+        }
     }
 }

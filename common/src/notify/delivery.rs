@@ -60,8 +60,10 @@ mod waiting;
 
 use context::Context;
 pub use effects::{Change, Effects, Input, Report};
+#[doc(hidden)]
+pub use outcome::DeliveryOutcome as Answer;
 pub use outcome::{
-    Answer, Attempted, Failure, FailureKind, RETRY_MAX, RETRY_MIN, Refusal, backoff,
+    Attempted, DeliveryOutcome, Failure, FailureKind, RETRY_MAX, RETRY_MIN, Refusal, backoff,
 };
 use queue::{Destination, Queues};
 pub use queue::{FAILING_AFTER, Limits};
@@ -339,7 +341,7 @@ impl Delivery {
         }
     }
 
-    fn finished(&mut self, id: u64, outcome: Answer, random: u64, cx: &mut Context<'_>) {
+    fn finished(&mut self, id: u64, outcome: DeliveryOutcome, random: u64, cx: &mut Context<'_>) {
         let Some(first) = self.entries.get(&id).filter(|e| e.in_flight) else {
             return;
         };
@@ -354,7 +356,13 @@ impl Delivery {
         cx.reports.dedup();
     }
 
-    fn apply_outcome(&mut self, id: u64, outcome: Answer, random: u64, cx: &mut Context<'_>) {
+    fn apply_outcome(
+        &mut self,
+        id: u64,
+        outcome: DeliveryOutcome,
+        random: u64,
+        cx: &mut Context<'_>,
+    ) {
         let Some(entry) = self.entries.get_mut(&id) else {
             return;
         };
@@ -366,12 +374,12 @@ impl Delivery {
         self.queues
             .set_in_flight(&row, false, next_at(&self.entries));
         match outcome {
-            Answer::Delivered => self.delivered(row, cx),
-            Answer::Failed(failure) => self.failed(row, failure, random, cx),
-            Answer::ByReceiver { reached, refusals } => {
+            DeliveryOutcome::Delivered => self.delivered(row, cx),
+            DeliveryOutcome::Failed(failure) => self.failed(row, failure, random, cx),
+            DeliveryOutcome::ByReceiver { reached, refusals } => {
                 self.apply_recipient_outcomes(row, reached, refusals, random, cx);
             }
-            Answer::Skipped(reason) => {
+            DeliveryOutcome::Skipped(reason) => {
                 self.settle(id, RowState::Suppressed(reason), cx);
                 // The entry may have failed with an earlier template. An empty queue is not
                 // failing.
@@ -380,7 +388,7 @@ impl Delivery {
                     self.queues.queue(&to).failing_since = None;
                 }
             }
-            Answer::Withheld(reason) => {
+            DeliveryOutcome::Withheld(reason) => {
                 self.queues.queue(&Destination::of(&row)).failing_since = None;
                 self.copy(id, cx);
                 self.settle(id, RowState::Suppressed(reason), cx);

@@ -16,7 +16,7 @@ use vigilmon_model::problem::Problems;
 use vigilmon_model::text::is_pasted;
 
 use super::body::Body;
-use super::delivery::{Answer, RateLimit};
+use super::delivery::{DeliveryOutcome, RateLimit};
 use super::message::Message;
 
 pub mod apprise;
@@ -108,7 +108,7 @@ pub struct Service {
     /// The requests for a notification, in order. Empty for an event that the service does not use.
     pub requests: fn(&Settings, &Outgoing) -> Vec<Request>,
     /// Classifies a response.
-    pub answer: fn(&Settings, &Reply) -> Answer,
+    pub answer: fn(&Settings, &Reply) -> DeliveryOutcome,
     /// If an error response reports that the destination has moved, returns the setting to update
     /// and its new, non-secret value.
     pub moved: fn(&Reply) -> Option<(&'static str, String)>,
@@ -336,9 +336,9 @@ impl Reply {
 
     /// Classifies the status, and appends `detail` to a failure unless it is empty.
     #[must_use]
-    pub fn answer(&self, detail: &str) -> Answer {
-        let mut answer = Answer::of_status(self.status, self.retry_after);
-        if let Answer::Failed(failure) = &mut answer
+    pub fn answer(&self, detail: &str) -> DeliveryOutcome {
+        let mut answer = DeliveryOutcome::of_status(self.status, self.retry_after);
+        if let DeliveryOutcome::Failed(failure) = &mut answer
             && !detail.is_empty()
         {
             failure.text = format!("{}: {detail}", failure.text);
@@ -349,7 +349,7 @@ impl Reply {
 
 /// Classifies a plain text response. A failure quotes the body, which is the only source of its
 /// cause.
-pub(super) fn classify_plain_response(url: &str, reply: &Reply) -> Answer {
+pub(super) fn classify_plain_response(url: &str, reply: &Reply) -> DeliveryOutcome {
     let failure = reply.false_success(url);
     failure.unwrap_or_else(|| {
         reply.answer(&redacted_excerpt(

@@ -3,13 +3,15 @@
 //! [`judge()`] turns a response into an outcome. Parsing ensures that user input can be evaluated
 //! in bounded time and memory.
 
+mod evaluate;
 mod json;
-mod judge;
 mod path_guard;
 mod pattern;
 pub mod white_space;
 
+#[doc(hidden)]
+pub use evaluate::CheckedResponse as Answer;
+pub use evaluate::{CheckedResponse, Needed, Verdict, judge, judge_latency, judge_masked, needed};
 pub use json::{Held, InvalidJsonAssertion, JSON_ASSERTION_MAX, JsonAssertion, JsonOp};
-pub use judge::{Answer, Needed, Verdict, judge, judge_latency, judge_masked, needed};
 pub use path_guard::{PATH_MAX, Refused};
 pub use pattern::{InvalidPattern, PATTERN_MAX, Pattern};

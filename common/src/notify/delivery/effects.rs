@@ -3,7 +3,7 @@
 use vigilmon_model::id::{ChannelId, IncidentId};
 use vigilmon_model::time::Time;
 
-use super::Answer;
+use super::DeliveryOutcome;
 use crate::notify::row::Row;
 
 /// An input to the outbox state machine.
@@ -16,7 +16,7 @@ pub enum Input {
     Finished {
         /// The ID of the entry.
         row: u64,
-        answer: Answer,
+        answer: DeliveryOutcome,
         /// A random number for backoff jitter.
         random: u64,
     },

@@ -12,7 +12,7 @@ const LISTED_MAX: usize = 10;
 
 /// The outcome of a delivery attempt.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Answer {
+pub enum DeliveryOutcome {
     Delivered,
     /// The destination rejected the notification or was unreachable.
     Failed(Failure),
@@ -32,7 +32,7 @@ pub enum Answer {
 /// The outcome of a delivery attempt, with a description.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Attempted {
-    pub answer: Answer,
+    pub answer: DeliveryOutcome,
     /// One human-readable line, without secrets.
     pub detail: String,
 }
@@ -41,7 +41,7 @@ impl Attempted {
     #[must_use]
     pub fn delivered(detail: impl Into<String>) -> Self {
         Self {
-            answer: Answer::Delivered,
+            answer: DeliveryOutcome::Delivered,
             detail: detail.into(),
         }
     }
@@ -50,7 +50,7 @@ impl Attempted {
     pub fn failed(failure: Failure) -> Self {
         Self {
             detail: failure.text.clone(),
-            answer: Answer::Failed(failure),
+            answer: DeliveryOutcome::Failed(failure),
         }
     }
 
@@ -59,7 +59,7 @@ impl Attempted {
     pub fn skipped(reason: String) -> Self {
         Self {
             detail: reason.clone(),
-            answer: Answer::Skipped(reason),
+            answer: DeliveryOutcome::Skipped(reason),
         }
     }
 
@@ -68,7 +68,7 @@ impl Attempted {
     pub fn withheld(reason: String) -> Self {
         Self {
             detail: reason.clone(),
-            answer: Answer::Withheld(reason),
+            answer: DeliveryOutcome::Withheld(reason),
         }
     }
 }
@@ -164,7 +164,7 @@ impl Failure {
     }
 }
 
-impl Answer {
+impl DeliveryOutcome {
     /// Makes a failure disable the channel, like a 410.
     #[must_use]
     pub fn disabling(mut self) -> Self {
@@ -235,12 +235,12 @@ mod tests {
     use vigilmon_model::time::{Time, retry_after};
 
     fn kind(status: u16) -> Option<FailureKind> {
-        match Answer::of_status(status, None) {
-            Answer::Failed(failure) => Some(failure.kind),
-            Answer::Delivered
-            | Answer::ByReceiver { .. }
-            | Answer::Skipped(_)
-            | Answer::Withheld(_) => None,
+        match DeliveryOutcome::of_status(status, None) {
+            DeliveryOutcome::Failed(failure) => Some(failure.kind),
+            DeliveryOutcome::Delivered
+            | DeliveryOutcome::ByReceiver { .. }
+            | DeliveryOutcome::Skipped(_)
+            | DeliveryOutcome::Withheld(_) => None,
         }
     }
 

@@ -16,7 +16,7 @@ use std::time::Duration;
 use vigilmon_model::time::Time;
 
 use super::{
-    Answer, Context, Delivery, Destination, EXPIRY, Failure, FailureKind, Row, RowSubject,
+    Context, Delivery, DeliveryOutcome, Destination, EXPIRY, Failure, FailureKind, Row, RowSubject,
 };
 
 /// Rejections of this many different notifications start the backoff.
@@ -165,12 +165,12 @@ impl Delivery {
         &mut self,
         first: &Row,
         others: &[u64],
-        outcome: &Answer,
+        outcome: &DeliveryOutcome,
         now: Time,
     ) {
         let rejections = &mut self.queues.queue(&Destination::of(first)).rejections;
         match outcome {
-            Answer::Failed(failure) => {
+            DeliveryOutcome::Failed(failure) => {
                 // A service that specifies a pause gets exactly that pause.
                 let counts = failure.is_client_error
                     && failure.retry_after.is_none()
@@ -180,10 +180,10 @@ impl Delivery {
                 }
             }
             // `Withheld` means that the channel is disabled or removed, so no requests follow.
-            Answer::Delivered | Answer::ByReceiver { .. } | Answer::Withheld(_) => {
-                rejections.end_backoff()
-            }
-            Answer::Skipped(_) => {}
+            DeliveryOutcome::Delivered
+            | DeliveryOutcome::ByReceiver { .. }
+            | DeliveryOutcome::Withheld(_) => rejections.end_backoff(),
+            DeliveryOutcome::Skipped(_) => {}
         }
     }
 

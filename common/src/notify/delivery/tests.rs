@@ -107,21 +107,21 @@ impl Fixture {
         ids(self.on(Input::Added(rows)))
     }
 
-    fn finish(&mut self, row: u64, answer: Answer) -> Vec<u64> {
+    fn finish(&mut self, row: u64, outcome: DeliveryOutcome) -> Vec<u64> {
         let random = self.random;
         ids(self.on(Input::Finished {
             row,
-            answer,
+            answer: outcome,
             random,
         }))
     }
 
     fn fail(&mut self, row: u64) -> Vec<u64> {
-        self.finish(row, Answer::of_status(503, None))
+        self.finish(row, DeliveryOutcome::of_status(503, None))
     }
 
     fn deliver(&mut self, row: u64) -> Vec<u64> {
-        self.finish(row, Answer::Delivered)
+        self.finish(row, DeliveryOutcome::Delivered)
     }
 
     fn wait(&mut self, seconds: u64) -> Vec<u64> {
@@ -148,8 +148,8 @@ impl Fixture {
     }
 }
 
-fn permanent_failure() -> Answer {
-    Answer::Failed(Failure::new(FailureKind::Permanent, "no such mailbox"))
+fn permanent_failure() -> DeliveryOutcome {
+    DeliveryOutcome::Failed(Failure::new(FailureKind::Permanent, "no such mailbox"))
 }
 
 fn ids(rows: Vec<Row>) -> Vec<u64> {
@@ -234,7 +234,10 @@ fn a_recovered_channel_receives_all_pending_entries() {
 fn a_retry_after_holds_back_the_whole_channel() {
     let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, B)]);
-    fixture.finish(1, Answer::of_status(429, Some(Duration::from_secs(60))));
+    fixture.finish(
+        1,
+        DeliveryOutcome::of_status(429, Some(Duration::from_secs(60))),
+    );
     assert_eq!(fixture.add(vec![opened(2, 2, B)]), NONE);
     assert_eq!(fixture.wait(59), NONE);
     let tried = fixture.wait(1);
@@ -245,7 +248,10 @@ fn a_retry_after_holds_back_the_whole_channel() {
 fn a_concurrent_delivery_does_not_end_a_retry_after_pause() {
     let mut fixture = Fixture::new();
     assert_eq!(fixture.add(vec![opened(1, 1, B), opened(2, 2, B)]), [1, 2]);
-    fixture.finish(1, Answer::of_status(429, Some(Duration::from_secs(60))));
+    fixture.finish(
+        1,
+        DeliveryOutcome::of_status(429, Some(Duration::from_secs(60))),
+    );
     assert_eq!(fixture.deliver(2), NONE);
     assert_eq!(fixture.add(vec![opened(3, 3, B)]), NONE);
     assert_eq!(fixture.wait(59), NONE);
@@ -274,14 +280,17 @@ fn a_permanent_failure_is_not_retried_and_is_copied_to_the_fallback() {
 fn a_rejected_entry_is_copied_immediately_and_retried_for_a_day() {
     let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
-    assert_eq!(fixture.finish(1, Answer::of_status(422, None)), [COPY]);
+    assert_eq!(
+        fixture.finish(1, DeliveryOutcome::of_status(422, None)),
+        [COPY]
+    );
     fixture.deliver(COPY);
     while fixture.now.since(START) < EXPIRY - RETRY_MAX {
         assert_eq!(fixture.state(1), &RowState::Pending);
         fixture
             .wait(60)
             .into_iter()
-            .for_each(|row| drop(fixture.finish(row, Answer::of_status(400, None))));
+            .for_each(|row| drop(fixture.finish(row, DeliveryOutcome::of_status(400, None))));
     }
     while fixture.wait(60) != [1] {}
     fixture.deliver(1);
@@ -337,7 +346,10 @@ fn entries_behind_a_copied_entry_are_copied_too() {
 fn an_unattempted_copy_is_superseded_when_the_original_is_delivered() {
     let mut fixture = Fixture::new();
     fixture.add(vec![opened(9, 9, B)]);
-    fixture.finish(9, Answer::of_status(503, Some(Duration::from_secs(600))));
+    fixture.finish(
+        9,
+        DeliveryOutcome::of_status(503, Some(Duration::from_secs(600))),
+    );
     fixture.add(vec![opened(1, 1, A)]);
     assert_eq!(
         fixture.wait(120),
@@ -385,7 +397,7 @@ fn a_configuration_error_is_retried_for_five_minutes() {
     fixture.add(vec![opened(1, 1, B)]);
     let mut tries = 0;
     while fixture.state(1) == &RowState::Pending {
-        fixture.finish(1, Answer::Failed(wrong_password.clone()));
+        fixture.finish(1, DeliveryOutcome::Failed(wrong_password.clone()));
         tries += 1;
         let wake = fixture.machine.next_wake().unwrap_or(fixture.now);
         fixture.wait(wake.since(fixture.now).as_secs() + 1);
@@ -406,7 +418,10 @@ fn a_configuration_error_is_retried_for_five_minutes() {
 fn a_gone_endpoint_disables_the_channel() {
     let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
-    assert_eq!(fixture.finish(1, Answer::of_status(410, None)), [COPY]);
+    assert_eq!(
+        fixture.finish(1, DeliveryOutcome::of_status(410, None)),
+        [COPY]
+    );
     assert!(matches!(fixture.reports[0], Report::Disable { .. }));
     assert!(matches!(fixture.state(1), RowState::Dead(_)));
 }
@@ -415,8 +430,8 @@ fn a_gone_endpoint_disables_the_channel() {
 fn an_entry_for_a_disabled_channel_is_suppressed_with_the_reason() {
     let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
-    let answer = Answer::Withheld("the channel is off".to_owned());
-    assert_eq!(fixture.finish(1, answer), [COPY]);
+    let outcome = DeliveryOutcome::Withheld("the channel is off".to_owned());
+    assert_eq!(fixture.finish(1, outcome), [COPY]);
     let reason = RowState::Suppressed("the channel is off".to_owned());
     assert_eq!(fixture.state(1), &reason);
 }
@@ -451,7 +466,10 @@ fn a_channel_is_reported_after_five_minutes_and_again_when_it_works() {
 fn saving_a_channel_retries_it_immediately() {
     let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, B)]);
-    fixture.finish(1, Answer::of_status(503, Some(Duration::from_secs(3_000))));
+    fixture.finish(
+        1,
+        DeliveryOutcome::of_status(503, Some(Duration::from_secs(3_000))),
+    );
     assert_eq!(fixture.wait(60), NONE);
     assert_eq!(ids(fixture.on(Input::ChannelSaved(channel_id(B)))), [1]);
 }
@@ -549,7 +567,7 @@ fn a_skipped_event_is_not_copied() {
     fixture.add(vec![opened(1, 1, A)]);
     assert!(
         fixture
-            .finish(1, Answer::Skipped("no use".to_owned()))
+            .finish(1, DeliveryOutcome::Skipped("no use".to_owned()))
             .is_empty()
     );
     assert_eq!(fixture.state(1), &RowState::Suppressed("no use".to_owned()));
@@ -561,7 +579,7 @@ fn a_channel_whose_failed_message_is_skipped_does_not_count_as_failing() {
     fixture.add(vec![opened(1, 1, B)]);
     fixture.fail(1);
     assert_eq!(fixture.wait(60), [1]);
-    fixture.finish(1, Answer::Skipped("no use".to_owned()));
+    fixture.finish(1, DeliveryOutcome::Skipped("no use".to_owned()));
     fixture.wait(FAILING_AFTER.as_secs());
     assert_eq!(fixture.reports, []);
 }

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{
-    Answer, Category, Outgoing, Problems, Reply, Request, Service, Setting, Settings, URL,
+    Category, DeliveryOutcome, Outgoing, Problems, Reply, Request, Service, Setting, Settings, URL,
     endpoint, split_endpoint,
 };
 use crate::notify::chat;
@@ -31,7 +31,7 @@ pub static APPRISE: Service = Service {
     ],
     check,
     requests,
-    answer,
+    answer: outcome,
     ..Service::DEFAULT
 };
 
@@ -90,25 +90,25 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
     }]
 }
 
-fn answer(settings: &Settings, reply: &Reply) -> Answer {
+fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
     if reply.status == 204 {
-        return Answer::Failed(Failure::transient(
+        return DeliveryOutcome::Failed(Failure::transient(
             "HTTP 204: Apprise has no configuration for this key; \
             save one in Apprise, or correct the key in --apprise",
         ));
     }
     // `details` is not quoted: it is the log of Apprise, which can contain destination URLs.
-    let answer = reply.api_answer(reply.json()["error"].as_str(), settings);
+    let outcome = reply.api_answer(reply.json()["error"].as_str(), settings);
     match (reply.status, settings.get(TAG)) {
-        (401, _) => answer.with_hint("set --apprise to https://USER:PASSWORD@HOST/notify/KEY"),
-        (404, _) => answer.with_hint("check the path and the key in --apprise"),
-        (424, "") => answer.with_hint(
+        (401, _) => outcome.with_hint("set --apprise to https://USER:PASSWORD@HOST/notify/KEY"),
+        (404, _) => outcome.with_hint("check the path and the key in --apprise"),
+        (424, "") => outcome.with_hint(
             "a destination failed (see the Apprise log), or all of them have tags: set --tag",
         ),
-        (424, tag) => answer.with_hint(&format!(
+        (424, tag) => outcome.with_hint(&format!(
             "a destination failed (see the Apprise log), or none has the tag `{tag:.60}`"
         )),
-        _ => answer,
+        _ => outcome,
     }
 }
 

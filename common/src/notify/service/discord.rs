@@ -10,7 +10,7 @@ use url::Url;
 
 use super::{Place, Reply, Request, Service, Setting, Site, URL, redacted_excerpt};
 use crate::notify::chat;
-use crate::notify::delivery::{Answer, FailureKind};
+use crate::notify::delivery::{DeliveryOutcome, FailureKind};
 use crate::notify::message::{Fact, Message, RUNBOOK};
 
 mod endpoint;
@@ -31,7 +31,7 @@ pub static DISCORD: Service = Service {
     )
     .labeled("Webhook URL")],
     requests: |settings, outgoing| vec![request(settings.get(URL), &outgoing.message)],
-    answer: |settings, reply| answer(settings.get(URL), reply),
+    answer: |settings, reply| outcome(settings.get(URL), reply),
     site: Some(Site {
         kinds: &["discord", "slack"],
         hosts: &HOSTS,
@@ -68,7 +68,7 @@ pub(super) fn request(url: &str, message: &Message) -> Request {
     }
 }
 
-pub(super) fn answer(url: &str, reply: &Reply) -> Answer {
+pub(super) fn outcome(url: &str, reply: &Reply) -> DeliveryOutcome {
     if let Some(failure) = reply.false_success(url) {
         return failure;
     }
@@ -76,8 +76,8 @@ pub(super) fn answer(url: &str, reply: &Reply) -> Answer {
     let code = error.code.filter(|code| *code != 0);
     let shown = code.map(|code| format!(" (code {code})"));
     let text = format!("{}{}", error.message, shown.unwrap_or_default());
-    let mut answer = reply.answer(&redacted_excerpt(&text, url));
-    if let Answer::Failed(failure) = &mut answer {
+    let mut outcome = reply.answer(&redacted_excerpt(&text, url));
+    if let DeliveryOutcome::Failed(failure) = &mut outcome {
         let wait = error.retry_after;
         let wait = wait.and_then(|value| Endpoint::of(url).retry_after(value));
         failure.retry_after = wait.or(failure.retry_after);
@@ -85,7 +85,7 @@ pub(super) fn answer(url: &str, reply: &Reply) -> Answer {
             failure.kind = FailureKind::Gone;
         }
     }
-    answer
+    outcome
 }
 
 fn place(url: &Url) -> Option<Place> {

@@ -6,7 +6,7 @@ use serde_json::json;
 use url::Url;
 
 use super::{
-    Answer, Outgoing, Problems, Reply, Request, Service, Setting, Settings, URL, endpoint,
+    DeliveryOutcome, Outgoing, Problems, Reply, Request, Service, Setting, Settings, URL, endpoint,
     without_parameter,
 };
 use crate::notify::chat::{self, BREAK};
@@ -25,7 +25,7 @@ pub static GOOGLE_CHAT: Service = Service {
     .labeled("Webhook URL")],
     check,
     requests,
-    answer,
+    answer: outcome,
     // A space accepts one message per second. The rest is a margin for varying latency.
     min_interval: Some(Duration::from_millis(1_500)),
     ..Service::DEFAULT
@@ -96,13 +96,13 @@ fn escape(text: &str) -> String {
     escaped
 }
 
-fn answer(settings: &Settings, reply: &Reply) -> Answer {
-    let answer = reply.api_answer(reply.json()["error"]["message"].as_str(), settings);
+fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
+    let outcome = reply.api_answer(reply.json()["error"]["message"].as_str(), settings);
     match reply.status {
-        400 | 401 | 403 | 404 => answer
+        400 | 401 | 403 | 404 => outcome
             .with_hint("check that the webhook exists, and set --google-chat to its whole URL"),
-        429 => answer.with_hint("a space accepts one message per second from all its webhooks"),
-        _ => answer,
+        429 => outcome.with_hint("a space accepts one message per second from all its webhooks"),
+        _ => outcome,
     }
 }
 

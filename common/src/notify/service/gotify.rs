@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::{
-    ACCESS_TOKEN, Answer, Category, Outgoing, Reply, Request, Service, Setting, Settings, URL,
-    endpoint, split_endpoint, without_parameter,
+    ACCESS_TOKEN, Category, DeliveryOutcome, Outgoing, Reply, Request, Service, Setting, Settings,
+    URL, endpoint, split_endpoint, without_parameter,
 };
 use crate::notify::chat;
 
@@ -26,7 +26,7 @@ pub static GOTIFY: Service = Service {
     ],
     headers: |settings| vec![("X-Gotify-Key", settings.get(ACCESS_TOKEN).to_owned())],
     requests,
-    answer,
+    answer: outcome,
     ..Service::DEFAULT
 };
 
@@ -49,12 +49,12 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
     }]
 }
 
-fn answer(settings: &Settings, reply: &Reply) -> Answer {
-    let answer = reply.api_answer(reply.json()["errorDescription"].as_str(), settings);
+fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
+    let outcome = reply.api_answer(reply.json()["errorDescription"].as_str(), settings);
     match reply.status {
-        401 | 403 => answer.with_hint("set --access-token to a token from Gotify's Apps page"),
-        404 | 405 => answer.with_hint("set --gotify to the URL of the Gotify server"),
-        _ => answer,
+        401 | 403 => outcome.with_hint("set --access-token to a token from Gotify's Apps page"),
+        404 | 405 => outcome.with_hint("set --gotify to the URL of the Gotify server"),
+        _ => outcome,
     }
 }
 

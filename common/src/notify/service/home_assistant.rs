@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::{
-    Answer, Category, Outgoing, Problems, Reply, Request, Service, Setting, Settings, URL, bearer,
-    endpoint, split_endpoint,
+    Category, DeliveryOutcome, Outgoing, Problems, Reply, Request, Service, Setting, Settings, URL,
+    bearer, endpoint, split_endpoint,
 };
 use crate::notify::chat::{self, BREAK};
 
@@ -33,7 +33,7 @@ pub static HOME_ASSISTANT: Service = Service {
     headers: bearer,
     check,
     requests,
-    answer,
+    answer: outcome,
     // With concurrent requests, a revoked token would fail several logins before the first 401.
     connection_limit: Some(1),
     ..Service::DEFAULT
@@ -111,22 +111,22 @@ fn escape(text: &str) -> String {
     escaped
 }
 
-fn answer(settings: &Settings, reply: &Reply) -> Answer {
-    let answer = reply.api_answer(reply.json()["message"].as_str(), settings);
+fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
+    let outcome = reply.api_answer(reply.json()["message"].as_str(), settings);
     match reply.status {
         // The response is the same for an unknown action and for an untrusted reverse proxy.
-        400 => answer.with_hint(&format!(
+        400 => outcome.with_hint(&format!(
             "check that the action notify.{:.60} exists (--action), \
             and that Home Assistant trusts your reverse proxy",
             server_and_action(settings).1
         )),
         // Home Assistant can ban an address after repeated failed logins.
-        401 => answer
+        401 => outcome
             .with_hint("set --access-token to a new long-lived access token")
             .disabling(),
-        403 => answer.with_hint("check ip_bans.yaml for the coordinator's address"),
-        404 | 405 => answer.with_hint("set --home-assistant to the URL without a page path"),
-        _ => answer,
+        403 => outcome.with_hint("check ip_bans.yaml for the coordinator's address"),
+        404 | 405 => outcome.with_hint("set --home-assistant to the URL without a page path"),
+        _ => outcome,
     }
 }
 

@@ -4,7 +4,7 @@ use percent_encoding::percent_decode_str;
 use serde_json::Value;
 use url::Url;
 
-use super::{ACCESS_TOKEN, Answer, PART_MIN, Reply, Settings, redacted_excerpt};
+use super::{ACCESS_TOKEN, DeliveryOutcome, PART_MIN, Reply, Settings, redacted_excerpt};
 use crate::notify::delivery::{Failure, FailureKind};
 
 pub const JSON: &str = "application/json";
@@ -89,7 +89,7 @@ impl Reply {
     /// As [`Self::answer`], quoting the service's error without the channel's settings. If there is
     /// no `error`, the first line of the body is quoted.
     #[must_use]
-    pub fn quoting(&self, error: Option<&str>, settings: &Settings) -> Answer {
+    pub fn quoting(&self, error: Option<&str>, settings: &Settings) -> DeliveryOutcome {
         let body = String::from_utf8_lossy(&self.body);
         self.answer(&redacted_excerpt(
             error.unwrap_or(&body),
@@ -99,14 +99,14 @@ impl Reply {
 
     /// As [`Self::quoting`], but a 2xx response also fails if its body is a web page or reports an error.
     #[must_use]
-    pub fn api_answer(&self, error: Option<&str>, settings: &Settings) -> Answer {
+    pub fn api_answer(&self, error: Option<&str>, settings: &Settings) -> DeliveryOutcome {
         let failure = self.false_success(&settings.joined());
         failure.unwrap_or_else(|| self.quoting(error, settings))
     }
 
     /// The failures that any service can return with a 2xx status: a sign-in page or web client at its
     /// URL, or the JSON error of Slack, Telegram, Rocket.Chat and compatible services.
-    pub(super) fn false_success(&self, secrets: &str) -> Option<Answer> {
+    pub(super) fn false_success(&self, secrets: &str) -> Option<DeliveryOutcome> {
         if !self.is_success() {
             return None;
         }
@@ -116,7 +116,7 @@ impl Reply {
             .trim_start()
             .starts_with('<')
         {
-            return Some(Answer::Failed(Failure::transient(format!(
+            return Some(DeliveryOutcome::Failed(Failure::transient(format!(
                 "HTTP {}: the response is a web page, not an API response; \
                 check the URL, and that no proxy requires a sign-in",
                 self.status
@@ -134,13 +134,13 @@ impl Reply {
 
     /// The failure for a 2xx response that reports `error`. It is retried, and the fallback channel is
     /// notified immediately.
-    pub(super) fn undelivered(&self, error: &str, secrets: &str) -> Answer {
+    pub(super) fn undelivered(&self, error: &str, secrets: &str) -> DeliveryOutcome {
         let text = format!(
             "HTTP {}, but not delivered: {}",
             self.status,
             redacted_excerpt(error, secrets)
         );
-        Answer::Failed(Failure::new(FailureKind::Rejected, text))
+        DeliveryOutcome::Failed(Failure::new(FailureKind::Rejected, text))
     }
 
     /// Masks the credentials in `headers` where the response echoes them.

@@ -5,7 +5,7 @@ use vigilmon_model::monitor::Severity;
 
 use super::pager::{self, Action};
 use super::{
-    Answer, Body, Category, Message, Outgoing, Reply, Request, Service, Setting, Settings,
+    Body, Category, DeliveryOutcome, Message, Outgoing, Reply, Request, Service, Setting, Settings,
     endpoint, split_endpoint,
 };
 use crate::notify::chat;
@@ -29,7 +29,7 @@ pub static JIRA: Service = Service {
     address: "https://api.atlassian.com/jsm/ops/integration",
     headers: |settings| vec![("Authorization", format!("GenieKey {}", settings.get(KEY)))],
     requests,
-    answer,
+    answer: outcome,
     opens_alert: Some(pager::opens_alert),
     caveat: Some("the request is only queued; confirm in Jira that it was processed"),
     ..Service::DEFAULT
@@ -94,15 +94,15 @@ fn alert(alias: &str, message: &Message, event: &Body) -> Value {
     })
 }
 
-fn answer(settings: &Settings, reply: &Reply) -> Answer {
+fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
     let error = reply.json();
     // The message of a validation error only refers to `errors`.
     let fields = error["errors"].as_object();
     let detail = fields.and_then(|fields| fields.values().next()?.as_str());
-    let answer = reply.api_answer(detail.or(error["message"].as_str()), settings);
+    let outcome = reply.api_answer(detail.or(error["message"].as_str()), settings);
     match reply.status {
-        401 => answer.with_hint("set --jira to the key of an API integration that is turned on"),
-        _ => pager::with_rate_limit_pause(answer, reply),
+        401 => outcome.with_hint("set --jira to the key of an API integration that is turned on"),
+        _ => pager::with_rate_limit_pause(outcome, reply),
     }
 }
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::{
-    Answer, Method, Outgoing, Problems, Reply, Request, Service, Setting, Settings, URL, bearer,
-    endpoint, split_endpoint, without_parameter,
+    DeliveryOutcome, Method, Outgoing, Problems, Reply, Request, Service, Setting, Settings, URL,
+    bearer, endpoint, split_endpoint, without_parameter,
 };
 use crate::notify::chat;
 
@@ -37,7 +37,7 @@ pub static MATRIX: Service = Service {
     headers: bearer,
     check,
     requests,
-    answer,
+    answer: outcome,
     ..Service::DEFAULT
 };
 
@@ -81,15 +81,21 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
     }]
 }
 
-fn answer(settings: &Settings, reply: &Reply) -> Answer {
+fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
     let error = reply.json();
-    let answer = reply.api_answer(error["error"].as_str(), settings);
+    let outcome = reply.api_answer(error["error"].as_str(), settings);
     match reply.status {
-        401 => answer.with_hint("sign in again and set --access-token to the new token"),
-        403 => answer.with_hint("check --room, and that the user has joined the room and may post"),
-        404 | 405 => answer.with_hint("set --matrix to the URL of the homeserver, not of a client"),
-        429 => answer.with_retry_after(error["retry_after_ms"].as_u64().map(Duration::from_millis)),
-        _ => answer,
+        401 => outcome.with_hint("sign in again and set --access-token to the new token"),
+        403 => {
+            outcome.with_hint("check --room, and that the user has joined the room and may post")
+        }
+        404 | 405 => {
+            outcome.with_hint("set --matrix to the URL of the homeserver, not of a client")
+        }
+        429 => {
+            outcome.with_retry_after(error["retry_after_ms"].as_u64().map(Duration::from_millis))
+        }
+        _ => outcome,
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Answer, Body, Outgoing, Reply};
+use super::{Body, DeliveryOutcome, Outgoing, Reply};
 use crate::notify::reminders;
 
 /// Paging services limit requests per key and minute, and their 429 does not specify a delay. The
@@ -43,7 +43,7 @@ pub(super) fn alert_id(outgoing: &Outgoing) -> &str {
 }
 
 /// Pauses the whole channel after a 429.
-pub(super) fn with_rate_limit_pause(answer: Answer, reply: &Reply) -> Answer {
+pub(super) fn with_rate_limit_pause(outcome: DeliveryOutcome, reply: &Reply) -> DeliveryOutcome {
     let pause = (reply.status == 429).then_some(RATE_LIMIT_PAUSE);
-    answer.with_retry_after(reply.retry_after.max(pause))
+    outcome.with_retry_after(reply.retry_after.max(pause))
 }

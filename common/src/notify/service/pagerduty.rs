@@ -5,7 +5,8 @@ use vigilmon_model::monitor::Severity;
 
 use super::pager::{self, Action};
 use super::{
-    Answer, Body, Category, Message, Outgoing, Problems, Reply, Request, Service, Setting, Settings,
+    Body, Category, DeliveryOutcome, Message, Outgoing, Problems, Reply, Request, Service, Setting,
+    Settings,
 };
 use crate::notify::chat;
 use crate::notify::message::{DESCRIPTION, LABELS, RUNBOOK};
@@ -29,7 +30,7 @@ pub static PAGERDUTY: Service = Service {
     address: "https://events.pagerduty.com/v2/enqueue",
     check,
     requests,
-    answer,
+    answer: outcome,
     opens_alert: Some(pager::opens_alert),
     caveat: Some("the event is only queued; confirm in PagerDuty that the service received it"),
     ..Service::DEFAULT
@@ -115,7 +116,7 @@ fn payload(message: &Message, body: &Body) -> Value {
     })
 }
 
-fn answer(settings: &Settings, reply: &Reply) -> Answer {
-    let answer = reply.api_answer(reply.json()["errors"][0].as_str(), settings);
-    pager::with_rate_limit_pause(answer, reply)
+fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
+    let outcome = reply.api_answer(reply.json()["errors"][0].as_str(), settings);
+    pager::with_rate_limit_pause(outcome, reply)
 }

@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use super::{
-    Answer, Category, Outgoing, Problems, Reply, Request, Service, Setting, Settings, endpoint,
-    split_endpoint,
+    Category, DeliveryOutcome, Outgoing, Problems, Reply, Request, Service, Setting, Settings,
+    endpoint, split_endpoint,
 };
 use crate::notify::{chat, reminders};
 
@@ -41,7 +41,7 @@ pub static PUSHOVER: Service = Service {
     address: "https://api.pushover.net",
     check,
     requests,
-    answer,
+    answer: outcome,
     // Repetitions are cancelled by incident ID, which a digest does not have.
     no_digests_if: Some((PRIORITY, EMERGENCY)),
     connection_limit: Some(2),
@@ -119,7 +119,7 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
     requests
 }
 
-fn answer(settings: &Settings, reply: &Reply) -> Answer {
+fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
     let error = reply.json();
     let no_devices = error["info"]
         .as_str()
@@ -129,13 +129,13 @@ fn answer(settings: &Settings, reply: &Reply) -> Answer {
     {
         return reply.undelivered(text, &settings.joined());
     }
-    let answer = reply.api_answer(error["errors"][0].as_str(), settings);
+    let outcome = reply.api_answer(error["errors"][0].as_str(), settings);
     // An invalid parameter appears as a key. Pushover blocks clients that keep causing 4xx responses.
     let is_invalid = |parameter: &str| error[parameter].is_string();
     match reply.status {
-        400 if is_invalid("token") || is_invalid("user") => answer.disabling(),
-        429 => answer.with_hint("the monthly message quota may be exhausted"),
-        _ => answer,
+        400 if is_invalid("token") || is_invalid("user") => outcome.disabling(),
+        429 => outcome.with_hint("the monthly message quota may be exhausted"),
+        _ => outcome,
     }
 }
 

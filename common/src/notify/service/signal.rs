@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{
-    Answer, FROM, Outgoing, Problems, Reply, Request, Service, Setting, Settings, TO, URL,
+    DeliveryOutcome, FROM, Outgoing, Problems, Reply, Request, Service, Setting, Settings, TO, URL,
     endpoint, phone_number, split_endpoint,
 };
 use crate::notify::chat;
@@ -27,7 +27,7 @@ pub static SIGNAL: Service = Service {
     ],
     check,
     requests,
-    answer,
+    answer: outcome,
     ..Service::DEFAULT
 };
 
@@ -72,22 +72,22 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
     }]
 }
 
-fn answer(settings: &Settings, reply: &Reply) -> Answer {
+fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
     let error = reply.json();
-    let mut answer = reply.api_answer(error["error"].as_str(), settings);
+    let mut outcome = reply.api_answer(error["error"].as_str(), settings);
     // Temporary failures, such as network errors, also return 400.
-    if let (400, Answer::Failed(failure)) = (reply.status, &mut answer) {
+    if let (400, DeliveryOutcome::Failed(failure)) = (reply.status, &mut outcome) {
         failure.kind = FailureKind::Transient;
     }
     let challenge = error["challenge_tokens"][0].as_str().unwrap_or_default();
     match reply.status {
-        404 => answer.with_hint("set --signal to the URL of the signal-cli-rest-api server"),
-        429 if challenge.is_empty() => answer,
-        429 => answer.with_hint(&format!(
+        404 => outcome.with_hint("set --signal to the URL of the signal-cli-rest-api server"),
+        429 if challenge.is_empty() => outcome,
+        429 => outcome.with_hint(&format!(
             "submit a captcha with the challenge token {:.64}",
             challenge.escape_debug().to_string()
         )),
-        _ => answer,
+        _ => outcome,
     }
 }
 

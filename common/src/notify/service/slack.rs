@@ -17,7 +17,7 @@ use url::Url;
 use super::discord::{self, Endpoint};
 use super::{Place, Reply, Request, Service, Setting, Site, URL, classify_plain_response};
 use crate::notify::chat;
-use crate::notify::delivery::Answer;
+use crate::notify::delivery::DeliveryOutcome;
 use crate::notify::message::{DESCRIPTION, Fact, Message, RUNBOOK};
 
 /// Slack and compatible services.
@@ -34,7 +34,7 @@ pub static SLACK: Service = Service {
     )
     .labeled("Webhook URL")],
     requests: |settings, outgoing| vec![request(settings.get(URL), &outgoing.message)],
-    answer: |settings, reply| answer(settings.get(URL), reply),
+    answer: |settings, reply| outcome(settings.get(URL), reply),
     site: Some(Site {
         kinds: &["slack"],
         hosts: &[HOOKS],
@@ -66,9 +66,9 @@ fn request(url: &str, message: &Message) -> Request {
 }
 
 /// Slack's errors are plain text codes such as `invalid_blocks` or `no_service`.
-fn answer(url: &str, reply: &Reply) -> Answer {
+fn outcome(url: &str, reply: &Reply) -> DeliveryOutcome {
     match Endpoint::is_discord_webhook(url) {
-        true => discord::answer(url, reply),
+        true => discord::outcome(url, reply),
         false => classify_plain_response(url, reply),
     }
 }

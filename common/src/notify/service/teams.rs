@@ -6,7 +6,9 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use url::Url;
 
-use super::{Answer, Message, Outgoing, Problems, Reply, Request, Service, Setting, Settings, URL};
+use super::{
+    DeliveryOutcome, Message, Outgoing, Problems, Reply, Request, Service, Setting, Settings, URL,
+};
 use crate::notify::chat;
 use crate::notify::delivery::RateLimit;
 use crate::notify::message::RUNBOOK;
@@ -33,7 +35,7 @@ pub static TEAMS: Service = Service {
     ],
     check,
     requests,
-    answer,
+    answer: outcome,
     caveat: Some("check the workflow's run history to confirm that it was posted"),
     // The Teams connector's limit for posts by the Flow bot. The webhook responds with 202 regardless.
     rate_limit: Some(RateLimit {
@@ -90,7 +92,7 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
     }]
 }
 
-fn answer(settings: &Settings, reply: &Reply) -> Answer {
+fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
     // A connector reports errors with status 200, and `check` cannot detect one behind a proxy.
     let body = String::from_utf8_lossy(&reply.body);
     if reply.is_success() && body.contains("endpoint returned HTTP error") {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::json;
 use url::Url;
 
-use super::{Answer, Outgoing, Problems, Reply, Request, Service, Setting, Settings};
+use super::{DeliveryOutcome, Outgoing, Problems, Reply, Request, Service, Setting, Settings};
 use crate::notify::chat;
 
 pub static TELEGRAM: Service = Service {
@@ -39,7 +39,7 @@ pub static TELEGRAM: Service = Service {
     address: "https://api.telegram.org",
     check,
     requests,
-    answer,
+    answer: outcome,
     moved: |reply| {
         Some((
             CHAT,
@@ -155,7 +155,7 @@ fn address(settings: &Settings) -> String {
     }
 }
 
-fn answer(settings: &Settings, reply: &Reply) -> Answer {
+fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
     let error = reply.json();
     let wait = error["parameters"]["retry_after"].as_u64();
     reply

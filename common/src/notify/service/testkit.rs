@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::{Answer, Body, Message, Outgoing, Reply, Request, Service, Settings};
+use super::{Body, DeliveryOutcome, Message, Outgoing, Reply, Request, Service, Settings};
 use crate::incident::{Scope, TransitionKind};
 use crate::notify::delivery::Failure;
 use crate::notify::testkit::{incident, step};
@@ -45,7 +45,7 @@ pub(super) fn reply(status: u16, body: &str) -> Reply {
 
 #[track_caller]
 pub(super) fn failure(service: &Service, settings: &Settings, status: u16, body: &str) -> Failure {
-    let Answer::Failed(failure) = (service.answer)(settings, &reply(status, body)) else {
+    let DeliveryOutcome::Failed(failure) = (service.answer)(settings, &reply(status, body)) else {
         panic!("{service:?} treats {status} as a success");
     };
     failure

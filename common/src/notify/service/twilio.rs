@@ -5,8 +5,8 @@ use base64::engine::general_purpose::STANDARD;
 use url::form_urlencoded::Serializer;
 
 use super::{
-    ACCESS_TOKEN, Answer, Category, FORM, FROM, Header, Message, Outgoing, Problems, Reply,
-    Request, Service, Setting, Settings, TO, endpoint, phone_number, split_endpoint,
+    ACCESS_TOKEN, Category, DeliveryOutcome, FORM, FROM, Header, Message, Outgoing, Problems,
+    Reply, Request, Service, Setting, Settings, TO, endpoint, phone_number, split_endpoint,
 };
 use crate::notify::chat;
 
@@ -33,7 +33,7 @@ pub static TWILIO: Service = Service {
     content_type: FORM,
     headers,
     requests,
-    answer,
+    answer: outcome,
     caveat: Some("the SMS is only queued; confirm that it arrived"),
     ..Service::DEFAULT
 };
@@ -151,7 +151,7 @@ fn truncate(mut text: String, max: usize) -> String {
     text + ELLIPSIS
 }
 
-fn answer(settings: &Settings, reply: &Reply) -> Answer {
+fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
     let error = reply.json();
     if reply.is_success()
         && let Some(status @ ("failed" | "undelivered" | "canceled")) = error["status"].as_str()
@@ -164,14 +164,14 @@ fn answer(settings: &Settings, reply: &Reply) -> Answer {
         Some(code) => format!("error {code}: {text}"),
         None => text.to_owned(),
     });
-    let answer = reply.api_answer(text.as_deref(), settings);
+    let outcome = reply.api_answer(text.as_deref(), settings);
     match code {
-        Some(INVALID_NUMBER) => answer.disabling(),
-        Some(OPTED_OUT) => answer
+        Some(INVALID_NUMBER) => outcome.disabling(),
+        Some(OPTED_OUT) => outcome
             .with_hint("the recipient must reply START")
             .disabling(),
-        _ if reply.status == 401 => answer.with_hint("check --twilio and --access-token"),
-        _ => answer,
+        _ if reply.status == 401 => outcome.with_hint("check --twilio and --access-token"),
+        _ => outcome,
     }
 }
 

@@ -11,7 +11,9 @@ use lettre::Address;
 use lettre::message::{Mailbox, Message as Mail, MultiPart};
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::notify::delivery::limit_notice::Notified;
-use vigilmon_common::notify::delivery::{Answer, Attempted, Failure, FailureKind, Refusal};
+use vigilmon_common::notify::delivery::{
+    Attempted, DeliveryOutcome, Failure, FailureKind, Refusal,
+};
 use vigilmon_common::notify::message::{Fact, Message};
 use vigilmon_common::notify::row::{Recipients, Row, RowSubject, message_key};
 use vigilmon_common::time::Time;
@@ -115,12 +117,14 @@ impl Mailer {
         }
         let attempted = self.send(to, &[row], notice).await;
         match attempted.answer {
-            Answer::Delivered => return,
-            Answer::ByReceiver { mut refusals, .. } => {
+            DeliveryOutcome::Delivered => return,
+            DeliveryOutcome::ByReceiver { mut refusals, .. } => {
                 refusals.retain(|rejection| !rejection.is_final());
                 due.retain(|it| refusals.iter().any(|one| one.receiver == it.identity));
             }
-            Answer::Failed(_) | Answer::Withheld(_) | Answer::Skipped(_) => {}
+            DeliveryOutcome::Failed(_)
+            | DeliveryOutcome::Withheld(_)
+            | DeliveryOutcome::Skipped(_) => {}
         }
         tracing::warn!(channel = %blocked.channel, error = attempted.detail, "email limit notice not sent");
         for recipient in due {
@@ -226,7 +230,7 @@ impl Outcome {
             }
         };
         Attempted {
-            answer: Answer::ByReceiver {
+            answer: DeliveryOutcome::ByReceiver {
                 reached: reached > 0,
                 refusals: self.rejections,
             },

@@ -14,7 +14,9 @@ use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, RETRY_AF
 use reqwest::{Client, Method, Request, Response, StatusCode, Url, redirect};
 use rustls_pki_types::CertificateDer;
 use vigilmon_common::address::{AddressPolicy, Denied};
-use vigilmon_common::notify::delivery::{Answer, Attempted, Failure, FailureKind, retry_after};
+use vigilmon_common::notify::delivery::{
+    Attempted, DeliveryOutcome, Failure, FailureKind, retry_after,
+};
 use vigilmon_common::notify::service::{self, Header, JSON, Outgoing, Reply, Service, Settings};
 use vigilmon_common::proxy::ProxySettings;
 use vigilmon_common::time::Time;
@@ -112,7 +114,7 @@ impl Poster {
                 outcome.detail
             );
         }
-        if let (Answer::Delivered, Some(caveat)) = (&outcome.answer, service.caveat) {
+        if let (DeliveryOutcome::Delivered, Some(caveat)) = (&outcome.answer, service.caveat) {
             outcome.detail = format!("{}; {caveat}", outcome.detail);
         }
         outcome
@@ -140,17 +142,17 @@ impl Poster {
             service::Method::Put => Method::PUT,
         };
         for (index, request) in requests.into_iter().enumerate() {
-            let answer = |reply: &Reply| {
+            let classify = |reply: &Reply| {
                 moved = (service.moved)(reply);
                 let reply = reply.without_link_of(&outgoing.message);
                 (service.answer)(settings, &reply.without_credentials(&credentials))
             };
             let request = self.request(method.clone(), &request.url, headers.clone(), request.body);
-            outcome = self.attempt(request, now, answer).await;
+            outcome = self.attempt(request, now, classify).await;
             // A test triggers an alert and resolves it. A widened incident does the reverse.
             if index > 0
                 && service.opens_alert.is_some()
-                && let Answer::Failed(failure) = &mut outcome.answer
+                && let DeliveryOutcome::Failed(failure) = &mut outcome.answer
             {
                 failure.text += if is_test {
                     "; the test alert is still open: resolve it manually"
@@ -159,14 +161,14 @@ impl Poster {
                 };
                 outcome.detail.clone_from(&failure.text);
             }
-            if outcome.answer != Answer::Delivered {
+            if outcome.answer != DeliveryOutcome::Delivered {
                 return (outcome, moved);
             }
         }
         (outcome, None)
     }
 
-    /// Posts `body` unchanged. `answer` classifies the response. Errors omit the URL, which may be
+    /// Posts `body` unchanged. `classify` interprets the response. Errors omit the URL, which may be
     /// a secret.
     pub(super) async fn post(
         &self,
@@ -174,17 +176,17 @@ impl Poster {
         headers: HeaderMap,
         body: String,
         now: Time,
-        answer: impl FnOnce(&Reply) -> Answer,
+        classify: impl FnOnce(&Reply) -> DeliveryOutcome,
     ) -> Attempted {
         let request = self.request(Method::POST, url, headers, body);
-        self.attempt(request, now, answer).await
+        self.attempt(request, now, classify).await
     }
 
     async fn attempt(
         &self,
         request: Result<Request, Failure>,
         now: Time,
-        answer: impl FnOnce(&Reply) -> Answer,
+        classify: impl FnOnce(&Reply) -> DeliveryOutcome,
     ) -> Attempted {
         let response = match request {
             Ok(request) => self.exchange(request, now).await,
@@ -194,11 +196,11 @@ impl Poster {
             Ok(response) => response,
             Err(failure) => return Attempted::failed(failure),
         };
-        match answer(&reply) {
-            Answer::Failed(failure) => Attempted::failed(failure),
-            answer => Attempted {
+        match classify(&reply) {
+            DeliveryOutcome::Failed(failure) => Attempted::failed(failure),
+            outcome => Attempted {
                 detail: status.to_string(),
-                answer,
+                answer: outcome,
             },
         }
     }

@@ -4,7 +4,7 @@
 //! that the SMTP server does not accept are refunded, so retries do not use up the quota.
 
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
-use vigilmon_common::notify::delivery::{Answer, Attempted, FailureKind};
+use vigilmon_common::notify::delivery::{Attempted, DeliveryOutcome, FailureKind};
 use vigilmon_common::notify::row::RowSubject;
 use vigilmon_common::time::Time;
 
@@ -46,15 +46,15 @@ pub(super) async fn within_email_limit(
     };
     let attempted = send.await;
     let unsent = match &attempted.answer {
-        Answer::Delivered => 0,
-        Answer::ByReceiver {
+        DeliveryOutcome::Delivered => 0,
+        DeliveryOutcome::ByReceiver {
             reached: true,
             refusals,
         } => refusals.len().min(recipients),
-        Answer::ByReceiver { .. }
-        | Answer::Failed(_)
-        | Answer::Withheld(_)
-        | Answer::Skipped(_) => recipients,
+        DeliveryOutcome::ByReceiver { .. }
+        | DeliveryOutcome::Failed(_)
+        | DeliveryOutcome::Withheld(_)
+        | DeliveryOutcome::Skipped(_) => recipients,
     };
     if unsent > 0 {
         channels

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use vigilmon_common::notify::body::Body;
-use vigilmon_common::notify::delivery::{Answer, Change, Refusal};
+use vigilmon_common::notify::delivery::{Change, DeliveryOutcome, Refusal};
 use vigilmon_common::notify::message::Message;
 use vigilmon_common::notify::row::{Purpose, Row, RowState, RowSubject};
 use vigilmon_common::time::Time;
@@ -37,8 +37,12 @@ pub(super) fn records(
             RowState::Suppressed(why) => (DeliveryResult::Suppressed, why.clone()),
             RowState::Superseded(by) => (DeliveryResult::Superseded, format!("superseded by {by}")),
         };
-        let was_tried = tried
-            .is_some_and(|f| !matches!(f.outcome.answer, Answer::Withheld(_) | Answer::Skipped(_)));
+        let was_tried = tried.is_some_and(|f| {
+            !matches!(
+                f.outcome.answer,
+                DeliveryOutcome::Withheld(_) | DeliveryOutcome::Skipped(_)
+            )
+        });
         Some(DeliveryRecord {
             row: row.id,
             key: row.key.clone(),
@@ -62,10 +66,13 @@ pub(super) fn records(
     changes.iter().filter_map(of_change).collect()
 }
 
-fn refusals(answer: &Answer) -> Vec<RefusalRecord> {
-    let refusals = match answer {
-        Answer::ByReceiver { refusals, .. } => refusals.as_slice(),
-        Answer::Delivered | Answer::Failed(_) | Answer::Withheld(_) | Answer::Skipped(_) => &[],
+fn refusals(outcome: &DeliveryOutcome) -> Vec<RefusalRecord> {
+    let refusals = match outcome {
+        DeliveryOutcome::ByReceiver { refusals, .. } => refusals.as_slice(),
+        DeliveryOutcome::Delivered
+        | DeliveryOutcome::Failed(_)
+        | DeliveryOutcome::Withheld(_)
+        | DeliveryOutcome::Skipped(_) => &[],
     };
     let record = |rejection: &Refusal| RefusalRecord {
         receiver: rejection.receiver.clone(),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 use vigilmon_common::notify::channel::Channel;
-use vigilmon_common::notify::delivery::{Answer, FailureKind};
+use vigilmon_common::notify::delivery::{DeliveryOutcome, FailureKind};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::Row;
 use vigilmon_runtime::clock::SharedClock;
@@ -51,7 +51,7 @@ impl Senders {
         loop {
             let attempted = self.send(channel, &attempt, clock.now()).await;
             let (name, detail) = (&channel.name, attempted.detail);
-            let Answer::Failed(failure) = attempted.answer else {
+            let DeliveryOutcome::Failed(failure) = attempted.answer else {
                 tracing::info!(channel = %name, detail, "unstored notification attempted");
                 return;
             };

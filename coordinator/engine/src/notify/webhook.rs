@@ -25,9 +25,9 @@ pub(super) async fn send(
         Err(failure) => return Attempted::failed(failure),
     }
     // A webhook's response may contain anything, so errors do not quote it.
-    let answer = |reply: &Reply| reply.answer("");
+    let outcome = |reply: &Reply| reply.answer("");
     poster
-        .post(url, headers, body.to_owned(), now, answer)
+        .post(url, headers, body.to_owned(), now, outcome)
         .await
 }
 

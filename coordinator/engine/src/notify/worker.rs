@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::delivery::{
-    Answer, Attempted, Change, Delivery, Effects, Failure, Input, Limits, Report,
+    Attempted, Change, Delivery, DeliveryOutcome, Effects, Failure, Input, Limits, Report,
 };
 use vigilmon_common::notify::row::{Purpose, Row, RowState};
 use vigilmon_common::time::Time;
@@ -297,11 +297,11 @@ impl Worker {
                     )),
                 }
             });
-            let (answer, random) = (finished.outcome.answer.clone(), random::number());
+            let (outcome, random) = (finished.outcome.answer.clone(), random::number());
             Some((
                 Input::Finished {
                     row,
-                    answer,
+                    answer: outcome,
                     random,
                 },
                 Some(finished),
@@ -523,18 +523,18 @@ fn log(channel: &Channel, row: &Row, outcome: &Attempted, took: Duration) {
     let attempt = row.attempts + 1;
     let (channel, key, event) = (&channel.name, &row.key, &row.event);
     match &outcome.answer {
-        Answer::Delivered => {
+        DeliveryOutcome::Delivered => {
             tracing::info!(%channel, key, event, attempt, elapsed_ms, "notification sent");
         }
-        Answer::ByReceiver { reached: true, .. } => {
+        DeliveryOutcome::ByReceiver { reached: true, .. } => {
             let refused = &outcome.detail;
             tracing::warn!(%channel, key, event, attempt, elapsed_ms, refused, "notification partially sent");
         }
-        Answer::Failed(_) | Answer::ByReceiver { .. } => {
+        DeliveryOutcome::Failed(_) | DeliveryOutcome::ByReceiver { .. } => {
             let error = &outcome.detail;
             tracing::warn!(%channel, key, event, attempt, elapsed_ms, error, "notification not sent");
         }
-        Answer::Withheld(why) | Answer::Skipped(why) => {
+        DeliveryOutcome::Withheld(why) | DeliveryOutcome::Skipped(why) => {
             tracing::info!(%channel, key, event, why, "notification skipped");
         }
     }

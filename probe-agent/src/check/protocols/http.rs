@@ -8,7 +8,7 @@ use http::{HeaderMap, StatusCode, Version, header};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 use vigilmon_model::assertion;
-use vigilmon_model::assertion::{Answer, Needed, Verdict};
+use vigilmon_model::assertion::{CheckedResponse, Needed, Verdict};
 use vigilmon_model::monitor::http::literal_address;
 use vigilmon_model::monitor::oauth::OAuth;
 use vigilmon_model::monitor::{CheckProxy, HttpSpec, OwnCertificates};
@@ -344,7 +344,7 @@ pub(super) fn body_mode(
     if empty || (redirects && spec.follow_redirects > 0) {
         return BodyMode::Nothing;
     }
-    let head = Answer {
+    let head = CheckedResponse {
         status: status.as_u16(),
         phrase: "",
         headers: &expected_headers(spec, headers),
@@ -444,7 +444,7 @@ fn evaluate(
     } else {
         "".into()
     };
-    let answer = Answer {
+    let checked_response = CheckedResponse {
         status: response.status.as_u16(),
         phrase: response.status.canonical_reason().unwrap_or_default(),
         headers: &expected_headers(spec, &response.headers),
@@ -452,7 +452,7 @@ fn evaluate(
         truncated: response.truncated,
         took,
     };
-    let verdict = assertion::judge_masked(spec, &answer, secrets);
+    let verdict = assertion::judge_masked(spec, &checked_response, secrets);
     let excerpt = if verdict.outcome.is_down() {
         text::excerpt(
             &response.headers,

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use url::Url;
-use vigilmon_model::assertion::{self, Answer};
+use vigilmon_model::assertion::{self, CheckedResponse};
 use vigilmon_model::certificate::Expiry;
 use vigilmon_model::monitor::multistep::{RenderError, Step, Variables};
 use vigilmon_model::monitor::{HttpSpec, MultistepSpec};
@@ -323,14 +323,14 @@ fn evaluate_captures(
         .collect();
     // Not normalized, because the server expects the value back unchanged.
     let body = text::decoded(&response.headers, &response.body);
-    let answer = Answer {
+    let checked_response = CheckedResponse {
         status: response.status.as_u16(),
         headers: &headers,
         body: body.as_bytes(),
         truncated: response.truncated,
-        ..Answer::default()
+        ..CheckedResponse::default()
     };
-    step.capture(&answer, cookie, variables).err()
+    step.capture(&checked_response, cookie, variables).err()
 }
 
 /// The result of a step whose capture failed.

@@ -32,7 +32,9 @@ mod explain;
 mod record;
 
 pub use draft::DnsDraft;
-pub use record::{Answer, Data, Record};
+#[doc(hidden)]
+pub use record::ExpectedRecord as Answer;
+pub use record::{Data, ExpectedRecord, Record};
 
 pub(super) const PORT: u16 = 53;
 /// The capability to query a server that is specified by its hostname.
@@ -60,7 +62,7 @@ pub struct DnsSpec {
     pub named_server: Option<HostPort>,
     pub transport: Transport,
     /// Records that must be among the answers.
-    pub answers: Vec<Answer>,
+    pub answers: Vec<ExpectedRecord>,
     /// The expected response code. Only `NOERROR` responses have records.
     pub rcode: Rcode,
     /// Connection options and latency limits.
@@ -111,14 +113,14 @@ impl DnsSpec {
         let Err(outcome) = self.check_assertions(response) else {
             return assertion::judge_latency(&self.options, latency);
         };
-        let line = |answer: &Answer| {
-            let is_met = response.records.iter().any(|data| answer.is_met_by(data));
+        let line = |expected: &ExpectedRecord| {
+            let is_met = response.records.iter().any(|data| expected.is_met_by(data));
             let status = if is_met {
                 "ok"
             } else {
                 "failed, not in the response"
             };
-            format!("answer {answer}: {status}")
+            format!("answer {expected}: {status}")
         };
         let rcode = match response.rcode == self.rcode {
             true => format!("rcode {}: ok", self.rcode),
@@ -138,7 +140,8 @@ impl DnsSpec {
         let name = &self.name;
         let down = |code, text: String| Err(Outcome::Down(Reason::new(code, text)));
         let records = &response.records;
-        let is_missing = |answer: &&Answer| !records.iter().any(|data| answer.is_met_by(data));
+        let is_missing =
+            |expected: &&ExpectedRecord| !records.iter().any(|data| expected.is_met_by(data));
         match response.rcode {
             rcode if rcode == self.rcode => {}
             Rcode::NXDOMAIN => {
@@ -220,8 +223,8 @@ impl Check for DnsSpec {
         if self.transport != Transport::default() {
             fields.text(19, self.transport.as_str());
         }
-        for answer in &self.answers {
-            fields.text(20, &answer.to_string());
+        for expected in &self.answers {
+            fields.text(20, &expected.to_string());
         }
         if self.rcode != Rcode::default() {
             fields.text(21, &self.rcode.to_string());
@@ -231,13 +234,13 @@ impl Check for DnsSpec {
 
     fn fields(&self) -> Vec<Field> {
         let server = self.server_text();
-        let answers = self.answers.iter().map(ToString::to_string);
+        let expected_records = self.answers.iter().map(ToString::to_string);
         let mut fields = vec![
             Field::new("dns.name", self.name.as_str()),
             Field::new("dns.record", self.record.as_str()),
             Field::new("dns.server", server.unwrap_or_default()),
             Field::new("dns.transport", self.transport.as_str()),
-            Field::new("dns.answer", joined(", ", answers)),
+            Field::new("dns.answer", joined(", ", expected_records)),
             Field::new("dns.rcode", self.rcode.to_string()),
         ];
         fields.extend(self.options.fields(option_names!("dns")));

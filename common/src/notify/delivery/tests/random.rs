@@ -167,10 +167,10 @@ impl World {
     }
 
     /// Delivers the entry to its channel and returns the response.
-    fn deliver(&mut self, row: &Row) -> Answer {
+    fn deliver(&mut self, row: &Row) -> DeliveryOutcome {
         if row.channel != channel_id(1) {
             self.accept(row);
-            return Answer::Delivered;
+            return DeliveryOutcome::Delivered;
         }
         let mut refusals = Vec::new();
         let mut reached = false;
@@ -206,8 +206,8 @@ impl World {
             self.accept(row);
         }
         match (reached, refusals.as_slice()) {
-            (true, []) => Answer::Delivered,
-            _ => Answer::ByReceiver { reached, refusals },
+            (true, []) => DeliveryOutcome::Delivered,
+            _ => DeliveryOutcome::ByReceiver { reached, refusals },
         }
     }
 
@@ -221,19 +221,19 @@ impl World {
             .get(&row.channel)
             .copied()
             .unwrap_or(Behavior::Accepts);
-        let answer = match behavior {
+        let outcome = match behavior {
             Behavior::Accepts => self.deliver(&row),
-            Behavior::Rejects(status) => Answer::of_status(status, None),
+            Behavior::Rejects(status) => DeliveryOutcome::of_status(status, None),
             Behavior::RejectsPermanently => permanent_failure(),
             Behavior::Misconfigured => {
-                Answer::Failed(Failure::new(FailureKind::Doubtful, "wrong password"))
+                DeliveryOutcome::Failed(Failure::new(FailureKind::Doubtful, "wrong password"))
             }
             Behavior::LosesResponse => {
                 self.deliver(&row);
                 self.repeatable_keys.insert(row.key.clone());
                 self.repeated.insert((row.subject.clone(), row.seq));
                 self.mark_unconfirmed(&row);
-                Answer::Failed(Failure::transient("no answer within 10 s"))
+                DeliveryOutcome::Failed(Failure::transient("no answer within 10 s"))
             }
             Behavior::RetryAfter(seconds) => {
                 let wait = Duration::from_secs(seconds);
@@ -243,13 +243,13 @@ impl World {
                     .entry(Destination::of(&row))
                     .or_insert(until);
                 *held = until.max(*held);
-                Answer::of_status(429, Some(wait))
+                DeliveryOutcome::of_status(429, Some(wait))
             }
         };
         let random = row.id.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ index as u64;
         self.input(Input::Finished {
             row: row.id,
-            answer,
+            answer: outcome,
             random,
         });
     }

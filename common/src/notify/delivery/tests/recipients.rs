@@ -9,8 +9,8 @@ fn rejection(receiver: &str, kind: FailureKind, text: &str) -> Refusal {
     }
 }
 
-fn delivered_except(refusals: Vec<Refusal>) -> Answer {
-    Answer::ByReceiver {
+fn delivered_except(refusals: Vec<Refusal>) -> DeliveryOutcome {
+    DeliveryOutcome::ByReceiver {
         reached: true,
         refusals,
     }
@@ -95,8 +95,8 @@ fn if_all_recipients_fail_the_retry_omits_permanent_rejections() {
     fixture.add(vec![opened(1, 1, A)]);
     let refusals = vec![full("bob"), gone("ann")];
     let reached = false;
-    let answer = Answer::ByReceiver { reached, refusals };
-    assert_eq!(fixture.finish(1, answer), NONE);
+    let outcome = DeliveryOutcome::ByReceiver { reached, refusals };
+    assert_eq!(fixture.finish(1, outcome), NONE);
     let row = &fixture.stored[&1];
     assert_eq!(row.recipients.without, ["ann"]);
     assert_eq!(
@@ -106,7 +106,7 @@ fn if_all_recipients_fail_the_retry_omits_permanent_rejections() {
     assert_eq!(fixture.wait(10), [1]);
     let refusals = vec![gone("bob")];
     assert_eq!(
-        fixture.finish(1, Answer::ByReceiver { reached, refusals }),
+        fixture.finish(1, DeliveryOutcome::ByReceiver { reached, refusals }),
         [FIRST_CREATED]
     );
     assert!(matches!(fixture.state(1), RowState::Dead(_)));
@@ -123,7 +123,7 @@ fn if_all_recipients_fail_the_retry_omits_permanent_rejections() {
 fn a_configuration_error_does_not_end_retries_of_temporary_rejections() {
     let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);
-    let rejected = Answer::ByReceiver {
+    let rejected = DeliveryOutcome::ByReceiver {
         reached: false,
         refusals: vec![
             rejection("ann", FailureKind::Doubtful, "504 Helo command rejected"),

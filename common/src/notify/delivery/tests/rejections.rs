@@ -22,7 +22,7 @@ fn respond(fixture: &mut Fixture, mut started: Vec<u64>, status: u16, seconds: u
         started.extend(fixture.wait(second.min(1)));
         while let Some(id) = started.pop() {
             requests += 1;
-            started.extend(fixture.finish(id, Answer::of_status(status, None)));
+            started.extend(fixture.finish(id, DeliveryOutcome::of_status(status, None)));
         }
     }
     requests
@@ -125,7 +125,7 @@ fn new_notifications_do_not_starve_an_older_one() {
         let mut started = fixture.wait(1);
         while let Some(id) = started.pop() {
             order.push(id);
-            started.extend(fixture.finish(id, Answer::of_status(400, None)));
+            started.extend(fixture.finish(id, DeliveryOutcome::of_status(400, None)));
         }
     }
     order.retain(|id| *id > 41);
@@ -143,7 +143,7 @@ fn the_fallback_gets_its_copies_during_the_backoff() {
         started.extend(fixture.wait(seconds));
         while let Some(id) = started.pop() {
             let status = if id >= COPY { 200 } else { 401 };
-            started.extend(fixture.finish(id, Answer::of_status(status, None)));
+            started.extend(fixture.finish(id, DeliveryOutcome::of_status(status, None)));
         }
     }
     assert!((COPY..COPY + 40).all(|id| matches!(fixture.state(id), RowState::Sent(_))));

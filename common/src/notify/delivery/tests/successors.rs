@@ -80,7 +80,10 @@ fn a_rejected_resolution_does_not_block_the_opening_and_is_dropped_for_people() 
             .machine
             .set_takes_digests(channel_id(B), is_read_by_people);
         assert_eq!(fail_again(&mut fixture), [UP]);
-        assert_eq!(fixture.finish(UP, Answer::of_status(400, None)), [DOWN]);
+        assert_eq!(
+            fixture.finish(UP, DeliveryOutcome::of_status(400, None)),
+            [DOWN]
+        );
         assert_eq!(fixture.deliver(DOWN), NONE);
         let is_superseded = matches!(fixture.state(UP), RowState::Superseded(_));
         assert_eq!(is_superseded, is_read_by_people);

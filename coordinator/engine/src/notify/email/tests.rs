@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 
 use vigilmon_common::notify::body::Body;
-use vigilmon_common::notify::delivery::Answer;
+use vigilmon_common::notify::delivery::DeliveryOutcome;
 use vigilmon_common::redact::Secret;
 
 use super::*;
@@ -29,7 +29,12 @@ async fn send(relay: &Relay) -> Attempted {
 async fn an_email_uses_the_title_as_subject_and_the_key_as_message_id() {
     let relay = Relay::start().await;
     let attempted = send(&relay).await;
-    assert_eq!(attempted.answer, Answer::Delivered, "{}", attempted.detail);
+    assert_eq!(
+        attempted.answer,
+        DeliveryOutcome::Delivered,
+        "{}",
+        attempted.detail
+    );
     let mail = &relay.received()[0];
     assert!(
         mail.from.contains("<vigilmon@example.org>"),
@@ -86,7 +91,7 @@ async fn the_smtp_reply_determines_whether_to_retry() {
         let relay = Relay::start().await;
         relay.reject_next(line);
         relay.reject_next(line);
-        let Answer::ByReceiver {
+        let DeliveryOutcome::ByReceiver {
             reached: false,
             refusals,
         } = send(&relay).await.answer
@@ -105,7 +110,7 @@ async fn a_rejected_recipient_does_not_block_the_others() {
     let relay = Relay::start().await;
     relay.reject_next("550 5.1.1 User unknown");
     let sent = send(&relay).await;
-    let Answer::ByReceiver {
+    let DeliveryOutcome::ByReceiver {
         reached: true,
         refusals,
     } = &sent.answer
@@ -132,7 +137,7 @@ async fn recipients_rejected_for_different_reasons_are_all_listed() {
     assert_eq!(sent.detail, text);
     assert!(matches!(
         sent.answer,
-        Answer::ByReceiver { reached: false, .. }
+        DeliveryOutcome::ByReceiver { reached: false, .. }
     ));
     assert!(relay.received().is_empty());
 }
@@ -148,12 +153,15 @@ async fn a_single_recipient_entry_goes_only_to_that_recipient_unless_removed() {
     let to = ["A@Example.com".to_owned(), "b@example.com".to_owned()];
     row.recipients.only = Some("a@example.com".to_owned());
     let sent = mailer.send(&to, std::slice::from_ref(&row), &message).await;
-    assert_eq!(sent.answer, Answer::Delivered, "{}", sent.detail);
+    assert_eq!(sent.answer, DeliveryOutcome::Delivered, "{}", sent.detail);
     assert_eq!(relay.received()[0].to, ["RCPT TO:<A@Example.com>"]);
     let sent = mailer
         .send(&to[1..], std::slice::from_ref(&row), &message)
         .await;
-    assert!(matches!(sent.answer, Answer::Withheld(_)), "{sent:?}");
+    assert!(
+        matches!(sent.answer, DeliveryOutcome::Withheld(_)),
+        "{sent:?}"
+    );
     row.recipients.only = None;
     row.recipients.without = vec!["a@example.com".to_owned()];
     mailer.send(&to, std::slice::from_ref(&row), &message).await;
@@ -161,7 +169,10 @@ async fn a_single_recipient_entry_goes_only_to_that_recipient_unless_removed() {
     let sent = mailer
         .send(&to[..1], std::slice::from_ref(&row), &message)
         .await;
-    assert!(matches!(sent.answer, Answer::Withheld(_)), "{sent:?}");
+    assert!(
+        matches!(sent.answer, DeliveryOutcome::Withheld(_)),
+        "{sent:?}"
+    );
 }
 
 #[tokio::test]
@@ -178,7 +189,7 @@ async fn an_unreachable_smtp_server_is_a_transient_failure() {
     let sent = mailer
         .send(&["ops@example.com".to_owned()], &[row(1, 1)], &message)
         .await;
-    let Answer::Failed(failure) = sent.answer else {
+    let DeliveryOutcome::Failed(failure) = sent.answer else {
         panic!("sent");
     };
     assert_eq!(failure.kind, FailureKind::Transient, "{}", failure.text);
@@ -197,6 +208,9 @@ async fn plaintext_is_used_only_if_configured() {
     let sent = mailer
         .send(&["ops@example.com".to_owned()], &[row(1, 1)], &message)
         .await;
-    assert!(matches!(sent.answer, Answer::Failed(_)), "{sent:?}");
+    assert!(
+        matches!(sent.answer, DeliveryOutcome::Failed(_)),
+        "{sent:?}"
+    );
     assert!(relay.received().is_empty());
 }

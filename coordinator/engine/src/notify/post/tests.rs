@@ -10,9 +10,9 @@ fn poster(policy: AddressPolicy) -> Poster {
 }
 
 async fn send_by(poster: &Poster, url: &str) -> Attempted {
-    let answer = |reply: &Reply| reply.answer("");
+    let outcome = |reply: &Reply| reply.answer("");
     poster
-        .post(url, HeaderMap::new(), "{}".to_owned(), now(), answer)
+        .post(url, HeaderMap::new(), "{}".to_owned(), now(), outcome)
         .await
 }
 
@@ -22,11 +22,11 @@ async fn send(url: &str) -> Attempted {
 
 fn failure(attempted: Attempted) -> Failure {
     match attempted.answer {
-        Answer::Failed(failure) => failure,
-        Answer::Delivered
-        | Answer::ByReceiver { .. }
-        | Answer::Withheld(_)
-        | Answer::Skipped(_) => {
+        DeliveryOutcome::Failed(failure) => failure,
+        DeliveryOutcome::Delivered
+        | DeliveryOutcome::ByReceiver { .. }
+        | DeliveryOutcome::Withheld(_)
+        | DeliveryOutcome::Skipped(_) => {
             panic!("{attempted:?}")
         }
     }

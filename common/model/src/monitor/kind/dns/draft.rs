@@ -3,7 +3,8 @@
 use std::net::IpAddr;
 
 use super::{
-    Answer, ConnectTo, DnsSpec, PORT, Rcode, Record, SERVER_REQUIRED, SERVER_REQUIRED_REMEDY,
+    ConnectTo, DnsSpec, ExpectedRecord, PORT, Rcode, Record, SERVER_REQUIRED,
+    SERVER_REQUIRED_REMEDY,
 };
 use crate::address::AddressPolicy;
 use crate::monitor::draft::bounds::cut;
@@ -127,18 +128,18 @@ impl DnsDraft {
         None
     }
 
-    fn check_answers(&self, record: Record, problems: &mut Problems) -> Vec<Answer> {
+    fn check_answers(&self, record: Record, problems: &mut Problems) -> Vec<ExpectedRecord> {
         const FIELD: &str = "answer";
         let input = self.answer.as_deref().unwrap_or_default();
         if input.len() > ANSWERS_MAX {
             let message = format!("too many answers ({})", input.len());
             problems.add(FIELD, message, format!("specify at most {ANSWERS_MAX}"));
         }
-        let mut answers: Vec<Answer> = Vec::with_capacity(input.len());
+        let mut expected_records: Vec<ExpectedRecord> = Vec::with_capacity(input.len());
         for text in input {
-            match Answer::parse(record, text) {
-                Some(answer) if answers.contains(&answer) => {}
-                Some(answer) => answers.push(answer),
+            match ExpectedRecord::parse(record, text) {
+                Some(expected) if expected_records.contains(&expected) => {}
+                Some(expected) => expected_records.push(expected),
                 None => {
                     let message = format!("`{}` is not a valid {record} record value", cut(text));
                     let other = match text.trim().parse::<IpAddr>() {
@@ -154,7 +155,7 @@ impl DnsDraft {
                 }
             }
         }
-        answers
+        expected_records
     }
 }
 

@@ -1,6 +1,6 @@
 //! Reasons and hints that describe what a DNS server returned instead of the expected records.
 
-use super::{Answer, Answered, DnsSpec, Rcode, Record};
+use super::{Answered, DnsSpec, ExpectedRecord, Rcode, Record};
 use crate::outcome::REASON_TEXT_MAX;
 
 /// Maximum number of a referral's name servers in a reason.
@@ -42,7 +42,7 @@ impl DnsSpec {
 
     /// The reason for an expected record that is missing. If the values are too long for a reason,
     /// it shows where the most similar record starts to differ.
-    pub(super) fn mismatch(&self, missing: &Answer, response: &Answered) -> String {
+    pub(super) fn mismatch(&self, missing: &ExpectedRecord, response: &Answered) -> String {
         let Self { name, record, .. } = self;
         let via = match response.aliases.last() {
             Some(target) if *record != Record::Cname => format!(" through a CNAME to {target}"),

@@ -168,12 +168,12 @@ impl fmt::Display for Data {
 /// An expected record: either all fields or only the main one, such as the mail server of an MX
 /// record without its preference.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Answer {
+pub struct ExpectedRecord {
     record: Record,
     fields: Vec<String>,
 }
 
-impl Answer {
+impl ExpectedRecord {
     /// Parses record data as typed or in zone file syntax. Returns `None` if it is invalid for the
     /// type.
     #[must_use]
@@ -213,8 +213,8 @@ impl Answer {
     }
 }
 
-impl fmt::Display for Answer {
-    /// Round-trips through [`Answer::parse`].
+impl fmt::Display for ExpectedRecord {
+    /// Round-trips through [`ExpectedRecord::parse`].
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write_fields(&self.fields, f)
     }
@@ -396,10 +396,13 @@ mod tests {
             (Record::Txt, &[""], &["\"\""]),
         ] {
             for text in written {
-                let answer = Answer::parse(record, text).unwrap();
-                assert!(answer.is_met_by(&data(record, answered)), "{record} {text}");
-                let again = Answer::parse(record, &answer.to_string());
-                assert_eq!(again, Some(answer), "{record} {text}");
+                let expected = ExpectedRecord::parse(record, text).unwrap();
+                assert!(
+                    expected.is_met_by(&data(record, answered)),
+                    "{record} {text}"
+                );
+                let again = ExpectedRecord::parse(record, &expected.to_string());
+                assert_eq!(again, Some(expected), "{record} {text}");
             }
         }
     }
@@ -417,9 +420,9 @@ mod tests {
             (Record::Txt, &["v=spf1 -all"], "v=spf1"),
             (Record::Txt, &["Token"], "token"),
         ] {
-            let answer = Answer::parse(record, written).unwrap();
+            let expected = ExpectedRecord::parse(record, written).unwrap();
             assert!(
-                !answer.is_met_by(&data(record, answered)),
+                !expected.is_met_by(&data(record, answered)),
                 "{record} {written}"
             );
         }
@@ -439,7 +442,11 @@ mod tests {
             (Record::Txt, "\"v=spf1\" -all"),
             (Record::Txt, "\"\\999\""),
         ] {
-            assert_eq!(Answer::parse(record, written), None, "{record} {written}");
+            assert_eq!(
+                ExpectedRecord::parse(record, written),
+                None,
+                "{record} {written}"
+            );
         }
     }
 
@@ -471,9 +478,9 @@ mod tests {
             ("issue", "ca.test.example; a=ca.test", "ca.test", false),
             ("iodef", "ca.test; a=b", "ca.test", false),
         ] {
-            let answer = Answer::parse(Record::Caa, written).unwrap();
+            let expected = ExpectedRecord::parse(Record::Caa, written).unwrap();
             let record = data(Record::Caa, &["0", tag, value]);
-            assert_eq!(answer.is_met_by(&record), matches, "{value}, {written}");
+            assert_eq!(expected.is_met_by(&record), matches, "{value}, {written}");
         }
     }
 }

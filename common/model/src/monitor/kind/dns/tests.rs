@@ -4,11 +4,16 @@ use super::*;
 use crate::address::AddressPolicy;
 use crate::monitor::options::OptionsDraft;
 
-fn dns_draft(name: &str, record: &str, answers: &[&str]) -> DnsDraft {
+fn dns_draft(name: &str, record: &str, expected_records: &[&str]) -> DnsDraft {
     DnsDraft {
         name: Some(name.to_owned()),
         record: Some(record.to_owned()),
-        answer: Some(answers.iter().map(|answer| (*answer).to_owned()).collect()),
+        answer: Some(
+            expected_records
+                .iter()
+                .map(|expected| (*expected).to_owned())
+                .collect(),
+        ),
         ..DnsDraft::default()
     }
 }
@@ -256,11 +261,11 @@ fn rcodes_are_case_insensitive_and_unknown_ones_are_displayed() {
 
 #[test]
 fn an_address_of_the_other_family_names_its_record_type() {
-    for (record, answer, remedy) in [
+    for (record, expected, remedy) in [
         ("A", "::1", "or use --record AAAA"),
         ("AAAA", "192.0.2.1", "or use --record A"),
     ] {
-        let error = validation_error(&dns_draft("example.com", record, &[answer]), None);
+        let error = validation_error(&dns_draft("example.com", record, &[expected]), None);
         assert!(error.ends_with(remedy), "{error}");
     }
 }

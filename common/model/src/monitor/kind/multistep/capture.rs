@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::template::has_placeholder;
 use super::{Step, Variables};
-use crate::assertion::{Answer, JsonAssertion, Pattern};
+use crate::assertion::{CheckedResponse, JsonAssertion, Pattern};
 
 /// The maximum size of a captured value, in bytes. Large JWTs and SAML responses fit.
 const VALUE_MAX: usize = 16 * 1024;
@@ -76,7 +76,7 @@ impl Step {
     /// The reason for the first value that is missing, null, empty or too large.
     pub fn capture(
         &self,
-        response: &Answer<'_>,
+        response: &CheckedResponse<'_>,
         cookie: &dyn Fn(&str) -> Option<String>,
         variables: &mut Variables,
     ) -> Result<(), String> {

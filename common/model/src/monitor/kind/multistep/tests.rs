@@ -1,5 +1,5 @@
 use super::*;
-use crate::assertion::Answer;
+use crate::assertion::CheckedResponse;
 use crate::monitor::{Kind, MovedSecrets};
 
 const SECRET: &str = "p&ss \"w/rd\"";
@@ -43,7 +43,7 @@ fn render(lines: &str, value: &str) -> Result<HttpSpec, RenderError> {
     let spec = draft(&[first, lines]).check(None).unwrap();
     let mut variables = spec.variables([0; 16]);
     let cookie = |_: &str| Some(value.to_owned());
-    let _ = spec.steps[0].capture(&Answer::default(), &cookie, &mut variables);
+    let _ = spec.steps[0].capture(&CheckedResponse::default(), &cookie, &mut variables);
     let previous = "https://api.example/a/b".parse().unwrap();
     spec.render(&spec.steps[1], &variables, Some(&previous))
 }
@@ -53,10 +53,10 @@ fn capture(source: &str, content_type: &str, body: &str) -> Result<String, Strin
         .check(None)
         .unwrap();
     let mut variables = spec.variables([0; 16]);
-    let response = Answer {
+    let response = CheckedResponse {
         headers: &[("content-type", content_type.as_bytes())],
         body: body.as_bytes(),
-        ..Answer::default()
+        ..CheckedResponse::default()
     };
     spec.steps[0].capture(&response, &|_| None, &mut variables)?;
     Ok(variables.get("v").unwrap().to_owned())

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::notify::body::Body;
-use vigilmon_common::notify::delivery::{Answer, Delivery, Input, Limits};
+use vigilmon_common::notify::delivery::{Delivery, DeliveryOutcome, Input, Limits};
 use vigilmon_common::notify::row::{Row, RowState};
 use vigilmon_common::session::messages::Target;
 
@@ -331,7 +331,7 @@ impl Network {
                 }
                 inputs.push(Input::Finished {
                     row: row.id,
-                    answer: Answer::Delivered,
+                    answer: DeliveryOutcome::Delivered,
                     random: 0,
                 });
             }

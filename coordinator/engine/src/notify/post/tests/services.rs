@@ -244,6 +244,6 @@ async fn a_failed_second_pagerduty_request_reports_the_state_of_the_alert() {
 #[tokio::test]
 async fn an_event_that_pagerduty_accepts_is_reported_as_only_queued() {
     let sent = send_to_pagerduty(Body::of_test(now()), [202, 202]).await;
-    assert_eq!(sent.answer, Answer::Delivered);
+    assert_eq!(sent.answer, DeliveryOutcome::Delivered);
     assert!(sent.detail.contains("only queued"), "{sent:?}");
 }

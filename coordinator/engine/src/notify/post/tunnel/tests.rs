@@ -28,9 +28,9 @@ async fn poster(policy: AddressPolicy, remote_dns: bool) -> (Poster, TcpListener
 }
 
 async fn post(poster: &Poster, url: &str) -> Attempted {
-    let answer = |reply: &Reply| reply.answer(&String::from_utf8_lossy(&reply.body));
+    let outcome = |reply: &Reply| reply.answer(&String::from_utf8_lossy(&reply.body));
     poster
-        .post(url, HeaderMap::new(), "{}".to_owned(), now(), answer)
+        .post(url, HeaderMap::new(), "{}".to_owned(), now(), outcome)
         .await
 }
 

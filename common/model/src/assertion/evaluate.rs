@@ -22,7 +22,7 @@ use crate::redact::{self, SentSecrets};
 
 /// An HTTP response.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Answer<'a> {
+pub struct CheckedResponse<'a> {
     /// The status of the last hop.
     pub status: u16,
     /// The reason phrase, such as `Service Unavailable`. May be empty.
@@ -64,7 +64,7 @@ pub enum Needed {
 /// Determines from the status and headers how much of the body to read. A body can be slow or
 /// endless, such as a radio stream.
 #[must_use]
-pub fn needed(spec: &HttpSpec, head: &Answer<'_>) -> Needed {
+pub fn needed(spec: &HttpSpec, head: &CheckedResponse<'_>) -> Needed {
     let secrets = SentSecrets::default();
     let parsed = ParsedResponse::of(head, &secrets);
     let (mut keywords, mut whole) = (false, false);
@@ -93,13 +93,17 @@ pub fn needed(spec: &HttpSpec, head: &Answer<'_>) -> Needed {
 
 /// Evaluates the monitor's assertions against a response.
 #[must_use]
-pub fn judge(spec: &HttpSpec, response: &Answer<'_>) -> Verdict {
+pub fn judge(spec: &HttpSpec, response: &CheckedResponse<'_>) -> Verdict {
     judge_masked(spec, response, &SentSecrets::default())
 }
 
 /// Like [`judge()`], but masks `secrets` in the text that the verdict quotes from the response.
 #[must_use]
-pub fn judge_masked(spec: &HttpSpec, response: &Answer<'_>, secrets: &SentSecrets) -> Verdict {
+pub fn judge_masked(
+    spec: &HttpSpec,
+    response: &CheckedResponse<'_>,
+    secrets: &SentSecrets,
+) -> Verdict {
     verdict(
         || assertions(spec),
         response,
@@ -111,9 +115,9 @@ pub fn judge_masked(spec: &HttpSpec, response: &Answer<'_>, secrets: &SentSecret
 /// Evaluates the latency of a successful check, for check types without other assertions.
 #[must_use]
 pub fn judge_latency(options: &Options, elapsed: Duration) -> Verdict {
-    let response = Answer {
+    let response = CheckedResponse {
         took: elapsed,
-        ..Answer::default()
+        ..CheckedResponse::default()
     };
     let limits = || latency_assertions(options.max_latency, options.degraded_latency);
     verdict(limits, &response, None, &SentSecrets::default())
@@ -122,7 +126,7 @@ pub fn judge_latency(options: &Options, elapsed: Duration) -> Verdict {
 /// Evaluates `assertions`. The first failure becomes the reason.
 fn verdict<'a, A: Iterator<Item = Assertion<'a>>>(
     assertions: impl Fn() -> A,
-    response: &Answer<'_>,
+    response: &CheckedResponse<'_>,
     status: Option<u16>,
     secrets: &SentSecrets,
 ) -> Verdict {
@@ -155,14 +159,14 @@ fn verdict<'a, A: Iterator<Item = Assertion<'a>>>(
 
 /// A response with its lazily decoded text and JSON.
 struct ParsedResponse<'a> {
-    response: &'a Answer<'a>,
+    response: &'a CheckedResponse<'a>,
     secrets: &'a SentSecrets,
     text: OnceCell<Cow<'a, str>>,
     json: OnceCell<Result<Value, SyntaxError>>,
 }
 
 impl<'a> ParsedResponse<'a> {
-    fn of(response: &'a Answer<'a>, secrets: &'a SentSecrets) -> Self {
+    fn of(response: &'a CheckedResponse<'a>, secrets: &'a SentSecrets) -> Self {
         Self {
             response,
             secrets,
@@ -274,7 +278,7 @@ impl Assertion<'_> {
     }
 }
 
-fn status(spec: &HttpSpec, response: &Answer<'_>) -> Option<Failure> {
+fn status(spec: &HttpSpec, response: &CheckedResponse<'_>) -> Option<Failure> {
     if spec.expect_status.contains(response.status) {
         return None;
     }
@@ -286,7 +290,7 @@ fn status(spec: &HttpSpec, response: &Answer<'_>) -> Option<Failure> {
 
 fn header(
     expected: &ExpectHeader,
-    response: &Answer<'_>,
+    response: &CheckedResponse<'_>,
     secrets: &SentSecrets,
 ) -> Option<Failure> {
     let ExpectHeader { name, value } = expected;

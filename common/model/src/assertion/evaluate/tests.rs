@@ -18,8 +18,8 @@ fn spec(http: HttpDraft) -> HttpSpec {
     kind.http().unwrap().clone()
 }
 
-fn response(status: u16, body: &str) -> Answer<'_> {
-    Answer {
+fn response(status: u16, body: &str) -> CheckedResponse<'_> {
+    CheckedResponse {
         status,
         phrase: if status == 503 {
             "Service Unavailable"
@@ -157,7 +157,7 @@ fn a_non_json_body_gets_no_whitespace_hint() {
 
 #[test]
 fn an_unmet_assertion_on_a_partial_body_fails_as_truncated() {
-    let cut = Answer {
+    let cut = CheckedResponse {
         truncated: true,
         ..response(200, r#"{"status": "o"#)
     };
@@ -315,7 +315,7 @@ fn latency_degrades_before_it_fails() {
         let took = Duration::from_millis(millis);
         judge(
             &spec,
-            &Answer {
+            &CheckedResponse {
                 took,
                 ..response(200, "")
             },
