@@ -8,7 +8,7 @@ use vigilmon_model::quorum::{InvalidQuorum, Policy, Quorum};
 use vigilmon_model::rdap;
 
 use super::{Status, View, rules};
-use crate::incident::Standing;
+use crate::incident::VoteState;
 
 /// The time allowed between a decision and its notification.
 const NOTIFICATION_DELAY: Duration = Duration::from_secs(1);
@@ -95,7 +95,7 @@ pub fn detection_bound(spec: &MonitorSpec, passing_regions: usize) -> Duration {
 #[must_use]
 pub fn detection_time(spec: &MonitorSpec, view: &View) -> Option<Duration> {
     let regions = view.regions.iter();
-    let passing = regions.filter(|region| region.standing == Standing::Passing);
+    let passing = regions.filter(|region| region.standing == VoteState::Passing);
     let voting = match view.status {
         _ if view.eligible_regions() == 0 => return None,
         // The regions that wait for `down_after` have already detected the outage.

@@ -10,7 +10,7 @@ use vigilmon_model::time::Time;
 use super::MonitorState;
 use super::region::RegionState;
 use super::voter::{Vote, Voter};
-use crate::incident::{AgentEvidence, Evidence, RegionEvidence, Resolution, Standing};
+use crate::incident::{AgentEvidence, Evidence, RegionEvidence, Resolution, VoteState};
 
 /// The type of decision, which selects the wording of the evidence.
 pub(super) enum Decision<'a> {
@@ -54,9 +54,9 @@ impl MonitorState {
 
     fn region_evidence(&self, index: usize, now: Time) -> RegionEvidence {
         let region = &self.regions[index];
-        let (standing, because) = match self.describe_disconnection(index, now) {
-            Some(disconnected) if region.vote == Some(Vote::Up) => (Standing::Stale, disconnected),
-            Some(_) | None => self.standing(index, now),
+        let (vote_state, because) = match self.describe_disconnection(index, now) {
+            Some(disconnected) if region.vote == Some(Vote::Up) => (VoteState::Stale, disconnected),
+            Some(_) | None => self.vote_state(index, now),
         };
         let mut agents: Vec<AgentEvidence> = self
             .voters_in(index)
@@ -65,7 +65,7 @@ impl MonitorState {
         agents.sort_by_key(|agent| agent.agent);
         RegionEvidence {
             region: region.name.clone(),
-            standing,
+            standing: vote_state,
             confirmed: region.confirmed,
             because,
             agents,
@@ -73,16 +73,17 @@ impl MonitorState {
     }
 
     /// A region's voting status, with the reason if it has no vote.
-    pub(super) fn standing(&self, index: usize, now: Time) -> (Standing, String) {
+    pub(super) fn vote_state(&self, index: usize, now: Time) -> (VoteState, String) {
         match self.regions[index].vote {
-            Some(Vote::Down) => (Standing::Failing, String::new()),
-            Some(Vote::Up) => (Standing::Passing, String::new()),
+            Some(Vote::Down) => (VoteState::Failing, String::new()),
+            Some(Vote::Up) => (VoteState::Passing, String::new()),
             None if self.regions[index].is_redundant => {
-                (Standing::Abstaining, self.describe_redundancy())
+                (VoteState::Abstaining, self.describe_redundancy())
             }
-            None if self.regions[index].abstains => {
-                (Standing::Abstaining, "the region is quarantined".to_owned())
-            }
+            None if self.regions[index].abstains => (
+                VoteState::Abstaining,
+                "the region is quarantined".to_owned(),
+            ),
             None => {
                 let voted = |voter: &&Voter| voter.vote.is_some();
                 let last = self
@@ -91,10 +92,10 @@ impl MonitorState {
                     .max_by_key(|voter| started(voter));
                 match last {
                     Some(_) if self.has_inconclusive_agent(index) => {
-                        (Standing::Abstaining, self.why_abstaining(index))
+                        (VoteState::Abstaining, self.why_abstaining(index))
                     }
-                    Some(voter) => (Standing::Stale, self.why_stale(voter, now)),
-                    None => (Standing::Abstaining, self.why_abstaining(index)),
+                    Some(voter) => (VoteState::Stale, self.why_stale(voter, now)),
+                    None => (VoteState::Abstaining, self.why_abstaining(index)),
                 }
             }
         }

@@ -12,7 +12,7 @@ use vigilmon_model::time::Time;
 
 use super::region::RegionState;
 use super::{Activity, AgentIssueKind, MonitorState};
-use crate::incident::Standing;
+use crate::incident::VoteState;
 
 /// A monitor's overall status.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
@@ -102,7 +102,7 @@ pub struct View {
 pub struct RegionView {
     pub region: Region,
     /// The voting status, displayed as `down` (failing), `up` (passing) or `none`.
-    pub standing: Standing,
+    pub standing: VoteState,
     /// The age of the latest conclusive result.
     pub age: Option<Duration>,
     /// That result's duration. `None` if the vote was restored from a summary.
@@ -132,9 +132,9 @@ impl View {
 
     /// The number of regions that vote up or down.
     pub(crate) fn voting_regions(&self) -> usize {
-        let standings = self.regions.iter().map(|region| region.standing);
-        standings
-            .filter(|it| matches!(it, Standing::Failing | Standing::Passing))
+        let vote_states = self.regions.iter().map(|region| region.standing);
+        vote_states
+            .filter(|it| matches!(it, VoteState::Failing | VoteState::Passing))
             .count()
     }
 
@@ -181,7 +181,7 @@ impl MonitorState {
 
     fn region_view(&self, index: usize, now: Time) -> RegionView {
         let region = &self.regions[index];
-        let (standing, because) = self.standing(index, now);
+        let (vote_state, because) = self.vote_state(index, now);
         // Show the latest result that agrees with the region's vote.
         let voters = self
             .voters_in(index)
@@ -211,7 +211,7 @@ impl MonitorState {
         };
         RegionView {
             region: region.name.clone(),
-            standing,
+            standing: vote_state,
             age: newest.map(|(_, streak)| now.since(streak.started)),
             took: newest.and_then(|(_, streak)| streak.took),
             outcome: newest.map(|(_, streak)| streak.kind),

@@ -21,7 +21,7 @@ use vigilmon_model::time::Time;
 use super::presence::WARM_UP;
 use super::system::Cause;
 use crate::decide::{RegionView, View, is_fault};
-use crate::incident::Standing;
+use crate::incident::VoteState;
 
 #[doc(hidden)]
 pub mod groups;
@@ -78,7 +78,7 @@ pub fn refusal(reject: &Reject) -> String {
 }
 
 fn has_vote(region: &RegionView) -> bool {
-    matches!(region.standing, Standing::Failing | Standing::Passing)
+    matches!(region.standing, VoteState::Failing | VoteState::Passing)
 }
 
 /// A monitor that currently cannot be evaluated.

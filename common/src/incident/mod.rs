@@ -37,6 +37,8 @@ mod scheduled;
 pub(crate) mod snapshot;
 mod up_spans;
 
+#[doc(hidden)]
+pub use self::VoteState as Standing;
 pub use dependencies::{Confirmation, Dependencies, Hold, HoldPhase};
 pub use filter::IncidentFilter;
 pub use latest::Latest;
@@ -321,7 +323,7 @@ impl Transition {
     pub(crate) fn is_relapse(&self) -> bool {
         let is_down = |evidence: &Evidence| {
             let regions = evidence.regions.iter();
-            let failing = regions.filter(|it| it.standing == Standing::Failing);
+            let failing = regions.filter(|it| it.standing == VoteState::Failing);
             match self.scope {
                 Scope::Global | Scope::System => failing.count() >= evidence.required.into(),
                 Scope::Regional => failing.count() > 0,
@@ -444,7 +446,7 @@ pub struct Evidence {
 
 /// The state of a region's vote when a transition was decided.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum Standing {
+pub enum VoteState {
     /// Voted Down.
     Failing,
     /// Voted Up.
@@ -456,7 +458,7 @@ pub enum Standing {
 }
 
 words! {
-    Standing {
+    VoteState {
         Failing = "failing", Passing = "passing", Stale = "stale", Abstaining = "abstaining",
     }
 }
@@ -465,7 +467,7 @@ words! {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct RegionEvidence {
     pub region: Region,
-    pub standing: Standing,
+    pub standing: VoteState,
     /// Whether the Down vote was confirmed.
     pub confirmed: bool,
     /// Why the region abstains or is stale. Empty if it voted.

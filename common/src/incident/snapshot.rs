@@ -5,7 +5,7 @@ use vigilmon_model::outcome::{OutcomeKind, Reason, ReasonCode};
 use vigilmon_model::time::Time;
 use vigilmon_model::trace::{CheckTrace, Phase};
 
-use super::{AgentEvidence, Incident, RegionEvidence, Scope, Standing, Transition};
+use super::{AgentEvidence, Incident, RegionEvidence, Scope, Transition, VoteState};
 
 /// The votes of all regions at one moment between two transitions.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -72,7 +72,7 @@ impl Transition {
     /// Its votes, if it set the incident's scope while a region was failing.
     pub(super) fn failing_votes(&self) -> Option<Votes<'_>> {
         let regions = &self.evidence.as_ref()?.regions;
-        let is_failing = regions.iter().any(|it| it.standing == Standing::Failing);
+        let is_failing = regions.iter().any(|it| it.standing == VoteState::Failing);
         (self.kind.sets_scope() && is_failing).then_some(Votes {
             at: self.at,
             regions,
@@ -108,7 +108,7 @@ impl<'a> Votes<'a> {
         let samples = self.samples();
         self.regions
             .iter()
-            .filter(|it| it.standing == Standing::Passing)
+            .filter(|it| it.standing == VoteState::Passing)
             .map(|it| &it.region)
             .filter(move |region| samples.iter().all(|it| it.region != *region))
     }
@@ -116,9 +116,9 @@ impl<'a> Votes<'a> {
     /// The newest check that agrees with the region's vote.
     fn sample(self, region: &'a RegionEvidence) -> Option<Sample<'a>> {
         let is_failing = match region.standing {
-            Standing::Failing => true,
-            Standing::Passing => false,
-            Standing::Stale | Standing::Abstaining => return None,
+            VoteState::Failing => true,
+            VoteState::Passing => false,
+            VoteState::Stale | VoteState::Abstaining => return None,
         };
         let agrees = |agent: &&AgentEvidence| {
             agent

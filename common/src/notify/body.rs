@@ -15,7 +15,7 @@ use vigilmon_model::outcome::Reason;
 use vigilmon_model::time::Time;
 
 use crate::incident::{
-    Evidence, Incident, MonitorFacts, Standing, Subject, Transition, TransitionKind,
+    Evidence, Incident, MonitorFacts, Subject, Transition, TransitionKind, VoteState,
 };
 use crate::warning::{Warning, WarningAbout};
 
@@ -488,10 +488,10 @@ fn regions(incident: &Incident, evidence: &Evidence) -> RegionsPart {
     };
     for region in &evidence.regions {
         let list = match region.standing {
-            Standing::Failing => &mut part.failing,
-            Standing::Passing => &mut part.passing,
-            Standing::Stale => &mut part.stale,
-            Standing::Abstaining => &mut part.abstaining,
+            VoteState::Failing => &mut part.failing,
+            VoteState::Passing => &mut part.passing,
+            VoteState::Stale => &mut part.stale,
+            VoteState::Abstaining => &mut part.abstaining,
         };
         list.push(region.region.to_string());
     }

@@ -13,7 +13,7 @@ use vigilmon_model::time::Time;
 use crate::heartbeat::{HeartbeatFacts, HeartbeatStatus, Schedule};
 use crate::incident::{
     Author, Evidence, Incident, IncidentStatus, MonitorFacts, RegionEvidence, Resolution, Scope,
-    Standing, Subject, SystemFacts, TransitionKind,
+    Subject, SystemFacts, TransitionKind, VoteState,
 };
 use crate::notify::channel::{Channel, ChannelKind, Route, Step};
 use crate::notify::message::{Fact, Marker, Message};
@@ -91,11 +91,11 @@ pub(super) fn routing(channels: &[u8], routes: Vec<Route>) -> Routing {
     }
 }
 
-pub(super) fn evidence(standings: &[(&str, Standing)]) -> Evidence {
-    let region = |(id, standing): &(&str, Standing)| RegionEvidence {
+pub(super) fn evidence(vote_states: &[(&str, VoteState)]) -> Evidence {
+    let region = |(id, vote_state): &(&str, VoteState)| RegionEvidence {
         region: Region::parse(id).unwrap(),
-        standing: *standing,
-        confirmed: *standing == Standing::Failing,
+        standing: *vote_state,
+        confirmed: *vote_state == VoteState::Failing,
         because: String::new(),
         agents: Vec::new(),
     };
@@ -104,7 +104,7 @@ pub(super) fn evidence(standings: &[(&str, Standing)]) -> Evidence {
         policy: "majority".to_owned(),
         required: 2,
         otherwise: String::new(),
-        regions: standings.iter().map(region).collect(),
+        regions: vote_states.iter().map(region).collect(),
         heartbeat: None,
     }
 }
@@ -195,9 +195,9 @@ pub(super) fn heartbeat_incident(code: ReasonCode, text: &str, schedule: Schedul
 
 /// Applies a transition as `decide` would.
 pub(super) fn step(incident: &mut Incident, kind: TransitionKind) {
-    use Standing::{Abstaining, Failing, Passing};
+    use VoteState::{Abstaining, Failing, Passing};
     let at = START + Duration::from_secs(u64::from(incident.seq()) * 60);
-    let mut standings = [
+    let mut vote_states = [
         ("ap-southeast", Abstaining),
         ("eu-west", Failing),
         ("us-east", Failing),
@@ -221,7 +221,7 @@ pub(super) fn step(incident: &mut Incident, kind: TransitionKind) {
             incident.ended_at = Some(START + Duration::from_secs(252));
             incident.resolved_at = Some(at);
             incident.resolution = Some(Resolution::Recovered);
-            standings.iter_mut().for_each(|s| s.1 = Passing);
+            vote_states.iter_mut().for_each(|s| s.1 = Passing);
         }
         TransitionKind::Opened | TransitionKind::Commented | TransitionKind::Flapping => {}
     }
@@ -234,7 +234,7 @@ pub(super) fn step(incident: &mut Incident, kind: TransitionKind) {
         true => Author::of("ada".to_owned(), "on it"),
         false => Author::default(),
     };
-    let evidence = (!is_manual && !is_system).then(|| evidence(&standings));
+    let evidence = (!is_manual && !is_system).then(|| evidence(&vote_states));
     incident.add(kind, author, evidence, at);
 }
 

@@ -30,8 +30,10 @@ pub use password::{Digest, PasswordHash, VerifiedReaders, parse_password};
 pub(crate) use post::public_text;
 pub use post::{POSTS_MAX, Post, PostStatus, TEXT_MAX, notices, open_notice, text};
 #[doc(hidden)]
+pub use status::PageEntryStatus as Standing;
+#[doc(hidden)]
 pub use status::{EntryStatus, Inactivity};
-pub use status::{PublicStatus, Standing};
+pub use status::{PageEntryStatus, PublicStatus};
 
 /// Longest name of a page.
 const SLUG_MAX: usize = 60;

@@ -51,12 +51,12 @@ impl PublicStatus {
 
 /// The public status of a monitor or heartbeat, and its start.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Standing {
+pub struct PageEntryStatus {
     pub status: PublicStatus,
     pub since: Time,
 }
 
-impl Standing {
+impl PageEntryStatus {
     /// Whether it is down or degraded.
     #[must_use]
     pub const fn is_failing(&self) -> bool {
@@ -101,7 +101,7 @@ pub enum Inactivity {
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct EntryStatus {
-    pub standing: Standing,
+    pub standing: PageEntryStatus,
     pub inactivity: Option<Inactivity>,
 }
 
@@ -134,10 +134,11 @@ mod tests {
             ((Up, 5), 15, (Up, 5)),
             ((Unknown, 5), 15, (Unknown, 5)),
         ] {
-            let [measured, expected] = [measured, expected].map(|(status, since)| Standing {
-                status,
-                since: at(since),
-            });
+            let [measured, expected] =
+                [measured, expected].map(|(status, since)| PageEntryStatus {
+                    status,
+                    since: at(since),
+                });
             assert_eq!(measured.with_maintenance(&window, at(now)), expected);
         }
     }

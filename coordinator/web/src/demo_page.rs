@@ -20,7 +20,7 @@ use vigilmon_api::demo::inbox::Inbox;
 use vigilmon_api::demo::{DemoSite, UNAFFECTED_MONITORS};
 use vigilmon_common::decide::View;
 use vigilmon_common::id::StatusPageId;
-use vigilmon_common::incident::{Incident, Standing, Subject};
+use vigilmon_common::incident::{Incident, Subject, VoteState};
 use vigilmon_common::name::Region;
 use vigilmon_common::time::Time;
 
@@ -322,13 +322,13 @@ fn regions(view: &View, name: &dyn Fn(&Region) -> String) -> Vec<DemoRegion> {
         region: region.region.as_str().to_owned(),
         name: name(&region.region),
         vote: match region.standing {
-            Standing::Failing => "down",
-            Standing::Passing => "up",
-            Standing::Stale | Standing::Abstaining => "none",
+            VoteState::Failing => "down",
+            VoteState::Passing => "up",
+            VoteState::Stale | VoteState::Abstaining => "none",
         },
         text: match (&region.reason, region.standing) {
             (Some(reason), _) => reason.to_string(),
-            (None, Standing::Passing) => "up".to_owned(),
+            (None, VoteState::Passing) => "up".to_owned(),
             (None, _) => region.because.clone(),
         },
         age_seconds: region.age.map(|age| age.as_secs_f64()),

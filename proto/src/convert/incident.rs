@@ -2,8 +2,8 @@
 
 use vigilmon_common::incident::comparison::{Cell, Comparison, Group, Row, Value};
 use vigilmon_common::incident::{
-    AgentEvidence, Evidence, Incident, IncidentStatus, RegionEvidence, Resolution, Scope, Standing,
-    Subject, Transition, TransitionKind,
+    AgentEvidence, Evidence, Incident, IncidentStatus, RegionEvidence, Resolution, Scope, Subject,
+    Transition, TransitionKind, VoteState,
 };
 use vigilmon_common::name::Region;
 
@@ -180,18 +180,18 @@ fn agent_to_wire(agent: &AgentEvidence) -> v1::AgentEvidence {
 }
 
 fn tally(evidence: &Evidence) -> v1::RegionTally {
-    let those = |standing: Standing| {
+    let those = |vote_state: VoteState| {
         let regions = evidence
             .regions
             .iter()
-            .filter(|one| one.standing == standing);
+            .filter(|one| one.standing == vote_state);
         regions.map(|one| one.region.to_string()).collect()
     };
     v1::RegionTally {
-        failing: those(Standing::Failing),
-        passing: those(Standing::Passing),
-        stale: those(Standing::Stale),
-        abstaining: those(Standing::Abstaining),
+        failing: those(VoteState::Failing),
+        passing: those(VoteState::Passing),
+        stale: those(VoteState::Stale),
+        abstaining: those(VoteState::Abstaining),
         required: evidence.required.into(),
         assigned: u32::try_from(evidence.regions.len()).unwrap_or(u32::MAX),
     }

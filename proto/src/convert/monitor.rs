@@ -5,7 +5,7 @@
 
 use vigilmon_common::decide::{RegionView, Status, View, current_advice, detection_time};
 use vigilmon_common::id::{ChannelId, MonitorId};
-use vigilmon_common::incident::Standing;
+use vigilmon_common::incident::VoteState;
 use vigilmon_common::monitor::draft::{MonitorDraft, default_timeout};
 use vigilmon_common::monitor::{HttpSpec, Monitor, MonitorSpec, Severity};
 use vigilmon_common::name::{Name, Region};
@@ -316,13 +316,13 @@ impl From<Status> for v1::MonitorStatus {
     }
 }
 
-impl From<Standing> for v1::Standing {
-    fn from(standing: Standing) -> Self {
-        match standing {
-            Standing::Failing => Self::Failing,
-            Standing::Passing => Self::Passing,
-            Standing::Stale => Self::Stale,
-            Standing::Abstaining => Self::Abstaining,
+impl From<VoteState> for v1::Standing {
+    fn from(vote_state: VoteState) -> Self {
+        match vote_state {
+            VoteState::Failing => Self::Failing,
+            VoteState::Passing => Self::Passing,
+            VoteState::Stale => Self::Stale,
+            VoteState::Abstaining => Self::Abstaining,
         }
     }
 }

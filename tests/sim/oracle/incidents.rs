@@ -7,7 +7,7 @@ use vigilmon_common::fleet::unjudged::outages::monitors_of;
 use vigilmon_common::incident::TransitionKind::{
     Acknowledged, Flapping, Narrowed, Opened, Resolved, Widened,
 };
-use vigilmon_common::incident::{Incident, Resolution, Scope, Standing, Subject, Transition};
+use vigilmon_common::incident::{Incident, Resolution, Scope, Subject, Transition, VoteState};
 use vigilmon_common::notify::row::RowSubject;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::uptime::outages;
@@ -211,7 +211,7 @@ impl Record {
                     .flat_map(|evidence| &evidence.regions);
                 require(
                     shown
-                        .filter(|it| it.standing == Standing::Failing && it.confirmed)
+                        .filter(|it| it.standing == VoteState::Failing && it.confirmed)
                         .count()
                         >= needed,
                     "an incident stores the votes that prove it",

@@ -1,7 +1,7 @@
 //! Tests that evidence records the basis of each decision and what would have changed it.
 
 use super::*;
-use crate::incident::{Evidence, Standing};
+use crate::incident::{Evidence, VoteState};
 
 const UP: Outcome = Outcome::Up;
 
@@ -41,10 +41,10 @@ fn evidence_lists_every_region_with_its_vote_age_and_result() {
     assert_eq!(
         regions,
         [
-            ("af-south", Standing::Failing, true),
-            ("ap-east", Standing::Failing, true),
-            ("ap-southeast", Standing::Failing, true),
-            ("eu-north", Standing::Abstaining, false),
+            ("af-south", VoteState::Failing, true),
+            ("ap-east", VoteState::Failing, true),
+            ("ap-southeast", VoteState::Failing, true),
+            ("eu-north", VoteState::Abstaining, false),
         ]
     );
     assert_eq!(
@@ -166,7 +166,7 @@ fn later_edits_do_not_change_evidence() {
 
 #[test]
 fn a_disconnected_region_is_recorded_as_stale() {
-    use crate::incident::Standing;
+    use crate::incident::VoteState;
 
     let mut world = World::up(monitor(3));
     world.advance(secs(30));
@@ -179,6 +179,6 @@ fn a_disconnected_region_is_recorded_as_stale() {
     let gone = &evidence.regions[2];
     assert_eq!(
         (gone.standing, gone.because.as_str()),
-        (Standing::Stale, "its agent has been disconnected for 12s")
+        (VoteState::Stale, "its agent has been disconnected for 12s")
     );
 }

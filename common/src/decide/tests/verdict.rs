@@ -266,7 +266,7 @@ fn the_view_shows_the_failing_regions_the_start_time_and_the_quorum() {
 
 #[test]
 fn the_view_shows_every_assigned_region_and_why_it_has_no_vote() {
-    use crate::incident::Standing;
+    use crate::incident::VoteState;
 
     let mut world = World::without_results(monitor(4));
     world.report(1, &down());
@@ -283,13 +283,13 @@ fn the_view_shows_every_assigned_region_and_why_it_has_no_vote() {
     assert_eq!(
         shown,
         [
-            (Standing::Passing, ""),
+            (VoteState::Passing, ""),
             (
-                Standing::Stale,
+                VoteState::Stale,
                 "its latest result is 1m15s old (limit: 1m15s)"
             ),
-            (Standing::Abstaining, "inconclusive: too many checks"),
-            (Standing::Abstaining, "no vote yet"),
+            (VoteState::Abstaining, "inconclusive: too many checks"),
+            (VoteState::Abstaining, "no vote yet"),
         ]
     );
     assert_eq!(view.regions[0].age, Some(secs(5)));

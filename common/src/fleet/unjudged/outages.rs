@@ -21,7 +21,7 @@ use crate::decide::{RegionView, Status, Unreported, View};
 use crate::fleet::coverage::abbreviated;
 use crate::fleet::presence::WARM_UP;
 use crate::fleet::system::Cause;
-use crate::incident::{Incident, Resolution, Standing, Subject};
+use crate::incident::{Incident, Resolution, Subject, VoteState};
 
 const REVIEW_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a monitor must stay down. This gives the confirmation check time to finish.
@@ -123,11 +123,11 @@ impl Outages {
     /// Classifies a monitor that has no open global incident.
     #[must_use]
     pub fn condition(&self, view: &View, with_agents: &BTreeSet<Region>, now: Time) -> Condition {
-        let count = |standing| {
+        let count = |vote_state| {
             let regions = view.regions.iter();
-            regions.filter(|r| r.standing == standing).count()
+            regions.filter(|r| r.standing == vote_state).count()
         };
-        let (failing, passing) = (count(Standing::Failing), count(Standing::Passing));
+        let (failing, passing) = (count(VoteState::Failing), count(VoteState::Passing));
         let missing = missing_regions(view, with_agents).count();
         // After a start, regions that do have an agent may still complete the quorum.
         let awaits_votes = now < self.started + WARM_UP && failing + missing < view.regions.len();
@@ -159,7 +159,7 @@ impl Outages {
         // After a restart, the last vote of an agent that has stopped checking counts again.
         let has_passed = |r: &RegionView| {
             let is_recent = r.age.is_none_or(|age| age <= spec.interval + spec.timeout);
-            r.standing == Standing::Passing && (r.took.is_some() || is_recent)
+            r.standing == VoteState::Passing && (r.took.is_some() || is_recent)
         };
         match (unreported, self.condition(view, with_agents, now)) {
             _ if incident.is_some_and(Incident::reports_outage) => Condition::Superseded,
@@ -269,7 +269,7 @@ pub fn cause(
             .filter(|r| !super::is_redundant(r))
     };
     let lack = if missing.is_empty() {
-        let others = regions().filter(|r| r.standing != Standing::Failing);
+        let others = regions().filter(|r| r.standing != VoteState::Failing);
         missing.extend(others.map(|r| r.region.as_str()));
         "no conclusive result"
     } else if regions().any(|r| r.declines) {
@@ -281,7 +281,7 @@ pub fn cause(
         true => String::new(),
         false => format!(": {lack} in {}", abbreviated(missing)),
     };
-    let failing = regions().filter(|r| r.standing == Standing::Failing);
+    let failing = regions().filter(|r| r.standing == VoteState::Failing);
     let mut reasons = failing.filter_map(|r| r.reason.as_ref());
     let reason = match reasons.next() {
         Some(first) if reasons.all(|it| it == first) => format!(": {first}"),

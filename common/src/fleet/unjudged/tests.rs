@@ -1,10 +1,10 @@
 use super::*;
 use crate::decide::Status;
 
-fn region(id: &str, standing: Standing, reason: Option<Reason>) -> RegionView {
+fn region(id: &str, vote_state: VoteState, reason: Option<Reason>) -> RegionView {
     RegionView {
         region: Region::parse(id).unwrap(),
-        standing,
+        standing: vote_state,
         age: None,
         took: None,
         declines: false,
@@ -56,9 +56,9 @@ fn found(monitors: &[(u8, &str, &str)]) -> BTreeMap<MonitorId, Unjudged> {
 #[test]
 fn a_lost_region_does_not_cover_a_fault_in_another_region() {
     let view = unknown(vec![
-        region("ap-south", Standing::Passing, None),
-        region("eu-west", Standing::Abstaining, silent_resolver()),
-        region("us-east", Standing::Stale, None),
+        region("ap-south", VoteState::Passing, None),
+        region("eu-west", VoteState::Abstaining, silent_resolver()),
+        region("us-east", VoteState::Stale, None),
     ]);
     let interval = Duration::from_secs(30);
     let find = |lost: &str| Unjudged::find("api", interval, &view, |it| it.as_str() != lost);
@@ -73,7 +73,7 @@ fn a_lost_region_does_not_cover_a_fault_in_another_region() {
 #[test]
 fn a_failed_domain_lookup_is_reported_with_its_reason_after_a_retry() {
     let reason = Reason::new(ReasonCode::DomainUnknown, "HTTP 429");
-    let view = unknown(vec![region("eu-west", Standing::Stale, Some(reason))]);
+    let view = unknown(vec![region("eu-west", VoteState::Stale, Some(reason))]);
     let found = Unjudged::find("shop", Duration::from_secs(30), &view, |_| true).unwrap();
     assert_eq!(found.reason, "HTTP 429");
     assert!(found.told_after > rdap::RETRY_AFTER);
@@ -83,7 +83,7 @@ fn a_failed_domain_lookup_is_reported_with_its_reason_after_a_retry() {
 fn an_inconclusive_script_is_reported_with_its_reason_at_any_interval() {
     for code in [ReasonCode::ScriptUnavailable, ReasonCode::ScriptUnknown] {
         let reason = Some(Reason::new(code, "cause"));
-        let view = unknown(vec![region("db", Standing::Abstaining, reason)]);
+        let view = unknown(vec![region("db", VoteState::Abstaining, reason)]);
         let found = Unjudged::find("disk", Duration::from_secs(3600), &view, |_| true).unwrap();
         assert_eq!(
             (&*found.reason, found.told_after),
@@ -94,11 +94,11 @@ fn an_inconclusive_script_is_reported_with_its_reason_at_any_interval() {
 
 #[test]
 fn other_missing_votes_are_not_attributed_to_a_blind_region() {
-    let silent = |id, code| region(id, Standing::Abstaining, Some(Reason::new(code, "")));
+    let silent = |id, code| region(id, VoteState::Abstaining, Some(Reason::new(code, "")));
     let view = unknown(vec![
         silent("ap-south", ReasonCode::AgentBlind),
         silent("eu-west", ReasonCode::AddressDenied),
-        region("us-east", Standing::Abstaining, None),
+        region("us-east", VoteState::Abstaining, None),
     ]);
     let blind = view.regions.iter().map(|r| is_blind_in(&view, &r.region));
     assert_eq!(blind.collect::<Vec<_>>(), [true, false, false]);
@@ -108,8 +108,8 @@ fn other_missing_votes_are_not_attributed_to_a_blind_region() {
 fn outstanding_results_extend_the_reporting_delay() {
     let before = Reason::new(ReasonCode::HttpStatus, "503 Service Unavailable");
     let view = unknown(vec![
-        region("eu-west", Standing::Stale, Some(before)),
-        region("us-east", Standing::Abstaining, None),
+        region("eu-west", VoteState::Stale, Some(before)),
+        region("us-east", VoteState::Abstaining, None),
     ]);
     let hour = Duration::from_secs(3600);
     let found = Unjudged::find("api", hour, &view, |_| true).unwrap();
@@ -125,8 +125,8 @@ fn a_rejection_is_the_regions_reason_unless_another_agent_votes() {
         text: "10.0.0.7 is private".to_owned(),
     };
     let mut view = unknown(vec![
-        region("eu-west", Standing::Passing, None),
-        region("us-east", Standing::Abstaining, None),
+        region("eu-west", VoteState::Passing, None),
+        region("us-east", VoteState::Abstaining, None),
     ]);
     for id in ["eu-west", "us-east"] {
         note_reject(&mut view, &Region::parse(id).unwrap(), &reject);

@@ -6,7 +6,7 @@ use vigilmon_model::outcome::{OutcomeKind, Reason, ReasonCode};
 use vigilmon_model::trace::{CheckTrace, ServerCertificate};
 
 use super::*;
-use crate::incident::{AgentEvidence, RegionEvidence, Standing};
+use crate::incident::{AgentEvidence, RegionEvidence, VoteState};
 
 const NOW: Time = Time::from_secs(1_800_000_000);
 
@@ -55,13 +55,13 @@ fn timed_out(host: u8) -> Check {
 
 fn regions(checks: Vec<Check>) -> Vec<RegionEvidence> {
     let region = |(index, (reason, trace)): (usize, Check)| {
-        let (standing, outcome) = match reason {
-            Some(_) => (Standing::Failing, OutcomeKind::Down),
-            None => (Standing::Passing, OutcomeKind::Up),
+        let (vote_state, outcome) = match reason {
+            Some(_) => (VoteState::Failing, OutcomeKind::Down),
+            None => (VoteState::Passing, OutcomeKind::Up),
         };
         RegionEvidence {
             region: Region::parse(&format!("region-{index}")).unwrap(),
-            standing,
+            standing: vote_state,
             confirmed: false,
             because: String::new(),
             agents: vec![AgentEvidence {
@@ -217,7 +217,7 @@ fn a_healthy_check_from_before_the_failure_is_omitted() {
     regions[1].agents[0].age = Duration::from_secs(11);
     let omitted = compared(&regions).unwrap().omitted;
     assert_eq!(omitted, [regions[1].region.clone()]);
-    regions[2].standing = Standing::Stale;
+    regions[2].standing = VoteState::Stale;
     assert_eq!(compared(&regions), None);
 }
 

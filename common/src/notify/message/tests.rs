@@ -45,7 +45,7 @@ https://mon.example.org/incidents/07070707-0707-0707-0707-070707070707
 
 #[test]
 fn a_region_is_passing_only_if_it_checked_after_the_failure_began() {
-    use crate::incident::{AgentEvidence, Standing};
+    use crate::incident::{AgentEvidence, VoteState};
     use vigilmon_model::id::AgentId;
     use vigilmon_model::outcome::{OutcomeKind, Reason};
 
@@ -54,11 +54,11 @@ fn a_region_is_passing_only_if_it_checked_after_the_failure_began() {
         step(&mut incident, Opened);
         let opened = incident.transitions.last_mut().unwrap();
         let regions = &mut opened.evidence.as_mut().unwrap().regions;
-        regions[0].standing = Standing::Passing;
+        regions[0].standing = VoteState::Passing;
         for region in regions {
             let (outcome, age) = match region.standing {
-                Standing::Passing => (OutcomeKind::Up, age_of_up_vote),
-                Standing::Failing | Standing::Stale | Standing::Abstaining => {
+                VoteState::Passing => (OutcomeKind::Up, age_of_up_vote),
+                VoteState::Failing | VoteState::Stale | VoteState::Abstaining => {
                     (OutcomeKind::Down, 5)
                 }
             };

@@ -12,7 +12,7 @@ use vigilmon_common::fleet::unjudged;
 use vigilmon_common::id::{
     AgentId, ChannelId, MonitorId, ProjectId, RouteId, SessionId, SilenceId, StatusPageId, TokenId,
 };
-use vigilmon_common::incident::{AgentEvidence, Incident, Standing};
+use vigilmon_common::incident::{AgentEvidence, Incident, VoteState};
 use vigilmon_common::monitor::{self, CompactMonitor, Kind};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route, check_fallback};
@@ -643,7 +643,7 @@ impl Directory {
         let last = incident.transitions.last_mut();
         let evidence = last.and_then(|last| last.evidence.as_mut());
         let regions = evidence.into_iter().flat_map(|it| &mut it.regions);
-        for region in regions.filter(|region| region.standing == Standing::Abstaining) {
+        for region in regions.filter(|region| region.standing == VoteState::Abstaining) {
             let public_only = self.is_public_only(&region.region);
             let why = |owner: &Self| {
                 owner.abstention_reason(monitor, &region.region, &region.agents, public_only)
@@ -686,7 +686,7 @@ impl Directory {
             if view
                 .regions
                 .iter()
-                .all(|it| it.standing != Standing::Abstaining)
+                .all(|it| it.standing != VoteState::Abstaining)
             {
                 continue;
             }
@@ -697,7 +697,7 @@ impl Directory {
                 continue;
             };
             let regions = view.regions.iter_mut();
-            for region in regions.filter(|region| region.standing == Standing::Abstaining) {
+            for region in regions.filter(|region| region.standing == VoteState::Abstaining) {
                 let public_only = self.is_public_only(&region.region);
                 let missing = |has: &[String]| spec.missing_capability(public_only, has);
                 let why = |owner: &Self| owner.capable_agent(&region.region, missing).err();

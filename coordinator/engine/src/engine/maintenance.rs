@@ -13,7 +13,7 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::maintenance::{LogChange, MaintenanceLog, PublicWindow, Target};
 use vigilmon_common::status_page::mailing::{Announcement, Event};
 use vigilmon_common::status_page::{
-    EntryStatus, Inactivity, PageEntry, PublicStatus, Standing, StatusPage,
+    EntryStatus, Inactivity, PageEntry, PageEntryStatus, PublicStatus, StatusPage,
 };
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Span, Spans};
@@ -91,14 +91,14 @@ impl ProjectState {
     }
 
     /// The public status of each monitor and heartbeat, or `None` for one that was deleted.
-    pub(crate) fn standing(&self, ids: &[MonitorId], now: Time) -> Vec<Option<Standing>> {
-        let measured: Vec<Option<Standing>> = {
+    pub(crate) fn standing(&self, ids: &[MonitorId], now: Time) -> Vec<Option<PageEntryStatus>> {
+        let measured: Vec<Option<PageEntryStatus>> = {
             let (monitors, heartbeats) = (self.statuses.read(), self.heartbeat_statuses.read());
-            let standing = |id: &MonitorId| {
+            let status = |id: &MonitorId| {
                 let monitor = monitors.get(id).map(of_monitor);
                 monitor.or_else(|| heartbeats.get(id).map(of_heartbeat))
             };
-            ids.iter().map(standing).collect()
+            ids.iter().map(status).collect()
         };
         let failing = measured.iter().flatten().filter(|it| it.is_failing());
         let Some(from) = failing.map(|it| it.since.min(now)).min() else {
@@ -106,16 +106,16 @@ impl ProjectState {
         };
         self.with_maintenance(from, now, |maintenance| {
             let all = ids.iter().zip(measured);
-            all.map(|(id, standing)| Some(standing?.with_maintenance(&maintenance(*id), now)))
+            all.map(|(id, status)| Some(status?.with_maintenance(&maintenance(*id), now)))
                 .collect()
         })
     }
 
     /// Like [`Self::standing`], and also distinguishes inactive entries from unknown ones.
     pub(crate) fn entry_statuses(&self, ids: &[MonitorId], now: Time) -> Vec<Option<EntryStatus>> {
-        let standings = self.standing(ids, now);
+        let statuses = self.standing(ids, now);
         let (monitors, heartbeats) = (self.statuses.read(), self.heartbeat_statuses.read());
-        let entry = |(id, standing): (&MonitorId, Option<Standing>)| {
+        let entry = |(id, status): (&MonitorId, Option<PageEntryStatus>)| {
             let monitor = monitors.get(id).map(|it| it.status);
             let inactivity = match (monitor, heartbeats.get(id).map(|it| it.status)) {
                 (Some(Status::Paused), _) | (_, Some(HeartbeatStatus::Paused)) => {
@@ -125,11 +125,11 @@ impl ProjectState {
                 _ => None,
             };
             Some(EntryStatus {
-                standing: standing?,
+                standing: status?,
                 inactivity,
             })
         };
-        ids.iter().zip(standings).map(entry).collect()
+        ids.iter().zip(statuses).map(entry).collect()
     }
 
     /// The page's windows that are in progress or start within `ahead`.
@@ -185,7 +185,7 @@ fn entries<'a>(page: &StatusPage, directory: &'a Directory) -> Vec<(String, Targ
     page.entries.iter().filter_map(entry).collect()
 }
 
-const fn of_monitor(summary: &decide::StatusSummary) -> Standing {
+const fn of_monitor(summary: &decide::StatusSummary) -> PageEntryStatus {
     let status = match summary.status {
         Status::Up => PublicStatus::Up,
         Status::Degraded => PublicStatus::Degraded,
@@ -193,10 +193,10 @@ const fn of_monitor(summary: &decide::StatusSummary) -> Standing {
         Status::Unknown | Status::Paused => PublicStatus::Unknown,
     };
     let since = summary.since;
-    Standing { status, since }
+    PageEntryStatus { status, since }
 }
 
-const fn of_heartbeat(summary: &heartbeat::StatusSummary) -> Standing {
+const fn of_heartbeat(summary: &heartbeat::StatusSummary) -> PageEntryStatus {
     let status = match summary.status {
         // A late ping has not been missed yet.
         HeartbeatStatus::Up | HeartbeatStatus::Late => PublicStatus::Up,
@@ -204,5 +204,5 @@ const fn of_heartbeat(summary: &heartbeat::StatusSummary) -> Standing {
         HeartbeatStatus::New | HeartbeatStatus::Paused => PublicStatus::Unknown,
     };
     let since = summary.since;
-    Standing { status, since }
+    PageEntryStatus { status, since }
 }

@@ -70,6 +70,6 @@ pub use mailings::{MailingStatus, StalledPage};
 pub use start::{Options, start, start_from, start_with, start_with_built_in};
 pub use statuses::{HeartbeatStatuses, MonitorReadings, MonitorStatuses, StatusCache};
 pub use trust::{StreamPermit, Throttled};
-pub use vigilmon_common::status_page::Standing;
+pub use vigilmon_common::status_page::PageEntryStatus;
 
 pub use crate::notify::Waiting;

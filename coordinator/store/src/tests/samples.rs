@@ -16,7 +16,7 @@ use vigilmon_common::id::{
 use vigilmon_common::incident::{
     AgentEvidence, Confirmation, Dependencies, Evidence, Hold, HoldPhase, Incident, IncidentLog,
     IncidentStatus, Latest, MonitorFacts, NotifiedChannel, RegionEvidence, Resolution, Scheduled,
-    ScheduledKind, ScheduledRow, Scope, Standing, Subject, Transition, TransitionKind, UpSpans,
+    ScheduledKind, ScheduledRow, Scope, Subject, Transition, TransitionKind, UpSpans, VoteState,
 };
 use vigilmon_common::maintenance::{FormerIdentity, Record, Revision};
 use vigilmon_common::monitor::draft::{HttpDraft, Known, MonitorDraft};
@@ -153,7 +153,7 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
             otherwise: "one of them seeing it up".to_owned(),
             regions: vec![RegionEvidence {
                 region: region(0),
-                standing: Standing::Failing,
+                standing: VoteState::Failing,
                 confirmed: true,
                 because: String::new(),
                 agents: vec![agent],

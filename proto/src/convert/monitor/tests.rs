@@ -332,7 +332,7 @@ fn a_view_is_converted_to_a_monitor_state() {
         regions: vec![RegionView {
             declines: false,
             region: regions()[0].clone(),
-            standing: Standing::Stale,
+            standing: VoteState::Stale,
             age: Some(Duration::from_secs(9)),
             took: None,
             outcome: None,

@@ -1,6 +1,6 @@
 use super::*;
 use crate::decide::RegionView;
-use crate::incident::Standing::{Abstaining, Failing, Passing, Stale};
+use crate::incident::VoteState::{Abstaining, Failing, Passing, Stale};
 
 const REGIONS: [&str; 3] = ["a", "b", "c"];
 
@@ -12,10 +12,10 @@ fn regions(names: &[&str]) -> BTreeSet<Region> {
     names.iter().map(|r| Region::parse(r).unwrap()).collect()
 }
 
-fn view(status: Status, standings: [Standing; 3]) -> View {
-    let region = |(region, standing)| RegionView {
+fn view(status: Status, vote_states: [VoteState; 3]) -> View {
+    let region = |(region, vote_state)| RegionView {
         region,
-        standing,
+        standing: vote_state,
         age: None,
         took: None,
         declines: false,
@@ -33,7 +33,7 @@ fn view(status: Status, standings: [Standing; 3]) -> View {
         last_checked_at: None,
         regions: regions(&REGIONS)
             .into_iter()
-            .zip(standings)
+            .zip(vote_states)
             .map(region)
             .collect(),
         certificate_expires_at: None,
@@ -47,17 +47,21 @@ fn view(status: Status, standings: [Standing; 3]) -> View {
 #[test]
 fn a_monitor_is_down_only_if_all_votes_are_down_and_a_region_has_no_agent() {
     let outages = Outages::new(at(0));
-    let of = |standings, agents: &[&str], now| {
-        outages.condition(&view(Status::Unknown, standings), &regions(agents), at(now))
+    let of = |vote_states, agents: &[&str], now| {
+        outages.condition(
+            &view(Status::Unknown, vote_states),
+            &regions(agents),
+            at(now),
+        )
     };
     assert_eq!(of([Failing, Stale, Abstaining], &["a"], 1), Condition::Down);
     assert_eq!(of([Passing, Stale, Stale], &["a"], 1), Condition::Recovered);
-    for (standings, agents) in [
+    for (vote_states, agents) in [
         ([Failing, Passing, Stale], &["a", "b"][..]),
         ([Stale, Stale, Stale], &[]),
         ([Failing, Abstaining, Abstaining], &REGIONS),
     ] {
-        assert_eq!(of(standings, agents, 500), Condition::Undetermined);
+        assert_eq!(of(vote_states, agents, 500), Condition::Undetermined);
     }
     let reconnecting = |now| of([Failing, Abstaining, Abstaining], &["a", "b"], now);
     assert_eq!(reconnecting(89), Condition::Undetermined);

@@ -17,7 +17,7 @@ use vigilmon_store::Change;
 
 use super::{Failure, Fleet, ProjectFleet};
 use crate::engine::mailings::{EmailResult, PageMailings, SubscriberEmail};
-use crate::engine::{PublicPage, Standing};
+use crate::engine::{PageEntryStatus, PublicPage};
 
 /// How often a page without an outage is reviewed while nothing changes in its project.
 const IDLE_REVIEW: Duration = Duration::from_mins(1);
@@ -292,12 +292,12 @@ impl ProjectFleet<'_> {
     }
 
     fn entry_statuses(&self, watched: &[MonitorId], now: Time) -> Vec<EntryStatus> {
-        let standings = self.project.standing(watched, now);
-        let entry = |(watched, standing): (_, Option<Standing>)| EntryStatus {
+        let statuses = self.project.standing(watched, now);
+        let entry = |(watched, status): (_, Option<PageEntryStatus>)| EntryStatus {
             watched,
-            status: standing.map_or(PublicStatus::Unknown, |it| it.status),
-            since: standing.map_or(now, |it| it.since),
+            status: status.map_or(PublicStatus::Unknown, |it| it.status),
+            since: status.map_or(now, |it| it.since),
         };
-        watched.iter().copied().zip(standings).map(entry).collect()
+        watched.iter().copied().zip(statuses).map(entry).collect()
     }
 }

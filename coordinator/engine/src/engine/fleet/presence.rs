@@ -6,7 +6,7 @@ use vigilmon_common::fleet::presence::{Effect, Input};
 use vigilmon_common::fleet::system::Cause;
 use vigilmon_common::fleet::unjudged::lacks_agents;
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::incident::Standing;
+use vigilmon_common::incident::VoteState;
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::ReasonCode;
@@ -176,7 +176,11 @@ impl ProjectFleet<'_> {
                 continue;
             };
             let name = monitor.spec.name.to_string();
-            if view.regions.iter().any(|r| r.standing == Standing::Failing) {
+            if view
+                .regions
+                .iter()
+                .any(|r| r.standing == VoteState::Failing)
+            {
                 down.push(name);
             } else if view.since >= since && lacks_agents(view, has_agent) {
                 unknown.push(name);

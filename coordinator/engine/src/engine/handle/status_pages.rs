@@ -6,7 +6,7 @@ use std::time::Duration;
 use vigilmon_common::id::{MonitorId, StatusPageId};
 use vigilmon_common::maintenance::{LISTED_AHEAD, PublicWindow};
 use vigilmon_common::status_page::{
-    EntryStatus, Post, PostStatus, Standing, StatusPage, StatusPageDraft,
+    EntryStatus, PageEntryStatus, Post, PostStatus, StatusPage, StatusPageDraft,
 };
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::Daily;
@@ -18,7 +18,7 @@ use crate::engine::directory::PublicPage;
 impl Handle {
     /// The public status of each monitor and heartbeat, or `None` for one that was deleted.
     #[must_use]
-    pub fn standing(&self, ids: &[MonitorId]) -> Vec<Option<Standing>> {
+    pub fn standing(&self, ids: &[MonitorId]) -> Vec<Option<PageEntryStatus>> {
         self.project.standing(ids, self.context.clock.now())
     }
 

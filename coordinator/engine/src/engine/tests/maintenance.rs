@@ -7,7 +7,7 @@ use vigilmon_common::heartbeat::{HeartbeatDraft, Signal};
 use vigilmon_common::id::{MonitorId, ProjectId, SilenceId};
 use vigilmon_common::project::{Project, ProjectName};
 use vigilmon_common::silence::{SILENCES_MAX, SilenceDraft};
-use vigilmon_common::status_page::{PublicStatus, Standing};
+use vigilmon_common::status_page::{PageEntryStatus, PublicStatus};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{DAY, Span, Uptime};
 use vigilmon_store::Change;
@@ -78,17 +78,17 @@ async fn an_outage_that_outlasts_its_window_begins_at_the_end_of_the_window() {
     fixture.ping(job, Signal::Fail).await;
     fixture.settle().await;
     observe(&fixture, 3).await;
-    let standing = || fixture.engine.standing(&[job])[0].unwrap();
+    let status = || fixture.engine.standing(&[job])[0].unwrap();
     let daily = || fixture.engine.daily(&[job], 90).remove(0).unwrap();
-    assert_eq!(standing().status, PublicStatus::Maintenance);
+    assert_eq!(status().status, PublicStatus::Maintenance);
     assert_eq!((daily().periods.len(), daily().whole.outages), (0, 0));
 
     observe(&fixture, 8).await;
-    let expected = Standing {
+    let expected = PageEntryStatus {
         status: PublicStatus::Down,
         since: end,
     };
-    assert_eq!(standing(), expected);
+    assert_eq!(status(), expected);
     assert_eq!(daily().outages[0].from, end);
     let uptime = uptime_of(&fixture, job).await;
     assert_eq!(

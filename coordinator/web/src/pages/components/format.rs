@@ -7,7 +7,7 @@ use askama::filters::HtmlSafe;
 use vigilmon_api::api::Resources;
 use vigilmon_common::decide::{RegionView, Status, View};
 use vigilmon_common::duration;
-use vigilmon_common::incident::Standing;
+use vigilmon_common::incident::VoteState;
 use vigilmon_common::time::Time;
 
 /// A time rendered in UTC, which the page's script converts to local time.
@@ -96,11 +96,11 @@ pub(crate) fn format_run_time(span: Duration) -> String {
     }
 }
 
-pub(crate) const fn vote(standing: Standing) -> &'static str {
-    match standing {
-        Standing::Failing => "down",
-        Standing::Passing => "up",
-        Standing::Stale | Standing::Abstaining => "none",
+pub(crate) const fn vote(vote_state: VoteState) -> &'static str {
+    match vote_state {
+        VoteState::Failing => "down",
+        VoteState::Passing => "up",
+        VoteState::Stale | VoteState::Abstaining => "none",
     }
 }
 
@@ -108,8 +108,8 @@ pub(crate) const fn vote(standing: Standing) -> &'static str {
 pub(crate) fn region_summary(region: &RegionView) -> String {
     match (&region.reason, region.standing) {
         (Some(reason), _) => reason.to_string(),
-        (None, Standing::Passing) => "up".to_owned(),
-        (None, Standing::Failing | Standing::Stale | Standing::Abstaining) => {
+        (None, VoteState::Passing) => "up".to_owned(),
+        (None, VoteState::Failing | VoteState::Stale | VoteState::Abstaining) => {
             region.because.clone()
         }
     }

@@ -230,7 +230,7 @@ impl World {
         let engine = self.project(project);
         let monitor = engine.monitor(&format!("{project}-0")).unwrap();
         let view = engine.view(monitor.id).await.unwrap();
-        view.regions[0].standing == vigilmon_common::incident::Standing::Abstaining
+        view.regions[0].standing == vigilmon_common::incident::VoteState::Abstaining
     }
 }
 

@@ -3,7 +3,7 @@
 use vigilmon_api::api::Resources;
 use vigilmon_common::decide::{Status, View, quorum_advice};
 use vigilmon_common::duration;
-use vigilmon_common::incident::Standing;
+use vigilmon_common::incident::VoteState;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::plural::counted;
 use vigilmon_proto::keys::without_flags;
@@ -73,7 +73,7 @@ fn missing_votes(view: &View, directory: &Resources) -> Option<String> {
         .regions
         .iter()
         .filter(|it| !it.declines)
-        .filter(|it| matches!(it.standing, Standing::Stale | Standing::Abstaining))
+        .filter(|it| matches!(it.standing, VoteState::Stale | VoteState::Abstaining))
         .map(|it| directory.display_name(&it.region))
         .collect();
     let is_decided = !matches!(view.status, Status::Unknown | Status::Paused);
