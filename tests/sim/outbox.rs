@@ -11,7 +11,7 @@ use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::delivery::{
     self, Delivery, DeliveryOutcome, Failure, Input, Limits, Report,
 };
-use vigilmon_common::notify::row::{Row, RowSubject};
+use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
 use vigilmon_engine::engine::{Notifier, Waiting};
 use vigilmon_engine::notify::Channels;
 use vigilmon_runtime::clock::ClockSteps;
@@ -39,8 +39,8 @@ impl Mailbox {
 
 #[tonic::async_trait]
 impl Notifier for Mailbox {
-    fn added(&self, rows: Vec<Row>) {
-        self.send(Input::Added(rows));
+    fn added(&self, entries: Vec<OutboxEntry>) {
+        self.send(Input::Added(entries));
     }
 
     fn silence_ended(&self) {
@@ -79,11 +79,11 @@ pub(crate) async fn run(
             Input::HoldsChanged(_) => !sim.has(Defect::ReleaseIgnored),
             _ => true,
         });
-        if let Some(Input::Added(rows)) = inputs.first_mut()
+        if let Some(Input::Added(entries)) = inputs.first_mut()
             && sim.has(Defect::OutboxWithoutOrder)
         {
-            for row in rows.iter_mut().filter(|row| !row.is_waiting()) {
-                row.subject = RowSubject::Incident(IncidentId::from_bytes(rng.id()));
+            for entry in entries.iter_mut().filter(|entry| !entry.is_waiting()) {
+                entry.subject = RowSubject::Incident(IncidentId::from_bytes(rng.id()));
             }
         }
         let (now, stepped) = steps.now();
@@ -92,30 +92,30 @@ pub(crate) async fn run(
             effects.then(delivery.on(input, now, &mut || engine.next_row()));
         }
         for change in &effects.changes {
-            if let delivery::Change::Save(row) | delivery::Change::Settle(row) = change {
-                sim.record().messages.changed(sim, row);
+            if let delivery::Change::Save(entry) | delivery::Change::Settle(entry) = change {
+                sim.record().messages.changed(sim, entry);
             }
         }
         if !effects.changes.is_empty() {
             let changes = effects.changes.into_iter().map(|change| match change {
-                delivery::Change::Save(row) => Change::PutRow(Box::new(row)),
+                delivery::Change::Save(entry) => Change::PutRow(Box::new(entry)),
                 settled => Change::RemoveRow(settled.row()),
             });
             state.commit(changes.collect()).await.ok()?;
         }
-        for rows in effects
+        for entries in effects
             .attempts
             .into_iter()
-            .map(|row| vec![row])
+            .map(|entry| vec![entry])
             .chain(effects.digests)
         {
             responses.insert(
-                (sim.now() + rng.span(millis(500)), rows[0].id),
-                send(sim, &rows),
+                (sim.now() + rng.span(millis(500)), entries[0].id),
+                send(sim, &entries),
             );
         }
-        for row in effects.steps {
-            engine.step_due(row).await;
+        for entry in effects.steps {
+            engine.step_due(entry).await;
         }
         for report in effects.reports {
             match report {
@@ -148,13 +148,13 @@ pub(crate) async fn run(
     }
 }
 
-fn send(sim: &Sim, rows: &[Row]) -> DeliveryOutcome {
-    let to = receiver(rows[0].channel);
+fn send(sim: &Sim, entries: &[OutboxEntry]) -> DeliveryOutcome {
+    let to = receiver(entries[0].channel);
     let fault = sim.active().into_iter().find_map(|fault| match fault.kind {
         Kind::Receiver { receiver, how } if receiver == to => Some(how),
         _ => None,
     });
-    sim.record().messages.attempted(sim, rows, fault);
+    sim.record().messages.attempted(sim, entries, fault);
     match fault {
         None => DeliveryOutcome::Delivered,
         Some(Receiver::Fails) => DeliveryOutcome::of_status(503, None),

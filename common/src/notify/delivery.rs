@@ -37,7 +37,7 @@ use std::time::Duration;
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::time::Time;
 
-use crate::notify::row::{Purpose, Recipients, Row, RowState, RowSubject};
+use crate::notify::row::{OutboxEntry, Purpose, Recipients, RowState, RowSubject};
 use crate::warning;
 
 mod context;
@@ -85,8 +85,8 @@ pub const COPY_AFTER: Duration = Duration::from_secs(120);
 pub const COPY_MEMORY: Duration = Duration::from_secs(30 * 24 * 3_600);
 
 #[derive(Debug)]
-struct Entry {
-    row: Row,
+struct Queued {
+    entry: OutboxEntry,
     in_flight: bool,
     /// The time of the last attempt by this process.
     tried_at: Option<Time>,
@@ -99,7 +99,7 @@ struct Entry {
 /// The unsettled outbox entries and the delivery state of their channels.
 #[derive(Debug, Default)]
 pub struct Delivery {
-    entries: BTreeMap<u64, Entry>,
+    entries: BTreeMap<u64, Queued>,
     /// The monitor, channel and ID of each entry that has a monitor.
     by_monitor: BTreeSet<(String, ChannelId, u64)>,
     queues: Queues,
@@ -112,7 +112,7 @@ pub struct Delivery {
     copy_due: BTreeSet<(Time, u64)>,
     /// Settled entries that stay in the store while their subject is active: resolutions, and
     /// delivered fallback copies, whose channels must also receive later notifications.
-    retained: BTreeMap<RowSubject, Vec<Row>>,
+    retained: BTreeMap<RowSubject, Vec<OutboxEntry>>,
     /// Deferred entries that are not yet due or await their owner's decision.
     waiting: Waiting,
     /// Subjects whose final notification is pending.
@@ -139,12 +139,12 @@ impl Delivery {
             reports: Vec::new(),
         };
         match input {
-            Input::Added(rows) => self.added(rows, &mut cx),
+            Input::Added(entries) => self.added(entries, &mut cx),
             Input::Finished {
-                row,
+                row: entry,
                 answer: outcome,
                 random,
-            } => self.finished(row, outcome, random, &mut cx),
+            } => self.finished(entry, outcome, random, &mut cx),
             Input::ChannelSaved(channel) => {
                 for to in self.queues.destinations(channel) {
                     let queue = self.queues.queue(&to);
@@ -159,7 +159,7 @@ impl Delivery {
                 let subjects: BTreeSet<_> =
                     incidents.into_iter().map(RowSubject::Incident).collect();
                 self.waiting
-                    .reevaluate_held(now, |row| subjects.contains(&row.subject));
+                    .reevaluate_held(now, |entry| subjects.contains(&entry.subject));
             }
             Input::Tick => {}
         }
@@ -197,15 +197,15 @@ impl Delivery {
     }
 
     /// A channel's unsettled entries, each with whether an attempt is in flight.
-    pub fn waiting_for(&self, channel: ChannelId) -> impl Iterator<Item = (&Row, bool)> {
+    pub fn waiting_for(&self, channel: ChannelId) -> impl Iterator<Item = (&OutboxEntry, bool)> {
         let entries = self.entries.values();
-        let of_channel = entries.filter(move |e| e.row.channel == channel);
+        let of_channel = entries.filter(move |e| e.entry.channel == channel);
         let steps = self
             .waiting
-            .rows()
-            .filter(move |row| row.channel == channel);
-        let steps = steps.map(|row| (row, false));
-        of_channel.map(|e| (&e.row, e.in_flight)).chain(steps)
+            .entries()
+            .filter(move |entry| entry.channel == channel);
+        let steps = steps.map(|entry| (entry, false));
+        of_channel.map(|e| (&e.entry, e.in_flight)).chain(steps)
     }
 
     fn clock_set(&mut self, by_millis: i64, cx: &mut Context<'_>) {
@@ -223,15 +223,15 @@ impl Delivery {
             ending: _,
             settled: _,
         } = self;
-        for entry in entries.values_mut() {
-            let Entry {
-                row,
+        for queued in entries.values_mut() {
+            let Queued {
+                entry,
                 in_flight: _,
                 tried_at,
                 monitor: _,
                 has_yielded: _,
-            } = entry;
-            let Row {
+            } = queued;
+            let OutboxEntry {
                 id: _,
                 key: _,
                 subject: _,
@@ -250,7 +250,7 @@ impl Delivery {
                 first_failed_at,
                 last_error: _,
                 recipients: _,
-            } = row;
+            } = entry;
             for at in [created_at, next_at]
                 .into_iter()
                 .chain(first_failed_at)
@@ -270,72 +270,72 @@ impl Delivery {
         waiting.reevaluate_held(cx.now, |_| true);
         // Only deferred entries are saved: unlike retries, they can wait for days and across a
         // restart.
-        for row in waiting.undispatched() {
-            cx.save(row.clone());
+        for entry in waiting.undispatched() {
+            cx.save(entry.clone());
         }
     }
 
-    fn added(&mut self, mut rows: Vec<Row>, cx: &mut Context<'_>) {
-        rows.sort_by_key(|row| row.id);
-        for row in rows {
-            if self.waiting.contains(row.id) {
-                self.apply_owner_decision(row, cx);
+    fn added(&mut self, mut entries: Vec<OutboxEntry>, cx: &mut Context<'_>) {
+        entries.sort_by_key(|entry| entry.id);
+        for entry in entries {
+            if self.waiting.contains(entry.id) {
+                self.apply_owner_decision(entry, cx);
                 continue;
             }
-            if self.entries.contains_key(&row.id) || self.settled.contains(row.id) {
+            if self.entries.contains_key(&entry.id) || self.settled.contains(entry.id) {
                 continue;
             }
-            if is_final_notification(&row) {
-                self.ending.insert(row.subject.clone());
+            if is_final_notification(&entry) {
+                self.ending.insert(entry.subject.clone());
             }
-            if row.is_waiting() {
-                self.defer(row, cx);
-            } else if row.state == RowState::Pending {
-                self.enqueue(row, cx);
+            if entry.is_waiting() {
+                self.defer(entry, cx);
+            } else if entry.state == RowState::Pending {
+                self.enqueue(entry, cx);
             } else if matches!(
-                row.purpose,
+                entry.purpose,
                 Purpose::Step | Purpose::Held | Purpose::Reminder(_)
             ) {
-                self.withdrawn(row, cx);
+                self.withdrawn(entry, cx);
             } else {
-                self.settled.insert(row.id);
-                self.retain_settled(row);
+                self.settled.insert(entry.id);
+                self.retain_settled(entry);
             }
         }
     }
 
     /// Enqueues a pending entry.
-    fn enqueue(&mut self, mut row: Row, cx: &mut Context<'_>) {
+    fn enqueue(&mut self, mut entry: OutboxEntry, cx: &mut Context<'_>) {
         // A creation time in the future means that the clock was set back undetected, by an unknown
         // amount.
-        if row.created_at > cx.now {
-            (row.created_at, row.next_at) = (cx.now, cx.now);
-            row.first_failed_at = row.first_failed_at.map(|_| cx.now);
+        if entry.created_at > cx.now {
+            (entry.created_at, entry.next_at) = (cx.now, cx.now);
+            entry.first_failed_at = entry.first_failed_at.map(|_| cx.now);
         }
-        let id = row.id;
-        if row.attempts > 0 && row.first_failed_at.is_some() {
-            let queue = self.queues.queue(&Destination::of(&row));
-            queue.failing_since = queue.failing_since.max(row.first_failed_at);
-            queue.last_error.clone_from(&row.last_error);
+        let id = entry.id;
+        if entry.attempts > 0 && entry.first_failed_at.is_some() {
+            let queue = self.queues.queue(&Destination::of(&entry));
+            queue.failing_since = queue.failing_since.max(entry.first_failed_at);
+            queue.last_error.clone_from(&entry.last_error);
         }
-        if row.fallback.is_some() && !row.fell_back {
-            self.copy_due.insert((row.created_at + COPY_AFTER, id));
+        if entry.fallback.is_some() && !entry.fell_back {
+            self.copy_due.insert((entry.created_at + COPY_AFTER, id));
         }
-        let follows_copy = row
+        let follows_copy = entry
             .fallback
-            .is_some_and(|to| self.has_fallback_copy(&row.subject, row.channel, to));
-        let monitor = successors::monitor_of(&row);
+            .is_some_and(|to| self.has_fallback_copy(&entry.subject, entry.channel, to));
+        let monitor = successors::monitor_of(&entry);
         self.by_monitor
-            .extend(monitor.clone().map(|it| (it, row.channel, id)));
-        let entry = Entry {
-            row: row.clone(),
+            .extend(monitor.clone().map(|it| (it, entry.channel, id)));
+        let queued = Queued {
+            entry: entry.clone(),
             in_flight: false,
             tried_at: None,
             monitor,
             has_yielded: false,
         };
-        self.entries.insert(id, entry);
-        self.queues.join(&row, next_at(&self.entries));
+        self.entries.insert(id, queued);
+        self.queues.join(&entry, next_at(&self.entries));
         if follows_copy {
             self.copy(id, cx);
         }
@@ -345,7 +345,7 @@ impl Delivery {
         let Some(first) = self.entries.get(&id).filter(|e| e.in_flight) else {
             return;
         };
-        let first = first.row.clone();
+        let first = first.entry.clone();
         self.queues.finish_attempt(&first, next_at(&self.entries));
         let others = self.digests.remove(&id).unwrap_or_default();
         self.count_rejection(&first, &others, &outcome, cx.now);
@@ -363,33 +363,33 @@ impl Delivery {
         random: u64,
         cx: &mut Context<'_>,
     ) {
-        let Some(entry) = self.entries.get_mut(&id) else {
+        let Some(queued) = self.entries.get_mut(&id) else {
             return;
         };
-        entry.in_flight = false;
-        entry.has_yielded = false;
-        entry.tried_at = Some(cx.now);
-        let row = entry.row.clone();
+        queued.in_flight = false;
+        queued.has_yielded = false;
+        queued.tried_at = Some(cx.now);
+        let entry = queued.entry.clone();
         let related = self.of_same_monitor(id);
         self.queues
-            .set_in_flight(&row, false, next_at(&self.entries));
+            .set_in_flight(&entry, false, next_at(&self.entries));
         match outcome {
-            DeliveryOutcome::Delivered => self.delivered(row, cx),
-            DeliveryOutcome::Failed(failure) => self.failed(row, failure, random, cx),
+            DeliveryOutcome::Delivered => self.delivered(entry, cx),
+            DeliveryOutcome::Failed(failure) => self.failed(entry, failure, random, cx),
             DeliveryOutcome::ByReceiver { reached, refusals } => {
-                self.apply_recipient_outcomes(row, reached, refusals, random, cx);
+                self.apply_recipient_outcomes(entry, reached, refusals, random, cx);
             }
             DeliveryOutcome::Skipped(reason) => {
                 self.settle(id, RowState::Suppressed(reason), cx);
                 // The entry may have failed with an earlier template. An empty queue is not
                 // failing.
-                let to = Destination::of(&row);
-                if row.attempts > 0 && self.queues.waiting(&to).is_empty() {
+                let to = Destination::of(&entry);
+                if entry.attempts > 0 && self.queues.waiting(&to).is_empty() {
                     self.queues.queue(&to).failing_since = None;
                 }
             }
             DeliveryOutcome::Withheld(reason) => {
-                self.queues.queue(&Destination::of(&row)).failing_since = None;
+                self.queues.queue(&Destination::of(&entry)).failing_since = None;
                 self.copy(id, cx);
                 self.settle(id, RowState::Suppressed(reason), cx);
             }
@@ -397,14 +397,14 @@ impl Delivery {
         self.resume(related, self.entries.contains_key(&id), cx.now);
     }
 
-    fn delivered(&mut self, mut row: Row, cx: &mut Context<'_>) {
-        row.attempts += 1;
-        let (id, channel) = (row.id, row.channel);
-        let to = Destination::of(&row);
-        self.update(row.clone());
-        self.supersede_earlier(&row, cx);
+    fn delivered(&mut self, mut entry: OutboxEntry, cx: &mut Context<'_>) {
+        entry.attempts += 1;
+        let (id, channel) = (entry.id, entry.channel);
+        let to = Destination::of(&entry);
+        self.update(entry.clone());
+        self.supersede_earlier(&entry, cx);
         self.settle(id, RowState::Sent(cx.now), cx);
-        self.supersede_copy(&row, cx);
+        self.supersede_copy(&entry, cx);
         // Keep `held_until`: this attempt may have started before the service requested a pause.
         let queue = self.queues.queue(&to);
         if to.recipient.is_none() && queue.reported_failing != Some(false) {
@@ -419,8 +419,8 @@ impl Delivery {
     /// Cuts the backoff of pending retries short, because the channel may have recovered.
     fn expedite_retries(&mut self, to: &Destination, now: Time) {
         for id in self.queues.waiting(to) {
-            let entry = self.entries.get(&id);
-            if entry.is_some_and(|it| it.row.attempts > 0 && !it.has_yielded) {
+            let queued = self.entries.get(&id);
+            if queued.is_some_and(|it| it.entry.attempts > 0 && !it.has_yielded) {
                 self.retry_soon(id, now);
             }
         }
@@ -428,71 +428,77 @@ impl Delivery {
 
     /// Cuts an entry's wait short, but keeps the shortest delay between its attempts.
     fn retry_soon(&mut self, id: u64, now: Time) {
-        let Some(entry) = self.entries.get_mut(&id) else {
+        let Some(queued) = self.entries.get_mut(&id) else {
             return;
         };
-        let soonest = entry.tried_at.map_or(now, |at| now.max(at + RETRY_MIN));
-        if entry.row.next_at > soonest {
-            entry.row.next_at = soonest;
-            let row = entry.row.clone();
-            self.queues.rearm(&row, next_at(&self.entries));
+        let soonest = queued.tried_at.map_or(now, |at| now.max(at + RETRY_MIN));
+        if queued.entry.next_at > soonest {
+            queued.entry.next_at = soonest;
+            let entry = queued.entry.clone();
+            self.queues.rearm(&entry, next_at(&self.entries));
         }
     }
 
-    fn failed(&mut self, mut row: Row, failure: Failure, random: u64, cx: &mut Context<'_>) {
+    fn failed(
+        &mut self,
+        mut entry: OutboxEntry,
+        failure: Failure,
+        random: u64,
+        cx: &mut Context<'_>,
+    ) {
         let now = cx.now;
-        row.attempts += 1;
-        row.last_error.clone_from(&failure.text);
-        let first_failed = *row.first_failed_at.get_or_insert(now);
-        if matches!(row.subject, RowSubject::Test(_)) {
-            let id = row.id;
-            self.update(row);
+        entry.attempts += 1;
+        entry.last_error.clone_from(&failure.text);
+        let first_failed = *entry.first_failed_at.get_or_insert(now);
+        if matches!(entry.subject, RowSubject::Test(_)) {
+            let id = entry.id;
+            self.update(entry);
             self.settle(id, RowState::Dead(failure.text), cx);
             return;
         }
-        let queue = self.queues.queue(&Destination::of(&row));
+        let queue = self.queues.queue(&Destination::of(&entry));
         queue.failing_since.get_or_insert(now);
         queue.last_error.clone_from(&failure.text);
         let held_until = failure.retry_after.map(|wait| now + wait.min(EXPIRY));
         queue.held_until = queue.held_until.max(held_until);
         let last_try = match failure.kind {
             FailureKind::Permanent | FailureKind::Gone => now,
-            FailureKind::Doubtful => (first_failed + DOUBT).min(row.created_at + EXPIRY),
-            FailureKind::Transient | FailureKind::Rejected => row.created_at + EXPIRY,
+            FailureKind::Doubtful => (first_failed + DOUBT).min(entry.created_at + EXPIRY),
+            FailureKind::Transient | FailureKind::Rejected => entry.created_at + EXPIRY,
         };
         if failure.kind == FailureKind::Gone {
             cx.reports.push(Report::Disable {
-                channel: row.channel,
+                channel: entry.channel,
                 reason: failure.text.clone(),
             });
         }
         if now >= last_try {
-            self.give_up(row, failure, cx);
+            self.give_up(entry, failure, cx);
             return;
         }
-        let wait = now + backoff(row.attempts, random);
-        row.next_at = wait
+        let wait = now + backoff(entry.attempts, random);
+        entry.next_at = wait
             .max(held_until.unwrap_or(wait))
             .min(last_try.max(now + RETRY_MIN));
         let rejected = failure.kind == FailureKind::Rejected;
-        let (id, owes_copy) = (row.id, rejected || row.attempts >= COPY_AFTER_FAILURES);
-        self.update(row.clone());
-        self.queues.rearm(&row, next_at(&self.entries));
-        cx.save(row);
+        let (id, owes_copy) = (entry.id, rejected || entry.attempts >= COPY_AFTER_FAILURES);
+        self.update(entry.clone());
+        self.queues.rearm(&entry, next_at(&self.entries));
+        cx.save(entry);
         if owes_copy {
             self.copy(id, cx);
         }
     }
 
-    fn give_up(&mut self, row: Row, failure: Failure, cx: &mut Context<'_>) {
-        let (id, to) = (row.id, Destination::of(&row));
+    fn give_up(&mut self, entry: OutboxEntry, failure: Failure, cx: &mut Context<'_>) {
+        let (id, to) = (entry.id, Destination::of(&entry));
         let reason = match failure.kind {
             FailureKind::Transient | FailureKind::Rejected => {
                 format!("gave up after 24h: {}", failure.text)
             }
             FailureKind::Doubtful | FailureKind::Permanent | FailureKind::Gone => failure.text,
         };
-        self.update(row);
+        self.update(entry);
         self.copy(id, cx);
         self.settle(id, RowState::Dead(reason), cx);
         if to.recipient.is_none() {
@@ -536,65 +542,68 @@ impl Delivery {
         });
     }
 
-    fn start_attempts(&mut self, cx: &mut Context<'_>) -> (Vec<Row>, Vec<Vec<Row>>) {
+    fn start_attempts(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> (Vec<OutboxEntry>, Vec<Vec<OutboxEntry>>) {
         let (mut attempts, mut digests) = (Vec::new(), Vec::new());
         while let Some(id) = self.queues.start_next(cx.now, |id| {
-            self.entries.get(&id).map(|e| e.row.subject.clone())
+            self.entries.get(&id).map(|e| e.entry.subject.clone())
         }) {
             if self.yield_to_earlier(id, cx.now) {
                 continue;
             }
             self.split(id, cx);
-            if let Some(entry) = self.entries.get_mut(&id) {
-                entry.in_flight = true;
-                let first = entry.row.clone();
-                let rows = self.gather(first, cx);
-                if rows.len() == 1 {
-                    attempts.extend(rows);
+            if let Some(queued) = self.entries.get_mut(&id) {
+                queued.in_flight = true;
+                let first = queued.entry.clone();
+                let entries = self.gather(first, cx);
+                if entries.len() == 1 {
+                    attempts.extend(entries);
                 } else {
-                    let others = rows[1..].iter().map(|row| row.id);
+                    let others = entries[1..].iter().map(|entry| entry.id);
                     self.digests.insert(id, others.collect());
-                    digests.push(rows);
+                    digests.push(entries);
                 }
             }
         }
         (attempts, digests)
     }
 
-    fn update(&mut self, row: Row) {
-        if let Some(entry) = self.entries.get_mut(&row.id) {
-            entry.row = row;
+    fn update(&mut self, entry: OutboxEntry) {
+        if let Some(queued) = self.entries.get_mut(&entry.id) {
+            queued.entry = entry;
         }
     }
 
     /// Gives an entry its final state and removes it from its queue.
     fn settle(&mut self, id: u64, state: RowState, cx: &mut Context<'_>) {
-        let Some(Entry {
-            mut row, monitor, ..
+        let Some(Queued {
+            mut entry, monitor, ..
         }) = self.entries.remove(&id)
         else {
             return;
         };
         if let Some(monitor) = monitor {
-            self.by_monitor.remove(&(monitor, row.channel, id));
+            self.by_monitor.remove(&(monitor, entry.channel, id));
         }
         self.settled.insert(id);
-        self.copy_due.remove(&(row.created_at + COPY_AFTER, id));
-        self.queues.leave(&row, next_at(&self.entries));
-        row.state = state;
-        let subject = row.subject.clone();
-        let delivered = matches!(row.state, RowState::Sent(_));
-        let is_copy = matches!(row.purpose, Purpose::Fallback(_));
+        self.copy_due.remove(&(entry.created_at + COPY_AFTER, id));
+        self.queues.leave(&entry, next_at(&self.entries));
+        entry.state = state;
+        let subject = entry.subject.clone();
+        let delivered = matches!(entry.state, RowState::Sent(_));
+        let is_copy = matches!(entry.purpose, Purpose::Fallback(_));
         let has_pending = self.queues.has_subject(&subject);
         // Per-recipient entries need not be retained, because the original entry covers them.
-        let is_per_recipient = row.recipients.only.is_some();
+        let is_per_recipient = entry.recipients.only.is_some();
         if !is_per_recipient
-            && ((is_copy && delivered) || (is_final_notification(&row) && has_pending))
+            && ((is_copy && delivered) || (is_final_notification(&entry) && has_pending))
         {
-            cx.save(row.clone());
-            self.retain_settled(row);
+            cx.save(entry.clone());
+            self.retain_settled(entry);
         } else {
-            cx.settle(row);
+            cx.settle(entry);
         }
         if !has_pending && self.ending.remove(&subject) {
             self.forget(&subject, cx);
@@ -603,8 +612,8 @@ impl Delivery {
 }
 
 /// Copies a notification into a new entry with no attempts, no recipient filter and no fallback.
-fn fresh_copy(row: &Row, key: String, cx: &mut Context<'_>) -> Row {
-    Row {
+fn fresh_copy(entry: &OutboxEntry, key: String, cx: &mut Context<'_>) -> OutboxEntry {
+    OutboxEntry {
         id: (cx.ids)(),
         key,
         attempts: 0,
@@ -615,18 +624,22 @@ fn fresh_copy(row: &Row, key: String, cx: &mut Context<'_>) -> Row {
         first_failed_at: None,
         last_error: String::new(),
         recipients: Recipients::default(),
-        ..row.clone()
+        ..entry.clone()
     }
 }
 
 /// Whether an entry is the last notification about its subject.
-fn is_final_notification(row: &Row) -> bool {
-    row.event.ends_with(".resolved") || warning::is_last(&row.event)
+fn is_final_notification(entry: &OutboxEntry) -> bool {
+    entry.event.ends_with(".resolved") || warning::is_last(&entry.event)
 }
 
 /// Returns a function that looks up the time of an entry's next attempt.
-fn next_at(entries: &BTreeMap<u64, Entry>) -> impl Fn(u64) -> Time + '_ {
-    |id| entries.get(&id).map_or(Time::FAR_FUTURE, |e| e.row.next_at)
+fn next_at(entries: &BTreeMap<u64, Queued>) -> impl Fn(u64) -> Time + '_ {
+    |id| {
+        entries
+            .get(&id)
+            .map_or(Time::FAR_FUTURE, |e| e.entry.next_at)
+    }
 }
 
 #[cfg(test)]

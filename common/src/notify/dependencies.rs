@@ -21,7 +21,7 @@ use crate::decide::Constants;
 use crate::incident::{Confirmation, Dependencies, Hold, HoldPhase, Incident, ScheduledKind};
 use crate::notify::matching::{Case, silences};
 use crate::notify::routing::Routing;
-use crate::notify::row::{Purpose, Row, RowSubject};
+use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 
 #[doc(hidden)]
 pub mod coverage;
@@ -385,29 +385,33 @@ pub fn is_released_without(incident: &Incident, is_selected: impl Fn(MonitorId) 
 }
 
 fn waiting(incident: &Incident) -> impl Iterator<Item = (ChannelId, Kind)> {
-    incident.scheduled.rows.iter().map(|row| match row.kind {
-        ScheduledKind::Held => (row.channel, Kind::Opening),
-        ScheduledKind::Step | ScheduledKind::Reminder(_) => (row.channel, Kind::FollowUp),
-    })
+    incident
+        .scheduled
+        .rows
+        .iter()
+        .map(|entry| match entry.kind {
+            ScheduledKind::Held => (entry.channel, Kind::Opening),
+            ScheduledKind::Step | ScheduledKind::Reminder(_) => (entry.channel, Kind::FollowUp),
+        })
 }
 
 /// Records that an outbox entry was skipped or given up. Returns the incident's new record if the
 /// entry was its channel's notification of the current scope.
 #[must_use]
-pub fn undelivered(incident: &Incident, row: &Row) -> Option<Dependencies> {
-    let is_opening = match row.purpose {
+pub fn undelivered(incident: &Incident, entry: &OutboxEntry) -> Option<Dependencies> {
+    let is_opening = match entry.purpose {
         Purpose::Notice | Purpose::Held | Purpose::Step => {
-            row.subject == RowSubject::Incident(incident.id)
-                && incident.last_scoped().is_some_and(|it| it.seq == row.seq)
+            entry.subject == RowSubject::Incident(incident.id)
+                && incident.last_scoped().is_some_and(|it| it.seq == entry.seq)
         }
         Purpose::Fallback(_) | Purpose::Reminder(_) => false,
     };
     // The other recipients of an email may have received it.
-    if !is_opening || row.recipients.only.is_some() {
+    if !is_opening || entry.recipients.only.is_some() {
         return None;
     }
     let mut record = incident.scheduled.dependencies.clone();
-    record.undelivered.insert(row.channel).then_some(record)
+    record.undelivered.insert(entry.channel).then_some(record)
 }
 
 /// When the last hold on an escalation step to this channel ended.

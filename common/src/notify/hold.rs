@@ -21,7 +21,7 @@ use crate::incident::{Dependencies, Incident, IncidentStatus};
 use crate::notify::dependencies::{self, Holder, Kind};
 use crate::notify::matching::{Case, Silenced, silenced};
 use crate::notify::routing::Routing;
-use crate::notify::row::{Purpose, Row};
+use crate::notify::row::{OutboxEntry, Purpose};
 use crate::notify::silenced::postpone;
 
 /// A held entry is evaluated as soon as its reason changes. This interval is only a safeguard.
@@ -89,29 +89,29 @@ pub(super) fn while_failing<'a>(
 /// checks change.
 #[must_use]
 pub fn await_checks(
-    row: &Row,
+    entry: &OutboxEntry,
     incident: &Incident,
     checks: Checks,
     routing: &Routing,
     now: Time,
-) -> Option<Row> {
+) -> Option<OutboxEntry> {
     if checks == Checks::Failing || incident.status != IncidentStatus::Open {
         return None;
     }
-    let kind = match row.purpose {
+    let kind = match entry.purpose {
         Purpose::Step | Purpose::Reminder(_) => Kind::FollowUp,
         Purpose::Held | Purpose::Notice | Purpose::Fallback(_) => Kind::Opening,
     };
     let (case, dependencies) = (Case::of(incident), &incident.scheduled.dependencies);
     let reason = reason(
         &case,
-        (row.channel, kind),
+        (entry.channel, kind),
         dependencies,
         checks,
         routing,
         now,
     )?;
-    Some(reason.hold(row.clone(), now))
+    Some(reason.hold(entry.clone(), now))
 }
 
 /// The time before which checks are [outdated](Checks::Outdated): the last end of any silence.
@@ -128,18 +128,18 @@ pub fn last_silence_end(routing: &Routing, now: Time) -> Time {
 
 impl Reason<'_> {
     /// Holds an outbox entry for this reason.
-    pub(super) fn hold(self, mut row: Row, now: Time) -> Row {
-        if row.purpose == Purpose::Notice {
-            row.purpose = Purpose::Held;
+    pub(super) fn hold(self, mut entry: OutboxEntry, now: Time) -> OutboxEntry {
+        if entry.purpose == Purpose::Notice {
+            entry.purpose = Purpose::Held;
         }
         // If the new check passes, the delivery log should name the silence.
-        if !(matches!(self, Self::Outdated) && row.is_held()) {
-            row.last_error = self.to_string();
+        if !(matches!(self, Self::Outdated) && entry.is_held()) {
+            entry.last_error = self.to_string();
         }
         match self {
-            Self::Silence(by) => postpone(row, by.until),
+            Self::Silence(by) => postpone(entry, by.until),
             Self::Dependency(_) | Self::Passing | Self::Outdated => {
-                postpone(row, now + REEVALUATE_AFTER)
+                postpone(entry, now + REEVALUATE_AFTER)
             }
         }
     }

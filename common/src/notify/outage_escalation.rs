@@ -13,7 +13,7 @@ use crate::notify::channel::{Route, event};
 use crate::notify::hold::Reason;
 use crate::notify::matching::{Case, asks_for, mismatches, silenced};
 use crate::notify::routing::Routing;
-use crate::notify::row::Row;
+use crate::notify::row::OutboxEntry;
 use crate::notify::silenced::postpone;
 
 /// How long an entry waits if all monitors are passing, but not yet long enough to resolve the
@@ -62,13 +62,18 @@ pub fn routing(monitors: &[&MonitorSpec], routing: &Routing) -> Routing {
 
 /// Postpones a due outbox entry unless a monitor is still `failing` and not silenced.
 #[must_use]
-pub fn postponed(row: &Row, failing: &[&MonitorSpec], routing: &Routing, now: Time) -> Option<Row> {
+pub fn postponed(
+    entry: &OutboxEntry,
+    failing: &[&MonitorSpec],
+    routing: &Routing,
+    now: Time,
+) -> Option<OutboxEntry> {
     let silences = failing
         .iter()
-        .map(|it| silenced(&case(it), Some(row.channel), routing, now));
+        .map(|it| silenced(&case(it), Some(entry.channel), routing, now));
     let silences: Vec<_> = silences.collect::<Option<_>>()?;
     Some(match silences.into_iter().min_by_key(|by| by.until) {
-        Some(by) => Reason::Silence(by).hold(row.clone(), now),
-        None => postpone(row.clone(), now + RECOVERY_DELAY),
+        Some(by) => Reason::Silence(by).hold(entry.clone(), now),
+        None => postpone(entry.clone(), now + RECOVERY_DELAY),
     })
 }

@@ -34,7 +34,7 @@ use crate::notify::dependencies::Kind;
 use crate::notify::hold::{self, Reason};
 use crate::notify::matching::{Case, Picker, asks_for, extended_events, joined, picks};
 use crate::notify::routing::Routing;
-use crate::notify::row::{Purpose, Row, RowSubject};
+use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 use crate::notify::{matching, reminders, reroute, silenced, steps};
 
 mod outage;
@@ -51,7 +51,7 @@ pub fn plan(
     routing: &Routing,
     now: Time,
     ids: &mut dyn FnMut() -> u64,
-) -> Vec<Row> {
+) -> Vec<OutboxEntry> {
     let Some(kind) = incident.transitions.last().map(|t| t.kind) else {
         return Vec::new();
     };
@@ -71,9 +71,9 @@ pub fn plan(
         messages.push((notified.channel, event));
     }
     let notified_now: BTreeSet<ChannelId> = messages.iter().map(|(channel, _)| *channel).collect();
-    let row = |(channel, event): (ChannelId, &str)| {
+    let entry = |(channel, event): (ChannelId, &str)| {
         let body = Body::of_incident(event, incident, &routing.public_url)?;
-        let mut row = new_row(
+        let mut entry = new_entry(
             RowSubject::Incident(incident.id),
             (routing.epoch, incident.seq()),
             channel,
@@ -81,35 +81,35 @@ pub fn plan(
             ids(),
             now,
         );
-        row.region_names = routing.names_in(&body);
-        row.fallback = routing
+        entry.region_names = routing.names_in(&body);
+        entry.fallback = routing
             .fallback(channel)
             .filter(|f| !notified_now.contains(f));
-        Some(row)
+        Some(entry)
     };
-    let mut rows: Vec<Row> = messages.into_iter().filter_map(row).collect();
-    for row in &mut rows {
+    let mut entries: Vec<OutboxEntry> = messages.into_iter().filter_map(entry).collect();
+    for entry in &mut entries {
         if kind.sets_scope() {
             let undelivered = &mut incident.scheduled.dependencies.undelivered;
-            undelivered.remove(&row.channel);
+            undelivered.remove(&entry.channel);
         }
-        apply_holds(row, incident, kind, routing, now);
-        if row.is_waiting() && row.event == "incident.opened" {
+        apply_holds(entry, incident, kind, routing, now);
+        if entry.is_waiting() && entry.event == "incident.opened" {
             // The channel has not been notified after all.
             incident
                 .told
-                .retain(|notified| notified.channel != row.channel);
+                .retain(|notified| notified.channel != entry.channel);
             let before = notified_before
                 .iter()
-                .find(|notified| notified.channel == row.channel);
+                .find(|notified| notified.channel == entry.channel);
             incident.told.extend(before.cloned());
         }
     }
     // A held entry replaces the escalation step and the reminder of its channel.
-    let held: BTreeSet<ChannelId> = rows
+    let held: BTreeSet<ChannelId> = entries
         .iter()
-        .filter(|row| row.is_waiting())
-        .map(|row| row.channel)
+        .filter(|entry| entry.is_waiting())
+        .map(|entry| entry.channel)
         .collect();
     let mut later = steps::begin(incident, kind, routing, now, ids);
     let notified = incident
@@ -121,18 +121,22 @@ pub fn plan(
             reminders::plan(1, notified.channel, incident, routing, now, ids)
         }),
     );
-    rows.extend(later.into_iter().filter(|row| !held.contains(&row.channel)));
+    entries.extend(
+        later
+            .into_iter()
+            .filter(|entry| !held.contains(&entry.channel)),
+    );
     // A scope change or the resolution cancels the waiting entries.
     if kind.sets_scope() || !incident.is_open() {
         incident.scheduled.rows.clear();
     }
-    reroute::record(incident, &rows);
-    rows
+    reroute::record(incident, &entries);
+    entries
 }
 
 /// Holds or suppresses a new entry according to the table in [`silenced`].
 fn apply_holds(
-    row: &mut Row,
+    entry: &mut OutboxEntry,
     incident: &Incident,
     kind: TransitionKind,
     routing: &Routing,
@@ -154,49 +158,49 @@ fn apply_holds(
         is_ack_or_resolution && (was_notified || silence_at(channel, incident.decided_at).is_none())
     };
     let silence_of = |channel| silence_at(channel, now).filter(|_| !may_know(channel));
-    row.fallback = row.fallback.filter(|to| silence_of(*to).is_none());
-    if is_opening(row, incident) {
+    entry.fallback = entry.fallback.filter(|to| silence_of(*to).is_none());
+    if is_opening(entry, incident) {
         if let Some(reason) =
-            hold::while_failing(incident, (row.channel, Kind::Opening), routing, now)
+            hold::while_failing(incident, (entry.channel, Kind::Opening), routing, now)
         {
-            *row = reason.hold(row.clone(), now);
+            *entry = reason.hold(entry.clone(), now);
         }
-    } else if let Some(by) = silence_of(row.channel) {
-        *row = silenced::withdraw(
-            Reason::Silence(by).hold(row.clone(), now),
+    } else if let Some(by) = silence_of(entry.channel) {
+        *entry = silenced::withdraw(
+            Reason::Silence(by).hold(entry.clone(), now),
             "this type of notification is not sent after a silence",
         );
     }
 }
 
 /// Whether an entry reports a new outage to its channel. Only such an entry is sent after a hold.
-fn is_opening(row: &Row, incident: &Incident) -> bool {
+fn is_opening(entry: &OutboxEntry, incident: &Incident) -> bool {
     let last = incident.transitions.last();
-    row.event == "incident.opened"
+    entry.event == "incident.opened"
         || last.is_some_and(|it| it.kind == TransitionKind::Widened || it.is_relapse())
 }
 
 /// The outbox entry for a `channel test`. `nonce` identifies the test.
 #[must_use]
-pub fn test_row(channel: ChannelId, nonce: &str, id: u64, now: Time) -> Row {
+pub fn test_row(channel: ChannelId, nonce: &str, id: u64, now: Time) -> OutboxEntry {
     let subject = RowSubject::Test(nonce.to_owned());
     let seq = (Epoch::default(), 1);
-    new_row(subject, seq, channel, &Body::of_test(now), id, now)
+    new_entry(subject, seq, channel, &Body::of_test(now), id, now)
 }
 
-fn new_row(
+fn new_entry(
     subject: RowSubject,
     (epoch, seq): (Epoch, u32),
     channel: ChannelId,
     body: &Body,
     id: u64,
     now: Time,
-) -> Row {
+) -> OutboxEntry {
     let key = notification_key(epoch, &subject, seq, channel, Purpose::Notice, 0);
-    Row {
+    OutboxEntry {
         event: body.event.clone(),
         body: body.to_json(),
-        ..Row::new(id, key, (subject, seq), channel, now)
+        ..OutboxEntry::new(id, key, (subject, seq), channel, now)
     }
 }
 

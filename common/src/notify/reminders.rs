@@ -17,7 +17,7 @@ use crate::notify::dependencies::Kind;
 use crate::notify::hold;
 use crate::notify::matching::{Case, reminds_after};
 use crate::notify::routing::Routing;
-use crate::notify::row::{Purpose, Row, RowSubject};
+use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 use crate::notify::silenced::release;
 use crate::notify::steps::withdraw;
 
@@ -49,7 +49,7 @@ pub(super) fn plan(
     routing: &Routing,
     now: Time,
     ids: &mut dyn FnMut() -> u64,
-) -> Option<Row> {
+) -> Option<OutboxEntry> {
     let event = event(incident)?;
     let first = reminds_after(&Case::of(incident), channel, routing)?;
     let (subject, seq) = (
@@ -60,43 +60,48 @@ pub(super) fn plan(
     // A configuration change can restart the numbering.
     let serial = (incident.scheduled.reroutes << 16).wrapping_add(n);
     let key = notification_key(routing.epoch, &subject, seq, channel, purpose, serial);
-    (incident.status == IncidentStatus::Open).then(|| Row {
+    (incident.status == IncidentStatus::Open).then(|| OutboxEntry {
         purpose,
         event: event.to_owned(),
         next_at: now
             + first
                 .saturating_mul(2_u32.saturating_pow(n - 1))
                 .min(APART_MAX),
-        ..Row::new(ids(), key, (subject, seq), channel, now)
+        ..OutboxEntry::new(ids(), key, (subject, seq), channel, now)
     })
 }
 
 /// Cancels, holds or releases a due reminder of an open incident.
-pub(super) fn fire(row: Row, incident: &Incident, routing: &Routing, now: Time) -> Row {
+pub(super) fn fire(
+    entry: OutboxEntry,
+    incident: &Incident,
+    routing: &Routing,
+    now: Time,
+) -> OutboxEntry {
     if incident.status == IncidentStatus::Acknowledged {
         let by = incident.acknowledged_by.as_deref().unwrap_or("a user");
         return withdraw(
-            row,
+            entry,
             &format!("{by} acknowledged the incident before this reminder was due"),
         );
     }
     let is_same = incident
         .last_scoped()
-        .is_some_and(|last| last.seq == row.seq);
-    let Some(body) =
-        Body::of_current_state(&row.event, incident, &routing.public_url, now).filter(|_| is_same)
+        .is_some_and(|last| last.seq == entry.seq);
+    let Some(body) = Body::of_current_state(&entry.event, incident, &routing.public_url, now)
+        .filter(|_| is_same)
     else {
         return withdraw(
-            row,
+            entry,
             "the incident's scope changed, which resets its reminders",
         );
     };
     let case = Case::of(incident);
-    if reminds_after(&case, row.channel, routing).is_none() {
-        return withdraw(row, "no matching route has reminders enabled");
+    if reminds_after(&case, entry.channel, routing).is_none() {
+        return withdraw(entry, "no matching route has reminders enabled");
     }
-    match hold::while_failing(incident, (row.channel, Kind::FollowUp), routing, now) {
-        Some(reason) => reason.hold(row, now),
-        None => release(row, &body, routing, now),
+    match hold::while_failing(incident, (entry.channel, Kind::FollowUp), routing, now) {
+        Some(reason) => reason.hold(entry, now),
+        None => release(entry, &body, routing, now),
     }
 }

@@ -29,7 +29,7 @@ use crate::notify::channel::event;
 use crate::notify::dependencies::Kind;
 use crate::notify::matching::{Case, Picker, asks_for, picks};
 use crate::notify::routing::Routing;
-use crate::notify::row::{Purpose, Row, RowSubject};
+use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 use crate::notify::silenced::release;
 use crate::notify::{hold, plan, reminders, steps};
 
@@ -45,28 +45,28 @@ pub fn reroute(
     routing: &Routing,
     now: Time,
     ids: &mut dyn FnMut() -> u64,
-) -> Vec<Row> {
+) -> Vec<OutboxEntry> {
     let applies = incident.is_open() && matches!(incident.subject, Subject::Monitor(_));
     let Some(seq) = incident.last_scoped().filter(|_| applies).map(|t| t.seq) else {
         return Vec::new();
     };
     let reroutes = incident.scheduled.reroutes;
     incident.scheduled.reroutes = reroutes.wrapping_add(1);
-    let mut rows = openings(incident, seq, notify, routing, now, ids);
-    record(incident, &rows);
+    let mut entries = openings(incident, seq, notify, routing, now, ids);
+    record(incident, &entries);
     if incident.status == IncidentStatus::Open {
         let mut later = missing_steps(incident, seq, routing, now);
         later.extend(missing_reminders(incident, routing, now));
-        for row in &mut later {
-            row.id = ids();
+        for entry in &mut later {
+            entry.id = ids();
         }
         record(incident, &later);
-        rows.extend(later);
+        entries.extend(later);
     }
-    if rows.is_empty() {
+    if entries.is_empty() {
         incident.scheduled.reroutes = reroutes;
     }
-    rows
+    entries
 }
 
 impl MonitorState {
@@ -75,7 +75,7 @@ impl MonitorState {
     pub fn rebuild_scheduled(
         &mut self,
         spec: &MonitorSpec,
-        outbox: &[&Row],
+        outbox: &[&OutboxEntry],
         routing: &Routing,
         now: Time,
     ) {
@@ -88,7 +88,7 @@ impl MonitorState {
 impl HeartbeatState {
     /// Rebuilds the open incident's record of waiting notifications if an older version stored it
     /// without one. `outbox` contains the incident's outbox entries.
-    pub fn rebuild_scheduled(&mut self, outbox: &[&Row], routing: &Routing, now: Time) {
+    pub fn rebuild_scheduled(&mut self, outbox: &[&OutboxEntry], routing: &Routing, now: Time) {
         let notify = self.heartbeat().spec.notify.clone();
         if let Some((stored, edited)) = self.legacy_incident() {
             *stored.scheduled = rebuild(edited, outbox, &notify, routing, now);
@@ -103,7 +103,7 @@ impl HeartbeatState {
 /// before the upgrade. They get an entry without a row, so that [`reroute`] never adds them.
 fn rebuild(
     mut incident: Incident,
-    outbox: &[&Row],
+    outbox: &[&OutboxEntry],
     notify: &[ChannelId],
     routing: &Routing,
     now: Time,
@@ -112,18 +112,18 @@ fn rebuild(
     let seq = incident.last_scoped().map(|t| t.seq);
     let waiting = outbox
         .iter()
-        .filter(|row| row.is_waiting() && Some(row.seq) == seq);
-    let waiting: Vec<Row> = waiting.map(|&row| row.clone()).collect();
+        .filter(|entry| entry.is_waiting() && Some(entry.seq) == seq);
+    let waiting: Vec<OutboxEntry> = waiting.map(|&entry| entry.clone()).collect();
     record(&mut incident, &waiting);
     let mut scheduled = Scheduled::clone(&incident.scheduled);
-    for row in reroute(&mut incident, notify, routing, now, &mut || 0) {
-        let kind = match row.purpose {
+    for entry in reroute(&mut incident, notify, routing, now, &mut || 0) {
+        let kind = match entry.purpose {
             Purpose::Reminder(n) => ScheduledKind::Reminder(n),
             Purpose::Held | Purpose::Step | Purpose::Notice | Purpose::Fallback(_) => {
                 ScheduledKind::Held
             }
         };
-        let (channel, is_reminder) = (row.channel, kind != ScheduledKind::Held);
+        let (channel, is_reminder) = (entry.channel, kind != ScheduledKind::Held);
         let known = scheduled.find(channel, is_reminder);
         scheduled.remove(channel, is_reminder);
         scheduled.rows.push(ScheduledRow {
@@ -138,19 +138,19 @@ fn rebuild(
 }
 
 /// Updates the incident's record of waiting rows with rows that were just created or evaluated.
-pub(super) fn record(incident: &mut Incident, rows: &[Row]) {
-    for row in rows {
-        let (id, channel) = (row.id, row.channel);
-        let is_reminder = matches!(row.purpose, Purpose::Reminder(_));
+pub(super) fn record(incident: &mut Incident, entries: &[OutboxEntry]) {
+    for entry in entries {
+        let (id, channel) = (entry.id, entry.channel);
+        let is_reminder = matches!(entry.purpose, Purpose::Reminder(_));
         let known = incident.scheduled.find(channel, is_reminder);
-        let kind = match row.purpose {
+        let kind = match entry.purpose {
             Purpose::Held => Some(ScheduledKind::Held),
             Purpose::Step => Some(ScheduledKind::Step),
             Purpose::Reminder(n) => Some(ScheduledKind::Reminder(n)),
             Purpose::Notice | Purpose::Fallback(_) => None,
         };
-        if let Some(kind) = kind.filter(|_| row.is_waiting()) {
-            let due = row.next_at;
+        if let Some(kind) = kind.filter(|_| entry.is_waiting()) {
+            let due = entry.next_at;
             incident.scheduled.remove(channel, is_reminder);
             incident.scheduled.rows.push(ScheduledRow {
                 id,
@@ -163,7 +163,7 @@ pub(super) fn record(incident: &mut Incident, rows: &[Row]) {
         // An acknowledgment cancels a held notification. Its entry remains, or the next unrelated
         // change would send it after all.
         let is_canceled =
-            row.purpose == Purpose::Held && incident.status == IncidentStatus::Acknowledged;
+            entry.purpose == Purpose::Held && incident.status == IncidentStatus::Acknowledged;
         if known.is_some_and(|known| known.id == id) && !is_canceled {
             incident.scheduled.remove(channel, is_reminder);
         }
@@ -171,11 +171,11 @@ pub(super) fn record(incident: &mut Incident, rows: &[Row]) {
 }
 
 /// Whether a newer row has replaced this one. The outbox drops such a row unless it was already due.
-pub(super) fn is_replaced(row: &Row, incident: &Incident) -> bool {
-    let is_reminder = matches!(row.purpose, Purpose::Reminder(_));
-    let known = incident.scheduled.find(row.channel, is_reminder);
-    known.is_some_and(|known| known.id > row.id)
-        && incident.last_scoped().is_some_and(|t| t.seq == row.seq)
+pub(super) fn is_replaced(entry: &OutboxEntry, incident: &Incident) -> bool {
+    let is_reminder = matches!(entry.purpose, Purpose::Reminder(_));
+    let known = incident.scheduled.find(entry.channel, is_reminder);
+    known.is_some_and(|known| known.id > entry.id)
+        && incident.last_scoped().is_some_and(|t| t.seq == entry.seq)
 }
 
 /// The first notification for each channel that matches and has neither received nor awaits one.
@@ -186,7 +186,7 @@ fn openings(
     routing: &Routing,
     now: Time,
     ids: &mut dyn FnMut() -> u64,
-) -> Vec<Row> {
+) -> Vec<OutboxEntry> {
     if is_default_routed(incident, notify, routing) && !is_unreported(incident) {
         return Vec::new();
     }
@@ -194,7 +194,7 @@ fn openings(
     picked.retain(|channel, events| {
         asks_for(events, event::OPENED) && routing.channels.contains_key(channel)
     });
-    let mut rows = Vec::new();
+    let mut entries = Vec::new();
     for (&channel, events) in &picked {
         if steps::is_notified(incident, channel) || is_held(incident, channel) {
             continue;
@@ -202,22 +202,22 @@ fn openings(
         let Some(body) = Body::of_current_state(OPENED, incident, &routing.public_url, now) else {
             continue;
         };
-        let row = Row {
+        let entry = OutboxEntry {
             id: ids(),
-            ..new_row(incident, seq, channel, Purpose::Notice, routing, now)
+            ..new_entry(incident, seq, channel, Purpose::Notice, routing, now)
         };
-        let mut row = release(row, &body, routing, now);
+        let mut entry = release(entry, &body, routing, now);
         if let Some(reason) = hold::while_failing(incident, (channel, Kind::Opening), routing, now)
         {
-            rows.push(reason.hold(row, now));
+            entries.push(reason.hold(entry, now));
             continue;
         }
         steps::mark_notified(incident, channel, events.clone());
         let fallback = steps::fallback(incident, channel, routing, now);
-        row.fallback = fallback.filter(|to| !picked.contains_key(to));
-        rows.push(row);
+        entry.fallback = fallback.filter(|to| !picked.contains_key(to));
+        entries.push(entry);
     }
-    rows
+    entries
 }
 
 /// Whether the incident goes to every channel only because there are no routes.
@@ -233,7 +233,7 @@ fn is_unreported(incident: &Incident) -> bool {
             .scheduled
             .rows
             .iter()
-            .any(|row| row.kind == ScheduledKind::Held);
+            .any(|entry| entry.kind == ScheduledKind::Held);
     !is_canceled
         && !incident
             .told
@@ -241,73 +241,74 @@ fn is_unreported(incident: &Incident) -> bool {
             .any(|it| steps::is_notified(incident, it.channel))
 }
 
-fn missing_steps(incident: &Incident, seq: u32, routing: &Routing, now: Time) -> Vec<Row> {
-    let mut rows = Vec::new();
+fn missing_steps(incident: &Incident, seq: u32, routing: &Routing, now: Time) -> Vec<OutboxEntry> {
+    let mut entries = Vec::new();
     for (channel, wanted) in steps::remaining(incident, routing) {
         let Some(due) = steps::due_at(incident, &wanted.first, routing, now) else {
             continue;
         };
-        let row = Row {
+        let entry = OutboxEntry {
             next_at: due.max(now),
-            ..new_row(incident, seq, channel, Purpose::Step, routing, now)
+            ..new_entry(incident, seq, channel, Purpose::Step, routing, now)
         };
-        if is_needed(&row, incident, routing, now) {
-            rows.push(row);
+        if is_needed(&entry, incident, routing, now) {
+            entries.push(entry);
         }
     }
-    rows
+    entries
 }
 
-fn missing_reminders(incident: &Incident, routing: &Routing, now: Time) -> Vec<Row> {
+fn missing_reminders(incident: &Incident, routing: &Routing, now: Time) -> Vec<OutboxEntry> {
     let notified = incident.told.iter().filter(|it| it.opened);
     let planned = notified.filter_map(|it| {
         let waiting = incident.scheduled.find(it.channel, true);
-        let n = match waiting.map(|row| row.kind) {
+        let n = match waiting.map(|entry| entry.kind) {
             Some(ScheduledKind::Reminder(n)) => n,
             Some(ScheduledKind::Held | ScheduledKind::Step) | None => 1,
         };
         reminders::plan(n, it.channel, incident, routing, now, &mut || 0)
     });
     planned
-        .filter(|row| is_needed(row, incident, routing, now))
+        .filter(|entry| is_needed(entry, incident, routing, now))
         .collect()
 }
 
 /// Whether a step or reminder is not scheduled yet, or is scheduled too late.
-fn is_needed(row: &Row, incident: &Incident, routing: &Routing, now: Time) -> bool {
+fn is_needed(entry: &OutboxEntry, incident: &Incident, routing: &Routing, now: Time) -> bool {
     // A held notification takes the place of its channel's step and reminder.
-    if is_held(incident, row.channel) {
+    if is_held(incident, entry.channel) {
         return false;
     }
-    let is_reminder = matches!(row.purpose, Purpose::Reminder(_));
-    let known = incident.scheduled.find(row.channel, is_reminder);
+    let is_reminder = matches!(entry.purpose, Purpose::Reminder(_));
+    let known = incident.scheduled.find(entry.channel, is_reminder);
     known.is_none_or(|known| {
-        row.next_at + REPLACE_MARGIN <= known.due
-            && hold::while_failing(incident, (row.channel, Kind::FollowUp), routing, now).is_none()
+        entry.next_at + REPLACE_MARGIN <= known.due
+            && hold::while_failing(incident, (entry.channel, Kind::FollowUp), routing, now)
+                .is_none()
     })
 }
 
 pub(super) fn is_held(incident: &Incident, channel: ChannelId) -> bool {
     let known = incident.scheduled.find(channel, false);
-    known.is_some_and(|row| row.kind == ScheduledKind::Held)
+    known.is_some_and(|entry| entry.kind == ScheduledKind::Held)
 }
 
 /// An outbox entry without an ID or a body.
-pub(super) fn new_row(
+pub(super) fn new_entry(
     incident: &Incident,
     seq: u32,
     channel: ChannelId,
     purpose: Purpose,
     routing: &Routing,
     now: Time,
-) -> Row {
+) -> OutboxEntry {
     let subject = RowSubject::Incident(incident.id);
     let reroutes = incident.scheduled.reroutes;
     let key = notification_key(routing.epoch, &subject, seq, channel, purpose, reroutes);
-    Row {
+    OutboxEntry {
         purpose,
         event: OPENED.to_owned(),
-        ..Row::new(0, key, (subject, seq), channel, now)
+        ..OutboxEntry::new(0, key, (subject, seq), channel, now)
     }
 }
 

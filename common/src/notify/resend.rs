@@ -10,7 +10,7 @@ use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, IncidentStatus};
 use crate::notify::routing::Routing;
-use crate::notify::row::{Purpose, Row};
+use crate::notify::row::{OutboxEntry, Purpose};
 use crate::notify::{steps, system};
 
 /// Whether a channel lacks the opening of an unacknowledged incident.
@@ -32,30 +32,30 @@ pub fn row(
     routing: &Routing,
     now: Time,
     ids: &mut dyn FnMut() -> u64,
-) -> Option<Row> {
+) -> Option<OutboxEntry> {
     if !is_undelivered(incident, channel) || routing.channels.get(&channel)?.disabled.is_some() {
         return None;
     }
-    let row = system::held_opening(incident, channel, routing, now, ids)?;
+    let entry = system::held_opening(incident, channel, routing, now, ids)?;
     // The body differs from that of the abandoned entry, so the key must too. Other openings count
     // up from zero.
-    let serial = u32::MAX - u32::try_from(row.id % (1 << 31)).ok()?;
+    let serial = u32::MAX - u32::try_from(entry.id % (1 << 31)).ok()?;
     let key = notification_key(
         routing.epoch,
-        &row.subject,
-        row.seq,
+        &entry.subject,
+        entry.seq,
         channel,
-        row.purpose,
+        entry.purpose,
         serial,
     );
-    Some(Row { key, ..row })
+    Some(OutboxEntry { key, ..entry })
 }
 
 /// Whether a waiting entry repeats an opening.
-pub(super) fn is_repetition(row: &Row, incident: &Incident) -> bool {
-    row.purpose == Purpose::Held
-        && row.event == steps::first_event(incident)
-        && was_opened(incident, row.channel)
+pub(super) fn is_repetition(entry: &OutboxEntry, incident: &Incident) -> bool {
+    entry.purpose == Purpose::Held
+        && entry.event == steps::first_event(incident)
+        && was_opened(incident, entry.channel)
 }
 
 fn was_opened(incident: &Incident, channel: ChannelId) -> bool {

@@ -7,12 +7,14 @@ use vigilmon_model::identity::digest_key;
 use vigilmon_model::name::Region;
 use vigilmon_model::time::Time;
 
+#[doc(hidden)]
+pub use self::OutboxEntry as Row;
 use crate::notify::dependencies::HELD_BY;
 pub use vigilmon_model::identity::{Purpose, RowSubject};
 
 /// An outbox entry: one notification about one transition for one channel.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Row {
+pub struct OutboxEntry {
     /// Orders the entries, and is their key in the store.
     pub id: u64,
     /// The idempotency key: unique to this entry, and the same in every attempt.
@@ -54,7 +56,7 @@ pub struct Recipients {
     pub without: Vec<String>,
 }
 
-impl Row {
+impl OutboxEntry {
     /// A pending `Notice` that is due now and has no event or body yet.
     #[must_use]
     pub fn new(
@@ -134,9 +136,9 @@ pub enum RowState {
 /// The idempotency key of the notification that carries `rows`. A digest that is retried with other
 /// entries gets a new key, so that a recipient does not discard it as a duplicate.
 #[must_use]
-pub fn message_key(rows: &[Row]) -> String {
-    match rows {
-        [row] => row.key.clone(),
-        _ => digest_key(rows.iter().map(|row| row.key.as_str()).collect()),
+pub fn message_key(entries: &[OutboxEntry]) -> String {
+    match entries {
+        [entry] => entry.key.clone(),
+        _ => digest_key(entries.iter().map(|entry| entry.key.as_str()).collect()),
     }
 }

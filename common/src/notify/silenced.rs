@@ -23,159 +23,167 @@ use crate::notify::channel::event;
 use crate::notify::dependencies::Kind;
 use crate::notify::matching::asks_for;
 use crate::notify::routing::Routing;
-use crate::notify::row::{Purpose, Row, RowState};
+use crate::notify::row::{OutboxEntry, Purpose, RowState};
 use crate::notify::{hold, plan, reminders, reroute, resend, steps};
 
 /// Postpones an entry. The due time always changes, because that is how the outbox distinguishes
 /// the owner's decision from an unchanged entry.
-pub(super) fn postpone(row: Row, due: Time) -> Row {
-    let next_at = if row.next_at == due {
+pub(super) fn postpone(entry: OutboxEntry, due: Time) -> OutboxEntry {
+    let next_at = if entry.next_at == due {
         due + Duration::from_millis(1)
     } else {
         due
     };
-    Row { next_at, ..row }
+    OutboxEntry { next_at, ..entry }
 }
 
 /// Releases a waiting entry for immediate delivery.
-pub(super) fn release(row: Row, body: &Body, routing: &Routing, now: Time) -> Row {
-    Row {
-        purpose: if row.purpose == Purpose::Held {
+pub(super) fn release(
+    entry: OutboxEntry,
+    body: &Body,
+    routing: &Routing,
+    now: Time,
+) -> OutboxEntry {
+    OutboxEntry {
+        purpose: if entry.purpose == Purpose::Held {
             Purpose::Notice
         } else {
-            row.purpose
+            entry.purpose
         },
         body: body.to_json(),
         region_names: routing.names_in(body),
         created_at: now,
         next_at: now,
         last_error: String::new(),
-        ..row
+        ..entry
     }
 }
 
 /// Cancels a held entry.
 #[must_use]
-pub fn withdraw(row: Row, reason: &str) -> Row {
-    let reason = format!("{}; {reason}", row.last_error);
-    steps::withdraw(row, &reason)
+pub fn withdraw(entry: OutboxEntry, reason: &str) -> OutboxEntry {
+    let reason = format!("{}; {reason}", entry.last_error);
+    steps::withdraw(entry, &reason)
 }
 
 /// Cancels a waiting entry whose incident was resolved or whose monitor was removed.
 #[must_use]
-pub fn over(row: Row) -> Row {
-    match row.purpose {
-        _ if row.is_held_by_dependency() || row.last_error == hold::PASSING => {
-            withdraw(row, "the incident was resolved before the hold ended")
+pub fn over(entry: OutboxEntry) -> OutboxEntry {
+    match entry.purpose {
+        _ if entry.is_held_by_dependency() || entry.last_error == hold::PASSING => {
+            withdraw(entry, "the incident was resolved before the hold ended")
         }
-        Purpose::Held => withdraw(row, "the problem ended before the silence did"),
+        Purpose::Held => withdraw(entry, "the problem ended before the silence did"),
         Purpose::Reminder(_) => steps::withdraw(
-            row,
+            entry,
             "the incident was resolved before this reminder was due",
         ),
-        Purpose::Step | Purpose::Notice | Purpose::Fallback(_) => steps::withdraw(row, steps::OVER),
+        Purpose::Step | Purpose::Notice | Purpose::Fallback(_) => {
+            steps::withdraw(entry, steps::OVER)
+        }
     }
 }
 
 /// Evaluates a waiting outbox entry and updates `incident.told`. Returns the entry to store,
 /// followed by the next reminder, if any. `notify` is the monitor's own list.
 pub fn decide(
-    row: Row,
+    entry: OutboxEntry,
     incident: &mut Incident,
     notify: &[ChannelId],
     routing: &Routing,
     now: Time,
     ids: &mut dyn FnMut() -> u64,
-) -> Vec<Row> {
-    let is_repetition = resend::is_repetition(&row, incident);
+) -> Vec<OutboxEntry> {
+    let is_repetition = resend::is_repetition(&entry, incident);
     let is_undelivered = incident
         .scheduled
         .dependencies
         .undelivered
-        .contains(&row.channel);
-    let (row, next) = match row.purpose {
-        _ if !incident.is_open() => return vec![over(row)],
-        _ if reroute::is_replaced(&row, incident) => {
+        .contains(&entry.channel);
+    let (entry, next) = match entry.purpose {
+        _ if !incident.is_open() => return vec![over(entry)],
+        _ if reroute::is_replaced(&entry, incident) => {
             let reason = "it was rescheduled after a configuration change";
-            return vec![steps::withdraw(row, reason)];
+            return vec![steps::withdraw(entry, reason)];
         }
         _ if is_repetition && !is_undelivered => (
-            steps::withdraw(row, "the channel was already notified of the incident"),
+            steps::withdraw(entry, "the channel was already notified of the incident"),
             1,
         ),
         Purpose::Reminder(n) => (
-            reminders::fire(row, incident, routing, now),
+            reminders::fire(entry, incident, routing, now),
             n.saturating_add(1),
         ),
-        Purpose::Held => (fire(row, incident, notify, routing, now), 1),
+        Purpose::Held => (fire(entry, incident, notify, routing, now), 1),
         Purpose::Step | Purpose::Notice | Purpose::Fallback(_) => {
-            (steps::fire(row, incident, routing, now), 1)
+            (steps::fire(entry, incident, routing, now), 1)
         }
     };
-    let is_sent = row.state == RowState::Pending && !row.is_waiting();
+    let is_sent = entry.state == RowState::Pending && !entry.is_waiting();
     if is_sent && is_repetition {
         incident
             .scheduled
             .dependencies
             .undelivered
-            .remove(&row.channel);
+            .remove(&entry.channel);
     }
     // The first opening has already started the reminders.
     let reminder = (is_sent && !is_repetition)
-        .then(|| reminders::plan(next, row.channel, incident, routing, now, ids));
-    let rows: Vec<Row> = [row].into_iter().chain(reminder.flatten()).collect();
-    reroute::record(incident, &rows);
-    rows
+        .then(|| reminders::plan(next, entry.channel, incident, routing, now, ids));
+    let entries: Vec<OutboxEntry> = [entry].into_iter().chain(reminder.flatten()).collect();
+    reroute::record(incident, &entries);
+    entries
 }
 
 /// Cancels, holds or releases a held opening.
 fn fire(
-    mut row: Row,
+    mut entry: OutboxEntry,
     incident: &mut Incident,
     notify: &[ChannelId],
     routing: &Routing,
     now: Time,
-) -> Row {
-    let during = match row.is_held_by_dependency() || row.last_error == hold::PASSING {
+) -> OutboxEntry {
+    let during = match entry.is_held_by_dependency() || entry.last_error == hold::PASSING {
         true => "before the hold ended",
         false => "during the silence",
     };
     if incident.status == IncidentStatus::Acknowledged {
         let by = incident.acknowledged_by.as_deref().unwrap_or("a user");
-        return withdraw(row, &format!("{by} acknowledged the incident {during}"));
+        return withdraw(entry, &format!("{by} acknowledged the incident {during}"));
     }
     // A relapse follows the transition that set the scope.
     let scoped = incident.last_scoped().map(|it| it.seq);
     let mut transitions = incident.transitions.iter();
-    let Some(transition) = transitions.find(|it| it.seq == row.seq && Some(it.seq) >= scoped)
+    let Some(transition) = transitions.find(|it| it.seq == entry.seq && Some(it.seq) >= scoped)
     else {
-        return withdraw(row, &format!("the incident's scope changed {during}"));
+        return withdraw(entry, &format!("the incident's scope changed {during}"));
     };
     if transition.is_relapse() && transitions.any(|it| it.kind == TransitionKind::Flapping) {
-        return withdraw(row, &format!("the monitor recovered {during}"));
+        return withdraw(entry, &format!("the monitor recovered {during}"));
     }
-    let body = Body::of_delayed(&row.event, incident, transition, &routing.public_url, now);
-    if let Some(reason) = hold::while_failing(incident, (row.channel, Kind::Opening), routing, now)
+    let body = Body::of_delayed(&entry.event, incident, transition, &routing.public_url, now);
+    if let Some(reason) =
+        hold::while_failing(incident, (entry.channel, Kind::Opening), routing, now)
     {
-        return reason.hold(row, now);
+        return reason.hold(entry, now);
     }
     let mut picked = plan::selected_channels(incident, notify, routing);
     picked.retain(|_, events| asks_for(events, event::OPENED));
-    if !steps::is_notified(incident, row.channel) {
-        let Some(events) = picked.remove(&row.channel) else {
-            let step = Row {
+    if !steps::is_notified(incident, entry.channel) {
+        let Some(events) = picked.remove(&entry.channel) else {
+            let step = OutboxEntry {
                 purpose: Purpose::Step,
                 body: String::new(),
-                ..row
+                ..entry
             };
             return steps::fire(step, incident, routing, now);
         };
-        steps::mark_notified(incident, row.channel, events);
+        steps::mark_notified(incident, entry.channel, events);
     }
     // A fallback channel that is also selected has its own held entry.
-    row.fallback =
-        steps::fallback(incident, row.channel, routing, now).filter(|to| !picked.contains_key(to));
-    release(row, &body, routing, now)
+    entry.fallback = steps::fallback(incident, entry.channel, routing, now)
+        .filter(|to| !picked.contains_key(to));
+    release(entry, &body, routing, now)
 }
 
 #[cfg(test)]

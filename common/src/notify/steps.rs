@@ -36,7 +36,7 @@ use crate::notify::matching::{
     About, Case, StepPick, asks_for, extended_events, joined, silenced, steps,
 };
 use crate::notify::routing::Routing;
-use crate::notify::row::{Purpose, Row, RowState, RowSubject};
+use crate::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
 use crate::notify::silenced::{postpone, release};
 
 /// The maximum number of steps per route.
@@ -151,45 +151,54 @@ pub(super) fn begin(
     routing: &Routing,
     now: Time,
     ids: &mut dyn FnMut() -> u64,
-) -> Vec<Row> {
+) -> Vec<OutboxEntry> {
     let begins = kind.sets_scope() && incident.status == IncidentStatus::Open;
     let Some(from) = start_transition(incident).filter(|_| begins).map(|t| t.at) else {
         return Vec::new();
     };
-    let row = |(channel, wanted): (ChannelId, Wanted<'_>)| {
+    let entry = |(channel, wanted): (ChannelId, Wanted<'_>)| {
         let (subject, seq) = (RowSubject::Incident(incident.id), incident.seq());
         let key = notification_key(routing.epoch, &subject, seq, channel, Purpose::Step, 0);
-        Row {
+        OutboxEntry {
             purpose: Purpose::Step,
             event: first_event(incident).to_owned(),
             next_at: from + wanted.first.after,
-            ..Row::new(ids(), key, (subject, seq), channel, now)
+            ..OutboxEntry::new(ids(), key, (subject, seq), channel, now)
         }
     };
-    remaining(incident, routing).into_iter().map(row).collect()
+    remaining(incident, routing)
+        .into_iter()
+        .map(entry)
+        .collect()
 }
 
 /// Evaluates a due step and returns the entry to store: released with a body, suppressed with a
 /// reason, or postponed. Releasing it also updates `incident.told`.
 #[must_use]
-pub fn fire(mut row: Row, incident: &mut Incident, routing: &Routing, now: Time) -> Row {
-    if let Some(why) = suppression_reason(&row, incident, routing) {
-        return withdraw(row, &why);
+pub fn fire(
+    mut entry: OutboxEntry,
+    incident: &mut Incident,
+    routing: &Routing,
+    now: Time,
+) -> OutboxEntry {
+    if let Some(why) = suppression_reason(&entry, incident, routing) {
+        return withdraw(entry, &why);
     }
-    let wanted = remaining(incident, routing).remove(&row.channel);
+    let wanted = remaining(incident, routing).remove(&entry.channel);
     let due = wanted
         .as_ref()
         .and_then(|wanted| due_at(incident, &wanted.first, routing, now));
     let (Some(due), Some(wanted)) = (due, wanted) else {
-        return withdraw(row, NO_ROUTE);
+        return withdraw(entry, NO_ROUTE);
     };
-    if let Some(reason) = hold::while_failing(incident, (row.channel, Kind::FollowUp), routing, now)
+    if let Some(reason) =
+        hold::while_failing(incident, (entry.channel, Kind::FollowUp), routing, now)
     {
-        return reason.hold(row, now);
+        return reason.hold(entry, now);
     }
     if due > now {
-        row.last_error.clear();
-        return postpone(row, due);
+        entry.last_error.clear();
+        return postpone(entry, due);
     }
     let part = StepPart {
         route: wanted.first.route.name.as_str().to_owned(),
@@ -198,11 +207,11 @@ pub fn fire(mut row: Row, incident: &mut Incident, routing: &Routing, now: Time)
     };
     let event = first_event(incident);
     let Some(body) = Body::of_step(event, incident, part, &routing.public_url, now) else {
-        return withdraw(row, NO_ROUTE);
+        return withdraw(entry, NO_ROUTE);
     };
-    mark_notified(incident, row.channel, wanted.events);
-    row.fallback = fallback(incident, row.channel, routing, now);
-    release(row, &body, routing, now)
+    mark_notified(incident, entry.channel, wanted.events);
+    entry.fallback = fallback(incident, entry.channel, routing, now);
+    release(entry, &body, routing, now)
 }
 
 /// When a step is due. Nobody can acknowledge an incident before being notified, so
@@ -240,29 +249,33 @@ pub(super) fn fallback(
 
 /// Suppresses an entry with a reason.
 #[must_use]
-pub fn withdraw(mut row: Row, reason: &str) -> Row {
-    row.state = RowState::Suppressed(reason.to_owned());
-    row
+pub fn withdraw(mut entry: OutboxEntry, reason: &str) -> OutboxEntry {
+    entry.state = RowState::Suppressed(reason.to_owned());
+    entry
 }
 
 /// The suppression reason for a step of a resolved incident.
 pub const OVER: &str = "the incident was resolved before this escalation step was due";
 const NO_ROUTE: &str = "no matching route escalates to this channel";
 
-fn suppression_reason(row: &Row, incident: &Incident, routing: &Routing) -> Option<String> {
+fn suppression_reason(
+    entry: &OutboxEntry,
+    incident: &Incident,
+    routing: &Routing,
+) -> Option<String> {
     let reason = match incident.status {
         IncidentStatus::Resolved => OVER.to_owned(),
         IncidentStatus::Acknowledged => {
             let by = incident.acknowledged_by.as_deref().unwrap_or("a user");
             format!("{by} acknowledged the incident before this escalation step was due")
         }
-        IncidentStatus::Open if !routing.channels.contains_key(&row.channel) => {
+        IncidentStatus::Open if !routing.channels.contains_key(&entry.channel) => {
             "the channel was removed".to_owned()
         }
-        IncidentStatus::Open if is_notified(incident, row.channel) => {
+        IncidentStatus::Open if is_notified(incident, entry.channel) => {
             "the channel was already notified of the incident".to_owned()
         }
-        IncidentStatus::Open if incident.last_scoped().is_none_or(|t| t.seq != row.seq) => {
+        IncidentStatus::Open if incident.last_scoped().is_none_or(|t| t.seq != entry.seq) => {
             "the incident's scope changed, which resets its escalation steps".to_owned()
         }
         IncidentStatus::Open => return None,

@@ -17,7 +17,7 @@ use vigilmon_model::time::Time;
 use crate::incident::{Incident, IncidentStatus};
 use crate::notify::body::Body;
 use crate::notify::routing::Routing;
-use crate::notify::row::{Purpose, Row};
+use crate::notify::row::{OutboxEntry, Purpose};
 use crate::notify::{outage_escalation, plan, reroute, steps};
 
 /// The channels that should receive a system incident, whether or not they are silenced.
@@ -70,16 +70,16 @@ pub fn add_missing(
     routing: &Routing,
     now: Time,
     ids: &mut dyn FnMut() -> u64,
-) -> Vec<Row> {
+) -> Vec<OutboxEntry> {
     let is_missing = |channel: &&ChannelId| {
         routing.channels.contains_key(channel) && !has_entry(incident, **channel)
     };
     let missing = recipients.iter().filter(is_missing);
-    let rows: Vec<Row> = missing
+    let entries: Vec<OutboxEntry> = missing
         .filter_map(|channel| held_opening(incident, *channel, routing, now, ids))
         .collect();
-    reroute::record(incident, &rows);
-    rows
+    reroute::record(incident, &entries);
+    entries
 }
 
 /// An opening that is due now, but that the incident's owner evaluates first.
@@ -89,14 +89,14 @@ pub(super) fn held_opening(
     routing: &Routing,
     now: Time,
     ids: &mut dyn FnMut() -> u64,
-) -> Option<Row> {
+) -> Option<OutboxEntry> {
     let (event, seq) = (steps::first_event(incident), incident.last_scoped()?.seq);
     let body = Body::of_current_state(event, incident, &routing.public_url, now)?;
-    Some(Row {
+    Some(OutboxEntry {
         id: ids(),
         event: event.to_owned(),
         body: body.to_json(),
-        ..reroute::new_row(incident, seq, channel, Purpose::Held, routing, now)
+        ..reroute::new_entry(incident, seq, channel, Purpose::Held, routing, now)
     })
 }
 

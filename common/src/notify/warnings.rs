@@ -23,7 +23,7 @@ use crate::notify::channel::event;
 use crate::notify::hold::Reason;
 use crate::notify::matching::{About, Case, Picker, asks_for, picks, silenced};
 use crate::notify::routing::Routing;
-use crate::notify::row::{Purpose, Row, RowSubject};
+use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 use crate::notify::silenced::{postpone, release, withdraw};
 use crate::warning::{Warning, WarningAbout};
 
@@ -34,7 +34,7 @@ pub fn plan(
     notify: &[ChannelId],
     routing: &Routing,
     ids: &mut dyn FnMut() -> u64,
-) -> Vec<Row> {
+) -> Vec<OutboxEntry> {
     let mut channels: BTreeSet<ChannelId> = warning.told.iter().copied().collect();
     let is_end = matches!(warning.about, WarningAbout::DegradedCleared { .. });
     let silence_of =
@@ -46,25 +46,25 @@ pub fn plan(
     let body = Body::of_warning(warning, &routing.public_url);
     let json = body.to_json();
     let subject = RowSubject::Warning(warning.id);
-    let row = |&channel: &ChannelId| {
+    let entry = |&channel: &ChannelId| {
         let (seq, purpose) = (warning.seq, Purpose::Notice);
         let key = notification_key(routing.epoch, &subject, seq, channel, purpose, 0);
         let fallback = routing.fallback(channel);
-        let row = Row {
+        let entry = OutboxEntry {
             event: body.event.clone(),
             body: json.clone(),
             fallback: fallback.filter(|to| !channels.contains(to)),
-            ..Row::new(ids(), key, (subject.clone(), seq), channel, warning.at)
+            ..OutboxEntry::new(ids(), key, (subject.clone(), seq), channel, warning.at)
         };
         match silence_of(channel) {
-            Some(by) => Reason::Silence(by).hold(row, warning.at),
-            None => Row {
-                fallback: row.fallback.filter(|to| silence_of(*to).is_none()),
-                ..row
+            Some(by) => Reason::Silence(by).hold(entry, warning.at),
+            None => OutboxEntry {
+                fallback: entry.fallback.filter(|to| silence_of(*to).is_none()),
+                ..entry
             },
         }
     };
-    channels.iter().map(row).collect()
+    channels.iter().map(entry).collect()
 }
 
 /// The `notify` argument of [`plan`]: the channels that receive a warning without a matching route.
@@ -98,8 +98,8 @@ pub(super) fn outage_routes<'a>(
 
 /// The monitor that a warning's outbox entry is about.
 #[must_use]
-pub fn monitor_of(row: &Row) -> Option<MonitorId> {
-    Body::from_json(&row.body)
+pub fn monitor_of(entry: &OutboxEntry) -> Option<MonitorId> {
+    Body::from_json(&entry.body)
         .ok()?
         .data
         .monitor?
@@ -111,15 +111,15 @@ pub fn monitor_of(row: &Row) -> Option<MonitorId> {
 /// Cancels, holds or releases a held warning, and records a notified channel in `state`.
 #[must_use]
 pub fn fire(
-    row: Row,
+    entry: OutboxEntry,
     monitor: &MonitorSpec,
     state: &mut MonitorState,
     routing: &Routing,
     now: Time,
-) -> Row {
-    let (&RowSubject::Warning(id), Ok(mut body)) = (&row.subject, Body::from_json(&row.body))
+) -> OutboxEntry {
+    let (&RowSubject::Warning(id), Ok(mut body)) = (&entry.subject, Body::from_json(&entry.body))
     else {
-        return withdraw(row, "the stored warning cannot be read");
+        return withdraw(entry, "the stored warning cannot be read");
     };
     // The monitor may have been edited during the silence. The target stays the one that was checked.
     if let Some(part) = &mut body.data.monitor {
@@ -128,8 +128,8 @@ pub fn fire(
     }
     let warning = body.data.warning.as_ref();
     let expires_at = warning.and_then(|warning| warning.expires_at);
-    if !state.still_warns((id, row.seq), expires_at) {
-        return withdraw(row, "the warning no longer applies");
+    if !state.still_warns((id, entry.seq), expires_at) {
+        return withdraw(entry, "the warning no longer applies");
     }
     let severity = warning.and_then(|warning| warning.severity.parse().ok());
     let case = Case {
@@ -142,16 +142,16 @@ pub fn fire(
         warning: None,
     };
     let silence_of = |channel| silenced(&case, Some(channel), routing, now);
-    match silence_of(row.channel) {
-        Some(by) => Reason::Silence(by).hold(row, now),
+    match silence_of(entry.channel) {
+        Some(by) => Reason::Silence(by).hold(entry, now),
         // An open incident takes precedence over a latency warning.
         None if expires_at.is_none() && state.incident().is_some() => {
-            postpone(row, now + Duration::from_mins(5))
+            postpone(entry, now + Duration::from_mins(5))
         }
         None => {
-            state.warned_late(id, row.channel);
-            let fallback = row.fallback.filter(|to| silence_of(*to).is_none());
-            release(Row { fallback, ..row }, &body, routing, now)
+            state.warned_late(id, entry.channel);
+            let fallback = entry.fallback.filter(|to| silence_of(*to).is_none());
+            release(OutboxEntry { fallback, ..entry }, &body, routing, now)
         }
     }
 }
@@ -234,10 +234,13 @@ mod tests {
 
     fn notified_channels(warning: &Warning, notify: &[u8], routing: &Routing) -> Vec<u8> {
         let notify: Vec<_> = notify.iter().copied().map(channel_id).collect();
-        let rows = plan(warning, &notify, routing, &mut || 1);
+        let entries = plan(warning, &notify, routing, &mut || 1);
         let event = warning.about.event_type();
-        assert!(rows.iter().all(|row| row.event == event));
-        rows.iter().map(|row| row.channel.as_bytes()[0]).collect()
+        assert!(entries.iter().all(|entry| entry.event == event));
+        entries
+            .iter()
+            .map(|entry| entry.channel.as_bytes()[0])
+            .collect()
     }
 
     fn route_with_events(n: u8, to: &[u8], events: &[&str]) -> Route {
@@ -325,8 +328,8 @@ mod tests {
                 seq,
                 ..warning(SLOW, &[])
             };
-            let rows = plan(&warning, &[], &routing, &mut || 1);
-            keys.extend(rows.into_iter().map(|row| row.key));
+            let entries = plan(&warning, &[], &routing, &mut || 1);
+            keys.extend(entries.into_iter().map(|entry| entry.key));
         }
         assert_eq!(keys.len(), 6);
     }

@@ -58,8 +58,10 @@ impl Recipients {
             // Two zeros would compare nothing, so assume one channel with the default routing.
             return u32::from(was_global(incident));
         };
-        let rows = plan(incident, &self.notify, routing, now, &mut || 0);
-        let immediate = rows.iter().filter(|row| row.purpose == Purpose::Notice);
+        let entries = plan(incident, &self.notify, routing, now, &mut || 0);
+        let immediate = entries
+            .iter()
+            .filter(|entry| entry.purpose == Purpose::Notice);
         u32::try_from(immediate.count()).unwrap_or(u32::MAX)
     }
 }

@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 use vigilmon_common::cluster::{HOLD, Identity};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::storage::outage::{self, Outage};
 use vigilmon_common::storage::{Snapshot, lost_commits};
 use vigilmon_common::time::Time;
@@ -110,9 +110,9 @@ impl OutageTracker {
             Arc::clone(&former.snapshot.routing),
         );
         let outage = *self.outage.insert(Outage::new(former.term, now - lasted));
-        let (incident, rows) = outage.open(error, &routing, now);
+        let (incident, entries) = outage.open(error, &routing, now);
         self.notified = Some(incident);
-        self.send(rows, routing, keys);
+        self.send(entries, routing, keys);
     }
 
     /// Records that another coordinator is the leader, and resolves the unstored incident.
@@ -122,8 +122,8 @@ impl OutageTracker {
         if let Some((incident, former)) = notified {
             self.sending.shutdown().await;
             let routing = former.snapshot.routing;
-            let rows = outage::resolve_unstored(incident, &routing, self.process.clock.now());
-            self.send(rows, routing, keys);
+            let entries = outage::resolve_unstored(incident, &routing, self.process.clock.now());
+            self.send(entries, routing, keys);
         }
     }
 
@@ -188,13 +188,13 @@ impl OutageTracker {
         (self.outage, self.lost_after) = (None, None);
     }
 
-    fn send(&mut self, rows: Vec<Row>, routing: Arc<Routing>, keys: &Keys) {
+    fn send(&mut self, entries: Vec<OutboxEntry>, routing: Arc<Routing>, keys: &Keys) {
         while self.sending.try_join_next().is_some() {}
         let clock = Arc::clone(&self.process.clock);
         match self.process.unstored_senders(keys) {
             Ok(senders) => drop(self.sending.spawn(async move {
                 senders
-                    .send_unstored(&rows, &routing, &clock, SEND_TIMEOUT)
+                    .send_unstored(&entries, &routing, &clock, SEND_TIMEOUT)
                     .await;
             })),
             Err(error) => tracing::error!(%error, "cannot send unstored notifications"),

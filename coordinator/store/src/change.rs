@@ -14,7 +14,7 @@ use vigilmon_common::maintenance::{self, LogChange};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route};
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::project::Project;
 use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::server_settings::StoredSettings;
@@ -31,7 +31,7 @@ use super::history::{HistoryNo, HistoryRecord, PendingId};
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct CommitNo(pub u64);
 
-/// The ID of an outbox entry: [`Row::id`].
+/// The ID of an outbox entry: [`OutboxEntry::id`].
 pub type RowId = u64;
 
 /// One change to the state. A `Put` replaces the record with the same ID.
@@ -53,7 +53,7 @@ pub enum Change {
     /// Removes an old closed incident that has moved to the history store.
     RemoveIncident(IncidentId),
     /// Saves an outbox entry.
-    PutRow(Box<Row>),
+    PutRow(Box<OutboxEntry>),
     /// Removes an outbox entry that has a final outcome.
     RemoveRow(RowId),
     PutChannel(Box<Channel>),
@@ -167,7 +167,7 @@ pub struct State {
     /// Incidents, open and closed.
     pub incidents: BTreeMap<IncidentId, Incident>,
     /// The outbox entries.
-    pub rows: BTreeMap<RowId, Row>,
+    pub rows: BTreeMap<RowId, OutboxEntry>,
     pub channels: BTreeMap<ChannelId, Channel>,
     pub routes: BTreeMap<RouteId, Route>,
     pub silences: BTreeMap<SilenceId, Silence>,

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use async_trait::async_trait;
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_runtime::fault;
 
 use super::error::Cause;
 use super::owner::{Engine, Failure, Owner, Reply};
 use super::record::state::{
-    Write, Writes, is_pending, pending, pending_prefix, read_record, row_prefix,
+    Write, Writes, is_pending, outbox_prefix, pending, pending_prefix, read_record,
 };
 use super::record::{RECORDS_PER_PACK, Seal};
 use super::{
@@ -115,9 +115,12 @@ impl StateStore for DiskState {
         state.ok_or_else(|| self.owner.failure().record("its records are missing"))
     }
 
-    async fn rows(&self) -> Result<Vec<Row>, StoreError> {
+    async fn rows(&self) -> Result<Vec<OutboxEntry>, StoreError> {
         let entries = self.owner.request(Request::Rows).await?;
-        entries.iter().map(|(_, row)| read_record(row)).collect()
+        entries
+            .iter()
+            .map(|(_, entry)| read_record(entry))
+            .collect()
     }
 
     async fn export(&self) -> Result<Vec<Entry>, StoreError> {
@@ -169,7 +172,7 @@ impl Engine for Writer {
                 Request::Commit(..) => {}
                 Request::Load(reply) => reply.send(Ok(self.tree.entries()?)),
                 Request::Rows(reply) => {
-                    reply.send(Ok(self.tree.scan(&row_prefix(), usize::MAX)?))
+                    reply.send(Ok(self.tree.scan(&outbox_prefix(), usize::MAX)?))
                 }
                 Request::Pending(limit, reply) => reply.send(self.pending(*limit)?),
                 Request::Size(reply) => reply.send(Ok(self.tree.size()?)),

@@ -31,7 +31,7 @@ use tokio::sync::Mutex;
 use vigilmon_common::heartbeat::Ping;
 use vigilmon_common::id::{ChannelId, MonitorId, ProjectId};
 use vigilmon_common::incident::Incident;
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::response_times::{Points, SteppedSpan};
 use vigilmon_common::simulation::RecordedResult;
 use vigilmon_common::time::Time;
@@ -109,7 +109,7 @@ pub trait StateStore: Send + Sync {
     ///
     /// # Errors
     /// The store failed, or holds a record that this version cannot read.
-    async fn rows(&self) -> Result<Vec<Row>, StoreError> {
+    async fn rows(&self) -> Result<Vec<OutboxEntry>, StoreError> {
         Ok(self.load().await?.rows.into_values().collect())
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use vigilmon_common::heartbeat::FIRES_AFTER;
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::{Incident, Subject, Transition, TransitionKind};
-use vigilmon_common::notify::row::{Row, RowSubject};
+use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
 use vigilmon_common::time::Time;
 
 use super::ancestors::{GRACE, PROPAGATION};
@@ -96,23 +96,23 @@ impl Record {
     }
 
     /// Checks a notification that has just become ready to be sent.
-    pub(super) fn queued(&mut self, sim: &Sim, row: &Row) {
-        let RowSubject::Incident(id) = row.subject else {
+    pub(super) fn queued(&mut self, sim: &Sim, entry: &OutboxEntry) {
+        let RowSubject::Incident(id) = entry.subject else {
             return;
         };
         let Some(alert) = self.alerts.get(&id) else {
             return;
         };
-        let to = receiver(row.channel);
+        let to = receiver(entry.channel);
         let about = format!("{} to {}", sim.world.name(alert.node), RECEIVERS[to]);
-        let is_opening = row.event == "incident.opened";
+        let is_opening = entry.event == "incident.opened";
         sim.require(
             is_opening == alert.notified_at[to].is_none(),
             "a receiver gets one opening, before any other notification",
             &about,
         );
         let mut transitions = self.incidents[&id].transitions.iter();
-        let transition = transitions.find(|it| it.seq == row.seq);
+        let transition = transitions.find(|it| it.seq == entry.seq);
         let is_relief = transition.is_some_and(|it| {
             matches!(
                 it.kind,
@@ -134,7 +134,7 @@ impl Record {
         }
         let alert = self.alerts.get_mut(&id).unwrap();
         alert.notified_at[to].get_or_insert(sim.now());
-        alert.has_resolution[to] |= row.event == "incident.resolved";
+        alert.has_resolution[to] |= entry.event == "incident.resolved";
     }
 
     fn check_opening(&self, sim: &Sim, alert: &Alert, to: usize, about: &str) {

@@ -39,7 +39,7 @@ impl Record {
                 transition.seq,
                 channel(HOOK),
             );
-            let has_row = commit.iter().any(|change| matches!(change, Change::PutRow(row) if (&row.subject, row.seq, row.channel) == key));
+            let has_entry = commit.iter().any(|change| matches!(change, Change::PutRow(entry) if (&entry.subject, entry.seq, entry.channel) == key));
             if transition.kind == Opened && self.is_silenced_outage(sim, incident) {
                 self.silenced_outages.insert(incident.id);
             }
@@ -54,7 +54,7 @@ impl Record {
                 && !transition.kind.sets_scope()
                 && self.notified_at(incident.id, HOOK).is_none();
             sim.require(
-                has_row || needs_no_notification || is_held,
+                has_entry || needs_no_notification || is_held,
                 "a transition and its messages are one commit",
                 incident.id,
             );

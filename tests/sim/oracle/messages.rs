@@ -6,7 +6,7 @@ use std::time::Duration;
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::TransitionKind;
 use vigilmon_common::notify::body::Body;
-use vigilmon_common::notify::row::{Purpose, Row, RowState, RowSubject};
+use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
 
 use crate::coordinator::receiver;
 use crate::faults::Receiver;
@@ -25,7 +25,7 @@ pub(crate) struct Messages {
 }
 
 struct Message {
-    row: Row,
+    row: OutboxEntry,
     received_at: Option<Duration>,
     /// The sender cannot know that the notification arrived.
     may_be_redelivered: bool,
@@ -41,26 +41,27 @@ impl Messages {
     }
 
     /// Call this for each entry that the outbox changes.
-    pub(crate) fn changed(&mut self, sim: &Sim, row: &Row) {
-        let RowState::Superseded(key) = &row.state else {
+    pub(crate) fn changed(&mut self, sim: &Sim, entry: &OutboxEntry) {
+        let RowState::Superseded(key) = &entry.state else {
             return;
         };
-        let Some(message) = self.stored.get_mut(&row.id) else {
+        let Some(message) = self.stored.get_mut(&entry.id) else {
             return;
         };
         message.is_superseded = true;
-        let monitor = |row: &Row| Some(Body::from_json(&row.body).ok()?.data.monitor?.id);
+        let monitor =
+            |entry: &OutboxEntry| Some(Body::from_json(&entry.body).ok()?.data.monitor?.id);
         let is_later_alert = |by: &Message| {
             by.row.key == *key
                 && by.received_at.is_some()
-                && by.row.id > row.id
-                && by.row.subject != row.subject
-                && monitor(&by.row).is_some_and(|it| Some(it) == monitor(row))
+                && by.row.id > entry.id
+                && by.row.subject != entry.subject
+                && monitor(&by.row).is_some_and(|it| Some(it) == monitor(entry))
         };
         sim.require(
-            receiver(row.channel) == MAIL && self.stored.values().any(is_later_alert),
+            receiver(entry.channel) == MAIL && self.stored.values().any(is_later_alert),
             "only an email is dropped, after one about the monitor's next incident",
-            &row.key,
+            &entry.key,
         );
     }
 
@@ -80,16 +81,19 @@ impl Messages {
     }
 
     /// Returns whether the outbox entry has just become ready to be sent.
-    pub(super) fn stored(&mut self, sim: &Sim, row: &Row) -> bool {
-        if row.is_waiting() || row.state != RowState::Pending || self.stored.contains_key(&row.id) {
+    pub(super) fn stored(&mut self, sim: &Sim, entry: &OutboxEntry) -> bool {
+        if entry.is_waiting()
+            || entry.state != RowState::Pending
+            || self.stored.contains_key(&entry.id)
+        {
             return false;
         }
         sim.require(
-            self.keys.insert(row.key.clone()),
+            self.keys.insert(entry.key.clone()),
             "two messages never share a key",
-            &row.key,
+            &entry.key,
         );
-        if let (Purpose::Step, RowSubject::Incident(incident)) = (row.purpose, &row.subject) {
+        if let (Purpose::Step, RowSubject::Incident(incident)) = (entry.purpose, &entry.subject) {
             sim.count("escalations");
             sim.require(
                 !self.acknowledged.contains(incident),
@@ -98,9 +102,9 @@ impl Messages {
             );
         }
         self.stored.insert(
-            row.id,
+            entry.id,
             Message {
-                row: row.clone(),
+                row: entry.clone(),
                 received_at: None,
                 may_be_redelivered: false,
                 is_superseded: false,
@@ -118,8 +122,13 @@ impl Messages {
         }
     }
 
-    pub(crate) fn attempted(&mut self, sim: &Sim, rows: &[Row], fault: Option<Receiver>) {
-        let (now, to) = (sim.now(), receiver(rows[0].channel));
+    pub(crate) fn attempted(
+        &mut self,
+        sim: &Sim,
+        entries: &[OutboxEntry],
+        fault: Option<Receiver>,
+    ) {
+        let (now, to) = (sim.now(), receiver(entries[0].channel));
         // The response takes up to a second.
         let is_early = self
             .limited_at
@@ -129,24 +138,24 @@ impl Messages {
         if fault == Some(Receiver::LimitsRate) {
             self.limited_at.insert(to, now);
         }
-        for row in rows {
+        for entry in entries {
             sim.trace(format_args!(
                 "{} is sent {} {} {fault:?}",
-                RECEIVERS[to], row.event, row.key
+                RECEIVERS[to], entry.event, entry.key
             ));
             if matches!(fault, None | Some(Receiver::AcceptsThenResets)) {
-                self.received(sim, row, fault.is_some());
+                self.received(sim, entry, fault.is_some());
             }
         }
     }
 
-    fn received(&mut self, sim: &Sim, row: &Row, is_response_lost: bool) {
-        let require = |holds, invariant| sim.require(holds, invariant, &row.key);
-        let Some(message) = self.stored.get_mut(&row.id) else {
+    fn received(&mut self, sim: &Sim, entry: &OutboxEntry, is_response_lost: bool) {
+        let require = |holds, invariant| sim.require(holds, invariant, &entry.key);
+        let Some(message) = self.stored.get_mut(&entry.id) else {
             return require(false, "no message is sent that was not stored");
         };
         require(
-            (&row.key, &row.body) == (&message.row.key, &message.row.body),
+            (&entry.key, &entry.body) == (&message.row.key, &message.row.body),
             "all attempts carry the same key and body",
         );
         if message.received_at.replace(sim.now()).is_some() {
@@ -161,11 +170,11 @@ impl Messages {
         let mut related = self
             .stored
             .values()
-            .filter(|other| other.row.subject == subject && other.row.channel == row.channel);
+            .filter(|other| other.row.subject == subject && other.row.channel == entry.channel);
         require(
             related
                 .clone()
-                .all(|other| other.row.seq >= row.seq || other.received_at.is_some()),
+                .all(|other| other.row.seq >= entry.seq || other.received_at.is_some()),
             "messages of an incident come in order",
         );
         require(

@@ -13,7 +13,7 @@ use vigilmon_common::incident::{
     AFFECTED_MAX, Incident, IncidentStatus, Scope, Subject, Transition, TransitionKind,
 };
 use vigilmon_common::monitor::{CheckHash, Monitor, MonitorSpec};
-use vigilmon_common::notify::row::{Row, RowSubject};
+use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
 use vigilmon_common::outcome::{Outcome, ReasonCode};
 use vigilmon_common::result::CheckResult;
 use vigilmon_common::vote::SummaryEntry;
@@ -270,21 +270,21 @@ impl Record {
     }
 
     /// Records a notification that has just become ready to be sent.
-    pub(super) fn record_notification(&mut self, sim: &Sim, row: &Row) {
-        let RowSubject::Incident(id) = row.subject else {
+    pub(super) fn record_notification(&mut self, sim: &Sim, entry: &OutboxEntry) {
+        let RowSubject::Incident(id) = entry.subject else {
             return;
         };
         let (world, incident) = (&sim.world, &self.incidents[&id]);
         match &incident.subject {
-            Subject::Monitor(facts) if !facts.is_heartbeat() && receiver(row.channel) == HOOK => {
+            Subject::Monitor(facts) if !facts.is_heartbeat() && receiver(entry.channel) == HOOK => {
                 let mut transitions = incident.transitions.iter();
-                if transitions.any(|it| it.seq == row.seq && it.by.is_none()) {
+                if transitions.any(|it| it.seq == entry.seq && it.by.is_none()) {
                     let is_failure = incident.scope == Scope::Global
-                        && !self.backstop.is_up_for_now(id, row.seq);
+                        && !self.backstop.is_up_for_now(id, entry.seq);
                     self.backstop.waits[world.monitor(facts.id)].alert = is_failure.then_some(id);
                 }
             }
-            Subject::System(facts) if incident.is_open() && row.event.ends_with(".opened") => {
+            Subject::System(facts) if incident.is_open() && entry.event.ends_with(".opened") => {
                 let mut monitors = listed(world, incident);
                 let report = match incident.reason.code {
                     _ if monitors_of(incident).is_some() => Report::Outage(monitors),

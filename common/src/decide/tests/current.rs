@@ -6,7 +6,7 @@ use super::*;
 use crate::incident::Subject;
 use crate::notify::body::Body;
 use crate::notify::routing::Routing;
-use crate::notify::row::{Row, RowSubject};
+use crate::notify::row::{OutboxEntry, RowSubject};
 
 fn refused(text: &str) -> Outcome {
     Outcome::Down(Reason::new(ReasonCode::TcpRefused, text))
@@ -151,13 +151,13 @@ fn a_warning_released_after_a_rename_has_the_new_name() {
     let warning = warning.unwrap();
     let subject = (RowSubject::Warning(warning.id), warning.seq);
     let channel = ChannelId::from_bytes([1; 16]);
-    let held = Row {
+    let held = OutboxEntry {
         body: Body::of_warning(&warning, "").to_json(),
-        ..Row::new(1, String::new(), subject, channel, world.now)
+        ..OutboxEntry::new(1, String::new(), subject, channel, world.now)
     };
     world.save(|monitor| monitor.spec.name = Name::parse("gateway").unwrap());
     let (spec, routing) = (&world.monitor.spec, Routing::default());
-    let row = crate::notify::warnings::fire(held, spec, &mut world.state, &routing, world.now);
-    let body = Body::from_json(&row.body).unwrap();
+    let entry = crate::notify::warnings::fire(held, spec, &mut world.state, &routing, world.now);
+    let body = Body::from_json(&entry.body).unwrap();
     assert_eq!(body.data.monitor.unwrap().name, "gateway");
 }

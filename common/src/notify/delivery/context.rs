@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use vigilmon_model::time::Time;
 
 use super::{Change, Report};
-use crate::notify::row::Row;
+use crate::notify::row::OutboxEntry;
 
 /// The context of one call to [`super::Delivery::on`].
 pub(super) struct Context<'a> {
@@ -16,22 +16,22 @@ pub(super) struct Context<'a> {
 }
 
 impl Context<'_> {
-    pub(super) fn save(&mut self, row: Row) {
-        self.changes.insert(row.id, Change::Save(row));
+    pub(super) fn save(&mut self, entry: OutboxEntry) {
+        self.changes.insert(entry.id, Change::Save(entry));
     }
 
-    pub(super) fn settle(&mut self, row: Row) {
-        self.changes.insert(row.id, Change::Settle(row));
+    pub(super) fn settle(&mut self, entry: OutboxEntry) {
+        self.changes.insert(entry.id, Change::Settle(entry));
     }
 
     /// Removes a retained entry that is no longer needed.
-    pub(super) fn forget(&mut self, row: Row) {
-        let saved_now = self.changes.contains_key(&row.id);
+    pub(super) fn forget(&mut self, entry: OutboxEntry) {
+        let saved_now = self.changes.contains_key(&entry.id);
         let change = if saved_now {
-            Change::Settle(row.clone())
+            Change::Settle(entry.clone())
         } else {
-            Change::Forget(row.id)
+            Change::Forget(entry.id)
         };
-        self.changes.insert(row.id, change);
+        self.changes.insert(entry.id, change);
     }
 }

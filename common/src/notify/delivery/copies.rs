@@ -3,17 +3,17 @@
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::identity::copy_key;
 
-use super::{COPY_AFTER, COPY_MEMORY, Context, Delivery, Entry, fresh_copy};
-use crate::notify::row::{Purpose, Row, RowState, RowSubject};
+use super::{COPY_AFTER, COPY_MEMORY, Context, Delivery, Queued, fresh_copy};
+use crate::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
 
 impl Delivery {
     /// Copies an entry and all later ones in its line, so that the fallback channel also receives
     /// the resolution.
     pub(super) fn copy(&mut self, id: u64, cx: &mut Context<'_>) {
-        let Some(entry) = self.entries.get(&id) else {
+        let Some(queued) = self.entries.get(&id) else {
             return;
         };
-        let (subject, channel) = (entry.row.subject.clone(), entry.row.channel);
+        let (subject, channel) = (queued.entry.subject.clone(), queued.entry.channel);
         let line = self.queues.line_of(&subject, channel);
         let behind = line.into_iter().skip_while(|other| *other != id);
         for id in behind {
@@ -22,25 +22,25 @@ impl Delivery {
     }
 
     fn copy_one(&mut self, id: u64, cx: &mut Context<'_>) {
-        let Some(entry) = self.entries.get_mut(&id) else {
+        let Some(queued) = self.entries.get_mut(&id) else {
             return;
         };
-        let row = &mut entry.row;
-        let Some(to) = row.fallback.filter(|_| !row.fell_back) else {
+        let entry = &mut queued.entry;
+        let Some(to) = entry.fallback.filter(|_| !entry.fell_back) else {
             return;
         };
-        row.fell_back = true;
-        self.copy_due.remove(&(row.created_at + COPY_AFTER, id));
-        cx.save(row.clone());
-        let row = row.clone();
-        if self.has_transition(&row.subject, row.seq, to) {
+        entry.fell_back = true;
+        self.copy_due.remove(&(entry.created_at + COPY_AFTER, id));
+        cx.save(entry.clone());
+        let entry = entry.clone();
+        if self.has_transition(&entry.subject, entry.seq, to) {
             return;
         }
-        let copy = Row {
+        let copy = OutboxEntry {
             channel: to,
-            purpose: Purpose::Fallback(row.channel),
+            purpose: Purpose::Fallback(entry.channel),
             created_at: cx.now,
-            ..fresh_copy(&row, copy_key(&row.key, to), cx)
+            ..fresh_copy(&entry, copy_key(&entry.key, to), cx)
         };
         cx.save(copy.clone());
         self.enqueue(copy, cx);
@@ -53,12 +53,12 @@ impl Delivery {
         let waiting = self.queues.line_of(subject, channel);
         let mut waiting = waiting.iter().filter_map(|id| self.entries.get(id));
         let delivered = self.retained.get(subject);
-        let tried = |e: &Entry| e.in_flight || e.row.attempts > 0;
-        waiting.any(|e| e.row.seq == seq || (e.row.seq > seq && tried(e)))
-            || delivered.is_some_and(|rows| {
-                let sent = |row: &&Row| matches!(row.state, RowState::Sent(_));
-                let mut to_channel = rows.iter().filter(sent).filter(|r| r.channel == channel);
-                to_channel.any(|row| row.seq >= seq)
+        let tried = |e: &Queued| e.in_flight || e.entry.attempts > 0;
+        waiting.any(|e| e.entry.seq == seq || (e.entry.seq > seq && tried(e)))
+            || delivered.is_some_and(|entries| {
+                let sent = |entry: &&OutboxEntry| matches!(entry.state, RowState::Sent(_));
+                let mut to_channel = entries.iter().filter(sent).filter(|r| r.channel == channel);
+                to_channel.any(|entry| entry.seq >= seq)
             })
     }
 
@@ -70,54 +70,56 @@ impl Delivery {
         channel: ChannelId,
         to: ChannelId,
     ) -> bool {
-        let is_it = |row: &Row| row.channel == to && row.purpose == Purpose::Fallback(channel);
+        let is_it = |entry: &OutboxEntry| {
+            entry.channel == to && entry.purpose == Purpose::Fallback(channel)
+        };
         let waiting = self.queues.line_of(subject, to);
         let delivered = self.retained.get(subject);
         waiting
             .iter()
             .filter_map(|id| self.entries.get(id))
-            .any(|entry| is_it(&entry.row))
-            || delivered.is_some_and(|rows| rows.iter().any(is_it))
+            .any(|queued| is_it(&queued.entry))
+            || delivered.is_some_and(|entries| entries.iter().any(is_it))
     }
 
     /// Supersedes the copy of a delivered entry, unless any copy about the subject was already
     /// attempted.
-    pub(super) fn supersede_copy(&mut self, row: &Row, cx: &mut Context<'_>) {
-        let Some(to) = row.fallback.filter(|_| row.fell_back) else {
+    pub(super) fn supersede_copy(&mut self, entry: &OutboxEntry, cx: &mut Context<'_>) {
+        let Some(to) = entry.fallback.filter(|_| entry.fell_back) else {
             return;
         };
-        let of_row = Purpose::Fallback(row.channel);
-        let told = |known: &Row| known.channel == to && known.purpose == of_row;
-        if let Some(delivered) = self.retained.get(&row.subject)
+        let of_entry = Purpose::Fallback(entry.channel);
+        let told = |known: &OutboxEntry| known.channel == to && known.purpose == of_entry;
+        if let Some(delivered) = self.retained.get(&entry.subject)
             && delivered.iter().any(told)
         {
             return;
         }
         let mut untried = None;
-        for id in self.queues.line_of(&row.subject, to) {
-            let Some(entry) = self.entries.get(&id).filter(|e| told(&e.row)) else {
+        for id in self.queues.line_of(&entry.subject, to) {
+            let Some(queued) = self.entries.get(&id).filter(|e| told(&e.entry)) else {
                 continue;
             };
-            if entry.in_flight || entry.row.attempts > 0 {
+            if queued.in_flight || queued.entry.attempts > 0 {
                 return;
             }
-            if entry.row.seq == row.seq {
+            if queued.entry.seq == entry.seq {
                 untried = Some(id);
             }
         }
         if let Some(id) = untried {
-            self.settle(id, RowState::Superseded(row.key.clone()), cx);
+            self.settle(id, RowState::Superseded(entry.key.clone()), cx);
         }
     }
 
-    pub(super) fn retain_settled(&mut self, row: Row) {
-        let rows = self.retained.entry(row.subject.clone());
-        rows.or_default().push(row);
+    pub(super) fn retain_settled(&mut self, entry: OutboxEntry) {
+        let entries = self.retained.entry(entry.subject.clone());
+        entries.or_default().push(entry);
     }
 
     pub(super) fn forget(&mut self, subject: &RowSubject, cx: &mut Context<'_>) {
-        for row in self.retained.remove(subject).unwrap_or_default() {
-            cx.forget(row);
+        for entry in self.retained.remove(subject).unwrap_or_default() {
+            cx.forget(entry);
         }
     }
 
@@ -125,11 +127,11 @@ impl Delivery {
     /// subscribe to resolutions.
     pub(super) fn forget_old(&mut self, cx: &mut Context<'_>) {
         let now = cx.now;
-        let old = |row: &Row| row.created_at + COPY_MEMORY <= now;
+        let old = |entry: &OutboxEntry| entry.created_at + COPY_MEMORY <= now;
         let forgotten: Vec<RowSubject> = self
             .retained
             .iter()
-            .filter(|(_, rows)| rows.iter().all(old))
+            .filter(|(_, entries)| entries.iter().all(old))
             .map(|(subject, _)| subject.clone())
             .collect();
         for subject in forgotten {

@@ -1,7 +1,9 @@
 //! Groups outbox entries into digests during an alert storm.
 
 use super::rate_limit::connection_limit;
-use super::{ChannelId, Context, Delivery, Destination, Row, RowSubject, Throttle, Time, next_at};
+use super::{
+    ChannelId, Context, Delivery, Destination, OutboxEntry, RowSubject, Throttle, Time, next_at,
+};
 use crate::notify::channel::Channel;
 
 /// Limits the entries per digest, because they are settled in one commit. The rest follow
@@ -40,19 +42,19 @@ impl Delivery {
 
     /// The earliest attempt of an entry, including the wait for a digest and the channel's backoff.
     #[must_use]
-    pub fn next_attempt(&self, row: &Row) -> Time {
-        let digest = self.queues.next_digest(&Destination::of(row));
-        let digest = digest.filter(|_| self.is_paced(row));
-        let held = digest.max(self.queues.backed_off_until(row));
-        held.map_or(row.next_at, |at| at.max(row.next_at))
+    pub fn next_attempt(&self, entry: &OutboxEntry) -> Time {
+        let digest = self.queues.next_digest(&Destination::of(entry));
+        let digest = digest.filter(|_| self.is_paced(entry));
+        let held = digest.max(self.queues.backed_off_until(entry));
+        held.map_or(entry.next_at, |at| at.max(entry.next_at))
     }
 
-    fn is_paced(&self, row: &Row) -> bool {
-        self.takes_digests.contains(&row.channel) && !matches!(row.subject, RowSubject::Test(_))
+    fn is_paced(&self, entry: &OutboxEntry) -> bool {
+        self.takes_digests.contains(&entry.channel) && !matches!(entry.subject, RowSubject::Test(_))
     }
 
     /// Collects the entries that share an attempt with `first`.
-    pub(super) fn gather(&mut self, first: Row, cx: &mut Context<'_>) -> Vec<Row> {
+    pub(super) fn gather(&mut self, first: OutboxEntry, cx: &mut Context<'_>) -> Vec<OutboxEntry> {
         let throttle = self.throttles.get_mut(&first.channel);
         let is_near_limit = throttle.is_some_and(|it| it.record(cx.now));
         if !self.is_paced(&first) {
@@ -64,40 +66,45 @@ impl Delivery {
         let is_retry = first.attempts > 0 || queue.failing_since.is_some();
         let has_waited = |next| is_retry || first.next_at <= next;
         let is_storm = queue.pace.next_digest().is_some_and(has_waited);
-        let mut rows = vec![first];
-        if !is_storm || self.add_waiting(&mut rows, &to, cx) {
+        let mut entries = vec![first];
+        if !is_storm || self.add_waiting(&mut entries, &to, cx) {
             let pace = &mut self.queues.queue(&to).pace;
-            pace.sent(rows.len(), cx.now);
+            pace.sent(entries.len(), cx.now);
             if is_near_limit {
                 pace.slow_down(cx.now);
             }
         }
-        rows
+        entries
     }
 
     /// Adds entire lines, so that a resolution does not wait another minute behind its opening.
     /// Returns whether all due entries fit: a digest has a size limit and a single recipient list.
-    fn add_waiting(&mut self, rows: &mut Vec<Row>, to: &Destination, cx: &mut Context<'_>) -> bool {
-        let heads = [rows[0].id].into_iter().chain(self.queues.waiting(to));
+    fn add_waiting(
+        &mut self,
+        entries: &mut Vec<OutboxEntry>,
+        to: &Destination,
+        cx: &mut Context<'_>,
+    ) -> bool {
+        let heads = [entries[0].id].into_iter().chain(self.queues.waiting(to));
         let heads = heads.filter_map(|id| self.entries.get(&id));
-        let lines: Vec<Vec<u64>> = heads.map(|head| self.queues.line(&head.row)).collect();
+        let lines: Vec<Vec<u64>> = heads.map(|head| self.queues.line(&head.entry)).collect();
         let mut is_complete = true;
         for line in lines {
             for id in line {
                 self.split(id, cx);
-                let Some(entry) = self.entries.get_mut(&id).filter(|e| !e.in_flight) else {
+                let Some(queued) = self.entries.get_mut(&id).filter(|e| !e.in_flight) else {
                     continue;
                 };
-                if rows.len() == DIGEST_MAX || entry.row.recipients != rows[0].recipients {
+                if entries.len() == DIGEST_MAX || queued.entry.recipients != entries[0].recipients {
                     // An entry that awaits its own retry must not suspend pacing until then.
-                    is_complete &= entry.row.next_at > cx.now;
+                    is_complete &= queued.entry.next_at > cx.now;
                     break;
                 }
-                entry.in_flight = true;
-                let row = entry.row.clone();
+                queued.in_flight = true;
+                let entry = queued.entry.clone();
                 self.queues
-                    .set_in_flight(&row, true, next_at(&self.entries));
-                rows.push(row);
+                    .set_in_flight(&entry, true, next_at(&self.entries));
+                entries.push(entry);
             }
         }
         is_complete

@@ -4,14 +4,14 @@ use vigilmon_model::id::{ChannelId, IncidentId};
 use vigilmon_model::time::Time;
 
 use super::DeliveryOutcome;
-use crate::notify::row::Row;
+use crate::notify::row::OutboxEntry;
 
 /// An input to the outbox state machine.
 #[derive(Clone, Debug)]
 pub enum Input {
     /// Entries that were committed: new ones, deferred ones that their owner evaluated, or all at
     /// startup.
-    Added(Vec<Row>),
+    Added(Vec<OutboxEntry>),
     /// An attempt has ended.
     Finished {
         /// The ID of the entry.
@@ -40,12 +40,12 @@ pub struct Effects {
     /// Must be saved first, in one commit.
     pub changes: Vec<Change>,
     /// Entries to deliver. Report each outcome with [`Input::Finished`].
-    pub attempts: Vec<Row>,
+    pub attempts: Vec<OutboxEntry>,
     /// Groups to deliver as one notification each. Report the outcome under the first entry's ID.
-    pub digests: Vec<Vec<Row>>,
+    pub digests: Vec<Vec<OutboxEntry>>,
     /// Deferred entries that are due. The incident's owner evaluates and stores each one, which
     /// then returns as [`Input::Added`].
-    pub steps: Vec<Row>,
+    pub steps: Vec<OutboxEntry>,
     /// Reports for the fleet owner. They can repeat, for example after a restart.
     pub reports: Vec<Report>,
 }
@@ -65,9 +65,9 @@ impl Effects {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Change {
     /// Saves the entry, which may be settled but still needed.
-    Save(Row),
+    Save(OutboxEntry),
     /// Removes a newly settled entry from the outbox.
-    Settle(Row),
+    Settle(OutboxEntry),
     /// Removes an entry that was settled and saved earlier.
     Forget(u64),
 }
@@ -77,7 +77,7 @@ impl Change {
     #[must_use]
     pub const fn row(&self) -> u64 {
         match self {
-            Self::Save(row) | Self::Settle(row) => row.id,
+            Self::Save(entry) | Self::Settle(entry) => entry.id,
             Self::Forget(id) => *id,
         }
     }

@@ -41,9 +41,9 @@ impl Pace {
     }
 
     /// Records a notification with `rows` entries. A single-entry notification ends a storm.
-    pub(super) fn sent(&mut self, rows: usize, now: Time) {
+    pub(super) fn sent(&mut self, entries: usize, now: Time) {
         match self {
-            Self::Storm { since, next } if rows > 1 => {
+            Self::Storm { since, next } if entries > 1 => {
                 let is_young = now < *since + LONG_GAP;
                 *next = now + if is_young { SHORT_GAP } else { LONG_GAP };
             }

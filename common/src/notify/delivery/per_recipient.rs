@@ -2,8 +2,8 @@
 
 use vigilmon_model::identity::receiver_key;
 
-use super::{Context, Delivery, Entry, Recipients, Refusal, RowSubject, backoff, fresh_copy};
-use crate::notify::row::Row;
+use super::{Context, Delivery, Queued, Recipients, Refusal, RowSubject, backoff, fresh_copy};
+use crate::notify::row::OutboxEntry;
 
 impl Delivery {
     /// Applies per-recipient outcomes. If any recipient accepted, the entry is delivered, and
@@ -11,7 +11,7 @@ impl Delivery {
     /// the entry is retried without the permanently rejected recipients.
     pub(super) fn apply_recipient_outcomes(
         &mut self,
-        mut row: Row,
+        mut entry: OutboxEntry,
         reached: bool,
         rejections: Vec<Refusal>,
         random: u64,
@@ -20,61 +20,61 @@ impl Delivery {
         if !reached {
             let rejected = rejections.iter().filter(|rejection| rejection.is_final());
             let rejected = rejected.map(|rejection| rejection.receiver.clone());
-            row.recipients.without.extend(rejected);
-            self.failed(row, Refusal::joined(&rejections), random, cx);
+            entry.recipients.without.extend(rejected);
+            self.failed(entry, Refusal::joined(&rejections), random, cx);
             return;
         }
-        let is_test = matches!(row.subject, RowSubject::Test(_));
+        let is_test = matches!(entry.subject, RowSubject::Test(_));
         let retryable = rejections
             .into_iter()
             .filter(|rejection| !rejection.is_final());
         for Refusal { receiver, failure } in retryable.filter(|_| !is_test) {
-            let apart = Row {
+            let apart = OutboxEntry {
                 attempts: 1,
                 next_at: cx.now + backoff(1, random),
                 first_failed_at: Some(cx.now),
                 last_error: failure.text,
-                ..recipient_entry(&row, receiver, cx)
+                ..recipient_entry(&entry, receiver, cx)
             };
             cx.save(apart.clone());
             self.enqueue(apart, cx);
         }
-        self.delivered(row, cx);
+        self.delivered(entry, cx);
     }
 
     /// Before an attempt, creates separate entries for recipients with an earlier notification of
     /// the same subject pending, to preserve their order.
     pub(super) fn split(&mut self, id: u64, cx: &mut Context<'_>) {
-        let Some(Entry { row, .. }) = self.entries.get(&id) else {
+        let Some(Queued { entry, .. }) = self.entries.get(&id) else {
             return;
         };
-        if row.recipients.only.is_some() {
+        if entry.recipients.only.is_some() {
             return;
         }
-        let mut row = row.clone();
-        let mut waiting = self.queues.split_recipients(&row.subject, row.channel);
-        waiting.retain(|receiver| !row.recipients.without.contains(receiver));
+        let mut entry = entry.clone();
+        let mut waiting = self.queues.split_recipients(&entry.subject, entry.channel);
+        waiting.retain(|receiver| !entry.recipients.without.contains(receiver));
         if waiting.is_empty() {
             return;
         }
         for receiver in waiting {
-            let apart = recipient_entry(&row, receiver.clone(), cx);
-            row.recipients.without.push(receiver);
+            let apart = recipient_entry(&entry, receiver.clone(), cx);
+            entry.recipients.without.push(receiver);
             cx.save(apart.clone());
             self.enqueue(apart, cx);
         }
-        self.update(row.clone());
-        cx.save(row);
+        self.update(entry.clone());
+        cx.save(entry);
     }
 }
 
 /// Creates an entry for one recipient. It has no fallback, because the channel reaches the others.
-fn recipient_entry(row: &Row, receiver: String, cx: &mut Context<'_>) -> Row {
-    Row {
+fn recipient_entry(entry: &OutboxEntry, receiver: String, cx: &mut Context<'_>) -> OutboxEntry {
+    OutboxEntry {
         recipients: Recipients {
             only: Some(receiver.clone()),
             without: Vec::new(),
         },
-        ..fresh_copy(row, receiver_key(&row.key, &receiver), cx)
+        ..fresh_copy(entry, receiver_key(&entry.key, &receiver), cx)
     }
 }

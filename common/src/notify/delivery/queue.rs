@@ -11,7 +11,7 @@ use vigilmon_model::time::Time;
 
 use super::pace::Pace;
 use super::rejections::Rejections;
-use crate::notify::row::{Row, RowSubject};
+use crate::notify::row::{OutboxEntry, RowSubject};
 
 /// Limits on concurrent delivery attempts.
 #[derive(Clone, Copy, Debug)]
@@ -71,10 +71,10 @@ impl Destination {
         }
     }
 
-    pub(super) fn of(row: &Row) -> Self {
+    pub(super) fn of(entry: &OutboxEntry) -> Self {
         Self {
-            channel: row.channel,
-            recipient: row.recipients.only.clone(),
+            channel: entry.channel,
+            recipient: entry.recipients.only.clone(),
         }
     }
 }
@@ -88,7 +88,7 @@ type LinePosition = (u32, u64);
 
 #[derive(Debug, Default)]
 struct Line {
-    rows: BTreeSet<LinePosition>,
+    entries: BTreeSet<LinePosition>,
     in_flight: bool,
     /// The due time and ID under which the head is queued.
     armed: Option<(Time, u64)>,
@@ -188,8 +188,8 @@ impl Queues {
         let from = (subject.clone(), Destination::whole(channel));
         let lines = self.lines.range(from..);
         let of_channel = lines.take_while(|((s, to), _)| s == subject && to.channel == channel);
-        let with_rows = of_channel.filter(|(_, line)| !line.rows.is_empty());
-        with_rows
+        let with_entries = of_channel.filter(|(_, line)| !line.entries.is_empty());
+        with_entries
             .filter_map(|((_, to), _)| to.recipient.clone())
             .collect()
     }
@@ -237,7 +237,7 @@ impl Queues {
         }
         for line in lines.values_mut() {
             let Line {
-                rows: _,
+                entries: _,
                 in_flight: _,
                 armed,
             } = line;
@@ -255,49 +255,49 @@ impl Queues {
     }
 
     /// Adds an entry to its line.
-    pub(super) fn join(&mut self, row: &Row, next_at: impl Fn(u64) -> Time) {
-        let key = key(row);
+    pub(super) fn join(&mut self, entry: &OutboxEntry, next_at: impl Fn(u64) -> Time) {
+        let key = key(entry);
         // The channel's own queue is never removed, so its pending count is still reported at zero.
-        self.queue(&Destination::whole(row.channel));
+        self.queue(&Destination::whole(entry.channel));
         self.queue(&key.1).pending += 1;
         let line = self.lines.entry(key.clone()).or_default();
-        line.rows.insert((row.seq, row.id));
+        line.entries.insert((entry.seq, entry.id));
         self.arm(&key, next_at);
     }
 
     /// Removes a settled entry from its line and queues the next one.
-    pub(super) fn leave(&mut self, row: &Row, next_at: impl Fn(u64) -> Time) {
-        let key = key(row);
+    pub(super) fn leave(&mut self, entry: &OutboxEntry, next_at: impl Fn(u64) -> Time) {
+        let key = key(entry);
         let queue = self.queue(&key.1);
         queue.pending = queue.pending.saturating_sub(1);
-        queue.rejections.forget(row.id);
+        queue.rejections.forget(entry.id);
         if let Some(line) = self.lines.get_mut(&key) {
-            line.rows.remove(&(row.seq, row.id));
+            line.entries.remove(&(entry.seq, entry.id));
         }
         self.arm(&key, next_at);
     }
 
     /// Releases the concurrency slot of a finished attempt.
-    pub(super) fn finish_attempt(&mut self, row: &Row, next_at: impl Fn(u64) -> Time) {
-        let key = key(row);
+    pub(super) fn finish_attempt(&mut self, entry: &OutboxEntry, next_at: impl Fn(u64) -> Time) {
+        let key = key(entry);
         let queue = self.queue(&key.1);
         queue.in_flight = queue.in_flight.saturating_sub(1);
         if key.1.recipient.is_some()
-            && let Some(in_flight) = self.recipient_attempts.get_mut(&row.channel)
+            && let Some(in_flight) = self.recipient_attempts.get_mut(&entry.channel)
         {
             *in_flight = in_flight.saturating_sub(1);
         }
-        self.set_in_flight(row, false, next_at);
+        self.set_in_flight(entry, false, next_at);
     }
 
     /// Marks an entry's line without occupying a slot, because the entries of a digest share one.
     pub(super) fn set_in_flight(
         &mut self,
-        row: &Row,
+        entry: &OutboxEntry,
         in_flight: bool,
         next_at: impl Fn(u64) -> Time,
     ) {
-        let key = key(row);
+        let key = key(entry);
         if let Some(line) = self.lines.get_mut(&key) {
             line.in_flight = in_flight;
         }
@@ -305,8 +305,8 @@ impl Queues {
     }
 
     /// Requeues an entry after its due time has changed.
-    pub(super) fn rearm(&mut self, row: &Row, next_at: impl Fn(u64) -> Time) {
-        self.arm(&key(row), next_at);
+    pub(super) fn rearm(&mut self, entry: &OutboxEntry, next_at: impl Fn(u64) -> Time) {
+        self.arm(&key(entry), next_at);
     }
 
     /// The IDs of a subject's entries for a whole channel, in order.
@@ -314,13 +314,13 @@ impl Queues {
         let line = self
             .lines
             .get(&(subject.clone(), Destination::whole(channel)));
-        line.map_or_else(Vec::new, |l| l.rows.iter().map(|(_, id)| *id).collect())
+        line.map_or_else(Vec::new, |l| l.entries.iter().map(|(_, id)| *id).collect())
     }
 
     /// The IDs in this entry's line, in order.
-    pub(super) fn line(&self, row: &Row) -> Vec<u64> {
-        let line = self.lines.get(&key(row));
-        line.map_or_else(Vec::new, |l| l.rows.iter().map(|(_, id)| *id).collect())
+    pub(super) fn line(&self, entry: &OutboxEntry) -> Vec<u64> {
+        let line = self.lines.get(&key(entry));
+        line.map_or_else(Vec::new, |l| l.entries.iter().map(|(_, id)| *id).collect())
     }
 
     pub(super) fn next_digest(&self, to: &Destination) -> Option<Time> {
@@ -328,10 +328,10 @@ impl Queues {
     }
 
     /// The earliest attempt of an entry while its channel is backed off.
-    pub(super) fn backed_off_until(&self, row: &Row) -> Option<Time> {
-        let queue = self.queues.get(&Destination::of(row))?;
-        let is_test = matches!(row.subject, RowSubject::Test(_));
-        queue.rejections.not_before(row.id).filter(|_| !is_test)
+    pub(super) fn backed_off_until(&self, entry: &OutboxEntry) -> Option<Time> {
+        let queue = self.queues.get(&Destination::of(entry))?;
+        let is_test = matches!(entry.subject, RowSubject::Test(_));
+        queue.rejections.not_before(entry.id).filter(|_| !is_test)
     }
 
     pub(super) fn set_service_limits(
@@ -447,7 +447,7 @@ impl Queues {
         if let Some(armed) = line.armed.take() {
             due.remove(&armed);
         }
-        match line.rows.first() {
+        match line.entries.first() {
             Some((_, id)) if !line.in_flight => {
                 let armed = (next_at(*id), *id);
                 due.insert(armed);
@@ -462,8 +462,8 @@ impl Queues {
     }
 }
 
-fn key(row: &Row) -> LineKey {
-    (row.subject.clone(), Destination::of(row))
+fn key(entry: &OutboxEntry) -> LineKey {
+    (entry.subject.clone(), Destination::of(entry))
 }
 
 /// How long deliveries must fail before the channel is reported as failing.

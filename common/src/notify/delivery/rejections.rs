@@ -16,7 +16,8 @@ use std::time::Duration;
 use vigilmon_model::time::Time;
 
 use super::{
-    Context, Delivery, DeliveryOutcome, Destination, EXPIRY, Failure, FailureKind, Row, RowSubject,
+    Context, Delivery, DeliveryOutcome, Destination, EXPIRY, Failure, FailureKind, OutboxEntry,
+    RowSubject,
 };
 
 /// Rejections of this many different notifications start the backoff.
@@ -34,7 +35,7 @@ type Due = (Time, u64);
 #[derive(Debug, Default)]
 pub(super) struct Rejections {
     /// Pending entries that were rejected at least once.
-    rows: BTreeSet<u64>,
+    entries: BTreeSet<u64>,
     /// Up to [`THRESHOLD`] entries that were rejected since the last delivery.
     streak: BTreeSet<u64>,
     backoff: Option<Backoff>,
@@ -54,8 +55,8 @@ struct Backoff {
 impl Rejections {
     /// Counts one rejected request, which carried `first` and, in a digest, `others`.
     fn record(&mut self, first: u64, others: &[u64], now: Time) {
-        let was_fresh = self.rows.insert(first);
-        self.rows.extend(others);
+        let was_fresh = self.entries.insert(first);
+        self.entries.extend(others);
         if self.streak.len() < THRESHOLD {
             self.streak.insert(first);
         }
@@ -83,14 +84,14 @@ impl Rejections {
         self.backoff = None;
     }
 
-    pub(super) fn forget(&mut self, row: u64) {
-        self.rows.remove(&row);
+    pub(super) fn forget(&mut self, entry: u64) {
+        self.entries.remove(&entry);
     }
 
     /// The earliest attempt of an entry during a backoff.
-    pub(super) fn not_before(&self, row: u64) -> Option<Time> {
+    pub(super) fn not_before(&self, entry: u64) -> Option<Time> {
         let backoff = self.backoff.as_ref()?;
-        Some(if self.rows.contains(&row) {
+        Some(if self.entries.contains(&entry) {
             backoff.retry_at
         } else {
             backoff.fresh_at
@@ -104,12 +105,12 @@ impl Rejections {
         };
         let floor = backoff.fresh_at.min(backoff.retry_at);
         let mut earliest = self.start(*due.first()?);
-        for row in due {
+        for entry in due {
             // Entries are sorted by due time, so none of the rest can start earlier.
-            if row.0.max(floor) >= earliest {
+            if entry.0.max(floor) >= earliest {
                 break;
             }
-            earliest = earliest.min(self.start(*row));
+            earliest = earliest.min(self.start(*entry));
         }
         Some(earliest)
     }
@@ -119,8 +120,11 @@ impl Rejections {
         let Some(backoff) = &self.backoff else {
             return due.first().copied();
         };
-        let mut ready = due.iter().copied().filter(|row| self.start(*row) <= now);
-        let fresh = ready.clone().filter(|(_, id)| !self.rows.contains(id));
+        let mut ready = due
+            .iter()
+            .copied()
+            .filter(|entry| self.start(*entry) <= now);
+        let fresh = ready.clone().filter(|(_, id)| !self.entries.contains(id));
         let fresh = if backoff.oldest_next {
             fresh.min_by_key(|(_, id)| *id)
         } else {
@@ -137,7 +141,7 @@ impl Rejections {
 
     pub(super) fn clock_set(&mut self, by_millis: i64) {
         let Self {
-            rows: _,
+            entries: _,
             streak: _,
             backoff,
         } = self;
@@ -163,7 +167,7 @@ impl Delivery {
     /// Updates the channel's backoff with the outcome of one request.
     pub(super) fn count_rejection(
         &mut self,
-        first: &Row,
+        first: &OutboxEntry,
         others: &[u64],
         outcome: &DeliveryOutcome,
         now: Time,
@@ -196,13 +200,14 @@ impl Delivery {
         let failure = Failure::transient(queue.last_error.clone());
         let mut heads = self.queues.waiting(to);
         while let Some(id) = heads.pop() {
-            let entry = self.entries.get(&id).filter(|entry| !entry.in_flight);
-            let Some(entry) = entry.filter(|entry| entry.row.created_at + EXPIRY <= cx.now) else {
+            let queued = self.entries.get(&id).filter(|queued| !queued.in_flight);
+            let Some(queued) = queued.filter(|queued| queued.entry.created_at + EXPIRY <= cx.now)
+            else {
                 continue;
             };
-            let row = entry.row.clone();
-            heads.extend(self.queues.line(&row).get(1));
-            self.give_up(row, failure.clone(), cx);
+            let entry = queued.entry.clone();
+            heads.extend(self.queues.line(&entry).get(1));
+            self.give_up(entry, failure.clone(), cx);
         }
     }
 }

@@ -23,23 +23,23 @@ fn subject(n: u8) -> RowSubject {
 }
 
 /// An outbox entry as `plan` creates it. Entries for `A` have `B` as their fallback.
-fn row(id: u64, incident: u8, seq: u32, channel: u8, event: &str) -> Row {
+fn test_entry(id: u64, incident: u8, seq: u32, channel: u8, event: &str) -> OutboxEntry {
     let (subject, to) = (subject(incident), channel_id(channel));
     let key = notification_key(Epoch::default(), &subject, seq, to, Purpose::Notice, 0);
-    Row {
+    OutboxEntry {
         event: event.to_owned(),
         body: format!("{event} {seq}"),
         fallback: (channel == A).then(|| channel_id(B)),
-        ..Row::new(id, key, (subject, seq), to, START)
+        ..OutboxEntry::new(id, key, (subject, seq), to, START)
     }
 }
 
-fn opened(id: u64, incident: u8, channel: u8) -> Row {
-    row(id, incident, 1, channel, "incident.opened")
+fn opened(id: u64, incident: u8, channel: u8) -> OutboxEntry {
+    test_entry(id, incident, 1, channel, "incident.opened")
 }
 
-fn resolved(id: u64, incident: u8, channel: u8) -> Row {
-    row(id, incident, 2, channel, "incident.resolved")
+fn resolved(id: u64, incident: u8, channel: u8) -> OutboxEntry {
+    test_entry(id, incident, 2, channel, "incident.resolved")
 }
 
 /// The delivery state machine with a simulated clock and store.
@@ -47,11 +47,11 @@ struct Fixture {
     machine: Delivery,
     now: Time,
     next_id: u64,
-    stored: BTreeMap<u64, Row>,
-    log: BTreeMap<u64, Row>,
+    stored: BTreeMap<u64, OutboxEntry>,
+    log: BTreeMap<u64, OutboxEntry>,
     reports: Vec<Report>,
     /// Escalation steps that were dispatched to their owners.
-    dispatched: Vec<Row>,
+    dispatched: Vec<OutboxEntry>,
     digests: Vec<Vec<u64>>,
     random: u64,
 }
@@ -72,7 +72,7 @@ impl Fixture {
     }
 
     /// Applies an input, commits the changes and returns the entries to attempt.
-    fn on(&mut self, input: Input) -> Vec<Row> {
+    fn on(&mut self, input: Input) -> Vec<OutboxEntry> {
         let next = &mut self.next_id;
         let mut ids = || {
             *next += 1;
@@ -81,17 +81,17 @@ impl Fixture {
         let effects = self.machine.on(input, self.now, &mut ids);
         for change in effects.changes {
             match change {
-                Change::Save(row) => {
-                    self.stored.insert(row.id, row);
+                Change::Save(entry) => {
+                    self.stored.insert(entry.id, entry);
                 }
-                Change::Settle(row) => {
-                    self.stored.remove(&row.id);
-                    self.log.insert(row.id, row);
+                Change::Settle(entry) => {
+                    self.stored.remove(&entry.id);
+                    self.log.insert(entry.id, entry);
                 }
                 Change::Forget(id) => {
-                    let row = self.stored.remove(&id).unwrap();
-                    assert_ne!(row.state, RowState::Pending);
-                    self.log.insert(id, row);
+                    let entry = self.stored.remove(&id).unwrap();
+                    assert_ne!(entry.state, RowState::Pending);
+                    self.log.insert(id, entry);
                 }
             }
         }
@@ -102,26 +102,27 @@ impl Fixture {
         effects.attempts
     }
 
-    fn add(&mut self, rows: Vec<Row>) -> Vec<u64> {
-        self.stored.extend(rows.iter().map(|r| (r.id, r.clone())));
-        ids(self.on(Input::Added(rows)))
+    fn add(&mut self, entries: Vec<OutboxEntry>) -> Vec<u64> {
+        self.stored
+            .extend(entries.iter().map(|r| (r.id, r.clone())));
+        ids(self.on(Input::Added(entries)))
     }
 
-    fn finish(&mut self, row: u64, outcome: DeliveryOutcome) -> Vec<u64> {
+    fn finish(&mut self, entry: u64, outcome: DeliveryOutcome) -> Vec<u64> {
         let random = self.random;
         ids(self.on(Input::Finished {
-            row,
+            row: entry,
             answer: outcome,
             random,
         }))
     }
 
-    fn fail(&mut self, row: u64) -> Vec<u64> {
-        self.finish(row, DeliveryOutcome::of_status(503, None))
+    fn fail(&mut self, entry: u64) -> Vec<u64> {
+        self.finish(entry, DeliveryOutcome::of_status(503, None))
     }
 
-    fn deliver(&mut self, row: u64) -> Vec<u64> {
-        self.finish(row, DeliveryOutcome::Delivered)
+    fn deliver(&mut self, entry: u64) -> Vec<u64> {
+        self.finish(entry, DeliveryOutcome::Delivered)
     }
 
     fn wait(&mut self, seconds: u64) -> Vec<u64> {
@@ -138,12 +139,12 @@ impl Fixture {
     /// Simulates a restart with the same store.
     fn restart(&mut self) -> Vec<u64> {
         self.machine = Delivery::new(Limits::default());
-        let rows = self.stored.values().cloned().collect();
-        ids(self.on(Input::Added(rows)))
+        let entries = self.stored.values().cloned().collect();
+        ids(self.on(Input::Added(entries)))
     }
 
-    fn state(&self, row: u64) -> &RowState {
-        let found = self.log.get(&row).or_else(|| self.stored.get(&row));
+    fn state(&self, entry: u64) -> &RowState {
+        let found = self.log.get(&entry).or_else(|| self.stored.get(&entry));
         &found.unwrap().state
     }
 }
@@ -152,8 +153,8 @@ fn permanent_failure() -> DeliveryOutcome {
     DeliveryOutcome::Failed(Failure::new(FailureKind::Permanent, "no such mailbox"))
 }
 
-fn ids(rows: Vec<Row>) -> Vec<u64> {
-    rows.into_iter().map(|row| row.id).collect()
+fn ids(entries: Vec<OutboxEntry>) -> Vec<u64> {
+    entries.into_iter().map(|entry| entry.id).collect()
 }
 
 /// No attempt.
@@ -183,13 +184,13 @@ fn a_resolution_waits_until_its_opening_is_delivered() {
 #[test]
 fn another_incident_and_another_channel_do_not_wait() {
     let mut fixture = Fixture::new();
-    let rows = vec![
+    let entries = vec![
         opened(1, 1, B),
         resolved(2, 1, B),
         opened(3, 2, B),
         opened(4, 1, A),
     ];
-    let mut tried = fixture.add(rows);
+    let mut tried = fixture.add(entries);
     tried.sort_unstable();
     assert_eq!(tried, [1, 3, 4]);
 }
@@ -208,15 +209,15 @@ fn a_recovered_channel_receives_all_pending_entries() {
     let mut fixture = Fixture::new();
     fixture.random = u64::MAX;
     fixture.add(vec![opened(1, 1, B), opened(2, 2, B)]);
-    for row in [1, 2] {
-        fixture.fail(row);
+    for entry in [1, 2] {
+        fixture.fail(entry);
     }
-    // Entry 1 fails until its backoff is long. Then entry 2 is delivered.
+    // Queued 1 fails until its backoff is long. Then entry 2 is delivered.
     let mut tried = Vec::new();
     while tried != [2] || fixture.stored[&1].attempts < 8 {
         tried = tried
             .into_iter()
-            .flat_map(|row| fixture.fail(row))
+            .flat_map(|entry| fixture.fail(entry))
             .collect();
         if tried.is_empty() {
             tried = fixture.wait(1);
@@ -290,7 +291,7 @@ fn a_rejected_entry_is_copied_immediately_and_retried_for_a_day() {
         fixture
             .wait(60)
             .into_iter()
-            .for_each(|row| drop(fixture.finish(row, DeliveryOutcome::of_status(400, None))));
+            .for_each(|entry| drop(fixture.finish(entry, DeliveryOutcome::of_status(400, None))));
     }
     while fixture.wait(60) != [1] {}
     fixture.deliver(1);
@@ -446,7 +447,7 @@ fn a_channel_is_reported_after_five_minutes_and_again_when_it_works() {
         fixture
             .wait(1)
             .into_iter()
-            .for_each(|row| drop(fixture.fail(row)));
+            .for_each(|entry| drop(fixture.fail(entry)));
     }
     let channel = channel_id(B);
     let error = "HTTP 503".to_owned();
@@ -486,7 +487,7 @@ fn an_entry_expires_after_a_day() {
         fixture
             .wait(0)
             .into_iter()
-            .for_each(|row| drop(fixture.fail(row)));
+            .for_each(|entry| drop(fixture.fail(entry)));
     }
     assert_eq!(fixture.now.since(START), EXPIRY);
     let dead = RowState::Dead("gave up after 24h: HTTP 503".to_owned());
@@ -544,9 +545,9 @@ fn slow_recipients_of_one_project_do_not_delay_other_projects() {
                 .configure_channel(channel.id, Some(&channel));
             fixture.machine.set_takes_digests(channel.id, false);
         }
-        let rows = channels.flat_map(|to| (0..10).map(move |n| (to, n)));
-        let rows = rows.map(|(to, n)| opened(u64::from(to) * 100 + u64::from(n), n, to));
-        fixture.add(rows.collect()).len()
+        let entries = channels.flat_map(|to| (0..10).map(move |n| (to, n)));
+        let entries = entries.map(|(to, n)| opened(u64::from(to) * 100 + u64::from(n), n, to));
+        fixture.add(entries.collect()).len()
     };
     let started: Vec<usize> = (1..=9)
         .map(|project| flood(&mut fixture, project))

@@ -10,11 +10,11 @@ use vigilmon_model::id::ChannelId;
 use vigilmon_model::time::Time;
 
 use super::{Context, Delivery};
-use crate::notify::row::{Purpose, Row, RowState, RowSubject};
+use crate::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
 
 #[derive(Debug)]
 struct Deferred {
-    row: Row,
+    entry: OutboxEntry,
     /// When to dispatch the entry to its owner.
     due: Time,
     is_dispatched: bool,
@@ -23,7 +23,7 @@ struct Deferred {
 /// The deferred entries.
 #[derive(Debug, Default)]
 pub(super) struct Waiting {
-    rows: BTreeMap<u64, Deferred>,
+    entries: BTreeMap<u64, Deferred>,
     due: BTreeSet<(Time, u64)>,
     /// The newest entry for each subject and channel.
     newest: BTreeMap<Line, u64>,
@@ -32,83 +32,88 @@ pub(super) struct Waiting {
 /// Subject, channel, and whether the entry is a reminder. Reminders supersede only other reminders.
 type Line = (RowSubject, ChannelId, bool);
 
-fn line_of(row: &Row) -> Line {
+fn line_of(entry: &OutboxEntry) -> Line {
     (
-        row.subject.clone(),
-        row.channel,
-        matches!(row.purpose, Purpose::Reminder(_)),
+        entry.subject.clone(),
+        entry.channel,
+        matches!(entry.purpose, Purpose::Reminder(_)),
     )
 }
 
 impl Waiting {
     pub(super) fn contains(&self, id: u64) -> bool {
-        self.rows.contains_key(&id)
+        self.entries.contains_key(&id)
     }
 
     /// Adds an entry. If its line already has one, keeps the newer and returns the older with the
     /// newer one's key. A dispatched entry is never superseded.
-    fn put(&mut self, row: Row) -> Option<(Row, String)> {
-        let line = line_of(&row);
-        let before = self.newest.get(&line).and_then(|id| self.rows.get(id));
-        if let Some(newer) = before.filter(|before| before.row.id > row.id) {
-            let key = newer.row.key.clone();
-            return Some((row, key));
+    fn put(&mut self, entry: OutboxEntry) -> Option<(OutboxEntry, String)> {
+        let line = line_of(&entry);
+        let before = self.newest.get(&line).and_then(|id| self.entries.get(id));
+        if let Some(newer) = before.filter(|before| before.entry.id > entry.id) {
+            let key = newer.entry.key.clone();
+            return Some((entry, key));
         }
         let replaced = before
             .filter(|held| !held.is_dispatched)
-            .map(|held| held.row.id);
+            .map(|held| held.entry.id);
         let replaced = replaced.and_then(|id| self.remove(id));
-        let key = row.key.clone();
-        self.newest.insert(line, row.id);
-        self.due.insert((row.next_at, row.id));
-        self.rows.insert(
-            row.id,
+        let key = entry.key.clone();
+        self.newest.insert(line, entry.id);
+        self.due.insert((entry.next_at, entry.id));
+        self.entries.insert(
+            entry.id,
             Deferred {
-                due: row.next_at,
-                row,
+                due: entry.next_at,
+                entry,
                 is_dispatched: false,
             },
         );
-        replaced.map(|row| (row, key))
+        replaced.map(|entry| (entry, key))
     }
 
-    fn remove(&mut self, id: u64) -> Option<Row> {
-        let Deferred { row, due, .. } = self.rows.remove(&id)?;
+    fn remove(&mut self, id: u64) -> Option<OutboxEntry> {
+        let Deferred { entry, due, .. } = self.entries.remove(&id)?;
         self.due.remove(&(due, id));
-        let line = line_of(&row);
+        let line = line_of(&entry);
         if self.newest.get(&line) == Some(&id) {
             self.newest.remove(&line);
         }
-        Some(row)
+        Some(entry)
     }
 
     /// Shifts due times after a wall clock jump, except for dispatched entries.
     pub(super) fn clock_set(&mut self, by_millis: i64) {
         let Self {
-            rows,
+            entries,
             due: schedule,
             newest: _,
         } = self;
         schedule.clear();
-        for (&id, deferred) in rows {
+        for (&id, deferred) in entries {
             let Deferred {
-                row,
+                entry,
                 due,
                 is_dispatched,
             } = deferred;
             if !*is_dispatched {
                 // A deferred entry has had no attempt, and its release sets `created_at`.
-                row.next_at = row.next_at.moved(by_millis);
-                *due = row.next_at;
+                entry.next_at = entry.next_at.moved(by_millis);
+                *due = entry.next_at;
                 schedule.insert((*due, id));
             }
         }
     }
 
     /// Makes the selected entries due, if a silence or a dependency holds them.
-    pub(super) fn reevaluate_held(&mut self, now: Time, is_selected: impl Fn(&Row) -> bool) {
-        for (&id, held) in &mut self.rows {
-            if held.row.is_held() && is_selected(&held.row) && self.due.remove(&(held.due, id)) {
+    pub(super) fn reevaluate_held(
+        &mut self,
+        now: Time,
+        is_selected: impl Fn(&OutboxEntry) -> bool,
+    ) {
+        for (&id, held) in &mut self.entries {
+            if held.entry.is_held() && is_selected(&held.entry) && self.due.remove(&(held.due, id))
+            {
                 held.due = now;
                 self.due.insert((now, id));
             }
@@ -116,13 +121,13 @@ impl Waiting {
     }
 
     /// The entries that have not been dispatched to their owner.
-    pub(super) fn undispatched(&self) -> impl Iterator<Item = &Row> {
-        let held = self.rows.values().filter(|held| !held.is_dispatched);
-        held.map(|held| &held.row)
+    pub(super) fn undispatched(&self) -> impl Iterator<Item = &OutboxEntry> {
+        let held = self.entries.values().filter(|held| !held.is_dispatched);
+        held.map(|held| &held.entry)
     }
 
-    pub(super) fn rows(&self) -> impl Iterator<Item = &Row> {
-        self.rows.values().map(|held| &held.row)
+    pub(super) fn entries(&self) -> impl Iterator<Item = &OutboxEntry> {
+        self.entries.values().map(|held| &held.entry)
     }
 
     /// When the next entry is due.
@@ -131,15 +136,15 @@ impl Waiting {
     }
 
     /// Marks the due entries as dispatched and returns them.
-    pub(super) fn take_due(&mut self, now: Time) -> Vec<Row> {
+    pub(super) fn take_due(&mut self, now: Time) -> Vec<OutboxEntry> {
         let mut due = Vec::new();
         while let Some((at, id)) = self.due.first().copied()
             && at <= now
         {
             self.due.remove(&(at, id));
-            if let Some(held) = self.rows.get_mut(&id) {
+            if let Some(held) = self.entries.get_mut(&id) {
                 held.is_dispatched = true;
-                due.push(held.row.clone());
+                due.push(held.entry.clone());
             }
         }
         due
@@ -148,36 +153,36 @@ impl Waiting {
 
 impl Delivery {
     /// Adds a deferred entry, which supersedes an older one for the same incident and channel.
-    pub(super) fn defer(&mut self, row: Row, cx: &mut Context<'_>) {
-        if let Some((mut row, by)) = self.waiting.put(row) {
-            self.settled.insert(row.id);
-            row.state = RowState::Superseded(by);
-            cx.settle(row);
+    pub(super) fn defer(&mut self, entry: OutboxEntry, cx: &mut Context<'_>) {
+        if let Some((mut entry, by)) = self.waiting.put(entry) {
+            self.settled.insert(entry.id);
+            entry.state = RowState::Superseded(by);
+            cx.settle(entry);
         }
     }
 
     /// Applies the owner's decision. The entry may also be unchanged, if it was reloaded from the
     /// store in the meantime.
-    pub(super) fn apply_owner_decision(&mut self, row: Row, cx: &mut Context<'_>) {
-        if row.is_waiting() {
-            let known = self.waiting.rows.get(&row.id);
-            if known.is_some_and(|held| held.row.next_at != row.next_at) {
-                self.waiting.remove(row.id);
-                self.defer(row, cx);
+    pub(super) fn apply_owner_decision(&mut self, entry: OutboxEntry, cx: &mut Context<'_>) {
+        if entry.is_waiting() {
+            let known = self.waiting.entries.get(&entry.id);
+            if known.is_some_and(|held| held.entry.next_at != entry.next_at) {
+                self.waiting.remove(entry.id);
+                self.defer(entry, cx);
             }
             return;
         }
-        self.waiting.remove(row.id);
-        if row.state == RowState::Pending {
-            self.enqueue(row, cx);
+        self.waiting.remove(entry.id);
+        if entry.state == RowState::Pending {
+            self.enqueue(entry, cx);
         } else {
-            self.withdrawn(row, cx);
+            self.withdrawn(entry, cx);
         }
     }
 
     /// Settles an entry that its owner decided not to send.
-    pub(super) fn withdrawn(&mut self, row: Row, cx: &mut Context<'_>) {
-        self.settled.insert(row.id);
-        cx.settle(row);
+    pub(super) fn withdrawn(&mut self, entry: OutboxEntry, cx: &mut Context<'_>) {
+        self.settled.insert(entry.id);
+        cx.settle(entry);
     }
 }

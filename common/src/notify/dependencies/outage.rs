@@ -75,18 +75,18 @@ impl Outage {
 /// The owners of an ancestor and of its dependents run concurrently. Without these channels, the
 /// dependents could be notified first when a silence ends or a common ancestor recovers.
 fn upcoming(incident: &Incident, routing: &Routing) -> impl Iterator<Item = ChannelId> {
-    let rows = incident.scheduled.rows.iter();
-    let held = rows.filter(|row| row.kind == ScheduledKind::Held);
+    let entries = incident.scheduled.rows.iter();
+    let held = entries.filter(|entry| entry.kind == ScheduledKind::Held);
     let routed = picks(&Case::of(incident), &[], routing).into_iter();
     let routed = routed
         .filter(|(_, by)| matches!(by, Picker::Route(_)) && asks_for(by.events(), event::OPENED));
     let mut channels: BTreeSet<ChannelId> = routed.map(|(channel, _)| channel).collect();
-    for row in held {
+    for entry in held {
         // ID 0 means that there is no outbox entry.
-        if row.id != 0 {
-            channels.insert(row.channel);
+        if entry.id != 0 {
+            channels.insert(entry.channel);
         } else {
-            channels.remove(&row.channel);
+            channels.remove(&entry.channel);
         }
     }
     channels.retain(|channel| !steps::is_notified(incident, *channel));

@@ -26,7 +26,7 @@ struct Fixture {
     incident: Incident,
     routing: Routing,
     router: Option<Ancestor>,
-    rows: Vec<Row>,
+    entries: Vec<OutboxEntry>,
     now: Time,
     last_id: u64,
 }
@@ -42,7 +42,7 @@ impl Fixture {
                 outage: None,
                 verified_at: Some(Time::FAR_FUTURE),
             }),
-            rows: Vec::new(),
+            entries: Vec::new(),
             now: START,
             last_id: 0,
         }
@@ -101,8 +101,8 @@ impl Fixture {
             self.last_id += 1;
             self.last_id
         };
-        let rows = plan::plan(&mut self.incident, &[], &self.routing, self.now, &mut ids);
-        self.rows.extend(rows);
+        let entries = plan::plan(&mut self.incident, &[], &self.routing, self.now, &mut ids);
+        self.entries.extend(entries);
         self.fire(true);
         self
     }
@@ -113,12 +113,12 @@ impl Fixture {
             self.last_id
         };
         let (incident, now) = (&mut self.incident, self.now);
-        for row in std::mem::take(&mut self.rows) {
-            if (row.is_waiting() && row.next_at <= now) || (include_held && row.is_held()) {
-                let rows = silenced::decide(row, incident, &[], &self.routing, now, &mut ids);
-                self.rows.extend(rows);
+        for entry in std::mem::take(&mut self.entries) {
+            if (entry.is_waiting() && entry.next_at <= now) || (include_held && entry.is_held()) {
+                let entries = silenced::decide(entry, incident, &[], &self.routing, now, &mut ids);
+                self.entries.extend(entries);
             } else {
-                self.rows.push(row);
+                self.entries.push(entry);
             }
         }
     }
@@ -135,15 +135,15 @@ impl Fixture {
 
     /// The events that were sent to a channel, each with its second.
     fn sent(&self, channel: u8) -> Vec<(&str, u64)> {
-        let rows = self.rows.iter().filter(|row| {
-            row.channel == channel_id(channel)
-                && row.state == RowState::Pending
-                && !row.is_waiting()
+        let entries = self.entries.iter().filter(|entry| {
+            entry.channel == channel_id(channel)
+                && entry.state == RowState::Pending
+                && !entry.is_waiting()
         });
-        let mut sent: Vec<_> = rows
-            .map(|row| {
-                let event = row.event.strip_prefix("incident.").unwrap();
-                (event, row.next_at.since(START).as_secs())
+        let mut sent: Vec<_> = entries
+            .map(|entry| {
+                let event = entry.event.strip_prefix("incident.").unwrap();
+                (event, entry.next_at.since(START).as_secs())
             })
             .collect();
         sent.sort_by_key(|(_, second)| *second);
@@ -185,9 +185,13 @@ fn only_the_channels_of_the_ancestor_are_held() {
         .pass(3_600);
     assert_eq!(fixture.sent(1), []);
     assert_eq!(fixture.sent(2), [("opened", 0)]);
-    let row = fixture.rows.iter().find(|row| row.is_held()).unwrap();
-    assert_eq!(row.last_error, "held by dependency `router` (outage)");
-    assert!(row.is_held_by_dependency() && !row.is_silenced());
+    let entry = fixture
+        .entries
+        .iter()
+        .find(|entry| entry.is_held())
+        .unwrap();
+    assert_eq!(entry.last_error, "held by dependency `router` (outage)");
+    assert!(entry.is_held_by_dependency() && !entry.is_silenced());
 }
 
 #[test]
@@ -196,7 +200,11 @@ fn a_dependent_that_recovers_in_the_grace_period_is_suppressed_without_a_resolut
     fixture.router_recovers().pass(29).transition(Resolved);
     let why =
         "held by dependency `router` (outage); the incident was resolved before the hold ended";
-    let states: Vec<_> = fixture.rows.iter().map(|row| row.state.clone()).collect();
+    let states: Vec<_> = fixture
+        .entries
+        .iter()
+        .map(|entry| entry.state.clone())
+        .collect();
     assert_eq!(states, [RowState::Suppressed(why.to_owned())]);
 }
 
@@ -324,7 +332,7 @@ fn a_new_failure_waits_for_checks_of_the_ancestor() {
     let id = fixture.router().id;
     assert_eq!(fixture.evaluate(START).confirm, [(id, START)]);
     let why = "held by dependency `router` (confirmation checks)";
-    assert_eq!(fixture.rows[0].last_error, why);
+    assert_eq!(fixture.entries[0].last_error, why);
     fixture.router().verified_at = Some(START);
     assert_eq!(fixture.pass(0).sent(1), [("opened", 5)]);
 }
@@ -392,18 +400,18 @@ fn a_new_route_is_held_and_replaces_no_held_row() {
         .pass(60);
     let added = route(2, &[2]);
     fixture.routing.routes.insert(added.id, added);
-    let rows = reroute::reroute(
+    let entries = reroute::reroute(
         &mut fixture.incident,
         &[],
         &fixture.routing,
         fixture.now,
         &mut || 99,
     );
-    let rows: Vec<_> = rows
+    let entries: Vec<_> = entries
         .iter()
-        .map(|row| (row.channel, row.is_held_by_dependency()))
+        .map(|entry| (entry.channel, entry.is_held_by_dependency()))
         .collect();
-    assert_eq!(rows, [(channel_id(2), true)]);
+    assert_eq!(entries, [(channel_id(2), true)]);
 }
 
 #[test]

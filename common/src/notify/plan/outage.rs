@@ -81,8 +81,8 @@ mod tests {
             events: Vec::new(),
             opened: false,
         }];
-        let rows = plan(&mut incident, &[], &routing, START, &mut || 1);
-        let notified: Vec<_> = rows.iter().map(|row| row.channel).collect();
+        let entries = plan(&mut incident, &[], &routing, START, &mut || 1);
+        let notified: Vec<_> = entries.iter().map(|entry| entry.channel).collect();
         assert_eq!(notified, [channel_id(1)]);
     }
 

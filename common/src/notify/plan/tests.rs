@@ -23,10 +23,10 @@ fn notified_with(
     notify: &[ChannelId],
 ) -> Vec<(u8, String)> {
     step(incident, kind);
-    let rows = plan(incident, notify, routing, START, &mut || 1);
-    let mut notifications: Vec<_> = rows
+    let entries = plan(incident, notify, routing, START, &mut || 1);
+    let mut notifications: Vec<_> = entries
         .into_iter()
-        .map(|row| (row.channel.as_bytes()[0], row.event))
+        .map(|entry| (entry.channel.as_bytes()[0], entry.event))
         .collect();
     notifications.sort();
     notifications
@@ -287,10 +287,10 @@ fn a_directly_notified_fallback_gets_no_copy() {
     both.channels.get_mut(&channel_id(1)).unwrap().fallback = Some(channel_id(2));
     let mut global = incident(Scope::Global);
     step(&mut global, Opened);
-    let rows = plan(&mut global.clone(), &[], &both, START, &mut || 1);
-    assert!(rows.iter().all(|row| row.fallback.is_none()));
-    let rows = plan(&mut global, &[channel_id(1)], &both, START, &mut || 1);
-    assert_eq!(rows[0].fallback, Some(channel_id(2)));
+    let entries = plan(&mut global.clone(), &[], &both, START, &mut || 1);
+    assert!(entries.iter().all(|entry| entry.fallback.is_none()));
+    let entries = plan(&mut global, &[channel_id(1)], &both, START, &mut || 1);
+    assert_eq!(entries[0].fallback, Some(channel_id(2)));
 }
 
 #[test]
@@ -302,8 +302,12 @@ fn an_entry_stores_the_display_names_of_its_regions() {
     }
     let mut global = incident(Scope::Global);
     step(&mut global, Opened);
-    let rows = plan(&mut global, &[], &routing, START, &mut || 1);
-    let names: Vec<&str> = rows[0].region_names.values().map(String::as_str).collect();
+    let entries = plan(&mut global, &[], &routing, START, &mut || 1);
+    let names: Vec<&str> = entries[0]
+        .region_names
+        .values()
+        .map(String::as_str)
+        .collect();
     assert_eq!(names, ["Frankfurt"]);
 }
 
@@ -349,13 +353,13 @@ proptest! {
             let kind = nth(n, of, choice, incident.scope);
             step(&mut incident, kind);
             let routing = routing(&[1, 2, 3], routes);
-            let rows = plan(&mut incident, &[], &routing, START, &mut || n as u64);
-            let receivers: BTreeSet<_> = rows.iter().map(|r| r.channel).collect();
-            prop_assert_eq!(receivers.len(), rows.len(), "a channel got a transition twice");
-            for row in rows {
-                prop_assert!(keys.insert(row.key.clone()), "two rows share a key");
-                prop_assert_eq!(row.seq, incident.seq());
-                heard.entry(row.channel).or_default().push(row.event);
+            let entries = plan(&mut incident, &[], &routing, START, &mut || n as u64);
+            let receivers: BTreeSet<_> = entries.iter().map(|r| r.channel).collect();
+            prop_assert_eq!(receivers.len(), entries.len(), "a channel got a transition twice");
+            for entry in entries {
+                prop_assert!(keys.insert(entry.key.clone()), "two rows share a key");
+                prop_assert_eq!(entry.seq, incident.seq());
+                heard.entry(entry.channel).or_default().push(entry.event);
             }
         }
         for told in &incident.told {

@@ -21,7 +21,7 @@ const MINUTE: Duration = Duration::from_mins(1);
 struct Outage {
     incident: Incident,
     routing: Routing,
-    rows: Vec<Row>,
+    entries: Vec<OutboxEntry>,
     now: Time,
     last_id: u64,
 }
@@ -41,7 +41,7 @@ impl Outage {
                 ..incident(Scope::Global)
             },
             routing: routing(&[1, 2, 3], routes),
-            rows: Vec::new(),
+            entries: Vec::new(),
             now: START,
             last_id: 0,
         }
@@ -61,22 +61,22 @@ impl Outage {
     fn transition(&mut self, kind: TransitionKind) {
         step(&mut self.incident, kind);
         let ids = &mut counter(&mut self.last_id);
-        let rows = plan::plan(&mut self.incident, &[], &self.routing, self.now, ids);
-        self.rows.extend(rows);
+        let entries = plan::plan(&mut self.incident, &[], &self.routing, self.now, ids);
+        self.entries.extend(entries);
     }
 
     /// Returns the number of new rows.
     fn reroute(&mut self) -> usize {
-        let before = self.rows.len();
+        let before = self.entries.len();
         let ids = &mut counter(&mut self.last_id);
-        let rows = reroute(&mut self.incident, &[], &self.routing, self.now, ids);
-        self.rows.extend(rows);
-        self.rows.len() - before
+        let entries = reroute(&mut self.incident, &[], &self.routing, self.now, ids);
+        self.entries.extend(entries);
+        self.entries.len() - before
     }
 
     /// Restarts with the incident as an older version stored it. Returns the number of new rows.
     fn upgrade(&mut self) -> usize {
-        let outbox: Vec<_> = self.rows.iter().collect();
+        let outbox: Vec<_> = self.entries.iter().collect();
         let stored = self.incident.clone();
         *self.incident.scheduled = rebuild(stored, &outbox, &[], &self.routing, self.now);
         self.reroute()
@@ -90,31 +90,32 @@ impl Outage {
     fn until(&mut self, minute: u32) {
         let end = START + MINUTE * minute;
         loop {
-            self.rows.sort_by_key(|row| row.next_at);
-            let is_due = |row: &Row| row.is_waiting() && row.next_at <= end;
-            let Some(due) = self.rows.iter().position(is_due) else {
+            self.entries.sort_by_key(|entry| entry.next_at);
+            let is_due = |entry: &OutboxEntry| entry.is_waiting() && entry.next_at <= end;
+            let Some(due) = self.entries.iter().position(is_due) else {
                 self.now = end;
                 return;
             };
-            let row = self.rows.remove(due);
-            let (now, ids) = (row.next_at, &mut counter(&mut self.last_id));
-            let rows = decide(row, &mut self.incident, &[], &self.routing, now, ids);
-            self.rows.extend(rows);
+            let entry = self.entries.remove(due);
+            let (now, ids) = (entry.next_at, &mut counter(&mut self.last_id));
+            let entries = decide(entry, &mut self.incident, &[], &self.routing, now, ids);
+            self.entries.extend(entries);
         }
     }
 
     /// The events sent to a channel, each with its minute.
     fn sent(&self, channel: u8) -> Vec<(&str, u64)> {
-        let rows = self.rows.iter().filter(|row| {
-            row.channel == channel_id(channel)
-                && row.state == RowState::Pending
-                && !row.is_waiting()
+        let entries = self.entries.iter().filter(|entry| {
+            entry.channel == channel_id(channel)
+                && entry.state == RowState::Pending
+                && !entry.is_waiting()
         });
-        rows.map(|row| {
-            let event = row.event.trim_start_matches("incident.");
-            (event, row.next_at.since(START).as_secs() / 60)
-        })
-        .collect()
+        entries
+            .map(|entry| {
+                let event = entry.event.trim_start_matches("incident.");
+                (event, entry.next_at.since(START).as_secs() / 60)
+            })
+            .collect()
     }
 }
 
@@ -212,8 +213,8 @@ fn reminders_that_are_enabled_again_have_new_keys() {
     outage.until(26);
     let expected = [("opened", 0), ("reminder", 5), ("reminder", 25)];
     assert_eq!(outage.sent(1), expected);
-    let keys: BTreeSet<_> = outage.rows.iter().map(|row| &row.key).collect();
-    assert_eq!(keys.len(), outage.rows.len());
+    let keys: BTreeSet<_> = outage.entries.iter().map(|entry| &entry.key).collect();
+    assert_eq!(keys.len(), outage.entries.len());
 }
 
 #[test]
@@ -223,7 +224,7 @@ fn a_fallback_that_is_notified_itself_gets_no_copy() {
         let channel = outage.routing.channels.get_mut(&channel_id(2)).unwrap();
         channel.fallback = Some(channel_id(3));
         outage.save(route(2, to));
-        assert_eq!(outage.rows[1].fallback, fallback);
+        assert_eq!(outage.entries[1].fallback, fallback);
     }
 }
 
@@ -251,7 +252,7 @@ fn an_upgrade_keeps_waiting_reminders_steps_and_held_notifications() {
     assert!(
         scheduled
             .iter()
-            .all(|row| outage.incident.scheduled.rows.contains(row))
+            .all(|entry| outage.incident.scheduled.rows.contains(entry))
     );
     outage.until(50);
     let reminded = [("reminder", 5), ("reminder", 15), ("reminder", 35)];
@@ -322,8 +323,8 @@ proptest! {
         }
         outage.until(120);
         outage.transition(Resolved);
-        let keys: BTreeSet<_> = outage.rows.iter().map(|row| &row.key).collect();
-        prop_assert_eq!(keys.len(), outage.rows.len());
+        let keys: BTreeSet<_> = outage.entries.iter().map(|entry| &entry.key).collect();
+        prop_assert_eq!(keys.len(), outage.entries.len());
         for channel in 1..4 {
             let mut events: Vec<_> = outage.sent(channel).iter().map(|(event, _)| *event).collect();
             events.retain(|event| *event != "reminder");

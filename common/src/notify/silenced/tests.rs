@@ -26,7 +26,7 @@ const MINUTE: Duration = Duration::from_mins(1);
 struct Outage {
     incident: Incident,
     routing: Routing,
-    rows: Vec<Row>,
+    entries: Vec<OutboxEntry>,
 }
 
 impl Outage {
@@ -34,7 +34,7 @@ impl Outage {
         Self {
             incident: incident(Scope::Global),
             routing: routing(&[1, 2], vec![route]),
-            rows: Vec::new(),
+            entries: Vec::new(),
         }
     }
 
@@ -51,7 +51,7 @@ impl Outage {
             self.until(self.incident.seq());
             step(&mut self.incident, *kind);
             let now = self.incident.transitions.last().unwrap().at;
-            self.rows.extend(plan::plan(
+            self.entries.extend(plan::plan(
                 &mut self.incident,
                 &[],
                 &self.routing,
@@ -65,15 +65,17 @@ impl Outage {
     /// Processes all entries that are due by `minute`.
     fn until(&mut self, minute: u32) -> &mut Self {
         loop {
-            self.rows.sort_by_key(|row| row.next_at);
-            let is_due = |row: &Row| row.is_waiting() && row.next_at <= START + MINUTE * minute;
-            let Some(due) = self.rows.iter().position(is_due) else {
+            self.entries.sort_by_key(|entry| entry.next_at);
+            let is_due = |entry: &OutboxEntry| {
+                entry.is_waiting() && entry.next_at <= START + MINUTE * minute
+            };
+            let Some(due) = self.entries.iter().position(is_due) else {
                 return self;
             };
-            let row = self.rows.remove(due);
-            let now = row.next_at;
-            self.rows.extend(decide(
-                row,
+            let entry = self.entries.remove(due);
+            let now = entry.next_at;
+            self.entries.extend(decide(
+                entry,
                 &mut self.incident,
                 &[],
                 &self.routing,
@@ -83,22 +85,25 @@ impl Outage {
         }
     }
 
-    fn sent(&self) -> impl Iterator<Item = &Row> {
-        self.rows
+    fn sent(&self) -> impl Iterator<Item = &OutboxEntry> {
+        self.entries
             .iter()
-            .filter(|row| row.state == RowState::Pending && !row.is_waiting())
+            .filter(|entry| entry.state == RowState::Pending && !entry.is_waiting())
     }
 
     /// The events sent to a channel, each with its minute.
     fn received(&self, channel: u8) -> Vec<(&str, u64)> {
-        let rows = self.sent().filter(|row| row.channel == channel_id(channel));
-        rows.map(|row| {
-            (
-                row.event.split_once('.').unwrap().1,
-                row.next_at.since(START).as_secs() / 60,
-            )
-        })
-        .collect()
+        let entries = self
+            .sent()
+            .filter(|entry| entry.channel == channel_id(channel));
+        entries
+            .map(|entry| {
+                (
+                    entry.event.split_once('.').unwrap().1,
+                    entry.next_at.since(START).as_secs() / 60,
+                )
+            })
+            .collect()
     }
 }
 
@@ -152,7 +157,7 @@ fn quiet_hours_of_one_channel_delay_no_other() {
         [[("opened", 60)], [("opened", 5)]]
     );
     assert!(
-        outage.sent().all(|row| row.fallback.is_none()),
+        outage.sent().all(|entry| entry.fallback.is_none()),
         "no copy wakes it"
     );
 }
@@ -168,13 +173,13 @@ fn a_resolution_or_acknowledgment_suppresses_a_held_entry_with_the_reason() {
         outage.silence(0, 60);
         outage.transitions(&[Opened, kind]).until(999);
         let [
-            Row {
+            OutboxEntry {
                 state: RowState::Suppressed(reason),
                 ..
             },
-        ] = &outage.rows[..]
+        ] = &outage.entries[..]
         else {
-            panic!("{:?}", outage.rows);
+            panic!("{:?}", outage.entries);
         };
         assert!(
             reason.starts_with("held by silence 07070707; ") && reason.contains(why),
@@ -223,7 +228,10 @@ fn a_fallback_gets_no_duplicate_opening_or_orphaned_resolution() {
             .extend((to.len() == 1).then(|| channel_id(2)));
         outage.transitions(kinds).until(999);
         assert_eq!(
-            outage.sent().map(|row| row.fallback).collect::<Vec<_>>(),
+            outage
+                .sent()
+                .map(|entry| entry.fallback)
+                .collect::<Vec<_>>(),
             [None; 2]
         );
     }
@@ -237,12 +245,12 @@ fn a_held_entry_outlasts_a_step_and_is_dispatched_once_when_a_silence_ends() {
     outage.silence(0, 60);
     outage
         .transitions(&[Opened])
-        .rows
-        .retain(|row| row.channel == channel_id(1));
-    assert_eq!(outage.rows.len(), 1);
+        .entries
+        .retain(|entry| entry.channel == channel_id(1));
+    assert_eq!(outage.entries.len(), 1);
     let mut outbox = Delivery::new(Limits::default());
     let inputs = [
-        Input::Added(outage.rows),
+        Input::Added(outage.entries),
         Input::SilenceEnded,
         Input::SilenceEnded,
     ];
@@ -270,10 +278,10 @@ fn reminder_intervals_grow_until_an_acknowledgment() {
         .map(|(_, minute)| *minute)
         .collect();
     assert_eq!(minutes, [0, 30, 100, 220, 460, 940, 1900, 3340, 4780]);
-    let row = outage.sent().nth(1).unwrap();
+    let entry = outage.sent().nth(1).unwrap();
     let title = Message::render(
-        &Body::from_json(&row.body).unwrap(),
-        &row.region_names,
+        &Body::from_json(&entry.body).unwrap(),
+        &entry.region_names,
         None,
     )
     .title;
@@ -298,8 +306,8 @@ proptest! {
         }
         outage.transitions(&[Opened]).transitions(&between).transitions(if ends { &[Resolved] } else { &[] }).until(60);
 
-        let keys: BTreeSet<&String> = outage.rows.iter().map(|row| &row.key).collect();
-        prop_assert_eq!(keys.len(), outage.rows.len());
+        let keys: BTreeSet<&String> = outage.entries.iter().map(|entry| &entry.key).collect();
+        prop_assert_eq!(keys.len(), outage.entries.len());
         for channel in [1, 2] {
             let heard = outage.received(channel);
             prop_assert!(!heard.is_empty() || outage.incident.status != IncidentStatus::Open);

@@ -19,7 +19,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 struct Fixture {
     incident: Incident,
     routing: Routing,
-    waiting: Vec<Row>,
+    waiting: Vec<OutboxEntry>,
     notified: Vec<(u8, String)>,
     next_id: u64,
 }
@@ -55,20 +55,21 @@ impl Fixture {
             *next_id += 1;
             *next_id
         };
-        for row in plan(&mut self.incident, &[], &self.routing, now, &mut ids) {
-            if row.is_waiting() {
-                self.waiting.push(row);
+        for entry in plan(&mut self.incident, &[], &self.routing, now, &mut ids) {
+            if entry.is_waiting() {
+                self.waiting.push(entry);
             } else {
-                self.notified.push((row.channel.as_bytes()[0], row.event));
+                self.notified
+                    .push((entry.channel.as_bytes()[0], entry.event));
             }
         }
         self
     }
 
     /// Fires the `n`th waiting step.
-    fn fire(&mut self, n: usize, at: Time) -> Row {
-        let row = self.waiting[n].clone();
-        fire(row, &mut self.incident, &self.routing, at)
+    fn fire(&mut self, n: usize, at: Time) -> OutboxEntry {
+        let entry = self.waiting[n].clone();
+        fire(entry, &mut self.incident, &self.routing, at)
     }
 
     /// Fires the first waiting step and returns why it was suppressed.
@@ -95,11 +96,11 @@ fn a_step_waits_from_the_commit_of_the_opening() {
     let mut fixture = Fixture::new(Scope::Global, escalating());
     fixture.transition(Opened);
     assert_eq!(fixture.notified(), [(1, "incident.opened")]);
-    let [row] = fixture.waiting.as_slice() else {
+    let [entry] = fixture.waiting.as_slice() else {
         panic!("{:?}", fixture.waiting);
     };
-    assert_eq!(row.channel, channel_id(2));
-    assert_eq!(row.next_at, START + 5 * MINUTE);
+    assert_eq!(entry.channel, channel_id(2));
+    assert_eq!(entry.next_at, START + 5 * MINUTE);
     let notified: Vec<ChannelId> = fixture.incident.told.iter().map(|t| t.channel).collect();
     assert_eq!(notified, [channel_id(1)], "whoever waits was not told");
 }
@@ -109,19 +110,19 @@ fn a_due_step_sends_the_current_state_and_its_channel_gets_the_resolution() {
     let mut fixture = Fixture::new(Scope::Global, escalating());
     fixture.transition(Opened).transition(Commented);
     let due = START + 5 * MINUTE;
-    let row = fixture.fire(0, due);
+    let entry = fixture.fire(0, due);
     assert_eq!(
-        (row.state.clone(), row.created_at, row.next_at),
+        (entry.state.clone(), entry.created_at, entry.next_at),
         (RowState::Pending, due, due)
     );
-    assert_eq!(row.key, fixture.waiting[0].key);
-    let body = Body::from_json(&row.body).unwrap();
+    assert_eq!(entry.key, fixture.waiting[0].key);
+    let body = Body::from_json(&entry.body).unwrap();
     assert_eq!(
         (body.event.as_str(), body.timestamp),
         ("incident.opened", due)
     );
     assert_eq!(body.data.transition.as_ref().unwrap().kind, "opened");
-    let text = Message::render(&body, &row.region_names, None).to_text();
+    let text = Message::render(&body, &entry.region_names, None).to_text();
     assert!(text.starts_with("DOWN: api.example.com/health"), "{text}");
     let why = "Escalated: not acknowledged within 5m (route route-1)\n";
     assert!(text.contains(why), "{text}");
@@ -163,11 +164,11 @@ fn widening_clears_the_acknowledgment_and_restarts_escalation() {
         .transition(Opened)
         .transition(Acknowledged)
         .transition(Widened);
-    let due: Vec<Time> = fixture.waiting.iter().map(|row| row.next_at).collect();
+    let due: Vec<Time> = fixture.waiting.iter().map(|entry| entry.next_at).collect();
     assert_eq!(due, [START + 5 * MINUTE, START + 7 * MINUTE]);
     assert!(fixture.suppression_reason().contains("scope changed"));
-    let row = fixture.fire(1, START + 7 * MINUTE);
-    assert!(!row.is_waiting() && row.state == RowState::Pending);
+    let entry = fixture.fire(1, START + 7 * MINUTE);
+    assert!(!entry.is_waiting() && entry.state == RowState::Pending);
     assert_ne!(fixture.waiting[0].key, fixture.waiting[1].key);
 }
 
@@ -181,7 +182,7 @@ fn narrowing_keeps_the_escalation_timer_of_regional_routes() {
     let lines: Vec<(u8, u32, Time)> = fixture
         .waiting
         .iter()
-        .map(|row| (row.channel.as_bytes()[0], row.seq, row.next_at))
+        .map(|entry| (entry.channel.as_bytes()[0], entry.seq, entry.next_at))
         .collect();
     let (early, late) = (START + MINUTE, START + 5 * MINUTE);
     assert_eq!(lines, [(2, 1, late), (3, 1, early), (2, 2, late)]);
@@ -219,9 +220,9 @@ fn a_channel_of_several_steps_waits_for_the_earliest() {
         .routing
         .routes
         .retain(|_, r| r.name.as_str() == "route-1");
-    let row = fixture.fire(0, START + MINUTE);
-    assert!(row.is_waiting(), "the other route leads there later");
-    assert_eq!(row.next_at, START + 5 * MINUTE);
+    let entry = fixture.fire(0, START + MINUTE);
+    assert!(entry.is_waiting(), "the other route leads there later");
+    assert_eq!(entry.next_at, START + 5 * MINUTE);
 }
 
 #[test]
@@ -251,8 +252,8 @@ fn a_route_without_the_opened_event_has_no_steps() {
     let lost = system_incident(ReasonCode::RegionLost, "us-east");
     let mut fixture = Fixture::of(lost, routing);
     fixture.transition(Opened);
-    let row = fixture.fire(0, START + 5 * MINUTE);
-    assert_eq!(row.event, "system.opened");
+    let entry = fixture.fire(0, START + 5 * MINUTE);
+    assert_eq!(entry.event, "system.opened");
     fixture.notified.clear();
     fixture.transition(Resolved);
     assert_eq!(
@@ -338,25 +339,25 @@ proptest! {
             } else if !desk.waiting.is_empty() {
                 let at = desk.incident.transitions.last().unwrap().at + MINUTE * (which as u32 % 8);
                 let which = which % desk.waiting.len();
-                let row = desk.fire(which, at);
-                if row.is_waiting() {
-                    prop_assert!(row.next_at > at);
-                    desk.waiting[which] = row;
+                let entry = desk.fire(which, at);
+                if entry.is_waiting() {
+                    prop_assert!(entry.next_at > at);
+                    desk.waiting[which] = entry;
                     continue;
                 }
                 desk.waiting.remove(which);
-                if row.state == RowState::Pending {
+                if entry.state == RowState::Pending {
                     prop_assert_eq!(desk.incident.status, IncidentStatus::Open);
-                    prop_assert!(!row.body.is_empty());
-                    prop_assert!(keys.insert(row.key.clone()), "two rows share a key");
-                    desk.notified.push((row.channel.as_bytes()[0], row.event));
+                    prop_assert!(!entry.body.is_empty());
+                    prop_assert!(keys.insert(entry.key.clone()), "two rows share a key");
+                    desk.notified.push((entry.channel.as_bytes()[0], entry.event));
                 }
             }
         }
         desk.transition(Resolved);
-        for row in &desk.waiting {
-            let row = fire(row.clone(), &mut desk.incident, &desk.routing, START + 60 * MINUTE);
-            prop_assert_eq!(row.state, RowState::Suppressed(OVER.to_owned()));
+        for entry in &desk.waiting {
+            let entry = fire(entry.clone(), &mut desk.incident, &desk.routing, START + 60 * MINUTE);
+            prop_assert_eq!(entry.state, RowState::Suppressed(OVER.to_owned()));
         }
         for channel in 1..=5 {
             let heard: Vec<&str> = desk.notified().into_iter().filter(|t| t.0 == channel).map(|t| t.1).collect();

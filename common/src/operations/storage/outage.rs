@@ -17,7 +17,7 @@ use crate::fleet::system::{self, Cause, cause_key};
 use crate::incident::{Author, Incident, IncidentLog, Resolution, TransitionKind};
 use crate::notify::plan::plan;
 use crate::notify::routing::Routing;
-use crate::notify::row::{Row, RowState};
+use crate::notify::row::{OutboxEntry, RowState};
 
 const ABOUT: &str = "store";
 
@@ -58,7 +58,7 @@ impl Outage {
     /// Returns the open incident and its notifications. Escalation steps, reminders and silenced
     /// notifications are omitted, because they need the outbox.
     #[must_use]
-    pub fn open(self, error: &str, routing: &Routing, now: Time) -> (Incident, Vec<Row>) {
+    pub fn open(self, error: &str, routing: &Routing, now: Time) -> (Incident, Vec<OutboxEntry>) {
         let summary = format!("monitoring has stopped, and no alerts are sent: {error}");
         let cause = cause(summary, Vec::new(), self.since);
         let mut incident = *system::open(&mut IncidentLog::default(), cause, routing.epoch, now);
@@ -71,7 +71,7 @@ impl Outage {
 /// Returns the notifications that resolve an unstored incident after another coordinator has become
 /// the leader.
 #[must_use]
-pub fn resolve_unstored(mut incident: Incident, routing: &Routing, now: Time) -> Vec<Row> {
+pub fn resolve_unstored(mut incident: Incident, routing: &Routing, now: Time) -> Vec<OutboxEntry> {
     let summary = "another coordinator is the leader, and monitoring is running".to_owned();
     system::revise(&mut incident, cause(summary, Vec::new(), now));
     incident.end(Resolution::Recovered, now, now);
@@ -84,7 +84,7 @@ pub fn resolve_unstored(mut incident: Incident, routing: &Routing, now: Time) ->
     immediate_entries(&mut incident, &routing, now)
 }
 
-fn immediate_entries(incident: &mut Incident, routing: &Routing, now: Time) -> Vec<Row> {
+fn immediate_entries(incident: &mut Incident, routing: &Routing, now: Time) -> Vec<OutboxEntry> {
     let mut entries = plan(incident, &[], routing, now, &mut || 0);
     entries.retain(|entry| entry.state == RowState::Pending && !entry.is_waiting());
     entries

@@ -63,9 +63,9 @@ pub async fn pending(ctx: &Viewer, channel: &Channel) -> Result<Vec<Waiting>> {
 /// Adds the monitor's name to a reminder, which has no rendered message yet. Hides the reminder of
 /// a resolved incident, which stays in the outbox until it is due.
 fn listed(ctx: &Viewer, mut waiting: Waiting) -> Option<Waiting> {
-    let row = &waiting.row;
-    if let (Purpose::Reminder(_), RowSubject::Incident(id)) = (row.purpose, &row.subject)
-        && row.is_waiting()
+    let entry = &waiting.row;
+    if let (Purpose::Reminder(_), RowSubject::Incident(id)) = (entry.purpose, &entry.subject)
+        && entry.is_waiting()
     {
         let incident = ctx.incident(*id).ok().filter(|it| it.is_open())?;
         if let Subject::Monitor(monitor) = &incident.subject {
@@ -113,13 +113,13 @@ pub(crate) async fn resend(
     reject_stale_alert(ctx, &channel.kind, &record)?;
     let key = record.key.clone();
     reject_pending(ctx, channel, &key).await?;
-    let row = ctx.resend_delivery(&channel.id.to_string(), record).await?;
-    let first = first_attempt(ctx, channel, FIRST_ATTEMPT_TIMEOUT, |one| one.row == row).await?;
+    let entry = ctx.resend_delivery(&channel.id.to_string(), record).await?;
+    let first = first_attempt(ctx, channel, FIRST_ATTEMPT_TIMEOUT, |one| one.row == entry).await?;
     Ok(v1::ResendDeliveryResponse {
         delivered: first.delivered,
         detail: first.detail,
         key,
-        id: row.to_string(),
+        id: entry.to_string(),
     })
 }
 
@@ -249,29 +249,29 @@ fn attempt_to_wire(record: &DeliveryRecord) -> v1::Delivery {
 }
 
 fn waiting_to_wire(waiting: &Waiting) -> v1::Delivery {
-    let row = &waiting.row;
+    let entry = &waiting.row;
     let result = match waiting.in_flight {
         true => v1::DeliveryResult::Sending,
         false => v1::DeliveryResult::Waiting,
     };
     v1::Delivery {
-        id: row.id.to_string(),
-        key: row.key.clone(),
-        event: row.event.clone(),
+        id: entry.id.to_string(),
+        key: entry.key.clone(),
+        event: entry.event.clone(),
         subject: waiting.subject.clone(),
-        incident: match &row.subject {
+        incident: match &entry.subject {
             RowSubject::Incident(id) => id.to_string(),
             RowSubject::Warning(_) | RowSubject::Test(_) => String::new(),
         },
-        attempt: row.attempts,
+        attempt: entry.attempts,
         result: result.into(),
-        detail: row.last_error.clone(),
-        time: Some(timestamp(row.created_at)),
+        detail: entry.last_error.clone(),
+        time: Some(timestamp(entry.created_at)),
         took: None,
         // The time at which an ancestor recovers is unknown.
-        next_attempt_time: (!row.is_held_by_dependency()).then(|| timestamp(row.next_at)),
+        next_attempt_time: (!entry.is_held_by_dependency()).then(|| timestamp(entry.next_at)),
         can_resend: false,
-        receiver: row.recipients.only.clone().unwrap_or_default(),
+        receiver: entry.recipients.only.clone().unwrap_or_default(),
         // Rejections are listed with the attempt that received them.
         refusals: Vec::new(),
     }

@@ -12,7 +12,7 @@ use vigilmon_common::id::{ChannelId, Epoch, IncidentId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::channel::Channel;
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::server_settings::StoredSettings;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
@@ -35,7 +35,7 @@ use crate::notify::Waiting;
 #[async_trait]
 pub trait Notifier: Send + Sync {
     /// These entries are new, or their channel can be retried. Must not block.
-    fn added(&self, rows: Vec<Row>);
+    fn added(&self, entries: Vec<OutboxEntry>);
 
     /// A channel's settings or enabled state may have changed. Must not block.
     fn channel_changed(&self, channel: &Channel);
@@ -55,7 +55,7 @@ pub struct NoopNotifier;
 
 #[async_trait]
 impl Notifier for NoopNotifier {
-    fn added(&self, _rows: Vec<Row>) {}
+    fn added(&self, _entries: Vec<OutboxEntry>) {}
 
     fn channel_changed(&self, _channel: &Channel) {}
 

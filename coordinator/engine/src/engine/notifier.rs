@@ -6,7 +6,7 @@ use vigilmon_common::id::{ChannelId, IncidentId};
 use vigilmon_common::incident::{Scope, Subject};
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::notify::delivery::{Failure, FailureKind};
-use vigilmon_common::notify::row::{Row, RowSubject};
+use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
 use vigilmon_common::notify::{silenced, warnings};
 use vigilmon_common::time::Time;
 
@@ -21,8 +21,8 @@ use crate::notify::{Channels, Sender, Untrusted, Waiting};
 
 #[async_trait]
 impl Notifier for Sender {
-    fn added(&self, rows: Vec<Row>) {
-        Sender::added(self, rows);
+    fn added(&self, entries: Vec<OutboxEntry>) {
+        Sender::added(self, entries);
     }
 
     fn channel_changed(&self, channel: &Channel) {
@@ -129,72 +129,87 @@ impl Channels for Handle {
         let _ = self.fleet.send(command).await;
     }
 
-    async fn undelivered(&self, row: &Row) {
-        let RowSubject::Incident(id) = row.subject else {
+    async fn undelivered(&self, entry: &OutboxEntry) {
+        let RowSubject::Incident(id) = entry.subject else {
             return;
         };
-        let project = self.context.projects.owner(&Key::Channel(row.channel));
+        let project = self.context.projects.owner(&Key::Channel(entry.channel));
         let incident = project.incidents.get(id).filter(|it| it.is_open());
         let Some(incident) = incident else {
             return;
         };
-        let row = Box::new(row.clone());
+        let entry = Box::new(entry.clone());
         // Sending fails only while the engine stops.
         let Subject::Monitor(facts) = &incident.subject else {
             let (command, _) = fleet::command(&project, move |fleet| {
-                Box::pin(async move { fleet.system_undelivered(&row).await })
+                Box::pin(async move { fleet.system_undelivered(&entry).await })
             });
             let _ = self.fleet.send(command).await;
             return;
         };
         if facts.is_heartbeat() {
             let heartbeat = facts.id;
-            let message = HeartbeatMessage::Undelivered { heartbeat, row };
+            let message = HeartbeatMessage::Undelivered {
+                heartbeat,
+                row: entry,
+            };
             let _ = self.heartbeats.mailbox.send(message).await;
         } else {
             let monitor = facts.id;
-            let message = ShardMessage::Undelivered { monitor, row };
+            let message = ShardMessage::Undelivered {
+                monitor,
+                row: entry,
+            };
             let _ = self.owner(monitor).send(message).await;
         }
     }
 
-    async fn step_due(&self, row: Row) {
-        if matches!(row.subject, RowSubject::Warning(_))
-            && let Some(monitor) = warnings::monitor_of(&row)
+    async fn step_due(&self, entry: OutboxEntry) {
+        if matches!(entry.subject, RowSubject::Warning(_))
+            && let Some(monitor) = warnings::monitor_of(&entry)
         {
-            let row = Box::new(row);
+            let entry = Box::new(entry);
             let _ = self
                 .owner(monitor)
-                .send(ShardMessage::StepDue { monitor, row })
+                .send(ShardMessage::StepDue {
+                    monitor,
+                    row: entry,
+                })
                 .await;
             return;
         }
-        let project = self.context.projects.owner(&Key::Channel(row.channel));
-        let incident = match &row.subject {
+        let project = self.context.projects.owner(&Key::Channel(entry.channel));
+        let incident = match &entry.subject {
             RowSubject::Incident(id) => project.incidents.get(*id),
             RowSubject::Warning(_) | RowSubject::Test(_) => None,
         };
-        let row = Box::new(row);
+        let entry = Box::new(entry);
         // Sending fails only while the engine is stopping. The step is due again after a restart.
         match incident.as_ref().map(|i| &i.subject) {
             Some(Subject::Monitor(facts)) if facts.is_heartbeat() => {
                 let heartbeat = facts.id;
-                let message = HeartbeatMessage::StepDue { heartbeat, row };
+                let message = HeartbeatMessage::StepDue {
+                    heartbeat,
+                    row: entry,
+                };
                 let _ = self.heartbeats.mailbox.send(message).await;
             }
             Some(Subject::Monitor(facts)) => {
                 let monitor = facts.id;
-                let message = ShardMessage::StepDue { monitor, row };
+                let message = ShardMessage::StepDue {
+                    monitor,
+                    row: entry,
+                };
                 let _ = self.owner(monitor).send(message).await;
             }
             Some(Subject::System(_)) => {
                 let (command, _) = fleet::command(&project, move |fleet| {
-                    Box::pin(async move { fleet.step_due(*row).await })
+                    Box::pin(async move { fleet.step_due(*entry).await })
                 });
                 let _ = self.fleet.send(command).await;
             }
             // The janitor has archived the incident, so no owner can evaluate the step.
-            None => self.context.notifier.added(vec![silenced::over(*row)]),
+            None => self.context.notifier.added(vec![silenced::over(*entry)]),
         }
     }
 }

@@ -416,7 +416,7 @@ impl Owner {
             watched.update_maintenance(&self.context, now);
         }
         let outcome = watched.state.on(input, now, &mut self.effects);
-        watched.wake_held_rows(out);
+        watched.wake_held_entries(out);
         if Verified::of(&watched.state) != verified {
             self.unpublished.push((project, id));
         }

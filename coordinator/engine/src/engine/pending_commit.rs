@@ -14,7 +14,7 @@ use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::plan::plan;
 use vigilmon_common::notify::reroute::reroute;
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::row::{Row, RowState, RowSubject};
+use vigilmon_common::notify::row::{OutboxEntry, RowState, RowSubject};
 use vigilmon_common::notify::{dependencies, silenced, warnings};
 use vigilmon_common::time::Time;
 use vigilmon_common::warning::Warning;
@@ -33,7 +33,7 @@ pub(crate) struct PendingCommit {
     /// Incidents that changed, in the order of their changes.
     pub(crate) incidents: Vec<Incident>,
     /// New and updated outbox entries.
-    pub(crate) rows: Vec<Row>,
+    pub(crate) entries: Vec<OutboxEntry>,
     /// The monitors or heartbeats whose durable state must be saved.
     pub(crate) save: BTreeSet<MonitorId>,
     /// Other changes to commit.
@@ -99,12 +99,12 @@ impl PendingCommit {
         let project = incident.project();
         let routing = self.routing(context, project);
         let mut next = || context.outbox_ids.next();
-        let rows = plan(&mut incident, notify, &routing, now, &mut next);
-        log_transition(&incident, &rows);
+        let entries = plan(&mut incident, notify, &routing, now, &mut next);
+        log_transition(&incident, &entries);
         let event = Body::of_transition(&incident, &routing.public_url);
         self.changes
             .extend(event.map(|body| events::change(project, body)));
-        self.rows.extend(rows);
+        self.entries.extend(entries);
         self.save.insert(id);
         self.put(incident)
     }
@@ -120,22 +120,22 @@ impl PendingCommit {
         let routing = self.routing(context, monitor.project);
         let mut next = || context.outbox_ids.next();
         let notify = warnings::direct_channels(warning, &monitor.spec, &routing);
-        let rows = warnings::plan(warning, &notify, &routing, &mut next);
+        let entries = warnings::plan(warning, &notify, &routing, &mut next);
         tracing::info!(
             monitor = %id,
             event = warning.about.event_type(),
             reason = %warning.reason.code,
-            messages = rows.len(),
+            messages = entries.len(),
             "warning notifications queued"
         );
         let body = Body::of_warning(warning, &routing.public_url);
         self.changes.push(events::change(monitor.project, body));
-        let notified = rows
+        let notified = entries
             .iter()
-            .filter(|row| !row.is_waiting())
-            .map(|row| row.channel)
+            .filter(|entry| !entry.is_waiting())
+            .map(|entry| entry.channel)
             .collect();
-        self.rows.extend(rows);
+        self.entries.extend(entries);
         self.save.insert(id);
         self.changed(monitor.project);
         notified
@@ -185,36 +185,36 @@ impl PendingCommit {
     pub(crate) fn step(
         &mut self,
         context: &EngineContext,
-        row: Row,
+        entry: OutboxEntry,
         open: Option<&Incident>,
         notify: &[ChannelId],
         now: Time,
     ) -> Option<&Incident> {
-        let open = open.filter(|open| row.subject == RowSubject::Incident(open.id));
+        let open = open.filter(|open| entry.subject == RowSubject::Incident(open.id));
         let Some(open) = open else {
-            self.row(silenced::over(row));
+            self.add_entry(silenced::over(entry));
             return None;
         };
         let mut incident = open.clone();
         self.dependencies.prepare(context, &mut incident, now);
         let routing = self.routing(context, incident.project());
-        Some(self.fire(context, row, incident, notify, &routing, now))
+        Some(self.fire(context, entry, incident, notify, &routing, now))
     }
 
     /// Evaluates a due outbox entry of an open incident under this routing.
     pub(crate) fn fire(
         &mut self,
         context: &EngineContext,
-        row: Row,
+        entry: OutboxEntry,
         mut incident: Incident,
         notify: &[ChannelId],
         routing: &Routing,
         now: Time,
     ) -> &Incident {
         let mut next = || context.outbox_ids.next();
-        let rows = silenced::decide(row, &mut incident, notify, routing, now, &mut next);
-        rows.first().into_iter().for_each(log_step);
-        self.rows.extend(rows);
+        let entries = silenced::decide(entry, &mut incident, notify, routing, now, &mut next);
+        entries.first().into_iter().for_each(log_step);
+        self.entries.extend(entries);
         self.put(incident)
     }
 
@@ -231,16 +231,16 @@ impl PendingCommit {
         let mut incident = open?.clone();
         self.dependencies.prepare(context, &mut incident, now);
         let mut next = || context.outbox_ids.next();
-        let rows = reroute(&mut incident, notify, routing, now, &mut next);
-        if rows.is_empty() {
+        let entries = reroute(&mut incident, notify, routing, now, &mut next);
+        if entries.is_empty() {
             return None;
         }
         tracing::info!(
             incident = %incident.id,
-            notifications = rows.len(),
+            notifications = entries.len(),
             "incident rerouted after a configuration change"
         );
-        self.rows.extend(rows);
+        self.entries.extend(entries);
         Some(self.put(incident))
     }
 
@@ -260,8 +260,12 @@ impl PendingCommit {
 
     /// Records that an outbox entry was skipped or abandoned. Returns the incident if that has
     /// changed it, for the state that owns it.
-    pub(super) fn undelivered(&mut self, open: Option<&Incident>, row: &Row) -> Option<&Incident> {
-        let record = dependencies::undelivered(open?, row)?;
+    pub(super) fn undelivered(
+        &mut self,
+        open: Option<&Incident>,
+        entry: &OutboxEntry,
+    ) -> Option<&Incident> {
+        let record = dependencies::undelivered(open?, entry)?;
         let mut incident = open?.clone();
         incident.scheduled.dependencies = record;
         Some(self.put(incident))
@@ -292,9 +296,9 @@ impl PendingCommit {
     }
 
     /// Adds and logs the outbox entry of an evaluated escalation step.
-    pub(crate) fn row(&mut self, row: Row) {
-        log_step(&row);
-        self.rows.push(row);
+    pub(crate) fn add_entry(&mut self, entry: OutboxEntry) {
+        log_step(&entry);
+        self.entries.push(entry);
     }
 
     /// Commits, in one batch: the collected changes, the incidents, the monitors' durable state,
@@ -316,8 +320,8 @@ impl PendingCommit {
         let incidents = newest.into_values().cloned().map(Box::new);
         changes.extend(incidents.map(Change::PutIncident));
         changes.extend(durables);
-        let rows = self.rows.iter().cloned().map(Box::new);
-        changes.extend(rows.map(Change::PutRow));
+        let entries = self.entries.iter().cloned().map(Box::new);
+        changes.extend(entries.map(Change::PutRow));
         if changes.is_empty() {
             return Ok(());
         }
@@ -334,8 +338,8 @@ impl PendingCommit {
     /// Publishes the committed effects. `show` updates the status caches after the incidents are
     /// visible, so that no reader sees a down status without its incident.
     pub(crate) fn publish(mut self, context: &EngineContext, show: impl FnOnce()) {
-        for row in &self.rows {
-            let owner = context.projects.owner(&Key::Channel(row.channel));
+        for entry in &self.entries {
+            let owner = context.projects.owner(&Key::Channel(entry.channel));
             self.changed.insert(owner.id);
         }
         for incident in self.incidents {
@@ -347,9 +351,9 @@ impl PendingCommit {
                 .put(incident);
         }
         show();
-        if !self.rows.is_empty() {
-            let any_silenced = self.rows.iter().any(Row::is_silenced);
-            context.notifier.added(self.rows);
+        if !self.entries.is_empty() {
+            let any_silenced = self.entries.iter().any(OutboxEntry::is_silenced);
+            context.notifier.added(self.entries);
             // A silence that ended during the commit has not released these entries.
             if any_silenced
                 && self
@@ -393,8 +397,8 @@ fn not_open(monitor: MonitorId) -> CommandError {
     }
 }
 
-fn log_transition(incident: &Incident, rows: &[Row]) {
-    let messages = rows.iter().filter(|row| !row.is_waiting()).count();
+fn log_transition(incident: &Incident, entries: &[OutboxEntry]) {
+    let messages = entries.iter().filter(|entry| !entry.is_waiting()).count();
     if let Some(last) = incident.transitions.last() {
         tracing::info!(
             incident = %incident.id,
@@ -408,14 +412,14 @@ fn log_transition(incident: &Incident, rows: &[Row]) {
 }
 
 /// Logs the outcome of a due escalation step.
-fn log_step(row: &Row) {
-    let (channel, key, purpose) = (&row.channel, &row.key, row.purpose);
-    match &row.state {
+fn log_step(entry: &OutboxEntry) {
+    let (channel, key, purpose) = (&entry.channel, &entry.key, entry.purpose);
+    match &entry.state {
         RowState::Suppressed(reason) => {
             tracing::info!(%channel, key, ?purpose, reason, "escalation step or reminder suppressed");
         }
-        _ if row.is_waiting() => {
-            let to = row.next_at.to_rfc3339();
+        _ if entry.is_waiting() => {
+            let to = entry.next_at.to_rfc3339();
             tracing::info!(%channel, key, ?purpose, to, "escalation step or reminder postponed");
         }
         _ => {

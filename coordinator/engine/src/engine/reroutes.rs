@@ -7,7 +7,7 @@ use std::time::Duration;
 use vigilmon_common::id::{IncidentId, MonitorId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::row::{Row, RowSubject};
+use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
 use vigilmon_store::State;
 
 use super::directory::Directory;
@@ -42,22 +42,22 @@ impl Reroutes {
 }
 
 /// The outbox at startup, grouped by incident.
-pub(super) struct StoredOutbox<'a>(BTreeMap<IncidentId, Vec<&'a Row>>);
+pub(super) struct StoredOutbox<'a>(BTreeMap<IncidentId, Vec<&'a OutboxEntry>>);
 
 impl<'a> StoredOutbox<'a> {
     pub(super) fn new(state: &'a State) -> Self {
-        let mut rows: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for row in state.rows.values() {
-            if let RowSubject::Incident(id) = row.subject {
-                rows.entry(id).or_default().push(row);
+        let mut entries: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for entry in state.rows.values() {
+            if let RowSubject::Incident(id) = entry.subject {
+                entries.entry(id).or_default().push(entry);
             }
         }
-        Self(rows)
+        Self(entries)
     }
 
-    pub(super) fn rows(&self, incident: Option<&Incident>) -> &[&'a Row] {
-        let rows = incident.and_then(|incident| self.0.get(&incident.id));
-        rows.map_or(&[], Vec::as_slice)
+    pub(super) fn rows(&self, incident: Option<&Incident>) -> &[&'a OutboxEntry] {
+        let entries = incident.and_then(|incident| self.0.get(&incident.id));
+        entries.map_or(&[], Vec::as_slice)
     }
 }
 

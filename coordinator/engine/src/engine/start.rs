@@ -210,9 +210,9 @@ fn build_context(
     projects: Projects,
     uptime: SharedUptime,
 ) -> EngineContext {
-    let newest_row = state.rows.keys().max().copied().unwrap_or_default();
+    let newest_entry = state.rows.keys().max().copied().unwrap_or_default();
     // Finished entries are no longer in the state, but the commit number bounds their IDs.
-    let newest_row = newest_row.max(state.commit.0 << OUTBOX_ID_BITS_PER_COMMIT);
+    let newest_entry = newest_entry.max(state.commit.0 << OUTBOX_ID_BITS_PER_COMMIT);
     let budgets = Budgets::new(constants.budget_per_agent, constants.budget_per_host);
     built_in.sort();
     EngineContext {
@@ -224,7 +224,7 @@ fn build_context(
         dispatch: Arc::new(Dispatch::new(budgets)),
         metrics: Arc::clone(&options.metrics),
         applied: AppliedWatermark::new(state.applied),
-        outbox_ids: Arc::new(OutboxIds::above(newest_row)),
+        outbox_ids: Arc::new(OutboxIds::above(newest_entry)),
         notifier: Arc::clone(&options.notifier),
         projects,
         accounts: SharedAccounts::new(state.accounts.clone()),
@@ -286,8 +286,8 @@ fn adopt(
         let mut state = context.monitor_state(monitor, durable.unwrap_or_default(), now);
         if state.incident().is_some() {
             let routing = context.projects.get(monitor.project).routing();
-            let rows = outbox.rows(state.incident());
-            state.rebuild_scheduled(&monitor.spec.expand(), rows, &routing, now);
+            let entries = outbox.rows(state.incident());
+            state.rebuild_scheduled(&monitor.spec.expand(), entries, &routing, now);
         }
         owners[owner_of(monitor.id, count)].adopt(Arc::clone(monitor), state);
     }

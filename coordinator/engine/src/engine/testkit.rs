@@ -16,7 +16,7 @@ use vigilmon_common::id::{ChannelId, Epoch, IncidentId, MonitorId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
-use vigilmon_common::notify::row::{Row, RowState};
+use vigilmon_common::notify::row::{OutboxEntry, RowState};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::Clock;
 use vigilmon_runtime::supervisor::Supervisor;
@@ -91,14 +91,14 @@ impl Clock for TestClock {
 /// Records outbox entries instead of sending them.
 #[derive(Default)]
 pub(in crate::engine) struct RecordingNotifier {
-    rows: Mutex<Vec<Row>>,
+    entries: Mutex<Vec<OutboxEntry>>,
     changed_holds: Mutex<Vec<IncidentId>>,
 }
 
 #[async_trait]
 impl Notifier for RecordingNotifier {
-    fn added(&self, rows: Vec<Row>) {
-        self.rows.lock().unwrap().extend(rows);
+    fn added(&self, entries: Vec<OutboxEntry>) {
+        self.entries.lock().unwrap().extend(entries);
     }
 
     fn holds_changed(&self, incidents: Vec<IncidentId>) {
@@ -446,12 +446,12 @@ impl Fixture {
 
     /// The event types of the recorded outbox entries, in order.
     pub(in crate::engine) fn notifications(&self) -> Vec<String> {
-        let notifier = self.notifications.rows.lock().unwrap();
-        notifier.iter().map(|row| row.event.clone()).collect()
+        let notifier = self.notifications.entries.lock().unwrap();
+        notifier.iter().map(|entry| entry.event.clone()).collect()
     }
 
-    pub(in crate::engine) fn rows(&self) -> Vec<Row> {
-        self.notifications.rows.lock().unwrap().clone()
+    pub(in crate::engine) fn rows(&self) -> Vec<OutboxEntry> {
+        self.notifications.entries.lock().unwrap().clone()
     }
 
     /// Runs the fleet owner's periodic work, and then lets the owners evaluate the waiting outbox
@@ -462,9 +462,9 @@ impl Fixture {
             .fleet(|fleet| Box::pin(async { fleet.tick().await.map_err(Failure::Store) }));
         tick.await.unwrap();
         let latest: BTreeMap<_, _> = self.rows().into_iter().map(|it| (it.id, it)).collect();
-        for row in latest.into_values() {
-            if row.is_waiting() && row.next_at <= self.now() {
-                self.engine.step_due(row).await;
+        for entry in latest.into_values() {
+            if entry.is_waiting() && entry.next_at <= self.now() {
+                self.engine.step_due(entry).await;
             }
         }
         let barrier = self.engine.fleet(|_| Box::pin(async { Ok(()) }));
@@ -475,10 +475,12 @@ impl Fixture {
 
     /// The event types that were queued for delivery to a channel, in order.
     pub(in crate::engine) fn queued_for(&self, channel: &Channel) -> Vec<String> {
-        let is_queued = |row: &Row| row.state == RowState::Pending && !row.is_waiting();
-        let rows = self.rows().into_iter().filter(is_queued);
-        rows.filter(|row| row.channel == channel.id)
-            .map(|row| row.event)
+        let is_queued =
+            |entry: &OutboxEntry| entry.state == RowState::Pending && !entry.is_waiting();
+        let entries = self.rows().into_iter().filter(is_queued);
+        entries
+            .filter(|entry| entry.channel == channel.id)
+            .map(|entry| entry.event)
             .collect()
     }
 

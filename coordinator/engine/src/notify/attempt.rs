@@ -9,7 +9,7 @@ use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Sealed, StoredValue};
 use vigilmon_common::notify::delivery::{Attempted, Failure, FailureKind, limit_notice};
 use vigilmon_common::notify::message::Message;
-use vigilmon_common::notify::row::{Row, message_key};
+use vigilmon_common::notify::row::{OutboxEntry, message_key};
 use vigilmon_common::notify::service::{Outgoing, Settings};
 use vigilmon_common::notify::{ack, template};
 use vigilmon_common::proxy::ProxySettings;
@@ -44,7 +44,7 @@ pub struct Untrusted {
 /// The outbox entries that are sent as one message.
 pub(super) struct Attempt<'a> {
     /// Never empty. Several entries form a digest.
-    pub(super) rows: &'a [Row],
+    pub(super) entries: &'a [OutboxEntry],
     pub(super) untrusted: Option<Untrusted>,
     /// For a fallback, the names of the channels that failed to deliver.
     pub(super) copy_of: Option<String>,
@@ -119,7 +119,7 @@ impl Senders {
         if let (Some(mailer), Ok(blocked)) = (&self.mailer, self.message(channel, attempt)) {
             let notice = limit_notice::message(blocked, reason, now);
             mailer
-                .send_once_a_day(channel.project, to, &attempt.rows[0], &notice, now)
+                .send_once_a_day(channel.project, to, &attempt.entries[0], &notice, now)
                 .await;
         }
     }
@@ -134,13 +134,13 @@ impl Senders {
             Some(_) => &self.public_poster,
             None => &self.poster,
         };
-        let row = &attempt.rows[0];
-        if attempt.rows.len() > 1 && !channel.kind.uses_digests() {
+        let entry = &attempt.entries[0];
+        if attempt.entries.len() > 1 && !channel.kind.uses_digests() {
             return Err(Failure::transient(
                 "the channel changed before the digest was sent",
             ));
         }
-        let is_single_recipient = row.recipients.only.is_some();
+        let is_single_recipient = entry.recipients.only.is_some();
         if is_single_recipient && !matches!(channel.kind, ChannelKind::Email { .. }) {
             let why = "the channel is no longer an email channel".to_owned();
             return Ok(Attempted::withheld(why));
@@ -165,7 +165,7 @@ impl Senders {
                         "the template output is empty for this event".to_owned(),
                     ));
                 };
-                webhook::send(poster, &url, &secret, &row.key, &body, headers, now).await
+                webhook::send(poster, &url, &secret, &entry.key, &body, headers, now).await
             }
             ChannelKind::Post {
                 service, settings, ..
@@ -176,8 +176,10 @@ impl Senders {
                 }
                 let outgoing = Outgoing {
                     message: self.message(channel, attempt)?,
-                    body: (attempt.rows.len() == 1).then(|| body(row)).transpose()?,
-                    key: message_key(attempt.rows),
+                    body: (attempt.entries.len() == 1)
+                        .then(|| body(entry))
+                        .transpose()?,
+                    key: message_key(attempt.entries),
                 };
                 poster.send(service, &decrypted, &outgoing, now).await
             }
@@ -190,7 +192,7 @@ impl Senders {
                         return Err(Failure::new(FailureKind::Permanent, text));
                     }
                     mailer
-                        .send(to, attempt.rows, &self.message(channel, attempt)?)
+                        .send(to, attempt.entries, &self.message(channel, attempt)?)
                         .await
                 }
                 None => {
@@ -205,9 +207,9 @@ impl Senders {
                     ..self.message(channel, attempt)?
                 };
                 self.inbox.push(InboxMessage {
-                    key: row.key.clone(),
+                    key: entry.key.clone(),
                     at: now,
-                    event: row.event.clone(),
+                    event: entry.event.clone(),
                     subject: message.title.clone(),
                     text: message.to_text(),
                 });
@@ -225,9 +227,9 @@ impl Senders {
         headers: &HeaderMap,
         attempt: &Attempt<'_>,
     ) -> Result<Option<String>, Failure> {
-        let row = &attempt.rows[0];
+        let entry = &attempt.entries[0];
         let Some(source) = source else {
-            return Ok(Some(row.body.clone()));
+            return Ok(Some(entry.body.clone()));
         };
         if attempt.untrusted.is_some() {
             let text = format!("{NO_TEMPLATES}; {NO_TEMPLATES_REMEDY}");
@@ -237,7 +239,7 @@ impl Senders {
         let rendered = template::render_as(
             content_type,
             &self.unseal(source)?,
-            &body(row)?,
+            &body(entry)?,
             &self.message(channel, attempt)?,
         );
         rendered.map_err(|error| {
@@ -251,16 +253,16 @@ impl Senders {
     fn message(&self, channel: &Channel, attempt: &Attempt<'_>) -> Result<Message, Failure> {
         let zone = &channel.time_zone;
         let copy_of = attempt.copy_of.as_deref();
-        let [row] = attempt.rows else {
-            let bodies = readable_bodies(attempt.rows)?;
+        let [entry] = attempt.entries else {
+            let bodies = readable_bodies(attempt.entries)?;
             return Ok(Message::digest_in(zone, &bodies, attempt.down_now, copy_of));
         };
-        let body = body(row)?;
+        let body = body(entry)?;
         Ok(Message {
-            ack_link: ack::link_in(channel.project, &body, row.channel, |text| {
+            ack_link: ack::link_in(channel.project, &body, entry.channel, |text| {
                 self.key.derive(text)
             }),
-            ..Message::render_in(zone, &body, &row.region_names, copy_of)
+            ..Message::render_in(zone, &body, &entry.region_names, copy_of)
         })
     }
 
@@ -281,14 +283,14 @@ impl Senders {
 }
 
 /// Skips corrupt entries, so that the rest of the digest is still sent.
-fn readable_bodies(rows: &[Row]) -> Result<Vec<Body>, Failure> {
+fn readable_bodies(entries: &[OutboxEntry]) -> Result<Vec<Body>, Failure> {
     let (mut bodies, mut failed) = (Vec::new(), None);
-    for row in rows {
-        match body(row) {
+    for entry in entries {
+        match body(entry) {
             Ok(body) => bodies.push(body),
             Err(failure) => {
                 tracing::error!(
-                    key = row.key,
+                    key = entry.key,
                     error = failure.text,
                     "notification omitted from digest"
                 );
@@ -302,8 +304,8 @@ fn readable_bodies(rows: &[Row]) -> Result<Vec<Body>, Failure> {
     }
 }
 
-fn body(row: &Row) -> Result<Body, Failure> {
-    Body::from_json(&row.body).map_err(|error| {
+fn body(entry: &OutboxEntry) -> Result<Body, Failure> {
+    Body::from_json(&entry.body).map_err(|error| {
         let text = format!("cannot read the stored notification: {error}");
         Failure::new(FailureKind::Permanent, text)
     })

@@ -15,7 +15,7 @@ use vigilmon_common::notify::delivery::{
     Attempted, DeliveryOutcome, Failure, FailureKind, Refusal,
 };
 use vigilmon_common::notify::message::{Fact, Message};
-use vigilmon_common::notify::row::{Recipients, Row, RowSubject, message_key};
+use vigilmon_common::notify::row::{OutboxEntry, Recipients, RowSubject, message_key};
 use vigilmon_common::time::Time;
 
 use crate::smtp::{self, Replies, Session, Sessions, Smtp, address};
@@ -69,14 +69,19 @@ impl Mailer {
     }
 
     /// Sends one email for all `rows`, which must have the same recipients.
-    pub(super) async fn send(&self, to: &[String], rows: &[Row], message: &Message) -> Attempted {
-        let row = &rows[0];
-        let receivers = match select_recipients(to, &row.recipients) {
+    pub(super) async fn send(
+        &self,
+        to: &[String],
+        entries: &[OutboxEntry],
+        message: &Message,
+    ) -> Attempted {
+        let entry = &entries[0];
+        let receivers = match select_recipients(to, &entry.recipients) {
             Ok(receivers) => receivers,
             Err(text) => return Attempted::failed(Failure::new(FailureKind::Permanent, text)),
         };
         if receivers.is_empty() {
-            return Attempted::withheld(match &row.recipients.only {
+            return Attempted::withheld(match &entry.recipients.only {
                 Some(only) => format!("{only} is no longer a recipient of this channel"),
                 None => "every recipient was rejected or has a separate delivery".to_owned(),
             });
@@ -90,7 +95,7 @@ impl Mailer {
             .into_iter()
             .partition(|recipient| address::needs_utf8(&recipient.address));
         for group in [plain, utf8].iter().filter(|group| !group.is_empty()) {
-            let replies = self.send_to(&mut session, group, rows, message).await;
+            let replies = self.send_to(&mut session, group, entries, message).await;
             outcome.add(group, replies);
         }
         session.release().await;
@@ -102,20 +107,20 @@ impl Mailer {
         &self,
         project: ProjectId,
         to: &[String],
-        blocked: &Row,
+        blocked: &OutboxEntry,
         notice: &Message,
         now: Time,
     ) {
         let notified = || self.notified.lock().unwrap_or_else(PoisonError::into_inner);
         let mut due = select_recipients(to, &blocked.recipients).unwrap_or_default();
-        let mut row = blocked.clone();
-        row.key.push_str("_limit");
+        let mut entry = blocked.clone();
+        entry.key.push_str("_limit");
         let done = due.extract_if(.., |it| !notified().claim(project, &it.identity, now));
-        row.recipients.without.extend(done.map(|it| it.identity));
+        entry.recipients.without.extend(done.map(|it| it.identity));
         if due.is_empty() {
             return;
         }
-        let attempted = self.send(to, &[row], notice).await;
+        let attempted = self.send(to, &[entry], notice).await;
         match attempted.answer {
             DeliveryOutcome::Delivered => return,
             DeliveryOutcome::ByReceiver { mut refusals, .. } => {
@@ -137,7 +142,7 @@ impl Mailer {
         &self,
         session: &mut Session<'_>,
         to: &[Recipient],
-        rows: &[Row],
+        entries: &[OutboxEntry],
         message: &Message,
     ) -> Result<Replies, Failure> {
         let addresses: Vec<Address> = to.iter().map(|one| one.address.clone()).collect();
@@ -150,21 +155,26 @@ impl Mailer {
                 accepted: None,
             });
         }
-        let mail = self.compose(&addresses, rows, message);
+        let mail = self.compose(&addresses, entries, message);
         let mail = mail.map_err(|text| Failure::new(FailureKind::Permanent, text))?;
         let text = mail.formatted();
         session.send(&self.from.email, &addresses, &text).await
     }
 
-    fn compose(&self, to: &[Address], rows: &[Row], message: &Message) -> Result<Mail, String> {
-        let row = &rows[0];
-        let key = message_key(rows);
+    fn compose(
+        &self,
+        to: &[Address],
+        entries: &[OutboxEntry],
+        message: &Message,
+    ) -> Result<Mail, String> {
+        let entry = &entries[0];
+        let key = message_key(entries);
         let domain = self.from.email.domain();
         // The date is the same in every attempt.
-        let mut mail = smtp::message::builder(&self.from, &message.title, row.created_at, &key);
+        let mut mail = smtp::message::builder(&self.from, &message.title, entry.created_at, &key);
         // Lets email clients thread the messages of one incident or warning.
-        mail = match &row.subject {
-            _ if rows.len() > 1 => mail,
+        mail = match &entry.subject {
+            _ if entries.len() > 1 => mail,
             RowSubject::Incident(id) => mail.references(format!("<incident-{id}@{domain}>")),
             RowSubject::Warning(id) => mail.references(format!("<warning-{id}@{domain}>")),
             RowSubject::Test(_) => mail,

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, mpsc, oneshot};
 use vigilmon_common::id::{ChannelId, IncidentId};
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::OutboxEntry;
 
 /// The maximum number of queued events.
 const MAILBOX_MAX: usize = 1024;
@@ -32,7 +32,7 @@ pub struct Mailbox {
 
 #[derive(Debug)]
 pub(super) enum Event {
-    Added(Vec<Row>),
+    Added(Vec<OutboxEntry>),
     ChannelSaved(ChannelId),
     SilenceEnded,
     HoldsChanged(Vec<IncidentId>),
@@ -44,7 +44,7 @@ pub(super) enum Event {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Waiting {
     /// The entry as last saved, with the time of its next attempt.
-    pub row: Row,
+    pub row: OutboxEntry,
     /// The notification's title.
     pub subject: String,
     /// Whether a delivery attempt is in progress.
@@ -73,9 +73,9 @@ pub fn channel() -> (Sender, Mailbox) {
 impl Sender {
     /// Queues committed entries. After an overflow, nothing is queued until the worker reloads the
     /// store, so that entries stay in order.
-    pub fn added(&self, rows: Vec<Row>) {
+    pub fn added(&self, entries: Vec<OutboxEntry>) {
         if !self.overflow.is_set.load(Ordering::Acquire) {
-            self.send(Event::Added(rows));
+            self.send(Event::Added(entries));
         }
     }
 

@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use vigilmon_common::notify::delivery::Change;
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_store as store;
 use vigilmon_store::{DeliveryRecord, HistoryRecord, StateStore, StoreError};
 
 pub(super) struct Outbox(pub(super) Arc<dyn StateStore>);
 
 impl Outbox {
-    pub(super) async fn load(&self) -> Result<Vec<Row>, StoreError> {
+    pub(super) async fn load(&self) -> Result<Vec<OutboxEntry>, StoreError> {
         self.0.rows().await
     }
 
@@ -21,8 +21,8 @@ impl Outbox {
         records: Vec<DeliveryRecord>,
     ) -> Result<(), StoreError> {
         let change = |change| match change {
-            Change::Save(row) => store::Change::PutRow(Box::new(row)),
-            Change::Settle(row) => store::Change::RemoveRow(row.id),
+            Change::Save(entry) => store::Change::PutRow(Box::new(entry)),
+            Change::Settle(entry) => store::Change::RemoveRow(entry.id),
             Change::Forget(id) => store::Change::RemoveRow(id),
         };
         let record = |r| store::Change::Record(HistoryRecord::Delivery(r));

@@ -21,14 +21,14 @@ pub(super) async fn within_email_limit(
     now: Time,
 ) -> Attempted {
     let send = Box::pin(senders.send(channel, attempt, now));
-    let (row, limit) = (&attempt.rows[0], channels.email_limit(channel));
+    let (entry, limit) = (&attempt.entries[0], channels.email_limit(channel));
     let to = match &channel.kind {
         ChannelKind::Email { to } if limit.is_some() || !channel.project.is_default() => {
             attempt.untrusted.as_ref().map_or(to, |it| &it.members)
         }
         _ => return send.await,
     };
-    let recipients = email::recipient_count(to, &row.recipients);
+    let recipients = email::recipient_count(to, &entry.recipients);
     if recipients == 0 {
         return send.await;
     }
@@ -37,7 +37,7 @@ pub(super) async fn within_email_limit(
         Ok(at) => at,
         Err(failure) => {
             // A test reports the error to its caller, and a limit of 0 disables email.
-            let is_test = matches!(row.subject, RowSubject::Test(_));
+            let is_test = matches!(entry.subject, RowSubject::Test(_));
             if failure.kind == FailureKind::Permanent && !is_test && limit != Some(0) {
                 Box::pin(senders.send_limit_notice(channel, attempt, to, &failure.text, now)).await;
             }

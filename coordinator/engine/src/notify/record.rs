@@ -6,7 +6,7 @@ use std::time::Duration;
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::delivery::{Change, DeliveryOutcome, Refusal};
 use vigilmon_common::notify::message::Message;
-use vigilmon_common::notify::row::{Purpose, Row, RowState, RowSubject};
+use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
 use vigilmon_common::time::Time;
 use vigilmon_store::{DeliveryRecord, DeliveryResult, KeptMessage, RefusalRecord};
 
@@ -25,12 +25,12 @@ pub(super) fn records(
     now: Time,
 ) -> Vec<DeliveryRecord> {
     let of_change = |change: &Change| {
-        let row = match change {
-            Change::Save(row) | Change::Settle(row) => row,
+        let entry = match change {
+            Change::Save(entry) | Change::Settle(entry) => entry,
             Change::Forget(_) => return None,
         };
-        let tried = finished.filter(|f| f.rows.contains(&row.id));
-        let (result, detail) = match &row.state {
+        let tried = finished.filter(|f| f.entries.contains(&entry.id));
+        let (result, detail) = match &entry.state {
             RowState::Pending => (DeliveryResult::Failed, tried?.outcome.detail.clone()),
             RowState::Sent(_) => (DeliveryResult::Sent, tried?.outcome.detail.clone()),
             RowState::Dead(why) => (DeliveryResult::Dead, why.clone()),
@@ -44,22 +44,22 @@ pub(super) fn records(
             )
         });
         Some(DeliveryRecord {
-            row: row.id,
-            key: row.key.clone(),
-            channel: row.channel,
-            incident: match &row.subject {
+            row: entry.id,
+            key: entry.key.clone(),
+            channel: entry.channel,
+            incident: match &entry.subject {
                 RowSubject::Incident(incident) => Some(*incident),
                 RowSubject::Warning(_) | RowSubject::Test(_) => None,
             },
-            event: row.event.clone(),
-            attempt: if was_tried { row.attempts } else { 0 },
+            event: entry.event.clone(),
+            attempt: if was_tried { entry.attempts } else { 0 },
             at: tried.map_or(now, |f| f.at),
             took: tried.map_or(Duration::ZERO, |f| f.took),
             result,
             detail,
-            subject: subject(row),
-            message: message_for_resend(row),
-            receiver: row.recipients.only.clone(),
+            subject: subject(entry),
+            message: message_for_resend(entry),
+            receiver: entry.recipients.only.clone(),
             refusals: tried.map_or_else(Vec::new, |f| refusals(&f.outcome.answer)),
         })
     };
@@ -83,29 +83,29 @@ fn refusals(outcome: &DeliveryOutcome) -> Vec<RefusalRecord> {
 }
 
 /// The title of an entry's notification.
-pub(super) fn subject(row: &Row) -> String {
-    if row.body.is_empty() {
+pub(super) fn subject(entry: &OutboxEntry) -> String {
+    if entry.body.is_empty() {
         // The notification is built when it is due, from the incident's state at that time.
-        return match row.purpose {
+        return match entry.purpose {
             Purpose::Reminder(n) => format!("reminder {n}"),
             _ => "escalation step".to_owned(),
         };
     }
-    let body = Body::from_json(&row.body).ok();
-    let message = body.map(|body| Message::render(&body, &row.region_names, None));
+    let body = Body::from_json(&entry.body).ok();
+    let message = body.map(|body| Message::render(&body, &entry.region_names, None));
     let title = message.map(|message| message.title).unwrap_or_default();
     title.chars().take(SUBJECT_MAX).collect()
 }
 
-fn message_for_resend(row: &Row) -> Option<KeptMessage> {
-    let has_message = row.state != RowState::Pending && !row.body.is_empty();
-    (has_message && row.body.len() <= BODY_MAX).then(|| KeptMessage {
-        seq: row.seq,
-        copy_of: match row.purpose {
+fn message_for_resend(entry: &OutboxEntry) -> Option<KeptMessage> {
+    let has_message = entry.state != RowState::Pending && !entry.body.is_empty();
+    (has_message && entry.body.len() <= BODY_MAX).then(|| KeptMessage {
+        seq: entry.seq,
+        copy_of: match entry.purpose {
             Purpose::Fallback(of) => Some(of),
             _ => None,
         },
-        body: row.body.clone(),
-        region_names: row.region_names.clone(),
+        body: entry.body.clone(),
+        region_names: entry.region_names.clone(),
     })
 }

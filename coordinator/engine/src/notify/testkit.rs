@@ -16,7 +16,7 @@ use vigilmon_common::id::ChannelId;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Sealed};
 use vigilmon_common::notify::plan::test_row;
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::{Stopwatch, SystemClock};
 use vigilmon_store::secret::SecretKey;
@@ -166,12 +166,12 @@ pub(super) fn webhook_channel(n: u8, url: &str) -> Channel {
 }
 
 /// An `incident.opened` outbox entry. Each `id` has a different incident.
-pub(super) fn row(id: u64, channel: u8) -> Row {
+pub(super) fn test_entry(id: u64, channel: u8) -> OutboxEntry {
     use vigilmon_common::id::IncidentId;
     use vigilmon_common::notify::row::RowSubject;
     let mut incident = [0; 16];
     incident[..8].copy_from_slice(&id.to_be_bytes());
-    Row {
+    OutboxEntry {
         subject: RowSubject::Incident(IncidentId::from_bytes(incident)),
         key: format!("msg_{id}_{channel}"),
         event: "incident.opened".to_owned(),

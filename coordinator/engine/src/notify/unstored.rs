@@ -7,7 +7,7 @@ use tokio::time::{sleep, timeout};
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::delivery::{DeliveryOutcome, FailureKind};
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_runtime::clock::SharedClock;
 
 use super::attempt::{Attempt, Senders, Untrusted};
@@ -19,15 +19,15 @@ impl Senders {
     /// Failures are only logged.
     pub async fn send_unstored(
         &self,
-        rows: &[Row],
+        entries: &[OutboxEntry],
         routing: &Routing,
         clock: &SharedClock,
         limit: Duration,
     ) {
-        let deliveries = rows.iter().filter_map(|row| {
-            let channel = routing.channels.get(&row.channel)?;
+        let deliveries = entries.iter().filter_map(|entry| {
+            let channel = routing.channels.get(&entry.channel)?;
             channel.disabled.is_none().then_some(async move {
-                if timeout(limit, self.deliver(channel, row, clock))
+                if timeout(limit, self.deliver(channel, entry, clock))
                     .await
                     .is_err()
                 {
@@ -39,9 +39,9 @@ impl Senders {
         join_all(deliveries).await;
     }
 
-    async fn deliver(&self, channel: &Channel, row: &Row, clock: &SharedClock) {
+    async fn deliver(&self, channel: &Channel, entry: &OutboxEntry, clock: &SharedClock) {
         let attempt = Attempt {
-            rows: std::slice::from_ref(row),
+            entries: std::slice::from_ref(entry),
             // Only `default` is known to be trusted without the engine.
             untrusted: (!channel.project.is_default()).then(Untrusted::default),
             copy_of: None,

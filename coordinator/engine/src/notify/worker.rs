@@ -18,7 +18,7 @@ use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::delivery::{
     Attempted, Change, Delivery, DeliveryOutcome, Effects, Failure, Input, Limits, Report,
 };
-use vigilmon_common::notify::row::{Purpose, Row, RowState};
+use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowState};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::{ClockSteps, SharedClock, Stopwatch};
 use vigilmon_runtime::random;
@@ -86,7 +86,7 @@ pub trait Channels: Send + Sync {
 
     /// A notification was skipped or given up, so its incident must not hold those of dependents on
     /// that channel. May be called twice.
-    async fn undelivered(&self, _row: &Row) {}
+    async fn undelivered(&self, _entry: &OutboxEntry) {}
 
     /// The settings of a channel or of the senders may have changed, so undelivered notifications
     /// may now be accepted.
@@ -95,7 +95,7 @@ pub trait Channels: Send + Sync {
 
     /// Reports that an escalation step is due. The incident's owner evaluates it, stores the
     /// updated entry and queues it like a new one.
-    async fn step_due(&self, row: Row);
+    async fn step_due(&self, entry: OutboxEntry);
 }
 
 pub struct Options {
@@ -116,7 +116,7 @@ pub struct Worker {
     shared: Arc<Shared>,
     attempts: JoinSet<Finished>,
     /// The IDs of the outbox entries in each attempt.
-    rows: HashMap<Id, Vec<u64>>,
+    entries: HashMap<Id, Vec<u64>>,
     lease: Option<Arc<Lease>>,
 }
 
@@ -139,7 +139,7 @@ impl SendersSlot {
 }
 
 pub(super) struct Finished {
-    pub(super) rows: BTreeSet<u64>,
+    pub(super) entries: BTreeSet<u64>,
     pub(super) at: Time,
     pub(super) took: Duration,
     pub(super) outcome: Attempted,
@@ -159,7 +159,7 @@ impl Worker {
                 clock: options.clock,
             }),
             attempts: JoinSet::new(),
-            rows: HashMap::new(),
+            entries: HashMap::new(),
             lease: None,
         }
     }
@@ -190,7 +190,7 @@ impl Worker {
                 biased;
                 () = stop.cancelled() => return self.drain().await,
                 Some(event) = mailbox.events.recv() => match event {
-                    Event::Added(rows) => self.apply(Input::Added(rows)).await?,
+                    Event::Added(entries) => self.apply(Input::Added(entries)).await?,
                     Event::ChannelSaved(id) => self.channel_saved(id).await?,
                     Event::SilenceEnded => self.apply(Input::SilenceEnded).await?,
                     Event::HoldsChanged(ids) => self.apply(Input::HoldsChanged(ids)).await?,
@@ -207,14 +207,14 @@ impl Worker {
     }
 
     async fn load(&mut self) -> anyhow::Result<()> {
-        let rows = self.outbox.load().await?;
-        if !rows.is_empty() {
+        let entries = self.outbox.load().await?;
+        if !entries.is_empty() {
             tracing::info!(
-                rows = rows.len(),
+                entries = entries.len(),
                 "pending notifications loaded from the outbox"
             );
         }
-        self.apply(Input::Added(rows)).await?;
+        self.apply(Input::Added(entries)).await?;
         // This event may have been lost in a crash or a mailbox overflow.
         self.apply(Input::SilenceEnded).await
     }
@@ -253,10 +253,10 @@ impl Worker {
         let mut waiting: Vec<Waiting> = self
             .machine
             .waiting_for(channel)
-            .map(|(row, in_flight)| Waiting {
-                row: Row {
-                    next_at: self.machine.next_attempt(row),
-                    ..row.clone()
+            .map(|(entry, in_flight)| Waiting {
+                row: OutboxEntry {
+                    next_at: self.machine.next_attempt(entry),
+                    ..entry.clone()
                 },
                 subject: String::new(),
                 in_flight,
@@ -284,12 +284,12 @@ impl Worker {
         let others = std::iter::from_fn(|| self.attempts.try_join_next_with_id());
         let input = |ended: Result<(Id, Finished), JoinError>| {
             let task = ended.as_ref().map_or_else(JoinError::id, |(id, _)| *id);
-            let rows = self.rows.remove(&task)?;
-            let row = *rows.first()?;
+            let entries = self.entries.remove(&task)?;
+            let entry = *entries.first()?;
             let finished = ended.map(|(_, finished)| finished).unwrap_or_else(|error| {
-                tracing::error!(row, %error, "delivery attempt failed with an internal error");
+                tracing::error!(entry, %error, "delivery attempt failed with an internal error");
                 Finished {
-                    rows: rows.into_iter().collect(),
+                    entries: entries.into_iter().collect(),
                     at: self.shared.clock.now(),
                     took: Duration::ZERO,
                     outcome: Attempted::failed(Failure::transient(
@@ -300,7 +300,7 @@ impl Worker {
             let (outcome, random) = (finished.outcome.answer.clone(), random::number());
             Some((
                 Input::Finished {
-                    row,
+                    row: entry,
                     answer: outcome,
                     random,
                 },
@@ -316,10 +316,10 @@ impl Worker {
 
     async fn apply(&mut self, input: Input) -> anyhow::Result<()> {
         let named: BTreeSet<ChannelId> = match &input {
-            Input::Added(rows) => {
-                let named = rows
+            Input::Added(entries) => {
+                let named = entries
                     .iter()
-                    .flat_map(|row| [Some(row.channel), row.fallback]);
+                    .flat_map(|entry| [Some(entry.channel), entry.fallback]);
                 named.flatten().collect()
             }
             Input::ChannelSaved(id) => [*id].into(),
@@ -336,17 +336,17 @@ impl Worker {
     async fn apply_all(&mut self, inputs: Vec<(Input, Option<Finished>)>) -> anyhow::Result<()> {
         let effects = self.decide(inputs).await?;
         // Start the attempts first, because the calls to the engine below may be slow.
-        let alone = effects.attempts.into_iter().map(|row| vec![row]);
-        for rows in alone.chain(effects.digests) {
-            let ids = rows.iter().map(|row| row.id).collect();
+        let alone = effects.attempts.into_iter().map(|entry| vec![entry]);
+        for entries in alone.chain(effects.digests) {
+            let ids = entries.iter().map(|entry| entry.id).collect();
             let shared = Arc::clone(&self.shared);
-            let attempt = async move { attempt(&shared, &rows).await };
+            let attempt = async move { attempt(&shared, &entries).await };
             let fenced = Lease::fence(self.lease.clone(), attempt);
             let task = self.attempts.spawn(fenced);
-            self.rows.insert(task.id(), ids);
+            self.entries.insert(task.id(), ids);
         }
-        for row in effects.steps {
-            self.shared.channels.step_due(row).await;
+        for entry in effects.steps {
+            self.shared.channels.step_due(entry).await;
         }
         for report in effects.reports {
             self.report(report).await;
@@ -369,8 +369,8 @@ impl Worker {
             // Before the commit, because an entry in a final state is not attempted again after a
             // crash.
             for change in &more.changes {
-                if let Some(row) = undelivered(change, finished.as_ref()) {
-                    channels.undelivered(row).await;
+                if let Some(entry) = undelivered(change, finished.as_ref()) {
+                    channels.undelivered(entry).await;
                 }
             }
             changes.extend(more.changes.drain(..).map(|change| (change.row(), change)));
@@ -452,35 +452,35 @@ impl Worker {
 }
 
 /// The entry of a change, if it was given up or its attempt sent nothing.
-fn undelivered<'a>(change: &'a Change, finished: Option<&Finished>) -> Option<&'a Row> {
-    let (Change::Save(row) | Change::Settle(row)) = change else {
+fn undelivered<'a>(change: &'a Change, finished: Option<&Finished>) -> Option<&'a OutboxEntry> {
+    let (Change::Save(entry) | Change::Settle(entry)) = change else {
         return None;
     };
-    let is_undelivered = match row.state {
+    let is_undelivered = match entry.state {
         RowState::Dead(_) => true,
-        RowState::Suppressed(_) => finished.is_some_and(|it| it.rows.contains(&row.id)),
+        RowState::Suppressed(_) => finished.is_some_and(|it| it.entries.contains(&entry.id)),
         RowState::Pending | RowState::Sent(_) | RowState::Superseded(_) => false,
     };
-    is_undelivered.then_some(row)
+    is_undelivered.then_some(entry)
 }
 
 /// Sends one entry, or several entries of one channel as a digest.
-async fn attempt(shared: &Shared, rows: &[Row]) -> Finished {
-    let row = &rows[0];
+async fn attempt(shared: &Shared, entries: &[OutboxEntry]) -> Finished {
+    let entry = &entries[0];
     let at = shared.clock.now();
     let watch = Stopwatch::start();
-    let outcome = match shared.channels.channel(row.channel) {
+    let outcome = match shared.channels.channel(entry.channel) {
         None => Attempted::withheld("the channel was removed".to_owned()),
         Some(Channel {
             disabled: Some(why),
             ..
         }) => Attempted::withheld(format!("the channel is disabled: {why}")),
         Some(channel) => {
-            let is_digest = rows.len() > 1;
+            let is_digest = entries.len() > 1;
             let attempt = Attempt {
-                rows,
+                entries,
                 untrusted: shared.channels.untrusted(&channel),
-                copy_of: fallback_origins(&*shared.channels, rows),
+                copy_of: fallback_origins(&*shared.channels, entries),
                 down_now: is_digest
                     .then(|| shared.channels.down_in_project_of(&channel))
                     .flatten(),
@@ -491,15 +491,15 @@ async fn attempt(shared: &Shared, rows: &[Row]) -> Finished {
                 outcome.detail = format!(
                     "{} (in a digest of {} notifications)",
                     outcome.detail,
-                    rows.len()
+                    entries.len()
                 );
             }
-            log(&channel, row, &outcome, watch.elapsed());
+            log(&channel, entry, &outcome, watch.elapsed());
             outcome
         }
     };
     Finished {
-        rows: rows.iter().map(|row| row.id).collect(),
+        entries: entries.iter().map(|entry| entry.id).collect(),
         at,
         took: watch.elapsed(),
         outcome,
@@ -507,21 +507,21 @@ async fn attempt(shared: &Shared, rows: &[Row]) -> Finished {
 }
 
 /// The names of the failed channels for which these entries are fallbacks.
-fn fallback_origins(channels: &dyn Channels, rows: &[Row]) -> Option<String> {
-    let origin = |row: &Row| match row.purpose {
+fn fallback_origins(channels: &dyn Channels, entries: &[OutboxEntry]) -> Option<String> {
+    let origin = |entry: &OutboxEntry| match entry.purpose {
         Purpose::Fallback(of) => Some(of),
         _ => None,
     };
-    let origins: BTreeSet<ChannelId> = rows.iter().filter_map(origin).collect();
+    let origins: BTreeSet<ChannelId> = entries.iter().filter_map(origin).collect();
     let origins = origins.into_iter().filter_map(|id| channels.channel(id));
     let names: Vec<String> = origins.map(|channel| channel.name.to_string()).collect();
     (!names.is_empty()).then(|| names.join(", "))
 }
 
-fn log(channel: &Channel, row: &Row, outcome: &Attempted, took: Duration) {
+fn log(channel: &Channel, entry: &OutboxEntry, outcome: &Attempted, took: Duration) {
     let elapsed_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
-    let attempt = row.attempts + 1;
-    let (channel, key, event) = (&channel.name, &row.key, &row.event);
+    let attempt = entry.attempts + 1;
+    let (channel, key, event) = (&channel.name, &entry.key, &entry.event);
     match &outcome.answer {
         DeliveryOutcome::Delivered => {
             tracing::info!(%channel, key, event, attempt, elapsed_ms, "notification sent");

@@ -27,9 +27,9 @@ async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {
     });
     created.await.unwrap();
     let channel = fixture.engine.directory().read().channel("ops").unwrap().id;
-    let record = |row, attempt, result| DeliveryRecord {
-        row,
-        key: format!("msg_{row}"),
+    let record = |outbox_entry, attempt, result| DeliveryRecord {
+        row: outbox_entry,
+        key: format!("msg_{outbox_entry}"),
         channel,
         incident: None,
         event: "test".to_owned(),
@@ -42,7 +42,7 @@ async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {
         subject: "TEST".to_owned(),
         receiver: None,
         refusals: Vec::new(),
-        message: (result == DeliveryResult::Dead && row == 2).then(|| KeptMessage {
+        message: (result == DeliveryResult::Dead && outbox_entry == 2).then(|| KeptMessage {
             seq: 1,
             copy_of: None,
             body: "{}".to_owned(),
@@ -116,10 +116,14 @@ async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {
         ("msg_2", false),
         "nobody sends here"
     );
-    let rows = fixture.engine.stores().state.load().await.unwrap().rows;
-    let row = &rows[&again.id.parse::<u64>().unwrap()];
+    let entries = fixture.engine.stores().state.load().await.unwrap().rows;
+    let outbox_entry = &entries[&again.id.parse::<u64>().unwrap()];
     assert_eq!(
-        (row.key.as_str(), row.body.as_str(), row.attempts),
+        (
+            outbox_entry.key.as_str(),
+            outbox_entry.body.as_str(),
+            outbox_entry.attempts
+        ),
         ("msg_2", "{}", 0)
     );
 

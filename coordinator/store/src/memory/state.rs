@@ -114,7 +114,7 @@ fn puts(state: State) -> Vec<Change> {
         projects,
         email_counts,
         incidents,
-        rows,
+        rows: entries,
         channels,
         routes,
         silences,
@@ -154,7 +154,7 @@ fn puts(state: State) -> Vec<Change> {
     puts.extend(durables.map(|(id, d)| Change::PutHeartbeatDurable(id, Box::new(d))));
     let incidents = incidents.into_values();
     puts.extend(incidents.map(|i| Change::PutIncident(Box::new(i))));
-    puts.extend(rows.into_values().map(|r| Change::PutRow(Box::new(r))));
+    puts.extend(entries.into_values().map(|r| Change::PutRow(Box::new(r))));
     let channels = channels.into_values();
     puts.extend(channels.map(|c| Change::PutChannel(Box::new(c))));
     let routes = routes.into_values();
@@ -207,7 +207,7 @@ impl Inner {
             }
             Change::PutIncident(incident) => drop(state.incidents.insert(incident.id, *incident)),
             Change::RemoveIncident(id) => drop(state.incidents.remove(&id)),
-            Change::PutRow(row) => drop(state.rows.insert(row.id, *row)),
+            Change::PutRow(entry) => drop(state.rows.insert(entry.id, *entry)),
             Change::RemoveRow(id) => drop(state.rows.remove(&id)),
             Change::PutChannel(channel) => drop(state.channels.insert(channel.id, *channel)),
             Change::RemoveChannel(id) => drop(state.channels.remove(&id)),

@@ -243,7 +243,7 @@ impl Writes {
             }
             Change::PutIncident(incident) => self.put(incident_key(incident.id), &*incident),
             Change::RemoveIncident(id) => self.remove(incident_key(id)),
-            Change::PutRow(row) => self.put(fleet(Row, &row.id.to_be_bytes()), &*row),
+            Change::PutRow(entry) => self.put(fleet(Row, &entry.id.to_be_bytes()), &*entry),
             Change::RemoveRow(id) => self.remove(fleet(Row, &id.to_be_bytes())),
             Change::PutChannel(c) => self.put(fleet(Channel, c.id.as_bytes()), &*c),
             Change::RemoveChannel(id) => self.remove(fleet(Channel, id.as_bytes())),
@@ -372,7 +372,7 @@ pub(crate) fn pending_prefix() -> Vec<u8> {
 }
 
 /// The prefix of the keys of the outbox.
-pub(crate) fn row_prefix() -> Vec<u8> {
+pub(crate) fn outbox_prefix() -> Vec<u8> {
     fleet(Table::Row, &[])
 }
 

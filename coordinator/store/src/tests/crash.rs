@@ -23,7 +23,7 @@ use crate::{
 /// nothing.
 const DIRECTORY_VARIABLE: &str = "VIGILMON_TEST_STORE_FOLDER";
 
-fn row_of(commit: u64) -> Change {
+fn entry_of(commit: u64) -> Change {
     Change::PutRow(Box::new(samples::row(commit)))
 }
 
@@ -43,7 +43,7 @@ fn group_of(n: u64) -> Vec<RegionResult> {
 async fn commit_until_error(state: &dyn StateStore, from: u64) -> StoreError {
     for n in from.. {
         let changes = vec![
-            row_of(n),
+            entry_of(n),
             Change::PutIncident(Box::new(samples::incident(1, incident_size(n)))),
             Change::SetRevision(n),
         ];

@@ -23,7 +23,7 @@ use vigilmon_common::monitor::draft::{HttpDraft, Known, MonitorDraft};
 use vigilmon_common::monitor::{CheckHash, Monitor, Severity};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, Step};
-use vigilmon_common::notify::row::{Purpose, Recipients, Row, RowState, RowSubject};
+use vigilmon_common::notify::row::{OutboxEntry, Purpose, Recipients, RowState, RowSubject};
 use vigilmon_common::outcome::{Outcome, OutcomeKind, Reason, ReasonCode};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::result::{CheckResult, Observation, Phases, Run};
@@ -443,8 +443,8 @@ pub(super) fn ping_key() -> PingKeyRecord {
     }
 }
 
-pub(super) fn row(n: u64) -> Row {
-    Row {
+pub(super) fn row(n: u64) -> OutboxEntry {
+    OutboxEntry {
         id: n,
         key: format!("key-{n}"),
         subject: match n % 5 {

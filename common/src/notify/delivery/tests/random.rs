@@ -81,7 +81,7 @@ struct World {
     refused: BTreeSet<(RowSubject, &'static str, u32)>,
     /// Notifications that may be duplicated because of a crash or a lost response.
     repeated: BTreeSet<(RowSubject, u32)>,
-    in_flight: Vec<Row>,
+    in_flight: Vec<OutboxEntry>,
     /// The number of transitions of each incident. The third resolves it.
     transitions: [u32; 4],
     acknowledged: [bool; 4],
@@ -92,7 +92,7 @@ struct World {
     next_row: u64,
     notices: u64,
     /// The entries that endpoints accepted, in order.
-    accepted: Vec<Row>,
+    accepted: Vec<OutboxEntry>,
     /// Idempotency keys that may be sent twice because of a crash or a lost response.
     repeatable_keys: BTreeSet<String>,
     /// Queues in which a crash or a lost response hid the delivery of a fallback copy. If that copy
@@ -130,60 +130,62 @@ impl World {
 
     fn input(&mut self, input: Input) {
         let now = self.fixture.now;
-        for row in self.fixture.on(input) {
+        for entry in self.fixture.on(input) {
             assert!(
-                !row.body.is_empty(),
+                !entry.body.is_empty(),
                 "a step was tried before it was decided"
             );
-            let body = self.bodies.entry(row.key.clone());
-            let body = body.or_insert_with(|| row.body.clone());
-            assert_eq!(*body, row.body, "one key, one body");
-            if let Some(before) = self.tried_at.insert(row.id, now) {
+            let body = self.bodies.entry(entry.key.clone());
+            let body = body.or_insert_with(|| entry.body.clone());
+            assert_eq!(*body, entry.body, "one key, one body");
+            if let Some(before) = self.tried_at.insert(entry.id, now) {
                 assert!(now.since(before) >= RETRY_MIN, "tried again too soon");
             }
-            if let Some(until) = self.held_until.get(&Destination::of(&row)) {
+            if let Some(until) = self.held_until.get(&Destination::of(&entry)) {
                 assert!(now >= *until, "tried although asked for time");
             }
-            let same_line =
-                |o: &Row| o.subject == row.subject && Destination::of(o) == Destination::of(&row);
+            let same_line = |o: &OutboxEntry| {
+                o.subject == entry.subject && Destination::of(o) == Destination::of(&entry)
+            };
             let alone = !self.in_flight.iter().any(same_line);
             assert!(alone, "two of one line at once");
-            self.in_flight.push(row);
+            self.in_flight.push(entry);
         }
     }
 
-    fn accept(&mut self, row: &Row) {
-        let again = self.accepted.iter().any(|t| t.key == row.key);
-        let may_repeat = self.repeatable_keys.contains(&row.key);
+    fn accept(&mut self, entry: &OutboxEntry) {
+        let again = self.accepted.iter().any(|t| t.key == entry.key);
+        let may_repeat = self.repeatable_keys.contains(&entry.key);
         assert!(!again || may_repeat, "sent twice without need");
-        self.accepted.push(row.clone());
+        self.accepted.push(entry.clone());
     }
 
     /// Records that this entry may have been delivered without confirmation.
-    fn mark_unconfirmed(&mut self, row: &Row) {
-        if matches!(row.purpose, Purpose::Fallback(_)) {
-            self.unconfirmed.insert((row.subject.clone(), row.channel));
+    fn mark_unconfirmed(&mut self, entry: &OutboxEntry) {
+        if matches!(entry.purpose, Purpose::Fallback(_)) {
+            self.unconfirmed
+                .insert((entry.subject.clone(), entry.channel));
         }
     }
 
     /// Delivers the entry to its channel and returns the response.
-    fn deliver(&mut self, row: &Row) -> DeliveryOutcome {
-        if row.channel != channel_id(1) {
-            self.accept(row);
+    fn deliver(&mut self, entry: &OutboxEntry) -> DeliveryOutcome {
+        if entry.channel != channel_id(1) {
+            self.accept(entry);
             return DeliveryOutcome::Delivered;
         }
         let mut refusals = Vec::new();
         let mut reached = false;
         for (recipient, mailbox) in RECIPIENTS.into_iter().zip(self.mailboxes) {
-            let is_addressed = match &row.recipients.only {
+            let is_addressed = match &entry.recipients.only {
                 Some(only) => only == recipient,
-                None => !row
+                None => !entry
                     .recipients
                     .without
                     .iter()
                     .any(|other| other == recipient),
             };
-            let mail = (row.subject.clone(), recipient, row.seq);
+            let mail = (entry.subject.clone(), recipient, entry.seq);
             let failure = match mailbox {
                 _ if !is_addressed => continue,
                 Mailbox::Accepts => {
@@ -194,7 +196,7 @@ impl World {
                 Mailbox::IsFull => Failure::transient("452 full"),
                 Mailbox::IsGone => {
                     let again = !self.refused.insert(mail);
-                    let may_repeat = self.repeated.contains(&(row.subject.clone(), row.seq));
+                    let may_repeat = self.repeated.contains(&(entry.subject.clone(), entry.seq));
                     assert!(!again || may_repeat, "asked again after a refusal for good");
                     Failure::new(FailureKind::Permanent, "550 gone")
                 }
@@ -203,7 +205,7 @@ impl World {
             refusals.push(Refusal { receiver, failure });
         }
         if reached {
-            self.accept(row);
+            self.accept(entry);
         }
         match (reached, refusals.as_slice()) {
             (true, []) => DeliveryOutcome::Delivered,
@@ -215,24 +217,24 @@ impl World {
         if self.in_flight.is_empty() {
             return;
         }
-        let row = self.in_flight.remove(index % self.in_flight.len());
+        let entry = self.in_flight.remove(index % self.in_flight.len());
         let behavior = self
             .behaviors
-            .get(&row.channel)
+            .get(&entry.channel)
             .copied()
             .unwrap_or(Behavior::Accepts);
         let outcome = match behavior {
-            Behavior::Accepts => self.deliver(&row),
+            Behavior::Accepts => self.deliver(&entry),
             Behavior::Rejects(status) => DeliveryOutcome::of_status(status, None),
             Behavior::RejectsPermanently => permanent_failure(),
             Behavior::Misconfigured => {
                 DeliveryOutcome::Failed(Failure::new(FailureKind::Doubtful, "wrong password"))
             }
             Behavior::LosesResponse => {
-                self.deliver(&row);
-                self.repeatable_keys.insert(row.key.clone());
-                self.repeated.insert((row.subject.clone(), row.seq));
-                self.mark_unconfirmed(&row);
+                self.deliver(&entry);
+                self.repeatable_keys.insert(entry.key.clone());
+                self.repeated.insert((entry.subject.clone(), entry.seq));
+                self.mark_unconfirmed(&entry);
                 DeliveryOutcome::Failed(Failure::transient("no answer within 10 s"))
             }
             Behavior::RetryAfter(seconds) => {
@@ -240,15 +242,15 @@ impl World {
                 let until = self.fixture.now + wait;
                 let held = self
                     .held_until
-                    .entry(Destination::of(&row))
+                    .entry(Destination::of(&entry))
                     .or_insert(until);
                 *held = until.max(*held);
                 DeliveryOutcome::of_status(429, Some(wait))
             }
         };
-        let random = row.id.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ index as u64;
+        let random = entry.id.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ index as u64;
         self.input(Input::Finished {
-            row: row.id,
+            row: entry.id,
             answer: outcome,
             random,
         });
@@ -261,14 +263,14 @@ impl World {
             return;
         };
         self.transitions[usize::from(incident)] = seq;
-        let mut rows = Vec::new();
+        let mut entries = Vec::new();
         let escalated = self.escalated[usize::from(incident)].then_some(4);
         for channel in [1, 3].into_iter().chain(escalated) {
             self.notices += 1;
-            rows.push(self.new_row(incident, seq, channel, event));
+            entries.push(self.new_entry(incident, seq, channel, event));
         }
         if seq == 1 {
-            let mut step = self.new_row(incident, seq, 4, event);
+            let mut step = self.new_entry(incident, seq, 4, event);
             step.key = notification_key(
                 Epoch::default(),
                 &step.subject,
@@ -280,28 +282,28 @@ impl World {
             step.purpose = Purpose::Step;
             step.body.clear();
             step.next_at = self.fixture.now + Duration::from_secs(100);
-            rows.push(step);
+            entries.push(step);
         }
-        self.commit(rows, true);
+        self.commit(entries, true);
     }
 
     /// Stores the entries and then optionally notifies the outbox, as an owner does.
-    fn commit(&mut self, rows: Vec<Row>, notify: bool) {
-        let stored = rows.iter().map(|r| (r.id, r.clone()));
+    fn commit(&mut self, entries: Vec<OutboxEntry>, notify: bool) {
+        let stored = entries.iter().map(|r| (r.id, r.clone()));
         self.fixture.stored.extend(stored);
         self.missed |= !notify;
         if !self.missed {
-            self.input(Input::Added(rows));
+            self.input(Input::Added(entries));
         }
     }
 
-    fn new_row(&mut self, incident: u8, seq: u32, channel: u8, event: &str) -> Row {
+    fn new_entry(&mut self, incident: u8, seq: u32, channel: u8, event: &str) -> OutboxEntry {
         self.next_row += 1;
-        let mut row = row(self.next_row, incident, seq, channel, event);
-        row.created_at = self.fixture.now;
-        row.next_at = self.fixture.now;
-        row.fallback = Some(channel_id(B));
-        row
+        let mut entry = test_entry(self.next_row, incident, seq, channel, event);
+        entry.created_at = self.fixture.now;
+        entry.next_at = self.fixture.now;
+        entry.fallback = Some(channel_id(B));
+        entry
     }
 
     /// Decides a dispatched step, as the incident's owner does.
@@ -309,47 +311,47 @@ impl World {
         if self.fixture.dispatched.is_empty() {
             return;
         }
-        let mut row = self
+        let mut entry = self
             .fixture
             .dispatched
             .remove(index % self.fixture.dispatched.len());
-        let RowSubject::Incident(id) = &row.subject else {
+        let RowSubject::Incident(id) = &entry.subject else {
             panic!("a step is about an incident");
         };
         let incident = usize::from(id.as_bytes()[0]);
         if self.acknowledged[incident] || self.transitions[incident] == 3 {
-            row.state = RowState::Suppressed("taken, or over".to_owned());
+            entry.state = RowState::Suppressed("taken, or over".to_owned());
         } else {
             assert!(
                 !self.escalated[incident],
                 "asked about again after it fired"
             );
             self.escalated[incident] = true;
-            row.body = format!("as of {}", self.transitions[incident]);
-            row.created_at = self.fixture.now;
-            row.next_at = self.fixture.now;
+            entry.body = format!("as of {}", self.transitions[incident]);
+            entry.created_at = self.fixture.now;
+            entry.next_at = self.fixture.now;
         }
-        self.commit(vec![row], notify);
+        self.commit(vec![entry], notify);
     }
 
     fn reload(&mut self) {
         self.missed = false;
-        let rows = self.fixture.stored.values().cloned().collect();
-        self.input(Input::Added(rows));
+        let entries = self.fixture.stored.values().cloned().collect();
+        self.input(Input::Added(entries));
     }
 
     fn crash(&mut self, reached: bool) {
-        for row in std::mem::take(&mut self.in_flight) {
+        for entry in std::mem::take(&mut self.in_flight) {
             let accepts = matches!(
-                self.behaviors.get(&row.channel),
+                self.behaviors.get(&entry.channel),
                 None | Some(Behavior::Accepts)
             );
             if reached && accepts {
-                self.deliver(&row);
+                self.deliver(&entry);
             }
-            self.repeated.insert((row.subject.clone(), row.seq));
-            self.repeatable_keys.insert(row.key.clone());
-            self.mark_unconfirmed(&row);
+            self.repeated.insert((entry.subject.clone(), entry.seq));
+            self.repeatable_keys.insert(entry.key.clone());
+            self.mark_unconfirmed(&entry);
         }
         self.tried_at.clear();
         self.held_until.clear();
@@ -401,36 +403,36 @@ impl World {
     }
 
     fn check(&self) {
-        let left: Vec<&Row> = self.fixture.stored.values().collect();
+        let left: Vec<&OutboxEntry> = self.fixture.stored.values().collect();
         assert!(left.is_empty(), "left over: {left:?}");
-        let log: Vec<&Row> = self.fixture.log.values().collect();
-        let keys: BTreeSet<&String> = log.iter().map(|row| &row.key).collect();
+        let log: Vec<&OutboxEntry> = self.fixture.log.values().collect();
+        let keys: BTreeSet<&String> = log.iter().map(|entry| &entry.key).collect();
         assert_eq!(keys.len(), log.len(), "two rows share a key");
         let notices = log
             .iter()
-            .filter(|row| row.purpose == Purpose::Notice && row.recipients.only.is_none());
+            .filter(|entry| entry.purpose == Purpose::Notice && entry.recipients.only.is_none());
         let notices = notices.count() as u64;
         assert_eq!(notices, self.notices, "every row that was due has an end");
-        let steps = log.iter().filter(|row| row.purpose == Purpose::Step);
+        let steps = log.iter().filter(|entry| entry.purpose == Purpose::Step);
         let begun = self.transitions.iter().filter(|count| **count > 0).count();
         assert_eq!(steps.count(), begun, "every step has an end");
-        for row in &log {
-            let accepted = self.accepted.iter().any(|t| t.key == row.key);
-            match &row.state {
-                RowState::Pending => panic!("a settled row is pending: {row:?}"),
-                RowState::Sent(_) => assert!(accepted, "sent, but not taken: {row:?}"),
+        for entry in &log {
+            let accepted = self.accepted.iter().any(|t| t.key == entry.key);
+            match &entry.state {
+                RowState::Pending => panic!("a settled row is pending: {entry:?}"),
+                RowState::Sent(_) => assert!(accepted, "sent, but not taken: {entry:?}"),
                 RowState::Superseded(by) => {
-                    assert_eq!(row.attempts, 0);
+                    assert_eq!(entry.attempts, 0);
                     assert!(self.accepted.iter().any(|t| t.key == *by));
                 }
-                RowState::Dead(_) => check_copied(row, &log),
+                RowState::Dead(_) => check_copied(entry, &log),
                 RowState::Suppressed(_) => {
                     assert_eq!(
-                        row.purpose,
+                        entry.purpose,
                         Purpose::Step,
-                        "nothing was switched off: {row:?}"
+                        "nothing was switched off: {entry:?}"
                     );
-                    assert!(!accepted, "withheld, but taken: {row:?}");
+                    assert!(!accepted, "withheld, but taken: {entry:?}");
                 }
             }
         }
@@ -439,7 +441,7 @@ impl World {
     }
 
     /// Checks that each recipient of a sent email received it once and in order, or rejected it.
-    fn check_mails(&self, log: &[&Row]) {
+    fn check_mails(&self, log: &[&OutboxEntry]) {
         for recipient in RECIPIENTS {
             let mut received: BTreeMap<&RowSubject, Vec<u32>> = BTreeMap::new();
             for (subject, _, seq) in self.mails.iter().filter(|(_, to, _)| *to == recipient) {
@@ -452,25 +454,28 @@ impl World {
                 });
                 assert!(in_order, "{recipient} heard {seqs:?} of {subject:?}");
             }
-            let sent = |row: &&&Row| {
-                let is_whole = row.recipients.only.is_none();
-                is_whole && row.channel == channel_id(1) && matches!(row.state, RowState::Sent(_))
+            let sent = |entry: &&&OutboxEntry| {
+                let is_whole = entry.recipients.only.is_none();
+                is_whole
+                    && entry.channel == channel_id(1)
+                    && matches!(entry.state, RowState::Sent(_))
             };
-            for row in log.iter().filter(sent) {
+            for entry in log.iter().filter(sent) {
                 let got = received
-                    .get(&row.subject)
-                    .is_some_and(|s| s.contains(&row.seq));
+                    .get(&entry.subject)
+                    .is_some_and(|s| s.contains(&entry.seq));
                 let refused = self
                     .refused
-                    .contains(&(row.subject.clone(), recipient, row.seq));
+                    .contains(&(entry.subject.clone(), recipient, entry.seq));
                 let given_up = log.iter().any(|other| {
                     let is_individual = other.recipients.only.as_deref() == Some(recipient);
-                    let is_same_transition = other.subject == row.subject && other.seq == row.seq;
+                    let is_same_transition =
+                        other.subject == entry.subject && other.seq == entry.seq;
                     is_individual && is_same_transition && matches!(other.state, RowState::Dead(_))
                 });
                 assert!(
                     got || refused || given_up,
-                    "{recipient} was never told: {row:?}"
+                    "{recipient} was never told: {entry:?}"
                 );
             }
         }
@@ -480,11 +485,11 @@ impl World {
     fn check_order(&self) {
         let mut received: BTreeMap<(&RowSubject, Destination), Vec<u32>> = BTreeMap::new();
         let mut keys = BTreeSet::new();
-        for row in self.accepted.iter().filter(|row| keys.insert(&row.key)) {
+        for entry in self.accepted.iter().filter(|entry| keys.insert(&entry.key)) {
             let line = received
-                .entry((&row.subject, Destination::of(row)))
+                .entry((&entry.subject, Destination::of(entry)))
                 .or_default();
-            line.push(row.seq);
+            line.push(entry.seq);
         }
         for ((subject, Destination { channel, .. }), seqs) in received {
             let is_unconfirmed = self.unconfirmed.contains(&(subject.clone(), channel));
@@ -494,11 +499,11 @@ impl World {
     }
 }
 
-fn check_copied(dead: &Row, log: &[&Row]) {
-    let says_it = |row: &&&Row| {
-        row.subject == dead.subject && row.seq >= dead.seq && row.channel == channel_id(B)
+fn check_copied(dead: &OutboxEntry, log: &[&OutboxEntry]) {
+    let says_it = |entry: &&&OutboxEntry| {
+        entry.subject == dead.subject && entry.seq >= dead.seq && entry.channel == channel_id(B)
     };
-    let copied = log.iter().any(|row| says_it(&row));
+    let copied = log.iter().any(|entry| says_it(&entry));
     let has_no_fallback = dead.fallback.is_none();
     assert!(has_no_fallback || copied, "dead without a copy: {dead:?}");
 }

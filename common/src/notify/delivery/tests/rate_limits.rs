@@ -32,7 +32,7 @@ fn send_times(service: &'static Service, gaps: &[u64], clock_step: i64) -> Vec<u
         fixture
             .machine
             .configure_channel(channel.id, Some(&channel));
-        let started = fixture.add(vec![Row {
+        let started = fixture.add(vec![OutboxEntry {
             created_at: fixture.now,
             next_at: fixture.now,
             ..opened(n.into(), n, A)

@@ -58,7 +58,7 @@ fn one_rejected_recipient_affects_neither_channel_health_nor_the_fallback() {
         fixture
             .wait(5)
             .into_iter()
-            .for_each(|row| drop(fixture.fail(row)));
+            .for_each(|entry| drop(fixture.fail(entry)));
     }
     let channel = channel_id(A);
     assert_eq!(fixture.reports, [Report::Working { channel }]);
@@ -97,10 +97,10 @@ fn if_all_recipients_fail_the_retry_omits_permanent_rejections() {
     let reached = false;
     let outcome = DeliveryOutcome::ByReceiver { reached, refusals };
     assert_eq!(fixture.finish(1, outcome), NONE);
-    let row = &fixture.stored[&1];
-    assert_eq!(row.recipients.without, ["ann"]);
+    let entry = &fixture.stored[&1];
+    assert_eq!(entry.recipients.without, ["ann"]);
     assert_eq!(
-        row.last_error,
+        entry.last_error,
         "ann: 550 no such mailbox; bob: 452 mailbox full"
     );
     assert_eq!(fixture.wait(10), [1]);
@@ -148,11 +148,11 @@ fn a_test_is_not_retried_after_a_temporary_rejection() {
 #[test]
 fn the_backlog_of_one_recipient_does_not_block_the_channel() {
     let mut fixture = Fixture::new();
-    let rows: Vec<Row> = (0..20).map(|n| opened(n, n as u8, B)).collect();
-    let mut tried = fixture.add(rows);
-    while let Some(row) = tried.pop() {
+    let entries: Vec<OutboxEntry> = (0..20).map(|n| opened(n, n as u8, B)).collect();
+    let mut tried = fixture.add(entries);
+    while let Some(entry) = tried.pop() {
         let refusals = (0..12).map(|n| full(&n.to_string())).collect();
-        tried.extend(fixture.finish(row, delivered_except(refusals)));
+        tried.extend(fixture.finish(entry, delivered_except(refusals)));
     }
     let individual = fixture.wait(60);
     assert_eq!(individual.len(), Limits::default().per_channel);

@@ -7,12 +7,12 @@ use crate::notify::testkit::service_channel;
 /// Adds one notification to channel `B` for each incident, at the current time.
 fn open(fixture: &mut Fixture, incidents: impl IntoIterator<Item = u8>) -> Vec<u64> {
     let now = fixture.now;
-    let row = |n: u8| Row {
+    let entry = |n: u8| OutboxEntry {
         created_at: now,
         next_at: now,
         ..opened(n.into(), n, B)
     };
-    fixture.add(incidents.into_iter().map(row).collect())
+    fixture.add(incidents.into_iter().map(entry).collect())
 }
 
 /// Responds to every request for `seconds` with `status`. Returns the number of requests.
@@ -157,7 +157,7 @@ fn notifications_expire_during_the_backoff_without_a_request_each() {
     assert_eq!(respond(&mut fixture, started, 400, 0), 1);
     assert!(fixture.stored.is_empty());
     let dead = RowState::Dead("gave up after 24h: HTTP 400".to_owned());
-    assert!(fixture.log.values().all(|row| row.state == dead));
+    assert!(fixture.log.values().all(|entry| entry.state == dead));
 }
 
 #[test]

@@ -3,9 +3,9 @@
 use super::*;
 
 /// An escalation step to `B` that is due in `after` seconds.
-fn step_row(id: u64, incident: u8, seq: u32, after: u64) -> Row {
+fn step_entry(id: u64, incident: u8, seq: u32, after: u64) -> OutboxEntry {
     let subject = subject(incident);
-    Row {
+    OutboxEntry {
         key: notification_key(
             Epoch::default(),
             &subject,
@@ -17,19 +17,19 @@ fn step_row(id: u64, incident: u8, seq: u32, after: u64) -> Row {
         purpose: Purpose::Step,
         body: String::new(),
         next_at: START + Duration::from_secs(after),
-        ..row(id, incident, seq, B, "incident.opened")
+        ..test_entry(id, incident, seq, B, "incident.opened")
     }
 }
 
-fn fired(mut row: Row, now: Time) -> Row {
-    row.body = "as it stands".to_owned();
-    row.created_at = now;
-    row.next_at = now;
-    row
+fn fired(mut entry: OutboxEntry, now: Time) -> OutboxEntry {
+    entry.body = "as it stands".to_owned();
+    entry.created_at = now;
+    entry.next_at = now;
+    entry
 }
 
-fn suppressed(row: Row) -> Row {
-    crate::notify::steps::withdraw(row, "ada acknowledged it")
+fn suppressed(entry: OutboxEntry) -> OutboxEntry {
+    crate::notify::steps::withdraw(entry, "ada acknowledged it")
 }
 
 impl Fixture {
@@ -45,7 +45,7 @@ impl Fixture {
 fn a_step_is_dispatched_to_its_owner_once_before_any_attempt() {
     let mut fixture = Fixture::new();
     assert_eq!(
-        fixture.add(vec![opened(1, 1, A), step_row(2, 1, 1, 300)]),
+        fixture.add(vec![opened(1, 1, A), step_entry(2, 1, 1, 300)]),
         [1]
     );
     fixture.deliver(1);
@@ -68,7 +68,7 @@ fn a_step_is_dispatched_to_its_owner_once_before_any_attempt() {
 #[test]
 fn a_fired_step_precedes_the_resolution_and_expires_a_day_after_firing() {
     let mut fixture = Fixture::new();
-    let step = step_row(1, 1, 1, 2 * 86_400);
+    let step = step_entry(1, 1, 1, 2 * 86_400);
     fixture.add(vec![step.clone()]);
     fixture.dispatched_after(2 * 86_400);
     let now = fixture.now;
@@ -85,7 +85,7 @@ fn a_fired_step_precedes_the_resolution_and_expires_a_day_after_firing() {
 #[test]
 fn a_step_that_its_owner_withholds_leaves_the_outbox_with_the_reason() {
     let mut fixture = Fixture::new();
-    let step = step_row(1, 1, 1, 60);
+    let step = step_entry(1, 1, 1, 60);
     fixture.add(vec![step.clone()]);
     fixture.dispatched_after(60);
     assert_eq!(fixture.add(vec![suppressed(step)]), NONE);
@@ -97,7 +97,7 @@ fn a_step_that_its_owner_withholds_leaves_the_outbox_with_the_reason() {
 #[test]
 fn a_postponed_step_is_dispatched_again() {
     let mut fixture = Fixture::new();
-    let step = step_row(1, 1, 1, 60);
+    let step = step_entry(1, 1, 1, 60);
     fixture.add(vec![step.clone()]);
     assert_eq!(fixture.dispatched_after(60), [1]);
     fixture.add(vec![step]);
@@ -106,7 +106,7 @@ fn a_postponed_step_is_dispatched_again() {
         NONE,
         "the store said nothing new"
     );
-    fixture.add(vec![step_row(1, 1, 1, 300)]);
+    fixture.add(vec![step_entry(1, 1, 1, 300)]);
     assert_eq!(fixture.dispatched_after(139), NONE);
     assert_eq!(fixture.dispatched_after(1), [1]);
 }
@@ -114,8 +114,8 @@ fn a_postponed_step_is_dispatched_again() {
 #[test]
 fn a_newer_step_supersedes_a_waiting_one() {
     let mut fixture = Fixture::new();
-    fixture.add(vec![step_row(1, 1, 1, 60), step_row(2, 2, 1, 60)]);
-    let newer = step_row(3, 1, 2, 120);
+    fixture.add(vec![step_entry(1, 1, 1, 60), step_entry(2, 2, 1, 60)]);
+    let newer = step_entry(3, 1, 2, 120);
     let key = newer.key.clone();
     fixture.add(vec![newer]);
     assert_eq!(fixture.state(1), &RowState::Superseded(key));
@@ -126,10 +126,10 @@ fn a_newer_step_supersedes_a_waiting_one() {
 #[test]
 fn a_dispatched_step_is_not_superseded() {
     let mut fixture = Fixture::new();
-    let step = step_row(1, 1, 1, 60);
+    let step = step_entry(1, 1, 1, 60);
     fixture.add(vec![step.clone()]);
     assert_eq!(fixture.dispatched_after(60), [1]);
-    fixture.add(vec![step_row(2, 1, 2, 120)]);
+    fixture.add(vec![step_entry(2, 1, 2, 120)]);
     assert_eq!(fixture.state(1), &RowState::Pending);
     fixture.add(vec![suppressed(step)]);
     assert!(matches!(fixture.state(1), RowState::Suppressed(_)));
@@ -139,9 +139,13 @@ fn a_dispatched_step_is_not_superseded() {
 #[test]
 fn a_restart_dispatches_waiting_steps_again_and_settles_decided_ones() {
     let mut fixture = Fixture::new();
-    let withheld = step_row(2, 2, 1, 60);
-    let sent = step_row(3, 3, 1, 60);
-    fixture.add(vec![step_row(1, 1, 1, 60), withheld.clone(), sent.clone()]);
+    let withheld = step_entry(2, 2, 1, 60);
+    let sent = step_entry(3, 3, 1, 60);
+    fixture.add(vec![
+        step_entry(1, 1, 1, 60),
+        withheld.clone(),
+        sent.clone(),
+    ]);
     assert_eq!(fixture.dispatched_after(60), [1, 2, 3]);
     let now = fixture.now;
     fixture.stored.insert(2, suppressed(withheld));
@@ -156,7 +160,7 @@ fn a_restart_dispatches_waiting_steps_again_and_settles_decided_ones() {
 fn a_clock_jump_does_not_change_the_delay_of_a_step() {
     for by in [-600, 600] {
         let mut fixture = Fixture::new();
-        let step = step_row(2, 1, 1, 300);
+        let step = step_entry(2, 1, 1, 300);
         fixture.add(vec![opened(1, 1, A), step.clone()]);
         fixture.fail(1);
         fixture.set_clock(by);

@@ -5,8 +5,8 @@ use crate::notify::delivery::digests::DIGEST_MAX;
 fn storm() -> Fixture {
     let mut fixture = Fixture::new();
     fixture.machine.set_takes_digests(channel_id(A), true);
-    let rows = (1..=9).map(|n: u8| opened(n.into(), n, A)).collect();
-    assert_eq!(fixture.add(rows), [1, 2, 3, 4, 5]);
+    let entries = (1..=9).map(|n: u8| opened(n.into(), n, A)).collect();
+    assert_eq!(fixture.add(entries), [1, 2, 3, 4, 5]);
     for id in 1..=5 {
         assert!(fixture.deliver(id).is_empty());
     }
@@ -15,7 +15,7 @@ fn storm() -> Fixture {
 
 fn open_now(fixture: &mut Fixture, n: u8) -> Vec<u64> {
     let (created_at, next_at) = (fixture.now, fixture.now);
-    fixture.add(vec![Row {
+    fixture.add(vec![OutboxEntry {
         created_at,
         next_at,
         ..opened(n.into(), n, A)
@@ -71,14 +71,14 @@ fn a_test_and_other_channels_do_not_wait() {
     let mut fixture = storm();
     let subject = RowSubject::Test("t".to_owned());
     assert_eq!(
-        fixture.add(vec![Row {
+        fixture.add(vec![OutboxEntry {
             subject,
             ..opened(10, 0, A)
         }]),
         [10]
     );
-    let rows = (11..=18).map(|n: u8| opened(n.into(), n, B)).collect();
-    assert_eq!(fixture.add(rows).len(), 8);
+    let entries = (11..=18).map(|n: u8| opened(n.into(), n, B)).collect();
+    assert_eq!(fixture.add(entries).len(), 8);
     assert!(fixture.digests.is_empty());
 }
 
@@ -103,9 +103,9 @@ fn the_next_digest_moves_with_the_clock() {
 fn entries_for_other_recipients_get_a_separate_concurrent_digest() {
     let mut fixture = storm();
     for n in [10_u8, 11] {
-        let mut row = opened(n.into(), n, A);
-        row.recipients.without.push("gone@example.com".to_owned());
-        fixture.add(vec![row]);
+        let mut entry = opened(n.into(), n, A);
+        entry.recipients.without.push("gone@example.com".to_owned());
+        fixture.add(vec![entry]);
     }
     fixture.wait(10);
     assert_eq!(fixture.digests, [vec![6, 7, 8, 9], vec![10, 11]]);
@@ -114,7 +114,7 @@ fn entries_for_other_recipients_get_a_separate_concurrent_digest() {
 #[test]
 fn entries_over_the_digest_limit_follow_immediately() {
     let mut fixture = storm();
-    let update = |n: u32| row(n.into(), 9, n, A, "incident.updated");
+    let update = |n: u32| test_entry(n.into(), 9, n, A, "incident.updated");
     fixture.add((10..).take(DIGEST_MAX).map(update).collect());
     fixture.wait(10);
     fixture.deliver(6);

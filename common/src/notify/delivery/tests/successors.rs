@@ -8,14 +8,14 @@ use crate::notify::testkit::{incident, step};
 const UP: u64 = 1;
 const DOWN: u64 = 2;
 
-fn about(monitor: &str, row: Row) -> Row {
+fn about(monitor: &str, entry: OutboxEntry) -> OutboxEntry {
     let mut incident = incident(Scope::Global);
     step(&mut incident, TransitionKind::Opened);
-    let mut body = Body::of_incident(&row.event, &incident, "").unwrap();
+    let mut body = Body::of_incident(&entry.event, &incident, "").unwrap();
     body.data.monitor.as_mut().unwrap().id = monitor.to_owned();
-    Row {
+    OutboxEntry {
         body: body.to_json(),
-        ..row
+        ..entry
     }
 }
 
@@ -66,8 +66,11 @@ fn the_order_also_holds_for_retries_and_after_a_restart() {
 #[test]
 fn a_whole_earlier_incident_goes_first() {
     let mut fixture = Fixture::new();
-    let rows = [opened(1, 1, B), resolved(2, 1, B), opened(3, 2, B)];
-    assert_eq!(fixture.add(rows.map(|it| about("api", it)).to_vec()), [1]);
+    let entries = [opened(1, 1, B), resolved(2, 1, B), opened(3, 2, B)];
+    assert_eq!(
+        fixture.add(entries.map(|it| about("api", it)).to_vec()),
+        [1]
+    );
     assert_eq!(fixture.deliver(1), [2]);
     assert_eq!(fixture.deliver(2), [3]);
 }

@@ -6,7 +6,7 @@ use url::{Host, Url};
 use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::row::{Row, RowState};
+use vigilmon_common::notify::row::{OutboxEntry, RowState};
 use vigilmon_common::plural::counted;
 use vigilmon_common::shell::shell_word;
 use vigilmon_common::silence;
@@ -24,7 +24,7 @@ const UNROUTED_MAX: usize = 10;
 pub(super) fn channels(
     routing: &Routing,
     blocked: &[BlockedChannel],
-    outbox: &[Row],
+    outbox: &[OutboxEntry],
 ) -> Vec<Finding> {
     let all = &routing.channels;
     let missing = all.is_empty().then(|| {
@@ -52,15 +52,15 @@ pub(super) fn channels(
     });
     let failed = outbox
         .iter()
-        .filter(|row| row.state == RowState::Pending && row.first_failed_at.is_some());
-    let mut retries: BTreeMap<_, Vec<&Row>> = BTreeMap::new();
-    for row in failed {
-        retries.entry(row.channel).or_default().push(row);
+        .filter(|entry| entry.state == RowState::Pending && entry.first_failed_at.is_some());
+    let mut retries: BTreeMap<_, Vec<&OutboxEntry>> = BTreeMap::new();
+    for entry in failed {
+        retries.entry(entry.channel).or_default().push(entry);
     }
-    let failing = retries.iter().filter_map(|(id, rows)| {
+    let failing = retries.iter().filter_map(|(id, entries)| {
         let name = &all.get(id)?.name;
-        let count = counted(rows.len(), "undelivered notification");
-        let text = format!("{name} has {count}: {}", rows.last()?.last_error);
+        let count = counted(entries.len(), "undelivered notification");
+        let text = format!("{name} has {count}: {}", entries.last()?.last_error);
         let name = shell_word(name.as_str());
         let remedy = format!("run `vigilmon channel deliveries {name}`");
         Some(finding("channels", FindingLevel::Warn, text, &remedy))

@@ -6,7 +6,7 @@ use vigilmon_common::identity::resent_warning_id;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
 use vigilmon_common::notify::plan::test_row;
-use vigilmon_common::notify::row::{Purpose, Recipients, Row, RowSubject};
+use vigilmon_common::notify::row::{OutboxEntry, Purpose, Recipients, RowSubject};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::references::Edit;
 use vigilmon_common::time::Time;
@@ -19,7 +19,7 @@ use crate::engine::command::{Actor, CommandError, Object, check_etag, not_found}
 
 /// A new outbox entry that repeats a finished delivery with the same idempotency key and body. It
 /// sends no fallback copy.
-fn resend_entry(record: DeliveryRecord, id: u64, now: Time) -> Option<Row> {
+fn resend_entry(record: DeliveryRecord, id: u64, now: Time) -> Option<OutboxEntry> {
     let is_test = record.is_test();
     let message = record.message?;
     let subject = match record.incident {
@@ -27,7 +27,7 @@ fn resend_entry(record: DeliveryRecord, id: u64, now: Time) -> Option<Row> {
         None if is_test => RowSubject::Test(record.key.clone()),
         None => RowSubject::Warning(resent_warning_id(&record.key)),
     };
-    Some(Row {
+    Some(OutboxEntry {
         purpose: message.copy_of.map_or(Purpose::Notice, Purpose::Fallback),
         event: record.event,
         body: message.body,
@@ -36,7 +36,7 @@ fn resend_entry(record: DeliveryRecord, id: u64, now: Time) -> Option<Row> {
             only: record.receiver,
             without: Vec::new(),
         },
-        ..Row::new(id, record.key, (subject, message.seq), record.channel, now)
+        ..OutboxEntry::new(id, record.key, (subject, message.seq), record.channel, now)
     })
 }
 
@@ -155,15 +155,15 @@ impl ProjectFleet<'_> {
         let channel = self.find_channel(reference)?;
         let now = self.context.clock.now();
         let nonce = format!("{:016x}", random::number());
-        let row = test_row(channel.id, &nonce, self.context.outbox_ids.next(), now);
-        let key = row.key.clone();
+        let entry = test_row(channel.id, &nonce, self.context.outbox_ids.next(), now);
+        let key = entry.key.clone();
         let object = format!("channel {}", channel.id);
         let changes = vec![
-            Change::PutRow(Box::new(row.clone())),
+            Change::PutRow(Box::new(entry.clone())),
             audit::entry(by, "channel.test", &object, channel.name.as_str(), "", now),
         ];
         self.commit(changes).await?;
-        self.context.notifier.added(vec![row]);
+        self.context.notifier.added(vec![entry]);
         Ok(key)
     }
 
@@ -177,7 +177,7 @@ impl ProjectFleet<'_> {
         let channel = self.find_channel(reference)?;
         let now = self.context.clock.now();
         let id = self.context.outbox_ids.next();
-        let Some(row) = resend_entry(record, id, now) else {
+        let Some(entry) = resend_entry(record, id, now) else {
             return Err(CommandError::Refused {
                 message: "the content of this notification is not stored".to_owned(),
                 hint: "run `vigilmon incident show` to see what happened".to_owned(),
@@ -187,11 +187,11 @@ impl ProjectFleet<'_> {
         let object = format!("channel {}", channel.id);
         let name = channel.name.as_str();
         let changes = vec![
-            Change::PutRow(Box::new(row.clone())),
-            audit::entry(by, "channel.resend", &object, name, &row.key, now),
+            Change::PutRow(Box::new(entry.clone())),
+            audit::entry(by, "channel.resend", &object, name, &entry.key, now),
         ];
         self.commit(changes).await?;
-        self.context.notifier.added(vec![row]);
+        self.context.notifier.added(vec![entry]);
         Ok(id)
     }
 

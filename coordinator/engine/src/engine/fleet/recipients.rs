@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use vigilmon_common::fleet::system::key_of;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::incident::Incident;
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::notify::system;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
@@ -36,23 +36,23 @@ impl ProjectFleet<'_> {
         if !system::is_unreported(&incident, &self.failing_channels(), &self.project.routing()) {
             return Ok(());
         }
-        let rows = self.add_recipients(&mut incident, now);
-        if rows.is_empty() {
+        let entries = self.add_recipients(&mut incident, now);
+        if entries.is_empty() {
             return Ok(());
         }
         let mut changes = vec![Change::PutIncident(Box::new(incident.clone()))];
-        changes.extend(rows.iter().cloned().map(Box::new).map(Change::PutRow));
+        changes.extend(entries.iter().cloned().map(Box::new).map(Change::PutRow));
         self.commit(changes).await?;
         if let Some(log) = key_of(&incident).and_then(|key| self.system.get_mut(&key)) {
             log.complete(&incident);
         }
         self.project.incidents.put(incident);
-        self.context.notifier.added(rows);
+        self.context.notifier.added(entries);
         Ok(())
     }
 
     /// Returns the outbox entries for the recipients that an open system incident lacks.
-    pub(super) fn add_recipients(&self, incident: &mut Incident, now: Time) -> Vec<Row> {
+    pub(super) fn add_recipients(&self, incident: &mut Incident, now: Time) -> Vec<OutboxEntry> {
         let (recipients, routing) = (self.recipients(incident), self.project.routing());
         system::add_missing(incident, &recipients, &routing, now, &mut || {
             self.context.outbox_ids.next()

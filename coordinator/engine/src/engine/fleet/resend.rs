@@ -3,7 +3,7 @@
 
 use vigilmon_common::fleet::system::key_of;
 use vigilmon_common::id::ChannelId;
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::notify::{dependencies, resend};
 use vigilmon_store::Change;
 
@@ -62,30 +62,30 @@ impl ProjectFleet<'_> {
         }
         let (routing, now) = (self.project.routing(), self.context.clock.now());
         let oldest_first = open.iter().rev();
-        let rows: Vec<Row> = oldest_first
+        let entries: Vec<OutboxEntry> = oldest_first
             .filter_map(|it| {
                 resend::row(it, channel, &routing, now, &mut || {
                     self.context.outbox_ids.next()
                 })
             })
             .collect();
-        if !rows.is_empty() {
-            let changes = rows
+        if !entries.is_empty() {
+            let changes = entries
                 .iter()
                 .cloned()
                 .map(Box::new)
                 .map(Change::PutRow)
                 .collect();
             self.commit(changes).await?;
-            self.context.notifier.added(rows);
+            self.context.notifier.added(entries);
         }
         Ok(())
     }
 
     /// Records that an outbox entry of a system incident was skipped or abandoned.
-    pub(crate) async fn system_undelivered(&mut self, row: &Row) -> Result<(), Failure> {
+    pub(crate) async fn system_undelivered(&mut self, entry: &OutboxEntry) -> Result<(), Failure> {
         let mut open = self.system.values().filter_map(|log| log.open.as_ref());
-        let found = open.find_map(|it| Some((dependencies::undelivered(it, row)?, it.clone())));
+        let found = open.find_map(|it| Some((dependencies::undelivered(it, entry)?, it.clone())));
         let Some((record, mut incident)) = found else {
             return Ok(());
         };

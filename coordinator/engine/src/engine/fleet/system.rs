@@ -10,7 +10,7 @@ use vigilmon_common::incident::{
 };
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::plan::plan;
-use vigilmon_common::notify::row::{Row, RowSubject};
+use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
 use vigilmon_common::notify::silenced;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
@@ -235,20 +235,20 @@ impl ProjectFleet<'_> {
     }
 
     /// Handles a due escalation step, reminder or held notification of a system incident.
-    pub(crate) async fn step_due(&mut self, row: Row) -> Result<(), Failure> {
+    pub(crate) async fn step_due(&mut self, entry: OutboxEntry) -> Result<(), Failure> {
         let now = self.context.clock.now();
         let mut all = self.system.values().filter_map(|log| log.open.as_ref());
         let open = all
-            .find(|open| row.subject == RowSubject::Incident(open.id))
+            .find(|open| entry.subject == RowSubject::Incident(open.id))
             .cloned();
         let mut out = PendingCommit::default();
         match open {
-            None => out.row(silenced::over(row)),
+            None => out.add_entry(silenced::over(entry)),
             Some(open) => {
                 let project = self.context.projects.get(open.project());
                 self.fleet
                     .in_project(project)
-                    .fire(row, open, now, &mut out);
+                    .fire(entry, open, now, &mut out);
             }
         }
         let commit = out.commit(&self.context, |_| None).await;
@@ -257,15 +257,15 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
-    fn fire(&mut self, row: Row, open: Incident, now: Time, out: &mut PendingCommit) {
+    fn fire(&mut self, entry: OutboxEntry, open: Incident, now: Time, out: &mut PendingCommit) {
         // Records the routing version, so that a concurrent change wakes a postponed outbox entry.
         out.routing(&self.context, self.project.id);
-        if let Some(later) = self.postponed(&row, &open, now) {
-            return out.row(later);
+        if let Some(later) = self.postponed(&entry, &open, now) {
+            return out.add_entry(later);
         }
         let routing = self.system_routing(&open);
         let recipients = self.recipients(&open);
-        let committed = out.fire(&self.context, row, open, &recipients, &routing, now);
+        let committed = out.fire(&self.context, entry, open, &recipients, &routing, now);
         if let Some(log) = system::key_of(committed).and_then(|key| self.system.get_mut(&key)) {
             log.complete(committed);
         }
@@ -279,14 +279,18 @@ impl ProjectFleet<'_> {
         now: Time,
     ) -> Result<(), Failure> {
         let routing = self.system_routing(&incident);
-        let mut rows = plan(&mut incident, &[], &routing, now, &mut || {
+        let mut entries = plan(&mut incident, &[], &routing, now, &mut || {
             self.context.outbox_ids.next()
         });
         if incident.seq() == 1 {
-            rows.extend(self.add_recipients(&mut incident, now));
+            entries.extend(self.add_recipients(&mut incident, now));
         }
         changes.push(Change::PutIncident(Box::new(incident.clone())));
-        changes.extend(rows.iter().map(|row| Change::PutRow(Box::new(row.clone()))));
+        changes.extend(
+            entries
+                .iter()
+                .map(|entry| Change::PutRow(Box::new(entry.clone()))),
+        );
         let event = Body::of_transition(&incident, &routing.public_url);
         changes.extend(event.map(|body| events::change(incident.project(), body)));
         self.commit(changes).await?;
@@ -309,8 +313,8 @@ impl ProjectFleet<'_> {
                 .region_returned(regions.collect(), now);
         }
         self.project.incidents.put(incident);
-        if !rows.is_empty() {
-            self.context.notifier.added(rows);
+        if !entries.is_empty() {
+            self.context.notifier.added(entries);
         }
         self.changed();
         Ok(())

@@ -1,15 +1,20 @@
 //! Keeps the holds of open heartbeat incidents current.
 
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::OutboxEntry;
 
 use super::owner::Owner;
 use crate::engine::pending_commit::PendingCommit;
 
 impl Owner {
-    pub(super) fn undelivered(&mut self, id: MonitorId, row: &Row, out: &mut PendingCommit) {
+    pub(super) fn undelivered(
+        &mut self,
+        id: MonitorId,
+        outbox_entry: &OutboxEntry,
+        out: &mut PendingCommit,
+    ) {
         if let Some(entry) = self.heartbeats.get_mut(&id)
-            && let Some(changed) = out.undelivered(entry.state.incident(), row)
+            && let Some(changed) = out.undelivered(entry.state.incident(), outbox_entry)
         {
             entry.state.complete(changed);
         }

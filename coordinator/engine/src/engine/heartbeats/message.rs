@@ -6,7 +6,7 @@ use bytes::Bytes;
 use tokio::sync::oneshot;
 use vigilmon_common::heartbeat::{Heartbeat, Method, Signal, View};
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::time::Time;
 
 use super::in_flight::InFlightPing;
@@ -70,13 +70,13 @@ pub(crate) enum HeartbeatMessage {
     StepDue {
         heartbeat: MonitorId,
         /// The step's outbox entry.
-        row: Box<Row>,
+        row: Box<OutboxEntry>,
     },
     /// A notification of a heartbeat's incident was skipped or given up.
     Undelivered {
         heartbeat: MonitorId,
         /// The outbox entry, with its final outcome.
-        row: Box<Row>,
+        row: Box<OutboxEntry>,
     },
     /// Requests a checkpoint for a backup, which does not include the ping log.
     Checkpoint {

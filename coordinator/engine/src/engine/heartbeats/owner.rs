@@ -12,7 +12,7 @@ use vigilmon_common::heartbeat::{
 };
 use vigilmon_common::id::{MonitorId, ProjectId};
 use vigilmon_common::incident::Refusal;
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
 
@@ -221,11 +221,17 @@ impl Owner {
                 out.replies.push(Box::new(move || drop(done.send(bodies))));
             }
             HeartbeatMessage::OperatorAction(action) => self.action(action, now, out),
-            HeartbeatMessage::StepDue { heartbeat, row } => {
-                self.step_due(heartbeat, *row, now, out);
+            HeartbeatMessage::StepDue {
+                heartbeat,
+                row: outbox_entry,
+            } => {
+                self.step_due(heartbeat, *outbox_entry, now, out);
             }
-            HeartbeatMessage::Undelivered { heartbeat, row } => {
-                self.undelivered(heartbeat, &row, out);
+            HeartbeatMessage::Undelivered {
+                heartbeat,
+                row: outbox_entry,
+            } => {
+                self.undelivered(heartbeat, &outbox_entry, out);
             }
             HeartbeatMessage::Checkpoint { done } => self.checkpoint.requests.push(done),
             HeartbeatMessage::Views { of, reply } => {
@@ -289,10 +295,19 @@ impl Owner {
         });
     }
 
-    fn step_due(&mut self, id: MonitorId, row: Row, now: Time, out: &mut PendingCommit) {
+    fn step_due(
+        &mut self,
+        id: MonitorId,
+        outbox_entry: OutboxEntry,
+        now: Time,
+        out: &mut PendingCommit,
+    ) {
         if !self.is_current(id, None) {
             let next_at = now + POSTPONE;
-            out.row(Row { next_at, ..row });
+            out.add_entry(OutboxEntry {
+                next_at,
+                ..outbox_entry
+            });
             return;
         }
         self.refresh_incident(id, now, out);
@@ -301,7 +316,7 @@ impl Owner {
         let notify = entry
             .as_ref()
             .map_or(&[][..], |entry| &entry.state.heartbeat().spec.notify);
-        let committed = out.step(&self.context, row, open, notify, now);
+        let committed = out.step(&self.context, outbox_entry, open, notify, now);
         if let (Some(entry), Some(committed)) = (entry, committed) {
             entry.state.complete(committed);
         }

@@ -13,8 +13,8 @@ impl Owner {
     pub(in crate::engine) fn rebuild_scheduled(&mut self, outbox: &StoredOutbox<'_>, now: Time) {
         for entry in self.heartbeats.values_mut() {
             let routing = self.context.projects.get(entry.project()).routing();
-            let rows = outbox.rows(entry.state.incident());
-            entry.state.rebuild_scheduled(rows, &routing, now);
+            let entries = outbox.rows(entry.state.incident());
+            entry.state.rebuild_scheduled(entries, &routing, now);
         }
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use vigilmon_common::decide::Input;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::notify::hold::Checks;
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::time::Time;
 
 use super::Owner;
@@ -87,9 +87,14 @@ impl Owner {
         }
     }
 
-    pub(super) fn undelivered(&mut self, id: MonitorId, row: &Row, out: &mut PendingCommit) {
+    pub(super) fn undelivered(
+        &mut self,
+        id: MonitorId,
+        entry: &OutboxEntry,
+        out: &mut PendingCommit,
+    ) {
         if let Some(watched) = self.monitors.get_mut(&id)
-            && let Some(changed) = out.undelivered(watched.state.incident(), row)
+            && let Some(changed) = out.undelivered(watched.state.incident(), entry)
         {
             watched.state.complete(changed);
         }

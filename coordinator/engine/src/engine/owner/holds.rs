@@ -4,7 +4,7 @@ use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::IncidentStatus;
 use vigilmon_common::notify::hold::{self, Checks};
 use vigilmon_common::notify::matching::concerns;
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::time::Time;
 
 use super::MonitorEntry;
@@ -24,7 +24,7 @@ impl MonitorEntry {
     pub(super) fn await_checks(
         &mut self,
         context: &EngineContext,
-        row: &Row,
+        entry: &OutboxEntry,
         now: Time,
         out: &mut PendingCommit,
     ) -> bool {
@@ -32,17 +32,17 @@ impl MonitorEntry {
         // A silence may have been ended after `now` was read.
         let mut since = hold::last_silence_end(&routing, context.clock.now());
         // An edit can take a monitor out of a silence.
-        if row.is_silenced() && self.monitor.updated_at <= now {
+        if entry.is_silenced() && self.monitor.updated_at <= now {
             since = since.max(self.monitor.updated_at);
         }
         let checks = self.state.checks_since(since);
         let Some(incident) = self.state.incident() else {
             return false;
         };
-        let Some(row) = hold::await_checks(row, incident, checks, &routing, now) else {
+        let Some(entry) = hold::await_checks(entry, incident, checks, &routing, now) else {
             return false;
         };
-        out.row(row);
+        out.add_entry(entry);
         if checks == Checks::Outdated {
             out.dependencies.rechecks.push(self.monitor.id);
         }
@@ -57,7 +57,7 @@ impl MonitorEntry {
     }
 
     /// Reevaluates the held outbox entries when the checks change.
-    pub(super) fn wake_held_rows(&mut self, out: &mut PendingCommit) {
+    pub(super) fn wake_held_entries(&mut self, out: &mut PendingCommit) {
         let state = &self.state;
         let changed = self.awaited.take_if(|awaited| {
             state

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use vigilmon_common::decide::{Effect, Input, Status};
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::CompactMonitor;
-use vigilmon_common::notify::row::{Row, RowSubject};
+use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
 use vigilmon_common::notify::warnings;
 use vigilmon_common::time::Time;
 use vigilmon_common::vote::SummaryEntry;
@@ -95,8 +95,14 @@ impl Owner {
                 }));
             }
             ShardMessage::OperatorAction(action) => self.action(action, now, out),
-            ShardMessage::StepDue { monitor, row } => self.step_due(monitor, *row, now, out),
-            ShardMessage::Undelivered { monitor, row } => self.undelivered(monitor, &row, out),
+            ShardMessage::StepDue {
+                monitor,
+                row: entry,
+            } => self.step_due(monitor, *entry, now, out),
+            ShardMessage::Undelivered {
+                monitor,
+                row: entry,
+            } => self.undelivered(monitor, &entry, out),
             ShardMessage::Views { of, reply } => {
                 let views = views(&self.monitors, of, |watched| watched.state.view(now));
                 out.replies.push(Box::new(move || drop(reply.send(views))));
@@ -202,15 +208,21 @@ impl Owner {
         });
     }
 
-    fn step_due(&mut self, monitor: MonitorId, row: Row, now: Time, out: &mut PendingCommit) {
+    fn step_due(
+        &mut self,
+        monitor: MonitorId,
+        entry: OutboxEntry,
+        now: Time,
+        out: &mut PendingCommit,
+    ) {
         let is_early = now < self.started + STEPS_WARM_UP;
         let Some(watched) = self.monitors.get_mut(&monitor) else {
-            out.step(&self.context, row, None, &[], now);
+            out.step(&self.context, entry, None, &[], now);
             return;
         };
-        let is_warning = matches!(row.subject, RowSubject::Warning(_));
+        let is_warning = matches!(entry.subject, RowSubject::Warning(_));
         let open = watched.state.incident();
-        let is_for_open = open.is_some_and(|open| row.subject == RowSubject::Incident(open.id));
+        let is_for_open = open.is_some_and(|open| entry.subject == RowSubject::Incident(open.id));
         let is_unknown = watched.state.status_summary().status == Status::Unknown;
         let is_current = {
             let project = self.context.projects.get(watched.monitor.project);
@@ -222,13 +234,13 @@ impl Owner {
             || (is_warning && is_early && is_unknown)
         {
             let next_at = now + POSTPONE;
-            out.row(Row { next_at, ..row });
+            out.add_entry(OutboxEntry { next_at, ..entry });
             return;
         }
         if is_warning {
             let routing = out.routing(&self.context, watched.monitor.project);
-            out.row(warnings::fire(
-                row,
+            out.add_entry(warnings::fire(
+                entry,
                 &watched.monitor.spec.expand(),
                 &mut watched.state,
                 &routing,
@@ -237,14 +249,18 @@ impl Owner {
             out.save.insert(monitor);
             return;
         }
-        if is_for_open && watched.await_checks(&self.context, &row, now, out) {
+        if is_for_open && watched.await_checks(&self.context, &entry, now, out) {
             return;
         }
         watched.state.refresh_incident(now);
         let open = watched.state.incident();
-        if let Some(committed) =
-            out.step(&self.context, row, open, &watched.monitor.spec.notify, now)
-        {
+        if let Some(committed) = out.step(
+            &self.context,
+            entry,
+            open,
+            &watched.monitor.spec.notify,
+            now,
+        ) {
             watched.state.complete(committed);
         }
     }

@@ -8,7 +8,7 @@ use vigilmon_common::decide::{AgentIssue, AgentStatus, Decline, View};
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::outcome::OutcomeKind;
 use vigilmon_common::recent_history::RecentHistory;
 use vigilmon_common::vote::SummaryEntry;
@@ -66,13 +66,13 @@ pub(crate) enum ShardMessage {
     StepDue {
         monitor: MonitorId,
         /// The step's outbox entry.
-        row: Box<Row>,
+        row: Box<OutboxEntry>,
     },
     /// A notification of a monitor's incident was skipped or given up.
     Undelivered {
         monitor: MonitorId,
         /// The outbox entry, with its final outcome.
-        row: Box<Row>,
+        row: Box<OutboxEntry>,
     },
     /// Requests the current state of monitors.
     Views {

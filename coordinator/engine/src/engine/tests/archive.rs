@@ -184,8 +184,8 @@ async fn lookups_filters_and_actions_find_an_archived_incident() {
     let reported = engine.report_lost_commits(fixture.now(), Some(&before));
     reported.await.unwrap();
     assert!(engine.incident(first.id).is_err());
-    let rows = fixture.stores.state.rows().await.unwrap();
-    assert!(rows.iter().any(|row| row.body.contains(&text)));
+    let entries = fixture.stores.state.rows().await.unwrap();
+    assert!(entries.iter().any(|entry| entry.body.contains(&text)));
     fixture.stop().await;
 }
 

@@ -120,8 +120,8 @@ async fn a_disabled_channel_is_replaced_unless_its_fallback_works() {
 
 /// Abandons the last notification that was queued for a channel.
 async fn abandon(fixture: &Fixture, channel: &Channel) {
-    let mut rows = fixture.rows().into_iter();
-    let last = rows.rfind(|row| row.channel == channel.id && !row.is_waiting());
+    let mut entries = fixture.rows().into_iter();
+    let last = entries.rfind(|entry| entry.channel == channel.id && !entry.is_waiting());
     fixture.engine.undelivered(&last.unwrap()).await;
     fixture.dispatch_due().await;
 }
@@ -160,9 +160,9 @@ async fn an_abandoned_opening_is_sent_again_once_after_an_edit_or_a_start() {
         fixture.dispatch_due().await;
         assert_eq!(fixture.queued_for(&ops), ["incident.opened"; 3]);
     }
-    let rows = fixture.rows();
-    let keys: BTreeSet<_> = rows.iter().map(|row| &row.key).collect();
-    let ids: BTreeSet<_> = rows.iter().map(|row| row.id).collect();
+    let entries = fixture.rows();
+    let keys: BTreeSet<_> = entries.iter().map(|entry| &entry.key).collect();
+    let ids: BTreeSet<_> = entries.iter().map(|entry| entry.id).collect();
     assert_eq!(keys.len(), ids.len());
     fixture.stop().await;
 }

@@ -131,8 +131,12 @@ async fn dependents_that_fail_first_share_one_round_and_cannot_exhaust_its_budge
     assert_eq!(network.sent(), ["ops: router opened"]);
     let router = network.fixture.engine.monitor("router").unwrap().id;
     assert_eq!(network.requested[&router], 1 + 3);
-    let rows = network.fixture.rows();
-    assert!(rows.iter().any(|it| it.body.contains(r#""dependents":40"#)));
+    let entries = network.fixture.rows();
+    assert!(
+        entries
+            .iter()
+            .any(|it| it.body.contains(r#""dependents":40"#))
+    );
 }
 
 #[tokio::test]

@@ -5,7 +5,7 @@ use vigilmon_common::notify::delivery::DeliveryOutcome;
 use vigilmon_common::redact::Secret;
 
 use super::*;
-use crate::notify::testkit::row;
+use crate::notify::testkit::test_entry;
 use crate::smtp::testkit::Relay;
 
 fn smtp(url: &str) -> Smtp {
@@ -15,14 +15,16 @@ fn smtp(url: &str) -> Smtp {
 async fn send(relay: &Relay) -> Attempted {
     let url = format!("smtp://127.0.0.1:{}?tls=none", relay.port);
     let mailer = Mailer::new(smtp(&url)).unwrap();
-    let row = row(1, 1);
-    let body = Body::from_json(&row.body).unwrap();
+    let entry = test_entry(1, 1);
+    let body = Body::from_json(&entry.body).unwrap();
     let message = Message::render(&body, &BTreeMap::new(), None);
     let to = [
         "ops@example.com".to_owned(),
         "on-call@example.com".to_owned(),
     ];
-    mailer.send(&to, std::slice::from_ref(&row), &message).await
+    mailer
+        .send(&to, std::slice::from_ref(&entry), &message)
+        .await
 }
 
 #[tokio::test]
@@ -147,27 +149,31 @@ async fn a_single_recipient_entry_goes_only_to_that_recipient_unless_removed() {
     let relay = Relay::start().await;
     let url = format!("smtp://127.0.0.1:{}?tls=none", relay.port);
     let mailer = Mailer::new(smtp(&url)).unwrap();
-    let mut row = row(1, 1);
-    let body = Body::from_json(&row.body).unwrap();
+    let mut entry = test_entry(1, 1);
+    let body = Body::from_json(&entry.body).unwrap();
     let message = Message::render(&body, &BTreeMap::new(), None);
     let to = ["A@Example.com".to_owned(), "b@example.com".to_owned()];
-    row.recipients.only = Some("a@example.com".to_owned());
-    let sent = mailer.send(&to, std::slice::from_ref(&row), &message).await;
+    entry.recipients.only = Some("a@example.com".to_owned());
+    let sent = mailer
+        .send(&to, std::slice::from_ref(&entry), &message)
+        .await;
     assert_eq!(sent.answer, DeliveryOutcome::Delivered, "{}", sent.detail);
     assert_eq!(relay.received()[0].to, ["RCPT TO:<A@Example.com>"]);
     let sent = mailer
-        .send(&to[1..], std::slice::from_ref(&row), &message)
+        .send(&to[1..], std::slice::from_ref(&entry), &message)
         .await;
     assert!(
         matches!(sent.answer, DeliveryOutcome::Withheld(_)),
         "{sent:?}"
     );
-    row.recipients.only = None;
-    row.recipients.without = vec!["a@example.com".to_owned()];
-    mailer.send(&to, std::slice::from_ref(&row), &message).await;
+    entry.recipients.only = None;
+    entry.recipients.without = vec!["a@example.com".to_owned()];
+    mailer
+        .send(&to, std::slice::from_ref(&entry), &message)
+        .await;
     assert_eq!(relay.received()[1].to, ["RCPT TO:<b@example.com>"]);
     let sent = mailer
-        .send(&to[..1], std::slice::from_ref(&row), &message)
+        .send(&to[..1], std::slice::from_ref(&entry), &message)
         .await;
     assert!(
         matches!(sent.answer, DeliveryOutcome::Withheld(_)),
@@ -187,7 +193,11 @@ async fn an_unreachable_smtp_server_is_a_transient_failure() {
         None,
     );
     let sent = mailer
-        .send(&["ops@example.com".to_owned()], &[row(1, 1)], &message)
+        .send(
+            &["ops@example.com".to_owned()],
+            &[test_entry(1, 1)],
+            &message,
+        )
         .await;
     let DeliveryOutcome::Failed(failure) = sent.answer else {
         panic!("sent");
@@ -206,7 +216,11 @@ async fn plaintext_is_used_only_if_configured() {
         None,
     );
     let sent = mailer
-        .send(&["ops@example.com".to_owned()], &[row(1, 1)], &message)
+        .send(
+            &["ops@example.com".to_owned()],
+            &[test_entry(1, 1)],
+            &message,
+        )
         .await;
     assert!(
         matches!(sent.answer, DeliveryOutcome::Failed(_)),

@@ -13,7 +13,7 @@ use vigilmon_store::{Change, DeliveryPlace, DeliveryResult, Stores};
 use super::*;
 use crate::demo::inbox::Inbox;
 use crate::notify::mailbox::{Sender, channel};
-use crate::notify::testkit::{self, Planned, Receiver, channel_id, key, row, wait_for};
+use crate::notify::testkit::{self, Planned, Receiver, channel_id, key, test_entry, wait_for};
 
 /// In-memory channels that record the worker's reports.
 #[derive(Default)]
@@ -52,8 +52,8 @@ impl Channels for FakeChannels {
         self.reconfigured.lock().unwrap().push(id);
     }
 
-    async fn step_due(&self, row: Row) {
-        let name = format!("step {}", row.id);
+    async fn step_due(&self, entry: OutboxEntry) {
+        let name = format!("step {}", entry.id);
         self.reports.lock().unwrap().push(name);
     }
 }
@@ -69,7 +69,7 @@ struct Fixture {
 }
 
 impl Fixture {
-    async fn start(channels: Vec<Channel>, rows: Vec<Row>) -> Self {
+    async fn start(channels: Vec<Channel>, entries: Vec<OutboxEntry>) -> Self {
         vigilmon_runtime::tls::install_provider();
         let stores = store::memory::stores(Epoch::from_bytes([1; 16]));
         let fake_channels = Arc::new(FakeChannels::default());
@@ -78,7 +78,7 @@ impl Fixture {
             .lock()
             .unwrap()
             .extend(channels.into_iter().map(|c| (c.id, c)));
-        put(&stores, &rows).await;
+        put(&stores, &entries).await;
         let mut bench = Self {
             stores,
             channels: fake_channels,
@@ -114,9 +114,9 @@ impl Fixture {
             .spawn(worker.with_lease(lease).run(mailbox, self.stop.clone()));
     }
 
-    async fn add(&self, rows: Vec<Row>) {
-        put(&self.stores, &rows).await;
-        self.sender.added(rows);
+    async fn add(&self, entries: Vec<OutboxEntry>) {
+        put(&self.stores, &entries).await;
+        self.sender.added(entries);
     }
 
     async fn stop(&mut self) {
@@ -129,8 +129,8 @@ impl Fixture {
     /// Waits for the outbox to drain and returns the channel's delivery log, oldest first.
     async fn log(&self, channel: u8) -> Vec<DeliveryRecord> {
         loop {
-            let rows = self.stores.state.load().await.unwrap().rows;
-            if rows.is_empty() {
+            let entries = self.stores.state.load().await.unwrap().rows;
+            if entries.is_empty() {
                 break;
             }
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -148,11 +148,11 @@ impl Fixture {
     }
 }
 
-async fn put(stores: &Stores, rows: &[Row]) {
-    let put = |row: &Row| Change::PutRow(Box::new(row.clone()));
+async fn put(stores: &Stores, entries: &[OutboxEntry]) {
+    let put = |entry: &OutboxEntry| Change::PutRow(Box::new(entry.clone()));
     stores
         .state
-        .commit(rows.iter().map(put).collect())
+        .commit(entries.iter().map(put).collect())
         .await
         .unwrap();
 }
@@ -166,7 +166,7 @@ async fn a_committed_entry_is_delivered_and_leaves_the_outbox() {
     let receiver = Receiver::start().await;
     let channel = testkit::webhook_channel(1, &receiver.url());
     let bench = Fixture::start(vec![channel], Vec::new()).await;
-    bench.add(vec![row(1, 1)]).await;
+    bench.add(vec![test_entry(1, 1)]).await;
     let log = bench.log(1).await;
     assert_eq!(results(&log), [DeliveryResult::Sent]);
     assert_eq!(
@@ -175,14 +175,14 @@ async fn a_committed_entry_is_delivered_and_leaves_the_outbox() {
     );
     let got = receiver.received();
     assert_eq!(got.len(), 1);
-    assert_eq!(got[0].body, row(1, 1).body);
+    assert_eq!(got[0].body, test_entry(1, 1).body);
 }
 
 #[tokio::test]
 async fn entries_stored_before_startup_are_delivered() {
     let receiver = Receiver::start().await;
     let channel = testkit::webhook_channel(1, &receiver.url());
-    let bench = Fixture::start(vec![channel], vec![row(1, 1), row(2, 1)]).await;
+    let bench = Fixture::start(vec![channel], vec![test_entry(1, 1), test_entry(2, 1)]).await;
     assert_eq!(bench.log(1).await.len(), 2);
     assert_eq!(receiver.received().len(), 2);
 }
@@ -192,7 +192,7 @@ async fn a_failed_attempt_is_recorded_and_retried_with_the_same_key_and_body() {
     let receiver = Receiver::start().await;
     receiver.plan([Planned::status(503)]);
     let channel = testkit::webhook_channel(1, &receiver.url());
-    let bench = Fixture::start(vec![channel.clone()], vec![row(1, 1)]).await;
+    let bench = Fixture::start(vec![channel.clone()], vec![test_entry(1, 1)]).await;
     wait_for("the first attempt", || {
         (!receiver.received().is_empty()).then_some(())
     })
@@ -216,14 +216,14 @@ async fn shutdown_finishes_the_attempt_in_flight_without_duplicates() {
         ..Planned::status(204)
     }]);
     let channel = testkit::webhook_channel(1, &receiver.url());
-    let mut bench = Fixture::start(vec![channel], vec![row(1, 1)]).await;
+    let mut bench = Fixture::start(vec![channel], vec![test_entry(1, 1)]).await;
     wait_for("the attempt", || {
         (!receiver.received().is_empty()).then_some(())
     })
     .await;
     bench.stop().await;
     bench.run();
-    bench.add(vec![row(2, 1)]).await;
+    bench.add(vec![test_entry(2, 1)]).await;
     assert_eq!(bench.log(1).await.len(), 2);
     assert_eq!(receiver.received().len(), 2);
 }
@@ -240,18 +240,18 @@ async fn a_hanging_channel_delays_only_its_own_notifications() {
         testkit::webhook_channel(1, &slow.url()),
         testkit::webhook_channel(2, &fast.url()),
     ];
-    let bench = Fixture::start(channels, (1..=20).map(|id| row(id, 1)).collect()).await;
+    let bench = Fixture::start(channels, (1..=20).map(|id| test_entry(id, 1)).collect()).await;
     wait_for("hanging attempts", || {
         (slow.received().len() >= 8).then_some(())
     })
     .await;
-    bench.add(vec![row(21, 2)]).await;
+    bench.add(vec![test_entry(21, 2)]).await;
     wait_for("the message", || {
         (!fast.received().is_empty()).then_some(())
     })
     .await;
     let waiting = bench.sender.waiting(channel_id(1)).await.unwrap();
-    let hanging = waiting.iter().filter(|row| row.in_flight).count();
+    let hanging = waiting.iter().filter(|entry| entry.in_flight).count();
     assert_eq!(hanging, Limits::default().per_channel);
 }
 
@@ -264,9 +264,9 @@ async fn a_gone_endpoint_disables_its_channel_and_notifies_the_fallback() {
         testkit::channel(2, ChannelKind::Inbox),
     ];
     let bench = Fixture::start(channels, Vec::new()).await;
-    let with_fallback = |id| Row {
+    let with_fallback = |id| OutboxEntry {
         fallback: Some(channel_id(2)),
-        ..row(id, 1)
+        ..test_entry(id, 1)
     };
     bench.add(vec![with_fallback(1)]).await;
     wait_for("the copy", || {
@@ -298,7 +298,7 @@ async fn a_gone_endpoint_disables_its_channel_and_notifies_the_fallback() {
 
 #[tokio::test]
 async fn an_entry_for_a_removed_channel_is_suppressed_with_the_reason() {
-    let bench = Fixture::start(Vec::new(), vec![row(1, 1)]).await;
+    let bench = Fixture::start(Vec::new(), vec![test_entry(1, 1)]).await;
     let log = bench.log(1).await;
     assert_eq!(results(&log), [DeliveryResult::Suppressed]);
     assert_eq!(
@@ -310,7 +310,7 @@ async fn an_entry_for_a_removed_channel_is_suppressed_with_the_reason() {
 #[tokio::test]
 async fn a_mailbox_overflow_reloads_entries_from_the_store() {
     let bench = Fixture::start(vec![testkit::channel(1, ChannelKind::Inbox)], Vec::new()).await;
-    put(&bench.stores, &[row(1, 1), row(2, 1)]).await;
+    put(&bench.stores, &[test_entry(1, 1), test_entry(2, 1)]).await;
     bench.sender.overflow.set();
     assert_eq!(bench.log(1).await.len(), 2);
     assert_eq!(bench.inbox.messages().len(), 2);
@@ -323,11 +323,11 @@ async fn an_undecryptable_secret_leaves_the_entry_pending() {
     if let ChannelKind::Webhook { url, .. } = &mut channel.kind {
         url.0 = other.seal(b"http://127.0.0.1:9/");
     }
-    let bench = Fixture::start(vec![channel], vec![row(1, 1)]).await;
+    let bench = Fixture::start(vec![channel], vec![test_entry(1, 1)]).await;
     let stored = loop {
-        let rows = bench.stores.state.load().await.unwrap().rows;
-        if rows[&1].attempts >= 1 {
-            break rows[&1].clone();
+        let entries = bench.stores.state.load().await.unwrap().rows;
+        if entries[&1].attempts >= 1 {
+            break entries[&1].clone();
         }
         tokio::time::sleep(Duration::from_millis(5)).await;
     };
@@ -342,10 +342,10 @@ async fn an_undecryptable_secret_leaves_the_entry_pending() {
 #[tokio::test]
 async fn a_store_failure_stops_the_worker() {
     let mut bench = Fixture::start(vec![testkit::channel(1, ChannelKind::Inbox)], Vec::new()).await;
-    bench.add(vec![row(1, 1)]).await;
+    bench.add(vec![test_entry(1, 1)]).await;
     bench.log(1).await;
     bench.stores.state.close().await.unwrap();
-    bench.sender.added(vec![row(2, 1)]);
+    bench.sender.added(vec![test_entry(2, 1)]);
     let ended = bench.running.join_next().await.unwrap().unwrap();
     assert!(ended.unwrap_err().to_string().contains("closed"));
 }
@@ -358,11 +358,11 @@ async fn pending_entries_are_listed_earliest_first() {
         ..Planned::status(204)
     }]);
     let channels = vec![testkit::webhook_channel(1, &receiver.url())];
-    let later = Row {
+    let later = OutboxEntry {
         next_at: testkit::now() + Duration::from_secs(3_600),
-        ..row(2, 1)
+        ..test_entry(2, 1)
     };
-    let bench = Fixture::start(channels, vec![later, row(1, 1)]).await;
+    let bench = Fixture::start(channels, vec![later, test_entry(1, 1)]).await;
     wait_for("the attempt", || {
         (!receiver.received().is_empty()).then_some(())
     })
@@ -386,11 +386,11 @@ async fn the_final_record_contains_the_data_for_a_resend() {
     let receiver = Receiver::start().await;
     receiver.plan([Planned::status(503)]);
     let channels = vec![testkit::webhook_channel(1, &receiver.url())];
-    let long = Row {
-        body: format!("{}{}", row(2, 1).body, " ".repeat(20_000)),
-        ..row(2, 1)
+    let long = OutboxEntry {
+        body: format!("{}{}", test_entry(2, 1).body, " ".repeat(20_000)),
+        ..test_entry(2, 1)
     };
-    let bench = Fixture::start(channels, vec![row(1, 1)]).await;
+    let bench = Fixture::start(channels, vec![test_entry(1, 1)]).await;
     wait_for("the refusal", || {
         (!receiver.received().is_empty()).then_some(())
     })
@@ -404,14 +404,14 @@ async fn the_final_record_contains_the_data_for_a_resend() {
     };
     let first: Vec<_> = kept(1).collect();
     assert_eq!(first[0], None, "it was not settled yet");
-    assert_eq!(first[1].as_ref().unwrap().body, row(1, 1).body);
+    assert_eq!(first[1].as_ref().unwrap().body, test_entry(1, 1).body);
     assert!(kept(2).all(|kept| kept.is_none()), "too long to keep");
     assert!(log.iter().all(|r| r.subject.starts_with("DOWN: ")));
 }
 
 #[tokio::test]
 async fn a_due_escalation_step_is_passed_to_its_owner_instead_of_sent() {
-    let mut step = row(1, 1);
+    let mut step = test_entry(1, 1);
     step.purpose = Purpose::Step;
     let body = std::mem::take(&mut step.body);
     let inbox = testkit::channel(1, ChannelKind::Inbox);
@@ -432,7 +432,7 @@ async fn a_worker_with_an_expired_lease_leaves_entries_to_the_next_leader() {
     let channel = testkit::webhook_channel(1, &receiver.url());
     let mut bench = Fixture::start(vec![channel], Vec::new()).await;
     bench.stop().await;
-    put(&bench.stores, &[row(1, 1)]).await;
+    put(&bench.stores, &[test_entry(1, 1)]).await;
     let long_ago = vigilmon_common::cluster::Moment {
         wall: Time::EPOCH,
         monotonic: Duration::ZERO,

@@ -171,10 +171,10 @@ async fn a_commit_is_atomic_and_its_last_write_wins(fixture: &mut Fixture) {
     ];
     fixture.stores.state.commit(changes).await.unwrap();
     fixture.reopen().await;
-    let rows = fixture.state().await.rows;
-    let rows: Vec<_> = rows.into_values().collect();
-    assert_eq!(rows, [second]);
-    assert_eq!(fixture.stores.state.rows().await.unwrap(), rows);
+    let entries = fixture.state().await.rows;
+    let entries: Vec<_> = entries.into_values().collect();
+    assert_eq!(entries, [second]);
+    assert_eq!(fixture.stores.state.rows().await.unwrap(), entries);
 }
 
 async fn an_email_count_is_removed_with_its_project(fixture: &mut Fixture) {

@@ -14,7 +14,7 @@ use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::outage_escalation;
 use vigilmon_common::notify::plan::{outage_channels, outage_recipients};
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::row::Row;
+use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 
@@ -258,14 +258,14 @@ impl ProjectFleet<'_> {
     /// recovering.
     pub(in crate::engine::fleet) fn postponed(
         &mut self,
-        row: &Row,
+        entry: &OutboxEntry,
         incident: &Incident,
         now: Time,
-    ) -> Option<Row> {
+    ) -> Option<OutboxEntry> {
         let monitors = self.outage_monitors(incident)?;
         let mut failing: Vec<_> = monitors.iter().map(|it| &it.spec).collect();
         failing.retain(|spec| !self.health().unjudged.outages.is_ending(spec.name.as_str()));
-        outage_escalation::postponed(row, &failing, &self.project.routing(), now)
+        outage_escalation::postponed(entry, &failing, &self.project.routing(), now)
     }
 
     pub(in crate::engine::fleet) fn outage_monitors(

@@ -148,14 +148,16 @@ impl World {
     /// The notifications of outage incidents, each as the event and the monitors in its title.
     fn notifications(&self) -> Vec<String> {
         let incidents = self.incidents();
-        let rows = self.fixture.rows().into_iter();
-        rows.filter_map(|row| {
-            let mut incidents = incidents.iter();
-            let incident = incidents.find(|one| row.subject == RowSubject::Incident(one.id))?;
-            let (monitors, _) = incident.reason.text.split_once(" down")?;
-            Some(format!("{}: {monitors}", row.event))
-        })
-        .collect()
+        let entries = self.fixture.rows().into_iter();
+        entries
+            .filter_map(|entry| {
+                let mut incidents = incidents.iter();
+                let incident =
+                    incidents.find(|one| entry.subject == RowSubject::Incident(one.id))?;
+                let (monitors, _) = incident.reason.text.split_once(" down")?;
+                Some(format!("{}: {monitors}", entry.event))
+            })
+            .collect()
     }
 }
 
@@ -259,10 +261,13 @@ async fn a_silenced_channel_is_notified_of_an_outage_when_its_silence_ends() {
         engine.create_silence(by(), silence).await.unwrap();
         let outage = |world: &World| {
             let subject = RowSubject::Incident(world.incidents()[0].id);
-            let mut rows = world.fixture.rows();
-            rows.retain(|row| row.subject == subject && row.channel == quiet.id);
-            rows.retain(|row| row.state == RowState::Pending && !row.is_waiting());
-            rows.into_iter().map(|row| row.event).collect::<Vec<_>>()
+            let mut entries = world.fixture.rows();
+            entries.retain(|entry| entry.subject == subject && entry.channel == quiet.id);
+            entries.retain(|entry| entry.state == RowState::Pending && !entry.is_waiting());
+            entries
+                .into_iter()
+                .map(|entry| entry.event)
+                .collect::<Vec<_>>()
         };
         world.run(&["api"]).await;
         world.fixture.dispatch_due().await;

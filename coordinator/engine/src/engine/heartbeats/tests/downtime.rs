@@ -213,14 +213,14 @@ async fn one_notification_counts_all_listed_heartbeats() {
             open_downtime_incident(&fixture).is_some()
         })
         .await;
-    let rows = fixture.rows();
-    assert_eq!(rows.len(), 1);
+    let entries = fixture.rows();
+    assert_eq!(entries.len(), 1);
     assert!(
-        rows[0]
+        entries[0]
             .body
             .contains("1500 heartbeats were due in that period"),
         "{}",
-        rows[0].body
+        entries[0].body
     );
     assert_eq!(fixture.engine.incidents(true).len(), 1);
 

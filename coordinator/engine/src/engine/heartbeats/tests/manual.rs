@@ -302,7 +302,7 @@ async fn routes_and_notify_apply_to_heartbeats_and_prevent_channel_removal() {
     fixture.ping(other, Signal::Fail).await;
     assert!(fixture.rows().is_empty(), "the only route takes another");
     fixture.ping(job, Signal::Fail).await;
-    let mut to: Vec<_> = fixture.rows().iter().map(|row| row.channel).collect();
+    let mut to: Vec<_> = fixture.rows().iter().map(|entry| entry.channel).collect();
     to.sort();
     let mut expected = [ops.id, own.id];
     expected.sort();

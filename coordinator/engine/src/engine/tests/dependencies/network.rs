@@ -6,7 +6,7 @@ use std::sync::Arc;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::delivery::{Delivery, DeliveryOutcome, Input, Limits};
-use vigilmon_common::notify::row::{Row, RowState};
+use vigilmon_common::notify::row::{OutboxEntry, RowState};
 use vigilmon_common::session::messages::Target;
 
 use super::super::*;
@@ -62,7 +62,7 @@ pub(super) struct Network {
     next_slot: BTreeMap<MonitorId, Time>,
     checks: Vec<Check>,
     outbox: Delivery,
-    rows_seen: usize,
+    entries_seen: usize,
 }
 
 /// A monitor that is checked every 10 seconds. All monitors share one host, and so one budget.
@@ -101,7 +101,7 @@ impl Network {
             next_slot: BTreeMap::new(),
             checks: Vec::new(),
             outbox: Delivery::new(Limits::default()),
-            rows_seen: 0,
+            entries_seen: 0,
             mutant: None,
             delivered: Vec::new(),
             reported: 0,
@@ -178,7 +178,7 @@ impl Network {
 
     /// The reasons of the suppressed notifications.
     pub(super) fn suppressed(&self) -> Vec<String> {
-        let reason = |row: Row| match row.state {
+        let reason = |entry: OutboxEntry| match entry.state {
             RowState::Suppressed(why) => Some(why),
             RowState::Pending | RowState::Sent(_) | RowState::Superseded(_) | RowState::Dead(_) => {
                 None
@@ -295,51 +295,51 @@ impl Network {
         if self.mutant == Some(Mutant::ReleaseIgnored) {
             incidents.clear();
         }
-        let rows = self.fixture.rows().split_off(self.rows_seen);
-        self.rows_seen += rows.len();
-        for row in rows.iter().filter(|it| it.is_waiting()) {
-            match row.is_held() && !row.last_error.contains("confirmation") {
-                true => self.held.insert(row.id),
-                false => self.held.remove(&row.id),
+        let entries = self.fixture.rows().split_off(self.entries_seen);
+        self.entries_seen += entries.len();
+        for entry in entries.iter().filter(|it| it.is_waiting()) {
+            match entry.is_held() && !entry.last_error.contains("confirmation") {
+                true => self.held.insert(entry.id),
+                false => self.held.remove(&entry.id),
             };
-            if row.is_silenced() && self.mutant == Some(Mutant::SilencedIsUndelivered) {
-                self.fixture.engine.undelivered(row).await;
+            if entry.is_silenced() && self.mutant == Some(Mutant::SilencedIsUndelivered) {
+                self.fixture.engine.undelivered(entry).await;
             }
         }
-        let has_due_rows = self.feed(Input::Added(rows)).await;
-        self.feed(Input::HoldsChanged(incidents)).await || has_due_rows
+        let has_due_entries = self.feed(Input::Added(entries)).await;
+        self.feed(Input::HoldsChanged(incidents)).await || has_due_entries
     }
 
     async fn feed(&mut self, input: Input) -> bool {
         let engine = &self.fixture.engine;
-        let (mut inputs, mut has_due_rows) = (vec![input], false);
+        let (mut inputs, mut has_due_entries) = (vec![input], false);
         while let Some(input) = inputs.pop() {
             let effects = self
                 .outbox
                 .on(input, self.fixture.now(), &mut || engine.next_row());
-            for row in effects.attempts {
-                let channel = Channels::channel(engine, row.channel).unwrap().name;
-                if let Some(monitor) = Body::from_json(&row.body).unwrap().data.monitor {
+            for entry in effects.attempts {
+                let channel = Channels::channel(engine, entry.channel).unwrap().name;
+                if let Some(monitor) = Body::from_json(&entry.body).unwrap().data.monitor {
                     self.delivered.push(Delivered {
                         at: self.fixture.now(),
                         channel: channel.to_string(),
-                        event: row.event.trim_start_matches("incident.").to_owned(),
-                        was_held: self.held.contains(&row.id),
+                        event: entry.event.trim_start_matches("incident.").to_owned(),
+                        was_held: self.held.contains(&entry.id),
                         is_down: self.down.contains(&monitor.name),
                         monitor: monitor.name,
                     });
                 }
                 inputs.push(Input::Finished {
-                    row: row.id,
+                    row: entry.id,
                     answer: DeliveryOutcome::Delivered,
                     random: 0,
                 });
             }
-            for row in effects.steps {
-                has_due_rows = true;
-                engine.step_due(row).await;
+            for entry in effects.steps {
+                has_due_entries = true;
+                engine.step_due(entry).await;
             }
         }
-        has_due_rows
+        has_due_entries
     }
 }

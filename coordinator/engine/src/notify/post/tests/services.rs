@@ -9,14 +9,14 @@ use vigilmon_common::notify::service::pagerduty::PAGERDUTY;
 use vigilmon_common::notify::slack::{self, SLACK};
 
 use super::*;
-use crate::notify::testkit::row;
+use crate::notify::testkit::test_entry;
 
 fn poster() -> Poster {
     super::poster(AddressPolicy::local())
 }
 
 fn message() -> Message {
-    let body = Body::from_json(&row(1, 1).body).unwrap();
+    let body = Body::from_json(&test_entry(1, 1).body).unwrap();
     Message::render(&body, &BTreeMap::new(), None)
 }
 
@@ -233,7 +233,7 @@ async fn a_failed_second_pagerduty_request_reports_the_state_of_the_alert() {
     let test = failure(send_to_pagerduty(Body::of_test(now()), [202, 503]).await);
     assert!(test.text.contains("test alert is still open"), "{test:?}");
 
-    let mut widened = Body::from_json(&row(1, 1).body).unwrap();
+    let mut widened = Body::from_json(&test_entry(1, 1).body).unwrap();
     widened.event = "incident.updated".to_owned();
     widened.data.transition.as_mut().unwrap().kind = "widened".to_owned();
     let widened = failure(send_to_pagerduty(widened, [202, 503]).await);

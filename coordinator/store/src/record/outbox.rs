@@ -1,12 +1,12 @@
 //! Storage encoding of outbox entries.
 
 use vigilmon_common::id::{ChannelId, IncidentId, WarningId};
-use vigilmon_common::notify::row::{Purpose, Recipients, Row, RowState, RowSubject};
+use vigilmon_common::notify::row::{OutboxEntry, Purpose, Recipients, RowState, RowSubject};
 
 use super::pb::row::{Settled, Subject};
 use super::{Invalid, Stored, id, millis, pb, raw, region, required, time};
 
-impl Stored for Row {
+impl Stored for OutboxEntry {
     type Message = pb::Row;
     const NAME: &'static str = "outbox row";
 
