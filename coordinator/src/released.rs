@@ -21,15 +21,18 @@ pub mod demo {
 
 pub mod engine {
     #[doc(hidden)]
+    pub use vigilmon_engine::engine::DesiredConfiguration as Wanted;
+    #[doc(hidden)]
     pub use vigilmon_engine::engine::PageEntryStatus as Standing;
     pub use vigilmon_engine::engine::{
         Actor, AgentState, AgentView, Arrival, CREATED_BY, CREATED_BY_SLUG_MAX, CheckRow,
-        CheckTarget, CommandError, Configuration, Directory, Handle, HeartbeatStatuses,
-        InFlightPing, IncidentPlace, IntakeStatus, LimitReached, MonitorStatuses, NewApiToken,
-        NewInvitation, Notifier, OVERLAP_DEFAULT, OVERLAP_MAX, Object, Options, PageEntryStatus,
-        PingRefusal, PingRequest, PingTarget, Plan, PublicPage, SESSION_QUEUE, Save,
-        SharedDirectory, SharedIncidents, SlugRefusal, StatusCache, ToAgent, UptimeLately, Waiting,
-        Wanted, WantedChannel, WantedRegion, WatchError, Watched, Watcher, start, start_with,
+        CheckTarget, CommandError, Configuration, DesiredConfiguration, Directory, Handle,
+        HeartbeatStatuses, InFlightPing, IncidentPlace, IntakeStatus, LimitReached,
+        MonitorStatuses, NewApiToken, NewInvitation, Notifier, OVERLAP_DEFAULT, OVERLAP_MAX,
+        Object, Options, PageEntryStatus, PingRefusal, PingRequest, PingTarget, Plan, PublicPage,
+        SESSION_QUEUE, Save, SharedDirectory, SharedIncidents, SlugRefusal, StatusCache, ToAgent,
+        UptimeLately, Waiting, WantedChannel, WantedRegion, WatchError, Watched, Watcher, start,
+        start_with,
     };
 }
 

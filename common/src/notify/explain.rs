@@ -221,14 +221,14 @@ fn escalation_channels(case: &Case<'_>, immediate: &[Heard], routing: &Routing) 
         let mut notified = immediate.iter().filter(|h| h.channel == channel);
         notified.any(|h| notifies_before_resolution(&h.events))
     };
-    let wanted = steps::wanted(case, routing, is_notified);
-    let mut later: Vec<Heard> = wanted
+    let merged = steps::wanted(case, routing, is_notified);
+    let mut later: Vec<Heard> = merged
         .into_iter()
-        .map(|(channel, wanted)| Heard {
+        .map(|(channel, merged)| Heard {
             channel,
-            after: Some(wanted.first.after),
-            by: vec![By::Step(wanted.first.route.id, wanted.first.number)],
-            events: wanted.events,
+            after: Some(merged.first.after),
+            by: vec![By::Step(merged.first.route.id, merged.first.number)],
+            events: merged.events,
         })
         .collect();
     later.sort_by_key(|notified| notified.after);
@@ -252,18 +252,18 @@ fn describe_mismatch(route: &Route, case: &Case<'_>, mismatch: Mismatch<'_>) -> 
             ("event", text)
         }
         Mismatch::Scope => {
-            let wanted = match route.scopes.as_slice() {
+            let merged = match route.scopes.as_slice() {
                 [] => Scope::Global.to_string(),
                 scopes => list(scopes),
             };
             (
                 "scope",
-                format!("matches only {wanted} (not {})", case.scope),
+                format!("matches only {merged} (not {})", case.scope),
             )
         }
         Mismatch::Severity => {
-            let wanted = list(&route.severity);
-            let text = format!("matches only {wanted} (not {})", case.severity);
+            let merged = list(&route.severity);
+            let text = format!("matches only {merged} (not {})", case.severity);
             ("severity", text)
         }
         Mismatch::Monitor => ("monitor", format!("matches only {}", list(&route.monitors))),

@@ -243,8 +243,8 @@ fn is_unreported(incident: &Incident) -> bool {
 
 fn missing_steps(incident: &Incident, seq: u32, routing: &Routing, now: Time) -> Vec<OutboxEntry> {
     let mut entries = Vec::new();
-    for (channel, wanted) in steps::remaining(incident, routing) {
-        let Some(due) = steps::due_at(incident, &wanted.first, routing, now) else {
+    for (channel, merged) in steps::remaining(incident, routing) {
+        let Some(due) = steps::due_at(incident, &merged.first, routing, now) else {
             continue;
         };
         let entry = OutboxEntry {

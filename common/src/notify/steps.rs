@@ -25,6 +25,8 @@ use vigilmon_model::identity::notification_key;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::time::Time;
 
+#[doc(hidden)]
+pub use self::MergedEscalation as Wanted;
 use crate::incident::{
     Incident, IncidentStatus, NotifiedChannel, Subject, Transition, TransitionKind,
 };
@@ -109,7 +111,7 @@ pub fn check(
 
 /// The escalation to one channel, merged from all matching routes.
 #[derive(Clone, Debug)]
-pub struct Wanted<'a> {
+pub struct MergedEscalation<'a> {
     /// The earliest step.
     pub first: StepPick<'a>,
     /// The events that the channel then receives. Empty means all.
@@ -122,8 +124,8 @@ pub fn wanted<'a>(
     case: &Case<'_>,
     routing: &'a Routing,
     is_told: impl Fn(ChannelId) -> bool,
-) -> BTreeMap<ChannelId, Wanted<'a>> {
-    let mut wanted: BTreeMap<ChannelId, Wanted<'a>> = BTreeMap::new();
+) -> BTreeMap<ChannelId, MergedEscalation<'a>> {
+    let mut merged: BTreeMap<ChannelId, MergedEscalation<'a>> = BTreeMap::new();
     for step in steps(case, routing) {
         if is_told(step.channel) || !routing.channels.contains_key(&step.channel) {
             continue;
@@ -132,16 +134,18 @@ pub fn wanted<'a>(
             About::Monitor { .. } => step.route.events.as_slice(),
             About::System => &[],
         };
-        let known = wanted.entry(step.channel).or_insert_with(|| Wanted {
-            first: step,
-            events: events.to_vec(),
-        });
+        let known = merged
+            .entry(step.channel)
+            .or_insert_with(|| MergedEscalation {
+                first: step,
+                events: events.to_vec(),
+            });
         known.events = joined(&known.events, events);
         if step.after < known.first.after {
             known.first = step;
         }
     }
-    wanted
+    merged
 }
 
 /// Creates the outbox entries for the steps that an incident's last transition starts.
@@ -156,13 +160,13 @@ pub(super) fn begin(
     let Some(from) = start_transition(incident).filter(|_| begins).map(|t| t.at) else {
         return Vec::new();
     };
-    let entry = |(channel, wanted): (ChannelId, Wanted<'_>)| {
+    let entry = |(channel, merged): (ChannelId, MergedEscalation<'_>)| {
         let (subject, seq) = (RowSubject::Incident(incident.id), incident.seq());
         let key = notification_key(routing.epoch, &subject, seq, channel, Purpose::Step, 0);
         OutboxEntry {
             purpose: Purpose::Step,
             event: first_event(incident).to_owned(),
-            next_at: from + wanted.first.after,
+            next_at: from + merged.first.after,
             ..OutboxEntry::new(ids(), key, (subject, seq), channel, now)
         }
     };
@@ -184,11 +188,11 @@ pub fn fire(
     if let Some(why) = suppression_reason(&entry, incident, routing) {
         return withdraw(entry, &why);
     }
-    let wanted = remaining(incident, routing).remove(&entry.channel);
-    let due = wanted
+    let merged = remaining(incident, routing).remove(&entry.channel);
+    let due = merged
         .as_ref()
-        .and_then(|wanted| due_at(incident, &wanted.first, routing, now));
-    let (Some(due), Some(wanted)) = (due, wanted) else {
+        .and_then(|merged| due_at(incident, &merged.first, routing, now));
+    let (Some(due), Some(merged)) = (due, merged) else {
         return withdraw(entry, NO_ROUTE);
     };
     if let Some(reason) =
@@ -201,15 +205,15 @@ pub fn fire(
         return postpone(entry, due);
     }
     let part = StepPart {
-        route: wanted.first.route.name.as_str().to_owned(),
-        number: wanted.first.number,
-        after_seconds: Seconds(wanted.first.after),
+        route: merged.first.route.name.as_str().to_owned(),
+        number: merged.first.number,
+        after_seconds: Seconds(merged.first.after),
     };
     let event = first_event(incident);
     let Some(body) = Body::of_step(event, incident, part, &routing.public_url, now) else {
         return withdraw(entry, NO_ROUTE);
     };
-    mark_notified(incident, entry.channel, wanted.events);
+    mark_notified(incident, entry.channel, merged.events);
     entry.fallback = fallback(incident, entry.channel, routing, now);
     release(entry, &body, routing, now)
 }
@@ -286,7 +290,7 @@ fn suppression_reason(
 pub(super) fn remaining<'a>(
     incident: &Incident,
     routing: &'a Routing,
-) -> BTreeMap<ChannelId, Wanted<'a>> {
+) -> BTreeMap<ChannelId, MergedEscalation<'a>> {
     wanted(&Case::of(incident), routing, |channel| {
         is_notified(incident, channel) || routing.is_own_failure(incident, channel)
     })

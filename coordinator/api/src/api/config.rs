@@ -17,8 +17,8 @@ use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::references::Edit;
 use vigilmon_engine::engine::{
-    CompactConfiguration, CompactPlan, MonitorOutline, Wanted, WantedChannel, WantedMonitors,
-    WantedRegion,
+    CompactConfiguration, CompactPlan, DesiredConfiguration, DesiredMonitors, MonitorOutline,
+    WantedChannel, WantedRegion,
 };
 use vigilmon_proto::convert::monitor::draft_over;
 use vigilmon_proto::convert::route::{self, unheard_to_wire};
@@ -257,7 +257,7 @@ async fn compute_plan(
             let stored = stored_spec(&current, &name);
             monitor_draft(&name, &spec, stored.as_ref(), &mut Problems::none())
         };
-        let monitors = WantedMonitors {
+        let monitors = DesiredMonitors {
             outlines,
             draft: Box::new(draft),
         };
@@ -306,15 +306,15 @@ impl Converter<'_> {
         monitors: &[Bytes],
         pages: Vec<SubmittedPage>,
         prune: Option<v1::Prune>,
-    ) -> Result<(Wanted, Vec<MonitorOutline>)> {
+    ) -> Result<(DesiredConfiguration, Vec<MonitorOutline>)> {
         let regions = wire.regions.into_iter().map(|region| WantedRegion {
             name: region.id,
             display_name: region.display_name,
         });
-        let mut desired = Wanted {
+        let mut desired = DesiredConfiguration {
             regions: regions.collect(),
             prune: prune.map(|prune| prune.labels.into_iter().collect()),
-            ..Wanted::default()
+            ..DesiredConfiguration::default()
         };
         for (index, channel) in wire.channels.into_iter().enumerate() {
             let channel = self.channel(&format!("channels[{index}]"), channel);

@@ -46,8 +46,8 @@ mod uptime;
 
 pub use command::{Actor, Arrival, CommandError, Object, check_etag};
 pub use configuration::{
-    CompactConfiguration, CompactPlan, Configuration, MonitorOutline, Plan, Save, Wanted,
-    WantedChannel, WantedMonitors, WantedRegion,
+    CompactConfiguration, CompactPlan, Configuration, DesiredConfiguration, DesiredMonitors,
+    MonitorOutline, Plan, Save, WantedChannel, WantedRegion,
 };
 pub use context::{NoopNotifier, Notifier};
 pub use directory::{

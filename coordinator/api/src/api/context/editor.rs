@@ -20,8 +20,8 @@ use vigilmon_common::status_page::{Post, PostStatus, StatusPage, StatusPageDraft
 use vigilmon_engine::channels::Checker;
 use vigilmon_engine::demo::DemoSite;
 use vigilmon_engine::engine::{
-    CheckRow, CheckTarget, CommandError, CompactConfiguration, CompactPlan, Throttled, Wanted,
-    WantedMonitors,
+    CheckRow, CheckTarget, CommandError, CompactConfiguration, CompactPlan, DesiredConfiguration,
+    DesiredMonitors, Throttled,
 };
 use vigilmon_store::secret::SecretKey;
 use vigilmon_store::{DeliveryRecord, PingKeyRecord};
@@ -54,7 +54,7 @@ impl Editor {
         pub(in crate::api) fn ping_key() -> Option<PingKeyRecord>;
         pub(in crate::api) fn ping_token_holder(digest: &[u8; 32]) -> Result<Option<MonitorId>, Problem>;
         pub(in crate::api) fn plan_with(
-            on: &CompactConfiguration, wanted: &Wanted, monitors: &WantedMonitors<'_>, problems: Problems,
+            on: &CompactConfiguration, desired: &DesiredConfiguration, monitors: &DesiredMonitors<'_>, problems: Problems,
             new_token: &dyn Fn() -> PingToken
         ) -> Result<CompactPlan, Problems>;
     }

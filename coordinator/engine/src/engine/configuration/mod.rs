@@ -192,7 +192,7 @@ impl CompactConfiguration {
 /// The desired configuration: complete objects, identified by name. Unlisted objects are kept
 /// unless `prune` matches them.
 #[derive(Debug, Default)]
-pub struct Wanted {
+pub struct DesiredConfiguration {
     pub regions: Vec<WantedRegion>,
     pub channels: Vec<WantedChannel>,
     pub routes: Vec<RouteDraft>,
@@ -212,15 +212,15 @@ pub struct Wanted {
     pub prune: Option<BTreeMap<String, String>>,
 }
 
-/// The desired monitors, in place of [`Wanted::monitors`]. Their drafts would take more memory than
+/// The desired monitors, in place of [`DesiredConfiguration::monitors`]. Their drafts would take more memory than
 /// the monitors, so each is created only while it is validated.
-pub struct WantedMonitors<'a> {
+pub struct DesiredMonitors<'a> {
     pub outlines: Vec<MonitorOutline>,
     /// Creates the draft with this index.
     pub draft: Box<dyn Fn(usize) -> MonitorDraft + 'a>,
 }
 
-impl<'a> WantedMonitors<'a> {
+impl<'a> DesiredMonitors<'a> {
     pub(crate) fn of(drafts: &'a [MonitorDraft]) -> Self {
         Self {
             outlines: drafts.iter().map(MonitorOutline::of).collect(),

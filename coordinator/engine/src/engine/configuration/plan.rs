@@ -23,7 +23,9 @@ use vigilmon_runtime::random;
 use vigilmon_store::RegionRecord;
 
 use self::watched::Watched;
-use super::{CompactConfiguration, Wanted, WantedChannel, WantedMonitors, WantedRegion};
+use super::{
+    CompactConfiguration, DesiredConfiguration, DesiredMonitors, WantedChannel, WantedRegion,
+};
 use crate::engine::trust::TargetPolicy;
 
 mod dependencies;
@@ -134,7 +136,7 @@ impl CompactPlan {
 
 pub(crate) struct PlanInput<'a> {
     pub(crate) current: &'a CompactConfiguration,
-    pub(crate) monitors: &'a WantedMonitors<'a>,
+    pub(crate) monitors: &'a DesiredMonitors<'a>,
     /// The addresses that agents may check.
     pub(crate) addresses: TargetPolicy<'a>,
     /// The regions that the default regions omit.
@@ -153,7 +155,7 @@ pub(crate) struct PlanInput<'a> {
 /// `earlier`, the problems that the caller has already found.
 pub(crate) fn plan(
     input: &PlanInput<'_>,
-    wanted: &Wanted,
+    desired: &DesiredConfiguration,
     earlier: Problems,
 ) -> Result<CompactPlan, Problems> {
     let mut planner = Planner {
@@ -165,14 +167,14 @@ pub(crate) fn plan(
         invalid_fields: earlier.as_slice().iter().map(|p| p.field.clone()).collect(),
         problems: earlier,
     };
-    let regions = planner.regions(&wanted.regions);
-    let channels = planner.channels(&wanted.channels);
-    let watched = planner.watched(wanted, &regions, &channels);
-    planner.ping_tokens(wanted, &watched);
-    planner.dependencies(wanted, &watched);
-    planner.routes(&wanted.routes, &channels, &watched);
-    planner.status_pages(&wanted.status_pages, &watched);
-    planner.silences(wanted, &channels, &watched);
+    let regions = planner.regions(&desired.regions);
+    let channels = planner.channels(&desired.channels);
+    let watched = planner.watched(desired, &regions, &channels);
+    planner.ping_tokens(desired, &watched);
+    planner.dependencies(desired, &watched);
+    planner.routes(&desired.routes, &channels, &watched);
+    planner.status_pages(&desired.status_pages, &watched);
+    planner.silences(desired, &channels, &watched);
     planner.follow_removals();
     planner
         .problems
@@ -219,12 +221,12 @@ impl Channels {
 }
 
 impl Planner<'_> {
-    fn regions(&mut self, wanted: &[WantedRegion]) -> Vec<Region> {
+    fn regions(&mut self, desired: &[WantedRegion]) -> Vec<Region> {
         let existing = &self.input.current.regions;
         let mut known: BTreeSet<Region> = existing.keys().cloned().collect();
         known.extend(self.input.current.shared_regions.iter().cloned());
         let mut seen = BTreeSet::new();
-        for (index, one) in wanted.iter().enumerate() {
+        for (index, one) in desired.iter().enumerate() {
             let path = format!("regions[{index}]");
             let region = match Region::parse(&one.name) {
                 Ok(region) => region,
@@ -273,7 +275,7 @@ impl Planner<'_> {
         known.into_iter().collect()
     }
 
-    fn channels(&mut self, wanted: &[WantedChannel]) -> Channels {
+    fn channels(&mut self, desired: &[WantedChannel]) -> Channels {
         let existing = &self.input.current.channels;
         let mut channels = Channels {
             names: existing.values().map(|c| (c.name.clone(), c.id)).collect(),
@@ -281,7 +283,7 @@ impl Planner<'_> {
         };
         let mut seen = BTreeSet::new();
         let mut drafts: Vec<(usize, ChannelId)> = Vec::new();
-        for (index, one) in wanted.iter().enumerate() {
+        for (index, one) in desired.iter().enumerate() {
             let path = format!("channels[{index}]");
             let Some(name) = self.name(&path, &one.name) else {
                 continue;
@@ -309,7 +311,7 @@ impl Planner<'_> {
             channels.all.insert(id, channel);
             drafts.push((index, id));
         }
-        self.fallbacks(wanted, &drafts, &mut channels);
+        self.fallbacks(desired, &drafts, &mut channels);
         for (_, id) in drafts {
             self.save_channel(channels.all.get_mut(&id));
         }
@@ -319,12 +321,12 @@ impl Planner<'_> {
     /// Resolves fallbacks once all names are known, and validates the chains once all are set.
     fn fallbacks(
         &mut self,
-        wanted: &[WantedChannel],
+        desired: &[WantedChannel],
         drafts: &[(usize, ChannelId)],
         channels: &mut Channels,
     ) {
         for &(index, id) in drafts {
-            let reference = wanted[index].fallback.as_str();
+            let reference = desired[index].fallback.as_str();
             let found = channels.find(reference);
             if !reference.is_empty() && found.is_none() {
                 self.problems.add_dangling(
@@ -365,10 +367,10 @@ impl Planner<'_> {
         });
     }
 
-    fn routes(&mut self, wanted: &[RouteDraft], channels: &Channels, watched: &Watched) {
+    fn routes(&mut self, desired: &[RouteDraft], channels: &Channels, watched: &Watched) {
         let names = Names { channels, watched };
         let mut seen = BTreeSet::new();
-        for (index, draft) in wanted.iter().enumerate() {
+        for (index, draft) in desired.iter().enumerate() {
             let path = format!("routes[{index}]");
             let mut route = match draft.check(&names) {
                 Ok(route) => route,

@@ -63,11 +63,11 @@ fn new_token() -> PingToken {
 
 fn planned(
     current: &CompactConfiguration,
-    wanted: &Wanted,
+    desired: &DesiredConfiguration,
 ) -> Result<CompactPlan, vigilmon_common::problem::Problems> {
     let input = PlanInput {
         current,
-        monitors: &WantedMonitors::of(&wanted.monitors),
+        monitors: &DesiredMonitors::of(&desired.monitors),
         addresses: TargetPolicy::of_default(None),
         pending_regions: Vec::new(),
         now: Time::EPOCH,
@@ -76,7 +76,7 @@ fn planned(
         project: &vigilmon_common::project::Project::default_project(),
         quota_problems: &|_| vigilmon_common::problem::Problems::none(),
     };
-    plan(&input, wanted, vigilmon_common::problem::Problems::none())
+    plan(&input, desired, vigilmon_common::problem::Problems::none())
 }
 
 fn fields(plan: Result<CompactPlan, vigilmon_common::problem::Problems>) -> Vec<String> {
@@ -92,7 +92,7 @@ fn fields(plan: Result<CompactPlan, vigilmon_common::problem::Problems>) -> Vec<
 fn new_objects_can_refer_to_each_other_in_any_order() {
     let mut api = monitor("api");
     api.notify = Some(vec!["second".to_owned()]);
-    let wanted = Wanted {
+    let desired = DesiredConfiguration {
         regions: vec![region("us-east")],
         channels: vec![mail("first", "second"), mail("second", "")],
         routes: vec![RouteDraft {
@@ -100,9 +100,9 @@ fn new_objects_can_refer_to_each_other_in_any_order() {
             ..route("all", "first")
         }],
         monitors: vec![api],
-        ..Wanted::default()
+        ..DesiredConfiguration::default()
     };
-    let plan = planned(&CompactConfiguration::default(), &wanted).unwrap();
+    let plan = planned(&CompactConfiguration::default(), &desired).unwrap();
     assert_eq!(plan.monitors[0].now.spec.regions.len(), 1);
     assert_eq!(plan.channels[0].now.fallback, Some(plan.channels[1].now.id));
     assert_eq!(plan.routes[0].now.to, [plan.channels[0].now.id]);
@@ -110,16 +110,16 @@ fn new_objects_can_refer_to_each_other_in_any_order() {
 
 #[test]
 fn objects_in_the_desired_state_are_unchanged() {
-    let wanted = Wanted {
+    let desired = DesiredConfiguration {
         regions: vec![region("us-east")],
         channels: vec![mail("first", "second"), mail("second", "")],
         routes: vec![route("all", "first")],
         monitors: vec![monitor("api"), monitor("web")],
-        ..Wanted::default()
+        ..DesiredConfiguration::default()
     };
-    let first = planned(&CompactConfiguration::default(), &wanted).unwrap();
+    let first = planned(&CompactConfiguration::default(), &desired).unwrap();
     let after = CompactConfiguration::default().with(&first);
-    let second = planned(&after, &wanted).unwrap();
+    let second = planned(&after, &desired).unwrap();
     assert!(second.is_empty());
     assert_eq!(second.unchanged, 6);
 }
@@ -128,14 +128,14 @@ fn objects_in_the_desired_state_are_unchanged() {
 fn an_omitted_field_is_reset_to_its_default() {
     let mut slow = monitor("api");
     slow.every = Some(Duration::from_secs(300));
-    let wanted = |draft| Wanted {
+    let desired = |draft| DesiredConfiguration {
         regions: vec![region("us-east")],
         monitors: vec![draft],
-        ..Wanted::default()
+        ..DesiredConfiguration::default()
     };
-    let first = planned(&CompactConfiguration::default(), &wanted(slow)).unwrap();
+    let first = planned(&CompactConfiguration::default(), &desired(slow)).unwrap();
     let after = CompactConfiguration::default().with(&first);
-    let second = planned(&after, &wanted(monitor("api"))).unwrap();
+    let second = planned(&after, &desired(monitor("api"))).unwrap();
     let save = &second.monitors[0];
     assert_eq!(save.now.spec.interval, Duration::from_secs(30));
     assert_eq!(
@@ -149,15 +149,15 @@ fn all_problems_are_reported_together() {
     let mut quorum = monitor("web");
     quorum.quorum = Some("9".to_owned());
     quorum.notify = Some(vec!["nobody".to_owned()]);
-    let wanted = Wanted {
+    let desired = DesiredConfiguration {
         regions: vec![region("us-east"), region("US EAST")],
         channels: vec![mail("a", "b"), mail("b", "a"), mail("c", "z")],
         routes: vec![route("all", "nowhere"), route("a/b", "a")],
         monitors: vec![monitor("api"), quorum, monitor("api")],
-        ..Wanted::default()
+        ..DesiredConfiguration::default()
     };
     assert_eq!(
-        fields(planned(&CompactConfiguration::default(), &wanted)),
+        fields(planned(&CompactConfiguration::default(), &desired)),
         [
             "regions[1].name",
             "channels[2].fallback",
@@ -178,7 +178,7 @@ fn an_invalid_object_still_satisfies_references() {
     broken.every = Some(Duration::ZERO);
     let mut channel = mail("ops", "");
     channel.kind = None;
-    let wanted = Wanted {
+    let desired = DesiredConfiguration {
         regions: vec![region("us-east")],
         channels: vec![channel],
         routes: vec![RouteDraft {
@@ -186,14 +186,14 @@ fn an_invalid_object_still_satisfies_references() {
             ..route("all", "ops")
         }],
         monitors: vec![broken],
-        ..Wanted::default()
+        ..DesiredConfiguration::default()
     };
     let mut problems = vigilmon_common::problem::Problems::none();
     problems.add("channels[0].webhook.url", "is no URL", "");
     let current = CompactConfiguration::default();
     let input = PlanInput {
         current: &current,
-        monitors: &WantedMonitors::of(&wanted.monitors),
+        monitors: &DesiredMonitors::of(&desired.monitors),
         addresses: TargetPolicy::of_default(None),
         pending_regions: Vec::new(),
         now: Time::EPOCH,
@@ -202,7 +202,7 @@ fn an_invalid_object_still_satisfies_references() {
         project: &vigilmon_common::project::Project::default_project(),
         quota_problems: &|_| vigilmon_common::problem::Problems::none(),
     };
-    let reported = fields(plan(&input, &wanted, problems));
+    let reported = fields(plan(&input, &desired, problems));
     assert_eq!(reported, ["channels[0].webhook.url", "monitors[0].every"]);
 }
 
@@ -213,7 +213,7 @@ fn only_objects_with_matching_labels_are_pruned() {
         draft.labels = Some(BTreeMap::from([("team".to_owned(), team.to_owned())]));
         draft
     };
-    let wanted = Wanted {
+    let desired = DesiredConfiguration {
         regions: vec![region("us-east")],
         monitors: vec![
             labelled("a", "web"),
@@ -221,22 +221,22 @@ fn only_objects_with_matching_labels_are_pruned() {
             labelled("c", "db"),
             monitor("d"),
         ],
-        ..Wanted::default()
+        ..DesiredConfiguration::default()
     };
-    let first = planned(&CompactConfiguration::default(), &wanted).unwrap();
+    let first = planned(&CompactConfiguration::default(), &desired).unwrap();
     let after = CompactConfiguration::default().with(&first);
     let prune = BTreeMap::from([("team".to_owned(), "web".to_owned())]);
-    let mut wanted = Wanted {
+    let mut desired = DesiredConfiguration {
         monitors: vec![labelled("b", "web")],
         prune: Some(prune),
-        ..Wanted::default()
+        ..DesiredConfiguration::default()
     };
-    let gone = planned(&after, &wanted).unwrap().gone;
+    let gone = planned(&after, &desired).unwrap().gone;
     assert_eq!(gone.len(), 1);
     assert_eq!(gone[0].spec.name.as_str(), "a");
 
-    wanted.prune = Some(BTreeMap::new());
-    assert_eq!(fields(planned(&after, &wanted)), ["prune.labels"]);
+    desired.prune = Some(BTreeMap::new());
+    assert_eq!(fields(planned(&after, &desired)), ["prune.labels"]);
 }
 
 #[test]
@@ -244,32 +244,32 @@ fn a_route_cannot_refer_to_a_pruned_monitor() {
     let mut old = monitor("old");
     let labels = BTreeMap::from([("team".to_owned(), "web".to_owned())]);
     old.labels = Some(labels.clone());
-    let wanted = Wanted {
+    let desired = DesiredConfiguration {
         regions: vec![region("us-east")],
         channels: vec![mail("ops", "")],
         monitors: vec![old],
-        ..Wanted::default()
+        ..DesiredConfiguration::default()
     };
-    let first = planned(&CompactConfiguration::default(), &wanted).unwrap();
+    let first = planned(&CompactConfiguration::default(), &desired).unwrap();
     let after = CompactConfiguration::default().with(&first);
-    let wanted = Wanted {
+    let desired = DesiredConfiguration {
         routes: vec![RouteDraft {
             monitors: vec!["old".to_owned()],
             ..route("all", "ops")
         }],
         prune: Some(labels),
-        ..Wanted::default()
+        ..DesiredConfiguration::default()
     };
-    assert_eq!(fields(planned(&after, &wanted)), ["routes[0].monitor"]);
+    assert_eq!(fields(planned(&after, &desired)), ["routes[0].monitor"]);
 }
 
 #[test]
 fn a_plan_lists_the_monitors_that_it_leaves_unrouted() {
-    let first = Wanted {
+    let first = DesiredConfiguration {
         regions: vec![region("us-east")],
         channels: vec![mail("ops", "")],
         monitors: vec![monitor("api"), monitor("shop")],
-        ..Wanted::default()
+        ..DesiredConfiguration::default()
     };
     let current = CompactConfiguration::default();
     let plan = planned(&current, &first).unwrap();
@@ -278,13 +278,13 @@ fn a_plan_lists_the_monitors_that_it_leaves_unrouted() {
         current.silenced_by(&after).names.is_empty(),
         "without routes all are heard of"
     );
-    let narrow = Wanted {
+    let narrow = DesiredConfiguration {
         routes: vec![RouteDraft {
             monitors: vec!["api".to_owned()],
             ..route("api", "ops")
         }],
         monitors: vec![monitor("web")],
-        ..Wanted::default()
+        ..DesiredConfiguration::default()
     };
     let plan = planned(&after, &narrow).unwrap();
     let silenced = after.silenced_by(&after.with(&plan));
@@ -302,14 +302,14 @@ async fn a_plan_of_several_parts_is_one_commit_with_its_audit_entries_in_order()
     let fixture = Fixture::start().await;
     let engine = &fixture.engine;
     let names: Vec<String> = (0..700).map(|n| format!("m{n:03}")).collect();
-    let wanted = Wanted {
+    let desired = DesiredConfiguration {
         regions: vec![region("eu-west")],
         monitors: names.iter().map(|name| monitor(name)).collect(),
-        ..Wanted::default()
+        ..DesiredConfiguration::default()
     };
     let plan_on = |current: &Configuration| {
         let earlier = vigilmon_common::problem::Problems::none();
-        engine.plan(current, &wanted, earlier, &new_token).unwrap()
+        engine.plan(current, &desired, earlier, &new_token).unwrap()
     };
     let before = engine.configuration();
     let plan = plan_on(&before);

@@ -16,7 +16,8 @@ use vigilmon_store::DeliveryRecord;
 use super::Handle;
 use crate::engine::command::{Actor, CommandError};
 use crate::engine::configuration::{
-    CompactConfiguration, CompactPlan, Configuration, Plan, PlanInput, Wanted, WantedMonitors, plan,
+    CompactConfiguration, CompactPlan, Configuration, DesiredConfiguration, DesiredMonitors, Plan,
+    PlanInput, plan,
 };
 use crate::engine::trust::TargetPolicy;
 use crate::notify::Waiting;
@@ -103,12 +104,12 @@ impl Handle {
     pub fn plan(
         &self,
         current: &Configuration,
-        wanted: &Wanted,
+        desired: &DesiredConfiguration,
         earlier: Problems,
         new_token: &dyn Fn() -> PingToken,
     ) -> Result<Plan, Problems> {
-        let monitors = WantedMonitors::of(&wanted.monitors);
-        let plan = self.plan_with(&current.compact(), wanted, &monitors, earlier, new_token);
+        let monitors = DesiredMonitors::of(&desired.monitors);
+        let plan = self.plan_with(&current.compact(), desired, &monitors, earlier, new_token);
         plan.map(CompactPlan::expand)
     }
 
@@ -117,12 +118,12 @@ impl Handle {
     pub fn plan_with(
         &self,
         current: &CompactConfiguration,
-        wanted: &Wanted,
-        monitors: &WantedMonitors<'_>,
+        desired: &DesiredConfiguration,
+        monitors: &DesiredMonitors<'_>,
         mut earlier: Problems,
         new_token: &dyn Fn() -> PingToken,
     ) -> Result<CompactPlan, Problems> {
-        self.check_foreign_regions(current, wanted, &mut earlier);
+        self.check_foreign_regions(current, desired, &mut earlier);
         let routing = self.routing();
         let local = self.context.probe_addresses.load_full();
         let local = local.as_deref();
@@ -139,7 +140,7 @@ impl Handle {
             project: &self.project.settings(),
             quota_problems: &|plan| self.quota_problems(plan),
         };
-        let plan = plan(&input, wanted, earlier)?;
+        let plan = plan(&input, desired, earlier)?;
         let mut taken = Problems::none();
         for save in &plan.status_pages {
             if let Err(error) = self.context.projects.check_unique(&save.now) {
@@ -153,10 +154,10 @@ impl Handle {
     fn check_foreign_regions(
         &self,
         current: &CompactConfiguration,
-        wanted: &Wanted,
+        desired: &DesiredConfiguration,
         problems: &mut Problems,
     ) {
-        for (index, one) in wanted.regions.iter().enumerate() {
+        for (index, one) in desired.regions.iter().enumerate() {
             let Ok(region) = Region::parse(&one.name) else {
                 continue;
             };

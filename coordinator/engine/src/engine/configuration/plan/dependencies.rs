@@ -7,11 +7,11 @@ use vigilmon_common::name::Name;
 use vigilmon_common::problem::Problems;
 
 use super::{Planner, Watched};
-use crate::engine::configuration::Wanted;
+use crate::engine::configuration::DesiredConfiguration;
 
 impl Planner<'_> {
     /// Reads the drafts again, so that one with other problems is still part of the graph.
-    pub(super) fn dependencies(&mut self, wanted: &Wanted, watched: &Watched) {
+    pub(super) fn dependencies(&mut self, desired: &DesiredConfiguration, watched: &Watched) {
         let current = self.input.current;
         let monitors = current.monitors.values();
         let monitors = monitors.map(|one| (one.id, one.spec.depends_on.as_slice()));
@@ -24,7 +24,7 @@ impl Planner<'_> {
 
         let monitors = self.input.monitors.outlines.iter().enumerate();
         let monitors = monitors.map(|(index, it)| ("monitors", index, &it.name, &it.depends_on));
-        let heartbeats = wanted.heartbeats.iter().enumerate();
+        let heartbeats = desired.heartbeats.iter().enumerate();
         let heartbeats =
             heartbeats.map(|(index, it)| ("heartbeats", index, &it.name, &it.depends_on));
         let mut changed = Vec::new();

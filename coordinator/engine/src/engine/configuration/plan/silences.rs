@@ -7,12 +7,17 @@ use vigilmon_common::name::Name;
 use vigilmon_common::references::existing;
 use vigilmon_common::silence::{SILENCES_MAX, Silence, pair_with_stored};
 
-use super::{Channels, Names, Planner, Save, Wanted, Watched};
+use super::{Channels, DesiredConfiguration, Names, Planner, Save, Watched};
 
 impl Planner<'_> {
-    pub(super) fn silences(&mut self, wanted: &Wanted, channels: &Channels, watched: &Watched) {
+    pub(super) fn silences(
+        &mut self,
+        desired: &DesiredConfiguration,
+        channels: &Channels,
+        watched: &Watched,
+    ) {
         let (current, now) = (self.input.current, self.input.now);
-        let mut declared = self.declared_silences(wanted, &Names { channels, watched });
+        let mut declared = self.declared_silences(desired, &Names { channels, watched });
         if declared.is_empty() {
             return;
         }
@@ -22,7 +27,7 @@ impl Planner<'_> {
             .filter(|one| !one.is_over(now))
             .collect();
         for (_, silence) in &mut declared {
-            keep_announcement(silence, wanted, &stored);
+            keep_announcement(silence, desired, &stored);
         }
         // Compared as `export` writes them: without references to removed objects.
         let export = |one: &Silence| Silence {
@@ -47,7 +52,7 @@ impl Planner<'_> {
             let pair = pair.filter(|_| !has_ended || silence.is_named());
             let former = pair.map(|index| stored[index]);
             let saved = match former {
-                None if has_ended || ended.iter().any(|one| defines(&silence, one, wanted)) => {
+                None if has_ended || ended.iter().any(|one| defines(&silence, one, desired)) => {
                     let name = if silence.is_named() {
                         format!("{} {}", silence.kind(), silence.name())
                     } else {
@@ -80,12 +85,16 @@ impl Planner<'_> {
     }
 
     /// The valid entries of both lists, each with its path.
-    fn declared_silences(&mut self, wanted: &Wanted, names: &Names<'_>) -> Vec<(String, Silence)> {
+    fn declared_silences(
+        &mut self,
+        desired: &DesiredConfiguration,
+        names: &Names<'_>,
+    ) -> Vec<(String, Silence)> {
         let mut declared = Vec::new();
         let mut seen = BTreeSet::new();
         for (list, drafts) in [
-            ("silences", &wanted.silences),
-            ("maintenance", &wanted.maintenance),
+            ("silences", &desired.silences),
+            ("maintenance", &desired.maintenance),
         ] {
             if drafts.len() > SILENCES_MAX {
                 self.too_many_silences(list);
@@ -134,17 +143,17 @@ impl Planner<'_> {
 }
 
 /// Whether an entry is the unchanged definition of a stored silence.
-fn defines(entry: &Silence, stored: &Silence, wanted: &Wanted) -> bool {
+fn defines(entry: &Silence, stored: &Silence, desired: &DesiredConfiguration) -> bool {
     if entry.schedule != stored.schedule || (entry.is_named() && entry.name() != stored.name()) {
         return false;
     }
     let mut entry = entry.clone();
-    keep_announcement(&mut entry, wanted, &[stored]);
+    keep_announcement(&mut entry, desired, &[stored]);
     entry.has_same_definition(stored)
 }
 
 /// Keeps the stored announcement of a window whose entry has none, as entries from older clients do.
-fn keep_announcement(window: &mut Silence, wanted: &Wanted, stored: &[&Silence]) {
+fn keep_announcement(window: &mut Silence, desired: &DesiredConfiguration, stored: &[&Silence]) {
     let Some(name) = window
         .maintenance
         .as_ref()
@@ -152,7 +161,7 @@ fn keep_announcement(window: &mut Silence, wanted: &Wanted, stored: &[&Silence])
     else {
         return;
     };
-    let mut unset = wanted
+    let mut unset = desired
         .maintenance
         .iter()
         .filter(|it| it.announcement.is_none());

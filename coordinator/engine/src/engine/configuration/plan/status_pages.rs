@@ -8,7 +8,7 @@ use vigilmon_common::status_page::{Known, StatusPage, StatusPageDraft, host_take
 use super::{Planner, Save, Watched};
 
 impl Planner<'_> {
-    pub(super) fn status_pages(&mut self, wanted: &[StatusPageDraft], watched: &Watched) {
+    pub(super) fn status_pages(&mut self, desired: &[StatusPageDraft], watched: &Watched) {
         let find = |reference: &str| {
             let name = watched.resolve(reference)?;
             Some((watched.id(&name)?, name))
@@ -19,7 +19,7 @@ impl Planner<'_> {
         };
         let mut seen = BTreeSet::new();
         let mut pages: Vec<(usize, StatusPage)> = Vec::new();
-        for (index, draft) in wanted.iter().enumerate() {
+        for (index, draft) in desired.iter().enumerate() {
             let path = format!("status_pages[{index}]");
             let mut page = match draft.check(&known) {
                 Ok(page) => page,

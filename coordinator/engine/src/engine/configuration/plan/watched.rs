@@ -19,7 +19,7 @@ use vigilmon_store::tls::client_certificate;
 
 use super::{Channels, Planner, Save};
 use crate::engine::command::Object;
-use crate::engine::configuration::{CompactConfiguration, Wanted};
+use crate::engine::configuration::{CompactConfiguration, DesiredConfiguration};
 
 /// Most unknown parents for which a plan suggests a name. Each suggestion compares all names.
 const SUGGESTIONS_MAX: usize = 20;
@@ -79,11 +79,11 @@ impl Planner<'_> {
     /// Plans the monitors and heartbeats.
     pub(super) fn watched(
         &mut self,
-        wanted: &Wanted,
+        desired: &DesiredConfiguration,
         regions: &[Region],
         channels: &Channels,
     ) -> Watched {
-        let watched = self.final_names(wanted);
+        let watched = self.final_names(desired);
         let known = Known {
             dependencies: Some(watched.dependency_scope()),
             regions: Some(regions),
@@ -92,20 +92,20 @@ impl Planner<'_> {
             client_certificates: Some(client_certificate::check),
         };
         let mut seen = Seen::new();
-        self.monitors(wanted, &known, &watched, &mut seen);
-        self.heartbeats(wanted, &known, &watched, &mut seen);
-        self.slugs(&wanted.heartbeats);
+        self.monitors(desired, &known, &watched, &mut seen);
+        self.heartbeats(desired, &known, &watched, &mut seen);
+        self.slugs(&desired.heartbeats);
         watched
     }
 
     /// Plans the removals, and assigns IDs to the new names.
-    fn final_names(&mut self, wanted: &Wanted) -> Watched {
+    fn final_names(&mut self, desired: &DesiredConfiguration) -> Watched {
         let monitors = self.input.monitors.outlines.iter().map(|it| &it.name);
         let listed: BTreeSet<Name> = monitors
-            .chain(wanted.heartbeats.iter().map(|draft| &draft.name))
+            .chain(desired.heartbeats.iter().map(|draft| &draft.name))
             .filter_map(|name| Name::parse(name.as_deref()?).ok())
             .collect();
-        if let Some(labels) = &wanted.prune {
+        if let Some(labels) = &desired.prune {
             self.prune(labels, &listed);
         }
         let stored = self.input.current.watched_names().into_iter();
@@ -124,7 +124,13 @@ impl Planner<'_> {
         }
     }
 
-    fn monitors(&mut self, wanted: &Wanted, known: &Known<'_>, watched: &Watched, seen: &mut Seen) {
+    fn monitors(
+        &mut self,
+        desired: &DesiredConfiguration,
+        known: &Known<'_>,
+        watched: &Watched,
+        seen: &mut Seen,
+    ) {
         let existing = &self.input.current.monitors;
         let regions = known.regions.unwrap_or_default().iter().cloned();
         let (pending, established) =
@@ -156,7 +162,7 @@ impl Planner<'_> {
                         spec.depends_on.clone_from(&stored.depends_on);
                     }
                     let is_edited = stored != Some(&spec);
-                    self.save_monitor(spec, is_edited, wanted, watched);
+                    self.save_monitor(spec, is_edited, desired, watched);
                 }
                 Err(nested) => self.add_nested_problems(&path, nested),
             }
@@ -165,13 +171,13 @@ impl Planner<'_> {
 
     fn heartbeats(
         &mut self,
-        wanted: &Wanted,
+        desired: &DesiredConfiguration,
         known: &Known<'_>,
         watched: &Watched,
         seen: &mut Seen,
     ) {
         let existing = &self.input.current.heartbeats;
-        for (index, draft) in wanted.heartbeats.iter().enumerate() {
+        for (index, draft) in desired.heartbeats.iter().enumerate() {
             let path = format!("heartbeats[{index}]");
             self.claim_name(Object::Heartbeat, &path, draft.name.as_deref(), seen);
             match draft.check(known) {
@@ -180,7 +186,7 @@ impl Planner<'_> {
                     if let (Some(stored), None) = (stored, &draft.depends_on) {
                         spec.depends_on.clone_from(&stored.spec.depends_on);
                     }
-                    self.save_heartbeat(stored, spec, wanted, watched);
+                    self.save_heartbeat(stored, spec, desired, watched);
                 }
                 Err(nested) => self.add_nested_problems(&path, nested),
             }
@@ -240,11 +246,11 @@ impl Planner<'_> {
         &mut self,
         spec: MonitorSpec,
         is_edited: bool,
-        wanted: &Wanted,
+        desired: &DesiredConfiguration,
         watched: &Watched,
     ) {
         let former = self.input.current.monitors.get(&spec.name);
-        let paused = wanted.paused.get(&spec.name).copied();
+        let paused = desired.paused.get(&spec.name).copied();
         let paused = paused.unwrap_or_else(|| former.is_some_and(|former| former.paused));
         if !is_edited && former.is_some_and(|former| former.paused == paused) {
             self.out.unchanged += 1;
@@ -273,11 +279,11 @@ impl Planner<'_> {
         &mut self,
         former: Option<&Arc<Heartbeat>>,
         spec: HeartbeatSpec,
-        wanted: &Wanted,
+        desired: &DesiredConfiguration,
         watched: &Watched,
     ) {
-        let paused = wanted.paused.get(&spec.name).copied();
-        let token = wanted.ping_tokens.get(&spec.name).cloned();
+        let paused = desired.paused.get(&spec.name).copied();
+        let token = desired.ping_tokens.get(&spec.name).cloned();
         let now = self.input.now;
         let heartbeat = match former {
             Some(former) => former.edited(spec, paused, token, now),

@@ -13,18 +13,18 @@ fn labels(team: &str) -> BTreeMap<String, String> {
 }
 
 /// The result of applying `wanted` to an empty configuration.
-fn after(wanted: &Wanted) -> CompactConfiguration {
+fn after(desired: &DesiredConfiguration) -> CompactConfiguration {
     let nothing = CompactConfiguration::default();
-    let first = planned(&nothing, wanted).unwrap();
+    let first = planned(&nothing, desired).unwrap();
     nothing.with(&first)
 }
 
-fn with_heartbeats(heartbeats: Vec<HeartbeatDraft>) -> Wanted {
-    Wanted {
+fn with_heartbeats(heartbeats: Vec<HeartbeatDraft>) -> DesiredConfiguration {
+    DesiredConfiguration {
         regions: vec![region("us-east")],
         channels: vec![mail("ops", "")],
         heartbeats,
-        ..Wanted::default()
+        ..DesiredConfiguration::default()
     }
 }
 
@@ -63,28 +63,28 @@ fn an_omitted_heartbeat_field_is_reset_to_its_default() {
 fn references_between_routes_heartbeats_and_channels_resolve_in_any_order() {
     let mut nightly = heartbeat("nightly");
     nightly.notify = Some(vec!["ops".to_owned()]);
-    let mut wanted = with_heartbeats(vec![nightly]);
-    wanted.routes = vec![RouteDraft {
+    let mut desired = with_heartbeats(vec![nightly]);
+    desired.routes = vec![RouteDraft {
         monitors: vec!["nightly".to_owned()],
         ..route("all", "ops")
     }];
-    let plan = planned(&CompactConfiguration::default(), &wanted).unwrap();
+    let plan = planned(&CompactConfiguration::default(), &desired).unwrap();
     assert_eq!(plan.routes[0].now.monitors[0].as_str(), "nightly");
     let channel = plan.channels[0].now.id;
     assert_eq!(plan.heartbeats[0].now.spec.notify, [channel]);
 
     let current = CompactConfiguration::default().with(&plan);
     let id = plan.heartbeats[0].now.id.to_string();
-    wanted.routes[0].monitors = vec![id];
+    desired.routes[0].monitors = vec![id];
     assert!(
-        planned(&current, &wanted).unwrap().is_empty(),
+        planned(&current, &desired).unwrap().is_empty(),
         "by id as well"
     );
 }
 
 #[test]
 fn no_heartbeat_has_the_name_of_a_monitor() {
-    let both = Wanted {
+    let both = DesiredConfiguration {
         monitors: vec![monitor("web"), monitor("api")],
         ..with_heartbeats(vec![heartbeat("api")])
     };
@@ -104,11 +104,11 @@ fn no_heartbeat_has_the_name_of_a_monitor() {
 fn a_monitor_cannot_become_a_heartbeat_or_vice_versa() {
     let mut api = monitor("api");
     api.labels = Some(labels("web"));
-    let current = after(&Wanted {
+    let current = after(&DesiredConfiguration {
         monitors: vec![api],
         ..with_heartbeats(vec![heartbeat("job")])
     });
-    let mut swapped = Wanted {
+    let mut swapped = DesiredConfiguration {
         monitors: vec![monitor("job")],
         ..with_heartbeats(vec![heartbeat("api")])
     };
@@ -142,13 +142,13 @@ fn heartbeat_problems_are_reported_with_all_others() {
     let mut zone = heartbeat("zone");
     (zone.every, zone.cron) = (None, Some("99 * * * *".to_owned()));
     zone.notify = Some(vec!["nobody".to_owned()]);
-    let mut wanted = with_heartbeats(vec![both, heartbeat("a/b"), zone]);
-    wanted.routes = vec![RouteDraft {
+    let mut desired = with_heartbeats(vec![both, heartbeat("a/b"), zone]);
+    desired.routes = vec![RouteDraft {
         monitors: vec!["zone".to_owned(), "ghost".to_owned()],
         ..route("all", "ops")
     }];
     assert_eq!(
-        fields(planned(&CompactConfiguration::default(), &wanted)),
+        fields(planned(&CompactConfiguration::default(), &desired)),
         [
             "heartbeats[0].cron",
             "heartbeats[1].name",
@@ -167,7 +167,7 @@ fn heartbeats_with_matching_labels_are_pruned_with_the_monitors() {
     };
     let mut web = monitor("web");
     web.labels = Some(labels("web"));
-    let current = after(&Wanted {
+    let current = after(&DesiredConfiguration {
         monitors: vec![web],
         ..with_heartbeats(vec![
             labelled("a", "web"),
@@ -176,18 +176,18 @@ fn heartbeats_with_matching_labels_are_pruned_with_the_monitors() {
             heartbeat("d"),
         ])
     });
-    let mut wanted = with_heartbeats(vec![labelled("b", "web")]);
-    wanted.prune = Some(labels("web"));
-    let plan = planned(&current, &wanted).unwrap();
+    let mut desired = with_heartbeats(vec![labelled("b", "web")]);
+    desired.prune = Some(labels("web"));
+    let plan = planned(&current, &desired).unwrap();
     let gone = plan.gone_heartbeats.iter();
     let gone: Vec<&str> = gone.map(|gone| gone.spec.name.as_str()).collect();
     assert_eq!((plan.gone.len(), gone), (1, vec!["a"]));
 
-    wanted.routes = vec![RouteDraft {
+    desired.routes = vec![RouteDraft {
         monitors: vec!["a".to_owned()],
         ..route("all", "ops")
     }];
-    assert_eq!(fields(planned(&current, &wanted)), ["routes[0].monitor"]);
+    assert_eq!(fields(planned(&current, &desired)), ["routes[0].monitor"]);
 }
 
 #[test]
@@ -197,7 +197,7 @@ fn a_new_heartbeat_needs_a_slug_that_is_unique_after_the_plan() {
         ..heartbeat("db backup")
     };
     let current = after(&with_heartbeats(vec![old.clone()]));
-    let mut wanted = with_heartbeats(vec![
+    let mut desired = with_heartbeats(vec![
         heartbeat("db.backup"),
         heartbeat("x"),
         heartbeat("X"),
@@ -211,7 +211,7 @@ fn a_new_heartbeat_needs_a_slug_that_is_unique_after_the_plan() {
         },
         heartbeat("a b"),
     ]);
-    let problems = planned(&current, &wanted).unwrap_err();
+    let problems = planned(&current, &desired).unwrap_err();
     let reported = problems.as_slice().iter();
     let reported: Vec<(&str, &str)> = reported
         .map(|one| (one.field.as_str(), one.message.as_str()))
@@ -237,9 +237,9 @@ fn a_new_heartbeat_needs_a_slug_that_is_unique_after_the_plan() {
     assert_eq!(reported[0].0, "heartbeats[3].name", "that is no name");
 
     // A heartbeat that the same apply prunes frees its slug. Existing heartbeats keep theirs.
-    wanted = with_heartbeats(vec![heartbeat("db.backup")]);
-    wanted.prune = Some(labels("web"));
-    let plan = planned(&current, &wanted).unwrap();
+    desired = with_heartbeats(vec![heartbeat("db.backup")]);
+    desired.prune = Some(labels("web"));
+    let plan = planned(&current, &desired).unwrap();
     assert_eq!((plan.heartbeats.len(), plan.gone_heartbeats.len()), (1, 1));
     let mut both = current.with(&plan);
     both.heartbeats.extend(current.heartbeats);
