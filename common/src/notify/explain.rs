@@ -10,10 +10,14 @@ use std::time::Duration;
 use vigilmon_model::id::{ChannelId, RouteId};
 use vigilmon_model::monitor::{Monitor, Severity};
 
+#[doc(hidden)]
+pub use self::SelectedChannel as Heard;
 use crate::heartbeat::Heartbeat;
 use crate::incident::{Incident, Scope};
 use crate::notify::channel::{Route, event};
-use crate::notify::matching::{About, Case, Mismatch, Picker, asks_for, joined, mismatches, picks};
+use crate::notify::matching::{
+    About, Case, Mismatch, SelectionRule, asks_for, joined, mismatches, picks,
+};
 use crate::notify::routing::Routing;
 use crate::notify::{steps, warnings};
 
@@ -25,7 +29,7 @@ pub struct Explanation {
     /// The route event name of the warning. `None` for incidents.
     pub warning: Option<&'static str>,
     /// The notified channels: immediate ones first, then escalations by delay.
-    pub heard: Vec<Heard>,
+    pub heard: Vec<SelectedChannel>,
     /// The routes that do not match, sorted by name.
     pub passed: Vec<Passed>,
 }
@@ -49,7 +53,7 @@ impl Explanation {
 
 /// A channel that would be notified.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Heard {
+pub struct SelectedChannel {
     pub channel: ChannelId,
     /// The escalation delay. `None` if the channel is notified immediately.
     pub after: Option<Duration>,
@@ -134,7 +138,7 @@ pub fn explain_warnings(monitor: &Monitor, routing: &Routing) -> Vec<Explanation
                 .passed
                 .retain(|it| !notified.by.contains(&By::Route(it.route)));
             if !spec.notify.contains(&notified.channel) {
-                explanation.heard.push(Heard {
+                explanation.heard.push(SelectedChannel {
                     events: Vec::new(),
                     ..notified
                 });
@@ -189,42 +193,49 @@ fn of_case(case: &Case<'_>, notify: &[ChannelId], routing: &Routing) -> Explanat
     }
 }
 
-fn immediate_channels(picks: Vec<(ChannelId, Picker<'_>)>, routing: &Routing) -> Vec<Heard> {
-    let mut notified: Vec<Heard> = Vec::new();
-    for (channel, picker) in picks {
+fn immediate_channels(
+    picks: Vec<(ChannelId, SelectionRule<'_>)>,
+    routing: &Routing,
+) -> Vec<SelectedChannel> {
+    let mut notified: Vec<SelectedChannel> = Vec::new();
+    for (channel, rule) in picks {
         if !routing.channels.contains_key(&channel) {
             continue;
         }
-        let by = match picker {
-            Picker::Route(route) => By::Route(route.id),
-            Picker::Notify => By::Notify,
-            Picker::Default => By::Default,
+        let by = match rule {
+            SelectionRule::Route(route) => By::Route(route.id),
+            SelectionRule::Notify => By::Notify,
+            SelectionRule::Default => By::Default,
         };
         match notified.iter_mut().find(|h| h.channel == channel) {
             Some(known) => {
                 known.by.push(by);
-                known.events = joined(&known.events, picker.events());
+                known.events = joined(&known.events, rule.events());
             }
-            None => notified.push(Heard {
+            None => notified.push(SelectedChannel {
                 channel,
                 after: None,
                 by: vec![by],
-                events: picker.events().to_vec(),
+                events: rule.events().to_vec(),
             }),
         }
     }
     notified
 }
 
-fn escalation_channels(case: &Case<'_>, immediate: &[Heard], routing: &Routing) -> Vec<Heard> {
+fn escalation_channels(
+    case: &Case<'_>,
+    immediate: &[SelectedChannel],
+    routing: &Routing,
+) -> Vec<SelectedChannel> {
     let is_notified = |channel| {
         let mut notified = immediate.iter().filter(|h| h.channel == channel);
         notified.any(|h| notifies_before_resolution(&h.events))
     };
     let merged = steps::wanted(case, routing, is_notified);
-    let mut later: Vec<Heard> = merged
+    let mut later: Vec<SelectedChannel> = merged
         .into_iter()
-        .map(|(channel, merged)| Heard {
+        .map(|(channel, merged)| SelectedChannel {
             channel,
             after: Some(merged.first.after),
             by: vec![By::Step(merged.first.route.id, merged.first.number)],

@@ -19,6 +19,8 @@ use vigilmon_model::monitor::Severity;
 use vigilmon_model::name::{Name, is_same};
 use vigilmon_model::time::Time;
 
+#[doc(hidden)]
+pub use self::SelectionRule as Picker;
 use crate::incident::{Incident, NotifiedChannel, Scope, Subject};
 use crate::notify::channel::{Route, event};
 use crate::notify::routing::Routing;
@@ -95,7 +97,7 @@ pub enum Mismatch<'a> {
 
 /// The rule that selects a channel.
 #[derive(Clone, Copy, Debug)]
-pub enum Picker<'a> {
+pub enum SelectionRule<'a> {
     Route(&'a Route),
     /// The monitor's own `notify`.
     Notify,
@@ -103,7 +105,7 @@ pub enum Picker<'a> {
     Default,
 }
 
-impl<'a> Picker<'a> {
+impl<'a> SelectionRule<'a> {
     /// The event filter for monitor incidents. Empty means all.
     #[must_use]
     pub fn events(self) -> &'a [String] {
@@ -269,13 +271,18 @@ pub fn picks<'a>(
     case: &Case<'_>,
     notify: &[ChannelId],
     routing: &'a Routing,
-) -> Vec<(ChannelId, Picker<'a>)> {
+) -> Vec<(ChannelId, SelectionRule<'a>)> {
     let by_route = matching_routes(case, routing).flat_map(|route| {
         let to = route.to.iter();
-        to.map(move |channel| (*channel, Picker::Route(route)))
+        to.map(move |channel| (*channel, SelectionRule::Route(route)))
     });
     let mut picks: Vec<_> = by_route.collect();
-    let everybody = || routing.channels.keys().map(|c| (*c, Picker::Default));
+    let everybody = || {
+        routing
+            .channels
+            .keys()
+            .map(|c| (*c, SelectionRule::Default))
+    };
     match case.about {
         About::System => {
             if picks.is_empty() {
@@ -286,7 +293,7 @@ pub fn picks<'a>(
         About::Monitor { .. } if routing.routes.is_empty() && notify.is_empty() => {
             picks.extend(everybody());
         }
-        About::Monitor { .. } => picks.extend(notify.iter().map(|c| (*c, Picker::Notify))),
+        About::Monitor { .. } => picks.extend(notify.iter().map(|c| (*c, SelectionRule::Notify))),
     }
     picks
 }

@@ -32,7 +32,7 @@ use crate::notify::body::Body;
 use crate::notify::channel::event;
 use crate::notify::dependencies::Kind;
 use crate::notify::hold::{self, Reason};
-use crate::notify::matching::{Case, Picker, asks_for, extended_events, joined, picks};
+use crate::notify::matching::{Case, SelectionRule, asks_for, extended_events, joined, picks};
 use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 use crate::notify::{matching, reminders, reroute, silenced, steps};
@@ -293,7 +293,7 @@ pub(super) fn selected_channels(
     // `outage_recipients` has already chosen the channels of such an incident, including the default.
     let is_outage = outages::monitors_of(incident).is_some();
     for (channel, by) in picks(&Case::of(incident), notify, routing) {
-        if is_outage && matches!(by, Picker::Default) {
+        if is_outage && matches!(by, SelectionRule::Default) {
             continue;
         }
         let events = if is_system { &[] } else { by.events() };

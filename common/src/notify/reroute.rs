@@ -27,7 +27,7 @@ use crate::incident::{Incident, IncidentStatus, Scheduled, ScheduledKind, Schedu
 use crate::notify::body::Body;
 use crate::notify::channel::event;
 use crate::notify::dependencies::Kind;
-use crate::notify::matching::{Case, Picker, asks_for, picks};
+use crate::notify::matching::{Case, SelectionRule, asks_for, picks};
 use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 use crate::notify::silenced::release;
@@ -223,7 +223,9 @@ fn openings(
 /// Whether the incident goes to every channel only because there are no routes.
 fn is_default_routed(incident: &Incident, notify: &[ChannelId], routing: &Routing) -> bool {
     let picks = picks(&Case::of(incident), notify, routing);
-    picks.iter().any(|(_, by)| matches!(by, Picker::Default))
+    picks
+        .iter()
+        .any(|(_, by)| matches!(by, SelectionRule::Default))
 }
 
 /// Whether no channel was notified, and no acknowledgment canceled a held notification.

@@ -18,6 +18,8 @@ use vigilmon_model::id::{ChannelId, MonitorId};
 use vigilmon_model::monitor::{CompactMonitor, Monitor, Severity};
 use vigilmon_model::name::{Name, composed};
 
+#[doc(hidden)]
+pub use self::Unrouted as Unheard;
 use crate::heartbeat::Heartbeat;
 use crate::incident::Scope;
 use crate::notify::channel::event;
@@ -95,7 +97,7 @@ impl<'a> From<&'a Heartbeat> for Watched<'a> {
 
 /// Unrouted monitors and heartbeats, with a fix.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Unheard {
+pub struct Unrouted {
     /// Sorted.
     pub names: Vec<Name>,
     /// One line.
@@ -103,7 +105,7 @@ pub struct Unheard {
 }
 
 /// Finds all unrouted monitors and heartbeats.
-pub fn unheard<'a>(watched: impl IntoIterator<Item = Watched<'a>>, routing: &Routing) -> Unheard {
+pub fn unheard<'a>(watched: impl IntoIterator<Item = Watched<'a>>, routing: &Routing) -> Unrouted {
     let found = find_unrouted(watched, routing);
     of(found.into_values(), routing)
 }
@@ -115,9 +117,9 @@ pub fn unheard<'a>(watched: impl IntoIterator<Item = Watched<'a>>, routing: &Rou
 pub fn silenced<'a, 'b>(
     before: (impl IntoIterator<Item = Watched<'a>>, &Routing),
     after: (impl IntoIterator<Item = Watched<'b>>, &Routing),
-) -> Unheard {
+) -> Unrouted {
     if before.1.channels.is_empty() && after.1.channels.is_empty() {
-        return Unheard::default();
+        return Unrouted::default();
     }
     let known: BTreeSet<MonitorId> = match before.1.channels.is_empty() {
         true => BTreeSet::new(),
@@ -128,7 +130,7 @@ pub fn silenced<'a, 'b>(
     of(found.into_values(), after.1)
 }
 
-fn of<'a>(found: impl Iterator<Item = Watched<'a>>, routing: &Routing) -> Unheard {
+fn of<'a>(found: impl Iterator<Item = Watched<'a>>, routing: &Routing) -> Unrouted {
     let mut found: Vec<Watched<'a>> = found.collect();
     found.sort_by_key(|monitor| monitor.name);
     let mut channels = routing.channels.values();
@@ -139,7 +141,7 @@ fn of<'a>(found: impl Iterator<Item = Watched<'a>>, routing: &Routing) -> Unhear
         Some(first) => format!("{ADD_ROUTE}{}", assign_channel_command(first)),
     };
     let names = found.iter().map(|monitor| monitor.name.clone()).collect();
-    Unheard { names, remedy }
+    Unrouted { names, remedy }
 }
 
 /// The shell command that assigns a channel directly.
@@ -235,8 +237,8 @@ fn has_recipient(monitor: &Watched<'_>, routing: &Routing) -> bool {
         warning: None,
     };
     let mut immediate = picks(&case, monitor.notify, routing).into_iter();
-    let is_notified = immediate.any(|(channel, picker)| {
-        asks_for(picker.events(), event::OPENED) && is_deliverable(channel, routing)
+    let is_notified = immediate.any(|(channel, rule)| {
+        asks_for(rule.events(), event::OPENED) && is_deliverable(channel, routing)
     });
     let mut later = steps::wanted(&case, routing, |_| false).into_keys();
     is_notified || later.any(|channel| is_deliverable(channel, routing))
@@ -296,8 +298,8 @@ mod tests {
         }
     }
 
-    fn names(unheard: &Unheard) -> Vec<&str> {
-        unheard.names.iter().map(Name::as_str).collect()
+    fn names(unrouted: &Unrouted) -> Vec<&str> {
+        unrouted.names.iter().map(Name::as_str).collect()
     }
 
     fn lacks_route(monitor: &TestMonitor, routing: &Routing) -> bool {
@@ -322,7 +324,7 @@ mod tests {
         let again = silenced((watched(), &after), (watched(), &after));
         assert_eq!(
             again,
-            Unheard::default(),
+            Unrouted::default(),
             "what was so before is not said again"
         );
         let added = silenced((watched().take(2), &after), (watched(), &after));
@@ -350,7 +352,7 @@ mod tests {
         let watched = || all.iter().map(TestMonitor::watched);
         let (none, some) = (routing(&[], Vec::new()), routing(&[1], Vec::new()));
         let reported = silenced((watched().take(0), &none), (watched(), &none));
-        assert_eq!(reported, Unheard::default());
+        assert_eq!(reported, Unrouted::default());
         let narrow = routing(&[1], vec![of_team(route(1, &[1]), "core")]);
         let reported = silenced((watched(), &none), (watched(), &narrow));
         assert_eq!(names(&reported), ["m-1"], "set up, and left out");
@@ -377,7 +379,7 @@ mod tests {
             change(&mut route);
             routing(&[1], vec![route])
         };
-        for (events, unheard) in [
+        for (events, unrouted) in [
             (&["resolved"][..], true),
             (&["updated"], true),
             (&["system"], true),
@@ -386,7 +388,7 @@ mod tests {
         ] {
             let events: Vec<String> = events.iter().map(|e| (*e).to_owned()).collect();
             let routing = with(&|route| route.events.clone_from(&events));
-            assert_eq!(lacks_route(&m, &routing), unheard, "{events:?}");
+            assert_eq!(lacks_route(&m, &routing), unrouted, "{events:?}");
         }
         assert!(lacks_route(
             &m,

@@ -21,7 +21,7 @@ use crate::incident::Scope;
 use crate::notify::body::Body;
 use crate::notify::channel::event;
 use crate::notify::hold::Reason;
-use crate::notify::matching::{About, Case, Picker, asks_for, picks, silenced};
+use crate::notify::matching::{About, Case, SelectionRule, asks_for, picks, silenced};
 use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 use crate::notify::silenced::{postpone, release, withdraw};
@@ -83,7 +83,7 @@ pub(super) fn outage_routes<'a>(
     warning: &Case<'_>,
     spec: &MonitorSpec,
     routing: &'a Routing,
-) -> Vec<(ChannelId, Picker<'a>)> {
+) -> Vec<(ChannelId, SelectionRule<'a>)> {
     if warning.warning == Some(event::DEGRADED) || !picks(warning, &[], routing).is_empty() {
         return Vec::new();
     }
@@ -172,7 +172,7 @@ fn selected_channels(warning: &Warning, notify: &[ChannelId], routing: &Routing)
     let event_name = warning.about.route_word();
     let case = case(warning);
     let picks = picks(&case, notify, routing).into_iter();
-    let subscribed = picks.filter(|(_, picker)| asks_for(picker.events(), event_name));
+    let subscribed = picks.filter(|(_, rule)| asks_for(rule.events(), event_name));
     subscribed.map(|(channel, _)| channel).collect()
 }
 

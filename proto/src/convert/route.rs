@@ -2,11 +2,11 @@
 
 use vigilmon_common::id::{ChannelId, RouteId};
 use vigilmon_common::incident::Scope;
-use vigilmon_common::notify::explain::{By, Explanation, Heard, Passed};
+use vigilmon_common::notify::explain::{By, Explanation, Passed, SelectedChannel};
 use vigilmon_common::notify::route::{RouteDraft, StepDraft};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::steps::STEPS_MAX;
-use vigilmon_common::notify::unheard::Unheard;
+use vigilmon_common::notify::unheard::Unrouted;
 use vigilmon_common::problem::Problems;
 
 use super::monitor::severity_from_wire;
@@ -18,12 +18,12 @@ const UNROUTED_NAMES_MAX: usize = 100;
 
 /// The unrouted monitors and heartbeats for a response, or `None` if there are none.
 #[must_use]
-pub fn unheard_to_wire(unheard: &Unheard) -> Option<v1::Unheard> {
-    let names = unheard.names.iter().take(UNROUTED_NAMES_MAX);
-    (!unheard.names.is_empty()).then(|| v1::Unheard {
+pub fn unheard_to_wire(unrouted: &Unrouted) -> Option<v1::Unheard> {
+    let names = unrouted.names.iter().take(UNROUTED_NAMES_MAX);
+    (!unrouted.names.is_empty()).then(|| v1::Unheard {
         names: names.map(ToString::to_string).collect(),
-        count: u32::try_from(unheard.names.len()).unwrap_or(u32::MAX),
-        remedy: unheard.remedy.clone(),
+        count: u32::try_from(unrouted.names.len()).unwrap_or(u32::MAX),
+        remedy: unrouted.remedy.clone(),
     })
 }
 
@@ -47,7 +47,7 @@ pub fn explanation_to_wire(explanation: &Explanation, routing: &Routing) -> v1::
     }
 }
 
-fn recipient_to_wire(recipient: &Heard, routing: &Routing) -> v1::HeardBy {
+fn recipient_to_wire(recipient: &SelectedChannel, routing: &Routing) -> v1::HeardBy {
     let channel = routing.channels.get(&recipient.channel);
     v1::HeardBy {
         channel: channel_name(recipient.channel, routing),
@@ -65,7 +65,7 @@ fn recipient_to_wire(recipient: &Heard, routing: &Routing) -> v1::HeardBy {
 
 fn picked_by(by: By, routing: &Routing) -> v1::PickedBy {
     use v1::picked_by::Picker;
-    let picker = match by {
+    let rule = match by {
         By::Route(route) => Picker::Route(route_name(route, routing)),
         By::Step(route, number) => Picker::Step(v1::PickingStep {
             route: route_name(route, routing),
@@ -74,9 +74,7 @@ fn picked_by(by: By, routing: &Routing) -> v1::PickedBy {
         By::Notify => Picker::Notify(()),
         By::Default => Picker::DefaultRule(()),
     };
-    v1::PickedBy {
-        picker: Some(picker),
-    }
+    v1::PickedBy { picker: Some(rule) }
 }
 
 fn skipped_route_to_wire(skipped: &Passed, routing: &Routing) -> v1::PassedRoute {

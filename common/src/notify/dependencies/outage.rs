@@ -7,7 +7,7 @@ use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, Resolution, ScheduledKind, Scope};
 use crate::notify::channel::event;
-use crate::notify::matching::{Case, Picker, asks_for, picks};
+use crate::notify::matching::{Case, SelectionRule, asks_for, picks};
 use crate::notify::routing::Routing;
 use crate::notify::steps;
 
@@ -78,8 +78,9 @@ fn upcoming(incident: &Incident, routing: &Routing) -> impl Iterator<Item = Chan
     let entries = incident.scheduled.rows.iter();
     let held = entries.filter(|entry| entry.kind == ScheduledKind::Held);
     let routed = picks(&Case::of(incident), &[], routing).into_iter();
-    let routed = routed
-        .filter(|(_, by)| matches!(by, Picker::Route(_)) && asks_for(by.events(), event::OPENED));
+    let routed = routed.filter(|(_, by)| {
+        matches!(by, SelectionRule::Route(_)) && asks_for(by.events(), event::OPENED)
+    });
     let mut channels: BTreeSet<ChannelId> = routed.map(|(channel, _)| channel).collect();
     for entry in held {
         // ID 0 means that there is no outbox entry.

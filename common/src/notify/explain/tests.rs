@@ -209,7 +209,7 @@ fn only_warnings_that_a_monitor_can_raise_are_explained() {
 #[test]
 fn an_ancestors_escalation_holds_only_escalation_steps() {
     let channel = |number| ChannelId::from_bytes([number; 16]);
-    let heard = |number, after| Heard {
+    let selected = |number, after| SelectedChannel {
         channel: channel(number),
         after,
         by: Vec::new(),
@@ -221,10 +221,10 @@ fn an_ancestors_escalation_holds_only_escalation_steps() {
         severity: Severity::Critical,
         warning: None,
         heard: vec![
-            heard(1, None),
-            heard(2, None),
-            heard(3, step),
-            heard(4, step),
+            selected(1, None),
+            selected(2, None),
+            selected(3, step),
+            selected(4, step),
         ],
         passed: Vec::new(),
     };

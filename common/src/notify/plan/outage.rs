@@ -7,7 +7,7 @@ use vigilmon_model::time::Time;
 
 use crate::incident::Scope;
 use crate::notify::channel::event;
-use crate::notify::matching::{About, Case, Picker, asks_for, picks, silenced};
+use crate::notify::matching::{About, Case, SelectionRule, asks_for, picks, silenced};
 use crate::notify::routing::Routing;
 
 /// Returns the channels to notify when a monitor is down below its quorum, or `None` while all of
@@ -45,7 +45,7 @@ pub fn outage_channels(
     let own = picks(monitor, notify, routing).into_iter();
     let own = own.filter(|(_, by)| asks_for(by.events(), event::OPENED));
     let routed = picks(&system, &[], routing).into_iter();
-    let routed = routed.filter(|(_, by)| matches!(by, Picker::Route(_)));
+    let routed = routed.filter(|(_, by)| matches!(by, SelectionRule::Route(_)));
     let mut channels: BTreeSet<_> = own.chain(routed).map(|(channel, _)| channel).collect();
     if channels.is_empty() {
         channels.extend(routing.channels.keys());

@@ -346,7 +346,7 @@ proptest! {
         story in scenario(), regional in any::<bool>(),
     ) {
         let mut incident = incident(if regional { Scope::Regional } else { Scope::Global });
-        let mut heard: BTreeMap<ChannelId, Vec<String>> = BTreeMap::new();
+        let mut selected: BTreeMap<ChannelId, Vec<String>> = BTreeMap::new();
         let mut keys = BTreeSet::new();
         let of = story.len();
         for (n, (choice, routes)) in story.into_iter().enumerate() {
@@ -359,19 +359,19 @@ proptest! {
             for entry in entries {
                 prop_assert!(keys.insert(entry.key.clone()), "two rows share a key");
                 prop_assert_eq!(entry.seq, incident.seq());
-                heard.entry(entry.channel).or_default().push(entry.event);
+                selected.entry(entry.channel).or_default().push(entry.event);
             }
         }
         for told in &incident.told {
-            let heard = heard.get(&told.channel).cloned().unwrap_or_default();
+            let selected = selected.get(&told.channel).cloned().unwrap_or_default();
             let asks = |event| asks_for(&told.events, event);
             if told.opened {
-                prop_assert_eq!(heard.first().map(String::as_str), Some(OPENED_EVENT));
-                prop_assert_eq!(heard.iter().filter(|e| *e == OPENED_EVENT).count(), 1);
+                prop_assert_eq!(selected.first().map(String::as_str), Some(OPENED_EVENT));
+                prop_assert_eq!(selected.iter().filter(|e| *e == OPENED_EVENT).count(), 1);
             } else {
-                prop_assert!(!heard.iter().any(|e| e == OPENED_EVENT));
+                prop_assert!(!selected.iter().any(|e| e == OPENED_EVENT));
             }
-            let ended = heard.last().map(String::as_str) == Some(RESOLVED_EVENT);
+            let ended = selected.last().map(String::as_str) == Some(RESOLVED_EVENT);
             let due = of > 1 && asks(event::RESOLVED) && (told.opened || !asks(event::OPENED));
             prop_assert_eq!(ended, due);
         }

@@ -309,11 +309,11 @@ proptest! {
         let keys: BTreeSet<&String> = outage.entries.iter().map(|entry| &entry.key).collect();
         prop_assert_eq!(keys.len(), outage.entries.len());
         for channel in [1, 2] {
-            let heard = outage.received(channel);
-            prop_assert!(!heard.is_empty() || outage.incident.status != IncidentStatus::Open);
-            for (place, (event, minute)) in heard.iter().enumerate() {
+            let selected = outage.received(channel);
+            prop_assert!(!selected.is_empty() || outage.incident.status != IncidentStatus::Open);
+            for (place, (event, minute)) in selected.iter().enumerate() {
                 prop_assert_eq!(*event == "opened", place == 0);
-                prop_assert_eq!(*event == "resolved", ends && place + 1 == heard.len());
+                prop_assert_eq!(*event == "resolved", ends && place + 1 == selected.len());
                 let is_quiet = silences.iter().any(|(from, span, only)| {
                     only.is_none_or(|only| only == channel) && (u64::from(*from)..u64::from(from + span)).contains(minute)
                 });

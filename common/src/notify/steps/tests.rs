@@ -360,14 +360,14 @@ proptest! {
             prop_assert_eq!(entry.state, RowState::Suppressed(OVER.to_owned()));
         }
         for channel in 1..=5 {
-            let heard: Vec<&str> = desk.notified().into_iter().filter(|t| t.0 == channel).map(|t| t.1).collect();
-            let begun = heard.iter().filter(|e| **e == "incident.opened").count();
-            prop_assert!(begun <= 1, "told of the beginning twice: {heard:?}");
+            let selected: Vec<&str> = desk.notified().into_iter().filter(|t| t.0 == channel).map(|t| t.1).collect();
+            let begun = selected.iter().filter(|e| **e == "incident.opened").count();
+            prop_assert!(begun <= 1, "told of the beginning twice: {selected:?}");
             if begun == 1 {
-                prop_assert_eq!(heard[0], "incident.opened");
+                prop_assert_eq!(selected[0], "incident.opened");
                 let told = desk.incident.told.iter().find(|t| t.channel == channel_id(channel)).unwrap();
                 let due = asks_for(&told.events, event::RESOLVED);
-                prop_assert_eq!(heard.last() == Some(&"incident.resolved"), due);
+                prop_assert_eq!(selected.last() == Some(&"incident.resolved"), due);
             }
         }
     }

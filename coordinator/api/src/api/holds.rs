@@ -9,7 +9,7 @@ use vigilmon_common::incident::{Dependencies, Hold, HoldPhase, Incident};
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::dependencies::coverage::{self, Dependent};
 use vigilmon_common::notify::dependencies::{Kind, Outage, is_unrelated};
-use vigilmon_common::notify::explain::{Explanation, Heard};
+use vigilmon_common::notify::explain::{Explanation, SelectedChannel};
 use vigilmon_common::notify::hold::{self, Checks};
 use vigilmon_common::notify::matching::Case;
 use vigilmon_common::notify::routing::Routing;
@@ -63,7 +63,11 @@ impl Holds {
     }
 
     /// Why one channel of an explanation is held.
-    pub(super) fn reason(&self, explanation: &Explanation, notified: &Heard) -> Option<String> {
+    pub(super) fn reason(
+        &self,
+        explanation: &Explanation,
+        notified: &SelectedChannel,
+    ) -> Option<String> {
         if self.is_paused {
             return Some(format!("not sent while {} is paused", self.name));
         }

@@ -17,7 +17,7 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind, Route};
 use vigilmon_common::notify::gaps::Gaps;
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::unheard::{self, Unheard, Watched};
+use vigilmon_common::notify::unheard::{self, Unrouted, Watched};
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::silence::{Silence, SilenceDraft};
 use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
@@ -141,20 +141,20 @@ impl CompactConfiguration {
 
     /// The unrouted monitors and heartbeats, for which no channel is notified.
     #[must_use]
-    pub fn unheard(&self) -> Unheard {
+    pub fn unheard(&self) -> Unrouted {
         unheard::unheard(self.watched(), &self.routing())
     }
 
     /// The monitors and heartbeats that become unrouted in `after`.
     #[must_use]
-    pub fn silenced_by(&self, after: &Self) -> Unheard {
+    pub fn silenced_by(&self, after: &Self) -> Unrouted {
         let now = (after.watched(), &after.routing());
         unheard::silenced((self.watched(), &self.routing()), now)
     }
 
     /// The monitors and heartbeats that become unrouted if `channel` is disabled.
     #[must_use]
-    pub fn silenced_without(&self, channel: ChannelId) -> Unheard {
+    pub fn silenced_without(&self, channel: ChannelId) -> Unrouted {
         let with = |disabled: Option<String>| {
             let mut routing = self.routing();
             if let Some(channel) = routing.channels.get_mut(&channel) {

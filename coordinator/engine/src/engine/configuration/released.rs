@@ -7,7 +7,7 @@ use std::sync::Arc;
 use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::monitor::{CompactMonitor, Monitor};
 use vigilmon_common::name::Name;
-use vigilmon_common::notify::unheard::Unheard;
+use vigilmon_common::notify::unheard::Unrouted;
 
 use super::plan::PlanOf;
 use super::{CompactConfiguration, CompactPlan, ConfigurationOf, Save};
@@ -40,19 +40,19 @@ impl Configuration {
 
     /// The unrouted monitors and heartbeats, for which no channel is notified.
     #[must_use]
-    pub fn unheard(&self) -> Unheard {
+    pub fn unheard(&self) -> Unrouted {
         self.compact().unheard()
     }
 
     /// The monitors and heartbeats that become unrouted in `after`.
     #[must_use]
-    pub fn silenced_by(&self, after: &Self) -> Unheard {
+    pub fn silenced_by(&self, after: &Self) -> Unrouted {
         self.compact().silenced_by(&after.compact())
     }
 
     /// The monitors and heartbeats that become unrouted if `channel` is disabled.
     #[must_use]
-    pub fn silenced_without(&self, channel: ChannelId) -> Unheard {
+    pub fn silenced_without(&self, channel: ChannelId) -> Unrouted {
         self.compact().silenced_without(channel)
     }
 

@@ -11,7 +11,7 @@ use vigilmon_api::api::{Editor, Resources, Viewer};
 use vigilmon_common::duration;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::Route;
-use vigilmon_common::notify::explain::{By, Explanation, Heard};
+use vigilmon_common::notify::explain::{By, Explanation, SelectedChannel};
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::{Watched, unheard};
 use vigilmon_proto::v1;
@@ -217,7 +217,7 @@ fn explanation_section(one: &Explanation, routing: &Routing) -> ExplanationSecti
     }
 }
 
-fn recipient_row(recipient: &Heard, routing: &Routing) -> RecipientRow {
+fn recipient_row(recipient: &SelectedChannel, routing: &Routing) -> RecipientRow {
     let route = |id| {
         let route = routing.routes.get(id);
         route.map_or_else(String::new, |route| route.name.to_string())
