@@ -23,7 +23,7 @@ use tracing::info;
 use vigilmon_model::id::BootId;
 use vigilmon_model::schedule::{SCRIPTS_DEFAULT, Scheduler};
 use vigilmon_model::session::agent::{Limits as Retain, Settings};
-use vigilmon_model::session::messages::Leave;
+use vigilmon_model::session::messages::CloseReason;
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_runtime::{random, tls};
@@ -241,7 +241,7 @@ impl Agent {
 
     /// Waits until the agent stops reconnecting because it was replaced or revoked, and returns the
     /// reason. Returns `None` if it stopped for another reason.
-    pub async fn left(&self) -> Option<Leave> {
+    pub async fn left(&self) -> Option<CloseReason> {
         let mut status = self.status.clone();
         let status = status.wait_for(|status| status.left.is_some()).await;
         status.ok().and_then(|status| status.left)

@@ -22,7 +22,7 @@ use vigilmon_model::schedule;
 use vigilmon_model::schedule::Scheduler;
 use vigilmon_model::session::agent;
 use vigilmon_model::session::agent::AgentEnd;
-use vigilmon_model::session::messages::{CoordinatorMessage, Leave, Welcome};
+use vigilmon_model::session::messages::{CloseReason, CoordinatorMessage, Welcome};
 use vigilmon_runtime::random;
 use vigilmon_runtime::supervisor::Supervisor;
 
@@ -57,7 +57,7 @@ pub struct Status {
     /// The number of assigned monitors.
     pub monitors: usize,
     /// Why the agent has permanently stopped connecting, if it has.
-    pub left: Option<Leave>,
+    pub left: Option<CloseReason>,
 }
 
 /// The runner's dependencies and settings.

@@ -10,7 +10,7 @@ use vigilmon_common::id::{AgentId, BootId};
 use vigilmon_common::name::Name;
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::result::{CheckResult, Phases};
-use vigilmon_common::schedule::{self, Ask, DueRun, Now, Scheduler, Target, Ticket};
+use vigilmon_common::schedule::{self, CheckRequest, DueRun, Now, Scheduler, Target, Ticket};
 use vigilmon_common::session::AgentMessage;
 use vigilmon_common::session::agent::{AgentEnd, Effect, Input, Limits, Settings, What};
 use vigilmon_common::session::assignment::{Reject, RejectWhy};
@@ -213,12 +213,12 @@ impl Agent {
             Effect::Connect => self.connect(),
             Effect::Disconnect => self.disconnect(),
             Effect::Send(mut message) => {
-                if let AgentMessage::Pulse(pulse) = &mut message {
+                if let AgentMessage::Pulse(keepalive) = &mut message {
                     self.is_blind = self.is_blind
                         && self.sim.is_active(Kind::Blind {
                             region: self.region,
                         });
-                    pulse.health.faults.extend(
+                    keepalive.health.faults.extend(
                         self.is_blind
                             .then(|| Reason::new(ReasonCode::AgentBlind, "")),
                     );
@@ -254,7 +254,7 @@ impl Agent {
                     self.session(Input::Applied { position, rejects });
                 }
             }
-            Effect::Run(run) => self.schedule(schedule::Input::Ask(Ask {
+            Effect::Run(run) => self.schedule(schedule::Input::Ask(CheckRequest {
                 nonce: run.nonce,
                 target: match run.what {
                     What::Monitor(assignment) => Target::Assigned(assignment.monitor),

@@ -15,7 +15,7 @@ use vigilmon_model::plural::counted;
 use vigilmon_model::session::agent::PULSES_MISSED;
 use vigilmon_model::session::clock::TOLERATED;
 use vigilmon_model::session::coordinator::PULSE;
-use vigilmon_model::session::messages::Pulse;
+use vigilmon_model::session::messages::Keepalive;
 use vigilmon_model::time::Time;
 
 use super::system::Cause;
@@ -45,7 +45,7 @@ pub enum Reading {
 impl Reading {
     /// Evaluates a keepalive that arrived at `now`.
     #[must_use]
-    pub fn of(keepalive: &Pulse, now: Time) -> Self {
+    pub fn of(keepalive: &Keepalive, now: Time) -> Self {
         let report = keepalive.health.clock;
         let agent_time = report.map_or(keepalive.clock, |report| report.system_time);
         let lower = agent_time.as_millis().saturating_sub(now.as_millis());
@@ -166,7 +166,7 @@ mod tests {
     const NOW: Time = Time::from_secs(1_000_000);
 
     /// A keepalive of an agent that is `skew` ms ahead, with these delays to and from the coordinator.
-    fn pulse(skew: i64, upstream: i64, downstream: i64) -> Pulse {
+    fn keepalive(skew: i64, upstream: i64, downstream: i64) -> Keepalive {
         let clock = NOW.moved(skew - upstream);
         let report = ClockReport {
             system_time: clock,
@@ -176,7 +176,7 @@ mod tests {
             clock: Some(report),
             ..Health::default()
         };
-        Pulse {
+        Keepalive {
             clock,
             have: None,
             health,
@@ -201,31 +201,37 @@ mod tests {
             .flat_map(|up| delays.map(|down| (up, down)))
         {
             for skew in [-5_000, 0, 5_000] {
-                let reading = Reading::of(&pulse(skew, up, down), NOW);
+                let reading = Reading::of(&keepalive(skew, up, down), NOW);
                 assert!(!matches!(reading, Reading::Skewed(_)), "{skew} {up} {down}");
             }
             for skew in [-4_001, 4_001] {
-                assert_ne!(Reading::of(&pulse(skew, up, down), NOW), Reading::InSync);
+                assert_ne!(
+                    Reading::of(&keepalive(skew, up, down), NOW),
+                    Reading::InSync
+                );
             }
         }
         for skew in [-5_001, 5_001] {
-            assert_eq!(Reading::of(&pulse(skew, 0, 0), NOW), Reading::Skewed(skew));
+            assert_eq!(
+                Reading::of(&keepalive(skew, 0, 0), NOW),
+                Reading::Skewed(skew)
+            );
         }
     }
 
     #[test]
     fn a_corrected_system_clock_is_in_sync_without_a_restart() {
-        let mut pulse = pulse(0, 10, 10);
-        pulse.clock = NOW.moved(60_000);
-        assert_eq!(Reading::of(&pulse, NOW), Reading::InSync);
+        let mut keepalive = keepalive(0, 10, 10);
+        keepalive.clock = NOW.moved(60_000);
+        assert_eq!(Reading::of(&keepalive, NOW), Reading::InSync);
     }
 
     #[test]
     fn an_older_agent_is_behind_only_by_more_than_a_session_can_stall() {
         let read = |skew| {
-            let mut pulse = pulse(skew, 0, 0);
-            pulse.health.clock = None;
-            Reading::of(&pulse, NOW)
+            let mut keepalive = keepalive(skew, 0, 0);
+            keepalive.health.clock = None;
+            Reading::of(&keepalive, NOW)
         };
         assert_eq!(read(6_000), Reading::Skewed(6_000));
         assert_eq!(read(0), Reading::InSync);

@@ -3,11 +3,11 @@
 use tracing::{error, info, warn};
 use vigilmon_model::address::AddressPolicy;
 use vigilmon_model::schedule;
-use vigilmon_model::schedule::{Ask, CompactAssignment, Target};
+use vigilmon_model::schedule::{CheckRequest, CompactAssignment, Target};
 use vigilmon_model::session::agent;
 use vigilmon_model::session::agent::{Change, Effect, RunNow, What};
 use vigilmon_model::session::assignment::{Reject, RejectWhy};
-use vigilmon_model::session::messages::{AgentMessage, ClockReport, Health, Leave};
+use vigilmon_model::session::messages::{AgentMessage, ClockReport, CloseReason, Health};
 use vigilmon_proto::convert::session::{agent_message_to_wire, batch_to_wire};
 use vigilmon_runtime::random;
 
@@ -80,11 +80,11 @@ impl<P: Probe> Runner<P> {
     }
 
     fn send(&mut self, mut message: AgentMessage) {
-        if let AgentMessage::Pulse(pulse) = &mut message {
+        if let AgentMessage::Pulse(keepalive) = &mut message {
             let load = self.scheduler.take_load();
             let mut faults = self.probe.faults();
             faults.extend(self.scheduler.overload(self.clock.now()));
-            pulse.health = Health {
+            keepalive.health = Health {
                 running: load.running,
                 waiting: load.waiting,
                 started: load.started,
@@ -95,7 +95,7 @@ impl<P: Probe> Runner<P> {
                     system_time: self.clock.system_time(),
                     lead_millis: self.clock_lead_millis,
                 }),
-                ..std::mem::take(&mut pulse.health)
+                ..std::mem::take(&mut keepalive.health)
             };
         }
         let Some(connection) = &self.connection else {
@@ -151,7 +151,7 @@ impl<P: Probe> Runner<P> {
             What::Monitor(assignment) => Target::Assigned(assignment.monitor),
             What::Inline(spec) => Target::Inline(spec),
         };
-        self.schedule(schedule::Input::Ask(Ask {
+        self.schedule(schedule::Input::Ask(CheckRequest {
             nonce: run.nonce,
             target,
             count: run.count,
@@ -167,14 +167,14 @@ impl<P: Probe> Runner<P> {
         matches!(self.pending_effects.back(), Some(Effect::Stop(_)))
     }
 
-    fn leave(&mut self, reason: Leave) {
+    fn leave(&mut self, reason: CloseReason) {
         match reason {
-            Leave::Drain => info!("coordinator is draining"),
-            Leave::Replaced => error!(
+            CloseReason::Drain => info!("coordinator is draining"),
+            CloseReason::Replaced => error!(
                 "replaced by a newer process of the same agent; if both should run, give each a \
                  unique --name"
             ),
-            Leave::Revoked => error!(
+            CloseReason::Revoked => error!(
                 "this agent or its token was revoked; to reconnect, start it with a new token from \
                  `vigilmon agent token add --join`"
             ),

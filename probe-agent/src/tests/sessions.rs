@@ -11,7 +11,7 @@ use vigilmon_model::name::{Name, Region};
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_model::redact::Secret;
 use vigilmon_model::schedule::{Assignment, CheckSpec, Limits};
-use vigilmon_model::session::messages::{CheckNow, CoordinatorMessage, Leave, Sync, Target};
+use vigilmon_model::session::messages::{CheckNow, CloseReason, CoordinatorMessage, Sync, Target};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::agent_message::Message;
 use vigilmon_runtime::clock::SystemClock;
@@ -167,7 +167,7 @@ async fn keepalives_compare_the_system_clock_with_the_coordinators() {
     let mut session = fake.session().await;
     session.welcome(Sync::Snapshot).await;
     let clock = session.receive(|message| match message {
-        Message::Pulse(pulse) => pulse.health?.clock,
+        Message::Pulse(keepalive) => keepalive.health?.clock,
         _ => None,
     });
     let clock = clock.await;
@@ -277,13 +277,13 @@ async fn a_replaced_agent_does_not_reconnect() {
     let (agent, _supervisor) = start(&fake, TOKEN);
     let mut session = fake.session().await;
     session.welcome(Sync::Snapshot).await;
-    let (window, why) = (Duration::ZERO, Leave::Replaced);
+    let (window, why) = (Duration::ZERO, CloseReason::Replaced);
     session
         .send(CoordinatorMessage::GoAway { window, why })
         .await;
     session.closed().await;
     let left = tokio::time::timeout(WAIT_TIMEOUT, agent.left()).await;
-    assert_eq!(left.unwrap(), Some(Leave::Replaced));
+    assert_eq!(left.unwrap(), Some(CloseReason::Replaced));
     assert!(agent.stop().await);
 }
 

@@ -150,11 +150,11 @@ impl Agent {
                 self.credits = ack.credits.into();
             }
             Heard::Pulse(_) => {
-                let pulse = v1::AgentPulse {
+                let keepalive = v1::AgentPulse {
                     wall_clock_ms: wall_clock(),
                     ..Default::default()
                 };
-                self.send(Say::Pulse(pulse)).await;
+                self.send(Say::Pulse(keepalive)).await;
             }
             _ => {}
         }

@@ -33,7 +33,7 @@ pub enum Input {
     /// Replaces the entire assignment.
     Swap(Vec<Assignment>),
     /// An on-demand check request.
-    Ask(Ask),
+    Ask(CheckRequest),
     /// A run that was started has ended.
     Finished(Ticket),
     /// Time has passed.
@@ -42,7 +42,7 @@ pub enum Input {
 
 /// An on-demand check request.
 #[derive(Clone, Debug)]
-pub struct Ask {
+pub struct CheckRequest {
     /// Correlates the results with the request.
     pub nonce: u64,
     pub target: Target,

@@ -35,7 +35,11 @@ pub use assignment::{Assignment, CheckSpec};
 #[doc(hidden)]
 pub use compact::CompactAssignment;
 pub use concurrency::{Limits, SCRIPTS_DEFAULT};
-pub use events::{Ask, DueRun, Effect, Input, Load, NO_MONITOR, Now, Refusal, Target, Ticket};
+#[doc(hidden)]
+pub use events::CheckRequest as Ask;
+pub use events::{
+    CheckRequest, DueRun, Effect, Input, Load, NO_MONITOR, Now, Refusal, Target, Ticket,
+};
 pub use grid::Grid;
 pub use placement::Placement;
 pub use scheduler::{ASKS_MAX, ASKS_PER_MONITOR, Scheduler};

@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::assigned::{HEAD_START, destination};
 use super::assignment::CheckSpec;
 use super::concurrency::{Class, Permit};
-use super::events::{Ask, DueRun, Effect, NO_MONITOR, Now, Refusal, Target, Ticket};
+use super::events::{CheckRequest, DueRun, Effect, NO_MONITOR, Now, Refusal, Target, Ticket};
 use super::scheduler::{ASKS_MAX, ASKS_PER_MONITOR, Scheduler};
 use super::timers::RunRef;
 use crate::id::MonitorId;
@@ -19,7 +19,7 @@ use crate::result::Run;
 /// The state of an active on-demand check request.
 #[derive(Debug)]
 pub(super) struct RequestState {
-    request: Ask,
+    request: CheckRequest,
     /// The index of the run that is scheduled, waiting or running.
     run_index: u32,
     /// The monotonic time at which that run is due.
@@ -55,7 +55,12 @@ impl RequestState {
 }
 
 impl Scheduler {
-    pub(super) fn add_request(&mut self, request: Ask, now: Now, effects: &mut Vec<Effect>) {
+    pub(super) fn add_request(
+        &mut self,
+        request: CheckRequest,
+        now: Now,
+        effects: &mut Vec<Effect>,
+    ) {
         let rejection = match &request.target {
             Target::Assigned(monitor) if self.assigned.find(*monitor).is_none() => {
                 Some(Refusal::NotAssigned)
@@ -86,7 +91,7 @@ impl Scheduler {
         self.arm_request(index, due);
     }
 
-    fn check_request_limit(&self, request: &Ask) -> Option<Refusal> {
+    fn check_request_limit(&self, request: &CheckRequest) -> Option<Refusal> {
         let limit = match request.target {
             Target::Assigned(_) => ASKS_PER_MONITOR,
             Target::Inline(_) => ASKS_MAX,
@@ -252,7 +257,7 @@ impl Scheduler {
 }
 
 /// Identifies a request, which may be sent twice.
-const fn key(request: &Ask) -> (MonitorId, u64) {
+const fn key(request: &CheckRequest) -> (MonitorId, u64) {
     match request.target {
         Target::Assigned(monitor) => (monitor, request.nonce),
         Target::Inline(_) => (NO_MONITOR, request.nonce),

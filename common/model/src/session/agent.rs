@@ -23,7 +23,7 @@ use crate::outcome::Reason;
 use crate::result::CheckResult;
 use crate::schedule::CompactAssignment;
 use crate::session::assignment::{Position, Reject};
-use crate::session::messages::{Ack, AgentMessage, Batch, CoordinatorMessage, Gap, Leave};
+use crate::session::messages::{Ack, AgentMessage, Batch, CloseReason, CoordinatorMessage, Gap};
 use crate::time::Time;
 
 mod acked;
@@ -152,7 +152,7 @@ pub enum Effect {
     /// Close the Backfill stream. All its results are acknowledged.
     CloseBackfill,
     /// Stop permanently, without reconnecting.
-    Stop(Leave),
+    Stop(CloseReason),
 }
 
 #[derive(Debug)]

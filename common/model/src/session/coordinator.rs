@@ -26,8 +26,8 @@ use crate::session::agent::{ASSIGNMENT_TTL, PULSES_MISSED};
 use crate::session::assignment::{Assigned, Delta, Position, Reject, Snapshot};
 use crate::session::clock::Offset;
 use crate::session::messages::{
-    Ack, AgentMessage, Batch, CheckNow, CoordinatorMessage, FIRST_SEQ, Gap, Health, Hello, Leave,
-    Pulse, Refused, Sync, Welcome,
+    Ack, AgentMessage, Batch, CheckNow, CloseReason, CoordinatorMessage, FIRST_SEQ, Gap, Health,
+    Hello, Keepalive, Refused, Sync, Welcome,
 };
 use crate::time::Time;
 use crate::vote::SummaryEntry;
@@ -61,7 +61,7 @@ pub enum Input {
     /// Results up to this number are durable.
     Durable(u64),
     /// The session has to end.
-    Leave(Leave),
+    Leave(CloseReason),
     /// Time has passed.
     Tick,
 }
@@ -116,7 +116,7 @@ pub enum Closed {
     SecondHello,
     /// The agent was replaced or revoked.
     #[error("the session has ended: {0:?}")]
-    Left(Leave),
+    Left(CloseReason),
 }
 
 /// The parameters of an admitted session.
@@ -211,7 +211,7 @@ impl CoordinatorEnd {
             }
             Input::AskSummary(monitors) => self.request_summary(monitors, out),
             Input::Durable(seq) => self.durable(seq, out),
-            Input::Leave(reason) => self.leave(reason, out),
+            Input::Leave(reason) => self.close_with(reason, out),
             Input::Tick => {}
         }
         self.run_timers(now, out);
@@ -268,7 +268,7 @@ impl CoordinatorEnd {
             AgentMessage::Hello(_) => self.close(Closed::SecondHello, out),
             AgentMessage::Summary { entries, .. } => self.summary(entries, out),
             AgentMessage::Results(batch) => self.results(batch, now, out),
-            AgentMessage::Pulse(pulse) => self.on_keepalive(pulse, now, out),
+            AgentMessage::Pulse(keepalive) => self.on_keepalive(keepalive, now, out),
             AgentMessage::AssignmentAck { applied, rejects } => {
                 if applied == self.position {
                     self.snapshot = Transfer::Done;
@@ -338,27 +338,27 @@ impl CoordinatorEnd {
         }));
     }
 
-    fn on_keepalive(&mut self, pulse: Pulse, now: Time, out: &mut Vec<Effect>) {
-        self.judge.offset.note(pulse.clock, now);
+    fn on_keepalive(&mut self, keepalive: Keepalive, now: Time, out: &mut Vec<Effect>) {
+        self.judge.offset.note(keepalive.clock, now);
         let skew = self.judge.offset.off_by();
         if skew.is_some() != self.clock_skewed {
             self.clock_skewed = skew.is_some();
             out.push(Effect::ClockOff(skew));
         }
-        out.push(Effect::Health(pulse.health));
-        self.check_position(pulse.have, out);
+        out.push(Effect::Health(keepalive.health));
+        self.check_position(keepalive.have, out);
     }
 
-    fn leave(&mut self, reason: Leave, out: &mut Vec<Effect>) {
+    fn close_with(&mut self, reason: CloseReason, out: &mut Vec<Effect>) {
         let window = match reason {
-            Leave::Drain => DRAIN_WINDOW,
-            Leave::Replaced | Leave::Revoked => Duration::ZERO,
+            CloseReason::Drain => DRAIN_WINDOW,
+            CloseReason::Replaced | CloseReason::Revoked => Duration::ZERO,
         };
         out.push(Effect::Send(CoordinatorMessage::GoAway {
             window,
             why: reason,
         }));
-        if reason != Leave::Drain {
+        if reason != CloseReason::Drain {
             self.close(Closed::Left(reason), out);
         }
     }

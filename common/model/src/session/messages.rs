@@ -4,6 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+#[doc(hidden)]
+pub use self::CloseReason as Leave;
+#[doc(hidden)]
+pub use self::Keepalive as Pulse;
 use crate::id::{AgentId, BootId, Epoch, MonitorId, SessionId};
 use crate::name::{Name, Region};
 use crate::outcome::Reason;
@@ -212,7 +216,7 @@ pub struct Health {
     pub clock: Option<ClockReport>,
 }
 
-/// An agent's system clock. Unlike [`Pulse::clock`], it follows corrections made while the agent runs.
+/// An agent's system clock. Unlike [`Keepalive::clock`], it follows corrections made while the agent runs.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct ClockReport {
     /// The time at which the keepalive was sent.
@@ -223,7 +227,7 @@ pub struct ClockReport {
 
 /// The agent's keepalive.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Pulse {
+pub struct Keepalive {
     /// The current time on the agent's scheduling clock.
     pub clock: Time,
     /// The version of the agent's current assignment.
@@ -275,7 +279,7 @@ impl RefusedWhy {
 
 /// Why a session will end.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum Leave {
+pub enum CloseReason {
     /// The coordinator stops, or hands its shards over.
     Drain,
     /// A newer process of the same agent has connected.
@@ -300,7 +304,7 @@ pub enum AgentMessage {
     /// Live results.
     Results(Batch),
     /// A keepalive.
-    Pulse(Pulse),
+    Pulse(Keepalive),
     /// An assignment was applied, except for the rejected monitors.
     AssignmentAck {
         applied: Position,
@@ -353,6 +357,6 @@ pub enum CoordinatorMessage {
     GoAway {
         /// How long the session is still served. The agent reconnects within this window.
         window: Duration,
-        why: Leave,
+        why: CloseReason,
     },
 }

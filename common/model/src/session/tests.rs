@@ -9,7 +9,7 @@ use proptest::prelude::*;
 
 use super::agent::Limits;
 use super::coordinator;
-use super::messages::{AgentMessage, Leave};
+use super::messages::{AgentMessage, CloseReason};
 use super::testing::{batch, down, result};
 
 mod world;
@@ -84,7 +84,7 @@ fn nothing_of_a_fenced_session_reaches_the_engine() {
     let mut effects = Vec::new();
     let mut fenced = world.coordinator.take().unwrap();
     fenced.on(
-        coordinator::Input::Leave(Leave::Replaced),
+        coordinator::Input::Leave(CloseReason::Replaced),
         world.now,
         &mut effects,
     );

@@ -16,7 +16,7 @@ use vigilmon_common::id::{AgentId, MonitorId, SessionId};
 use vigilmon_common::outcome::Reason;
 use vigilmon_common::result::CheckResult;
 use vigilmon_common::session::assignment::Delta;
-use vigilmon_common::session::messages::{CheckNow, Leave, Target};
+use vigilmon_common::session::messages::{CheckNow, CloseReason, Target};
 
 /// The capacity of a session's outgoing queue. If a delta does not fit, the session is closed, so
 /// that the agent reconnects and gets a snapshot.
@@ -31,7 +31,7 @@ pub enum ToAgent {
     /// A request to resend the vote summary for these monitors.
     AskSummary(Vec<MonitorId>),
     /// Closes the session with this reason.
-    Close(Leave),
+    Close(CloseReason),
 }
 
 struct LiveSession {
@@ -84,7 +84,9 @@ impl Dispatch {
             },
         );
         if let Some(former) = former {
-            let _ = former.sender.try_send(ToAgent::Close(Leave::Replaced));
+            let _ = former
+                .sender
+                .try_send(ToAgent::Close(CloseReason::Replaced));
         }
     }
 
@@ -137,7 +139,7 @@ impl Dispatch {
     }
 
     /// Closes an agent's session.
-    pub(crate) fn close(&self, agent: AgentId, reason: Leave) {
+    pub(crate) fn close(&self, agent: AgentId, reason: CloseReason) {
         if let Some(live) = self.lock().live.remove(&agent) {
             let _ = live.sender.try_send(ToAgent::Close(reason));
         }
@@ -150,7 +152,7 @@ impl Dispatch {
         table.declined.retain(|agent, _| !agents.contains(agent));
     }
 
-    pub(crate) fn close_all(&self, reason: Leave) {
+    pub(crate) fn close_all(&self, reason: CloseReason) {
         for (_, live) in self.lock().live.drain() {
             let _ = live.sender.try_send(ToAgent::Close(reason));
         }

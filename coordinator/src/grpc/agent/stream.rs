@@ -26,7 +26,7 @@ use vigilmon_common::session::assignment::Snapshot;
 use vigilmon_common::session::coordinator::{
     Admitted, Closed, CoordinatorEnd, Effect, Input, Judge,
 };
-use vigilmon_common::session::messages::{AgentMessage, CoordinatorMessage, Hello, Leave};
+use vigilmon_common::session::messages::{AgentMessage, CloseReason, CoordinatorMessage, Hello};
 use vigilmon_proto::convert::session::{agent_message_from_wire, coordinator_message_to_wire};
 use vigilmon_proto::v1;
 use vigilmon_runtime::clock::{ClockSteps, SharedClock};
@@ -247,8 +247,8 @@ impl Session {
             Event::Message(Ok(Some(wire))) => {
                 let message = agent_message_from_wire(wire, self.agent, now);
                 let message = message.map_err(|invalid| malformed(&invalid))?;
-                if let AgentMessage::Pulse(pulse) = &message {
-                    let reading = Reading::of(pulse, now);
+                if let AgentMessage::Pulse(keepalive) = &message {
+                    let reading = Reading::of(keepalive, now);
                     self.access.record_agent_clock(self.agent, reading);
                 }
                 Input::Received(message)
@@ -286,7 +286,7 @@ impl Session {
             ToAgent::Delta(delta) => Input::Delta(delta),
             ToAgent::CheckNow(request) => Input::CheckNow(request),
             ToAgent::AskSummary(monitors) => Input::AskSummary(monitors),
-            ToAgent::Close(Leave::Drain) => self.drain(),
+            ToAgent::Close(CloseReason::Drain) => self.drain(),
             ToAgent::Close(cause) => Input::Leave(cause),
         }
     }
@@ -303,7 +303,7 @@ impl Session {
 
     fn drain(&mut self) -> Input {
         self.draining.get_or_insert(self.clock().monotonic());
-        Input::Leave(Leave::Drain)
+        Input::Leave(CloseReason::Drain)
     }
 
     fn is_drained(&self) -> bool {

@@ -13,7 +13,7 @@ use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::result::{CheckResult, Phases, Run};
 use vigilmon_common::session::assignment::Assigned;
 use vigilmon_common::session::messages::{
-    AgentMessage, Batch, CoordinatorMessage, Hello, Leave, PROTOCOLS, Sync, Target, Waiting,
+    AgentMessage, Batch, CloseReason, CoordinatorMessage, Hello, PROTOCOLS, Sync, Target, Waiting,
     Welcome,
 };
 use vigilmon_common::time::Time;
@@ -284,7 +284,7 @@ fn ack(message: CoordinatorMessage) -> Option<vigilmon_common::session::messages
     }
 }
 
-fn leave(message: CoordinatorMessage) -> Option<Leave> {
+fn close_reason(message: CoordinatorMessage) -> Option<CloseReason> {
     match message {
         CoordinatorMessage::GoAway { why, .. } => Some(why),
         _ => None,

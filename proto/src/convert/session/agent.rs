@@ -6,7 +6,7 @@ use vigilmon_common::id::{AgentId, BootId, MonitorId};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::outcome::Reason;
 use vigilmon_common::session::messages::{
-    AgentMessage, Batch, ClockReport, Gap, GapReason, Health, Hello, Protocols, Pulse, Waiting,
+    AgentMessage, Batch, ClockReport, Gap, GapReason, Health, Hello, Keepalive, Protocols, Waiting,
 };
 use vigilmon_common::time::Time;
 
@@ -36,10 +36,10 @@ pub fn agent_message_to_wire(message: &AgentMessage, sent: Time) -> v1::AgentMes
             ask: *ask,
         }),
         AgentMessage::Results(batch) => Message::Results(batch_to_wire(batch)),
-        AgentMessage::Pulse(pulse) => Message::Pulse(v1::AgentPulse {
-            wall_clock_ms: pulse.clock.as_millis(),
-            applied: pulse.have.iter().map(position_to_wire).collect(),
-            health: Some(health_to_wire(&pulse.health)),
+        AgentMessage::Pulse(keepalive) => Message::Pulse(v1::AgentPulse {
+            wall_clock_ms: keepalive.clock.as_millis(),
+            applied: keepalive.have.iter().map(position_to_wire).collect(),
+            health: Some(health_to_wire(&keepalive.health)),
         }),
         AgentMessage::AssignmentAck { applied, rejects } => {
             Message::AssignmentAck(v1::AssignmentAck {
@@ -83,10 +83,10 @@ pub fn agent_message_from_wire(
             ask: summary.ask,
         },
         Message::Results(batch) => AgentMessage::Results(batch_from_wire(batch, agent, received)?),
-        Message::Pulse(pulse) => AgentMessage::Pulse(Pulse {
-            clock: Time::from_millis(pulse.wall_clock_ms),
-            have: only_position("AgentPulse", "applied", &pulse.applied)?,
-            health: health_from_wire(pulse.health.unwrap_or_default())?,
+        Message::Pulse(keepalive) => AgentMessage::Pulse(Keepalive {
+            clock: Time::from_millis(keepalive.wall_clock_ms),
+            have: only_position("AgentPulse", "applied", &keepalive.applied)?,
+            health: health_from_wire(keepalive.health.unwrap_or_default())?,
         }),
         Message::AssignmentAck(ack) => AgentMessage::AssignmentAck {
             applied: position_from_wire(

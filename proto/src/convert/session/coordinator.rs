@@ -7,7 +7,7 @@ use bytes::Bytes;
 use vigilmon_common::id::{AgentId, Epoch, MonitorId, SessionId};
 use vigilmon_common::session::assignment::{Assigned, Delta, Position};
 use vigilmon_common::session::messages::{
-    Ack, CheckNow, CoordinatorMessage, Leave, Refused, RefusedWhy, Sync, Target, Welcome,
+    Ack, CheckNow, CloseReason, CoordinatorMessage, Refused, RefusedWhy, Sync, Target, Welcome,
 };
 use vigilmon_common::time::Time;
 
@@ -50,7 +50,7 @@ pub fn coordinator_message_to_wire(message: &CoordinatorMessage) -> v1::Coordina
         }),
         CoordinatorMessage::GoAway { window, why } => Message::GoAway(v1::GoAway {
             window_ms: millis(*window),
-            reason: leave_to_wire(*why).into(),
+            reason: close_reason_to_wire(*why).into(),
             text: String::new(),
         }),
     };
@@ -84,8 +84,8 @@ pub fn coordinator_message_from_wire(
         }),
         Message::CheckNow(check) => CoordinatorMessage::CheckNow(check_now_from_wire(check)?),
         Message::Ack(ack) => CoordinatorMessage::Ack(ack_from_wire(ack)?),
-        Message::Pulse(pulse) => CoordinatorMessage::Pulse {
-            clock: Time::from_millis(pulse.wall_clock_ms),
+        Message::Pulse(keepalive) => CoordinatorMessage::Pulse {
+            clock: Time::from_millis(keepalive.wall_clock_ms),
         },
         Message::AskSummary(ask) => CoordinatorMessage::AskSummary {
             ask: ask.ask,
@@ -93,7 +93,7 @@ pub fn coordinator_message_from_wire(
         },
         Message::GoAway(go_away) => CoordinatorMessage::GoAway {
             window: Duration::from_millis(go_away.window_ms),
-            why: leave_from_wire(go_away.reason)?,
+            why: close_reason_from_wire(go_away.reason)?,
         },
     })
 }
@@ -275,19 +275,19 @@ fn rejection_reason_from_wire(why: i32) -> RefusedWhy {
     }
 }
 
-const fn leave_to_wire(why: Leave) -> v1::GoAwayReason {
+const fn close_reason_to_wire(why: CloseReason) -> v1::GoAwayReason {
     match why {
-        Leave::Drain => v1::GoAwayReason::Drain,
-        Leave::Replaced => v1::GoAwayReason::Replaced,
-        Leave::Revoked => v1::GoAwayReason::Revoked,
+        CloseReason::Drain => v1::GoAwayReason::Drain,
+        CloseReason::Replaced => v1::GoAwayReason::Replaced,
+        CloseReason::Revoked => v1::GoAwayReason::Revoked,
     }
 }
 
-fn leave_from_wire(why: i32) -> Result<Leave, InvalidMessage> {
+fn close_reason_from_wire(why: i32) -> Result<CloseReason, InvalidMessage> {
     match v1::GoAwayReason::try_from(why) {
-        Ok(v1::GoAwayReason::Drain) => Ok(Leave::Drain),
-        Ok(v1::GoAwayReason::Replaced) => Ok(Leave::Replaced),
-        Ok(v1::GoAwayReason::Revoked) => Ok(Leave::Revoked),
+        Ok(v1::GoAwayReason::Drain) => Ok(CloseReason::Drain),
+        Ok(v1::GoAwayReason::Replaced) => Ok(CloseReason::Replaced),
+        Ok(v1::GoAwayReason::Revoked) => Ok(CloseReason::Revoked),
         Ok(v1::GoAwayReason::Unspecified) => Err(InvalidMessage::absent("GoAway", "reason")),
         Err(_) => Err(InvalidMessage::unknown("GoAway", "reason", why)),
     }

@@ -19,7 +19,7 @@ use vigilmon_common::result::{CheckResult, Observation, Phases, Run, StepResult}
 use vigilmon_common::schedule::{Assignment, CheckSpec};
 use vigilmon_common::session::assignment::{Assigned, Position, Reject, RejectWhy};
 use vigilmon_common::session::messages::{
-    AgentMessage, Batch, ClockReport, Gap, GapReason, Health, Hello, Protocols, Pulse, Waiting,
+    AgentMessage, Batch, ClockReport, Gap, GapReason, Health, Hello, Keepalive, Protocols, Waiting,
 };
 use vigilmon_common::trace::{CheckTrace, Phase, ServerCertificate};
 use vigilmon_common::vote::SummaryEntry;
@@ -421,7 +421,7 @@ pub(super) fn agent_message() -> impl Strategy<Value = AgentMessage> {
             })
         }),
         (option::of(position()), health()).prop_map(|(have, health)| {
-            AgentMessage::Pulse(Pulse {
+            AgentMessage::Pulse(Keepalive {
                 clock: SENT,
                 have,
                 health,

@@ -2,8 +2,8 @@
 
 use super::*;
 
-fn request(nonce: u64, target: Target, count: u32) -> Ask {
-    Ask {
+fn request(nonce: u64, target: Target, count: u32) -> CheckRequest {
+    CheckRequest {
         nonce,
         target,
         count,

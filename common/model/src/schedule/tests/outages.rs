@@ -40,7 +40,7 @@ fn punctual_starts(world: &World, n: u16) -> usize {
 }
 
 fn request(nonce: u64, target: Target) -> Input {
-    Input::Ask(Ask {
+    Input::Ask(CheckRequest {
         nonce,
         answer_only: matches!(target, Target::Inline(_)),
         target,

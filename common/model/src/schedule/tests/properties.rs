@@ -67,7 +67,7 @@ fn play(events: &[Event], world: &mut World) -> Touched {
             }
             Event::Request(n, count) => {
                 nonce += 1;
-                world.on(Input::Ask(Ask {
+                world.on(Input::Ask(CheckRequest {
                     nonce,
                     target: Target::Assigned(id(*n)),
                     count: *count,

@@ -12,7 +12,8 @@ use super::{AgentEnd, Effect, SUMMARY_MAX, WELCOME_WAIT};
 use crate::id::MonitorId;
 use crate::session::assignment::Position;
 use crate::session::messages::{
-    AgentMessage, CoordinatorMessage, Health, Hello, Leave, PROTOCOLS, Pulse, Sync, Welcome,
+    AgentMessage, CloseReason, CoordinatorMessage, Health, Hello, Keepalive, PROTOCOLS, Sync,
+    Welcome,
 };
 use crate::time::Time;
 
@@ -206,15 +207,15 @@ impl AgentEnd {
         }
     }
 
-    fn go_away(&mut self, window: Duration, reason: Leave, out: &mut Vec<Effect>) {
+    fn go_away(&mut self, window: Duration, reason: CloseReason, out: &mut Vec<Effect>) {
         match reason {
-            Leave::Drain => {
+            CloseReason::Drain => {
                 if let Link::Up(up) = &mut self.link {
                     up.drain_window = Some(window);
                     up.urgent = true;
                 }
             }
-            Leave::Replaced | Leave::Revoked => {
+            CloseReason::Replaced | CloseReason::Revoked => {
                 self.link = Link::Stopped;
                 self.contact = Contact::Rejected;
                 self.expire_assignment(out);
@@ -264,7 +265,7 @@ impl AgentEnd {
     fn send_keepalive(&self, now: Time, out: &mut Vec<Effect>) {
         let unacked = self.retained.unacked() as u64;
         self.send(
-            AgentMessage::Pulse(Pulse {
+            AgentMessage::Pulse(Keepalive {
                 clock: now,
                 have: self.assignment.reported(),
                 health: Health {

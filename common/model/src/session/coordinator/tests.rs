@@ -63,13 +63,13 @@ impl Fixture {
         self.receive(AgentMessage::Results(batch(first_seq, now, results)), now)
     }
 
-    fn pulse(&mut self, have: Position, now: Time) -> Vec<Effect> {
-        let pulse = Pulse {
+    fn keepalive(&mut self, have: Position, now: Time) -> Vec<Effect> {
+        let keepalive = Keepalive {
             clock: now,
             have: Some(have),
             health: Health::default(),
         };
-        self.receive(AgentMessage::Pulse(pulse), now)
+        self.receive(AgentMessage::Pulse(keepalive), now)
     }
 }
 
@@ -149,12 +149,12 @@ fn a_digest_mismatch_triggers_an_immediate_snapshot() {
     let mismatched = position(10, &initial_monitors()[..1]);
     assert!(
         fixture
-            .pulse(mismatched, at(5))
+            .keepalive(mismatched, at(5))
             .contains(&Effect::WantSnapshot)
     );
     assert!(
         !fixture
-            .pulse(mismatched, at(6))
+            .keepalive(mismatched, at(6))
             .contains(&Effect::WantSnapshot),
         "it is on its way"
     );
@@ -172,10 +172,14 @@ fn a_lost_delta_is_detected_at_the_second_keepalive() {
         [Effect::Send(CoordinatorMessage::Delta(_))]
     ));
     let before = position(10, &initial_monitors());
-    assert!(!fixture.pulse(before, at(5)).contains(&Effect::WantSnapshot));
+    assert!(
+        !fixture
+            .keepalive(before, at(5))
+            .contains(&Effect::WantSnapshot)
+    );
     assert!(
         fixture
-            .pulse(before, at(10))
+            .keepalive(before, at(10))
             .contains(&Effect::WantSnapshot)
     );
 }
@@ -415,7 +419,7 @@ fn a_summary_of_unassigned_monitors_is_ignored() {
 
 #[test]
 fn a_fenced_session_changes_nothing() {
-    for why in [Leave::Replaced, Leave::Revoked] {
+    for why in [CloseReason::Replaced, CloseReason::Revoked] {
         let mut fixture = Fixture::connected();
         let effects = fixture.on(Input::Leave(why), at(1));
         assert_eq!(closed(&effects), Some(Closed::Left(why)));
@@ -426,7 +430,7 @@ fn a_fenced_session_changes_nothing() {
         );
         assert!(
             fixture
-                .pulse(position(10, &initial_monitors()), at(2))
+                .keepalive(position(10, &initial_monitors()), at(2))
                 .is_empty()
         );
         assert!(fixture.on(Input::Durable(1), at(2)).is_empty());
@@ -454,7 +458,7 @@ fn three_missed_keepalives_end_the_session() {
 fn a_draining_session_still_acks_results() {
     let mut fixture = Fixture::connected();
     fixture.results(1, vec![result(1, down(), at(1))], at(1));
-    let effects = fixture.on(Input::Leave(Leave::Drain), at(1));
+    let effects = fixture.on(Input::Leave(CloseReason::Drain), at(1));
     assert_eq!(closed(&effects), None);
     assert_eq!(acks(&fixture.on(Input::Durable(1), at(2))).len(), 1);
 }
@@ -463,7 +467,7 @@ fn a_draining_session_still_acks_results() {
 fn clock_skew_is_reported_once() {
     let mut fixture = Fixture::connected();
     let ahead = |now: i64| {
-        AgentMessage::Pulse(Pulse {
+        AgentMessage::Pulse(Keepalive {
             clock: at(now + 60),
             have: Some(position(10, &initial_monitors())),
             health: Health::default(),

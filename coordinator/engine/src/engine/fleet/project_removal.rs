@@ -11,7 +11,7 @@ use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::plural::counted;
-use vigilmon_common::session::messages::Leave;
+use vigilmon_common::session::messages::CloseReason;
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
 
@@ -75,7 +75,7 @@ impl ProjectFleet<'_> {
         self.context.accounts.apply(members);
         self.announce(reassigned).await;
         for &agent in &agents {
-            self.context.dispatch.close(agent, Leave::Revoked);
+            self.context.dispatch.close(agent, CloseReason::Revoked);
             self.assignments.remove(agent);
         }
         self.context.dispatch.forget(&agents);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use vigilmon_common::decide::AgentStatus;
 use vigilmon_common::id::{AgentId, TokenId};
 use vigilmon_common::name::{Name, Region};
-use vigilmon_common::session::messages::Leave;
+use vigilmon_common::session::messages::CloseReason;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 use vigilmon_store::{AgentTokenRecord, Change, token};
@@ -149,7 +149,7 @@ impl ProjectFleet<'_> {
         self.commit(changes).await?;
         for &agent in agents {
             self.publish_agent_status(agent, AgentStatus::Revoked).await;
-            self.context.dispatch.close(agent, Leave::Revoked);
+            self.context.dispatch.close(agent, CloseReason::Revoked);
         }
         self.announce(reassigned).await;
         self.update_presence(region, now).await

@@ -8,7 +8,7 @@ use vigilmon_common::id::{ChannelId, Epoch};
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::name::Region;
 use vigilmon_common::project::ProjectName;
-use vigilmon_common::session::messages::Leave;
+use vigilmon_common::session::messages::CloseReason;
 use vigilmon_store::PendingId;
 
 use super::Handle;
@@ -156,6 +156,6 @@ impl Handle {
 
     /// Closes all agent sessions for shutdown.
     pub fn close_sessions(&self) {
-        self.context.dispatch.close_all(Leave::Drain);
+        self.context.dispatch.close_all(CloseReason::Drain);
     }
 }

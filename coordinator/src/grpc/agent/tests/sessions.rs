@@ -55,7 +55,7 @@ async fn a_revoked_token_closes_its_open_streams() {
     let actor = Actor::coordinator();
     let id = record.id.to_string();
     fixture.engine.revoke_agent_token(actor, &id).await.unwrap();
-    assert_eq!(agent.until(leave).await, Leave::Revoked);
+    assert_eq!(agent.until(close_reason).await, CloseReason::Revoked);
     assert!(agent.try_next().await.unwrap().is_none(), "the stream ends");
     let again = fixture.dial(&token).await.err().unwrap();
     assert_eq!(again.code(), Code::Unauthenticated);
@@ -68,7 +68,7 @@ async fn a_newer_process_permanently_replaces_the_older() {
     let (mut older, first) = fixture.agent(&token, "us-east", boot(1)).await;
     let (_newer, second) = fixture.agent(&token, "us-east", boot(2)).await;
     assert_eq!(first.agent, second.agent);
-    assert_eq!(older.until(leave).await, Leave::Replaced);
+    assert_eq!(older.until(close_reason).await, CloseReason::Replaced);
     let mut reconnected = fixture.dial(&token).await.unwrap();
     reconnected.hello("us-east", boot(1)).await;
     assert_eq!(
@@ -88,7 +88,7 @@ async fn drained_sessions_acknowledge_results_before_closing() {
     agent.results(1, vec![result]).await;
     agent.until(ack).await;
     fixture.engine.close_sessions();
-    assert_eq!(agent.until(leave).await, Leave::Drain);
+    assert_eq!(agent.until(close_reason).await, CloseReason::Drain);
     assert!(agent.try_next().await.unwrap().is_none(), "the stream ends");
 }
 
@@ -104,6 +104,6 @@ async fn shutdown_acknowledges_received_results_and_sends_go_away() {
         .await;
     assert_eq!(agent.until(ack).await.seq, 1);
     assert!(fixture.servers.shut_down(TEST_TIMEOUT).await);
-    assert_eq!(agent.until(leave).await, Leave::Drain);
+    assert_eq!(agent.until(close_reason).await, CloseReason::Drain);
     assert!(agent.try_next().await.unwrap().is_none(), "the stream ends");
 }

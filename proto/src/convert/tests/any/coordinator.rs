@@ -6,7 +6,7 @@ use proptest::prelude::*;
 use vigilmon_common::id::{AgentId, Epoch, SessionId};
 use vigilmon_common::session::assignment::Delta;
 use vigilmon_common::session::messages::{
-    Ack, CheckNow, CoordinatorMessage, Leave, Refused, RefusedWhy, Sync, Target, Welcome,
+    Ack, CheckNow, CloseReason, CoordinatorMessage, Refused, RefusedWhy, Sync, Target, Welcome,
 };
 
 use super::super::SENT;
@@ -17,13 +17,13 @@ fn welcome() -> impl Strategy<Value = Welcome> {
     let sync = proptest::sample::select(vec![Sync::Resume, Sync::Snapshot]);
     let ids = (any::<[u8; 16]>(), any::<[u8; 16]>(), any::<[u8; 16]>());
     (ids, any::<(u32, u32, u64)>(), 1..100_000_u64, sync, ms()).prop_map(
-        |((session, agent, epoch), (protocol, credits, scope), pulse, sync, assignment_ttl)| {
+        |((session, agent, epoch), (protocol, credits, scope), keepalive, sync, assignment_ttl)| {
             Welcome {
                 session: SessionId::from_bytes(session),
                 agent: AgentId::from_bytes(agent),
                 protocol,
                 credits,
-                pulse: Duration::from_millis(pulse),
+                pulse: Duration::from_millis(keepalive),
                 epoch: Epoch::from_bytes(epoch),
                 sync,
                 scope,
@@ -82,7 +82,11 @@ fn ack() -> impl Strategy<Value = Ack> {
 
 pub(in crate::convert::tests) fn coordinator_message() -> impl Strategy<Value = CoordinatorMessage>
 {
-    let why = proptest::sample::select(vec![Leave::Drain, Leave::Replaced, Leave::Revoked]);
+    let why = proptest::sample::select(vec![
+        CloseReason::Drain,
+        CloseReason::Replaced,
+        CloseReason::Revoked,
+    ]);
     let delta = (
         position(),
         any::<u64>(),

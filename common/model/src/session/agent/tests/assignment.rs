@@ -158,7 +158,7 @@ fn an_orphan_agent_stops_probing_after_the_time_to_live() {
 fn a_replaced_agent_stops_checking_and_does_not_reconnect() {
     let mut fixture = Fixture::connected();
     let window = Duration::ZERO;
-    let why = Leave::Replaced;
+    let why = CloseReason::Replaced;
     let effects = fixture.receive(CoordinatorMessage::GoAway { window, why }, at(1));
     assert_eq!(change(&effects).unwrap().removes.len(), 2);
     assert!(effects.contains(&Effect::Stop(why)) && effects.contains(&Effect::Disconnect));

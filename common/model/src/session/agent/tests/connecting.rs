@@ -72,8 +72,11 @@ fn a_rejected_agent_does_not_retry_immediately() {
 #[test]
 fn the_agent_disconnects_after_missed_keepalives() {
     let mut fixture = Fixture::connected();
-    let pulse = fixture.on(Input::Tick, at(5));
-    assert!(matches!(&pulse[..], [Effect::Send(AgentMessage::Pulse(_))]));
+    let keepalive = fixture.on(Input::Tick, at(5));
+    assert!(matches!(
+        &keepalive[..],
+        [Effect::Send(AgentMessage::Pulse(_))]
+    ));
     fixture.receive(CoordinatorMessage::Pulse { clock: at(6) }, at(6));
     assert!(
         !fixture
@@ -97,7 +100,7 @@ fn reconnections_are_spread_over_the_drain_window() {
     let mut fixture = Fixture::connected();
     fixture.produce(1, Outcome::Up, at(1));
     let window = Duration::from_secs(8);
-    let why = Leave::Drain;
+    let why = CloseReason::Drain;
     let effects = fixture.receive(CoordinatorMessage::GoAway { window, why }, at(1));
     assert_eq!(batches(&effects), [(1, 1)], "what waits goes first");
     let refused = false;
