@@ -14,7 +14,7 @@ use vigilmon_common::join_token;
 use vigilmon_common::name::Region;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::{Secret, reject_token};
-use vigilmon_runtime::settings::Given;
+use vigilmon_runtime::settings::Sourced;
 use vigilmon_store::provision;
 use vigilmon_store::provision::ADMIN_FILE;
 
@@ -92,7 +92,7 @@ impl InitArgs {
         let names = self.regions.iter().map(|name| name.trim());
         let names: Vec<_> = names
             .filter(|name| !name.is_empty())
-            .map(|name| Given::flag("--regions", name.to_owned()))
+            .map(|name| Sourced::flag("--regions", name.to_owned()))
             .collect();
         let regions = parse::regions(&names, &mut problems);
         if regions

@@ -4,12 +4,12 @@ use ipnet::IpNet;
 use vigilmon_model::address;
 use vigilmon_model::problem::Problems;
 
-use crate::settings::Given;
+use crate::settings::Sourced;
 
 /// Parses the entries, and reports each invalid one.
-pub fn parse(entries: &[Given<String>], problems: &mut Problems) -> Vec<IpNet> {
+pub fn parse(entries: &[Sourced<String>], problems: &mut Problems) -> Vec<IpNet> {
     let mut networks = Vec::new();
-    for Given { value, place } in entries {
+    for Sourced { value, place } in entries {
         match address::parse_networks(value) {
             Some(parsed) => networks.extend(parsed),
             None => problems.add(

@@ -14,7 +14,7 @@ use vigilmon_model::proxy::{
 use vigilmon_model::redact::Secret;
 
 use crate::environment;
-use crate::settings::{Given, Settings, all_over};
+use crate::settings::{Settings, Sourced, all_over};
 
 /// A tunnel that could not be opened. The message contains no credentials.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -37,7 +37,7 @@ pub fn read(
 ) -> ProxySettings {
     let mut settings = ProxySettings::default();
     let url = file.text_under("--proxy", url, "proxy.url");
-    if let Some(Given { value, place }) = url.filter(|url| !url.value.trim().is_empty()) {
+    if let Some(Sourced { value, place }) = url.filter(|url| !url.value.trim().is_empty()) {
         let remedy = "use http://HOST:PORT or http://USER:PASSWORD@HOST:PORT, and percent-encode \
             special characters in the credentials";
         match Proxy::parse(&value) {
@@ -45,7 +45,7 @@ pub fn read(
             Err(error) => problems.add(place, error.to_string(), remedy),
         }
     }
-    for Given { value, place } in all_over("--no-proxy", no_proxy, file.texts("proxy.no_proxy")) {
+    for Sourced { value, place } in all_over("--no-proxy", no_proxy, file.texts("proxy.no_proxy")) {
         let entry = value.trim();
         match Bypass::parse(entry) {
             Some(bypass) => settings.no_proxy.push(bypass),

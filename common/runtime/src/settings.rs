@@ -15,6 +15,8 @@ use vigilmon_model::plural::counted;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::{redact, scalar, text};
 
+#[doc(hidden)]
+pub use self::Sourced as Given;
 use crate::files;
 
 /// The size limit of a config file, which is typically a few kilobytes.
@@ -22,13 +24,13 @@ const FILE_MAX: u64 = 1024 * 1024;
 
 /// A setting's value and its source: a flag or a line of the config file.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Given<T> {
+pub struct Sourced<T> {
     pub value: T,
     /// The source, such as `--http` or `/etc/x.toml:12: http.listen`.
     pub place: String,
 }
 
-impl<T> Given<T> {
+impl<T> Sourced<T> {
     /// A value from a flag or its environment variable.
     pub fn flag(flag: &str, value: T) -> Self {
         let place = flag.to_owned();
@@ -40,13 +42,13 @@ impl<T> Given<T> {
 pub fn all_over(
     flag: &str,
     flag_values: &[String],
-    file: Vec<Given<String>>,
-) -> Vec<Given<String>> {
+    file: Vec<Sourced<String>>,
+) -> Vec<Sourced<String>> {
     match flag_values {
         [] => file,
         flag_values => flag_values
             .iter()
-            .map(|text| Given::flag(flag, text.clone()))
+            .map(|text| Sourced::flag(flag, text.clone()))
             .collect(),
     }
 }
@@ -147,7 +149,7 @@ impl Settings {
     }
 
     /// Reads a string.
-    pub fn text(&mut self, key: &str) -> Option<Given<String>> {
+    pub fn text(&mut self, key: &str) -> Option<Sourced<String>> {
         self.take(key, "a quoted string", |value| match value {
             Value::Text(text) => Some(text),
             _ => None,
@@ -155,10 +157,10 @@ impl Settings {
     }
 
     /// Reads a path, relative to the config file's directory.
-    pub fn path(&mut self, key: &str) -> Option<Given<PathBuf>> {
+    pub fn path(&mut self, key: &str) -> Option<Sourced<PathBuf>> {
         let text = self.text(key)?;
         let directory = self.path.parent().unwrap_or(Path::new(""));
-        Some(Given {
+        Some(Sourced {
             value: directory.join(text.value),
             place: text.place,
         })
@@ -170,7 +172,7 @@ impl Settings {
         flag: &str,
         flag_value: &Option<String>,
         key: &str,
-    ) -> Option<Given<String>> {
+    ) -> Option<Sourced<String>> {
         let file_value = self.text(key);
         flag_or_file(flag, flag_value, file_value)
     }
@@ -181,13 +183,13 @@ impl Settings {
         flag: &str,
         flag_value: &Option<PathBuf>,
         key: &str,
-    ) -> Option<Given<PathBuf>> {
+    ) -> Option<Sourced<PathBuf>> {
         let file_value = self.path(key);
         flag_or_file(flag, flag_value, file_value)
     }
 
     /// Reads an integer and returns it as a string, like a flag's value.
-    pub fn number(&mut self, key: &str) -> Option<Given<String>> {
+    pub fn number(&mut self, key: &str) -> Option<Sourced<String>> {
         self.take(key, "an integer", |value| match value {
             Value::Number(number) => Some(number.to_string()),
             // Templates quote numbers and booleans.
@@ -197,7 +199,7 @@ impl Settings {
     }
 
     /// Reads a boolean.
-    pub fn truth(&mut self, key: &str) -> Option<Given<bool>> {
+    pub fn truth(&mut self, key: &str) -> Option<Sourced<bool>> {
         self.take(key, "true or false", |value| match value {
             Value::Bool(boolean) => Some(boolean),
             Value::Text(text) => scalar::truth(&text).ok(),
@@ -206,7 +208,7 @@ impl Settings {
     }
 
     /// Reads a list of strings, each with its own line number. A single string is accepted too.
-    pub fn texts(&mut self, key: &str) -> Vec<Given<String>> {
+    pub fn texts(&mut self, key: &str) -> Vec<Sourced<String>> {
         let expected = "a list of strings, such as [\"a\", \"b\"]";
         let line = self.values.get(key).map_or(1, |entry| entry.line);
         let list = self.take(key, expected, |value| match value {
@@ -221,7 +223,7 @@ impl Settings {
             _ => None,
         });
         let texts = list.map(|list| list.value).unwrap_or_default();
-        let values = texts.into_iter().map(|(line, value)| Given {
+        let values = texts.into_iter().map(|(line, value)| Sourced {
             value,
             place: self.place(line, key),
         });
@@ -303,7 +305,7 @@ impl Settings {
         key: &str,
         expected: &str,
         read: impl FnOnce(Value) -> Option<T>,
-    ) -> Option<Given<T>> {
+    ) -> Option<Sourced<T>> {
         self.known.insert(key.to_owned());
         if let Some(line) = self.sections.get(key) {
             let field = self.place(*line, key);
@@ -320,7 +322,7 @@ impl Settings {
             self.problems
                 .add(place.as_str(), message, format!("use {expected}"));
         }
-        value.map(|value| Given { value, place })
+        value.map(|value| Sourced { value, place })
     }
 
     fn place(&self, line: usize, key: &str) -> String {
@@ -397,10 +399,10 @@ impl Value {
 fn flag_or_file<T: Clone>(
     flag: &str,
     flag_value: &Option<T>,
-    file_value: Option<Given<T>>,
-) -> Option<Given<T>> {
+    file_value: Option<Sourced<T>>,
+) -> Option<Sourced<T>> {
     match flag_value {
-        Some(value) => Some(Given::flag(flag, value.clone())),
+        Some(value) => Some(Sourced::flag(flag, value.clone())),
         None => file_value,
     }
 }

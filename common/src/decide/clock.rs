@@ -5,7 +5,7 @@
 use vigilmon_model::time::Time;
 
 use super::durable::CompactDurable;
-use super::{MonitorState, Said};
+use super::{LastStatus, MonitorState};
 use crate::incident::IncidentLogOf;
 use crate::warning::{DegradedWarning, Warned};
 
@@ -87,7 +87,7 @@ impl MonitorState {
             .chain(pending_change.as_mut().map(|it| it.time()))
             .chain(backstop.times())
             .chain(downtime.as_mut().map(|it| it.time()))
-            .chain(status_before_restart.as_mut().map(Said::time));
+            .chain(status_before_restart.as_mut().map(LastStatus::time));
         for at in times {
             *at = at.moved(by_millis);
         }
@@ -108,7 +108,7 @@ impl CompactDurable {
             incidents,
             muted_until_not_down: _,
             recovered: _,
-            said,
+            said: last_status,
             muted_regions: _,
             warned,
             flapping,
@@ -138,7 +138,7 @@ impl CompactDurable {
             since
         });
         let times = last_ended_at.iter_mut().chain(degraded_since);
-        for at in times.chain(said.as_mut().map(Said::time)) {
+        for at in times.chain(last_status.as_mut().map(LastStatus::time)) {
             *at = at.moved(by_millis);
         }
         let mut has_timers = false;
@@ -153,7 +153,7 @@ impl CompactDurable {
     }
 }
 
-impl Said {
+impl LastStatus {
     const fn time(&mut self) -> &mut Time {
         let Self { status: _, since } = self;
         since

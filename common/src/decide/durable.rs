@@ -7,7 +7,7 @@ use std::ops::{Deref, DerefMut};
 
 use vigilmon_model::name::Region;
 
-use super::{Durable, Flapping, PassedRegions, PendingOutage, Said};
+use super::{Durable, Flapping, LastStatus, PassedRegions, PendingOutage};
 use crate::incident::{Incident, IncidentLogOf};
 use crate::warning::Warned;
 
@@ -17,7 +17,7 @@ pub(super) struct CompactDurable {
     pub(super) incidents: IncidentLogOf<Box<Incident>>,
     pub(super) muted_until_not_down: bool,
     pub(super) recovered: Vec<Region>,
-    pub(super) said: Option<Said>,
+    pub(super) said: Option<LastStatus>,
     pub(super) muted_regions: Vec<Region>,
     pub(super) warned: Sparse<Warned>,
     pub(super) flapping: Sparse<Flapping>,

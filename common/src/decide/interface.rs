@@ -106,7 +106,7 @@ pub struct DurableOf<I> {
     /// The open incident's affected regions that have voted Up since their last Down, sorted.
     pub recovered: Vec<Region>,
     /// The last published status, so that a restart changes neither the status nor its start time.
-    pub said: Option<Said>,
+    pub said: Option<LastStatus>,
     /// The regions that were failing at a manual resolution, sorted. Each must vote Up before it
     /// can open another regional incident. Global incidents are unaffected.
     pub muted_regions: Vec<Region>,
@@ -138,7 +138,7 @@ impl Default for Durable {
 
 /// A published status and the time at which it began.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Said {
+pub struct LastStatus {
     pub status: Status,
     pub since: Time,
 }

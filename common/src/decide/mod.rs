@@ -41,6 +41,7 @@ mod crash_loop;
 mod current;
 mod declined;
 mod durable;
+mod evaluate;
 mod evidence;
 mod facts;
 mod flapping;
@@ -48,7 +49,6 @@ mod handover;
 mod inconclusive;
 mod interface;
 mod issues;
-mod judge;
 mod manual;
 mod outvoted;
 mod pending;
@@ -82,7 +82,7 @@ pub use flapping::Flapping;
 pub(crate) use inconclusive::is_fault;
 #[doc(hidden)]
 pub use interface::Checks;
-pub use interface::{AgentStatus, CheckNow, Durable, DurableOf, Effect, Input, Said};
+pub use interface::{AgentStatus, CheckNow, Durable, DurableOf, Effect, Input, LastStatus};
 #[doc(hidden)]
 pub use issues::{AgentIssue, AgentIssueKind};
 pub use outvoted::Outvoted;
@@ -94,6 +94,8 @@ pub use view::{RegionView, Status, StatusSummary, View};
 use backstop::Backstop;
 use durable::CompactDurable;
 use facts::Facts;
+#[doc(hidden)]
+pub use interface::LastStatus as Said;
 use region::{Count, RegionState};
 use rounds::Round;
 use rules::Rules;
@@ -141,7 +143,7 @@ pub struct MonitorState {
     status: Status,
     since: Time,
     /// The status before the restart. Cleared by the first verdict.
-    status_before_restart: Option<Said>,
+    status_before_restart: Option<LastStatus>,
     created_at: Time,
     /// Whether the monitor existed before the restart, so that its agents have yet to reconnect.
     was_stored: bool,
@@ -253,7 +255,7 @@ impl MonitorState {
         state
             .durable
             .said
-            .get_or_insert(Said { status, since: now });
+            .get_or_insert(LastStatus { status, since: now });
         // The clock may have been set back since these were stored.
         let CompactDurable {
             flapping,

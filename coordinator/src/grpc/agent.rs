@@ -19,7 +19,7 @@ use tonic::{Request, Response, Status, Streaming};
 use vigilmon_api::api::access::agent::{AgentAccess, AgentTokenRecord};
 use vigilmon_common::id::{AgentId, SessionId, TokenId};
 use vigilmon_common::session::admission::{Fences, Refusal};
-use vigilmon_common::session::coordinator::Judge;
+use vigilmon_common::session::coordinator::ResultValidator;
 use vigilmon_proto::convert::InvalidMessage;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::agent_service_server::AgentService;
@@ -53,7 +53,7 @@ struct LiveSession {
     agent: AgentId,
     token: TokenId,
     /// Requests the session's result validator.
-    validator_requests: mpsc::Sender<oneshot::Sender<Judge>>,
+    validator_requests: mpsc::Sender<oneshot::Sender<ResultValidator>>,
 }
 
 impl AgentSessions {

@@ -12,7 +12,7 @@ use vigilmon_common::redact::{Secret, reject_token};
 use vigilmon_common::storage::disk::MinFree;
 use vigilmon_common::{duration, public_url, scalar};
 use vigilmon_engine::smtp::{Authorities, Hello, Smtp};
-use vigilmon_runtime::settings::{Given, Settings, all_over};
+use vigilmon_runtime::settings::{Settings, Sourced, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
 use vigilmon_runtime::{files, networks, proxy};
 use vigilmon_store::postgres::DatabaseUrl;
@@ -164,7 +164,10 @@ fn settings(
     ((options, logging, extra), problems)
 }
 
-fn flap_hold(Given { value, place }: Given<String>, problems: &mut Problems) -> Option<Duration> {
+fn flap_hold(
+    Sourced { value, place }: Sourced<String>,
+    problems: &mut Problems,
+) -> Option<Duration> {
     let message = match duration::parse(&value) {
         Ok(hold) if hold <= FLAP_HOLD_MAX => return Some(hold),
         Ok(_) => format!("`{value}` is longer than 24h"),
@@ -177,8 +180,10 @@ fn flap_hold(Given { value, place }: Given<String>, problems: &mut Problems) -> 
 fn api_rate(flags: &Flags, file: &mut Settings, problems: &mut Problems) -> Option<NonZeroU32> {
     let in_file = file.number("api.rate");
     let flag = flags.api_rate.clone();
-    let setting = flag.map(|rate| Given::flag("--api-rate", rate)).or(in_file);
-    let Given { value, place } = or_default("--api-rate", setting, API_RATE_DEFAULT);
+    let setting = flag
+        .map(|rate| Sourced::flag("--api-rate", rate))
+        .or(in_file);
+    let Sourced { value, place } = or_default("--api-rate", setting, API_RATE_DEFAULT);
     let rate = scalar::count(&value);
     if rate.is_none() {
         let remedy = "use the number of requests per minute, such as 600, or 0 for no limit";
@@ -193,7 +198,7 @@ fn min_free_space(flags: &Flags, file: &mut Settings, problems: &mut Problems) -
         &flags.min_free_space,
         "store.min_free_space",
     );
-    let Given { value, place } = setting?;
+    let Sourced { value, place } = setting?;
     let parsed = value.parse::<MinFree>().map_err(|error| {
         let message = format!("`{value}` is not a valid amount");
         problems.add(place, message, error.to_string());
@@ -204,7 +209,7 @@ fn min_free_space(flags: &Flags, file: &mut Settings, problems: &mut Problems) -
 fn store_alert_after(flags: &Flags, file: &mut Settings, problems: &mut Problems) -> Duration {
     let flag = "--store-alert-after";
     let setting = file.text_under(flag, &flags.store_alert_after, "store.alert_after");
-    let Given { value, place } = or_default(flag, setting, "1m");
+    let Sourced { value, place } = or_default(flag, setting, "1m");
     let delay = duration::parse(&value).unwrap_or_default();
     // A shorter delay would report an ordinary failover.
     if !(10..=86_400).contains(&delay.as_secs()) {
@@ -223,8 +228,8 @@ fn owners(setting: Option<usize>, problems: &mut Problems) -> usize {
     owners
 }
 
-fn or_default(flag: &str, setting: Option<Given<String>>, default: &str) -> Given<String> {
-    setting.unwrap_or_else(|| Given::flag(flag, default.to_owned()))
+fn or_default(flag: &str, setting: Option<Sourced<String>>, default: &str) -> Sourced<String> {
+    setting.unwrap_or_else(|| Sourced::flag(flag, default.to_owned()))
 }
 
 fn logging(daemon: &DaemonFlags, file: &mut Settings, problems: &mut Problems) -> Logging {
@@ -274,7 +279,7 @@ fn regions(
     (regions, names)
 }
 
-fn display_name(setting: Given<String>, problems: &mut Problems) -> Option<String> {
+fn display_name(setting: Sourced<String>, problems: &mut Problems) -> Option<String> {
     match name::display_name(&setting.value) {
         Ok(name) => Some(name),
         Err(error) => {
@@ -388,8 +393,8 @@ fn sign_up(
     problems: &mut Problems,
 ) -> Option<bool> {
     let in_file = file.truth("accounts.sign_up");
-    let flag = flags.sign_up.map(|value| Given::flag("--sign-up", value));
-    let Given { value, place } = flag.or(in_file)?;
+    let flag = flags.sign_up.map(|value| Sourced::flag("--sign-up", value));
+    let Sourced { value, place } = flag.or(in_file)?;
     if value && lacks_smtp {
         problems.add(
             place,
@@ -400,7 +405,7 @@ fn sign_up(
     Some(value)
 }
 
-fn relay_hello(setting: Given<String>, problems: &mut Problems) -> Option<Hello> {
+fn relay_hello(setting: Sourced<String>, problems: &mut Problems) -> Option<Hello> {
     match Hello::parse(&setting.value) {
         Some(hello) => Some(hello),
         None => {
@@ -414,7 +419,7 @@ fn relay_hello(setting: Given<String>, problems: &mut Problems) -> Option<Hello>
 }
 
 fn read_authorities(
-    setting: Given<PathBuf>,
+    setting: Sourced<PathBuf>,
     server: &str,
     problems: &mut Problems,
 ) -> Option<Authorities> {
@@ -488,15 +493,15 @@ fn secret_url(
     of: &str,
     (flag, url, url_file): (&str, &Option<String>, &Option<PathBuf>),
     file: &mut Settings,
-) -> Result<Option<Given<String>>, Problems> {
+) -> Result<Option<Sourced<String>>, Problems> {
     let in_file = (
         file.text(&format!("{section}.url")),
         file.path(&format!("{section}.url_file")),
     );
-    let url = url.clone().map(|url| Given::flag(flag, url));
+    let url = url.clone().map(|url| Sourced::flag(flag, url));
     let url_file = url_file
         .clone()
-        .map(|path| Given::flag(&format!("{flag}-file"), path));
+        .map(|path| Sourced::flag(&format!("{flag}-file"), path));
     // Either flag overrides both keys of the config file.
     let setting = match (url, url_file) {
         (None, None) => in_file,
@@ -510,8 +515,8 @@ fn secret_url(
             format!("conflicts with {}", path.place),
             "specify only one of them",
         ),
-        (None, Some(Given { value: path, place })) => match files::value(&path) {
-            Ok(value) => return Ok(Some(Given { value, place })),
+        (None, Some(Sourced { value: path, place })) => match files::value(&path) {
+            Ok(value) => return Ok(Some(Sourced { value, place })),
             Err(error) => {
                 let message = match path.to_string_lossy() {
                     // Do not repeat the value, which may contain a password.

@@ -10,7 +10,7 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::Secret;
 use vigilmon_common::text;
 use vigilmon_runtime::files;
-use vigilmon_runtime::settings::{Given, Settings, all_over};
+use vigilmon_runtime::settings::{Settings, Sourced, all_over};
 
 #[derive(Args, Clone, Debug, Default)]
 pub struct OidcFlags {
@@ -73,13 +73,13 @@ pub(super) fn check(
             format!("specify this flag or oidc.{key}, or remove the other OIDC settings"),
         );
     }
-    let issuer = issuer.and_then(|Given { value, place }| {
+    let issuer = issuer.and_then(|Sourced { value, place }| {
         let remedy = "use the provider's issuer URL, such as https://accounts.google.com";
         Issuer::parse(text::value(&value).unwrap_or_default())
             .map_err(|error| problems.add(place, error.to_string(), remedy))
             .ok()
     });
-    let client_id = client_id.and_then(|given| credential(given, problems));
+    let client_id = client_id.and_then(|setting| credential(setting, problems));
     let secret = read_secret(secret, secret_file, problems);
     let mut join = JoinRules::default();
     for rule in rules.iter().filter(|rule| !rule.value.trim().is_empty()) {
@@ -97,7 +97,7 @@ pub(super) fn check(
 fn secret_sources(
     flags: &OidcFlags,
     file: &mut Settings,
-) -> (Option<Given<String>>, Option<Given<PathBuf>>) {
+) -> (Option<Sourced<String>>, Option<Sourced<PathBuf>>) {
     let in_file = (
         file.text("oidc.client_secret"),
         file.path("oidc.client_secret_file"),
@@ -107,16 +107,16 @@ fn secret_sources(
         (secret, path) => (
             secret
                 .clone()
-                .map(|it| Given::flag("--oidc-client-secret", it)),
+                .map(|it| Sourced::flag("--oidc-client-secret", it)),
             path.clone()
-                .map(|it| Given::flag("--oidc-client-secret-file", it)),
+                .map(|it| Sourced::flag("--oidc-client-secret-file", it)),
         ),
     }
 }
 
 fn read_secret(
-    secret: Option<Given<String>>,
-    path: Option<Given<PathBuf>>,
+    secret: Option<Sourced<String>>,
+    path: Option<Sourced<PathBuf>>,
     problems: &mut Problems,
 ) -> Option<String> {
     match (secret, path) {
@@ -127,7 +127,7 @@ fn read_secret(
             None
         }
         // The path is not shown, because it could be the secret itself.
-        (None, Some(Given { value, place })) => {
+        (None, Some(Sourced { value, place })) => {
             let remedy = "specify a file that contains the client secret";
             files::value(&value)
                 .map_err(|error| {
@@ -138,7 +138,10 @@ fn read_secret(
     }
 }
 
-fn credential(Given { value, place }: Given<String>, problems: &mut Problems) -> Option<String> {
+fn credential(
+    Sourced { value, place }: Sourced<String>,
+    problems: &mut Problems,
+) -> Option<String> {
     let remedy = "copy the value from the client's settings at the provider";
     text::value(&value)
         .map(str::to_owned)

@@ -5,10 +5,10 @@ use std::net::SocketAddr;
 use vigilmon_common::name::Region;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::server_names::{self, GIVEN_MAX};
-use vigilmon_runtime::settings::Given;
+use vigilmon_runtime::settings::Sourced;
 use vigilmon_runtime::telemetry::Format;
 
-pub(super) fn address(setting: &Given<String>, problems: &mut Problems) -> SocketAddr {
+pub(super) fn address(setting: &Sourced<String>, problems: &mut Problems) -> SocketAddr {
     setting.value.parse().unwrap_or_else(|_| {
         let remedy = "use an IP address and port, such as 127.0.0.1:8440 or [::]:8440";
         let message = format!("`{}` is not a valid listen address", setting.value);
@@ -18,7 +18,7 @@ pub(super) fn address(setting: &Given<String>, problems: &mut Problems) -> Socke
 }
 
 /// Parses an advertised address. An `https://` prefix is allowed, as in the agent's settings.
-pub(super) fn host_and_port(setting: &Given<String>, problems: &mut Problems) -> String {
+pub(super) fn host_and_port(setting: &Sourced<String>, problems: &mut Problems) -> String {
     let text = setting
         .value
         .trim()
@@ -41,9 +41,9 @@ pub(super) fn host_and_port(setting: &Given<String>, problems: &mut Problems) ->
 }
 
 /// Parses region IDs and rejects duplicates.
-pub(crate) fn regions(texts: &[Given<String>], problems: &mut Problems) -> Vec<Region> {
+pub(crate) fn regions(texts: &[Sourced<String>], problems: &mut Problems) -> Vec<Region> {
     let mut regions: Vec<Region> = Vec::new();
-    for Given { value: text, place } in texts {
+    for Sourced { value: text, place } in texts {
         match Region::parse(text) {
             Ok(region) if regions.contains(&region) => {
                 let message = format!("duplicate region `{text}`");
@@ -60,9 +60,9 @@ pub(crate) fn regions(texts: &[Given<String>], problems: &mut Problems) -> Vec<R
 }
 
 /// Parses the additional names for the gRPC certificate.
-pub(super) fn server_names(texts: &[Given<String>], problems: &mut Problems) -> Vec<String> {
+pub(super) fn server_names(texts: &[Sourced<String>], problems: &mut Problems) -> Vec<String> {
     let mut names = Vec::new();
-    for Given { value: text, place } in texts {
+    for Sourced { value: text, place } in texts {
         match server_names::canonical(text) {
             Ok(name) => names.push(name),
             Err(error) => {
@@ -81,7 +81,7 @@ pub(super) fn server_names(texts: &[Given<String>], problems: &mut Problems) -> 
     names
 }
 
-pub(super) fn format(setting: &Given<String>, problems: &mut Problems) -> Format {
+pub(super) fn format(setting: &Sourced<String>, problems: &mut Problems) -> Format {
     match setting.value.as_str() {
         "text" => Format::Text,
         "json" => Format::Json,

@@ -4,7 +4,7 @@
 use clap::Args;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::storage::retention::{self, Retention};
-use vigilmon_runtime::settings::{Given, Settings};
+use vigilmon_runtime::settings::{Settings, Sourced};
 
 // A doc comment would replace the description of the command.
 #[derive(Args, Clone, Debug, Default)]
@@ -57,12 +57,12 @@ impl StorageFlags {
         file: &mut Settings,
         problems: &mut Problems,
     ) -> ExtraOptions {
-        let mut period = |name: &str, given| {
+        let mut period = |name: &str, setting| {
             let (flag, key) = (
                 format!("--{name}-retention"),
                 format!("store.{name}_retention"),
             );
-            let Given { value, place } = file.text_under(&flag, given, &key)?;
+            let Sourced { value, place } = file.text_under(&flag, setting, &key)?;
             retention::parse(&value).unwrap_or_else(|error| {
                 let message = format!("`{value}` is not a valid retention period");
                 problems.add(place, message, error.to_string());

@@ -22,7 +22,7 @@ use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_model::problem::Problems;
 use vigilmon_model::schedule::CheckSpec;
 use vigilmon_runtime::clock::{Stopwatch, by_timers};
-use vigilmon_runtime::settings::Given;
+use vigilmon_runtime::settings::Sourced;
 
 use super::Checker;
 use super::failure::{self, SystemRoutes};
@@ -43,9 +43,9 @@ const LOOK_UP_EVERY: Duration = Duration::from_secs(60);
 const LOOK_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Parses the configured reference targets, ignoring blank entries.
-pub fn read(configured: &[Given<String>], problems: &mut Problems) -> Vec<HostPort> {
+pub fn read(configured: &[Sourced<String>], problems: &mut Problems) -> Vec<HostPort> {
     let configured = configured.iter().filter(|one| !one.value.trim().is_empty());
-    if let Some(Given { value: _, place }) = configured.clone().nth(REFERENCES_MAX) {
+    if let Some(Sourced { value: _, place }) = configured.clone().nth(REFERENCES_MAX) {
         let message = format!(
             "too many reference targets ({}, limit {REFERENCES_MAX})",
             configured.clone().count()

@@ -11,7 +11,7 @@ use vigilmon_model::problem::Problems;
 use vigilmon_model::redact::reject_token;
 use vigilmon_model::schedule::Limits;
 use vigilmon_runtime::capacity::{self, CHECKS_MAX};
-use vigilmon_runtime::settings::{Given, Settings, all_over};
+use vigilmon_runtime::settings::{Settings, Sourced, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
 use vigilmon_runtime::{networks, proxy, tls};
 
@@ -56,7 +56,9 @@ pub(super) fn check(
     let references = references::read(&targets, &mut problems);
     let checks = file.number("limits.checks");
     let by_flag = flags.checks.clone();
-    let checks = by_flag.map(|text| Given::flag("--checks", text)).or(checks);
+    let checks = by_flag
+        .map(|text| Sourced::flag("--checks", text))
+        .or(checks);
     let limits = check_checks(checks, &mut problems);
     let metrics = file.text_under("--metrics", &flags.metrics, "metrics.listen");
     let metrics = metrics.and_then(|setting| check_listen(setting, &mut problems));
@@ -65,7 +67,7 @@ pub(super) fn check(
     let format = file.text_under("--log-format", &flags.log_format, "log.format");
     let log_format = check_format(format, &mut problems);
     let data = file.path_under("--data", &flags.data, "data_dir");
-    let data = data.map(|Given { value, place }| {
+    let data = data.map(|Sourced { value, place }| {
         reject_token(&place, &value.to_string_lossy(), &mut problems);
         value
     });
@@ -106,7 +108,7 @@ pub(super) fn check(
 
 /// Without a usable token, it is unknown whether the coordinator and the region must be set.
 fn check_coordinators(
-    setting: &[Given<String>],
+    setting: &[Sourced<String>],
     token: Option<&Credential>,
     problems: &mut Problems,
 ) -> Option<Coordinators> {
@@ -128,7 +130,7 @@ fn check_coordinators(
     if setting.is_empty() {
         refuse("--coordinator", &InvalidCoordinator::None);
     }
-    for Given { value, place } in setting {
+    for Sourced { value, place } in setting {
         if let Err(error) = Coordinators::parse(&[value]) {
             refuse(place, &error);
         }
@@ -141,12 +143,12 @@ fn check_coordinators(
 }
 
 fn check_region(
-    setting: Option<Given<String>>,
+    setting: Option<Sourced<String>>,
     token: Option<&Credential>,
     problems: &mut Problems,
 ) -> Option<Region> {
     let bound = token.and_then(Credential::as_join).map(JoinToken::region);
-    let Some(Given { value, place }) = setting else {
+    let Some(Sourced { value, place }) = setting else {
         if matches!(token, Some(Credential::Agent(_))) {
             let remedy = "specify the region of the agent token, such as --region eu-west, or use \
                 a join token";
@@ -173,7 +175,7 @@ fn check_region(
 }
 
 fn check_name(
-    setting: Option<Given<String>>,
+    setting: Option<Sourced<String>>,
     bound: Option<&Name>,
     env: &Surroundings,
     problems: &mut Problems,
@@ -181,8 +183,8 @@ fn check_name(
     let host = env
         .host_name
         .clone()
-        .map(|name| Given::flag("--name", name));
-    let Some(Given { value, place }) = setting.or(host) else {
+        .map(|name| Sourced::flag("--name", name));
+    let Some(Sourced { value, place }) = setting.or(host) else {
         problems.add(
             "--name",
             "cannot read the hostname",
@@ -212,8 +214,8 @@ fn check_name(
     Some(name)
 }
 
-fn check_ca(setting: Given<PathBuf>, problems: &mut Problems) -> Option<Vec<u8>> {
-    let Given { value: path, place } = setting;
+fn check_ca(setting: Sourced<PathBuf>, problems: &mut Problems) -> Option<Vec<u8>> {
+    let Sourced { value: path, place } = setting;
     let read = tls::read(&path).and_then(|pem| {
         tls::certificates(&pem, &path.display().to_string())?;
         Ok(pem)
@@ -224,7 +226,7 @@ fn check_ca(setting: Given<PathBuf>, problems: &mut Problems) -> Option<Vec<u8>>
         .ok()
 }
 
-fn check_checks(setting: Option<Given<String>>, problems: &mut Problems) -> Limits {
+fn check_checks(setting: Option<Sourced<String>>, problems: &mut Problems) -> Limits {
     let default = capacity::standalone();
     let checks = setting.and_then(|it| parse_count(it, "checks", CHECKS_MAX, problems));
     Limits {
@@ -234,12 +236,12 @@ fn check_checks(setting: Option<Given<String>>, problems: &mut Problems) -> Limi
 }
 
 pub(super) fn parse_count(
-    setting: Given<String>,
+    setting: Sourced<String>,
     unit: &str,
     max: u32,
     problems: &mut Problems,
 ) -> Option<u32> {
-    let Given { value, place } = setting;
+    let Sourced { value, place } = setting;
     let count = value.parse().ok().filter(|count| (1..=max).contains(count));
     if count.is_none() {
         let message = format!("`{value}` is not a valid number of {unit}");
@@ -248,7 +250,7 @@ pub(super) fn parse_count(
     count
 }
 
-fn check_listen(setting: Given<String>, problems: &mut Problems) -> Option<SocketAddr> {
+fn check_listen(setting: Sourced<String>, problems: &mut Problems) -> Option<SocketAddr> {
     let address = setting.value.parse().ok();
     if address.is_none() {
         let message = format!("`{}` is not a valid listen address", setting.value);
@@ -258,8 +260,8 @@ fn check_listen(setting: Given<String>, problems: &mut Problems) -> Option<Socke
     address
 }
 
-fn check_filter(setting: Option<Given<String>>, problems: &mut Problems) -> String {
-    let Some(Given { value, place }) = setting else {
+fn check_filter(setting: Option<Sourced<String>>, problems: &mut Problems) -> String {
+    let Some(Sourced { value, place }) = setting else {
         return FILTER_DEFAULT.to_owned();
     };
     if let Err(error) = telemetry::check(&value) {
@@ -268,7 +270,7 @@ fn check_filter(setting: Option<Given<String>>, problems: &mut Problems) -> Stri
     value
 }
 
-fn check_format(setting: Option<Given<String>>, problems: &mut Problems) -> Format {
+fn check_format(setting: Option<Sourced<String>>, problems: &mut Problems) -> Format {
     match setting.as_ref().map(|setting| setting.value.as_str()) {
         None | Some("text") => Format::Text,
         Some("json") => Format::Json,

@@ -6,7 +6,7 @@ use clap::Args;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::redact::reject_token;
 use vigilmon_model::schedule::SCRIPTS_DEFAULT;
-use vigilmon_runtime::settings::{Given, Settings};
+use vigilmon_runtime::settings::{Settings, Sourced};
 
 use super::check::parse_count;
 
@@ -36,10 +36,10 @@ impl ScriptFlags {
     /// Returns `None` if scripts are disabled.
     pub fn check(&self, file: &mut Settings, problems: &mut Problems) -> Option<ScriptOptions> {
         let flag = self.max_scripts.clone();
-        let flag = flag.map(|text| Given::flag("--max-scripts", text));
+        let flag = flag.map(|text| Sourced::flag("--max-scripts", text));
         let limit = flag.or(file.number("limits.scripts"));
         let limit = limit.and_then(|it| parse_count(it, "scripts", SCRIPTS_MAX, problems));
-        let Given { value, place } = file.path_under("--scripts", &self.scripts, "scripts")?;
+        let Sourced { value, place } = file.path_under("--scripts", &self.scripts, "scripts")?;
         if reject_token(&place, &value.to_string_lossy(), problems) {
             return None;
         }

@@ -7,7 +7,7 @@ use vigilmon_model::join_token::Credential;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::redact::contains_token;
 use vigilmon_model::text;
-use vigilmon_runtime::settings::Given;
+use vigilmon_runtime::settings::Sourced;
 use vigilmon_runtime::{files, volume};
 
 /// The variable that contains the token itself.
@@ -18,16 +18,16 @@ const CREATE: &str = "create one with `vigilmon agent token add --region REGION 
 pub(super) fn read(
     flag: Option<&PathBuf>,
     variable: Option<&str>,
-    file: Option<Given<PathBuf>>,
+    file: Option<Sourced<PathBuf>>,
     problems: &mut Problems,
 ) -> Option<Credential> {
-    let flag = flag.map(|path| Given::flag("--token-file", path.clone()));
+    let flag = flag.map(|path| Sourced::flag("--token-file", path.clone()));
     let (setting, source) = match (flag, variable, file) {
         (Some(path), _, _) | (None, None, Some(path)) => {
             let source = format!(" in {}", describe(&path.value));
             (read_file(path, problems)?, source)
         }
-        (None, Some(token), _) => (Given::flag(VARIABLE, token.to_owned()), String::new()),
+        (None, Some(token), _) => (Sourced::flag(VARIABLE, token.to_owned()), String::new()),
         (None, None, None) => {
             let remedy = format!(
                 "{CREATE}, and put it in this variable (not VIGILMON_TOKEN) or in a file \
@@ -46,15 +46,15 @@ pub(super) fn read(
         .ok()
 }
 
-fn read_file(path: Given<PathBuf>, problems: &mut Problems) -> Option<Given<String>> {
-    let Given { value: path, place } = path;
+fn read_file(path: Sourced<PathBuf>, problems: &mut Problems) -> Option<Sourced<String>> {
+    let Sourced { value: path, place } = path;
     // Not `files::value`, because a join token may be wrapped over several lines.
     match files::text(&path, files::VALUE_MAX) {
         Ok(value) if text::value(&value) == Err(text::InvalidValue::Empty) => {
             let message = format!("{} is empty", describe(&path));
             problems.add(place, message, format!("put a token in it; {CREATE}"));
         }
-        Ok(value) => return Some(Given { value, place }),
+        Ok(value) => return Some(Sourced { value, place }),
         Err(_) if contains_token(&path.to_string_lossy()) => {
             let remedy = format!("specify a file, or set {VARIABLE} to the token instead");
             problems.add(place, "found a token instead of a file name", remedy);

@@ -36,9 +36,11 @@ mod sync;
 mod validation;
 
 pub use sync::SNAPSHOT_PART;
-pub use validation::{Judge, KEPT_FOR};
+pub use validation::{KEPT_FOR, ResultValidator};
 
 use sync::Transfer;
+#[doc(hidden)]
+pub use validation::ResultValidator as Judge;
 
 /// The most unacknowledged results per agent. At a round trip of 10 ms, this allows 400,000 per second.
 pub const CREDITS: u32 = 4096;
@@ -131,7 +133,7 @@ pub struct Admitted {
 
 #[derive(Debug)]
 pub struct CoordinatorEnd {
-    judge: Judge,
+    validator: ResultValidator,
     position: Position,
     snapshot: Transfer,
     stale_keepalives: u32,
@@ -171,7 +173,7 @@ impl CoordinatorEnd {
         })));
         let monitors = admitted.assignment.monitors.iter();
         let mut end = Self {
-            judge: Judge {
+            validator: ResultValidator {
                 agent: admitted.agent,
                 assigned: monitors.map(Assigned::monitor).collect(),
                 offset,
@@ -221,7 +223,7 @@ impl CoordinatorEnd {
     /// times are unchanged.
     pub fn clock_stepped(&mut self, by_millis: i64) {
         let Self {
-            judge,
+            validator,
             position: _,
             snapshot: _,
             stale_keepalives: _,
@@ -237,11 +239,11 @@ impl CoordinatorEnd {
         for at in [last_received, next_keepalive] {
             *at = at.moved(by_millis);
         }
-        let Judge {
+        let ResultValidator {
             agent: _,
             assigned: _,
             offset,
-        } = judge;
+        } = validator;
         offset.stepped(by_millis);
     }
 
@@ -253,8 +255,8 @@ impl CoordinatorEnd {
 
     /// The validator for this agent's results, which Backfill also uses.
     #[must_use]
-    pub const fn judge(&self) -> &Judge {
-        &self.judge
+    pub const fn judge(&self) -> &ResultValidator {
+        &self.validator
     }
 
     /// Whether all received results are acknowledged.
@@ -279,7 +281,7 @@ impl CoordinatorEnd {
             AgentMessage::Gap(gap) => out.push(Effect::Gap(gap)),
             AgentMessage::Answer { nonce, mut answer } => {
                 if let Ok(result) = &mut answer {
-                    result.agent = self.judge.agent;
+                    result.agent = self.validator.agent;
                 }
                 out.push(Effect::Answer { nonce, answer });
             }
@@ -303,7 +305,7 @@ impl CoordinatorEnd {
         }
         self.next_seq = end;
         let mut refused = Vec::new();
-        let results = self.judge.usable(batch, now, &mut refused);
+        let results = self.validator.usable(batch, now, &mut refused);
         self.refused.extend(refused);
         let seq = end - 1;
         out.push(Effect::Results { results, seq });
@@ -323,7 +325,7 @@ impl CoordinatorEnd {
     }
 
     fn summary(&mut self, mut entries: Vec<SummaryEntry>, out: &mut Vec<Effect>) {
-        entries.retain(|entry| self.judge.assigned.contains(&entry.monitor));
+        entries.retain(|entry| self.validator.assigned.contains(&entry.monitor));
         if !entries.is_empty() {
             out.push(Effect::Summary(entries));
         }
@@ -339,8 +341,8 @@ impl CoordinatorEnd {
     }
 
     fn on_keepalive(&mut self, keepalive: Keepalive, now: Time, out: &mut Vec<Effect>) {
-        self.judge.offset.note(keepalive.clock, now);
-        let skew = self.judge.offset.off_by();
+        self.validator.offset.note(keepalive.clock, now);
+        let skew = self.validator.offset.off_by();
         if skew.is_some() != self.clock_skewed {
             self.clock_skewed = skew.is_some();
             out.push(Effect::ClockOff(skew));

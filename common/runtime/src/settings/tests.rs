@@ -100,7 +100,7 @@ fn flags_override_the_file_and_are_recorded_as_the_source() {
     let file = || parse("listen = \"file\"\nmany = [\"file\"]\n");
     let flag = || "flag".to_owned();
     let listen = file().text_under("--listen", &Some(flag()), "listen");
-    assert_eq!(listen, Some(Given::flag("--listen", flag())));
+    assert_eq!(listen, Some(Sourced::flag("--listen", flag())));
     let listen = file().text_under("--listen", &None, "listen").unwrap();
     assert_eq!(
         (listen.value.as_str(), listen.place.as_str()),

@@ -10,7 +10,7 @@ use tonic::{Status, Streaming};
 use vigilmon_api::api::access::agent::AgentTokenRecord;
 use vigilmon_common::id::SessionId;
 use vigilmon_common::name::Region;
-use vigilmon_common::session::coordinator::{CREDITS, Judge};
+use vigilmon_common::session::coordinator::{CREDITS, ResultValidator};
 use vigilmon_common::session::messages::{Ack, FIRST_SEQ};
 use vigilmon_proto::convert::session::{ack_to_wire, batch_from_wire};
 use vigilmon_proto::v1;
@@ -47,7 +47,7 @@ async fn receive(
     };
     let session = open.session.as_ref().try_into().map(SessionId::from_bytes);
     let session = session.map_err(|_| Status::invalid_argument("session: must be 16 bytes"))?;
-    let judge = judge(service, token, session).await?;
+    let validator = validate(service, token, session).await?;
     let stop = service.tasks.stop_token();
     let mut next_seq = FIRST_SEQ;
     loop {
@@ -63,7 +63,7 @@ async fn receive(
                 "every message after `open` must be `results`",
             ));
         };
-        if !service.access.is_live(judge.agent, session) {
+        if !service.access.is_live(validator.agent, session) {
             return Err(session_ended());
         }
         let received = batch.first_seq;
@@ -71,7 +71,7 @@ async fn receive(
             let text = format!("expected sequence number {next_seq}, received {received}");
             return Err(Status::invalid_argument(text));
         }
-        let ack = store(service, &token.region, &judge, batch).await?;
+        let ack = store(service, &token.region, &validator, batch).await?;
         next_seq = ack.seq + 1;
         fault::point("before-ack");
         if out.send(Ok(ack_to_wire(&ack))).await.is_err() {
@@ -81,11 +81,11 @@ async fn receive(
 }
 
 /// Fetches the result validator from the live session.
-async fn judge(
+async fn validate(
     service: &Service,
     token: &AgentTokenRecord,
     session: SessionId,
-) -> Result<Judge, Status> {
+) -> Result<ResultValidator, Status> {
     let live = service
         .live()
         .get(&session)
@@ -105,7 +105,7 @@ async fn judge(
 async fn store(
     service: &Service,
     region: &Region,
-    validator: &Judge,
+    validator: &ResultValidator,
     wire: v1::ResultBatch,
 ) -> Result<Ack, Status> {
     let now = service.access.clock().now();

@@ -24,7 +24,7 @@ use vigilmon_common::result::CheckResult;
 use vigilmon_common::session::admission;
 use vigilmon_common::session::assignment::Snapshot;
 use vigilmon_common::session::coordinator::{
-    Admitted, Closed, CoordinatorEnd, Effect, Input, Judge,
+    Admitted, Closed, CoordinatorEnd, Effect, Input, ResultValidator,
 };
 use vigilmon_common::session::messages::{AgentMessage, CloseReason, CoordinatorMessage, Hello};
 use vigilmon_proto::convert::session::{agent_message_from_wire, coordinator_message_to_wire};
@@ -98,7 +98,7 @@ struct Session {
     inbound: Streaming<v1::AgentMessage>,
     out: Outbound,
     from_engine: mpsc::Receiver<ToAgent>,
-    validator_requests: mpsc::Receiver<oneshot::Sender<Judge>>,
+    validator_requests: mpsc::Receiver<oneshot::Sender<ResultValidator>>,
     in_flight: FuturesOrdered<InFlightBatch>,
     snapshot: Option<BoxFuture<'static, Result<Snapshot, CommandError>>>,
     stop: CancellationToken,
@@ -111,7 +111,7 @@ enum Event {
     Engine(Option<ToAgent>),
     Stored(Stored),
     Snapshot(Result<Snapshot, CommandError>),
-    ValidatorRequest(oneshot::Sender<Judge>),
+    ValidatorRequest(oneshot::Sender<ResultValidator>),
     Time,
     Stop,
     Disconnected,
@@ -154,11 +154,11 @@ impl Session {
             other => error::status(other),
         })?;
         service.access.forget_removed(&mut service.fences());
-        let (judge, validator_requests) = mpsc::channel(1);
+        let (validator, validator_requests) = mpsc::channel(1);
         let live = LiveSession {
             agent,
             token: token.id,
-            validator_requests: judge,
+            validator_requests: validator,
         };
         service.live().insert(id, live);
         let mut effects = Vec::new();

@@ -6,7 +6,9 @@ use std::num::NonZeroU8;
 use std::time::Duration;
 
 use vigilmon_common::annotations::Annotations;
-use vigilmon_common::decide::{Durable, Flapping, PassedRegions, PendingOutage, Said, Status};
+use vigilmon_common::decide::{
+    Durable, Flapping, LastStatus, PassedRegions, PendingOutage, Status,
+};
 use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, WarningId};
 use vigilmon_common::incident::IncidentLog;
 use vigilmon_common::monitor::CheckHash;
@@ -248,7 +250,7 @@ pub(super) fn durable(
     let recovered = m.recovered_regions.iter().map(|r| region(r));
     let passed = m.passed_regions.iter().map(|r| region(r));
     let passed: Vec<_> = passed.collect::<Result<_, _>>()?;
-    let last_status = Status::parse(&m.status).map(|status| Said {
+    let last_status = Status::parse(&m.status).map(|status| LastStatus {
         status,
         since: time(m.status_since_ms),
     });

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use vigilmon_common::annotations::AnnotationsDraft;
-use vigilmon_common::decide::{Durable, Flapping, Said, Status};
+use vigilmon_common::decide::{Durable, Flapping, LastStatus, Status};
 use vigilmon_common::heartbeat::{
     self, Downtime, EarlyEnd, EarlyEnds, Heartbeat, HeartbeatDraft, KeptBody, LastPing, Method,
     OpenRun, Ping, PingToken, Signal, Unobserved,
@@ -272,7 +272,7 @@ pub(super) fn durable(n: u64, open: Option<Incident>) -> Durable {
         }),
         muted_regions: vec![region(1)],
         recovered: vec![region(2)],
-        said: Some(Said {
+        said: Some(LastStatus {
             status: Status::Degraded,
             since: DAY_START,
         }),

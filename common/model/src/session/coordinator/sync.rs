@@ -60,7 +60,7 @@ impl CoordinatorEnd {
         }
         self.position = snapshot.position;
         let monitors = snapshot.monitors.iter();
-        self.judge.assigned = monitors.map(Assigned::monitor).collect();
+        self.validator.assigned = monitors.map(Assigned::monitor).collect();
         self.send_snapshot(snapshot, out);
     }
 
@@ -93,10 +93,10 @@ impl CoordinatorEnd {
         }
         self.position = delta.position;
         for monitor in &delta.removes {
-            self.judge.assigned.remove(monitor);
+            self.validator.assigned.remove(monitor);
         }
         let upserts = delta.upserts.iter().map(Assigned::monitor);
-        self.judge.assigned.extend(upserts);
+        self.validator.assigned.extend(upserts);
         out.push(Effect::Send(CoordinatorMessage::Delta(delta)));
     }
 }

@@ -17,14 +17,14 @@ const DELAY_MAX: Duration = Duration::from_secs(30);
 
 /// The validator for one agent's results.
 #[derive(Clone, Debug)]
-pub struct Judge {
+pub struct ResultValidator {
     pub agent: AgentId,
     pub assigned: HashSet<MonitorId>,
     /// The agent's clock offset.
     pub offset: Offset,
 }
 
-impl Judge {
+impl ResultValidator {
     /// Returns the valid results with the agent's ID, and with start times on the coordinator's
     /// clock. Appends the others to `refused`.
     pub fn usable(&self, batch: Batch, now: Time, refused: &mut Vec<Refused>) -> Vec<CheckResult> {
@@ -36,7 +36,7 @@ impl Judge {
         )
     }
 
-    /// Like [`Judge::usable`], but `accepts` decides which monitors are valid. Backfill uses this,
+    /// Like [`ResultValidator::usable`], but `accepts` decides which monitors are valid. Backfill uses this,
     /// because a monitor may have been reassigned while the agent was disconnected.
     pub fn usable_for(
         &self,

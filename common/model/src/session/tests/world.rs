@@ -10,7 +10,7 @@ use crate::outcome::Outcome;
 use crate::result::{CheckResult, Run};
 use crate::session::agent::{self, AgentEnd, Limits};
 use crate::session::assignment::{Assigned, Delta, Position, Snapshot, digest};
-use crate::session::coordinator::{self, Admitted, CREDITS, CoordinatorEnd, Judge};
+use crate::session::coordinator::{self, Admitted, CREDITS, CoordinatorEnd, ResultValidator};
 use crate::session::messages::{Ack, AgentMessage, Batch, CheckNow, CoordinatorMessage, Target};
 use crate::session::testing::{
     agent as agent_id, assigned, at, down, monitor, result, session, settings,
@@ -92,7 +92,7 @@ pub(super) struct World {
 
 /// The Backfill stream, both directions.
 struct Backfill {
-    judge: Judge,
+    validator: ResultValidator,
     batches: VecDeque<Batch>,
     acks: VecDeque<Ack>,
 }
@@ -246,7 +246,7 @@ impl World {
             }
             agent::Effect::OpenBackfill(_) => {
                 self.backfill = self.coordinator.as_ref().map(|end| Backfill {
-                    judge: end.judge().clone(),
+                    validator: end.judge().clone(),
                     batches: VecDeque::new(),
                     acks: VecDeque::new(),
                 });
@@ -349,7 +349,7 @@ impl World {
         if let Some(batch) = backfill.batches.pop_front() {
             let seq = batch.end_seq() - 1;
             let mut refused = Vec::new();
-            let usable = backfill.judge.usable(batch, self.now, &mut refused);
+            let usable = backfill.validator.usable(batch, self.now, &mut refused);
             self.refused += refused.len();
             let keys = keys(&usable);
             self.durable.extend(keys.iter().copied());

@@ -5,7 +5,7 @@ use vigilmon_model::time::Time;
 
 use super::region::{RegionState, tally};
 use super::voter::{Vote, Voter};
-use super::{Activity, Effect, MonitorState, STEPS_MAX, Said, Status, WARM_UP};
+use super::{Activity, Effect, LastStatus, MonitorState, STEPS_MAX, Status, WARM_UP};
 use crate::incident::Scope;
 
 impl MonitorState {
@@ -157,7 +157,7 @@ impl MonitorState {
                 to: status,
             });
             let since = self.since;
-            self.durable.said = Some(Said { status, since });
+            self.durable.said = Some(LastStatus { status, since });
             self.unsaved = true;
         }
     }
