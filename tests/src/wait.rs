@@ -14,11 +14,7 @@ pub fn until<T>(description: &str, timeout: Duration, probe: impl FnMut() -> Opt
 
 /// Like [`until_true`], but polls less often, for a condition that starts a process.
 #[track_caller]
-pub fn until_a_command_says(
-    description: &str,
-    timeout: Duration,
-    mut condition: impl FnMut() -> bool,
-) {
+pub fn until_true_slow(description: &str, timeout: Duration, mut condition: impl FnMut() -> bool) {
     poll(SLOW_POLL_INTERVAL, description, timeout, || {
         condition().then_some(())
     });

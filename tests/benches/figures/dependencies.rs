@@ -69,7 +69,7 @@ fn measure(dependents: usize) -> Outage {
     let hits = parent.hits();
     let first = hits.iter().find(|hit| hit.status == 503);
     let first = first.expect("the parent has failed").at;
-    wait::until_a_command_says("all monitors are down", WAIT_TIMEOUT, || {
+    wait::until_true_slow("all monitors are down", WAIT_TIMEOUT, || {
         metrics::monitors_down(&up) == all
     });
     // This gives any further notification time to arrive.

@@ -30,7 +30,7 @@ pub(crate) fn print() {
         cluster.nodes[former].process().signal(signal);
         leader = cluster.leader_among(&cluster.others(former));
         let served = start.elapsed();
-        wait::until_a_command_says("all agents are back", WAIT_TIMEOUT, || {
+        wait::until_true_slow("all agents are back", WAIT_TIMEOUT, || {
             let all = cluster.nodes[leader].cli().rows(&["agent", "list"]);
             all.iter()
                 .filter(|agent| agent["state"] == "connected")

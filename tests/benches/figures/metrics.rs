@@ -32,7 +32,7 @@ pub(crate) fn monitors_unknown(up: &Up) -> u64 {
 }
 
 pub(crate) fn wait_until_up(up: &Up, monitors: u64) {
-    wait::until_a_command_says("all monitors are up", UP_TIMEOUT, || {
+    wait::until_true_slow("all monitors are up", UP_TIMEOUT, || {
         monitors_up(up) >= monitors
     });
 }

@@ -55,7 +55,7 @@ fn requests(outages: usize) {
     cli.ok(&["channel", "add", "hook", "--webhook", &url(&sink, "take")]);
     fail_all(&up, outages);
     wait_for_last(&sink, outages);
-    wait::until_a_command_says("nothing waits for the chat", DELIVERY_TIMEOUT, || {
+    wait::until_true_slow("nothing waits for the chat", DELIVERY_TIMEOUT, || {
         cli.rows(&["channel", "deliveries", "team"])[0]["result"] == "sent"
     });
     let (chat, hook) = (slack.posts().len(), sink.lock().len());

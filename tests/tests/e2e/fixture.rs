@@ -124,7 +124,7 @@ impl Fixture {
     /// Waits for a monitor's status.
     #[track_caller]
     pub(crate) fn wait_for_status(&self, name: &str, status: &str) {
-        wait::until_a_command_says(&format!("{name} is {status}"), WAIT_TIMEOUT, || {
+        wait::until_true_slow(&format!("{name} is {status}"), WAIT_TIMEOUT, || {
             self.monitor(name)["status"] == status
         });
     }

@@ -43,7 +43,7 @@ impl RegionsWithDns {
             resolvers.push(Dnsmasq::start_at((resolver, 53).into(), dns_options));
             agents.push(start_agent(&up, region, resolver));
         }
-        wait::until_a_command_says("all agents are connected", WAIT_TIMEOUT, || {
+        wait::until_true_slow("all agents are connected", WAIT_TIMEOUT, || {
             agents.iter_mut().for_each(Process::must_run);
             cli.rows(&["agent", "list"]).len() == regions.len()
         });

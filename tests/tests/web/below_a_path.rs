@@ -97,7 +97,7 @@ fn assert_live_status_changes(fixture: &ProxyFixture, browser: &Browser) {
         let rows = fixture.up.cli().rows(&["monitor", "list"]);
         rows.iter().filter(|row| row["status"] == "down").count()
     };
-    wait::until_a_command_says("both are down", WAIT_TIMEOUT, || down() == 2);
+    wait::until_true_slow("both are down", WAIT_TIMEOUT, || down() == 2);
     wait::until_true("the open page says so", LIVE_UPDATE_TIMEOUT, || {
         verdict_is("All monitors are down")
     });
@@ -175,7 +175,7 @@ fn no_link_or_request_leaves_the_path_prefix() {
     let fixture = ProxyFixture::start();
     let _nginx = fixture.proxy(&proxy_configs()[0]);
     fixture.up.cli().ok(&["demo", "break"]);
-    wait::until_a_command_says("an incident is open", WAIT_TIMEOUT, || {
+    wait::until_true_slow("an incident is open", WAIT_TIMEOUT, || {
         let open = fixture.up.cli().rows(&["incident", "list", "--open"]);
         !open.is_empty()
     });

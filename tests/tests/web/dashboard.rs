@@ -60,7 +60,7 @@ fn a_new_user_sees_an_outage_its_explanation_and_the_recovery_without_a_reload()
     browser.eval("window.same = true");
 
     up.cli().ok(&["demo", "break"]);
-    wait::until_a_command_says("one is down", WAIT_TIMEOUT, || down_count(&up) > 0);
+    wait::until_true_slow("one is down", WAIT_TIMEOUT, || down_count(&up) > 0);
     wait::until_true("the page shows the break", LIVE_UPDATE_TIMEOUT, || {
         browser.text("h1").contains("down")
     });
@@ -68,7 +68,7 @@ fn a_new_user_sees_an_outage_its_explanation_and_the_recovery_without_a_reload()
         verdict_is(&browser, "All monitors are down")
     });
     up.cli().ok(&["demo", "fix"]);
-    wait::until_a_command_says("one is up again", WAIT_TIMEOUT, || down_count(&up) < 2);
+    wait::until_true_slow("one is up again", WAIT_TIMEOUT, || down_count(&up) < 2);
     wait::until_true("the page shows the mend", LIVE_UPDATE_TIMEOUT, || {
         !verdict_is(&browser, "All monitors are down")
     });
@@ -255,7 +255,7 @@ fn response_times_are_charted_per_region_and_listed_in_a_table() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
-    wait::until_a_command_says("each region had a success", WAIT_TIMEOUT, || {
+    wait::until_true_slow("each region had a success", WAIT_TIMEOUT, || {
         let shown = up.cli().ok(&["monitor", "show", "demo-api"]);
         shown.matches("  median ").count() == 3
     });

@@ -41,7 +41,7 @@ fn visitors_see_an_outage_and_the_recovery_without_a_reload() {
     browser.eval("window.same = true");
 
     up.cli().ok(&["demo", "break"]);
-    wait::until_a_command_says("it is down", WAIT_TIMEOUT, || is_down(&up));
+    wait::until_true_slow("it is down", WAIT_TIMEOUT, || is_down(&up));
     wait::until_true("the open page says so", LIVE_UPDATE_TIMEOUT, || {
         browser.text("h1").contains("outage")
     });
@@ -91,7 +91,7 @@ fn an_open_private_page_returns_to_the_form_when_the_password_changes() {
 fn a_page_is_accessible_in_every_language() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     up.cli().ok(&["demo", "break"]);
-    wait::until_a_command_says("it is down", WAIT_TIMEOUT, || is_down(&up));
+    wait::until_true_slow("it is down", WAIT_TIMEOUT, || is_down(&up));
     let browser = Browser::start();
     for language in ["en", "de", "fr", "es", "zh"] {
         apply(&up, language);

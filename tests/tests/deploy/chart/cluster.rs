@@ -68,7 +68,7 @@ impl Cluster {
 
     #[track_caller]
     pub(super) fn wait_until(&mut self, what: &str, mut condition: impl FnMut(&Self) -> bool) {
-        wait::until_a_command_says(what, TIMEOUT, || {
+        wait::until_true_slow(what, TIMEOUT, || {
             // The node also processes the changes that made the condition true.
             let holds = condition(self);
             self.sync();

@@ -119,7 +119,7 @@ impl ControlPlane {
 
     #[track_caller]
     pub(super) fn wait_until(&mut self, what: &str, condition: impl Fn(&Self) -> bool) {
-        wait::until_a_command_says(what, TIMEOUT, || {
+        wait::until_true_slow(what, TIMEOUT, || {
             self.processes.iter_mut().for_each(Process::must_run);
             condition(self)
         });

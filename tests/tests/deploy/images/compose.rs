@@ -26,7 +26,7 @@ fn up(host: &Host, script: &str) -> String {
     let mut process = host
         .script(script)
         .start(&host.podman.directory().join("compose.log"));
-    wait::until_a_command_says("Compose has started the services", TIMEOUT, || {
+    wait::until_true_slow("Compose has started the services", TIMEOUT, || {
         host.is_healthy(COORDINATOR);
         process.ended().is_some()
     });

@@ -56,7 +56,7 @@ fn install(host: &Host, receiver: &Receiver) {
     let address = host.podman.host_address();
     let run = format!("docker run -e VIGILMON_ALLOW_NET=private --add-host {SHOP}:{address}");
     host.sh(&documented("Run").replace("docker run", &run));
-    wait::until_a_command_says("Vigilmon is ready", TIMEOUT, || {
+    wait::until_true_slow("Vigilmon is ready", TIMEOUT, || {
         host.podman.logs("vigilmon").contains("Vigilmon is ready")
     });
     for name in ["chat", "pager"] {
@@ -95,7 +95,7 @@ fn deploy(host: &Host) {
 
 #[track_caller]
 fn wait_for_names(host: &Host, resource: &str, names: &[&str]) {
-    wait::until_a_command_says(&format!("the {resource}s are {names:?}"), TIMEOUT, || {
+    wait::until_true_slow(&format!("the {resource}s are {names:?}"), TIMEOUT, || {
         host.column("vigilmon", &format!("{resource} list"), "name") == names
     });
 }
@@ -134,7 +134,7 @@ fn containers_are_discovered_alert_when_they_break_and_are_removed_after_the_gra
     deploy(&host);
     wait_for_names(&host, "monitor", &[SHOP]);
     wait_for_names(&host, "heartbeat", &[OWN, WORKER]);
-    wait::until_a_command_says("the shop is up", TIMEOUT, || {
+    wait::until_true_slow("the shop is up", TIMEOUT, || {
         host.column("vigilmon", "monitor list", "status") == ["up"]
     });
     let shop = &host.rows("vigilmon", "monitor list")[0];

@@ -70,7 +70,7 @@ impl Host {
     #[track_caller]
     pub(super) fn wait_until_healthy(&self, container: &str) {
         let what = format!("{container} is healthy");
-        wait::until_a_command_says(&what, TIMEOUT, || self.is_healthy(container));
+        wait::until_true_slow(&what, TIMEOUT, || self.is_healthy(container));
     }
 
     /// Runs the CLI in a container, and returns the rows that it lists.
@@ -96,7 +96,7 @@ impl Host {
     /// earlier identity of one of them.
     #[track_caller]
     pub(super) fn wait_for_agents(&self, container: &str, names: &[&str]) {
-        wait::until_a_command_says(&format!("{names:?} are connected"), TIMEOUT, || {
+        wait::until_true_slow(&format!("{names:?} are connected"), TIMEOUT, || {
             let states = self.column(container, "agent list", "state");
             states.iter().filter(|state| *state == "connected").count() == names.len()
         });

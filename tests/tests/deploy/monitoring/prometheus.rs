@@ -82,7 +82,7 @@ impl Prometheus {
     /// Waits until the query returns a number. An empty histogram returns NaN.
     #[track_caller]
     pub(super) fn wait_for_data(&self, query: &str) {
-        wait::until_a_command_says(&format!("data from {query}"), TIMEOUT, || {
+        wait::until_true_slow(&format!("data from {query}"), TIMEOUT, || {
             let data = self.api("query", &[("query", query)]);
             let samples = data["result"].as_array().unwrap();
             samples.iter().any(|sample| sample["value"][1] != "NaN")
@@ -121,7 +121,7 @@ impl Prometheus {
             .map(|(name, cluster)| format!("{name} in {cluster:?} is firing"))
             .collect();
         let mut previous = BTreeSet::new();
-        wait::until_a_command_says(&format!("exactly {expected:?}"), TIMEOUT, || {
+        wait::until_true_slow(&format!("exactly {expected:?}"), TIMEOUT, || {
             let active = self.active_alerts();
             if active != previous {
                 eprintln!("active alerts: {active:?}");

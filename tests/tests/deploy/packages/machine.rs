@@ -92,7 +92,7 @@ impl Machine {
     /// Repeats a script until it succeeds.
     #[track_caller]
     pub(super) fn wait_for(&self, script: &str) {
-        wait::until_a_command_says(script, TIMEOUT, || self.output(script).status.success());
+        wait::until_true_slow(script, TIMEOUT, || self.output(script).status.success());
     }
 
     /// Returns a property of a systemd unit.

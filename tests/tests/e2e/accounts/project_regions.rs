@@ -193,7 +193,7 @@ fn a_project_is_checked_by_its_own_agents_and_by_shared_ones() {
     // This agent connects after the monitor was created, and gets it by reassignment.
     let _shared = Agent::start(&up, "eu");
     let both_vote = || {
-        wait::until_a_command_says("both regions vote up", WAIT_TIMEOUT, || {
+        wait::until_true_slow("both regions vote up", WAIT_TIMEOUT, || {
             let shop = acme.json(&words("monitor show shop"));
             let votes = shop["regions"].as_array().unwrap();
             votes.len() == 2 && votes.iter().all(|it| it["vote"] == "up")

@@ -355,7 +355,7 @@ fn an_email_over_the_daily_limit_goes_to_the_fallback_channel() {
 
     // Only the first blocked notification causes a notice, which is not counted.
     background::get(job["ping_url"].as_str().unwrap()).unwrap();
-    wait::until_a_command_says("the resolution is blocked", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the resolution is blocked", WAIT_TIMEOUT, || {
         let deliveries = acme.cli.rows(&words("channel deliveries one"));
         deliveries
             .iter()

@@ -66,13 +66,13 @@ impl Tenant {
             results.iter().filter(is_denied).count()
         };
         let before = denials();
-        wait::until_a_command_says("checks are denied", WAIT_TIMEOUT, || {
+        wait::until_true_slow("checks are denied", WAIT_TIMEOUT, || {
             denials() >= before + 2
         });
     }
 
     fn wait_for_denied_on_demand_check(&self, monitor: &str) {
-        wait::until_a_command_says("an on-demand check is denied", WAIT_TIMEOUT, || {
+        wait::until_true_slow("an on-demand check is denied", WAIT_TIMEOUT, || {
             let done = self.run(&format!("monitor check {monitor} -o json"));
             done.out.contains("address_denied")
         });
@@ -130,7 +130,7 @@ fn checks_reach_private_addresses_only_from_own_regions_or_while_trusted() {
     acme.wait_for_denied_on_demand_check("literal");
     acme.up.stop();
     acme.up.start_again(&options);
-    wait::until_a_command_says("the agent reconnects", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the agent reconnects", WAIT_TIMEOUT, || {
         let agents = acme.up.cli().rows(&["agent", "list"]);
         agents[0]["state"] == "connected"
     });

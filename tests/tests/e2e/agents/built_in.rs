@@ -29,7 +29,7 @@ fn built_in_regions_do_not_outvote_two_remote_ones() {
     );
     operator.get("/agents").shows(OUTVOTED);
     assert!(!run("region assign tokyo").err.contains(OUTVOTED));
-    wait::until_a_command_says("the built-in regions count as one", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the built-in regions count as one", WAIT_TIMEOUT, || {
         !run("doctor -o json").out.contains(OUTVOTED)
     });
     let shown = ok(cli, "monitor show site");

@@ -78,7 +78,7 @@ fn an_unreachable_quorum_causes_a_warning_and_an_outage_that_escalates_after_a_s
         &fixture.cli,
         "silence add --monitor api --channel phone --for 1h",
     );
-    wait::until_a_command_says("the quorum has a warning", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the quorum has a warning", WAIT_TIMEOUT, || {
         ok(&fixture.cli, "monitor show api").contains("the quorum of 2 cannot be reached")
     });
     let receives = |inbox, kind| {

@@ -51,7 +51,7 @@ fn no_check_waits_for_others_whichever_step_hangs() {
         format!("postgres: {{url: 'postgres://app@{server}/app'}}"),
     ];
     apply(&fixture, &checks, COPIES);
-    wait::until_a_command_says("every monitor has timed out", WAIT_TIMEOUT * 3, || {
+    wait::until_true_slow("every monitor has timed out", WAIT_TIMEOUT * 3, || {
         let monitors = fixture.cli.rows(&["monitor", "list"]);
         let reasons = monitors
             .iter()

@@ -125,7 +125,7 @@ fn remote_agents_connect_by_ip_address_with_the_shipped_settings() {
     ];
     let mut all = REGIONS.map(str::to_owned).to_vec();
     all.sort();
-    wait::until_a_command_says("three regions are there", WAIT_TIMEOUT, || {
+    wait::until_true_slow("three regions are there", WAIT_TIMEOUT, || {
         connected_regions(&cli) == all
     });
 
@@ -142,7 +142,7 @@ fn remote_agents_connect_by_ip_address_with_the_shipped_settings() {
     let mut process = coordinator.start("second");
     all.push(late.to_owned());
     all.sort();
-    wait::until_a_command_says("the new certificate has it", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the new certificate has it", WAIT_TIMEOUT, || {
         connected_regions(&cli) == all
     });
     let changed = certificate();
@@ -150,7 +150,7 @@ fn remote_agents_connect_by_ip_address_with_the_shipped_settings() {
     process.kill();
     let _process = coordinator.start("third");
     assert_eq!(certificate(), changed, "what has not changed is kept");
-    wait::until_a_command_says("they come back", WAIT_TIMEOUT, || {
+    wait::until_true_slow("they come back", WAIT_TIMEOUT, || {
         connected_regions(&cli) == all
     });
 }

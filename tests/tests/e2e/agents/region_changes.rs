@@ -72,7 +72,7 @@ fn a_region_is_changed_in_the_selected_monitors_and_audited() {
         applied.out.contains("applied: 0 new, 1 changed"),
         "{applied:#?}"
     );
-    wait::until_a_command_says("the change is audited", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the change is audited", WAIT_TIMEOUT, || {
         fixture.cli.rows(&["audit"]).iter().any(|entry| {
             entry["name"] == "single" && entry["detail"] == "region replace us-east eu-west"
         })
@@ -119,7 +119,7 @@ fn the_default_regions_omit_a_new_region_until_its_first_agent_connects() {
     assert_eq!(["applied", "added", "saved"].map(regions), [1; 3]);
 
     let mut agent = Agent::start(&up, "frankfurt");
-    wait::until_a_command_says("the agent connects", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the agent connects", WAIT_TIMEOUT, || {
         cli.rows(&["agent", "list"]).len() == 2
     });
     agent.process().kill();

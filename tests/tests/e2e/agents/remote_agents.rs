@@ -139,7 +139,7 @@ fn an_outage_that_began_during_coordinator_downtime_is_notified() {
     assert_eq!(fixture.webhook_events("site"), ["incident.opened"]);
 
     let results = ["monitor", "results", "site", "--since", "10m"];
-    wait::until_a_command_says(
+    wait::until_true_slow(
         "what they saw meanwhile is sent later",
         WAIT_TIMEOUT,
         || {
@@ -160,7 +160,7 @@ fn an_agent_with_a_revoked_token_is_disconnected_and_cannot_reconnect() {
         agents.into_iter().find(|row| row["region"] == REGION)
     };
     let row = wait::until("the agent is listed", WAIT_TIMEOUT, of_region);
-    wait::until_a_command_says("it is connected", WAIT_TIMEOUT, || {
+    wait::until_true_slow("it is connected", WAIT_TIMEOUT, || {
         of_region().is_some_and(|row| row["state"] == "connected")
     });
 
@@ -172,7 +172,7 @@ fn an_agent_with_a_revoked_token_is_disconnected_and_cannot_reconnect() {
     fixture
         .cli
         .ok(&["agent", "token", "revoke", token["id"].as_str().unwrap()]);
-    wait::until_a_command_says("it is out", WAIT_TIMEOUT, || {
+    wait::until_true_slow("it is out", WAIT_TIMEOUT, || {
         of_region().is_none_or(|now| now["state"] != "connected")
     });
     agent.start_again();
@@ -228,7 +228,7 @@ fn an_agent_that_is_stopped_during_a_check_and_continued_reports_no_outage() {
             .cli
             .rows(&["monitor", "results", "site", "--since", "10m"])
     };
-    wait::until_a_command_says("the agent reports its pause", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the agent reports its pause", WAIT_TIMEOUT, || {
         results().iter().any(|row| {
             let text = row["reason"]["text"].as_str().unwrap_or_default();
             row["outcome"] == "inconclusive" && text.contains("the agent stalled")
@@ -247,7 +247,7 @@ fn monitors_are_checked_and_outages_are_notified_after_a_rollout_under_new_names
     let start = |n: usize| {
         let name = format!("pod-{n}");
         let agent = Agent::start_with(&fixture.up, REGION, &[("VIGILMON_NAME", &name)]);
-        wait::until_a_command_says("the new agent is connected", WAIT_TIMEOUT, || {
+        wait::until_true_slow("the new agent is connected", WAIT_TIMEOUT, || {
             let agents = fixture.cli.rows(&["agent", "list"]);
             let mut named = agents.iter().filter(|row| row["name"] == name.as_str());
             named.any(|row| row["state"] == "connected")

@@ -74,7 +74,7 @@ fn annotations_reach_incidents_and_notifications_but_not_status_pages() {
         fixture
             .cli
             .ok(&[kind, "edit", name, "--description", "Edited"]);
-        wait::until_a_command_says("the open incident follows the edit", WAIT_TIMEOUT, || {
+        wait::until_true_slow("the open incident follows the edit", WAIT_TIMEOUT, || {
             let shown = fixture.cli.json(&["incident", "show", incident]);
             shown["monitor"]["description"] == "Edited"
         });

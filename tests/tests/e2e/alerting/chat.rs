@@ -45,7 +45,7 @@ impl Chat {
         let add = ["monitor", "add", "site", "--http", &url];
         chat.cli
             .ok(&[&add[..], &["--every", "1s", "--timeout", "1s"]].concat());
-        wait::until_a_command_says("the site is up", WAIT_TIMEOUT, || {
+        wait::until_true_slow("the site is up", WAIT_TIMEOUT, || {
             chat.cli.json(&["monitor", "show", "site"])["status"] == "up"
         });
         chat
@@ -138,7 +138,7 @@ fn retry_after_from_a_chat_service_is_respected() {
     wait::until_true("both were asked", WAIT_TIMEOUT, || {
         !chat.slack.posts().is_empty() && !chat.discord.posts().is_empty()
     });
-    wait::until_a_command_says(
+    wait::until_true_slow(
         "the first attempt is listed, and that it waits",
         RETRY_AFTER,
         || {
@@ -185,7 +185,7 @@ fn a_deleted_webhook_disables_its_channel() {
     let chat = Chat::start();
     chat.discord.delete();
     chat.fail();
-    wait::until_a_command_says("the channel is off, and why", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the channel is off, and why", WAIT_TIMEOUT, || {
         let shown = chat.cli.json(&["channel", "show", "guild"]);
         let reason = shown["disabled"].as_str().unwrap_or_default();
         reason.contains("Unknown Webhook (code 10015)")

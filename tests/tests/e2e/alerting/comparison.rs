@@ -28,7 +28,7 @@ pub(crate) fn fail_in_two_regions(site: &Target) {
 /// Waits until the monitor's incident compares three regions, and returns the incident.
 pub(crate) fn compared_incident(cli: &Cli, monitor: &str) -> Value {
     let mut incident = Value::Null;
-    wait::until_a_command_says("all regions are compared", WAIT_TIMEOUT, || {
+    wait::until_true_slow("all regions are compared", WAIT_TIMEOUT, || {
         if let Some(id) = cli.json(&["monitor", "show", monitor])["incident"].as_str() {
             incident = cli.json(&["incident", "why", id]);
         }
@@ -82,7 +82,7 @@ fn a_different_status_is_shown_everywhere_and_outlives_the_incident_and_a_crash(
     assert_eq!(addresses[0], addresses[1]);
 
     site.behave(Behaviour::well());
-    wait::until_a_command_says("the incident is resolved", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the incident is resolved", WAIT_TIMEOUT, || {
         cli.json(&["incident", "show", id])["status"] == "resolved"
     });
     up.process().kill();

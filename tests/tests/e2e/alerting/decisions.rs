@@ -23,7 +23,7 @@ fn eight_outages_of_a_flapping_site_send_seven_notifications_across_a_restart() 
         for (status, vote) in [(503, "down"), (200, "up")] {
             site.behave(Behaviour::status(status));
             changed_at.push(Instant::now());
-            wait::until_a_command_says("all regions see it", WAIT_TIMEOUT, || {
+            wait::until_true_slow("all regions see it", WAIT_TIMEOUT, || {
                 let shown = fixture.monitor("site");
                 shown["regions"]
                     .as_array()
@@ -182,7 +182,7 @@ fn advice_and_detection_time_are_printed_as_documented() {
         .cli
         .run(&["monitor", "add", "shop", "--http", &site.url()]);
     assert_eq!(added.err, "");
-    wait::until_a_command_says("the promise", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the promise", WAIT_TIMEOUT, || {
         fixture
             .cli
             .ok(&["monitor", "show", "shop"])

@@ -112,7 +112,7 @@ fn a_webhook_that_is_gone_is_disabled_and_reported() {
     fixture.receiver.behave(HOOK, Manner::Status(410));
 
     target.behave(Behaviour::status(503));
-    wait::until_a_command_says("the channel is off", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the channel is off", WAIT_TIMEOUT, || {
         let state = fixture.cli.json(&["channel", "show", HOOK])["disabled"].to_string();
         state.contains("HTTP 410")
     });
@@ -124,7 +124,7 @@ fn a_webhook_that_is_gone_is_disabled_and_reported() {
         1,
         "nothing more is sent"
     );
-    wait::until_a_command_says("the end is suppressed", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the end is suppressed", WAIT_TIMEOUT, || {
         let deliveries = fixture.cli.rows(&["channel", "deliveries", HOOK]);
         let results = deliveries.iter().map(|row| row["result"].as_str().unwrap());
         results.collect::<Vec<_>>() == ["suppressed", "dead"]
@@ -201,7 +201,7 @@ fn a_resent_notification_is_identical() {
 fn wait_until_sent(fixture: &Fixture, channel: &str) -> Value {
     let mut newest = Value::Null;
     let what = format!("the newest message to {channel} is sent");
-    wait::until_a_command_says(&what, WAIT_TIMEOUT, || {
+    wait::until_true_slow(&what, WAIT_TIMEOUT, || {
         let deliveries = fixture.cli.rows(&["channel", "deliveries", channel]);
         newest = deliveries.into_iter().next().unwrap_or_default();
         newest["result"] == "sent"

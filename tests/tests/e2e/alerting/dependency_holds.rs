@@ -16,7 +16,7 @@ fn add_hourly(fixture: &Fixture, name: &str, target: &Target) {
 
 #[track_caller]
 fn wait_for_delivery(fixture: &Fixture, result: &str, detail: &str) {
-    wait::until_a_command_says(&format!("a delivery is {result}"), WAIT_TIMEOUT, || {
+    wait::until_true_slow(&format!("a delivery is {result}"), WAIT_TIMEOUT, || {
         let rows = fixture.cli.rows(&["channel", "deliveries", HOOK]);
         let mut rows = rows.iter();
         rows.any(|row| row["result"] == result && row["detail"] == detail)

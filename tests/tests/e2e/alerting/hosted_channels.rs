@@ -72,13 +72,13 @@ fn each_service_follows_an_incident_and_an_invalid_recipient_disables_its_channe
     );
 
     for (name, reason) in [("unknown-user", "user identifier"), ("opted-out", "21610")] {
-        wait::until_a_command_says("the channel is disabled", WAIT_TIMEOUT, || {
+        wait::until_true_slow("the channel is disabled", WAIT_TIMEOUT, || {
             let channel = cli.json(&["channel", "show", name]);
             channel["disabled"].to_string().contains(reason)
         });
     }
     cli.ok(&words("channel edit opted-out"));
-    wait::until_a_command_says("the enabled channel is tried again", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the enabled channel is tried again", WAIT_TIMEOUT, || {
         let deliveries = cli.rows(&["channel", "deliveries", "opted-out"]);
         deliveries
             .iter()

@@ -183,7 +183,7 @@ fn only_deferred_recipients_are_retried_and_in_order() {
     let url = target.url();
     let add = ["monitor", "add", "site", "--http", &url, "--every", "1s"];
     fixture.cli.ok(&add);
-    wait::until_a_command_says("the site is up", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the site is up", WAIT_TIMEOUT, || {
         fixture.cli.json(&["monitor", "show", "site"])["status"] == "up"
     });
     target.behave(Behaviour::status(503));
@@ -210,7 +210,7 @@ fn only_deferred_recipients_are_retried_and_in_order() {
     wait::until_true("the full mailbox gets both in order", RETRY_TIMEOUT, || {
         heard(FULL) == ["DOWN", "UP"]
     });
-    wait::until_a_command_says("nothing waits any more", WAIT_TIMEOUT, || {
+    wait::until_true_slow("nothing waits any more", WAIT_TIMEOUT, || {
         let remaining = fixture.cli.rows(&["channel", "deliveries", "team"]);
         remaining
             .iter()
@@ -226,7 +226,7 @@ fn a_slow_smtp_server_receives_the_email_once() {
     let fixture = MailFixture::start(&smtp, &smtp.url());
     let done = fixture.cli.run(&["channel", "test", "mail"]);
     assert!(done.err.contains("no response yet"), "{done:#?}");
-    wait::until_a_command_says("the mail is sent", Duration::from_secs(60), || {
+    wait::until_true_slow("the mail is sent", Duration::from_secs(60), || {
         let deliveries = fixture.cli.rows(&["channel", "deliveries", "mail"]);
         deliveries[0]["result"] == "sent"
     });

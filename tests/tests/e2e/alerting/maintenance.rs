@@ -173,7 +173,7 @@ fn a_short_window_is_counted_exactly_and_survives_a_restart() {
     fixture.ok("silence add --for 1h");
     fixture.ok("maintenance add quiet --severity info --for 1h");
     fixture.ok("maintenance add short --monitor billing --for 2s");
-    wait::until_a_command_says("the window has ended", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the window has ended", WAIT_TIMEOUT, || {
         !fixture.ok("maintenance list").contains("short")
     });
     assert_eq!(fixture.summary()["maintenance"], json!([]));

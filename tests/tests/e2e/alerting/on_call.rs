@@ -67,7 +67,7 @@ fn reminders_have_distinct_keys_survive_a_restart_and_stop_on_acknowledgment() {
             .json(&["channel", "deliveries", HOOK])
             .to_string()
     };
-    wait::until_a_command_says("the next is withdrawn", WAIT_TIMEOUT * 2, || {
+    wait::until_true_slow("the next is withdrawn", WAIT_TIMEOUT * 2, || {
         deliveries().contains("before this reminder was due")
     });
     assert!(deliveries().contains("STILL DOWN: job heartbeat, for "));
@@ -92,14 +92,14 @@ fn the_dead_mans_switch_detects_a_running_coordinator_that_cannot_store() {
         .embedded()
         .args(&["--store", &postgres.url()]);
     let mut up = Up::start(&options.args(&["--alive-url", &url, "--alive-every", "1s"]));
-    wait::until_a_command_says("it pings", WAIT_TIMEOUT, || pings() >= 2);
+    wait::until_true_slow("it pings", WAIT_TIMEOUT, || pings() >= 2);
 
     postgres.stop();
     let before = pings();
     wait_elapsed(Instant::now(), Duration::from_secs(4));
     assert!(pings() <= before + 1, "only one that was under way");
     postgres.start_again();
-    wait::until_a_command_says("it pings again", WAIT_TIMEOUT, || pings() > before + 1);
+    wait::until_true_slow("it pings again", WAIT_TIMEOUT, || pings() > before + 1);
 
     drop(watcher);
     wait::until_true("a failure is logged", WAIT_TIMEOUT, || {

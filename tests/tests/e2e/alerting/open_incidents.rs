@@ -79,7 +79,7 @@ fn reminders_steps_and_held_notifications_have_the_current_reason_after_a_restar
     site.behave(Behaviour::status(502));
     let opened = fixture.wait_for("incident.opened", "shop");
     site.behave(Behaviour::status(429));
-    wait::until_a_command_says("the incident has the new reason", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the incident has the new reason", WAIT_TIMEOUT, || {
         let shown = fixture.cli.json(&["incident", "show", opened.incident()]);
         shown["latest_reason"]["status_code"] == 429
     });

@@ -73,7 +73,7 @@ fn one_route_sends_only_critical_incidents_to_webhook_and_email() {
     fixture.add_monitor("blog", &blog.url(), &["--severity", "warning"]);
 
     blog.behave(Behaviour::status(503));
-    wait::until_a_command_says("the blog's incident is open", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the blog's incident is open", WAIT_TIMEOUT, || {
         fixture.cli.rows(&["incident", "list", "--open"]).len() == 1
     });
     shop.behave(Behaviour::status(503));

@@ -158,7 +158,7 @@ fn home_assistant_is_disabled_after_one_failed_login_until_its_token_is_replaced
     ok(&cli, &format!("channel add home {flags}"));
     let site = open_incident(&cli);
     let is_disabled = || ok(&cli, "channel show home").contains("disabled");
-    wait::until_a_command_says("the channel is disabled", WAIT_TIMEOUT, is_disabled);
+    wait::until_true_slow("the channel is disabled", WAIT_TIMEOUT, is_disabled);
     assert_eq!(home.requests().len(), 1);
 
     let token = home_assistant::TOKEN;
@@ -210,7 +210,7 @@ fn synapse_posts_each_notification_once_and_its_errors_name_the_fix() {
     let _site = open_incident(&cli);
     let deliveries = || cli.rows(&["channel", "deliveries", "room"]);
     let wait_until_sent = |count| {
-        wait::until_a_command_says("the alert is sent", WAIT_TIMEOUT, || {
+        wait::until_true_slow("the alert is sent", WAIT_TIMEOUT, || {
             let sent = deliveries().into_iter().filter(|it| it["result"] == "sent");
             sent.count() == count
         });

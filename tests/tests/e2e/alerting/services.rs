@@ -66,7 +66,7 @@ fn every_service_is_notified_and_acknowledging_in_ntfy_stops_escalation() {
         [200; 2]
     );
     // An escalation step is evaluated only when it is due.
-    wait::until_a_command_says("the step is called off", 3 * WAIT_TIMEOUT, || {
+    wait::until_true_slow("the step is called off", 3 * WAIT_TIMEOUT, || {
         step() == "suppressed"
     });
     site.behave(Behaviour::well());
@@ -235,7 +235,7 @@ fn changing_a_pagerduty_key_during_an_incident_warns_about_the_open_alert() {
     fixture.add_monitor("api", &site.url(), &[]);
     site.behave(Behaviour::status(503));
     services.wait_for("pagerduty", 1, WAIT_TIMEOUT);
-    wait::until_a_command_says("the incident is listed", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the incident is listed", WAIT_TIMEOUT, || {
         !fixture.cli.rows(&["incident", "list"]).is_empty()
     });
 

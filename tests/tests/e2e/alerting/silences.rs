@@ -21,7 +21,7 @@ fn words(line: &str) -> Vec<&str> {
 /// Waits until the webhook's deliveries have this text.
 #[track_caller]
 fn wait_for_delivery_text(fixture: &Fixture, text: &str) {
-    wait::until_a_command_says(text, WAIT_TIMEOUT, || {
+    wait::until_true_slow(text, WAIT_TIMEOUT, || {
         fixture
             .cli
             .json(&["channel", "deliveries", HOOK])

@@ -53,7 +53,7 @@ impl Scenario {
     /// Adds a monitor that is checked frequently, and waits until it has passed in every region.
     fn add_passing(&self, name: &str) {
         self.add(name, FREQUENT);
-        wait::until_a_command_says("every region has passed", WAIT_TIMEOUT, || {
+        wait::until_true_slow("every region has passed", WAIT_TIMEOUT, || {
             let results = self.regions.cli.rows(&["monitor", "results", name]);
             REGIONS[..self.regions.resolvers.len()]
                 .iter()
@@ -72,7 +72,7 @@ impl Scenario {
 
     #[track_caller]
     fn wait_for_result(&self, name: &str, code: &str) {
-        wait::until_a_command_says(code, WAIT_TIMEOUT, || {
+        wait::until_true_slow(code, WAIT_TIMEOUT, || {
             let results = self.regions.cli.rows(&["monitor", "results", name]);
             results.iter().any(|it| it["reason"]["code"] == code)
         });
@@ -158,7 +158,7 @@ fn an_inconclusive_first_check_is_retried_before_the_next_interval() {
     scenario.add("daily", "--every 24h --timeout 2s");
     scenario.wait_for_result("daily", "agent_resolver");
     scenario.regions.resolvers[0].speak_again();
-    wait::until_a_command_says("a retry passes", NOTIFICATION_TIMEOUT, || {
+    wait::until_true_slow("a retry passes", NOTIFICATION_TIMEOUT, || {
         scenario.status("daily") == "up"
     });
 }

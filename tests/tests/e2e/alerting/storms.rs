@@ -49,7 +49,7 @@ fn two_hundred_outages_are_grouped_into_at_most_eight_notifications() {
         accepted.map(|post| post.text().to_owned()).collect()
     };
     let mailed = |to| count_outages(&fixture.mail().subjects_to(to));
-    wait::until_a_command_says("all are told", DELIVERY_TIMEOUT, || {
+    wait::until_true_slow("all are told", DELIVERY_TIMEOUT, || {
         let hooks = fixture.receiver.messages(HOOK).len();
         [count_outages(&texts()), mailed(recipients[0]), hooks] == [MONITORS; 3]
     });
@@ -63,7 +63,7 @@ fn two_hundred_outages_are_grouped_into_at_most_eight_notifications() {
 
     assert_eq!(mailed(recipients[1]), 0);
     fixture.mail().refuse(&[]);
-    wait::until_a_command_says(
+    wait::until_true_slow(
         "each mailbox has each outage once",
         DELIVERY_TIMEOUT,
         || recipients.map(mailed) == [MONITORS; 3],

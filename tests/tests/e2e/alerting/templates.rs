@@ -127,7 +127,7 @@ fn a_templated_request_is_signed_and_its_template_is_kept_secret() {
     );
 
     site.behave(Behaviour::well());
-    wait::until_a_command_says("a blank body is not sent", WAIT_TIMEOUT, || {
+    wait::until_true_slow("a blank body is not sent", WAIT_TIMEOUT, || {
         fixture.cli.rows(&["channel", "deliveries", "push"])[0]["result"] == "suppressed"
     });
     fixture.up.stop();

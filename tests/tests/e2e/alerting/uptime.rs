@@ -72,7 +72,7 @@ fn downtime_matches_the_targets_log_and_a_restart_leaves_a_gap() {
     let add = ["monitor", "add", "site", "--http", &site.url];
     cli.ok(&[&add[..], &["--every", "1s", "--timeout", "1s"]].concat());
     let is = |status: &str| {
-        wait::until_a_command_says(&format!("the site is {status}"), WAIT_TIMEOUT, || {
+        wait::until_true_slow(&format!("the site is {status}"), WAIT_TIMEOUT, || {
             cli.json(&["monitor", "show", "site"])["status"] == status
         });
     };
@@ -86,10 +86,10 @@ fn downtime_matches_the_targets_log_and_a_restart_leaves_a_gap() {
     .unwrap();
     assert_eq!(deployed.status, 202);
     // A slow machine can miss the few seconds of `down`; the incident stays.
-    wait::until_a_command_says("the outage is counted", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the outage is counted", WAIT_TIMEOUT, || {
         uptime(&cli)["outages"] == 1
     });
-    wait::until_a_command_says("the incident is over", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the incident is over", WAIT_TIMEOUT, || {
         cli.rows(&["incident", "list", "--open"]).is_empty()
     });
     is("up");

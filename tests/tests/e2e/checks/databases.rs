@@ -286,7 +286,7 @@ fn redis_is_checked_and_its_password_stays_secret() {
 fn assert_password_lifecycle(mut up: Up, url: &str) {
     let cli = up.cli().env("CACHE_URL", &format!("{url}?timeout=5"));
     let wait_for_result = |name: &str, text: &str| {
-        wait::until_a_command_says(&format!("a check returns {text}"), WAIT_TIMEOUT, || {
+        wait::until_true_slow(&format!("a check returns {text}"), WAIT_TIMEOUT, || {
             cli.run(&["monitor", "check", name, "-o", "json"])
                 .out
                 .contains(text)

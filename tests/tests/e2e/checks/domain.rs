@@ -24,7 +24,7 @@ fn registered<'a>(expires: &'a str, status: &'a str) -> Record<'a> {
 /// could fail a lookup for ten minutes.
 fn fill_caches(fixture: &Fixture, flags: &[&str]) {
     let command = [&["monitor", "check", "-o", "json"], flags].concat();
-    wait::until_a_command_says("the domain is up in every region", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the domain is up in every region", WAIT_TIMEOUT, || {
         let rows: Vec<Value> =
             serde_json::from_str(&fixture.cli.run(&command).out).unwrap_or_default();
         rows.iter().filter(|row| row["outcome"] == "up").count() == REGIONS.len()

@@ -144,7 +144,7 @@ fn the_notification_explains_a_whitespace_mismatch() {
     fixture
         .cli
         .ok(&["monitor", "edit", "flask", "--contains", "", "--json", JSON]);
-    vigilmon_tests::wait::until_a_command_says("flask is up", WAIT_TIMEOUT, || {
+    vigilmon_tests::wait::until_true_slow("flask is up", WAIT_TIMEOUT, || {
         fixture.monitor("flask")["status"] == "up"
     });
 }

@@ -39,7 +39,7 @@ fn assert_rejected(cli: &Cli, line: &str, expected: &str) {
 
 #[track_caller]
 fn wait_for_output(cli: &Cli, line: &str, expected: &str) {
-    wait::until_a_command_says(expected, WAIT_TIMEOUT, || {
+    wait::until_true_slow(expected, WAIT_TIMEOUT, || {
         cli.run(&words(line)).out.contains(expected)
     });
 }

@@ -184,7 +184,7 @@ fn an_incident_can_be_acknowledged_but_not_resolved_while_its_monitor_is_down() 
             .iter()
             .all(|row| row["vote"] == "down")
     };
-    wait::until_a_command_says("all regions see it", WAIT_TIMEOUT, all_down);
+    wait::until_true_slow("all regions see it", WAIT_TIMEOUT, all_down);
     let rejected = fixture.cli.run(&["incident", "resolve", id]);
     assert_eq!(rejected.code, 1, "{rejected:#?}");
     assert!(
@@ -265,7 +265,7 @@ fn a_bare_url_is_monitored_and_a_name_selects_its_open_incident() {
     assert!(error.contains("shop has no open incident"), "{error}");
 
     target.behave(Behaviour::status(503));
-    wait::until_a_command_says("an incident opens", WAIT_TIMEOUT, || {
+    wait::until_true_slow("an incident opens", WAIT_TIMEOUT, || {
         cli.json(&["monitor", "show", "shop"])["incident"].is_string()
     });
     run(&cli, "incident ack shop", 0);

@@ -58,7 +58,7 @@ impl Site {
 
     #[track_caller]
     fn wait_for_status(&self, heartbeat: &str, status: &str) {
-        wait::until_a_command_says(&format!("{heartbeat} is {status}"), WAIT_TIMEOUT, || {
+        wait::until_true_slow(&format!("{heartbeat} is {status}"), WAIT_TIMEOUT, || {
             let rows = self.cli.rows(&["heartbeat", "list"]);
             let is_it = |row: &Value| row["name"] == heartbeat && row["status"] == status;
             rows.iter().any(is_it)

@@ -35,7 +35,7 @@ heartbeats:
     };
     let status = |kind: &str, name: &str| cli.json(&[kind, "show", name])["status"].clone();
     let wait_for_evaluation = |monitor: &str, heartbeat: &str| {
-        wait::until_a_command_says("both are evaluated", WAIT_TIMEOUT, || {
+        wait::until_true_slow("both are evaluated", WAIT_TIMEOUT, || {
             !cli.rows(&["monitor", "results", monitor]).is_empty()
                 && status("heartbeat", heartbeat) == "down"
         });

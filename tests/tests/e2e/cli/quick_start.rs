@@ -63,7 +63,7 @@ impl Newcomer {
 
     #[track_caller]
     fn wait_for_status(&self, monitor: &str, status: &str) {
-        wait::until_a_command_says(&format!("{monitor} is {status}"), WAIT_TIMEOUT, || {
+        wait::until_true_slow(&format!("{monitor} is {status}"), WAIT_TIMEOUT, || {
             self.json(&["monitor", "show", monitor])["status"] == status
         });
     }
@@ -215,7 +215,7 @@ fn the_documented_commands_connect_agents_in_three_regions() {
         newcomer.start(&here(&agent).replace("frankfurt", region));
     }
     let list = format!("{context}vigilmon agent list -o json");
-    wait::until_a_command_says("three agents are connected", WAIT_TIMEOUT, || {
+    wait::until_true_slow("three agents are connected", WAIT_TIMEOUT, || {
         let agents: Value = serde_json::from_str(&newcomer.reader.types(&list)).unwrap();
         let states = agents.as_array().unwrap().iter();
         states.filter(|agent| agent["state"] == "connected").count() == regions.len()

@@ -30,7 +30,7 @@ fn the_demo_has_a_status_page_and_several_check_types_and_keeps_edits() {
     wait_for_banner(&mut up, "/status/demo");
     let cli = up.cli();
     let monitors = || cli.rows(&["monitor", "list"]);
-    wait::until_a_command_says("all monitors are up", WAIT_TIMEOUT, || {
+    wait::until_true_slow("all monitors are up", WAIT_TIMEOUT, || {
         monitors().iter().all(|monitor| monitor["status"] == "up")
     });
     let created = monitors();

@@ -86,7 +86,7 @@ fn monitors_are_filtered_sorted_and_marked() {
     up.cli().ok(&silence);
     let visitor = Visitor::operator(&up);
     let get = |query: &str| visitor.get(&format!("/?{query}")).expect(200).body;
-    wait::until_a_command_says("every monitor has its state", WAIT_TIMEOUT, || {
+    wait::until_true_slow("every monitor has its state", WAIT_TIMEOUT, || {
         names(&get("status=up")).len() == 4 && names(&get("status=down")) == ["cart"]
     });
 
@@ -115,7 +115,7 @@ fn monitors_are_filtered_sorted_and_marked() {
         ("sort=uptime&period=24h", "cart", ""),
         ("sort=-uptime&period=90d", "", "cart"),
     ] {
-        wait::until_a_command_says(query, WAIT_TIMEOUT, || {
+        wait::until_true_slow(query, WAIT_TIMEOUT, || {
             let order = names(&get(query)).join(" ");
             order.starts_with(first) && order.ends_with(last)
         });
@@ -125,7 +125,7 @@ fn monitors_are_filtered_sorted_and_marked() {
     let expiring = "certificate expires in 5 days";
     assert_eq!(texts(&page, "class=\"tag"), ["silenced", expiring]);
     assert_eq!(texts(&page, "<small"), ["30 days"; 5]);
-    wait::until_a_command_says("all regions report the failure", WAIT_TIMEOUT, || {
+    wait::until_true_slow("all regions report the failure", WAIT_TIMEOUT, || {
         get("").contains("Service Unavailable — all regions")
     });
     assert!(!page.contains("silences are active"));
@@ -181,7 +181,7 @@ fn groups_are_paged_and_count_all_their_monitors() {
         assert!(page.len() < 150_000, "{path} has {} bytes", page.len());
         page
     };
-    wait::until_a_command_says("all monitors are listed", WAIT_TIMEOUT, || {
+    wait::until_true_slow("all monitors are listed", WAIT_TIMEOUT, || {
         get("/").contains("1–50 of 130")
     });
 

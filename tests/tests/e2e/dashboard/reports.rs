@@ -52,7 +52,7 @@ fn the_dashboard_and_the_cli_filter_incidents_alike() {
     ping(&backup, 0);
     ping(&add_heartbeat(&cli, "import", "team=db"), 1);
     ping(&add_heartbeat(&cli, "mailer", "team=web"), 1);
-    wait::until_a_command_says("the incidents exist", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the incidents exist", WAIT_TIMEOUT, || {
         cli.rows(&words("incident list")).len() == 3
             && cli.rows(&words("incident list --open")).len() == 2
     });
@@ -132,7 +132,7 @@ fn paging_keeps_the_filters() {
             1,
         );
     }
-    wait::until_a_command_says("the incidents exist", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the incidents exist", WAIT_TIMEOUT, || {
         cli.rows(&words("incident list")).len() == 52
     });
 

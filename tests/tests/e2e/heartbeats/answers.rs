@@ -144,7 +144,7 @@ fn the_list_shows_due_times_and_overdue_pings() {
     };
     let first = left(&next("quick")).unwrap_or_else(|| panic!("{list}"));
     assert!(first <= 10, "{list}");
-    wait::until_a_command_says("its time comes nearer, or is over", WAIT_TIMEOUT, || {
+    wait::until_true_slow("its time comes nearer, or is over", WAIT_TIMEOUT, || {
         let list = fixture.cli.ok(&["heartbeat", "list"]);
         let mut lines = list.lines();
         let quick = lines.find(|line| line.starts_with("quick")).unwrap();

@@ -31,7 +31,7 @@ fn pings_above_a_hundred_per_second_are_coalesced_and_survive_a_crash() {
     wait::until_true("many are answered", WAIT_TIMEOUT, || {
         crowd.answered() >= MIN_PINGS
     });
-    wait::until_a_command_says("the newest rows are shared", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the newest rows are shared", WAIT_TIMEOUT, || {
         let rows = pings(&fixture.show("busy"));
         rows.iter().any(|row| row["count"].as_u64() > Some(1))
     });

@@ -93,7 +93,7 @@ fn a_job_that_starts_but_never_finishes_is_missed_with_that_reason() {
     ping(&url);
     // Each run has its own ID, as in the snippets.
     let mut run = 0;
-    wait::until_a_command_says("it is missed though it begins", WAIT_TIMEOUT, || {
+    wait::until_true_slow("it is missed though it begins", WAIT_TIMEOUT, || {
         run += 1;
         ping(&format!("{url}/start?rid=k{run}"));
         status(&fixture, "rotate") == "down"

@@ -59,7 +59,7 @@ impl JobFixture {
     fn wait_for_pings(&self) {
         let before = self.ping_count();
         let what = format!("the job of {} pings", self.name);
-        wait::until_a_command_says(&what, WAIT_TIMEOUT, || self.ping_count() >= before + 3);
+        wait::until_true_slow(&what, WAIT_TIMEOUT, || self.ping_count() >= before + 3);
     }
 
     /// The number of notifications with this title that email, Slack and Discord accepted.

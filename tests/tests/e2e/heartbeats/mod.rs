@@ -79,7 +79,7 @@ impl HeartbeatFixture {
     /// Waits for a heartbeat's status.
     #[track_caller]
     pub(crate) fn wait_for_status(&self, name: &str, status: &str) {
-        wait::until_a_command_says(&format!("{name} is {status}"), WAIT_TIMEOUT, || {
+        wait::until_true_slow(&format!("{name} is {status}"), WAIT_TIMEOUT, || {
             self.show(name)["status"] == status
         });
     }

@@ -198,7 +198,7 @@ fn doctor_reports_problems_and_sets_the_exit_code() {
         assert_eq!(done.code, 1, "{done:#?}");
         serde_json::from_str(&done.out).unwrap()
     };
-    wait::until_a_command_says("the relay is gone", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the relay is gone", WAIT_TIMEOUT, || {
         found()
             .iter()
             .any(|row| row["check"] == "mail" && row["level"] == "fail")

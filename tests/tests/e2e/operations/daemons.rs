@@ -79,7 +79,7 @@ fn daemons_with_config_files_detect_an_outage_in_three_regions() {
     target.wait_for_hits(&REGIONS, 2, WAIT_TIMEOUT);
 
     target.behave_in("us-east", Behaviour::status(503));
-    wait::until_a_command_says("one region of three says down", WAIT_TIMEOUT, || {
+    wait::until_true_slow("one region of three says down", WAIT_TIMEOUT, || {
         let site = cli.json(&["monitor", "show", "site"]);
         let regions = site["regions"].as_array().unwrap();
         regions.iter().any(|row| row["vote"] == "down") && site["status"] == "up"
@@ -108,7 +108,7 @@ fn daemons_with_config_files_detect_an_outage_in_three_regions() {
     );
     agents[0].process().signal(Signal::TERM);
     assert_eq!(agents[0].process().wait(EXIT_TIMEOUT).code(), Some(0));
-    wait::until_a_command_says("the agent is away", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the agent is away", WAIT_TIMEOUT, || {
         let rows = cli.rows(&["agent", "list"]);
         let stopped = rows.iter().find(|row| row["region"] == "us-east");
         stopped.is_some_and(|row| row["state"] != "connected")
@@ -288,7 +288,7 @@ fn expiring_certificates_of_both_ports_are_reported_until_they_are_reloaded() {
         .folder(folder.path())
         .start(&file.with_extension("log"));
     let wait_for = |findings: &[&str]| {
-        wait::until_a_command_says("doctor has the expected findings", WAIT_TIMEOUT, || {
+        wait::until_true_slow("doctor has the expected findings", WAIT_TIMEOUT, || {
             let doctor = run_without_context(
                 folder.path(),
                 &[

@@ -84,7 +84,7 @@ fn a_full_disk_stops_the_coordinator_with_a_clear_error_and_loses_nothing() {
     disk.make_room();
     up.start_again(&options);
     assert_eq!(cli.rows(&["monitor", "list"]).len(), 1);
-    wait::until_a_command_says("the monitor is up again", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the monitor is up again", WAIT_TIMEOUT, || {
         cli.json(&["monitor", "show", "site"])["status"] == "up"
     });
     assert!(!cli.rows(&["monitor", "results", "site"]).is_empty());
@@ -200,7 +200,7 @@ fn monitoring_continues_after_the_history_is_lost() {
     let add = ["monitor", "add", "site", "--http", &target.url()];
     cli.ok(&[&add[..], &["--every", "1s", "--timeout", "1s"]].concat());
     let wait_for_status = |status: &str| {
-        wait::until_a_command_says("the monitor has the expected status", WAIT_TIMEOUT, || {
+        wait::until_true_slow("the monitor has the expected status", WAIT_TIMEOUT, || {
             cli.json(&["monitor", "show", "site"])["status"] == status
         });
     };
@@ -236,7 +236,7 @@ fn monitoring_continues_after_recovering_a_state_that_is_older_than_the_history(
     let older = fs::read(&database).unwrap();
     let audit = cli.rows(&["audit"]);
     cli.ok(&["monitor", "add", "later", "--http", &target.url()]);
-    wait::until_a_command_says("the history has a later result", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the history has a later result", WAIT_TIMEOUT, || {
         !cli.rows(&["monitor", "results", "later"]).is_empty()
     });
     up.stop();
@@ -248,7 +248,7 @@ fn monitoring_continues_after_recovering_a_state_that_is_older_than_the_history(
 
     target.behave(Behaviour::status(503));
     up.start_again(&Options::new().args(&["--recover"]));
-    wait::until_a_command_says("the monitor is down", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the monitor is down", WAIT_TIMEOUT, || {
         cli.json(&["monitor", "show", "site"])["status"] == "down"
     });
     assert!(cli.rows(&["audit"]).contains(&audit[0]));

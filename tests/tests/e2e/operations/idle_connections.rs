@@ -68,7 +68,7 @@ fn pings_health_checks_alerts_and_agents_get_past_idle_connections() {
     ]);
     let ping = cli.ok(&["heartbeat", "add", "job", "--every", "1s"]);
     let wait_for_agents = |count: usize| {
-        wait::until_a_command_says("the agents are connected", WAIT_TIMEOUT, || {
+        wait::until_true_slow("the agents are connected", WAIT_TIMEOUT, || {
             let rows = cli.rows(&["agent", "list"]);
             rows.iter()
                 .filter(|row| row["state"] == "connected")

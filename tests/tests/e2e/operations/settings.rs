@@ -123,7 +123,7 @@ fn private_networks_change_for_running_agents_and_channels() {
     let (up, site, hook) = (Up::start(&local()), Target::start(), Receiver::start());
     let cli = up.cli();
     let status_is = |status: &str| {
-        wait::until_a_command_says(status, WAIT_TIMEOUT, || {
+        wait::until_true_slow(status, WAIT_TIMEOUT, || {
             json(&cli, "monitor show site")["status"] == status
         });
     };

@@ -245,7 +245,7 @@ fn the_terminal_of_a_container_gets_no_sign_in_link() {
 #[test]
 fn the_demo_logs_no_secrets() {
     let mut up = Up::start(&Options::new().args(&["--demo", "--log-filter", "debug"]));
-    wait::until_a_command_says("the demo job has pinged", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the demo job has pinged", WAIT_TIMEOUT, || {
         up.cli().json(&["heartbeat", "show", "demo-job"])["status"] == "up"
     });
     up.stop();
@@ -266,7 +266,7 @@ fn a_region_that_joined_later_survives_a_restart() {
         .env("VIGILMON_AGENT_TOKEN", token.trim())
         .start(&up.folder().join("agent.log"));
     let wait_for_agents = |cli: Cli| {
-        wait::until_a_command_says("both agents are connected", WAIT_TIMEOUT, || {
+        wait::until_true_slow("both agents are connected", WAIT_TIMEOUT, || {
             let agents = cli.rows(&["agent", "list"]);
             agents
                 .iter()

@@ -115,7 +115,7 @@ impl Acme {
     #[track_caller]
     fn queue(&self, what: &str, condition: impl Fn(&Value) -> bool) -> Value {
         let mut queue = Value::Null;
-        wait::until_a_command_says(what, WAIT_TIMEOUT, || {
+        wait::until_true_slow(what, WAIT_TIMEOUT, || {
             queue = json(&self.cli, "status-page show acme")["mailings"].take();
             condition(&queue)
         });
@@ -210,7 +210,7 @@ fn a_flapping_monitor_is_announced_only_when_a_relapse_lasts() {
     );
     let respond_with = |status, vote: &str| {
         target.behave(Behaviour::status(status));
-        wait::until_a_command_says(vote, WAIT_TIMEOUT, || {
+        wait::until_true_slow(vote, WAIT_TIMEOUT, || {
             let monitor = json(&acme.cli, "monitor show api");
             monitor["regions"][0]["vote"] == vote && (vote == "up" || monitor["status"] == "down")
         });
@@ -317,7 +317,7 @@ fn an_exhausted_provider_quota_delays_alerts_and_mailings_without_losing_them() 
     acme.post("News");
     background::get(&format!("{}/fail", acme.ping_urls[0])).unwrap();
     assert_eq!(acme.wait_for_error(QUOTA)["pending"][0]["remaining"], 2);
-    wait::until_a_command_says("the alert is rejected", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the alert is rejected", WAIT_TIMEOUT, || {
         let deliveries = json(&acme.cli, "channel deliveries ops");
         deliveries.to_string().contains(QUOTA)
     });

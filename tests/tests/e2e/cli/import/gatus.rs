@@ -105,7 +105,7 @@ fn imported_endpoints_keep_their_verdicts_and_recipients() {
         .env("BROKEN", &broken.url())
         .env("HOOK", hook.url("").trim_end_matches('/'));
     cli.ok(&["apply", "-f", "imported.yaml"]);
-    wait::until_a_command_says("the verdicts of Gatus", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the verdicts of Gatus", WAIT_TIMEOUT, || {
         let monitors = cli.rows(&["monitor", "list"]);
         let has = |(name, status): &(String, &str)| {
             let mut monitors = monitors.iter();
@@ -185,7 +185,7 @@ fn imported_suites_keep_their_verdicts_and_hide_their_credentials() {
         ("fails", &["up", "down", "skipped", "up"]),
     ] {
         let results = || cli.rows(&["monitor", "results", name]);
-        wait::until_a_command_says("a result", WAIT_TIMEOUT, || !results().is_empty());
+        wait::until_true_slow("a result", WAIT_TIMEOUT, || !results().is_empty());
         let result = results().remove(0);
         let steps = result["observation"]["steps"].as_array().unwrap();
         let outcomes: Vec<_> = steps

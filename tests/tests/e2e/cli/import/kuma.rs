@@ -133,7 +133,7 @@ fn imported_kuma_monitors_keep_their_verdicts_recipients_and_push_urls() {
         ("monitor", "disabled", "paused"),
         ("heartbeat", "backup", "up"),
     ] {
-        wait::until_a_command_says(&format!("{name} is {status}"), WAIT_TIMEOUT, || {
+        wait::until_true_slow(&format!("{name} is {status}"), WAIT_TIMEOUT, || {
             cli.json(&[kind, "show", name])["status"] == status
         });
     }

@@ -131,7 +131,7 @@ fn coordinators_wait_for_an_empty_database_and_set_it_up_together() {
     });
     let mut all_say = |expected: &str| {
         for (process, http, _) in &mut nodes {
-            wait::until_a_command_says(expected, WAIT_TIMEOUT, || {
+            wait::until_true_slow(expected, WAIT_TIMEOUT, || {
                 process.must_run();
                 curl(&[&format!("http://{http}/health/ready")]).contains(expected)
             });

@@ -97,7 +97,7 @@ fn the_documented_migration_to_three_coordinators_and_back_works() {
             .plan("sh")
             .args(["-c", &line])
             .start(&data.with_extension("log"));
-        wait::until_a_command_says("it is ready", WAIT_TIMEOUT, || {
+        wait::until_true_slow("it is ready", WAIT_TIMEOUT, || {
             curl(&[&format!("http://{http}/health/ready")]).contains("\"ready\"")
         });
         node

@@ -122,7 +122,7 @@ fn list_and_doctor_report_the_status_of_the_coordinators() {
         [0, 1].map(|node| cluster.leads(node)),
         [Some(true), Some(false)]
     );
-    wait::until_a_command_says("all is well", WAIT_TIMEOUT, || {
+    wait::until_true_slow("all is well", WAIT_TIMEOUT, || {
         doctor().contains("2 coordinators, all ready for failover")
     });
 
@@ -157,7 +157,7 @@ fn list_and_doctor_report_the_status_of_the_coordinators() {
     assert!(!findings.contains("hunter2"), "{findings}");
 
     cluster.nodes[2].process().kill();
-    wait::until_a_command_says("it is missed", WAIT_TIMEOUT, || {
+    wait::until_true_slow("it is missed", WAIT_TIMEOUT, || {
         doctor().contains(&format!("({closed_address}) has been offline"))
     });
     cluster.nodes[0].stop();
@@ -177,7 +177,7 @@ fn a_version_that_does_not_know_the_format_never_leads() {
     cluster.nodes[0].stop();
 
     let ready = cluster.nodes[1].url("/health/ready");
-    wait::until_a_command_says("it says so", WAIT_TIMEOUT, || {
+    wait::until_true_slow("it says so", WAIT_TIMEOUT, || {
         curl(&[&ready]).contains("upgrade this coordinator")
     });
     assert_eq!(cluster.leads(1), Some(false));
@@ -259,7 +259,7 @@ fn grpc_health_is_not_serving_while_the_database_is_down() {
     }
     postgres.stop();
     for node in 0..2 {
-        wait::until_a_command_says("the database error is reported", WAIT_TIMEOUT, || {
+        wait::until_true_slow("the database error is reported", WAIT_TIMEOUT, || {
             curl(&[&cluster.nodes[node].url("/health/ready")]).contains("database is not available")
         });
         assert_contains_all(&check(node), &[NOT_SERVING]);

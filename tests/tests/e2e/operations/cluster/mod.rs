@@ -50,7 +50,7 @@ impl ClusterFixture {
             "--secret",
             receiver::SECRET,
         ]);
-        wait::until_a_command_says("all agents are there", WAIT_TIMEOUT, || {
+        wait::until_true_slow("all agents are there", WAIT_TIMEOUT, || {
             cli.rows(&["agent", "list"]).len() == REGIONS.len()
         });
         for (name, target) in [("site", &site), ("calm", &calm)] {
@@ -127,7 +127,7 @@ impl ClusterFixture {
             u128::try_from(crate::heartbeats::time(row, "started_at").as_millis()).unwrap()
                 <= until.as_millis()
         };
-        wait::until_a_command_says(
+        wait::until_true_slow(
             &format!("{seen:?} results are stored"),
             WAIT_TIMEOUT,
             || {

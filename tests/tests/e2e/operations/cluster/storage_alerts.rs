@@ -68,7 +68,7 @@ fn another_coordinator_resolves_the_outage_if_the_former_leader_is_gone() {
 fn a_promoted_lagging_replica_opens_an_incident_and_resolves_lost_ones() {
     let (mut primary, mut replica, fixture) = pair();
     let written = primary.sql("SELECT pg_current_wal_flush_lsn()");
-    wait::until_a_command_says("the replica has the monitors", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the replica has the monitors", WAIT_TIMEOUT, || {
         replica.sql(&format!("SELECT pg_last_wal_replay_lsn() >= '{written}'")) == "t"
     });
     replica.stop();
