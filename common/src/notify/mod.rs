@@ -1,6 +1,6 @@
 //! Notifications: which channels are notified, when, and with what text. This module does no I/O.
 //!
-//! [`plan`] turns a transition into outbox entries (`Row`) for the channels that [`matching`]
+//! [`plan`] turns a transition into outbox entries for the channels that [`matching`]
 //! selects. [`steps`], [`reminders`] and [`warnings`] create the other entries, and `hold` decides
 //! whether an entry must wait. An entry stores the webhook [`body`], from which the [`message`] for
 //! each [`service`] is rendered. [`delivery`] schedules the attempts. [`explain`], [`unheard`] and
