@@ -108,7 +108,9 @@ fn every_licence_is_allowed() {
 #[test]
 fn every_crate_comes_from_the_registry_or_the_workspace() {
     let metadata = files::metadata();
-    let packages = metadata["packages"].as_array().expect("it lists packages");
+    let packages = metadata["packages"]
+        .as_array()
+        .expect("cargo metadata lists packages");
     let findings: Vec<String> = packages
         .iter()
         .filter(|package| {
@@ -134,7 +136,7 @@ fn spdx_and_or_expressions_are_evaluated() {
 
 fn rules() -> toml::Table {
     let text =
-        std::fs::read_to_string(files::root().join("deny.toml")).expect("deny.toml is there");
+        std::fs::read_to_string(files::root().join("deny.toml")).expect("deny.toml is readable");
     text.parse().expect("deny.toml is TOML")
 }
 

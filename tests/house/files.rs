@@ -27,8 +27,10 @@ pub(crate) fn all() -> Vec<File> {
         .into_iter()
         .filter_map(|path| {
             let text = fs::read_to_string(&path).ok()?;
-            let path = path.strip_prefix(root()).expect("it lies below the root");
-            let path = path.to_str().expect("our names are UTF-8").to_owned();
+            let path = path
+                .strip_prefix(root())
+                .expect("the path is inside the repository");
+            let path = path.to_str().expect("file names are UTF-8").to_owned();
             Some(File { path, text })
         })
         .collect();
@@ -115,5 +117,5 @@ fn host() -> String {
         .expect("rustc can be started");
     let output = String::from_utf8(output.stdout).expect("rustc prints UTF-8");
     let host = output.lines().find_map(|line| line.strip_prefix("host: "));
-    host.expect("rustc names its host").to_owned()
+    host.expect("rustc prints its host triple").to_owned()
 }

@@ -239,15 +239,22 @@ fn servers_reach_the_engine_and_the_stores_only_through_the_api_layer() {
 /// The workspace packages and their dependencies, excluding dev and build dependencies.
 fn workspace_dependencies() -> BTreeMap<String, BTreeSet<String>> {
     let metadata = files::metadata();
-    let packages = metadata["packages"].as_array().expect("it lists packages");
+    let packages = metadata["packages"]
+        .as_array()
+        .expect("cargo metadata lists packages");
     let ours = packages
         .iter()
         .filter(|package| package["source"].is_null());
-    let name = |value: &serde_json::Value| value["name"].as_str().expect("a name").to_owned();
+    let name = |value: &serde_json::Value| {
+        value["name"]
+            .as_str()
+            .expect("the name is a string")
+            .to_owned()
+    };
     ours.map(|package| {
         let on = package["dependencies"]
             .as_array()
-            .expect("it lists dependencies");
+            .expect("the package lists its dependencies");
         (
             name(package),
             on.iter()

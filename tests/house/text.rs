@@ -71,7 +71,7 @@ fn every_fault_point_is_covered_by_a_test() {
     let suites = files::rust().filter(|file| suites.contains(&file.path));
     let suite: String = suites.map(|file| file.text).collect();
     let failover = files::rust().find(|file| file.path.ends_with("cluster/take_over.rs"));
-    let failover = failover.expect("it is there").text;
+    let failover = failover.expect("cluster/take_over.rs exists").text;
     let sources = files::rust().filter(|file| !file.path.starts_with("tests/"));
     let findings: Vec<String> = sources
         .flat_map(|file| named(&file.text, "fault::point(\""))

@@ -58,12 +58,12 @@ pub(crate) async fn serve(
 ) -> Option<()> {
     let (sim, engine) = (&*coordinator.sim, &coordinator.engine);
     let (Upstream::Session(wire), delay) = inbound.receive().await? else {
-        panic!("a backfill came first")
+        panic!("the session began with a backfill instead of Hello")
     };
     let Ok(AgentMessage::Hello(hello)) =
         agent_message_from_wire(*wire, AgentId::from_bytes([0; 16]), sim.wall())
     else {
-        panic!("no Hello came")
+        panic!("the session did not begin with Hello")
     };
     let sent = sim.now() - delay;
     let arrival = Arrival {

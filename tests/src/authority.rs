@@ -16,8 +16,10 @@ impl Authority {
     pub fn new() -> Self {
         let mut authority = CertificateParams::default();
         authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let key = KeyPair::generate().expect("a key can be made");
-        let signed = authority.self_signed(&key).expect("it can be signed");
+        let key = KeyPair::generate().expect("a key can be generated");
+        let signed = authority
+            .self_signed(&key)
+            .expect("the certificate can be signed");
         Self {
             issuer: Issuer::new(authority, key),
             pem: signed.pem(),
@@ -37,14 +39,14 @@ impl Authority {
         change: impl FnOnce(&mut CertificateParams),
     ) -> [PathBuf; 2] {
         let names = vec!["localhost".to_owned(), "127.0.0.1".to_owned()];
-        let mut params = CertificateParams::new(names).expect("the names are good");
+        let mut params = CertificateParams::new(names).expect("the names are valid");
         change(&mut params);
-        let key = KeyPair::generate().expect("a key can be made");
+        let key = KeyPair::generate().expect("a key can be generated");
         let signed = params.signed_by(&key, &self.issuer);
-        let signed = signed.expect("it can be signed");
+        let signed = signed.expect("the certificate can be signed");
         let write = |name: &str, text: String| {
             let file = directory.join(name);
-            fs::write(&file, text).expect("the folder can be written to");
+            fs::write(&file, text).expect("the directory is writable");
             file
         };
         [

@@ -27,7 +27,7 @@ pub struct Shared<S>(Arc<Mutex<S>>);
 
 impl<S> Shared<S> {
     pub fn lock(&self) -> MutexGuard<'_, S> {
-        self.0.lock().expect("no test panics while holding it")
+        self.0.lock().expect("the lock is not poisoned")
     }
 }
 
@@ -59,7 +59,7 @@ impl<S: Default + Send + 'static> Served<S> {
         let task = runtime().spawn(async move {
             axum::serve(listener, router)
                 .await
-                .expect("serving does not end by itself");
+                .expect("the server runs without an error");
         });
         Self {
             shared,

@@ -45,7 +45,8 @@ pub struct Browser {
 impl Browser {
     #[must_use]
     pub fn start() -> Self {
-        let directory = TempDir::with_prefix("vigilmon-browser-").expect("a folder can be made");
+        let directory = TempDir::with_prefix("vigilmon-browser-")
+            .expect("a temporary directory can be created");
         let port = ports::free();
         let driver = Plan::system("chromedriver")
             .args([format!("--port={port}")])
@@ -162,10 +163,10 @@ impl Browser {
     #[must_use]
     pub fn accessibility_findings(&self) -> Vec<String> {
         let axe = programs::python_file("axe_core_python/axe.min.js");
-        let axe = std::fs::read_to_string(axe).expect("it is text");
+        let axe = std::fs::read_to_string(axe).expect("axe.min.js is readable");
         let script = format!("{axe};\n{AXE_RUN}");
         let found = self.command("execute/sync", &json!({ "script": script, "args": [] }));
-        let found = found.as_array().expect("it answers with a list");
+        let found = found.as_array().expect("the script returns an array");
         found.iter().map(ToString::to_string).collect()
     }
 
@@ -178,7 +179,7 @@ impl Browser {
     #[track_caller]
     fn command(&self, path: &str, body: &Value) -> Value {
         call(&self.client, &format!("{}/{path}", self.session), body)
-            .unwrap_or_else(|| panic!("the browser does not answer {path} {body}"))
+            .unwrap_or_else(|| panic!("no response from the browser to {path} {body}"))
     }
 }
 

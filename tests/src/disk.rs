@@ -43,7 +43,7 @@ impl SmallDisk {
             keeper,
             mounted: directory.to_owned(),
         };
-        wait::until_true("the small disk is there", START_TIMEOUT, || {
+        wait::until_true("the small disk is mounted", START_TIMEOUT, || {
             disk.keeper.must_run();
             disk.keeper.log().contains("mounted")
         });
@@ -80,13 +80,13 @@ impl SmallDisk {
             .create(true)
             .append(true)
             .open(self.outside(FILLER));
-        let mut filler = filler.expect("the filler can be created");
-        io::copy(&mut io::repeat(0).take(bytes), &mut filler).expect("the disk has room");
+        let mut filler = filler.expect("the filler file can be created");
+        io::copy(&mut io::repeat(0).take(bytes), &mut filler).expect("the disk has free space");
     }
 
     /// Deletes the filler file.
     pub fn make_room(&self) {
-        fs::remove_file(self.outside(FILLER)).expect("the filler is there");
+        fs::remove_file(self.outside(FILLER)).expect("the filler file exists");
     }
 
     /// The path of a file on the disk, as seen from outside the namespace.
@@ -95,7 +95,7 @@ impl SmallDisk {
         let inside = self
             .mounted
             .strip_prefix("/")
-            .expect("the folder's path is absolute");
+            .expect("the mount path is absolute");
         Path::new("/proc")
             .join(self.keeper.id().to_string())
             .join("root")

@@ -58,8 +58,10 @@ pub struct Reader {
 impl Reader {
     #[must_use]
     pub fn new() -> Self {
-        let directory = TempDir::with_prefix("vigilmon-reader-").expect("a folder can be made");
-        symlink(root().join("proto"), directory.path().join("proto")).expect("the folder is empty");
+        let directory =
+            TempDir::with_prefix("vigilmon-reader-").expect("a temporary directory can be created");
+        symlink(root().join("proto"), directory.path().join("proto"))
+            .expect("the symlink can be created");
         Self { folder: directory }
     }
 
@@ -72,21 +74,24 @@ impl Reader {
     /// Writes a file in the working directory.
     pub fn write(&self, name: &str, text: &str) {
         let path = self.folder().join(name);
-        let directory = path.parent().expect("it lies in the folder");
-        fs::create_dir_all(directory).expect("the folder is ours");
-        fs::write(path, text).expect("the folder is ours");
+        let directory = path.parent().expect("the path has a parent directory");
+        fs::create_dir_all(directory).expect("the directory is writable");
+        fs::write(path, text).expect("the directory is writable");
     }
 
     /// Creates a symlink in the working directory.
     pub fn link(&self, target: &Path, name: &str) {
-        symlink(target, self.folder().join(name)).expect("nothing has that name yet");
+        symlink(target, self.folder().join(name)).expect("the symlink can be created");
     }
 
     /// Prepares a program to run in the reader's environment.
     #[must_use]
     pub fn plan(&self, program: &str) -> Plan {
-        let folder =
-            |path: std::path::PathBuf| path.parent().expect("it lies somewhere").to_owned();
+        let folder = |path: std::path::PathBuf| {
+            path.parent()
+                .expect("the path has a parent directory")
+                .to_owned()
+        };
         let own = [
             folder(programs::vigilmon("vigilmon")),
             programs::python_directory(),
@@ -94,7 +99,8 @@ impl Reader {
         ];
         let inherited = std::env::var_os("PATH").unwrap_or_default();
         let all = own.into_iter().chain(std::env::split_paths(&inherited));
-        let all: OsString = std::env::join_paths(all).expect("no folder has a colon");
+        let all: OsString =
+            std::env::join_paths(all).expect("no directory in PATH contains a colon");
         let client = self.folder().join("client");
         Plan::new(program)
             .env("PATH", all)

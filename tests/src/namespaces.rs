@@ -38,7 +38,9 @@ pub fn enter_network_with(address: Ipv4Addr) -> bool {
     let mut within = unshare(&["--net", "--pid", "--fork", "--kill-child", "--mount-proc"]);
     within.extend(["sh", "-c", script, &address.to_string()].map(OsString::from));
     let thread = std::thread::current();
-    let test = thread.name().expect("a test's thread has its name");
+    let test = thread
+        .name()
+        .expect("the test thread is named after the test");
     let plan = Plan::new(std::env::current_exe().expect("the test binary has a path"))
         .args(["--exact", test])
         .env(INSIDE, "1")

@@ -53,7 +53,7 @@ impl Network {
             .args(machines)
             .start(log);
         let mut network = Self { keeper };
-        wait::until_true("network namespaces are there", START_TIMEOUT, || {
+        wait::until_true("the network namespaces are ready", START_TIMEOUT, || {
             network.keeper.must_run();
             network.keeper.log().contains("joined")
         });

@@ -13,11 +13,12 @@ const COUNT: u16 = 18_000;
 #[must_use]
 pub fn free() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
-    let process = u16::try_from(std::process::id() % u32::from(COUNT)).expect("it was reduced");
+    let process =
+        u16::try_from(std::process::id() % u32::from(COUNT)).expect("the remainder fits in a u16");
     for _ in 0..COUNT {
         let step = NEXT.fetch_add(1, Ordering::Relaxed);
         let offset = (u32::from(process) * 61 + u32::from(step)) % u32::from(COUNT);
-        let port = FIRST + u16::try_from(offset).expect("it was reduced");
+        let port = FIRST + u16::try_from(offset).expect("the remainder fits in a u16");
         if reserve(port) && TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok() {
             return port;
         }

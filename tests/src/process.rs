@@ -167,12 +167,14 @@ impl Process {
     /// Waits for the process to exit.
     #[track_caller]
     pub fn wait(&mut self, timeout: Duration) -> ExitStatus {
-        wait::until(&format!("{} ends", self.name), timeout, || self.ended())
+        wait::until(&format!("{} exits", self.name), timeout, || self.ended())
     }
 
     /// The exit status, or `None` while the process runs.
     pub fn ended(&mut self) -> Option<ExitStatus> {
-        self.child.try_wait().expect("a child can be asked")
+        self.child
+            .try_wait()
+            .expect("the child's status can be read")
     }
 
     /// Panics if the process has exited. Use it in polling loops to fail early.

@@ -133,8 +133,8 @@ pub(crate) fn python_directory() -> PathBuf {
 #[must_use]
 pub fn python_file(path: &str) -> PathBuf {
     let libraries = existing(configured_path("VIGILMON_TEST_PYTHON", "tests/python").join("lib"));
-    let versions = std::fs::read_dir(libraries).expect("the folder can be read");
-    let mut versions = versions.map(|version| version.expect("the folder can be read").path());
+    let versions = std::fs::read_dir(libraries).expect("the directory is readable");
+    let mut versions = versions.map(|version| version.expect("the directory is readable").path());
     let version = versions.next().expect("an environment has one Python");
     existing(version.join("site-packages").join(path))
 }
@@ -161,7 +161,7 @@ fn configured_path(variable: &str, default: &str) -> PathBuf {
         || {
             tests()
                 .parent()
-                .expect("the package lies in the workspace")
+                .expect("the package is inside the workspace")
                 .join("target")
         },
         PathBuf::from,

@@ -180,7 +180,11 @@ fn flags_override_the_config_file() {
     let nothing = Surroundings::default();
     let plan = parse(&[&config]).check(&nothing).unwrap();
     assert_eq!(plan.options.name.as_str(), "eu-west-1");
-    assert_eq!(plan.options.token.expose(), "vta_file", "beside the file");
+    assert_eq!(
+        plan.options.token.expose(),
+        "vta_file",
+        "the token comes from the token file"
+    );
     assert_eq!(plan.options.limits.checks, 64);
     assert_eq!(plan.metrics.unwrap().port(), 9464);
     assert_eq!(

@@ -149,7 +149,7 @@ impl Connection {
         };
         backfill
             .put(v1::backfill_message::Message::Open(open))
-            .expect("an empty queue takes a message");
+            .expect("an empty queue has capacity");
         supervisor.spawn("agent backfill", Policy::BestEffort, async move {
             let reporter = Reporter { stream, events };
             let ran =

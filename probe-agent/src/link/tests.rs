@@ -43,7 +43,7 @@ async fn coordinators_are_tried_in_turn_and_the_root_cause_is_reported() {
     assert!(dialer.next().open().await.is_ok());
     assert!(
         dialer.next().open().await.is_err(),
-        "and again from the first"
+        "the dialer wraps around to the first address"
     );
 }
 

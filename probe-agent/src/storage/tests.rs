@@ -143,7 +143,11 @@ fn new_directories_and_files_are_private_and_a_leftover_write_is_replaced() {
     assert_eq!(directory.read(RESULTS).unwrap().unwrap(), b"new");
     directory.replace(RESULTS, None).unwrap();
     assert_eq!(directory.read(RESULTS).unwrap(), None);
-    assert_eq!(fs::read_dir(&path).unwrap().count(), 1, "only the lock");
+    assert_eq!(
+        fs::read_dir(&path).unwrap().count(),
+        1,
+        "the directory contains only the lock file"
+    );
 }
 
 #[test]

@@ -163,15 +163,22 @@ impl Session {
     ) -> T {
         let received = async {
             loop {
-                let message = self.inbound.message().await.expect("the stream stands");
-                let message = message.expect("the agent goes on").message.unwrap();
+                let message = self
+                    .inbound
+                    .message()
+                    .await
+                    .expect("the stream has no error");
+                let message = message
+                    .expect("the agent keeps the stream open")
+                    .message
+                    .unwrap();
                 if let Some(picked) = pick(message) {
                     return picked;
                 }
             }
         };
         let received = tokio::time::timeout(WAIT_TIMEOUT, received).await;
-        received.expect("the agent speaks in time")
+        received.expect("the agent sends a message in time")
     }
 
     /// The first result of the next batch; nothing is acked.
@@ -205,7 +212,10 @@ impl Session {
 impl Backfill {
     pub(crate) async fn results(&mut self) -> Vec<v1::Result> {
         let message = tokio::time::timeout(WAIT_TIMEOUT, self.inbound.message()).await;
-        let message = message.expect("the agent speaks in time").unwrap().unwrap();
+        let message = message
+            .expect("the agent sends a message in time")
+            .unwrap()
+            .unwrap();
         match message.message.unwrap() {
             v1::backfill_message::Message::Results(batch) => batch.results,
             v1::backfill_message::Message::Open(_) => panic!("results are expected"),

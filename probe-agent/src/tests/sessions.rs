@@ -32,7 +32,7 @@ impl Probe for Scripted {
                 let reason = Reason::new(ReasonCode::HttpStatus, "503 Service Unavailable");
                 Checked::bare(Outcome::Down(reason))
             }
-            "broken.example" => panic!("on purpose"),
+            "broken.example" => panic!("intentional panic in a check"),
             "hanging.example" => std::future::pending().await,
             _ => Checked::bare(Outcome::Up),
         }

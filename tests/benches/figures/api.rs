@@ -13,19 +13,22 @@ const CONCURRENT_CALLS: usize = 32;
 
 /// Connects over TLS, trusting the CA that the coordinator generated.
 pub(crate) async fn connect(up: &Up) -> Channel {
-    let ca = fs::read(up.authority()).expect("up writes it");
+    let ca = fs::read(up.authority()).expect("`vigilmon up` writes the CA certificate");
     let tls = ClientTlsConfig::new()
         .ca_certificate(Certificate::from_pem(ca))
         .domain_name("localhost");
-    let endpoint = Endpoint::from_shared(format!("https://{}", up.grpc())).expect("it is a URL");
-    let endpoint = endpoint.tls_config(tls).expect("it is a certificate");
+    let endpoint =
+        Endpoint::from_shared(format!("https://{}", up.grpc())).expect("the gRPC URL is valid");
+    let endpoint = endpoint
+        .tls_config(tls)
+        .expect("the CA certificate is valid");
     endpoint.connect().await.expect("the coordinator listens")
 }
 
 /// Reads the token from the coordinator's context file.
 pub(crate) fn token(up: &Up) -> String {
     let context = up.context();
-    let token = context["token"].as_str().expect("it has a token");
+    let token = context["token"].as_str().expect("the context has a token");
     token.to_owned()
 }
 
@@ -102,6 +105,8 @@ pub(crate) async fn run_concurrently<T: Send + 'static>(
 }
 
 fn unwrap_response<T>(call: Option<Result<Result<T, tonic::Status>, tokio::task::JoinError>>) -> T {
-    let response = call.expect("one is under way").expect("it does not panic");
-    response.expect("it is allowed")
+    let response = call
+        .expect("a call is in flight")
+        .expect("the task does not panic");
+    response.expect("the call succeeds")
 }

@@ -58,7 +58,10 @@ async fn send(server: SocketAddr, paths: &[String]) -> Burst {
         let permits = Arc::clone(&permits);
         let request = format!("GET {path} HTTP/1.1\r\nhost: {server}\r\nconnection: close\r\n\r\n");
         jobs.spawn(async move {
-            let _permit = permits.acquire().await.expect("it is never closed");
+            let _permit = permits
+                .acquire()
+                .await
+                .expect("the semaphore is never closed");
             let start = Instant::now();
             let result = tokio::time::timeout(PING_TIMEOUT, ping(server, n, &request)).await;
             let succeeded = matches!(result, Ok(Ok(answer)) if answer.starts_with(b"HTTP/1.1 200"));
@@ -78,7 +81,7 @@ async fn send(server: SocketAddr, paths: &[String]) -> Burst {
 
 async fn ping(server: SocketAddr, n: u64, request: &str) -> std::io::Result<Vec<u8>> {
     let socket = TcpSocket::new_v4()?;
-    let host = u8::try_from(1 + n % ADDRESSES).expect("there are few");
+    let host = u8::try_from(1 + n % ADDRESSES).expect("the host number fits in a u8");
     socket.bind((Ipv4Addr::new(127, 0, 2, host), 0).into())?;
     let mut stream = socket.connect(server).await?;
     stream.write_all(request.as_bytes()).await?;

@@ -38,7 +38,8 @@ pub(crate) fn print() {
     println!("\ncores: one agent with CPU-heavy checks, on {cpus} CPUs shared with its target:");
     let directory = TempDir::with_prefix("vigilmon-cores-").expect("a directory can be created");
     // nginx runs as another user.
-    fs::set_permissions(directory.path(), Permissions::from_mode(0o755)).expect("it is ours");
+    fs::set_permissions(directory.path(), Permissions::from_mode(0o755))
+        .expect("the permissions can be set");
     let items = (0..ITEMS).map(|id| serde_json::json!({"id": id, "state": "ok"}));
     let body = serde_json::Value::from_iter(items).to_string();
     fs::write(directory.path().join("items.json"), body).expect("the directory is writable");
@@ -64,7 +65,8 @@ fn measure(build: Build, url: &str) {
         let before = successful_checks(&up);
         let [cpu] = CpuClock::measure([process], SPAN);
         let checks = (successful_checks(&up) - before) as f64;
-        let threads = fs::read_dir(format!("/proc/{process}/task")).expect("it runs");
+        let threads =
+            fs::read_dir(format!("/proc/{process}/task")).expect("the process is running");
         println!(
             "  {build:>8} {load}: {:>4.0} of {due:>4} checks per second, {:.2} cores, {} threads, \
              {} down results",

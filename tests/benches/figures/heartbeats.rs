@@ -117,7 +117,7 @@ fn measure_idle(process: u32) -> [f64; 2] {
 fn full_minutes(up: &mut Up, options: &Options, paths: &[String]) {
     let url = up.url("");
     let server = url.trim_start_matches("http://").parse();
-    let server: SocketAddr = server.expect("it is an address");
+    let server: SocketAddr = server.expect("the server address is valid");
     let first = wait_for(burst::within_one_minute(server, paths));
     let before = cpu(up.process().id());
     let second = wait_for(burst::at_the_full_minute(server, paths));
@@ -224,7 +224,7 @@ pub(crate) async fn add(
                 .ping_url
                 .find("/ping/")
                 .map(|at| created.ping_url[at..].to_owned());
-            Ok(path.expect("its ping URL is answered"))
+            Ok(path.expect("the response contains a ping URL"))
         }
     });
     api::run_concurrently(calls).await

@@ -96,7 +96,9 @@ async fn fail_and_recover(url: String, paths: &[String], rounds: usize) {
         let signals = ["/fail", ""].into_iter();
         let round = signals.flat_map(|signal| paths.iter().map(move |path| request(path, signal)));
         let round: Vec<String> = round.collect();
-        let mut stream = TcpStream::connect(server).await.expect("it listens");
+        let mut stream = TcpStream::connect(server)
+            .await
+            .expect("the server accepts the connection");
         connections.spawn(async move {
             for _ in 0..rounds {
                 for request in &round {

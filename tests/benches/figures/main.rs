@@ -131,5 +131,7 @@ fn run((name, print): Benchmark) -> bool {
 /// Reads a number from an environment variable.
 fn env_number(variable: &str, fallback: u64) -> u64 {
     let text = std::env::var(variable).ok();
-    text.map_or(fallback, |text| text.parse().expect("it is a number"))
+    text.map_or(fallback, |text| {
+        text.parse().expect("the value is a number")
+    })
 }

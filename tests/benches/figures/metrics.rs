@@ -47,7 +47,11 @@ fn sum(up: &Up, metric: &str, label: &str) -> u64 {
     let value = |line: &str| {
         let (labels, value) = line.strip_prefix(metric)?.rsplit_once(' ')?;
         let matches = labels.starts_with('{') && labels.contains(label);
-        matches.then(|| value.parse::<u64>().expect("it is a count"))
+        matches.then(|| {
+            value
+                .parse::<u64>()
+                .expect("the metric value is an integer")
+        })
     };
     response.body.lines().filter_map(value).sum()
 }

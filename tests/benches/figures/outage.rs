@@ -115,7 +115,10 @@ fn start(setup: Setup, regions: &[&str]) -> (Up, Vec<Agent>) {
 }
 
 fn add_monitors(up: &Up, situation: Situation, hosts: &Hosts) {
-    let (unrelated, shared) = hosts.addresses.split_first().expect("there are hosts");
+    let (unrelated, shared) = hosts
+        .addresses
+        .split_first()
+        .expect("there is at least one host");
     let count = situation.hanging + situation.healthy;
     let monitors = (0..count).map(|n| {
         let path = if n < situation.hanging {

@@ -46,14 +46,14 @@ pub(crate) fn print() {
     let groups: u64 = postgres
         .sql("SELECT count(*) FROM vigilmon.history_log")
         .parse()
-        .expect("it is a number");
+        .expect("the value is a number");
     let group = postgres.sql(&format!(
         "SELECT v FROM vigilmon.history_log ORDER BY length(v) OFFSET {} LIMIT 1",
         groups / 2
     ));
     postgres.sql("CREATE TABLE bare (k bigserial PRIMARY KEY, v bytea)");
-    let script = tempfile::NamedTempFile::new().expect("a file can be made");
-    fs::write(&script, "INSERT INTO bare (v) VALUES (:v)").expect("the file is ours");
+    let script = tempfile::NamedTempFile::new().expect("a temporary file can be created");
+    fs::write(&script, "INSERT INTO bare (v) VALUES (:v)").expect("the script can be written");
     let before = cpu_with_children(postgres.id());
     let mut pgbench = Command::new(vigilmon_tests::programs::postgres("pgbench"));
     pgbench.args([

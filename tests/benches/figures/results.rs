@@ -127,9 +127,9 @@ impl Agent {
             .inbound
             .message()
             .await
-            .expect("the session stands")
-            .expect("it goes on");
-        match received.message.expect("a message says something") {
+            .expect("the session stream has no error")
+            .expect("the coordinator keeps the stream open");
+        match received.message.expect("the message has a payload") {
             Heard::Welcome(welcome) => {
                 self.credits = welcome.credits.into();
                 let done = v1::VoteSummary {
@@ -180,7 +180,7 @@ impl Agent {
         self.outbound
             .send(message)
             .await
-            .expect("the session stands");
+            .expect("the session stream has no error");
     }
 
     /// Sends `rate` results per second for `span`. Returns their number once all are acknowledged.
@@ -245,6 +245,6 @@ impl Agent {
 fn wall_clock() -> i64 {
     let now = SystemTime::now()
         .duration_since(UNIX_EPOCH)
-        .expect("it is after 1970");
-    i64::try_from(now.as_millis()).expect("it is not that late")
+        .expect("the clock is after 1970");
+    i64::try_from(now.as_millis()).expect("the timestamp fits in an i64")
 }

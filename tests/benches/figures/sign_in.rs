@@ -66,7 +66,7 @@ fn jobs(up: &Up, prefix: &str, count: u64) -> Vec<Job> {
         let name = format!("{prefix}-{n}");
         let heartbeat = json!({"name": name, "spec": {"every_seconds": 3600}});
         let created = rest.post("/heartbeats", &heartbeat).data(201);
-        let ping_url = created["ping_url"].as_str().expect("it is a string");
+        let ping_url = created["ping_url"].as_str().expect("the field is a string");
         Job {
             ping_url: ping_url.to_owned(),
             name,

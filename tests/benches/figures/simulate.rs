@@ -84,28 +84,40 @@ pub(crate) fn print() {
 /// Returns the start of the results, and how long it takes to read them all.
 async fn store_results(data: &Path) -> (Time, Duration) {
     let data = DataDir::open(data).expect("the coordinator has stopped");
-    let key = SecretKey::open(data.path()).expect("the coordinator created it");
+    let key = SecretKey::open(data.path()).expect("the coordinator created the secret key");
     let opened = store::open(&data, Epoch::from_bytes([0; 16]), Arc::new(key)).await;
     let opened = opened.expect("the stores are intact");
-    let monitor = opened.state.monitors.values().next().expect("it was added");
+    let monitor = opened
+        .state
+        .monitors
+        .values()
+        .next()
+        .expect("the monitor was added");
     let (since, until) = (monitor.created_at - INTERVAL * CHECKS, monitor.created_at);
     let backdated = Change::PutMonitor(Box::new(Monitor {
         created_at: since,
         ..monitor.clone()
     }));
     let committed = opened.stores.state.commit(vec![backdated]).await;
-    committed.expect("there is room");
+    committed.expect("the write to the store succeeds");
 
     let history = &opened.stores.history;
     for first in (0..CHECKS).step_by(CHECKS_PER_BLOCK as usize) {
         let checks = first..first + CHECKS_PER_BLOCK;
         let block: Vec<_> = checks.flat_map(|n| results(monitor, since, n)).collect();
-        history.append(&block).await.expect("there is room");
+        history
+            .append(&block)
+            .await
+            .expect("the write to the store succeeds");
         let sealed = history.seal(history.last(), Time::FAR_FUTURE).await;
-        sealed.expect("there is room");
+        sealed.expect("the write to the store succeeds");
     }
     // Otherwise the coordinator would summarize the week during the measurement.
-    while history.summarise(until).await.expect("there is room") {}
+    while history
+        .summarise(until)
+        .await
+        .expect("the write to the store succeeds")
+    {}
 
     let query = ResultQuery {
         monitor: monitor.id,
@@ -117,10 +129,17 @@ async fn store_results(data: &Path) -> (Time, Duration) {
     let mut times = Vec::new();
     for _ in 0..RUNS {
         let start = Instant::now();
-        history.results(&query).await.expect("they were stored");
+        history
+            .results(&query)
+            .await
+            .expect("the results can be read");
         times.push(start.elapsed());
     }
-    opened.stores.close().await.expect("there is room");
+    opened
+        .stores
+        .close()
+        .await
+        .expect("the stores close cleanly");
     (since, median(&times))
 }
 
@@ -136,7 +155,7 @@ fn results(monitor: &Monitor, since: Time, n: u32) -> Vec<RegionResult> {
         };
         let slot = since + INTERVAL * n + Duration::from_secs(3 * u64::from(agent));
         RegionResult {
-            region: Region::parse(region).expect("it is a region"),
+            region: Region::parse(region).expect("the region name is valid"),
             result: CheckResult {
                 monitor: monitor.id,
                 meaning: check_hash,

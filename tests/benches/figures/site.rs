@@ -26,9 +26,11 @@ impl Site {
     }
 
     pub(crate) fn start(hosts: u8) -> Self {
-        let directory = TempDir::with_prefix("vigilmon-site-").expect("a folder can be made");
+        let directory =
+            TempDir::with_prefix("vigilmon-site-").expect("a temporary directory can be created");
         // nginx runs as another user.
-        fs::set_permissions(directory.path(), Permissions::from_mode(0o755)).expect("it is ours");
+        fs::set_permissions(directory.path(), Permissions::from_mode(0o755))
+            .expect("the permissions can be set");
         let port = ports::free();
         let listen = (0..hosts).map(|n| format!("        listen {}:{port};\n", ip(n)));
         let files = directory.path().display();
@@ -47,7 +49,7 @@ impl Site {
 
     /// Selects an address round-robin by `n`.
     pub(crate) fn address(&self, n: usize) -> SocketAddr {
-        let host = u8::try_from(n % usize::from(self.hosts)).expect("there are few");
+        let host = u8::try_from(n % usize::from(self.hosts)).expect("the host number fits in a u8");
         SocketAddr::new(ip(host).into(), self.port)
     }
 

@@ -28,7 +28,7 @@ pub(crate) fn print() {
         live.per_cpu(),
         page.p99,
     );
-    assert_eq!((live.lost, page.lost), (0, 0), "all were answered");
+    assert_eq!((live.lost, page.lost), (0, 0), "no request is lost");
 }
 
 /// Creates a status page with these monitors and heartbeats.
@@ -36,7 +36,7 @@ pub(crate) fn publish(up: &Up, monitors: &[String]) {
     let page = serde_json::json!({ "name": "acme", "title": "Acme", "monitors": monitors });
     let file = up.folder().join("page.yaml");
     let text = serde_json::json!({ "status_pages": [page] }).to_string();
-    std::fs::write(&file, text).expect("the folder is ours");
-    let file = file.to_str().expect("its name is plain");
+    std::fs::write(&file, text).expect("the directory is writable");
+    let file = file.to_str().expect("the path is UTF-8");
     up.cli().ok(&["apply", "-f", file]);
 }

@@ -31,11 +31,12 @@ pub(crate) fn print() {
         "\nstorage ({MONITORS} monitors x {} regions x {EVERY:?}, {DAYS} days):",
         REGIONS.len()
     );
-    let directory = tempfile::tempdir().expect("there is room");
-    let data = DataDir::open(&directory.path().join("data")).expect("it is empty");
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
+    let data =
+        DataDir::open(&directory.path().join("data")).expect("the data directory can be opened");
     wait_for(async {
         let opened = store::open(&data, Epoch::from_bytes([1; 16]), Arc::new(Plain)).await;
-        let history = opened.expect("it is empty").stores.history;
+        let history = opened.expect("the history can be opened").stores.history;
         let (end, mut now) = (START + DAY * DAYS, START);
         let mut results = 0;
         // Continue until the last hour is old enough to be summarized.
@@ -43,30 +44,37 @@ pub(crate) fn print() {
             if now < end {
                 let group = group(now);
                 results += group.len();
-                history.append(&group).await.expect("there is room");
+                history
+                    .append(&group)
+                    .await
+                    .expect("the write to the store succeeds");
             }
             now = now + COMPACTION_INTERVAL;
             let sealed = history.seal(history.last(), now).await;
-            sealed.expect("there is room");
-            while history.summarise(now).await.expect("there is room") {}
+            sealed.expect("the write to the store succeeds");
+            while history
+                .summarise(now)
+                .await
+                .expect("the write to the store succeeds")
+            {}
         }
-        let before = history.size().await.expect("it is there");
+        let before = history.size().await.expect("the history size can be read");
         let dropped = history.drop_summaries_before(end + DAY * 60).await;
-        dropped.expect("it is there");
-        let size = before - history.size().await.expect("it is there");
+        dropped.expect("the summaries can be dropped");
+        let size = before - history.size().await.expect("the history size can be read");
         println!(
             "  {:>8.0} MB of summaries for a month of {MONTH} days",
             size as f64 / 1e6 * f64::from(MONTH) / f64::from(DAYS)
         );
-        let before = history.size().await.expect("it is there");
+        let before = history.size().await.expect("the history size can be read");
         let dropped = history.drop_before(end + DAY * 60).await;
-        dropped.expect("it is there");
-        let size = before - history.size().await.expect("it is there");
+        dropped.expect("the results can be dropped");
+        let size = before - history.size().await.expect("the history size can be read");
         println!(
             "  {:>8.0} bytes per raw result",
             size as f64 / results as f64
         );
-        history.close().await.expect("it is there");
+        history.close().await.expect("the history closes cleanly");
     });
 }
 
@@ -74,7 +82,7 @@ pub(crate) fn print() {
 fn group(from: Time) -> Vec<RegionResult> {
     let mut group = Vec::new();
     for (agent, region) in (1..).zip(REGIONS) {
-        let region = Region::parse(region).expect("it is a region");
+        let region = Region::parse(region).expect("the region name is valid");
         let mut slot = from;
         while slot < from + COMPACTION_INTERVAL {
             for monitor in 0..MONITORS {

@@ -55,9 +55,11 @@ fn requests(outages: usize) {
     cli.ok(&["channel", "add", "hook", "--webhook", &url(&sink, "take")]);
     fail_all(&up, outages);
     wait_for_last(&sink, outages);
-    wait::until_true_slow("nothing waits for the chat", DELIVERY_TIMEOUT, || {
-        cli.rows(&["channel", "deliveries", "team"])[0]["result"] == "sent"
-    });
+    wait::until_true_slow(
+        "no notification is pending for the chat channel",
+        DELIVERY_TIMEOUT,
+        || cli.rows(&["channel", "deliveries", "team"])[0]["result"] == "sent",
+    );
     let (chat, hook) = (slack.posts().len(), sink.lock().len());
     println!(
         "  requests: {chat} to a chat, {hook} to a webhook: 1/{}   (target <= 1/100)",
@@ -121,16 +123,16 @@ fn post_all(posts: Vec<(String, Bytes)>) -> Instant {
     let start = Instant::now();
     let sender = |_| {
         let (client, posts) = (client.clone(), Arc::clone(&posts));
-        let next = move || posts.lock().expect("no sender panics with it").pop();
+        let next = move || posts.lock().expect("the lock is not poisoned").pop();
         async move {
             while let Some((url, body)) = next() {
                 let response = client.post(url).body(body).send().await;
                 let response = response.and_then(reqwest::Response::error_for_status);
                 response
-                    .expect("it is taken")
+                    .expect("the request is accepted")
                     .bytes()
                     .await
-                    .expect("the answer ends");
+                    .expect("the response body is complete");
             }
         }
     };

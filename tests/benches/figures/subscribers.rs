@@ -31,7 +31,12 @@ pub(crate) fn print() {
             cli.ok(&words(&format!(
                 "route add r{n} --monitor job{n} --to ops{n}"
             )));
-            format!("{}/fail", job["ping_url"].as_str().expect("it has a URL"))
+            format!(
+                "{}/fail",
+                job["ping_url"]
+                    .as_str()
+                    .expect("the heartbeat has a ping URL")
+            )
         })
         .collect();
     cli.ok(&words("heartbeat add shop --every 25h"));
@@ -43,14 +48,16 @@ pub(crate) fn print() {
         .args([up.data().into_os_string(), count.to_string().into()])
         .command()
         .output()
-        .expect("it can be started");
+        .expect("the command can be started");
     assert!(seeded.status.success(), "{seeded:?}");
     up.start_again(&options);
 
     let fail = |urls: &[String]| -> Vec<f64> {
         let started = urls.iter().map(|url| {
             std::thread::sleep(PAUSE);
-            let at = SystemTime::UNIX_EPOCH.elapsed().expect("the clock is set");
+            let at = SystemTime::UNIX_EPOCH
+                .elapsed()
+                .expect("the clock is after 1970");
             background::get(url).expect("the ping is accepted");
             at.as_secs_f64()
         });

@@ -31,7 +31,7 @@ pub(crate) fn print() {
         .args([up.data().into_os_string(), DAYS.into()])
         .command()
         .output()
-        .expect("it can be started");
+        .expect("the command can be started");
     assert!(past.status.success(), "{past:?}");
     let with = Timings::measure(&mut up);
     println!("\nuptime: {MONITORS} monitors with {DAYS} days of history / without");

@@ -47,7 +47,8 @@ impl CpuClock {
     }
 
     fn read(&mut self) -> u64 {
-        let threads = fs::read_dir(format!("/proc/{}/task", self.process)).expect("it runs");
+        let threads =
+            fs::read_dir(format!("/proc/{}/task", self.process)).expect("the process is running");
         for thread in threads.flatten() {
             if let Some(nanos) = read_nanos(&thread.path()) {
                 self.threads.insert(thread.file_name(), nanos);
@@ -66,19 +67,20 @@ fn read_nanos(thread: &Path) -> Option<u64> {
 
 /// Seconds of CPU that a process has used.
 pub(crate) fn cpu(process: u32) -> f64 {
-    let stat = fs::read_to_string(format!("/proc/{process}/stat")).expect("it runs");
+    let stat = fs::read_to_string(format!("/proc/{process}/stat")).expect("the process is running");
     sum(&stat, 11..13) / TICKS_PER_SECOND
 }
 
 /// Seconds of CPU that the calling thread has used.
 pub(crate) fn cpu_of_thread() -> f64 {
-    let nanos = read_nanos(Path::new("/proc/thread-self")).expect("this thread runs");
+    let nanos =
+        read_nanos(Path::new("/proc/thread-self")).expect("the current thread is listed in /proc");
     nanos as f64 / 1e9
 }
 
 /// Seconds of CPU that a process and its children have used, including children that have exited.
 pub(crate) fn cpu_with_children(process: u32) -> f64 {
-    let all = fs::read_dir("/proc").expect("the system has it").flatten();
+    let all = fs::read_dir("/proc").expect("/proc is readable").flatten();
     let all = all.filter_map(|entry| fs::read_to_string(entry.path().join("stat")).ok());
     let all = all.filter(|stat| stat.contains(") "));
     let family = all.filter(|stat| {
@@ -89,10 +91,15 @@ pub(crate) fn cpu_with_children(process: u32) -> f64 {
 
 /// Adds up fields of a `stat` file. Index 0 is the field after the process name.
 fn sum(stat: &str, indices: std::ops::Range<usize>) -> f64 {
-    let (_, fields) = stat.rsplit_once(") ").expect("its name is in parentheses");
+    let (_, fields) = stat
+        .rsplit_once(") ")
+        .expect("the process name is in parentheses");
     let ticks = |field: usize| {
-        let text = fields.split(' ').nth(field).expect("the system writes it");
-        text.parse::<f64>().expect("it is a number")
+        let text = fields
+            .split(' ')
+            .nth(field)
+            .expect("the stat file has this field");
+        text.parse::<f64>().expect("the value is a number")
     };
     indices.map(ticks).sum()
 }
@@ -125,7 +132,8 @@ pub(crate) fn device_writes(path: &Path) -> Option<[f64; 2]> {
 }
 
 fn memory(process: u32, name: &str) -> f64 {
-    let text = fs::read_to_string(format!("/proc/{process}/status")).expect("it runs");
+    let text =
+        fs::read_to_string(format!("/proc/{process}/status")).expect("the process is running");
     let line = text.lines().find_map(|line| line.strip_prefix(name));
     let kibibytes = line.and_then(|line| line.split_whitespace().next()?.parse::<f64>().ok());
     kibibytes.expect("a running process has this field") * 1024.0 / 1e6

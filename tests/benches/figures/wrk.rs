@@ -47,13 +47,13 @@ impl Load {
         let cpu_seconds = cpu(up.process().id()) - before;
         let text = String::from_utf8_lossy(&output.stdout);
         let figures = text.lines().find_map(|line| line.strip_prefix("figures "));
-        let figures = figures.unwrap_or_else(|| panic!("wrk says {text} {output:?}"));
+        let figures = figures.unwrap_or_else(|| panic!("unexpected wrk output: {text} {output:?}"));
         let figures: Vec<u64> = figures
             .split(' ')
-            .map(|figure| figure.parse().expect("it is a number"))
+            .map(|figure| figure.parse().expect("the value is a number"))
             .collect();
         let [requests, took, lost, p50, p99] = figures[..] else {
-            panic!("wrk says {text}");
+            panic!("unexpected wrk output: {text}");
         };
         Self {
             requests: requests as f64,

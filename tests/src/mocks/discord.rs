@@ -205,7 +205,7 @@ fn rate_limit_response(seconds: f64, version: u32) -> Response {
         SECONDS_SINCE.. => (seconds.ceil(), json!(seconds)),
         _ => {
             let millis = Duration::from_secs_f64(seconds).as_millis();
-            let millis = u32::try_from(millis).expect("a test waits for seconds");
+            let millis = u32::try_from(millis).expect("the delay in milliseconds fits in a u32");
             (f64::from(millis), json!(millis))
         }
     };
@@ -217,7 +217,7 @@ fn rate_limit_response(seconds: f64, version: u32) -> Response {
     let mut response = (StatusCode::TOO_MANY_REQUESTS, Json(body)).into_response();
     let since_1970 = std::time::SystemTime::now()
         .duration_since(std::time::UNIX_EPOCH)
-        .expect("it is after 1970");
+        .expect("the clock is after 1970");
     let headers = response.headers_mut();
     for (name, value) in [
         ("retry-after", format!("{header:.0}")),
@@ -231,7 +231,7 @@ fn rate_limit_response(seconds: f64, version: u32) -> Response {
         ("x-ratelimit-bucket", "abcd1234".to_owned()),
         ("x-ratelimit-scope", "user".to_owned()),
     ] {
-        let value = value.parse().expect("digits and letters are a value");
+        let value = value.parse().expect("the header value is valid");
         headers.insert(name, value);
     }
     response

@@ -22,7 +22,8 @@ impl HealthServer {
     /// Starts a server, with TLS if `identity` has a certificate and key file.
     #[must_use]
     pub fn start(identity: Option<&[PathBuf; 2]>) -> Self {
-        let directory = TempDir::with_prefix("vigilmon-health-").expect("a folder can be made");
+        let directory =
+            TempDir::with_prefix("vigilmon-health-").expect("a temporary directory can be created");
         let port = ports::free();
         let server = Plan::new(programs::python("python"))
             .args([programs::tests().join("apps/health/server.py")])

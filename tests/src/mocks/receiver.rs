@@ -154,7 +154,10 @@ impl Receiver {
             .filter(|delivery| delivery.accepted)
         {
             match messages.iter().find(|known| known.id == delivery.id) {
-                Some(known) => assert_eq!(known.raw, delivery.raw, "one id has one body"),
+                Some(known) => assert_eq!(
+                    known.raw, delivery.raw,
+                    "deliveries with the same ID have the same body"
+                ),
                 None => messages.push(delivery),
             }
         }
@@ -187,7 +190,7 @@ async fn receive(
     let behavior = {
         let mut state = state.lock();
         let behavior = state.behaviors.get(&inbox).cloned().unwrap_or_default();
-        let verifier = standardwebhooks::Webhook::new(SECRET).expect("the secret is one");
+        let verifier = standardwebhooks::Webhook::new(SECRET).expect("the webhook secret is valid");
         let id = headers
             .get("webhook-id")
             .and_then(|id| id.to_str().ok())
@@ -212,7 +215,7 @@ async fn receive(
     match behavior {
         Manner::Accept => StatusCode::NO_CONTENT.into_response(),
         Manner::Status(status) => StatusCode::from_u16(status)
-            .expect("a test names a real status")
+            .expect("the status code is valid")
             .into_response(),
         Manner::Redirect => (StatusCode::FOUND, [(header::LOCATION, "/elsewhere")]).into_response(),
         Manner::Hang => std::future::pending().await,

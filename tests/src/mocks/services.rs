@@ -55,12 +55,16 @@ impl Services {
     /// The payloads that a service has accepted, once there are at least `count`.
     #[track_caller]
     pub fn wait_for(&self, service: &str, count: usize, timeout: Duration) -> Vec<Value> {
-        wait::until(&format!("{service} has taken {count}"), timeout, || {
-            let all = self.0.lock();
-            let payloads = all.iter().filter(|(by, _)| *by == service);
-            let payloads: Vec<Value> = payloads.map(|(_, body)| body.clone()).collect();
-            (payloads.len() >= count).then_some(payloads)
-        })
+        wait::until(
+            &format!("{service} has accepted {count} requests"),
+            timeout,
+            || {
+                let all = self.0.lock();
+                let payloads = all.iter().filter(|(by, _)| *by == service);
+                let payloads: Vec<Value> = payloads.map(|(_, body)| body.clone()).collect();
+                (payloads.len() >= count).then_some(payloads)
+            },
+        )
     }
 }
 
@@ -81,7 +85,7 @@ async fn receive(
         accepted.lock().push((service, body));
     }
     (
-        StatusCode::from_u16(status).expect("it is one"),
+        StatusCode::from_u16(status).expect("the status code is valid"),
         Json(response),
     )
 }

@@ -142,7 +142,7 @@ async fn receive(
         body,
         status,
     });
-    let code = StatusCode::from_u16(status).expect("a status of Slack's");
+    let code = StatusCode::from_u16(status).expect("the status code is valid");
     let mut response = (code, reply).into_response();
     if let Some(seconds) = retry_after {
         response

@@ -217,7 +217,7 @@ async fn respond(State(site): State<Shared<Site>>, request: Request) -> Response
         behaviour
     };
     tokio::time::sleep(behaviour.after).await;
-    let status = StatusCode::from_u16(behaviour.status).expect("a test names a real status");
+    let status = StatusCode::from_u16(behaviour.status).expect("the status code is valid");
     (status, behaviour.body).into_response()
 }
 

@@ -21,7 +21,8 @@ impl TlsServer {
     /// Starts a server with a certificate and its key.
     #[must_use]
     pub fn start([certificate, key]: &[PathBuf; 2]) -> Self {
-        let directory = TempDir::with_prefix("vigilmon-tls-").expect("a folder can be made");
+        let directory =
+            TempDir::with_prefix("vigilmon-tls-").expect("a temporary directory can be created");
         let port = ports::free();
         let server = Plan::system("openssl")
             .args(["s_server", "-rev", "-accept", &format!("127.0.0.1:{port}")])

@@ -105,7 +105,8 @@ impl Agent {
             .as_str()
             .expect("the token is printed once")
             .to_owned();
-        let directory = TempDir::with_prefix("vigilmon-agent-").expect("a folder can be made");
+        let directory =
+            TempDir::with_prefix("vigilmon-agent-").expect("a temporary directory can be created");
         let ca_file = up.authority();
         let grpc: Vec<String> = coordinators.iter().map(|up| up.grpc()).collect();
         let process = launch(
@@ -134,7 +135,8 @@ impl Agent {
     pub fn start_from_file(up: &Up, region: &str) -> Self {
         let _ = up.cli().run(&["region", "add", region]);
         let created = up.cli().ok(&["agent", "token", "add", "--region", region]);
-        let directory = TempDir::with_prefix("vigilmon-agent-").expect("a folder can be made");
+        let directory =
+            TempDir::with_prefix("vigilmon-agent-").expect("a temporary directory can be created");
         let (file, token) = (
             directory.path().join("agent.toml"),
             created.trim().to_owned(),

@@ -24,7 +24,8 @@ impl Cluster {
     /// Starts coordinators sequentially, so that the first becomes the leader.
     #[must_use]
     pub fn start(url: &str, count: usize) -> Self {
-        let directory = TempDir::with_prefix("vigilmon-keys-").expect("a folder can be made");
+        let directory =
+            TempDir::with_prefix("vigilmon-keys-").expect("a temporary directory can be created");
         let mut cluster = Self {
             nodes: vec![],
             metrics: vec![],
@@ -100,13 +101,17 @@ impl Cluster {
             background::get(&self.nodes[node].url("/health/ready"))
                 .is_some_and(|response| response.status == 200)
         };
-        wait::until("one leads, and all are ready", TAKE_OVER_WITHIN, || {
-            let leader = nodes
-                .iter()
-                .copied()
-                .find(|&node| self.leads(node) == Some(true));
-            leader.filter(|_| nodes.iter().all(is_ready))
-        })
+        wait::until(
+            "one node is the leader and all nodes are ready",
+            TAKE_OVER_WITHIN,
+            || {
+                let leader = nodes
+                    .iter()
+                    .copied()
+                    .find(|&node| self.leads(node) == Some(true));
+                leader.filter(|_| nodes.iter().all(is_ready))
+            },
+        )
     }
 
     /// All nodes except one.

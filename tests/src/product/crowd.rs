@@ -98,7 +98,9 @@ impl Drop for Crowd {
 
 impl Job {
     fn new(url: &str) -> Self {
-        let target = url.strip_prefix("http://").expect("a test's URL is http");
+        let target = url
+            .strip_prefix("http://")
+            .expect("the URL starts with http://");
         let (address, path) = target.split_once('/').unwrap_or((target, ""));
         Self {
             address: address.to_owned(),
@@ -188,7 +190,9 @@ mod tests {
         let target = Target::start();
         let crowd = Crowd::start(&[target.url(), target.url()], Duration::ZERO);
         let limit = Duration::from_secs(10);
-        wait::until_true("some are answered", limit, || crowd.answered() > 50);
+        wait::until_true("more than 50 pings succeed", limit, || {
+            crowd.answered() > 50
+        });
         let quiet = crowd.pause();
         let seen = crowd.seen();
         assert_eq!(target.hits().len(), crowd.answered());
@@ -196,11 +200,13 @@ mod tests {
             assert_eq!(
                 seen.answered.iter().copied().max(),
                 Some(seen.sent),
-                "all were"
+                "the last ping sent has succeeded"
             );
         }
         drop(quiet);
         let before = crowd.answered();
-        wait::until_true("they go on", limit, || crowd.answered() > before);
+        wait::until_true("pings resume after the pause", limit, || {
+            crowd.answered() > before
+        });
     }
 }

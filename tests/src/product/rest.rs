@@ -68,7 +68,7 @@ impl Rest {
         self.with_token(
             created.data(201)["secret"]
                 .as_str()
-                .expect("it is a string"),
+                .expect("the field is a string"),
         )
     }
 
@@ -139,7 +139,7 @@ impl Rest {
         headers: &[(&str, &str)],
         body: Vec<u8>,
     ) -> reqwest::Response {
-        let method = method.parse().expect("it is an HTTP method");
+        let method = method.parse().expect("the HTTP method is valid");
         let mut request = self.client.request(method, format!("{}{path}", self.base));
         if !self.token.is_empty() {
             request = request.bearer_auth(&self.token);
@@ -207,7 +207,7 @@ impl Iterator for Events {
     fn next(&mut self) -> Option<Event> {
         loop {
             let Some(end) = self.buffer.windows(2).position(|pair| pair == b"\n\n") else {
-                let chunk = wait_for(self.response.chunk()).expect("the stream does not break");
+                let chunk = wait_for(self.response.chunk()).expect("the stream has no error");
                 self.buffer.extend(chunk?);
                 continue;
             };

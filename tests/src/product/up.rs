@@ -133,7 +133,7 @@ impl Up {
     #[must_use]
     pub fn start(options: &Options) -> Self {
         Self::start_in(
-            TempDir::with_prefix("vigilmon-up-").expect("a folder can be made"),
+            TempDir::with_prefix("vigilmon-up-").expect("a temporary directory can be created"),
             options,
         )
     }
@@ -160,7 +160,8 @@ impl Up {
     /// ports, and must set `data_dir` to `data`.
     #[must_use]
     pub fn start_from_file(settings: impl FnOnce(u16, u16) -> String) -> Self {
-        let directory = TempDir::with_prefix("vigilmon-up-").expect("a folder can be made");
+        let directory =
+            TempDir::with_prefix("vigilmon-up-").expect("a temporary directory can be created");
         let (http, grpc) = (ports::free(), ports::free());
         let file = directory.path().join("coordinator.toml");
         std::fs::write(&file, settings(http, grpc)).expect("the file can be written");
@@ -228,7 +229,7 @@ impl Up {
     pub fn stop(&mut self) {
         self.process.signal(Signal::TERM);
         let status = self.process.wait(STOP_TIMEOUT);
-        assert!(status.success(), "it ends with {status}");
+        assert!(status.success(), "the process exited with {status}");
     }
 
     #[must_use]
@@ -264,9 +265,9 @@ impl Up {
     #[must_use]
     pub fn context(&self) -> toml::Table {
         let text = std::fs::read_to_string(self.data().join("context.toml"));
-        text.expect("it is written at the start")
+        text.expect("context.toml is written at startup")
             .parse()
-            .expect("it is TOML")
+            .expect("context.toml is valid TOML")
     }
 
     /// The CA certificate file for the gRPC port.
@@ -274,7 +275,7 @@ impl Up {
     pub fn authority(&self) -> PathBuf {
         self.context()["ca_file"]
             .as_str()
-            .expect("it is a path")
+            .expect("`ca_file` is a string")
             .into()
     }
 
@@ -299,7 +300,7 @@ fn database_for(data: &Path) -> Database {
             .args([data])
             .command()
             .output()
-            .expect("it can be started");
+            .expect("the command can be started");
         assert!(output.status.success(), "{output:?}");
     }
     database

@@ -108,7 +108,8 @@ impl Application {
 
     /// Starts an application and waits until `health_path` returns 200.
     fn start(name: &str, health_path: &str, serve: impl FnOnce(u16, &Path) -> Plan) -> Self {
-        let directory = TempDir::with_prefix("vigilmon-app-").expect("a folder can be made");
+        let directory =
+            TempDir::with_prefix("vigilmon-app-").expect("a temporary directory can be created");
         let port = ports::free();
         let server = serve(port, directory.path())
             .env("PYTHONDONTWRITEBYTECODE", "1")
@@ -119,7 +120,7 @@ impl Application {
             port,
             directory,
         };
-        wait::until_true(&format!("{name} is well"), START_TIMEOUT, || {
+        wait::until_true(&format!("{name} is healthy"), START_TIMEOUT, || {
             application.server.must_run();
             application
                 .get(health_path)
@@ -132,7 +133,7 @@ impl Application {
     pub fn job(&self, behavior: Manner) {
         let file = self.directory.path().join(JOB_FAULT_FILE);
         match behavior {
-            Manner::Well => fs::remove_file(file).expect("it was not well"),
+            Manner::Well => fs::remove_file(file).expect("the job was set to fail or hang"),
             // Replace the file atomically, because the job may be reading it.
             Manner::Fails | Manner::Hangs => {
                 let word = if behavior == Manner::Fails {
@@ -141,8 +142,8 @@ impl Application {
                     "hang"
                 };
                 let written = file.with_extension("new");
-                fs::write(&written, word).expect("the folder is ours");
-                fs::rename(written, file).expect("the folder is ours");
+                fs::write(&written, word).expect("the directory is writable");
+                fs::rename(written, file).expect("the directory is writable");
             }
         }
     }
@@ -175,7 +176,7 @@ impl Application {
         let children = fs::read_to_string(format!("/proc/{master}/task/{master}/children"));
         let children = children.expect("the server runs");
         let pids = children.split_whitespace().map(str::parse);
-        pids.map(|id| id.expect("it is a number")).collect()
+        pids.map(|id| id.expect("the value is a number")).collect()
     }
 }
 

@@ -39,7 +39,10 @@ impl Database {
             .upgrade()
             .unwrap_or_else(|| Arc::new(Server::start()));
         *shared = Arc::downgrade(&server);
-        let started = UNIX_EPOCH.elapsed().expect("the epoch is past").as_secs();
+        let started = UNIX_EPOCH
+            .elapsed()
+            .expect("the clock is after 1970")
+            .as_secs();
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let name = format!("store_{started}_{}_{number}", std::process::id());
         postgres::sql(&server.url("postgres"), &format!("CREATE DATABASE {name}"));

@@ -33,7 +33,8 @@ impl Dnsmasq {
     pub fn start_at(address: SocketAddr, records: &[&str]) -> Self {
         let mut dnsmasq = Self {
             server: None,
-            directory: TempDir::with_prefix("vigilmon-dnsmasq-").expect("a folder can be made"),
+            directory: TempDir::with_prefix("vigilmon-dnsmasq-")
+                .expect("a temporary directory can be created"),
             address,
         };
         dnsmasq.start_again(records);
@@ -46,7 +47,7 @@ impl Dnsmasq {
         let server = self
             .server
             .insert(start(self.address, records, self.directory.path()));
-        wait::until_true("dnsmasq answers", START_TIMEOUT, || {
+        wait::until_true("dnsmasq responds", START_TIMEOUT, || {
             server.must_run();
             std::net::TcpStream::connect(self.address).is_ok()
         });
@@ -68,7 +69,7 @@ impl Dnsmasq {
     }
 
     fn running(&self) -> &Process {
-        self.server.as_ref().expect("it runs")
+        self.server.as_ref().expect("the server is running")
     }
 }
 

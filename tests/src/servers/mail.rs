@@ -85,7 +85,8 @@ impl MailServer {
     }
 
     fn launch(protection: Protection, login: Option<(&str, &str)>, arguments: &[&str]) -> Self {
-        let directory = TempDir::with_prefix("vigilmon-mail-").expect("a folder can be made");
+        let directory =
+            TempDir::with_prefix("vigilmon-mail-").expect("a temporary directory can be created");
         let mailbox = directory.path().join("kept");
         let port = ports::free();
         let mut plan = Plan::new(programs::python("python"))
@@ -136,10 +137,11 @@ impl MailServer {
             Protection::Wrapped => ("smtps", ""),
         };
         let base = format!("{scheme}://127.0.0.1:{}{query}", self.port);
-        let mut url = reqwest::Url::parse(&base).expect("it is a URL");
+        let mut url = reqwest::Url::parse(&base).expect("the SMTP URL is valid");
         if let Some((user, password)) = login {
-            url.set_username(user).expect("it has a host");
-            url.set_password(Some(password)).expect("it has a host");
+            url.set_username(user).expect("the URL has a host");
+            url.set_password(Some(password))
+                .expect("the URL has a host");
         }
         url.into()
     }
@@ -152,8 +154,8 @@ impl MailServer {
             .map(|(address, reply)| format!("{address} {reply}\n"));
         let (new, file) = (self.directory.path().join("new"), "kept.refused");
         // Replace the file atomically, because the server may read it at any time.
-        fs::write(&new, lines.collect::<String>()).expect("the folder can be written to");
-        fs::rename(new, self.directory.path().join(file)).expect("it is the same folder");
+        fs::write(&new, lines.collect::<String>()).expect("the directory is writable");
+        fs::rename(new, self.directory.path().join(file)).expect("the file can be renamed");
     }
 
     /// The subjects of one recipient's messages, in order.
@@ -206,7 +208,7 @@ impl MailServer {
         let whole = mailbox.rsplit_once('\n').map_or("", |(whole, _)| whole);
         whole
             .lines()
-            .map(|line| serde_json::from_str(line).expect("a line is a message"))
+            .map(|line| serde_json::from_str(line).expect("each line is a JSON message"))
             .collect()
     }
 }
@@ -214,7 +216,7 @@ impl MailServer {
 /// Creates a CA and a loopback certificate, and adds the server's TLS arguments.
 fn with_tls(plan: Plan, directory: &Path, mode_flag: &str) -> Plan {
     let authority = Authority::new();
-    fs::write(directory.join(CA_FILE), authority.pem()).expect("the folder can be written to");
+    fs::write(directory.join(CA_FILE), authority.pem()).expect("the directory is writable");
     let [certificate, key] = authority.issue(directory, |_| {});
     plan.args([mode_flag, "--cert"])
         .args([certificate])

@@ -29,19 +29,20 @@ impl Nginx {
     /// The same, with additional directives in the `http` block.
     #[must_use]
     pub fn start_with(port: u16, http_directives: &str, locations: &str) -> Self {
-        let directory = TempDir::with_prefix("vigilmon-nginx-").expect("a folder can be made");
+        let directory =
+            TempDir::with_prefix("vigilmon-nginx-").expect("a temporary directory can be created");
         let account = unprivileged_account();
-        chown(directory.path(), account, account).expect("root may do that");
+        chown(directory.path(), account, account).expect("the directory's owner can be changed");
         let file = directory.path().join("nginx.conf");
         fs::write(&file, configuration(port, http_directives, locations))
-            .expect("the folder is ours");
+            .expect("the directory is writable");
         let mut server = Plan::system("nginx")
             .args(["-e", "stderr", "-c", "nginx.conf", "-p"])
             .args([directory.path()])
             .folder(directory.path())
             .account(account)
             .start(&directory.path().join("log"));
-        wait::until_true("nginx answers", START_TIMEOUT, || {
+        wait::until_true("nginx responds", START_TIMEOUT, || {
             server.must_run();
             std::net::TcpStream::connect(("127.0.0.1", port)).is_ok()
         });

@@ -42,10 +42,13 @@ impl Postgres {
         );
         let data = postgres.data();
         let access = "host all,replication app all trust\nhost all all all scram-sha-256\n";
-        fs::write(data.join("pg_hba.conf"), access).expect("the folder is ours");
+        fs::write(data.join("pg_hba.conf"), access).expect("the directory is writable");
         let settings = format!("fsync = off\n{}\n", settings(&data));
-        fs::write(data.join("postgresql.conf"), settings).expect("the folder is ours");
-        for file in fs::read_dir(&data).expect("the folder is ours").flatten() {
+        fs::write(data.join("postgresql.conf"), settings).expect("the directory is writable");
+        for file in fs::read_dir(&data)
+            .expect("the directory is writable")
+            .flatten()
+        {
             if file
                 .path()
                 .extension()
@@ -78,7 +81,8 @@ impl Postgres {
     #[must_use]
     pub fn start_pooler_for(&self, user: &str, password: &str) -> (Process, u16) {
         let file = self.directory.path().join("users.txt");
-        fs::write(&file, format!("\"{user}\" \"{password}\"\n")).expect("the folder is ours");
+        fs::write(&file, format!("\"{user}\" \"{password}\"\n"))
+            .expect("the directory is writable");
         self.set_owner_and_mode(&file, 0o600);
         let auth = format!("auth_type = scram-sha-256\nauth_file = {}", file.display());
         self.start_pooler_with(&auth)
@@ -91,7 +95,7 @@ impl Postgres {
              listen_port = {port}\nunix_socket_dir =\n{auth}\npool_mode = transaction\ndefault_pool_size = 2\n",
             self.port
         );
-        fs::write(&file, settings).expect("the folder is ours");
+        fs::write(&file, settings).expect("the directory is writable");
         self.set_owner_and_mode(&file, 0o600);
         let plan = Plan::system("pgbouncer")
             .args([&file])
@@ -105,7 +109,8 @@ impl Postgres {
     }
 
     fn empty() -> Self {
-        let directory = TempDir::with_prefix("vigilmon-postgres-").expect("a folder can be made");
+        let directory = TempDir::with_prefix("vigilmon-postgres-")
+            .expect("a temporary directory can be created");
         let postgres = Self {
             directory,
             account: unprivileged_account(),
@@ -118,8 +123,9 @@ impl Postgres {
 
     /// Makes the server's account the owner of a file, and sets its mode.
     fn set_owner_and_mode(&self, path: &Path, mode: u32) {
-        chown(path, self.account, self.account).expect("root may do that");
-        fs::set_permissions(path, fs::Permissions::from_mode(mode)).expect("it is ours");
+        chown(path, self.account, self.account).expect("the directory's owner can be changed");
+        fs::set_permissions(path, fs::Permissions::from_mode(mode))
+            .expect("the permissions can be set");
     }
 
     /// Runs a program that creates the data directory.
@@ -132,7 +138,7 @@ impl Postgres {
             .account(self.account)
             .command()
             .output()
-            .expect("it can be started");
+            .expect("the command can be started");
         assert!(
             output.status.success(),
             "{program}: {}",
@@ -157,7 +163,7 @@ impl Postgres {
             .start(&log);
         let server = self.server.insert(server);
         let ready = programs::postgres("pg_isready");
-        wait::until_true("PostgreSQL answers", START_TIMEOUT, || {
+        wait::until_true("PostgreSQL accepts queries", START_TIMEOUT, || {
             server.must_run();
             let mut command = Command::new(&ready);
             command.args([
@@ -175,7 +181,7 @@ impl Postgres {
 
     /// Performs a fast shutdown, which closes connections immediately.
     pub fn stop(&mut self) {
-        let mut server = self.server.take().expect("it runs");
+        let mut server = self.server.take().expect("the server is running");
         server.signal(Signal::INT);
         server.wait(STOP_TIMEOUT);
     }
@@ -203,7 +209,7 @@ impl Postgres {
     /// The PID of the postmaster.
     #[must_use]
     pub fn id(&self) -> u32 {
-        self.server.as_ref().expect("it runs").id()
+        self.server.as_ref().expect("the server is running").id()
     }
 
     /// The URL of the `postgres` database.
@@ -221,7 +227,7 @@ impl Postgres {
             .directory
             .path()
             .file_name()
-            .expect("the folder has a name");
+            .expect("the directory has a name");
         name.to_string_lossy().into_owned()
     }
 }
@@ -244,10 +250,10 @@ pub(crate) fn sql(url: &str, statements: &str) -> String {
         .expect("psql can be started");
     psql.stdin
         .take()
-        .expect("it is piped")
+        .expect("stdin is piped")
         .write_all(statements.as_bytes())
-        .expect("psql reads");
-    let output = psql.wait_with_output().expect("psql ends");
+        .expect("psql reads its input");
+    let output = psql.wait_with_output().expect("psql exits");
     assert!(output.status.success(), "{statements}");
     String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }

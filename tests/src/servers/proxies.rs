@@ -50,7 +50,8 @@ impl Proxy {
         let mut service = String::new();
         let proxy = Self::start("http", true, |port, directory| {
             let account = unprivileged_account();
-            chown(directory.path(), account, account).expect("root may do that");
+            chown(directory.path(), account, account)
+                .expect("the directory's owner can be changed");
             let helper = directory.path().join("login");
             let script = format!(
                 "while read -r login; do\n\

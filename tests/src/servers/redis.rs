@@ -28,7 +28,8 @@ impl Redis {
     /// Starts a server with these lines of `redis.conf`.
     #[must_use]
     pub fn start_with(settings: &str) -> Self {
-        let directory = TempDir::with_prefix("vigilmon-redis-").expect("a folder can be made");
+        let directory =
+            TempDir::with_prefix("vigilmon-redis-").expect("a temporary directory can be created");
         let mut redis = Self {
             directory,
             port: ports::free(),
@@ -58,7 +59,7 @@ impl Redis {
             .args(["--dir".as_ref(), self.directory.path()])
             .start(&self.directory.path().join("log"));
         let server = self.server.insert(server);
-        wait::until_true("Redis answers", START_TIMEOUT, || {
+        wait::until_true("Redis responds", START_TIMEOUT, || {
             server.must_run();
             std::net::TcpStream::connect(("127.0.0.1", self.port)).is_ok()
         });
@@ -66,7 +67,7 @@ impl Redis {
 
     /// Stops the server gracefully.
     pub fn stop(&mut self) {
-        let mut server = self.server.take().expect("it runs");
+        let mut server = self.server.take().expect("the process is running");
         server.signal(Signal::TERM);
         server.wait(STOP_TIMEOUT);
     }

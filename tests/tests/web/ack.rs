@@ -36,7 +36,7 @@ fn opening_the_link_changes_nothing_and_its_button_acknowledges() {
         "{acknowledged:?}"
     );
     assert!(!acknowledged.text().contains("/ack/"), "{acknowledged:?}");
-    wait::until_true("the page says so", WAIT_TIMEOUT, || {
+    wait::until_true("the page shows the acknowledgment", WAIT_TIMEOUT, || {
         browser.text("h1") == "Acknowledged: api"
     });
 }

@@ -88,7 +88,7 @@ fn the_dashboard_works_with_a_forwarded_or_stripped_path_prefix() {
 
 fn assert_live_status_changes(fixture: &ProxyFixture, browser: &Browser) {
     let verdict_is = |what: &str| browser.text("h1") == what;
-    wait::until_true("all are up", WAIT_TIMEOUT, || {
+    wait::until_true("all monitors are up", WAIT_TIMEOUT, || {
         verdict_is("All monitors are up")
     });
     browser.eval("window.same = true");
@@ -97,10 +97,12 @@ fn assert_live_status_changes(fixture: &ProxyFixture, browser: &Browser) {
         let rows = fixture.up.cli().rows(&["monitor", "list"]);
         rows.iter().filter(|row| row["status"] == "down").count()
     };
-    wait::until_true_slow("both are down", WAIT_TIMEOUT, || down() == 2);
-    wait::until_true("the open page says so", LIVE_UPDATE_TIMEOUT, || {
-        verdict_is("All monitors are down")
-    });
+    wait::until_true_slow("both monitors are down", WAIT_TIMEOUT, || down() == 2);
+    wait::until_true(
+        "the open page shows the outage",
+        LIVE_UPDATE_TIMEOUT,
+        || verdict_is("All monitors are down"),
+    );
     // The incident links in notifications have the prefix.
     let open = fixture.up.cli().rows(&["incident", "list", "--open"]);
     let link = open[0]["url"].as_str().unwrap();
@@ -108,16 +110,20 @@ fn assert_live_status_changes(fixture: &ProxyFixture, browser: &Browser) {
     let shown = get(&fixture.url("/demo/state")).unwrap().body;
     assert!(shown.contains(&fixture.url("/incidents/")), "{shown}");
     fixture.up.cli().ok(&["demo", "fix"]);
-    wait::until_true("the open page shows the end", WAIT_TIMEOUT, || {
+    wait::until_true("the open page shows the recovery", WAIT_TIMEOUT, || {
         verdict_is("All monitors are up")
     });
-    assert_eq!(browser.eval("window.same"), true, "it was not loaded anew");
+    assert_eq!(
+        browser.eval("window.same"),
+        true,
+        "the page was not reloaded"
+    );
     browser.open(link);
     assert!(browser.text(".ledger").to_lowercase().contains("opened"));
 
     browser.open(&fixture.url("/monitors/demo-api"));
     browser.press("form[data-run] button");
-    wait::until_true("every region answers", WAIT_TIMEOUT, || {
+    wait::until_true("every region reports up", WAIT_TIMEOUT, || {
         browser.eval("document.querySelectorAll('.run .up').length") == 3
     });
 }
@@ -125,20 +131,24 @@ fn assert_live_status_changes(fixture: &ProxyFixture, browser: &Browser) {
 fn a_heartbeat_is_added_edited_and_pinged(fixture: &ProxyFixture, browser: &Browser, name: &str) {
     browser.open(&fixture.url("/heartbeats/new"));
     add(browser, name, "25h");
-    wait::until_true("its page is shown", WAIT_TIMEOUT, || {
+    wait::until_true("the heartbeat's page is shown", WAIT_TIMEOUT, || {
         browser.text("h1") == name
     });
     let url = browser.text("#ping-url");
     assert!(url.starts_with(&fixture.url("/ping/")), "{url}");
     assert_eq!(get(&url).unwrap().body, "OK");
     let root = url.replace(&fixture.url(""), &fixture.up.url(""));
-    assert_eq!(get(&root).unwrap().body, "OK", "also past the proxy");
+    assert_eq!(
+        get(&root).unwrap().body,
+        "OK",
+        "the ping also succeeds without the proxy"
+    );
     wait::until_true("the page shows the pings", LIVE_UPDATE_TIMEOUT, || {
         status_is(browser, "up")
             && browser.eval("document.querySelectorAll('.pings > li').length") == 2
     });
     browser.press(".deeds a.button");
-    wait::until_true("the form is filled", WAIT_TIMEOUT, || {
+    wait::until_true("the form shows the current interval", WAIT_TIMEOUT, || {
         browser.eval("document.getElementById('every')?.value") == "25h"
     });
     fill(browser, &[("every", "3h")]);
@@ -334,8 +344,10 @@ fn an_open_page_follows_a_proxy_that_redirects_to_its_own_sign_in() {
              location /login {{ default_type text/html; return 200 '<h1>Proxy</h1>'; }}"
         );
         let _nginx = Nginx::start(fixture.port, &locations);
-        wait::until_true("the proxy's page is opened", WAIT_TIMEOUT, || {
-            browser.eval("location.href") == json!(login)
-        });
+        wait::until_true(
+            "the browser opens the proxy's login page",
+            WAIT_TIMEOUT,
+            || browser.eval("location.href") == json!(login),
+        );
     }
 }

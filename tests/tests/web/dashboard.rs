@@ -60,25 +60,31 @@ fn a_new_user_sees_an_outage_its_explanation_and_the_recovery_without_a_reload()
     browser.eval("window.same = true");
 
     up.cli().ok(&["demo", "break"]);
-    wait::until_true_slow("one is down", WAIT_TIMEOUT, || down_count(&up) > 0);
-    wait::until_true("the page shows the break", LIVE_UPDATE_TIMEOUT, || {
+    wait::until_true_slow("a monitor is down", WAIT_TIMEOUT, || down_count(&up) > 0);
+    wait::until_true("the page shows the outage", LIVE_UPDATE_TIMEOUT, || {
         browser.text("h1").contains("down")
     });
-    wait::until_true("both are down", WAIT_TIMEOUT, || {
+    wait::until_true("both monitors are down", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are down")
     });
     up.cli().ok(&["demo", "fix"]);
-    wait::until_true_slow("one is up again", WAIT_TIMEOUT, || down_count(&up) < 2);
-    wait::until_true("the page shows the mend", LIVE_UPDATE_TIMEOUT, || {
+    wait::until_true_slow("a monitor is up again", WAIT_TIMEOUT, || {
+        down_count(&up) < 2
+    });
+    wait::until_true("the page shows the recovery", LIVE_UPDATE_TIMEOUT, || {
         !verdict_is(&browser, "All monitors are down")
     });
-    wait::until_true("both are up again", WAIT_TIMEOUT, || {
+    wait::until_true("both monitors are up again", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are up")
     });
-    assert_eq!(browser.eval("window.same"), true, "it was not loaded anew");
+    assert_eq!(
+        browser.eval("window.same"),
+        true,
+        "the page was not reloaded"
+    );
 
     up.cli().ok(&["demo", "break"]);
-    wait::until_true("both are down once more", WAIT_TIMEOUT, || {
+    wait::until_true("both monitors are down again", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are down")
     });
     let open = up.cli().rows(&["incident", "list", "--open"]);
@@ -95,14 +101,16 @@ fn a_new_user_sees_an_outage_its_explanation_and_the_recovery_without_a_reload()
             .text(".rule")
             .contains("quorum is 2 of 3 (majority)")
     );
-    wait::until_true("its message is told", WAIT_TIMEOUT, || {
+    wait::until_true("the incident page lists the delivery", WAIT_TIMEOUT, || {
         browser.text(".deliveries").contains("demo-inbox")
     });
 
     up.cli().ok(&["demo", "fix"]);
-    wait::until_true("the incident's page shows the end", WAIT_TIMEOUT, || {
-        browser.text(".lead").contains("resolved")
-    });
+    wait::until_true(
+        "the incident page shows the resolution",
+        WAIT_TIMEOUT,
+        || browser.text(".lead").contains("resolved"),
+    );
     assert_eq!(browser.errors(), [""; 0]);
 }
 
@@ -116,7 +124,7 @@ fn a_failure_in_only_one_region_is_shown() {
     });
     let output = up.cli().ok(&["demo", "break", "--region", "us-east"]);
     assert_eq!(output.trim(), "the site is broken for us-east");
-    wait::until_true("the page says so", WAIT_TIMEOUT, || {
+    wait::until_true("the page shows the regional failure", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are failing in some regions")
     });
     assert!(
@@ -127,7 +135,7 @@ fn a_failure_in_only_one_region_is_shown() {
     assert_eq!(browser.text(".monitors .pill"), "failing");
     let output = up.cli().ok(&["demo", "fix"]);
     assert_eq!(output.trim(), "the site is healthy");
-    wait::until_true("the page says so", WAIT_TIMEOUT, || {
+    wait::until_true("the page shows the recovery", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are up")
     });
     let unknown = up.cli().run(&["demo", "break", "--region", "mars"]);
@@ -212,13 +220,17 @@ fn a_sign_in_link_works_once_and_a_notification_link_redirects_through_sign_in()
     let token = serde_json::json!(token.unwrap());
     browser.eval(&format!("document.getElementById('token').value = {token}"));
     browser.press("button.main");
-    wait::until_true("it leads to where it was asked for", WAIT_TIMEOUT, || {
-        browser.eval("location.pathname") == "/agents"
-    });
+    wait::until_true(
+        "sign-in redirects to the requested page",
+        WAIT_TIMEOUT,
+        || browser.eval("location.pathname") == "/agents",
+    );
     browser.press(".who button");
-    wait::until_true("signing out ends it", WAIT_TIMEOUT, || {
-        browser.eval("location.pathname") == "/sign-in"
-    });
+    wait::until_true(
+        "signing out redirects to the sign-in page",
+        WAIT_TIMEOUT,
+        || browser.eval("location.pathname") == "/sign-in",
+    );
 
     let link = sign_in(&up, &browser, &[]);
     browser.open(&link);
@@ -255,7 +267,7 @@ fn response_times_are_charted_per_region_and_listed_in_a_table() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
-    wait::until_true_slow("each region had a success", WAIT_TIMEOUT, || {
+    wait::until_true_slow("every region has a successful check", WAIT_TIMEOUT, || {
         let shown = up.cli().ok(&["monitor", "show", "demo-api"]);
         shown.matches("  median ").count() == 3
     });
@@ -263,7 +275,7 @@ fn response_times_are_charted_per_region_and_listed_in_a_table() {
     let lines = "document.querySelectorAll('.trend path.median[d^=M]').length";
     assert_eq!(browser.eval(lines), 3);
     browser.press(".chips a[href*='90d']");
-    wait::until_true("the span is another", WAIT_TIMEOUT, || {
+    wait::until_true("the URL has the selected time span", WAIT_TIMEOUT, || {
         browser.eval("location.search") == "?span=90d"
     });
     assert_eq!(browser.eval(lines), 3);

@@ -33,7 +33,7 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     wait_for_heading(&browser, "New monitor");
     fill(&browser, &[("name", "typed before")]);
     browser.press(".kinds a[href$=keyword]");
-    wait::until_true("it asks for a keyword", WAIT_TIMEOUT, || {
+    wait::until_true("the keyword field is visible", WAIT_TIMEOUT, || {
         browser.eval("document.getElementById('http-contains')?.checkVisibility()") == true
     });
     let name = browser.eval("document.getElementById('name').value");
@@ -49,11 +49,11 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     ];
     fill(&browser, &typed);
     browser.press("button[name=do]");
-    wait::until_true("every region says no", WAIT_TIMEOUT, || {
+    wait::until_true("every region reports down", WAIT_TIMEOUT, || {
         browser.eval("document.querySelectorAll('#tried li.down').length") == 3
     });
     browser.press("button[name=instead]");
-    wait::until_true("every region says yes", WAIT_TIMEOUT, || {
+    wait::until_true("every region reports up", WAIT_TIMEOUT, || {
         browser.eval("document.querySelectorAll('#tried li.up').length") == 3
     });
     assert_eq!(
@@ -64,13 +64,13 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     wait_for_heading(&browser, "app");
 
     browser.press("nav a[href$='/alerts/channels']");
-    wait::until_true("there is no channel", WAIT_TIMEOUT, || {
+    wait::until_true("the channel list is empty", WAIT_TIMEOUT, || {
         browser.text(".empty").contains("No channels")
     });
     browser.press(".empty .button");
     wait_for_heading(&browser, "New channel");
     browser.press(".kinds a[href$=webhook]");
-    wait::until_true("it asks for a URL", WAIT_TIMEOUT, || {
+    wait::until_true("the URL field is shown", WAIT_TIMEOUT, || {
         browser.eval("document.getElementById('webhook-url') !== null") == true
     });
     let hook = receiver.url(HOOK);
@@ -83,14 +83,16 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     browser.press("#form button.main");
     wait_for_heading(&browser, "on-call");
     browser.press("form[action$='/test'] button");
-    wait::until_true("the test is there", WAIT_TIMEOUT, || {
-        browser.text(".deliveries").contains("sent")
-    });
+    wait::until_true(
+        "the test notification is listed as sent",
+        WAIT_TIMEOUT,
+        || browser.text(".deliveries").contains("sent"),
+    );
     assert_eq!(receiver.messages(HOOK).len(), 1);
 
     browser.open(&up.url("/alerts/channels"));
     browser.press(".kinds a[href$=routing]");
-    wait::until_true("there is no route", WAIT_TIMEOUT, || {
+    wait::until_true("the route list is empty", WAIT_TIMEOUT, || {
         browser.text(".empty").contains("No routes")
     });
     browser.press(".empty .button");
@@ -103,12 +105,12 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     });
     fill(&browser, &[("of", "app")]);
     browser.press(".asks button");
-    wait::until_true("it says who hears of it", WAIT_TIMEOUT, || {
+    wait::until_true("the page shows the matching route", WAIT_TIMEOUT, || {
         browser.text(".heard").contains("route everything")
     });
 
     browser.press("nav a[href$='/publish/pages']");
-    wait::until_true("there is no status page", WAIT_TIMEOUT, || {
+    wait::until_true("the status page list is empty", WAIT_TIMEOUT, || {
         browser.text(".empty").contains("No status pages")
     });
     browser.press(".empty .button");
@@ -138,7 +140,11 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     databases.redis.start_again();
     told("incident.resolved");
     shows("All systems operational");
-    assert_eq!(reader.eval("window.same"), true, "it was not loaded anew");
+    assert_eq!(
+        reader.eval("window.same"),
+        true,
+        "the page was not reloaded"
+    );
     assert_eq!(reader.errors(), [""; 0]);
     assert_eq!(browser.errors(), [""; 0]);
 }
@@ -173,9 +179,11 @@ fn a_url_and_an_email_address_are_enough_to_get_alerts() {
     browser.press("#form button.main");
     wait_for_heading(&browser, "mail");
     browser.press("form[action$='/test'] button");
-    wait::until_true("the test is there", WAIT_TIMEOUT, || {
-        browser.text(".deliveries").contains("sent")
-    });
+    wait::until_true(
+        "the test notification is listed as sent",
+        WAIT_TIMEOUT,
+        || browser.text(".deliveries").contains("sent"),
+    );
     assert_eq!(smtp.messages().len(), 1);
 
     let arrives = |subject: &str| {

@@ -47,7 +47,7 @@ fn a_heartbeat_added_in_the_browser_goes_up_on_a_ping_and_down_on_a_miss() {
     assert!(browser.text(".empty").contains("No heartbeats yet"));
     browser.press(".empty .button");
     add(&browser, "-", "often");
-    wait::until_true("what is wrong is said", WAIT_TIMEOUT, || {
+    wait::until_true("the form shows the validation error", WAIT_TIMEOUT, || {
         browser.text(".problem").contains("Not saved")
     });
     assert!(
@@ -62,7 +62,7 @@ fn a_heartbeat_added_in_the_browser_goes_up_on_a_ping_and_down_on_a_miss() {
     assert!(errors.iter().all(|line| line.contains("422")), "{errors:?}");
 
     add(&browser, "import", "6s");
-    wait::until_true("its page is shown", WAIT_TIMEOUT, || {
+    wait::until_true("the heartbeat's page is shown", WAIT_TIMEOUT, || {
         browser.text("h1") == "import"
     });
     assert!(status_is(&browser, "new"));
@@ -77,23 +77,27 @@ fn a_heartbeat_added_in_the_browser_goes_up_on_a_ping_and_down_on_a_miss() {
     });
 
     assert_eq!(get(&url).unwrap().status, 200);
-    wait::until_true("the page shows that it is up", LIVE_UPDATE_TIMEOUT, || {
-        status_is(&browser, "up")
-    });
-    assert!(browser.text(".pings").contains("success"));
-    wait::until_true("the page shows that it was missed", WAIT_TIMEOUT, || {
-        status_is(&browser, "down")
-    });
-    wait::until_true("the navigation counts it", WAIT_TIMEOUT, || {
-        browser.text("#wrong") == "1"
-    });
-    assert_eq!(get(&format!("{url}/0")).unwrap().status, 200);
     wait::until_true(
-        "the page shows that it is back",
+        "the page shows the heartbeat as up",
         LIVE_UPDATE_TIMEOUT,
         || status_is(&browser, "up"),
     );
-    assert_eq!(browser.eval("window.same"), true, "it was not loaded anew");
+    assert!(browser.text(".pings").contains("success"));
+    wait::until_true("the page shows the heartbeat as down", WAIT_TIMEOUT, || {
+        status_is(&browser, "down")
+    });
+    wait::until_true("the navigation shows one problem", WAIT_TIMEOUT, || {
+        browser.text("#wrong") == "1"
+    });
+    assert_eq!(get(&format!("{url}/0")).unwrap().status, 200);
+    wait::until_true("the page shows the recovery", LIVE_UPDATE_TIMEOUT, || {
+        status_is(&browser, "up")
+    });
+    assert_eq!(
+        browser.eval("window.same"),
+        true,
+        "the page was not reloaded"
+    );
 
     browser.press(".incidents a.name");
     wait::until_true("the incident is shown", WAIT_TIMEOUT, || {
@@ -109,21 +113,23 @@ fn an_editor_pauses_rotates_and_removes_and_a_viewer_sees_no_ping_url() {
     sign_in(&up, &browser, &[]);
     browser.open(&up.url("/heartbeats/new"));
     add(&browser, "nightly", "25h");
-    wait::until_true("its page is shown", WAIT_TIMEOUT, || {
+    wait::until_true("the heartbeat's page is shown", WAIT_TIMEOUT, || {
         browser.text("h1") == "nightly"
     });
     let page = browser.eval("location.href");
     let former = browser.text("#ping-url");
 
     browser.press("form[action$='/pause'] button");
-    wait::until_true("it is paused", WAIT_TIMEOUT, || {
+    wait::until_true("the heartbeat is paused", WAIT_TIMEOUT, || {
         status_is(&browser, "paused")
     });
     browser.press("form[action$='/resume'] button");
-    wait::until_true("it is resumed", WAIT_TIMEOUT, || status_is(&browser, "new"));
+    wait::until_true("the heartbeat is resumed", WAIT_TIMEOUT, || {
+        status_is(&browser, "new")
+    });
     browser.eval("document.querySelectorAll('.deeds details').forEach(one => one.open = true)");
     browser.press("form[action$='/rotate'] button");
-    wait::until_true("it has another URL", WAIT_TIMEOUT, || {
+    wait::until_true("the heartbeat has a new ping URL", WAIT_TIMEOUT, || {
         let url = browser.text("#ping-url");
         !url.is_empty() && url != former
     });
@@ -144,7 +150,7 @@ fn an_editor_pauses_rotates_and_removes_and_a_viewer_sees_no_ping_url() {
     browser.eval("document.querySelectorAll('.deeds details').forEach(one => one.open = true)");
     browser.press("form[action$='/remove'] input[name=sure]");
     browser.press("form[action$='/remove'] button");
-    wait::until_true("it is gone", WAIT_TIMEOUT, || {
+    wait::until_true("the heartbeat is deleted", WAIT_TIMEOUT, || {
         browser.text(".empty").contains("No heartbeats yet")
     });
     assert_eq!(get(&former).unwrap().status, 404);
@@ -161,7 +167,7 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
     sign_in(&up, &watcher, &["--read-only"]);
     watcher.open(&up.url("/heartbeats"));
     watcher.press(".heartbeats a.name");
-    wait::until_true("its page is shown", WAIT_TIMEOUT, || {
+    wait::until_true("the heartbeat's page is shown", WAIT_TIMEOUT, || {
         is_expected_in(&watcher, 25.0)
     });
     watcher.eval("window.same = true");
@@ -170,7 +176,7 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
     sign_in(&up, &browser, &[]);
     browser.open(&up.url("/heartbeats/import"));
     browser.press(".deeds a.button");
-    wait::until_true("the form is filled", WAIT_TIMEOUT, || {
+    wait::until_true("the form shows the current interval", WAIT_TIMEOUT, || {
         browser.eval("document.getElementById('every')?.value") == "25h"
     });
     fill(
@@ -178,31 +184,37 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
         &[("name", "-"), ("every", "2h"), ("grace", "soon")],
     );
     browser.press("#edit button.main");
-    wait::until_true("what is wrong is said", WAIT_TIMEOUT, || {
+    wait::until_true("the form shows the validation error", WAIT_TIMEOUT, || {
         browser
             .text("#grace-wrong")
             .contains("not a valid duration")
     });
     assert!(browser.text("#name-wrong").contains("not a valid name"));
     let focus = browser.eval("document.activeElement.id");
-    assert_eq!(focus, "name", "the first that is wrong is at hand");
+    assert_eq!(focus, "name", "the first invalid field has the focus");
     fill(&browser, &[("name", "nightly import"), ("grace", "5m")]);
     browser.press("#edit button.main");
-    wait::until_true("its page is shown", WAIT_TIMEOUT, || {
+    wait::until_true("the heartbeat's page is shown", WAIT_TIMEOUT, || {
         browser.text("h1") == "nightly import"
     });
     assert!(
         is_expected_in(&browser, 2.0),
-        "what was typed first was kept"
+        "the input from before the validation error is saved"
     );
-    wait::until_true("the other page shows it too", LIVE_UPDATE_TIMEOUT, || {
-        is_expected_in(&watcher, 2.0) && watcher.text("h1") == "nightly import"
-    });
-    assert_eq!(watcher.eval("window.same"), true, "it was not loaded anew");
+    wait::until_true(
+        "the second browser shows the change",
+        LIVE_UPDATE_TIMEOUT,
+        || is_expected_in(&watcher, 2.0) && watcher.text("h1") == "nightly import",
+    );
+    assert_eq!(
+        watcher.eval("window.same"),
+        true,
+        "the page was not reloaded"
+    );
 
     // Switch to a cron schedule, which hides the interval field.
     browser.press(".deeds a.button");
-    wait::until_true("the form is there", WAIT_TIMEOUT, || {
+    wait::until_true("the edit form is shown", WAIT_TIMEOUT, || {
         browser.eval("document.getElementById('edit') !== null") == true
     });
     browser.press("input[value=cron]");
@@ -213,7 +225,7 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
     up.cli()
         .ok(&["heartbeat", "edit", "nightly import", "--every", "3h"]);
     browser.press("#edit button.main");
-    wait::until_true("it is too late", WAIT_TIMEOUT, || {
+    wait::until_true("the form reports the edit conflict", WAIT_TIMEOUT, || {
         browser
             .text(".too-late")
             .contains("someone else changed these settings")
@@ -224,16 +236,20 @@ fn an_edit_in_the_browser_moves_the_next_expected_ping_on_every_open_page() {
         "0 3 * * *"
     );
     browser.press("#edit button.main");
-    wait::until_true("its page is shown", WAIT_TIMEOUT, || {
+    wait::until_true("the heartbeat's page is shown", WAIT_TIMEOUT, || {
         browser
             .text(".facts")
             .contains("every day at 03:00, Asia/Kathmandu")
     });
-    wait::until_true("the other page shows it too", LIVE_UPDATE_TIMEOUT, || {
-        watcher
-            .text(".facts")
-            .contains("every day at 03:00, Asia/Kathmandu")
-    });
+    wait::until_true(
+        "the second browser shows the change",
+        LIVE_UPDATE_TIMEOUT,
+        || {
+            watcher
+                .text(".facts")
+                .contains("every day at 03:00, Asia/Kathmandu")
+        },
+    );
     assert_eq!(watcher.errors(), [""; 0]);
     let errors = browser.errors();
     let is_rejection = |line: &String| line.contains("422") || line.contains("409");
@@ -261,11 +277,11 @@ fn a_page_sends_no_more_requests_after_sign_out() {
     browser.open(&up.url("/heartbeats/import"));
     browser.eval(DELAY_REQUESTS);
     assert_eq!(get(url.trim()).unwrap().status, 200);
-    wait::until_true("the page asks what changed", WAIT_TIMEOUT, || {
+    wait::until_true("the page polls for changes", WAIT_TIMEOUT, || {
         browser.eval("window.isAsking") == true
     });
     browser.press(".who button");
-    wait::until_true("the session is over", WAIT_TIMEOUT, || {
+    wait::until_true("the session has ended", WAIT_TIMEOUT, || {
         browser.eval("location.pathname") == "/sign-in"
     });
     assert_eq!(

@@ -35,24 +35,34 @@ fn visitors_see_an_outage_and_the_recovery_without_a_reload() {
     apply(&up, "en");
     let browser = Browser::start();
     browser.open(&up.url("/status/acme"));
-    wait::until_true("all is well", WAIT_TIMEOUT, || {
-        browser.text("h1") == "All systems operational"
-    });
+    wait::until_true(
+        "the page shows all systems as operational",
+        WAIT_TIMEOUT,
+        || browser.text("h1") == "All systems operational",
+    );
     browser.eval("window.same = true");
 
     up.cli().ok(&["demo", "break"]);
-    wait::until_true_slow("it is down", WAIT_TIMEOUT, || is_down(&up));
-    wait::until_true("the open page says so", LIVE_UPDATE_TIMEOUT, || {
-        browser.text("h1").contains("outage")
-    });
-    wait::until_true("its length is told", LIVE_UPDATE_TIMEOUT, || {
-        browser.text("details").contains("Outages: 1")
-    });
+    wait::until_true_slow("a monitor is down", WAIT_TIMEOUT, || is_down(&up));
+    wait::until_true(
+        "the open page shows the outage",
+        LIVE_UPDATE_TIMEOUT,
+        || browser.text("h1").contains("outage"),
+    );
+    wait::until_true(
+        "the page shows the outage count",
+        LIVE_UPDATE_TIMEOUT,
+        || browser.text("details").contains("Outages: 1"),
+    );
     up.cli().ok(&["demo", "fix"]);
-    wait::until_true("the open page shows the end", WAIT_TIMEOUT, || {
+    wait::until_true("the open page shows the recovery", WAIT_TIMEOUT, || {
         browser.text("h1") == "All systems operational"
     });
-    assert_eq!(browser.eval("window.same"), true, "it was not loaded anew");
+    assert_eq!(
+        browser.eval("window.same"),
+        true,
+        "the page was not reloaded"
+    );
     assert_eq!(browser.errors(), [""; 0]);
 }
 
@@ -91,7 +101,7 @@ fn an_open_private_page_returns_to_the_form_when_the_password_changes() {
 fn a_page_is_accessible_in_every_language() {
     let up = Up::start(&Options::new().args(&["--demo"]));
     up.cli().ok(&["demo", "break"]);
-    wait::until_true_slow("it is down", WAIT_TIMEOUT, || is_down(&up));
+    wait::until_true_slow("a monitor is down", WAIT_TIMEOUT, || is_down(&up));
     let browser = Browser::start();
     for language in ["en", "de", "fr", "es", "zh"] {
         apply(&up, language);
@@ -129,7 +139,7 @@ fn the_badge_and_the_summary_load_cross_origin() {
     browser.eval(&format!(
         "fetch({summary}).then(answer => answer.json()).then(page => window.title = page.title) && true"
     ));
-    wait::until_true("the summary is read", WAIT_TIMEOUT, || {
+    wait::until_true("the script has fetched the summary", WAIT_TIMEOUT, || {
         browser.eval("window.title ?? null") == "Acme"
     });
 }

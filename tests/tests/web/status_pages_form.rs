@@ -68,7 +68,7 @@ fn a_new_user_creates_a_page_and_sees_its_url() {
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
     browser.press("nav a[href$='/publish/pages']");
-    wait::until_true("there is none", WAIT_TIMEOUT, || {
+    wait::until_true("the status page list is empty", WAIT_TIMEOUT, || {
         browser.text(".empty").contains("No status pages yet")
     });
     browser.press(".empty .button");
@@ -119,7 +119,7 @@ fn a_new_user_creates_a_page_and_sees_its_url() {
     let badge = up.url("/status/acme/badge/Public%20API.svg");
     assert!(snippet.as_str().unwrap().contains(&badge), "{snippet}");
 
-    wait::until_true("all of it is up", WAIT_TIMEOUT, || {
+    wait::until_true("the status page is shown as up", WAIT_TIMEOUT, || {
         browser.text(".beside .pill") == "up"
     });
     browser.eval("window.same = true");
@@ -127,7 +127,11 @@ fn a_new_user_creates_a_page_and_sees_its_url() {
     wait::until_true("the open page shows the outage", WAIT_TIMEOUT, || {
         browser.text(".beside").contains("2 down")
     });
-    assert_eq!(browser.eval("window.same"), true, "it was not loaded anew");
+    assert_eq!(
+        browser.eval("window.same"),
+        true,
+        "the page was not reloaded"
+    );
     assert_eq!(browser.errors(), [""; 0]);
 }
 
@@ -153,13 +157,13 @@ fn errors_appear_at_their_fields_and_the_input_is_kept() {
     assert!(browser.text("#logo-wrong").contains("The file is 101 kB"));
     choose_logo(&browser, 100_000);
     let logo = "document.querySelector('[name=logo]').value.length";
-    wait::until_true("the logo is read", WAIT_TIMEOUT, || {
+    wait::until_true("the logo is loaded", WAIT_TIMEOUT, || {
         browser.eval(logo).as_u64() > Some(133_000)
     });
     assert_eq!(browser.text("#logo-wrong"), "");
     browser.press("#form button.main");
 
-    wait::until_true("what is wrong is said", WAIT_TIMEOUT, || {
+    wait::until_true("the form shows the validation error", WAIT_TIMEOUT, || {
         browser.text(".problem").contains("Not saved")
     });
     for (field, expected) in [
@@ -214,7 +218,7 @@ fn a_conflicting_edit_shows_what_saving_would_change() {
 
     write(&browser, "monitors", "demo-api=API");
     browser.press("#form button.main");
-    wait::until_true("it says that somebody was faster", WAIT_TIMEOUT, || {
+    wait::until_true("the form reports the edit conflict", WAIT_TIMEOUT, || {
         browser
             .text(".too-late")
             .contains("someone else changed these settings")
@@ -247,22 +251,28 @@ fn editors_can_post_updates_and_viewers_cannot() {
     write(&browser, "text", &long);
     browser.press("input[value=identified]");
     browser.press("#post button.main");
-    wait::until_true("it is too long", WAIT_TIMEOUT, || {
-        browser.text("#text-wrong").contains("4001 characters")
-    });
+    wait::until_true(
+        "the form rejects the text as too long",
+        WAIT_TIMEOUT,
+        || browser.text("#text-wrong").contains("4001 characters"),
+    );
     assert_eq!(value(&browser, "text"), long);
     let chosen = "document.querySelector('#post input:checked').value";
     assert_eq!(browser.eval(chosen), "identified");
 
     write(&browser, "text", "We know why: https://example.com/notes.");
     browser.press("#post button.main");
-    wait::until_true("it is posted", WAIT_TIMEOUT, || {
+    wait::until_true("the post is published", WAIT_TIMEOUT, || {
         browser.text(".posts").contains("We know why")
     });
     let link = browser.eval("document.querySelector('.told a').href");
     assert_eq!(link, "https://example.com/notes");
-    assert_eq!(browser.eval(chosen), "identified", "as far as it was");
-    wait::until_true("an open page shows it", LIVE_UPDATE_TIMEOUT, || {
+    assert_eq!(
+        browser.eval(chosen),
+        "identified",
+        "the form preselects the latest status"
+    );
+    wait::until_true("the open page shows the post", LIVE_UPDATE_TIMEOUT, || {
         viewer.text(".posts").contains("We know why") && viewer.text(".beside").contains("notice")
     });
     let forms = "document.querySelectorAll('main form, main a[href$=edit]').length";
@@ -272,13 +282,13 @@ fn editors_can_post_updates_and_viewers_cannot() {
 
     expand_details(&browser);
     browser.press(".posts form button");
-    wait::until_true("it is taken back", WAIT_TIMEOUT, || {
+    wait::until_true("the post is deleted", WAIT_TIMEOUT, || {
         browser.text("main").contains("No posts yet")
     });
     expand_details(&browser);
     browser.press("form[action$='/remove'] input[name=sure]");
     browser.press("form[action$='/remove'] button");
-    wait::until_true("the page is gone", WAIT_TIMEOUT, || {
+    wait::until_true("the status page is deleted", WAIT_TIMEOUT, || {
         browser.text(".empty").contains("No status pages yet")
     });
 }
@@ -298,7 +308,7 @@ fn the_management_pages_and_the_navigation_fit_a_phone() {
         "See https://example.com/a-rather-long-address/of-a-page/with-notes",
     );
     browser.press("#post button.main");
-    wait::until_true("it is posted", WAIT_TIMEOUT, || {
+    wait::until_true("the post is published", WAIT_TIMEOUT, || {
         browser.text(".posts").contains("See https")
     });
     let job = [
@@ -312,7 +322,7 @@ fn the_management_pages_and_the_navigation_fit_a_phone() {
     ];
     let ping = up.cli().ok(&job);
     assert_eq!(get(ping.trim()).unwrap().status, 200);
-    wait::until_true("the navigation counts it", WAIT_TIMEOUT, || {
+    wait::until_true("the navigation shows one problem", WAIT_TIMEOUT, || {
         browser.text("#wrong") == "1"
     });
     let page_path = browser.eval("location.pathname");

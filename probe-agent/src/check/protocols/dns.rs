@@ -347,7 +347,8 @@ async fn over_tcp(
     trace.leave();
     trace.enter(Phase::FirstByte);
     let question_bytes = encode_query(question)?;
-    let length = u16::try_from(question_bytes.len()).expect("a question with one name is short");
+    let length =
+        u16::try_from(question_bytes.len()).expect("a query for one name is shorter than 64 KiB");
     let exchanged = async {
         stream
             .write_all(&[&length.to_be_bytes(), &question_bytes[..]].concat())

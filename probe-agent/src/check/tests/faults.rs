@@ -225,7 +225,11 @@ async fn no_connection_is_reset_in_the_middle_of_a_small_body() {
     for http in [HttpDraft::default(), contains("x")] {
         assert_eq!(check(&url, http).await.outcome, Outcome::Up);
         let both = [ends.recv().unwrap(), ends.recv().unwrap()];
-        assert_eq!(both, [Some(0), Some(0)], "closed, not reset");
+        assert_eq!(
+            both,
+            [Some(0), Some(0)],
+            "the connections close without a reset"
+        );
     }
 }
 

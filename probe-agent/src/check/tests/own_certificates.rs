@@ -61,7 +61,10 @@ async fn a_custom_ca_is_trusted_only_for_its_monitor() {
     };
     let up = check(address.port(), trusting).await;
     assert_eq!(up.outcome, Outcome::Up, "{up:?}");
-    assert!(up.certificate.is_some(), "its dates come along");
+    assert!(
+        up.certificate.is_some(),
+        "the result includes the certificate"
+    );
     let down = check(address.port(), OwnCertificatesDraft::default()).await;
     let code = down.outcome.reason().map(|reason| reason.code);
     assert_eq!(code, Some(ReasonCode::TlsUntrusted), "{down:?}");

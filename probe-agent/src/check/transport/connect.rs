@@ -118,7 +118,7 @@ where
     let mut addresses = interleaved(permitted(ips, policy)?, port);
     let first = addresses
         .pop_front()
-        .expect("permitted refuses an empty list");
+        .expect("`permitted` never returns an empty list");
     trace.address = Some(first);
     if addresses.is_empty() {
         return attempt(first).await;

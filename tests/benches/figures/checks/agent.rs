@@ -61,7 +61,7 @@ pub(super) fn check(workload: &Workload<'_>, build: Build, span: Duration) -> Ag
     });
     let added = successful_checks(&metrics);
     wait::until_true(
-        "each monitor is checked in its slots",
+        "every monitor is checked on schedule",
         WARMUP_TIMEOUT,
         || successful_checks(&metrics) >= added + 2 * u64::from(monitors),
     );
@@ -118,6 +118,6 @@ fn successful_checks(metrics: &str) -> u64 {
 }
 
 fn to_duration(span: Option<prost_types::Duration>) -> Duration {
-    let span = span.expect("each result has it");
-    span.try_into().expect("it is not negative")
+    let span = span.expect("every result has this duration");
+    span.try_into().expect("the duration is not negative")
 }

@@ -58,10 +58,11 @@ impl Ca {
             params.distinguished_name.push(organization, "Example CA");
             params
         };
-        let root = CertifiedIssuer::self_signed(ca("Root"), root_key).expect("it is valid");
+        let root = CertifiedIssuer::self_signed(ca("Root"), root_key)
+            .expect("the certificate can be signed");
         let intermediate = CertifiedIssuer::signed_by(ca("Issuing"), intermediate_key, &root);
         Self {
-            intermediate: intermediate.expect("it is valid"),
+            intermediate: intermediate.expect("the certificate can be signed"),
             root,
             server_key,
         }
@@ -85,7 +86,7 @@ impl Ca {
         let padding = CustomExtension::from_oid_content(PADDING_OID, vec![0; PADDING_BYTES]);
         params.custom_extensions.push(padding);
         let leaf = params.signed_by(&self.server_key, &self.intermediate);
-        leaf.expect("it is valid").pem() + &self.intermediate.pem()
+        leaf.expect("the certificate can be signed").pem() + &self.intermediate.pem()
     }
 }
 

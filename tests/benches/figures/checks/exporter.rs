@@ -32,8 +32,11 @@ pub(super) fn check(workload: &Workload<'_>, span: Duration) -> CheckCost {
         let request = client.get(exporter.probe_url("http", &target)).send();
         async move {
             let started = Instant::now();
-            let response = request.await.expect("it answers");
-            let text = response.text().await.expect("it answers to the end");
+            let response = request.await.expect("the exporter responds");
+            let text = response
+                .text()
+                .await
+                .expect("the response body is complete");
             assert!(probe_succeeded(&text), "the probe failed: {text}");
             started.elapsed()
         }

@@ -90,6 +90,6 @@ impl HttpsSite {
 }
 
 fn address(n: usize, port: u16) -> SocketAddr {
-    let host = u32::try_from(n % HOSTS as usize).expect("it is less than HOSTS");
+    let host = u32::try_from(n % HOSTS as usize).expect("the host number is less than HOSTS");
     (Ipv4Addr::from_bits(FIRST_ADDRESS.to_bits() + host), port).into()
 }

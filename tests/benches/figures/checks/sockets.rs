@@ -40,7 +40,7 @@ pub(super) fn check(workload: &Workload<'_>, span: Duration) -> CheckCost {
         let response = send_request(workload.address(n), tls.as_ref());
         pending.push_back((started, response.expect("the site accepts the request")));
         if n >= pending_max {
-            finish(pending.pop_front().expect("one was just added"));
+            finish(pending.pop_front().expect("a request is pending"));
         }
     }
     pending.into_iter().for_each(finish);
@@ -61,7 +61,7 @@ fn tls(ca_file: &Path) -> ClientConfig {
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let mut tls = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
-        .expect("it has the usual suites")
+        .expect("the provider supports the default TLS versions")
         .with_root_certificates(roots)
         .with_no_client_auth();
     tls.resumption = Resumption::disabled();

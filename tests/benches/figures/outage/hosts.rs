@@ -41,7 +41,10 @@ impl Hosts {
                 let state = Arc::clone(&state);
                 listeners.spawn(async move {
                     loop {
-                        let (stream, _) = listener.accept().await.expect("descriptors are left");
+                        let (stream, _) = listener
+                            .accept()
+                            .await
+                            .expect("a file descriptor is available");
                         tokio::spawn(respond(stream, Arc::clone(&state), delay));
                     }
                 });

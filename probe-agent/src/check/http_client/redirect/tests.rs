@@ -47,7 +47,10 @@ fn non_ascii_location_bytes_are_percent_encoded() {
         let hop = Hop::first(&spec).after(302, Some(location), &spec, &SentSecrets::default());
         let url = hop.unwrap().unwrap().url;
         assert_eq!(&url[url::Position::BeforePath..], path);
-        assert!(http::Uri::try_from(path).is_ok(), "{path} can be asked for");
+        assert!(
+            http::Uri::try_from(path).is_ok(),
+            "{path} is a valid request target"
+        );
     }
 }
 
