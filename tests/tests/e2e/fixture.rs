@@ -132,7 +132,8 @@ impl Fixture {
     /// Waits for `count` more checks from every region, so that any pending effects have occurred.
     #[track_caller]
     pub(crate) fn wait_for_checks(&self, count: usize) {
-        let timeout = WAIT_TIMEOUT + CHECK_INTERVAL * u32::try_from(count).expect("a few");
+        let timeout =
+            WAIT_TIMEOUT + CHECK_INTERVAL * u32::try_from(count).expect("the count fits in u32");
         self.witness.wait_for_hits(&REGIONS, count, timeout);
     }
 
@@ -150,7 +151,7 @@ impl Fixture {
     #[track_caller]
     pub(crate) fn wait_for_mail(&self, prefix: &str, target: &str) -> Mail {
         wait::until(
-            &format!("a mail {prefix}… about {target}"),
+            &format!("an email {prefix}… about {target}"),
             WAIT_TIMEOUT,
             || {
                 let matches =
@@ -196,7 +197,7 @@ pub(crate) fn without_scheme(url: &str) -> String {
 #[track_caller]
 pub(crate) fn duration(resolved: &Delivery) -> Duration {
     let seconds = resolved.body["data"]["incident"]["duration_seconds"].as_f64();
-    Duration::from_secs_f64(seconds.expect("what is over has a duration"))
+    Duration::from_secs_f64(seconds.expect("a resolved incident has a duration"))
 }
 
 /// Asserts that two durations differ by at most `tolerance`.
@@ -204,7 +205,7 @@ pub(crate) fn duration(resolved: &Delivery) -> Duration {
 pub(crate) fn assert_close(reported: Duration, actual: Duration, tolerance: Duration) {
     assert!(
         reported.abs_diff(actual) <= tolerance,
-        "{reported:?} is said, {actual:?} it was"
+        "reported {reported:?}, actual {actual:?}"
     );
 }
 
@@ -212,7 +213,7 @@ pub(crate) fn assert_close(reported: Duration, actual: Duration, tolerance: Dura
 /// timestamps.
 pub(crate) fn wall_time(at: Instant) -> Duration {
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
-    now.expect("the epoch is past") - at.elapsed()
+    now.expect("the clock is after the Unix epoch") - at.elapsed()
 }
 
 /// When the target first returned this status.

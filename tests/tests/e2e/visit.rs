@@ -77,11 +77,13 @@ pub(crate) fn fields(page: &str) -> Vec<(String, String)> {
     let (_, form) = page
         .split_once("<form id=\"form\"")
         .or_else(|| page.split_once("<form id=\"edit\""))
-        .expect("it has the form");
-    let (mut rest, _) = form.split_once("</form>").expect("the form ends");
+        .expect("the page has the form");
+    let (mut rest, _) = form
+        .split_once("</form>")
+        .expect("the form has a closing tag");
     let mut fields = Vec::new();
     while let Some((_, tag)) = rest.split_once('<') {
-        let (head, after) = tag.split_once('>').expect("the tag ends");
+        let (head, after) = tag.split_once('>').expect("the tag is closed");
         rest = after;
         let Some(name) = attribute(head, "name") else {
             continue;
@@ -95,14 +97,18 @@ pub(crate) fn fields(page: &str) -> Vec<(String, String)> {
                 (!is_box || head.contains(" checked")).then_some(value)
             }
             Some("textarea") => {
-                let (text, after) = after.split_once("</textarea>").expect("it ends");
+                let (text, after) = after
+                    .split_once("</textarea>")
+                    .expect("the textarea has a closing tag");
                 rest = after;
                 // Browsers ignore a newline directly after the opening tag.
                 let text = text.strip_prefix('\n').unwrap_or(text);
                 Some(unescape(text).replace("\r\n", "\n").replace('\n', "\r\n"))
             }
             Some("select") => {
-                let (options, after) = after.split_once("</select>").expect("it ends");
+                let (options, after) = after
+                    .split_once("</select>")
+                    .expect("the select has a closing tag");
                 rest = after;
                 let mut options = options.split("<option").skip(1);
                 let chosen = options.clone().find(|option| option.contains(" selected"));
@@ -125,7 +131,7 @@ pub(crate) fn value(page: &Answer, field: &str) -> String {
         .into_iter()
         .find(|(name, _)| name == field);
     found
-        .unwrap_or_else(|| panic!("it has a field {field}: {}", page.body))
+        .unwrap_or_else(|| panic!("no field {field}: {}", page.body))
         .1
 }
 

@@ -120,7 +120,7 @@ fn the_audit_log_records_the_acting_token_across_a_restart() {
     let shown = fixture.cli.json(&["incident", "show", id]);
     assert_eq!(shown["acknowledged_by"], "night shift");
     let by_prefix = fixture.cli.json(&["incident", "show", &id[..6]]);
-    assert_eq!(by_prefix["id"], *id, "the beginning of its id is enough");
+    assert_eq!(by_prefix["id"], *id, "an ID prefix identifies the incident");
     assert_eq!(fixture.cli.run(&["incident", "show", &id[..3]]).code, 3);
 
     let entries = fixture.cli.rows(&["audit"]);

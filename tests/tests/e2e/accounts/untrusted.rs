@@ -110,9 +110,11 @@ fn checks_reach_private_addresses_only_from_own_regions_or_while_trusted() {
     acme.fails(&format!("apply -f {}", file("shared")), 1, PUBLIC_ONLY);
     acme.ok(&format!("apply -f {}", file("own")));
     acme.fails("monitor edit inside --regions shared", 1, PUBLIC_ONLY);
-    wait::until_true("the own region checks", WAIT_TIMEOUT, || {
-        target.hits_from("own") > 0
-    });
+    wait::until_true(
+        "the project's own region checks the target",
+        WAIT_TIMEOUT,
+        || target.hits_from("own") > 0,
+    );
     assert_eq!(target.hits_from("shared"), 0);
 
     acme.set("--trusted");
@@ -331,9 +333,11 @@ fn on_demand_requests_and_open_streams_are_limited_per_project() {
     assert_eq!(visitor.get("/projects/acme/live").status, 429);
     let _unaffected = operator.events("/events", &[]);
     streams.pop();
-    wait::until_true("a closed stream frees its place", WAIT_TIMEOUT, || {
-        rest.get("/events?cursor=invalid").status != 429
-    });
+    wait::until_true(
+        "a closed stream no longer counts toward the limit",
+        WAIT_TIMEOUT,
+        || rest.get("/events?cursor=invalid").status != 429,
+    );
 
     acme.set("--trusted");
     rest.post("/monitors/site/check", &json!({})).data(200);

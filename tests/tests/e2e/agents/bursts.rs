@@ -27,10 +27,10 @@ fn many_monitors_of_a_rate_limited_site_open_no_incident_on_start_or_restart() {
         )
     };
     let pages: String = (0..PAGES).map(page).collect();
-    let directory = tempfile::tempdir().expect("a folder can be made");
+    let directory = tempfile::tempdir().expect("the directory can be created");
     let file = directory.path().join("site.yaml");
     std::fs::write(&file, format!("monitors:\n{pages}")).expect("the file can be written");
-    let file = file.to_str().expect("a plain path").to_owned();
+    let file = file.to_str().expect("the path is UTF-8").to_owned();
 
     fixture.cli.ok(&["apply", "-f", &file]);
     assert_all_up(&fixture);

@@ -51,7 +51,7 @@ impl Coordinator {
             .folder("/")
             .within(&self.within)
             .start(&self.folder.path().join(run));
-        wait::until_true("the coordinator stands", WAIT_TIMEOUT, || {
+        wait::until_true("the coordinator has started", WAIT_TIMEOUT, || {
             process.must_run();
             process.log().contains("coordinator started")
         });
@@ -125,32 +125,42 @@ fn remote_agents_connect_by_ip_address_with_the_shipped_settings() {
     ];
     let mut all = REGIONS.map(str::to_owned).to_vec();
     all.sort();
-    wait::until_true_slow("three regions are there", WAIT_TIMEOUT, || {
+    wait::until_true_slow("three regions are connected", WAIT_TIMEOUT, || {
         connected_regions(&cli) == all
     });
 
     // An address added after startup is not in the certificate, so the agent logs the fix.
     network.add_address(COORDINATOR, "10.77.0.99/24");
     let agent = Agent::start(&network, &coordinator, late, "10.77.0.99");
-    wait::until_true("the agent names the remedy", WAIT_TIMEOUT, || {
-        let log = agent.process.log();
-        log.contains("is not valid for 10.77.0.99") && log.contains("VIGILMON_GRPC_NAMES")
-    });
+    wait::until_true(
+        "the agent logs how to fix the certificate",
+        WAIT_TIMEOUT,
+        || {
+            let log = agent.process.log();
+            log.contains("is not valid for 10.77.0.99") && log.contains("VIGILMON_GRPC_NAMES")
+        },
+    );
     let certificate = || fs::read(coordinator.data().join("server.pem")).unwrap();
     let previous = certificate();
     process.kill();
     let mut process = coordinator.start("second");
     all.push(late.to_owned());
     all.sort();
-    wait::until_true_slow("the new certificate has it", WAIT_TIMEOUT, || {
-        connected_regions(&cli) == all
-    });
+    wait::until_true_slow(
+        "all agents connect with the reissued certificate",
+        WAIT_TIMEOUT,
+        || connected_regions(&cli) == all,
+    );
     let changed = certificate();
     assert_ne!(changed, previous);
     process.kill();
     let _process = coordinator.start("third");
-    assert_eq!(certificate(), changed, "what has not changed is kept");
-    wait::until_true_slow("they come back", WAIT_TIMEOUT, || {
+    assert_eq!(
+        certificate(),
+        changed,
+        "the certificate is reused if no address changed"
+    );
+    wait::until_true_slow("the agents reconnect", WAIT_TIMEOUT, || {
         connected_regions(&cli) == all
     });
 }

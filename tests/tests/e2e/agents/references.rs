@@ -64,11 +64,12 @@ fn a_blind_region_notifies_once_and_responses_that_it_receives_still_count() {
 
     drop(reference_is_silent);
     fixture.wait_for("incident.opened", "db");
-    fixture
-        .receiver
-        .wait_for(HOOK, "its end", WAIT_TIMEOUT, |delivery| {
-            delivery.kind() == "system.resolved"
-        });
+    fixture.receiver.wait_for(
+        HOOK,
+        "the system incident's resolution",
+        WAIT_TIMEOUT,
+        |delivery| delivery.kind() == "system.resolved",
+    );
     assert_eq!(fixture.receiver.messages(HOOK).len(), 4);
 }
 

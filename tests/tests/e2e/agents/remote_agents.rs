@@ -55,7 +55,11 @@ fn standalone_daemons_notify_an_outage_once_across_a_coordinator_crash() {
     target.wait_for_hits(&REGIONS, 3, WAIT_TIMEOUT);
     coordinator.start_again(&Options::coordinator());
     target.wait_for_hits(&REGIONS, 5, WAIT_TIMEOUT);
-    assert_eq!(receiver.messages(HOOK).len(), 1, "nothing is said twice");
+    assert_eq!(
+        receiver.messages(HOOK).len(),
+        1,
+        "no duplicate notification is sent"
+    );
 
     target.behave(Behaviour::well());
     let timeout = RECONNECT_TIMEOUT + WAIT_TIMEOUT;
@@ -97,13 +101,13 @@ fn a_region_that_loses_all_agents_notifies_once_without_false_outages() {
     assert_eq!(
         fixture.monitor("site")["status"],
         "up",
-        "two of three regions still say so"
+        "two of three regions still vote up"
     );
 
     agent.start_again();
     fixture.receiver.wait_for(
         HOOK,
-        "the region is back",
+        "the region's recovery",
         REGION_LOST_TIMEOUT,
         lost("system.resolved"),
     );
@@ -139,15 +143,11 @@ fn an_outage_that_began_during_coordinator_downtime_is_notified() {
     assert_eq!(fixture.webhook_events("site"), ["incident.opened"]);
 
     let results = ["monitor", "results", "site", "--since", "10m"];
-    wait::until_true_slow(
-        "what they saw meanwhile is sent later",
-        WAIT_TIMEOUT,
-        || {
-            let results = fixture.cli.rows(&results);
-            let failed = results.iter().filter(|row| row["outcome"] == "down");
-            failed.count() >= 6
-        },
-    );
+    wait::until_true_slow("the buffered results are uploaded", WAIT_TIMEOUT, || {
+        let results = fixture.cli.rows(&results);
+        let failed = results.iter().filter(|row| row["outcome"] == "down");
+        failed.count() >= 6
+    });
     drop(agents);
 }
 
@@ -160,7 +160,7 @@ fn an_agent_with_a_revoked_token_is_disconnected_and_cannot_reconnect() {
         agents.into_iter().find(|row| row["region"] == REGION)
     };
     let row = wait::until("the agent is listed", WAIT_TIMEOUT, of_region);
-    wait::until_true_slow("it is connected", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the agent is connected", WAIT_TIMEOUT, || {
         of_region().is_some_and(|row| row["state"] == "connected")
     });
 
@@ -172,7 +172,7 @@ fn an_agent_with_a_revoked_token_is_disconnected_and_cannot_reconnect() {
     fixture
         .cli
         .ok(&["agent", "token", "revoke", token["id"].as_str().unwrap()]);
-    wait::until_true_slow("it is out", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the revoked agent is disconnected", WAIT_TIMEOUT, || {
         of_region().is_none_or(|now| now["state"] != "connected")
     });
     agent.start_again();
@@ -214,11 +214,11 @@ fn an_agent_that_is_stopped_during_a_check_and_continued_reports_no_outage() {
         ..Behaviour::silent()
     };
     target.behave_once_in(REGION, held);
-    let requested_at = wait::until("a check is under way", WAIT_TIMEOUT, || {
+    let requested_at = wait::until("a check is in progress", WAIT_TIMEOUT, || {
         first_response_at(&target, HELD)
     });
     agent.process().signal(Signal::STOP);
-    wait::until_true("its timeout has passed", WAIT_TIMEOUT, || {
+    wait::until_true("the check timeout has elapsed", WAIT_TIMEOUT, || {
         requested_at.elapsed() > TIMEOUT + CHECK_INTERVAL
     });
     agent.process().signal(Signal::CONT);

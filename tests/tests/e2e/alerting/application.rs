@@ -49,10 +49,10 @@ impl Applications {
     fn expect(&self, status: u16, health: &str) {
         for (name, application) in &self.named {
             for path in DEPENDENT {
-                let what = format!("{path} of {name} answers {status} {health}");
+                let what = format!("{path} of {name} returns {status} {health}");
                 wait::until_true(&what, WAIT_TIMEOUT, || {
                     let response = application.get(path);
-                    let response = response.expect("it answers within its own timeouts");
+                    let response = response.expect("the application responds in time");
                     response.status == status && has_status(&response.body, health)
                 });
             }
@@ -111,7 +111,11 @@ fn outage(break_it: fn(&mut Databases), mend_it: fn(&mut Databases)) {
         fixture.add_monitor(name, url, &[]);
     }
     fixture.wait_for_checks(2);
-    assert_eq!(fixture.notification_count(), 0, "all is well so far");
+    assert_eq!(
+        fixture.notification_count(),
+        0,
+        "no notification is sent before the outage"
+    );
 
     let broken = Instant::now();
     break_it(&mut applications.databases);
@@ -120,7 +124,10 @@ fn outage(break_it: fn(&mut Databases), mend_it: fn(&mut Databases)) {
         let mail = fixture.wait_for_mail("DOWN: ", &without_scheme(url));
         let text = mail.text.unwrap();
         assert!(text.contains("503 Service Unavailable"), "{text}");
-        assert!(text.contains("of 3"), "how many regions agree: {text}");
+        assert!(
+            text.contains("of 3"),
+            "the text includes the vote count: {text}"
+        );
     }
     // Wait over ten seconds. Otherwise the recoveries would form a storm with these emails and be
     // sent as a digest.
@@ -153,7 +160,7 @@ fn outage(break_it: fn(&mut Databases), mend_it: fn(&mut Databases)) {
         assert_eq!(
             fixture.webhook_events(name),
             [""; 0],
-            "it never depended on them"
+            "a monitor that does not use the databases has no incident"
         );
         assert_eq!(fixture.monitor(name)["status"], "up");
     }

@@ -39,7 +39,7 @@ fn the_time_zone_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restar
     up.start_again(&Options::new());
     cli.ok(&["channel", "test", "local"]);
     let body = receiver
-        .wait_for("local", "the test", WAIT_TIMEOUT, |_| true)
+        .wait_for("local", "the test notification", WAIT_TIMEOUT, |_| true)
         .body;
     assert!(body["text"].as_str().unwrap().ends_with(" JST"), "{body}");
     assert!(body["at"].as_str().unwrap().ends_with('Z'), "{body}");
@@ -90,7 +90,7 @@ fn a_template_is_escaped_for_the_content_type_of_its_channel() {
         0
     );
     cli.ok(&["channel", "test", "sms"]);
-    let sent = receiver.wait_for("sms", "the test", WAIT_TIMEOUT, |_| true);
+    let sent = receiver.wait_for("sms", "the test notification", WAIT_TIMEOUT, |_| true);
     assert_eq!(sent.raw, "a=TEST%3A%20&b=1%262");
 }
 

@@ -135,11 +135,13 @@ fn retry_after_from_a_chat_service_is_respected() {
         .refuse(429, "rate_limited", Some(RETRY_AFTER.as_secs()));
     chat.discord.limit(RETRY_AFTER.as_secs_f64() + 0.25);
     chat.fail();
-    wait::until_true("both were asked", WAIT_TIMEOUT, || {
-        !chat.slack.posts().is_empty() && !chat.discord.posts().is_empty()
-    });
+    wait::until_true(
+        "Slack and Discord both receive a request",
+        WAIT_TIMEOUT,
+        || !chat.slack.posts().is_empty() && !chat.discord.posts().is_empty(),
+    );
     wait::until_true_slow(
-        "the first attempt is listed, and that it waits",
+        "the rate-limited delivery is listed as waiting",
         RETRY_AFTER,
         || {
             let deliveries = chat.cli.rows(&["channel", "deliveries", "team"]);
@@ -169,7 +171,7 @@ fn discord_retry_delays_are_correct_in_every_api_version() {
     chat.discord.limit(1.3);
     chat.fail();
     wait::until_true(
-        "both channels have the message",
+        "both channels receive the notification",
         RETRY_AFTER + WAIT_TIMEOUT,
         || {
             let posts = chat.discord.posts();
@@ -185,12 +187,16 @@ fn a_deleted_webhook_disables_its_channel() {
     let chat = Chat::start();
     chat.discord.delete();
     chat.fail();
-    wait::until_true_slow("the channel is off, and why", WAIT_TIMEOUT, || {
-        let shown = chat.cli.json(&["channel", "show", "guild"]);
-        let reason = shown["disabled"].as_str().unwrap_or_default();
-        reason.contains("Unknown Webhook (code 10015)")
-    });
-    assert_eq!(chat.discord.posts().len(), 1, "it is not tried again");
+    wait::until_true_slow(
+        "the channel is listed as disabled, with the reason",
+        WAIT_TIMEOUT,
+        || {
+            let shown = chat.cli.json(&["channel", "show", "guild"]);
+            let reason = shown["disabled"].as_str().unwrap_or_default();
+            reason.contains("Unknown Webhook (code 10015)")
+        },
+    );
+    assert_eq!(chat.discord.posts().len(), 1, "the delivery is not retried");
 }
 
 #[test]

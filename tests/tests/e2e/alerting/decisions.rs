@@ -23,7 +23,7 @@ fn eight_outages_of_a_flapping_site_send_seven_notifications_across_a_restart() 
         for (status, vote) in [(503, "down"), (200, "up")] {
             site.behave(Behaviour::status(status));
             changed_at.push(Instant::now());
-            wait::until_true_slow("all regions see it", WAIT_TIMEOUT, || {
+            wait::until_true_slow("all regions report the failure", WAIT_TIMEOUT, || {
                 let shown = fixture.monitor("site");
                 shown["regions"]
                     .as_array()
@@ -59,11 +59,12 @@ fn eight_outages_of_a_flapping_site_send_seven_notifications_across_a_restart() 
             .contains("Flapping      up since")
     );
 
-    let end = fixture
-        .receiver
-        .wait_for(HOOK, "the last end", WAIT_TIMEOUT * 2, |delivery| {
-            delivery.body["data"]["incident"]["up_seconds"].is_number()
-        });
+    let end =
+        fixture
+            .receiver
+            .wait_for(HOOK, "the final resolution", WAIT_TIMEOUT * 2, |delivery| {
+                delivery.body["data"]["incident"]["up_seconds"].is_number()
+            });
     let messages = fixture.receiver.messages(HOOK);
     let kinds: Vec<_> = messages
         .iter()
@@ -87,7 +88,7 @@ fn eight_outages_of_a_flapping_site_send_seven_notifications_across_a_restart() 
         .map(|pair| pair[1] - pair[0])
         .sum();
     assert_close(Duration::from_secs_f64(up), actual_up, CHECK_INTERVAL * 3);
-    let mail = wait::until("the last mail", WAIT_TIMEOUT, || {
+    let mail = wait::until("the last email", WAIT_TIMEOUT, || {
         let mut texts = fixture
             .mail()
             .messages()
@@ -182,7 +183,7 @@ fn advice_and_detection_time_are_printed_as_documented() {
         .cli
         .run(&["monitor", "add", "shop", "--http", &site.url()]);
     assert_eq!(added.err, "");
-    wait::until_true_slow("the promise", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the time to alert is shown", WAIT_TIMEOUT, || {
         fixture
             .cli
             .ok(&["monitor", "show", "shop"])

@@ -21,7 +21,7 @@ fn a_failed_delivery_is_retried_with_the_same_notification() {
     fixture.receiver.behave(HOOK, Manner::Status(500));
 
     target.behave(Behaviour::status(503));
-    wait::until_true("a first attempt", WAIT_TIMEOUT, || {
+    wait::until_true("the first delivery attempt", WAIT_TIMEOUT, || {
         !fixture.receiver.attempts(HOOK).is_empty()
     });
     fixture.receiver.behave(HOOK, Manner::Accept);
@@ -42,7 +42,7 @@ fn a_redirect_is_not_followed() {
     fixture.receiver.behave(HOOK, Manner::Redirect);
 
     target.behave(Behaviour::status(503));
-    wait::until_true("a first attempt", WAIT_TIMEOUT, || {
+    wait::until_true("the first delivery attempt", WAIT_TIMEOUT, || {
         !fixture.receiver.attempts(HOOK).is_empty()
     });
     fixture.wait_for_checks(3);
@@ -67,11 +67,12 @@ fn a_channel_that_hangs_does_not_hold_up_the_other() {
 fn a_test_message_reaches_the_channel_and_opens_no_incident() {
     let fixture = Fixture::with_email();
     fixture.cli.ok(&["channel", "test", HOOK]);
-    let message = fixture
-        .receiver
-        .wait_for(HOOK, "a test", WAIT_TIMEOUT, |delivery| {
-            delivery.kind() == "test"
-        });
+    let message =
+        fixture
+            .receiver
+            .wait_for(HOOK, "the test notification", WAIT_TIMEOUT, |delivery| {
+                delivery.kind() == "test"
+            });
     assert!(message.body["data"]["incident"].is_null());
     assert_eq!(fixture.cli.rows(&["incident", "list"]).len(), 0);
 }
@@ -85,14 +86,14 @@ fn retry_after_from_a_webhook_is_respected() {
     fixture.receiver.behave(HOOK, Manner::Busy(WAIT));
 
     target.behave(Behaviour::status(503));
-    wait::until_true("a first attempt", WAIT_TIMEOUT, || {
+    wait::until_true("the first delivery attempt", WAIT_TIMEOUT, || {
         !fixture.receiver.attempts(HOOK).is_empty()
     });
     fixture.receiver.behave(HOOK, Manner::Accept);
     let limit = Duration::from_secs(WAIT);
     fixture
         .receiver
-        .wait_for(HOOK, "the message", limit + WAIT_TIMEOUT, |delivery| {
+        .wait_for(HOOK, "the notification", limit + WAIT_TIMEOUT, |delivery| {
             delivery.kind() == "incident.opened"
         });
     let attempts = fixture.receiver.attempts(HOOK);
@@ -112,7 +113,7 @@ fn a_webhook_that_is_gone_is_disabled_and_reported() {
     fixture.receiver.behave(HOOK, Manner::Status(410));
 
     target.behave(Behaviour::status(503));
-    wait::until_true_slow("the channel is off", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the channel is disabled", WAIT_TIMEOUT, || {
         let state = fixture.cli.json(&["channel", "show", HOOK])["disabled"].to_string();
         state.contains("HTTP 410")
     });
@@ -124,7 +125,7 @@ fn a_webhook_that_is_gone_is_disabled_and_reported() {
         1,
         "nothing more is sent"
     );
-    wait::until_true_slow("the end is suppressed", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the resolution is suppressed", WAIT_TIMEOUT, || {
         let deliveries = fixture.cli.rows(&["channel", "deliveries", HOOK]);
         let results = deliveries.iter().map(|row| row["result"].as_str().unwrap());
         results.collect::<Vec<_>>() == ["suppressed", "dead"]
@@ -200,7 +201,7 @@ fn a_resent_notification_is_identical() {
 #[track_caller]
 fn wait_until_sent(fixture: &Fixture, channel: &str) -> Value {
     let mut newest = Value::Null;
-    let what = format!("the newest message to {channel} is sent");
+    let what = format!("the latest notification to {channel} is sent");
     wait::until_true_slow(&what, WAIT_TIMEOUT, || {
         let deliveries = fixture.cli.rows(&["channel", "deliveries", channel]);
         newest = deliveries.into_iter().next().unwrap_or_default();
@@ -222,5 +223,9 @@ fn doctor_reports_a_channel_while_its_deliveries_fail() {
     target.behave(Behaviour::status(503));
     wait::until_true("doctor reports the channel", WAIT_TIMEOUT, is_reported);
     fixture.receiver.behave(HOOK, Manner::Accept);
-    wait::until_true("the report ends", WAIT_TIMEOUT * 2, || !is_reported());
+    wait::until_true(
+        "doctor no longer reports the channel",
+        WAIT_TIMEOUT * 2,
+        || !is_reported(),
+    );
 }

@@ -27,7 +27,7 @@ fn add(fixture: &Fixture, name: &str, target: &Target, flags: &str) {
 fn begin_outage(fixture: &Fixture, name: &str, target: &Target) -> Value {
     target.behave(Behaviour::status(503));
     fails(&fixture.cli, &format!("monitor check {name}"), 1);
-    wait::until_true_slow("the wait begins", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the alert delay starts", WAIT_TIMEOUT, || {
         !fixture.monitor(name)["alert_at"].is_null()
     });
     fixture.monitor(name)
@@ -39,7 +39,7 @@ fn a_short_outage_is_ignored_and_a_long_one_alerts_despite_a_restart() {
     add(&fixture, "app", &target, "--down-after 20s");
     begin_outage(&fixture, "app", &target);
     target.behave(Behaviour::well());
-    wait::until_true_slow("the wait ends", WAIT_TIMEOUT * 2, || {
+    wait::until_true_slow("the alert delay ends", WAIT_TIMEOUT * 2, || {
         fixture.monitor("app")["reason"].is_null()
     });
     assert!(fixture.cli.rows(&["incident", "list"]).is_empty());

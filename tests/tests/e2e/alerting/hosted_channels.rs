@@ -78,14 +78,18 @@ fn each_service_follows_an_incident_and_an_invalid_recipient_disables_its_channe
         });
     }
     cli.ok(&words("channel edit opted-out"));
-    wait::until_true_slow("the enabled channel is tried again", WAIT_TIMEOUT, || {
-        let deliveries = cli.rows(&["channel", "deliveries", "opted-out"]);
-        deliveries
-            .iter()
-            .filter(|it| it["result"] == "dead")
-            .count()
-            == 2
-    });
+    wait::until_true_slow(
+        "delivery resumes after the channel is enabled",
+        WAIT_TIMEOUT,
+        || {
+            let deliveries = cli.rows(&["channel", "deliveries", "opted-out"]);
+            deliveries
+                .iter()
+                .filter(|it| it["result"] == "dead")
+                .count()
+                == 2
+        },
+    );
 
     let new_key = ["channel", "edit", "jira", "--jira"];
     let warned = cli.run(&[&new_key[..], &["other-key"]].concat()).err;

@@ -45,7 +45,9 @@ impl MailFixture {
     #[track_caller]
     fn assert_test_succeeds(&self, smtp: &MailServer) -> Mail {
         self.cli.ok(&["channel", "test", "mail"]);
-        smtp.messages().pop().expect("the relay took it")
+        smtp.messages()
+            .pop()
+            .expect("the SMTP server accepted the email")
     }
 
     /// Sends a test email that must fail without leaking the password. Returns the error detail.
@@ -133,7 +135,7 @@ fn plaintext_smtp_is_used_only_if_allowed() {
     let smtp = MailServer::start_with(Protection::StartTls, None);
     let opportunistic = smtp.url_for(None).replace("required", "opportunistic");
     let mail = MailFixture::start(&smtp, &opportunistic).assert_test_succeeds(&smtp);
-    assert!(mail.encrypted, "where it is offered it is taken: {mail:?}");
+    assert!(mail.encrypted, "STARTTLS is used when offered: {mail:?}");
 }
 
 /// Long enough for a third and a fourth attempt.
@@ -175,7 +177,7 @@ fn only_deferred_recipients_are_retried_and_in_order() {
     assert_eq!(
         rejected_recipients(&deliveries[0]),
         expected,
-        "a test is tried once"
+        "a test notification is not retried"
     );
 
     fixture.cli.ok(&["route", "add", "all", "--to", "team"]);
@@ -194,11 +196,11 @@ fn only_deferred_recipients_are_retried_and_in_order() {
             .filter(|prefix| prefix != "TEST")
             .collect::<Vec<_>>()
     };
-    wait::until_true("ops hears that it is down", WAIT_TIMEOUT, || {
+    wait::until_true("ops receives the alert", WAIT_TIMEOUT, || {
         heard(OPS) == ["DOWN"]
     });
     target.behave(Behaviour::status(200));
-    wait::until_true("ops hears that it is up", WAIT_TIMEOUT, || {
+    wait::until_true("ops receives the resolution", WAIT_TIMEOUT, || {
         heard(OPS) == ["DOWN", "UP"]
     });
     assert!(heard(FULL).is_empty());
@@ -207,10 +209,12 @@ fn only_deferred_recipients_are_retried_and_in_order() {
     assert!(deferred.count() >= 2, "{waiting:#?}");
 
     smtp.refuse(&REJECTIONS[..1]);
-    wait::until_true("the full mailbox gets both in order", RETRY_TIMEOUT, || {
-        heard(FULL) == ["DOWN", "UP"]
-    });
-    wait::until_true_slow("nothing waits any more", WAIT_TIMEOUT, || {
+    wait::until_true(
+        "the previously full mailbox receives both emails in order",
+        RETRY_TIMEOUT,
+        || heard(FULL) == ["DOWN", "UP"],
+    );
+    wait::until_true_slow("no delivery is pending", WAIT_TIMEOUT, || {
         let remaining = fixture.cli.rows(&["channel", "deliveries", "team"]);
         remaining
             .iter()
@@ -226,7 +230,7 @@ fn a_slow_smtp_server_receives_the_email_once() {
     let fixture = MailFixture::start(&smtp, &smtp.url());
     let done = fixture.cli.run(&["channel", "test", "mail"]);
     assert!(done.err.contains("no response yet"), "{done:#?}");
-    wait::until_true_slow("the mail is sent", Duration::from_secs(60), || {
+    wait::until_true_slow("the email is sent", Duration::from_secs(60), || {
         let deliveries = fixture.cli.rows(&["channel", "deliveries", "mail"]);
         deliveries[0]["result"] == "sent"
     });

@@ -211,10 +211,14 @@ fn the_live_stream_reports_the_end_of_a_window() {
     fixture.ok("maintenance add short --for 2s");
     // The page is requested only after an event. Each keep-alive line counts toward the deadline.
     let mut lines = BufReader::new(stream).lines();
-    wait::until_true("an event follows the end", WAIT_TIMEOUT, || {
-        lines.next().unwrap().unwrap().starts_with("data:")
-            && fixture.get("/feed.atom").contains("Maintenance completed")
-    });
+    wait::until_true(
+        "an event is sent when the maintenance window ends",
+        WAIT_TIMEOUT,
+        || {
+            lines.next().unwrap().unwrap().starts_with("data:")
+                && fixture.get("/feed.atom").contains("Maintenance completed")
+        },
+    );
 }
 
 #[test]

@@ -55,9 +55,11 @@ fn reminders_have_distinct_keys_survive_a_restart_and_stop_on_acknowledgment() {
     let first = fixture.wait_for("incident.reminder", "job");
     fixture.up.start_again(&Options::coordinator());
     let before = fixture.webhook_events("job").len();
-    wait::until_true("another one comes", WAIT_TIMEOUT, || {
-        fixture.webhook_events("job").len() > before
-    });
+    wait::until_true(
+        "another reminder arrives after the restart",
+        WAIT_TIMEOUT,
+        || fixture.webhook_events("job").len() > before,
+    );
 
     fixture.cli.ok(&["incident", "ack", first.incident()]);
     fixture.wait_for("incident.updated", "job");
@@ -67,7 +69,7 @@ fn reminders_have_distinct_keys_survive_a_restart_and_stop_on_acknowledgment() {
             .json(&["channel", "deliveries", HOOK])
             .to_string()
     };
-    wait::until_true_slow("the next is withdrawn", WAIT_TIMEOUT * 2, || {
+    wait::until_true_slow("the next reminder is canceled", WAIT_TIMEOUT * 2, || {
         deliveries().contains("before this reminder was due")
     });
     assert!(deliveries().contains("STILL DOWN: job heartbeat, for "));
@@ -92,14 +94,23 @@ fn the_dead_mans_switch_detects_a_running_coordinator_that_cannot_store() {
         .embedded()
         .args(&["--store", &postgres.url()]);
     let mut up = Up::start(&options.args(&["--alive-url", &url, "--alive-every", "1s"]));
-    wait::until_true_slow("it pings", WAIT_TIMEOUT, || pings() >= 2);
+    wait::until_true_slow(
+        "the coordinator requests the alive URL",
+        WAIT_TIMEOUT,
+        || pings() >= 2,
+    );
 
     postgres.stop();
     let before = pings();
     wait_elapsed(Instant::now(), Duration::from_secs(4));
-    assert!(pings() <= before + 1, "only one that was under way");
+    assert!(
+        pings() <= before + 1,
+        "only an in-flight request arrives after the database stops"
+    );
     postgres.start_again();
-    wait::until_true_slow("it pings again", WAIT_TIMEOUT, || pings() > before + 1);
+    wait::until_true_slow("requests to the alive URL resume", WAIT_TIMEOUT, || {
+        pings() > before + 1
+    });
 
     drop(watcher);
     wait::until_true("a failure is logged", WAIT_TIMEOUT, || {

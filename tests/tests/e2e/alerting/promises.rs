@@ -93,7 +93,7 @@ fn consecutive_failures_are_confirmed_without_waiting_for_the_interval() {
     let took = opened.at.duration_since(first);
     assert!(
         took <= ALERT_WITHIN,
-        "{took:?} after the first failing answer"
+        "the alert took {took:?} from the first failed response"
     );
     for region in opened.regions("failing") {
         let before = |hit: &vigilmon_tests::target::Hit| {
@@ -120,7 +120,7 @@ fn a_one_minute_monitor_alerts_within_two_minutes_and_seconds_after_the_first_fa
         .duration_since(first_response_at(&target, 503).unwrap());
     assert!(
         latency <= ALERT_WITHIN,
-        "{latency:?} after the first failing answer"
+        "the alert took {latency:?} from the first failed response"
     );
     // One of the three regions checks every 20 seconds.
     let took = opened.at.duration_since(broken);

@@ -157,7 +157,7 @@ fn an_alert_does_not_wait_for_the_interval() {
     let took = opened.at.duration_since(broken);
     assert!(
         took <= ALERT_WITHIN,
-        "{took:?} after the first failing answer"
+        "the alert took {took:?} from the first failed response"
     );
 }
 

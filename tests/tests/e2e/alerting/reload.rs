@@ -24,7 +24,7 @@ fn a_rolling_restart_of_the_target_causes_no_alert() {
         let before = flask.workers();
         assert_eq!(before.len(), 2);
         flask.signal(Signal::HUP);
-        wait::until_true("gunicorn has other workers", WAIT_TIMEOUT, || {
+        wait::until_true("gunicorn has replaced its workers", WAIT_TIMEOUT, || {
             let now = flask.workers();
             now.len() == 2 && !now.iter().any(|id| before.contains(id))
         });
@@ -40,7 +40,7 @@ fn a_killed_worker_of_the_target_causes_no_alert() {
     let before = flask.workers();
     let victim = i32::try_from(before[0]).ok().and_then(Pid::from_raw);
     kill_process(victim.unwrap(), Signal::KILL).unwrap();
-    wait::until_true("gunicorn has another worker", WAIT_TIMEOUT, || {
+    wait::until_true("gunicorn has replaced its worker", WAIT_TIMEOUT, || {
         let now = flask.workers();
         now.len() == 2 && !now.contains(&before[0])
     });
@@ -70,7 +70,7 @@ fn assert_no_alert(fixture: &Fixture, none_failed: bool) {
             .rows(&["monitor", "results", MONITOR, "--since", "10m"])
     };
     wait::until_true_slow(
-        "every region checks on",
+        "every region continues to run checks",
         WAIT_TIMEOUT + CHECK_INTERVAL * 4,
         || {
             let results = results();

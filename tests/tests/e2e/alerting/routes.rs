@@ -141,7 +141,7 @@ fn an_acknowledgment_stops_escalation_but_not_the_recovery_notification() {
     let timeout = after + WAIT_TIMEOUT;
     fixture
         .receiver
-        .wait_for(ESCALATION, "the step", timeout, |notified| {
+        .wait_for(ESCALATION, "the escalation", timeout, |notified| {
             notified.kind() == "incident.opened" && notified.monitor() == "left"
         });
 

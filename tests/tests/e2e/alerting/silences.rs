@@ -243,7 +243,7 @@ fn windows_are_shown_in_the_zone_of_the_viewer_and_outlive_a_restart() {
     assert_eq!(
         fixture.cli.rows(&words("silence list --all")).len(),
         0,
-        "what never began leaves no record"
+        "a silence that never started leaves no record"
     );
     assert!(
         fixture

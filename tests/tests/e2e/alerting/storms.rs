@@ -49,10 +49,14 @@ fn two_hundred_outages_are_grouped_into_at_most_eight_notifications() {
         accepted.map(|post| post.text().to_owned()).collect()
     };
     let mailed = |to| count_outages(&fixture.mail().subjects_to(to));
-    wait::until_true_slow("all are told", DELIVERY_TIMEOUT, || {
-        let hooks = fixture.receiver.messages(HOOK).len();
-        [count_outages(&texts()), mailed(recipients[0]), hooks] == [MONITORS; 3]
-    });
+    wait::until_true_slow(
+        "every channel is notified of every outage",
+        DELIVERY_TIMEOUT,
+        || {
+            let hooks = fixture.receiver.messages(HOOK).len();
+            [count_outages(&texts()), mailed(recipients[0]), hooks] == [MONITORS; 3]
+        },
+    );
     let texts = texts();
     assert!(texts.len() <= 8, "{texts:#?}");
     let list = fixture.up.url("/incidents");

@@ -55,12 +55,14 @@ fn alertmanager_shows_the_alert_exactly_while_the_incident_is_open() {
                 .eq(names.iter().copied())
         })
     };
-    wait::until_true("Alertmanager answers", WAIT_TIMEOUT, || shows(&[]));
+    wait::until_true("Alertmanager responds", WAIT_TIMEOUT, || shows(&[]));
     add(&fixture, "recipe", &url, &blocks(PAGE, "jinja")[0]);
     fixture.cli.ok(&["channel", "test", "recipe"]);
     fixture.add_monitor("api", &site.url(), &[]);
     site.behave(Behaviour::status(503));
-    wait::until_true("it shows the alert", WAIT_TIMEOUT, || shows(&["api"]));
+    wait::until_true("Alertmanager lists the alert", WAIT_TIMEOUT, || {
+        shows(&["api"])
+    });
 
     add(
         &fixture,
@@ -70,13 +72,17 @@ fn alertmanager_shows_the_alert_exactly_while_the_incident_is_open() {
     );
     fixture.cli.ok(&["channel", "test", "endless"]);
     wait::until_true(
-        "it outlasts a younger one without an end",
+        "the alert outlasts a newer alert that has no end time",
         WAIT_TIMEOUT,
         || shows(&["api"]),
     );
 
     site.behave(Behaviour::well());
-    wait::until_true("it is gone", WAIT_TIMEOUT, || shows(&[]));
+    wait::until_true(
+        "Alertmanager no longer lists the alert",
+        WAIT_TIMEOUT,
+        || shows(&[]),
+    );
 }
 
 #[test]

@@ -89,7 +89,7 @@ fn downtime_matches_the_targets_log_and_a_restart_leaves_a_gap() {
     wait::until_true_slow("the outage is counted", WAIT_TIMEOUT, || {
         uptime(&cli)["outages"] == 1
     });
-    wait::until_true_slow("the incident is over", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the incident is resolved", WAIT_TIMEOUT, || {
         cli.rows(&["incident", "list", "--open"]).is_empty()
     });
     is("up");

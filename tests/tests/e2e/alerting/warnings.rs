@@ -67,7 +67,11 @@ fn a_slow_site_warns_once_and_clears_once() {
         "{cleared}"
     );
     fixture.wait_for_mail("NO LONGER SLOW: ", &without_scheme(&url));
-    assert_eq!(fixture.webhook_events("shop"), [SLOW, FAST], "each once");
+    assert_eq!(
+        fixture.webhook_events("shop"),
+        [SLOW, FAST],
+        "each event is sent once"
+    );
 }
 
 #[test]
@@ -134,7 +138,7 @@ fn an_expiring_certificate_warns_once_across_a_restart() {
     assert_eq!(
         fixture.webhook_events("shop"),
         [EXPIRING],
-        "once a threshold"
+        "one warning is sent per threshold"
     );
 }
 

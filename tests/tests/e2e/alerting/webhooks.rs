@@ -96,7 +96,7 @@ fn the_python_receiver_accepts_webhooks_during_secret_rotation() {
     let before = reader.run("sh", &["-euc", test]);
     assert_ne!(
         before.code, 0,
-        "what the old secret signed is refused: {before:#?}"
+        "a signature made with the old secret is rejected: {before:#?}"
     );
     reader.types(&format!("{prepared}{replaced}"));
     assert_eq!(example.handled("test -"), 2);
@@ -121,7 +121,7 @@ fn receivers_deduplicate_and_reject_tampered_stale_and_wrongly_signed_requests()
         let genuine = opened.headers.clone();
         let mut changed = opened.raw.to_vec();
         changed[0] = b'[';
-        assert_eq!(send(&genuine, &changed), 401, "a byte is another");
+        assert_eq!(send(&genuine, &changed), 401, "a modified body is rejected");
         for (name, secret, age) in [
             ("stale", SECRET, 600),
             ("a stranger's", "whsec_c3RyYW5nZXI=", 0),
@@ -132,7 +132,7 @@ fn receivers_deduplicate_and_reject_tampered_stale_and_wrongly_signed_requests()
         assert_eq!(
             send(&HeaderMap::new(), &opened.raw),
             401,
-            "not signed at all"
+            "an unsigned request is rejected"
         );
         assert_eq!(example.handled("incident.opened site"), 0);
 
@@ -140,11 +140,15 @@ fn receivers_deduplicate_and_reject_tampered_stale_and_wrongly_signed_requests()
         assert_eq!(
             send(&genuine, &opened.raw),
             204,
-            "again: its answer was lost"
+            "a duplicate delivery is acknowledged"
         );
         assert_eq!(example.handled("incident.opened site"), 1);
         let new = signed(&opened, OTHER_SECRET, 0);
-        assert_eq!(send(&new, &opened.raw), 204, "by either secret of the two");
+        assert_eq!(
+            send(&new, &opened.raw),
+            204,
+            "a signature made with either secret is accepted"
+        );
     }
 }
 
@@ -180,7 +184,7 @@ fn payloads_have_the_documented_shape() {
     let is_test = |delivery: &Delivery| delivery.kind() == "test";
     let test = fixture
         .receiver
-        .wait_for(HOOK, "a test", WAIT_TIMEOUT, is_test);
+        .wait_for(HOOK, "the test notification", WAIT_TIMEOUT, is_test);
     target.behave(Behaviour::well());
     let resolved = fixture.wait_for("incident.resolved", "site");
     let add = ["heartbeat", "add", "nightly_cleanup", "--every", "1s"];

@@ -87,13 +87,13 @@ fn a_python_client_receives_events_once_and_in_order_across_a_crash() {
     let mut first = watch("oldest", "first");
 
     target.behave(Behaviour::status(503));
-    wait::until_true("it hears of the beginning", WAIT_TIMEOUT, || {
+    wait::until_true("the client prints the opened event", WAIT_TIMEOUT, || {
         printed(&first).len() == 1
     });
     fixture.restart();
     target.behave(Behaviour::well());
     fixture.wait_for("incident.resolved", "site");
-    wait::until_true("it hears of the end", WAIT_TIMEOUT, || {
+    wait::until_true("the client prints the resolved event", WAIT_TIMEOUT, || {
         printed(&first).len() == 2
     });
     first.must_run();
@@ -102,9 +102,11 @@ fn a_python_client_receives_events_once_and_in_order_across_a_crash() {
     assert_eq!(kinds, ["incident.opened", "incident.resolved"]);
 
     let second = watch(&events[0].1, "second");
-    wait::until_true("another goes on from there", WAIT_TIMEOUT, || {
-        printed(&second) == events[1..]
-    });
+    wait::until_true(
+        "a second client resumes from the cursor",
+        WAIT_TIMEOUT,
+        || printed(&second) == events[1..],
+    );
 }
 
 #[test]

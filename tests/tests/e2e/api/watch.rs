@@ -36,17 +36,21 @@ fn a_watcher_receives_every_transition_once_across_a_crash() {
     target.behave(Behaviour::status(503));
     let opened = fixture.wait_for("incident.opened", "site");
     let told = |count: usize, watch: &Process| event_types(&printed(watch), "site").len() == count;
-    wait::until_true("the watcher is told of it", WAIT_TIMEOUT, || {
+    wait::until_true("watch prints the opened event", WAIT_TIMEOUT, || {
         told(1, &watch)
     });
     fixture.restart();
     fixture.cli.ok(&["incident", "ack", opened.incident()]);
-    wait::until_true("it goes on by itself", WAIT_TIMEOUT, || told(2, &watch));
+    wait::until_true("watch reconnects after the restart", WAIT_TIMEOUT, || {
+        told(2, &watch)
+    });
     fixture.up.process().kill();
     target.behave(Behaviour::status(200));
     fixture.restart();
     fixture.wait_for("incident.resolved", "site");
-    wait::until_true("it hears the end", WAIT_TIMEOUT, || told(3, &watch));
+    wait::until_true("watch prints the resolution", WAIT_TIMEOUT, || {
+        told(3, &watch)
+    });
     watch.must_run();
 
     let all = printed(&watch);
@@ -61,7 +65,7 @@ fn a_watcher_receives_every_transition_once_across_a_crash() {
         let same = told.iter().find(|hook| {
             hook.monitor() == "site" && hook.body["data"]["transition"]["seq"] == *seq
         });
-        let hook = &same.expect("the webhook had it too").body;
+        let hook = &same.expect("the webhook received the same event").body;
         assert_eq!(
             (&hook["type"], &hook["data"]),
             (&event["type"], &event["data"])
@@ -77,9 +81,11 @@ fn a_watcher_receives_every_transition_once_across_a_crash() {
     let again = fixture
         .cli
         .start(&["watch", "-o", "json", "--since-cursor", cursor], &again);
-    wait::until_true("the rest is told again", WAIT_TIMEOUT, || {
-        event_types(&printed(&again), "site") == expected[1..]
-    });
+    wait::until_true(
+        "watch replays the events after the cursor",
+        WAIT_TIMEOUT,
+        || event_types(&printed(&again), "site") == expected[1..],
+    );
 
     let full_disk = ["sh", "-c", r#"exec "$@" >/dev/full"#, "sh"].map(Into::into);
     let failed = fixture
@@ -120,7 +126,7 @@ fn a_foreign_cursor_is_rejected_with_the_oldest_valid_one() {
     let target = Target::start();
     fixture.add_monitor("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
-    wait::until_true("a line for people", WAIT_TIMEOUT, || {
+    wait::until_true("watch prints a human-readable line", WAIT_TIMEOUT, || {
         watch
             .log()
             .contains("incident.opened    site: 503 Service Unavailable")

@@ -99,7 +99,7 @@ fn an_mtls_server_is_checked_from_flags_and_files() {
     assert_eq!(check.code, 1, "{check:#?}");
     assert!(
         check.out.contains("400 Bad Request"),
-        "nginx asks for a certificate: {}",
+        "nginx requires a client certificate: {}",
         check.out
     );
 }

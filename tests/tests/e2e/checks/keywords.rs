@@ -53,7 +53,7 @@ fn keyword_and_json_assertions_detect_a_degraded_body_with_status_200() {
         assert_eq!(
             fixture.webhook_events(&status),
             [""; 0],
-            "it answered 200 all the time"
+            "the status code was always 200"
         );
     }
 
@@ -88,7 +88,7 @@ fn a_whitespace_mismatch_is_explained_and_a_json_assertion_is_suggested() {
     assert_eq!(
         fixture.notification_count(),
         0,
-        "what is asked by hand alerts nobody"
+        "an on-demand check sends no notification"
     );
 }
 
@@ -99,7 +99,11 @@ fn assert_mismatch_explained(fixture: &Fixture, url: &str, keyword: &str) {
     let table = fixture.cli.run(&args);
     assert_eq!(table.code, 1, "{table:#?}");
     let hint = format!("use --json '{JSON}' instead");
-    assert_eq!(table.err.matches(&hint).count(), 1, "said once: {table:#?}");
+    assert_eq!(
+        table.err.matches(&hint).count(),
+        1,
+        "the hint is printed once: {table:#?}"
+    );
 
     let json = fixture.cli.run(&[&args[..], &["-o", "json"]].concat());
     assert_eq!(json.code, 1, "{json:#?}");

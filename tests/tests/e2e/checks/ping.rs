@@ -39,7 +39,7 @@ impl Machine {
         let options = Options::new().args(&["--regions", REGION]).within(&limited);
         let mut process = launch_in(folder.path(), &options);
         let context = folder.path().join("data/context.toml");
-        wait::until_true("it made a context", WAIT_TIMEOUT, || {
+        wait::until_true("the context file is created", WAIT_TIMEOUT, || {
             process.must_run();
             context.exists()
         });
@@ -48,7 +48,7 @@ impl Machine {
             folder,
             within,
         };
-        wait::until_true_slow("its agent is there", WAIT_TIMEOUT, || {
+        wait::until_true_slow("the region's agent is connected", WAIT_TIMEOUT, || {
             let done = machine.cli().run(&["agent", "list", "-o", "json"]);
             done.out.contains("\"connected\"")
         });

@@ -90,7 +90,7 @@ impl Deployment {
     fn wait_for_email_and_slack(&self, status: &str, monitors: [&str; 2]) {
         for monitor in monitors {
             let title = format!("{status}: {}", self.title(monitor));
-            let mail = wait::until(&format!("a mail {title}"), WAIT_TIMEOUT, || {
+            let mail = wait::until(&format!("the email {title}"), WAIT_TIMEOUT, || {
                 let messages = self.mail.messages().into_iter();
                 messages.into_iter().find(|mail| mail.subject == title)
             });
@@ -142,7 +142,7 @@ fn one_file_monitors_both_applications_notifies_email_and_slack_and_escalates() 
     deployment.of_flask.redis.stop();
     deployment.wait_for_email_and_slack("DOWN", flask);
     for monitor in flask {
-        let what = format!("{monitor} is not taken");
+        let what = format!("{monitor} is escalated");
         let timeout = ESCALATION_DELAY + WAIT_TIMEOUT;
         let step = deployment
             .on_call
@@ -158,9 +158,11 @@ fn one_file_monitors_both_applications_notifies_email_and_slack_and_escalates() 
     deployment.wait_for_email_and_slack("UP", litestar);
     deployment.wait_for_email_and_slack("UP", flask);
     let ended = |monitor| deployment.on_call_events(monitor).len() == 2;
-    wait::until_true("who was called hears the end", WAIT_TIMEOUT, || {
-        flask.iter().all(|m| ended(m))
-    });
+    wait::until_true(
+        "the notified channel receives the resolution",
+        WAIT_TIMEOUT,
+        || flask.iter().all(|m| ended(m)),
+    );
     for monitor in flask {
         let events = deployment.on_call_events(monitor);
         assert_eq!(
@@ -173,7 +175,7 @@ fn one_file_monitors_both_applications_notifies_email_and_slack_and_escalates() 
         assert_eq!(
             deployment.on_call_events(monitor),
             [""; 0],
-            "somebody took it"
+            "an acknowledged incident is not escalated"
         );
     }
     let subjects = deployment.mail.messages();
@@ -181,7 +183,7 @@ fn one_file_monitors_both_applications_notifies_email_and_slack_and_escalates() 
     assert_eq!(
         subjects.len(),
         2 * 3 + 2 * 2,
-        "no more than that: {subjects:#?}"
+        "no other email is sent: {subjects:#?}"
     );
     assert!(
         !subjects.iter().any(|subject| subject.contains("live")),

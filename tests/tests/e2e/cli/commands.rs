@@ -80,7 +80,7 @@ fn a_monitor_is_added_shown_edited_paused_resumed_and_removed() {
     fixture.wait_for_checks(3);
     assert!(
         target.hits().len() <= before + REGIONS.len(),
-        "nobody asks it any more"
+        "the target is no longer checked"
     );
 }
 
@@ -109,7 +109,7 @@ fn a_manual_check_prints_each_regions_result_and_sets_the_exit_code() {
     assert_eq!(
         fixture.notification_count(),
         0,
-        "what was asked by hand makes no votes"
+        "an on-demand check casts no votes"
     );
 }
 
@@ -155,9 +155,13 @@ fn a_manual_check_uses_the_monitors_quorum_or_the_specified_one() {
             .code
     };
     assert_eq!((code(&["strict"]), code(&["lax"])), (1, 0));
-    assert_eq!(code(&[&url]), 0, "a majority sees it up");
-    assert_eq!(code(&[&url, "--quorum", "any"]), 1, "down in one region");
-    assert_eq!(code(&[&url, "--quorum", "all"]), 1, "undecided");
+    assert_eq!(code(&[&url]), 0, "a majority of regions vote up");
+    assert_eq!(code(&[&url, "--quorum", "any"]), 1, "one region votes down");
+    assert_eq!(
+        code(&[&url, "--quorum", "all"]),
+        1,
+        "the quorum is undecided"
+    );
     assert_eq!(code(&["nothing"]), 3);
 }
 
@@ -184,7 +188,7 @@ fn an_incident_can_be_acknowledged_but_not_resolved_while_its_monitor_is_down() 
             .iter()
             .all(|row| row["vote"] == "down")
     };
-    wait::until_true_slow("all regions see it", WAIT_TIMEOUT, all_down);
+    wait::until_true_slow("all regions report the failure", WAIT_TIMEOUT, all_down);
     let rejected = fixture.cli.run(&["incident", "resolve", id]);
     assert_eq!(rejected.code, 1, "{rejected:#?}");
     assert!(
@@ -198,7 +202,7 @@ fn an_incident_can_be_acknowledged_but_not_resolved_while_its_monitor_is_down() 
     target.wait_for_hits(&REGIONS, 3, CHECK_INTERVAL * 20);
     assert!(
         fixture.cli.rows(&["incident", "list", "--open"]).is_empty(),
-        "none opens until it was up"
+        "no new incident opens until the monitor recovers"
     );
 }
 

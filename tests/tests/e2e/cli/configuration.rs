@@ -27,8 +27,9 @@ const HINT: &str = "hint: run `vigilmon heartbeat show NAME` to get a ping URL\n
 
 fn write(up: &Up, name: &str, text: &str) {
     let path = up.folder().join(name);
-    fs::create_dir_all(path.parent().expect("a folder")).expect("can be made");
-    fs::write(path, text).expect("can be written");
+    fs::create_dir_all(path.parent().expect("a directory can be created"))
+        .expect("the directory can be created");
+    fs::write(path, text).expect("the file can be written");
 }
 
 fn names(cli: &Cli) -> Vec<String> {
@@ -401,7 +402,10 @@ fn applied_heartbeats_get_stable_ping_urls_that_are_not_exported() {
         &(monitors("m", 1, "web") + &jobs.replace("25h", "26h")),
     );
     let second = cli.run(&["apply", "-f", "all.yaml"]);
-    assert_eq!(second.err, "", "no heartbeat is new: {second:#?}");
+    assert_eq!(
+        second.err, "",
+        "an update of existing heartbeats prints nothing to stderr: {second:#?}"
+    );
     assert!(
         second
             .out
@@ -440,7 +444,11 @@ fn standard_input_is_read_and_environment_values_are_not_parsed() {
         .stdout(Stdio::piped())
         .spawn()
         .expect("vigilmon can be started");
-    std::io::Write::write_all(&mut child.stdin.take().expect("piped"), text.as_bytes()).unwrap();
+    std::io::Write::write_all(
+        &mut child.stdin.take().expect("the stream is piped"),
+        text.as_bytes(),
+    )
+    .unwrap();
     let done = child.wait_with_output().unwrap();
     let output: serde_json::Value = serde_json::from_slice(&done.stdout).unwrap();
     assert_eq!(
@@ -466,7 +474,7 @@ fn concurrent_applies_do_not_interleave() {
         };
         let running = [run("red"), run("blue")];
         running
-            .map(|thread| thread.join().expect("it ends"))
+            .map(|thread| thread.join().expect("the process exits"))
             .map(|(team, done)| (team, done.code, done.err))
             .into()
     });
@@ -479,7 +487,11 @@ fn concurrent_applies_do_not_interleave() {
         .iter()
         .map(|row| row["labels"]["team"].to_string())
         .collect();
-    assert_eq!(labels.len(), 1, "all are of one file: {labels:?}");
+    assert_eq!(
+        labels.len(),
+        1,
+        "all monitors have the label from the same file: {labels:?}"
+    );
 }
 
 #[test]

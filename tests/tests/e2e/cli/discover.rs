@@ -69,7 +69,9 @@ impl Site {
     #[track_caller]
     fn wait_for_passes(&self, count: usize) {
         let last = self.api.listings() + count;
-        wait::until_true("passes end", WAIT_TIMEOUT, || self.api.listings() > last);
+        wait::until_true("the discovery passes complete", WAIT_TIMEOUT, || {
+            self.api.listings() > last
+        });
     }
 }
 
@@ -248,7 +250,7 @@ fn only_an_opt_out_or_a_complete_listing_after_the_grace_period_removes_a_monito
     assert_eq!(site.names("monitor"), ["a.test", "b.test"]);
     site.api.fail(None);
     site.wait_for_status("discovery-prod", "up");
-    wait::until_true("a is removed", WAIT_TIMEOUT, || {
+    wait::until_true("monitor `a` is removed", WAIT_TIMEOUT, || {
         process.log().contains("- monitor a.test")
     });
     assert!(site.names("monitor").is_empty());

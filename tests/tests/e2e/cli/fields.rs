@@ -36,7 +36,7 @@ impl Documented {
         let text = page(PAGE);
         let (_, text) = text
             .split_once("\n## Output by command")
-            .expect("the section");
+            .expect("the page has the section");
         let mut all = Self::default();
         // Objects with the same fields share a row.
         let mut objects = Vec::new();
@@ -45,7 +45,10 @@ impl Documented {
             let cells: Vec<&str> = line.trim_matches('|').split('|').map(str::trim).collect();
             match cells[..] {
                 [commands, prints] if commands.starts_with('`') => {
-                    let prints = prints.split(',').next().expect("a first part");
+                    let prints = prints
+                        .split(',')
+                        .next()
+                        .expect("`split` yields at least one item");
                     for command in quoted(commands).flat_map(alternatives) {
                         all.commands.insert(command, prints.to_owned());
                     }
@@ -352,7 +355,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
         let all = fixture.cli.rows(&["channel", "deliveries", HOOK]);
         all.into_iter().find(|one| one["can_resend"] == true)
     };
-    let sent = wait::until("a message is settled", WAIT_TIMEOUT, sent);
+    let sent = wait::until("a delivery can be resent", WAIT_TIMEOUT, sent);
     run(&["channel", "deliveries", HOOK]);
     run(&["channel", "deliveries", HOOK, "--resend", &id(&sent)]);
 

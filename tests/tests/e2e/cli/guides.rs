@@ -94,7 +94,7 @@ fn follow_tutorial(name: &str, server: &str, start: fn(&Databases) -> Applicatio
     assert_fails_as_documented(&reader, &blocks(PAGE, "console").concat(), here);
     run_next();
     fixture.wait_for_status("app-report", "up");
-    assert_eq!(parts.next(), None, "every line was typed");
+    assert_eq!(parts.next(), None, "every command was run");
     for monitor in DEPENDENT {
         assert_eq!(
             fixture.webhook_events(monitor),

@@ -78,7 +78,7 @@ fn unicode_names_are_preserved_in_notifications_files_pages_and_tables() {
     let behind = |name: &str| {
         let mut rows = table.lines();
         let row = rows.find_map(|row| row.strip_prefix(name));
-        row.unwrap_or_else(|| panic!("{name} has a row: {table}"))
+        row.unwrap_or_else(|| panic!("no row for {name}: {table}"))
             .find(|c| c != ' ')
     };
     assert_eq!(behind("支付"), behind("job1"), "{table}");
@@ -104,7 +104,10 @@ fn a_ping_finds_its_slug_however_the_url_is_written() {
     let show = ["heartbeat", "show", "Nächtliche Störung"];
     assert_eq!(cli.json(&show)["pings"], slugs.len());
     assert_eq!(cli.json(&show)["slug"], slugs[0]);
-    assert!(cli.ok(&show).contains(slugs[1]), "as URLs have it");
+    assert!(
+        cli.ok(&show).contains(slugs[1]),
+        "the output includes the slug used in URLs"
+    );
     let created = raw_get(
         &up,
         &format!("/ping/s/{}/%E6%94%AF%E4%BB%98?create=1", key.trim()),

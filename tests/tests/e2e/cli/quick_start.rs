@@ -58,7 +58,7 @@ impl Newcomer {
         let printed = self
             .reader
             .must("vigilmon", &[arguments, &["-o", "json"]].concat());
-        serde_json::from_str(&printed).expect("it is JSON")
+        serde_json::from_str(&printed).expect("the output is JSON")
     }
 
     #[track_caller]
@@ -87,7 +87,7 @@ fn first_command() -> String {
     let arguments = first.strip_prefix("cargo run --release --bin vigilmon -- ");
     format!(
         "vigilmon {}",
-        arguments.expect("it builds and runs vigilmon")
+        arguments.expect("the first command builds and runs vigilmon")
     )
 }
 
@@ -124,7 +124,7 @@ fn the_demo_is_broken_and_fixed_from_a_second_terminal() {
     newcomer.wait_for_status(shop, "up");
     let doctor = newcomer.reader.types(lines.next().unwrap());
     assert!(doctor.contains("ok"), "{doctor}");
-    assert_eq!(lines.next(), None, "every line was typed");
+    assert_eq!(lines.next(), None, "every command was run");
 }
 
 #[test]

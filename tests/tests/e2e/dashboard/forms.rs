@@ -172,7 +172,10 @@ fn an_invalid_monitor_form_lists_all_errors_and_a_stale_one_shows_the_conflict()
             rejected.body
         );
     }
-    assert!(!rejected.body.contains("--"), "a form has no flags");
+    assert!(
+        !rejected.body.contains("--"),
+        "form errors do not mention CLI flags"
+    );
     for (field, text) in typed {
         assert_eq!(value(&rejected, field), text);
     }
@@ -192,7 +195,11 @@ fn an_invalid_monitor_form_lists_all_errors_and_a_stale_one_shows_the_conflict()
     ] {
         assert!(stale.body.contains(change), "{change}: {}", stale.body);
     }
-    assert_eq!(value(&stale, "quorum"), "any", "what was typed stays");
+    assert_eq!(
+        value(&stale, "quorum"),
+        "any",
+        "the form keeps the submitted value"
+    );
     assert_eq!(editor.submit_form(form, &stale, &[]).status, 303);
     let stored = up.cli().json(&["monitor", "show", "api"]);
     assert_eq!(stored["interval_seconds"], 30);
@@ -253,7 +260,7 @@ fn a_channel_shows_its_generated_secret_once_and_cannot_be_removed_while_routed(
     let (_, secret) = created
         .body
         .split_once("whsec_")
-        .expect("it shows the secret");
+        .expect("the page shows the secret");
     let secret: String = secret
         .chars()
         .take_while(char::is_ascii_alphanumeric)
@@ -390,7 +397,12 @@ fn names_with_punctuation_can_be_saved_tested_referenced_and_exported() {
         ];
         submit("/new/channel/webhook", &typed);
     }
-    receiver.wait_for("hook", "the test", Duration::from_secs(20), |_| true);
+    receiver.wait_for(
+        "hook",
+        "the test notification",
+        Duration::from_secs(20),
+        |_| true,
+    );
     let edit = editor.get("/alerts/channels/%23alerts/edit").body;
     assert!(edit.contains(">#a</option>") && !edit.contains(">#alerts</option>"));
 

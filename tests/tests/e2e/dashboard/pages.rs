@@ -28,7 +28,7 @@ fn the_demo_page_shows_an_outage_and_its_recovery() {
     wait::until_true("both monitors are up", WAIT_TIMEOUT, || monitors_are("up"));
 
     let cross_site = ask(Method::POST, &up.url("/demo/break"), &[]).unwrap();
-    assert_eq!(cross_site.status, 403, "another site's form breaks nothing");
+    assert_eq!(cross_site.status, 403, "a cross-site request is rejected");
     assert_eq!(
         ask(Method::POST, &up.url("/demo/break"), &[DEMO_HEADER])
             .unwrap()
@@ -38,12 +38,14 @@ fn the_demo_page_shows_an_outage_and_its_recovery() {
     wait::until_true("both monitors are down", WAIT_TIMEOUT, || {
         monitors_are("down")
     });
-    wait::until_true("the inbox says so", WAIT_TIMEOUT, || {
+    wait::until_true("the inbox has both alerts", WAIT_TIMEOUT, || {
         monitor_subject_count(&up, "DOWN: ") == 2
     });
-    wait::until_true("so does the job, by its silence", WAIT_TIMEOUT, || {
-        subjects(&up, "MISSED: ") == ["MISSED: demo-job heartbeat"]
-    });
+    wait::until_true(
+        "the inbox has the missed heartbeat alert",
+        WAIT_TIMEOUT,
+        || subjects(&up, "MISSED: ") == ["MISSED: demo-job heartbeat"],
+    );
 
     assert_eq!(
         ask(Method::POST, &up.url("/demo/mend"), &[DEMO_HEADER])
@@ -54,7 +56,7 @@ fn the_demo_page_shows_an_outage_and_its_recovery() {
     wait::until_true("both monitors are up again", WAIT_TIMEOUT, || {
         monitors_are("up")
     });
-    wait::until_true("the inbox says so", WAIT_TIMEOUT, || {
+    wait::until_true("the inbox has the resolutions", WAIT_TIMEOUT, || {
         monitor_subject_count(&up, "UP: ") == 2
     });
     wait::until_true("the job pings again", WAIT_TIMEOUT, || {
@@ -63,7 +65,7 @@ fn the_demo_page_shows_an_outage_and_its_recovery() {
     assert_eq!(
         monitor_subject_count(&up, "DOWN: "),
         2,
-        "nothing was said twice"
+        "no duplicate alert is sent"
     );
     assert_eq!(subjects(&up, "MISSED: ").len(), 1);
 }
@@ -81,7 +83,9 @@ fn the_demo_job_keeps_pinging_while_the_site_is_broken_for_one_region() {
     // Three pings take longer than the heartbeat's allowed time.
     for _ in 0..3 {
         let last = job()["last_ping_at"].clone();
-        wait::until_true("it pings", WAIT_TIMEOUT, || job()["last_ping_at"] != last);
+        wait::until_true("the job pings", WAIT_TIMEOUT, || {
+            job()["last_ping_at"] != last
+        });
     }
     let now = state(&up);
     assert_eq!(now["heartbeats"][0]["name"], "demo-job");
@@ -117,13 +121,16 @@ fn live_updates_work_over_http_2() {
     );
     let mut hears = |what: &str| {
         let chunk = wait_for(async { tokio::time::timeout(WAIT_TIMEOUT, live.chunk()).await });
-        let chunk = chunk.expect(what).unwrap().expect("it stays open");
+        let chunk = chunk
+            .expect(what)
+            .unwrap()
+            .expect("the event stream stays open");
         String::from_utf8(chunk.to_vec()).unwrap()
     };
-    let first = hears("what it does not know yet");
+    let first = hears("the initial event arrives");
     assert!(first.contains("event: changed"), "{first}");
     cli.ok(&["heartbeat", "add", "job", "--every", "1h"]);
-    let second = hears("of the heartbeat");
+    let second = hears("an event for the new heartbeat arrives");
     assert!(second.contains("event: changed"), "{second}");
     assert_ne!(first, second);
 }
@@ -183,7 +190,7 @@ fn failed_sign_ins_are_throttled_but_a_valid_token_is_accepted() {
     }
     // All sign-in methods share one failure counter.
     for (way, failed) in attempts {
-        let throttled = wait::until("the wait", WAIT_TIMEOUT, || {
+        let throttled = wait::until("sign-in is rate limited", WAIT_TIMEOUT, || {
             let response = way();
             assert!([failed, 429].contains(&response.status), "{response:?}");
             (response.status == 429).then_some(response)
@@ -206,5 +213,5 @@ fn a_restart_preserves_the_context_file() {
     assert!(get(&up.url("/health/live")).is_none());
     up.start_again(&Options::new());
     let again = std::fs::read_to_string(up.data().join("context.toml")).unwrap();
-    assert_eq!(context, again, "its token stays valid");
+    assert_eq!(context, again, "the context is unchanged after a restart");
 }

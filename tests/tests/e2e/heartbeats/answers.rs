@@ -144,12 +144,16 @@ fn the_list_shows_due_times_and_overdue_pings() {
     };
     let first = left(&next("quick")).unwrap_or_else(|| panic!("{list}"));
     assert!(first <= 10, "{list}");
-    wait::until_true_slow("its time comes nearer, or is over", WAIT_TIMEOUT, || {
-        let list = fixture.cli.ok(&["heartbeat", "list"]);
-        let mut lines = list.lines();
-        let quick = lines.find(|line| line.starts_with("quick")).unwrap();
-        left(quick).map_or(quick.ends_with("s overdue"), |now| now < first)
-    });
+    wait::until_true_slow(
+        "the time until the next ping decreases or expires",
+        WAIT_TIMEOUT,
+        || {
+            let list = fixture.cli.ok(&["heartbeat", "list"]);
+            let mut lines = list.lines();
+            let quick = lines.find(|line| line.starts_with("quick")).unwrap();
+            left(quick).map_or(quick.ends_with("s overdue"), |now| now < first)
+        },
+    );
 }
 
 #[test]
@@ -173,6 +177,6 @@ fn an_invalid_argument_is_a_usage_error_with_a_hint() {
     assert!(unknown.err.contains(usage), "{unknown:#?}");
     assert!(
         !unknown.err.contains("--context"),
-        "a variable gives it: {unknown:#?}"
+        "the usage omits --context, which is set by an environment variable: {unknown:#?}"
     );
 }

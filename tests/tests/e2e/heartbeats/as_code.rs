@@ -30,7 +30,7 @@ fn an_export_matches_the_applied_file_and_preserves_ping_urls() {
     }
     assert_eq!(fixture.cli.ok(&apply).trim(), "no changes");
     let url = fixture.show("nightly_cleanup")["ping_url"].clone();
-    let url = url.as_str().expect("an editor is shown it");
+    let url = url.as_str().expect("an editor can see the ping URL");
     ping(url);
     let reports = fixture.show("reports");
     assert_eq!(reports["cron"], "0 6 * * mon-fri");
@@ -61,5 +61,8 @@ fn an_export_matches_the_applied_file_and_preserves_ping_urls() {
     let taken = "monitors: [{name: reports, http: {url: 'http://127.0.0.1:9/'}}]\n";
     fs::write(&file, taken).unwrap();
     let rejected = fixture.cli.run(&apply);
-    assert_eq!(rejected.code, 1, "one name space: {rejected:#?}");
+    assert_eq!(
+        rejected.code, 1,
+        "monitors and heartbeats share a namespace: {rejected:#?}"
+    );
 }

@@ -38,7 +38,7 @@ fn acknowledged_pings_survive_crashes_under_load_without_false_alerts() {
     for kill in 1..=KILLS {
         let before = crowd.answered();
         let load = JOBS * 10;
-        wait::until_true("the load is there again", WAIT_TIMEOUT, || {
+        wait::until_true("the jobs resume pinging", WAIT_TIMEOUT, || {
             crowd.answered() >= before + load
         });
         wait_elapsed(Instant::now(), random_delay());
@@ -53,12 +53,12 @@ fn acknowledged_pings_survive_crashes_under_load_without_false_alerts() {
         drop(paused);
     }
     wait::until_true(
-        "it lasts longer than the interval",
+        "the test has run for longer than the heartbeat interval",
         HEARTBEAT_INTERVAL + WAIT_TIMEOUT,
         || started.elapsed() > HEARTBEAT_INTERVAL,
     );
     let before = crowd.answered();
-    wait::until_true("all still ping", WAIT_TIMEOUT, || {
+    wait::until_true("all jobs are still pinging", WAIT_TIMEOUT, || {
         crowd.answered() >= before + 10 * JOBS
     });
     drop(crowd);
@@ -86,16 +86,19 @@ fn assert_pings_stored(fixture: &HeartbeatFixture, shown: &Value, seen: &Seen) {
     let acknowledged = seen.answered.len() as u64;
     assert!(
         (acknowledged..=seen.sent).contains(&stored),
-        "{stored} are stored, {acknowledged} were answered, {} were sent: {shown:#}",
+        "{stored} pings stored, {acknowledged} acknowledged, {} sent: {shown:#}",
         seen.sent
     );
     let oldest = match kept.len() < RETAINED_PINGS {
         true => 0,
-        false => *kept.first().expect("there are a hundred"),
+        false => *kept.first().expect("the ping history is not empty"),
     };
     let due = seen.answered.iter().filter(|number| **number >= oldest);
     let lost: Vec<&u64> = due.filter(|number| !kept.contains(number)).collect();
-    assert!(lost.is_empty(), "answered and lost: {lost:?} of {kept:?}");
+    assert!(
+        lost.is_empty(),
+        "acknowledged pings were lost: {lost:?}, stored: {kept:?}"
+    );
     assert!(seen.refused.is_empty(), "{:?}", seen.refused);
 }
 
@@ -125,7 +128,7 @@ fn acknowledged_pings_survive_a_crash_at(point: &str, is_stored: bool) {
     ping(&format!("{url}?rid=answered"));
     fs::write(fixture.up.folder().join("armed"), "").unwrap();
     let lost = background::get(&format!("{url}?rid=unanswered"));
-    assert!(lost.is_none(), "nothing is said of what is not settled");
+    assert!(lost.is_none(), "the interrupted ping gets no response");
     assert!(!fixture.up.process().wait(WAIT_TIMEOUT).success());
     fixture.up.start_again(&Options::coordinator());
     let shown = fixture.show("job");

@@ -72,17 +72,18 @@ fn a_ping_due_in_a_long_downtime_is_listed_without_an_alert_and_the_next_is_requ
     ping(&due[0]);
     ping(&due[1]);
     fixture.wait_for("incident.resolved", "backup");
-    fixture
-        .receiver
-        .wait_for(HOOK, "its end", WAIT_TIMEOUT, |message| {
-            message.kind() == "system.resolved" && message.incident() == system.incident()
-        });
+    fixture.receiver.wait_for(
+        HOOK,
+        "the system incident's resolution",
+        WAIT_TIMEOUT,
+        |message| message.kind() == "system.resolved" && message.incident() == system.incident(),
+    );
     assert_eq!(fixture.webhook_events("reports"), [""; 0]);
     assert_eq!(fixture.webhook_events("later"), [""; 0]);
     assert_eq!(
         fixture.webhook_events("silent"),
         ["incident.opened"],
-        "told before, once"
+        "the earlier alert is not repeated"
     );
     ping(&silent);
     let resolved = fixture.wait_for("incident.resolved", "silent");
@@ -143,10 +144,10 @@ fn a_short_downtime_moves_the_deadline_by_its_length() {
     let latest = every + downtime + ALIVE_MARK_INTERVAL + ALERT_WITHIN;
     assert!(
         opened.at <= killed + latest,
-        "{allowed:?}, away {downtime:?}"
+        "allowed {allowed:?}, downtime {downtime:?}"
     );
     let system = system_incidents(&fixture);
-    assert!(system.is_empty(), "nothing is unobserved: {system:#?}");
+    assert!(system.is_empty(), "no system incident opens: {system:#?}");
 }
 
 #[test]
@@ -165,13 +166,17 @@ fn no_ping_counts_as_missed_while_the_coordinator_is_frozen() {
     fixture.up.process().signal(Signal::CONT);
     let shown = fixture.show("job");
     let deadline = time(&shown, "deadline_at").since(time(&shown, "last_ping_at"));
-    assert!(deadline >= every * 3, "it moved: {shown:#}");
+    assert!(deadline >= every * 3, "the deadline is extended: {shown:#}");
     ping(&url);
     assert_eq!(fixture.show("job")["status"], "up");
     let expected = ["incident.opened", "incident.resolved"];
-    assert_eq!(fixture.webhook_events("job"), expected, "nobody was woken");
+    assert_eq!(
+        fixture.webhook_events("job"),
+        expected,
+        "the freeze causes no alert"
+    );
     // A ping that is missed after the freeze still alerts.
-    wait::until_true("it is missed", WAIT_TIMEOUT, || {
+    wait::until_true("the missed ping opens an incident", WAIT_TIMEOUT, || {
         fixture.webhook_events("job").len() == 3
     });
     assert!(system_incidents(&fixture).is_empty());
@@ -195,9 +200,13 @@ fn a_ping_that_is_queued_during_a_brief_freeze_is_not_missed() {
         });
         wait_elapsed(stopped, stall);
         fixture.up.process().signal(Signal::CONT);
-        pinger.join().expect("it was answered");
+        pinger.join().expect("the ping succeeds");
     }
-    assert_eq!(fixture.webhook_events("job"), [""; 0], "it came in time");
+    assert_eq!(
+        fixture.webhook_events("job"),
+        [""; 0],
+        "the ping counts as on time"
+    );
     // A ping that is never sent is still missed.
     fixture.up.process().signal(Signal::STOP);
     wait_elapsed(Instant::now(), every);

@@ -28,13 +28,17 @@ fn pings_above_a_hundred_per_second_are_coalesced_and_survive_a_crash() {
     let urls: Vec<String> = urls.into_iter().cycle().take(CLIENTS).collect();
     let started = Instant::now();
     let crowd = Crowd::start(&urls, Duration::ZERO);
-    wait::until_true("many are answered", WAIT_TIMEOUT, || {
+    wait::until_true("enough pings are acknowledged", WAIT_TIMEOUT, || {
         crowd.answered() >= MIN_PINGS
     });
-    wait::until_true_slow("the newest rows are shared", WAIT_TIMEOUT, || {
-        let rows = pings(&fixture.show("busy"));
-        rows.iter().any(|row| row["count"].as_u64() > Some(1))
-    });
+    wait::until_true_slow(
+        "a recent row aggregates several pings",
+        WAIT_TIMEOUT,
+        || {
+            let rows = pings(&fixture.show("busy"));
+            rows.iter().any(|row| row["count"].as_u64() > Some(1))
+        },
+    );
     let _paused = crowd.pause();
     let acknowledged = u64::try_from(crowd.answered()).unwrap();
     // The first and last seconds may be partial.
@@ -48,7 +52,10 @@ fn pings_above_a_hundred_per_second_are_coalesced_and_survive_a_crash() {
     let counted = |result| counted(&metrics, result);
     assert_eq!(counted("accepted") + counted("thinned"), acknowledged);
     assert!(counted("accepted") <= max_rows);
-    assert!(counted("thinned") > 0, "they came fast enough");
+    assert!(
+        counted("thinned") > 0,
+        "the ping rate is high enough to trigger thinning"
+    );
 
     fixture.up.process().kill();
     fixture.up.start_again(&Options::coordinator());
@@ -88,5 +95,5 @@ fn counted(text: &str, result: &str) -> u64 {
     let value = text.lines().find_map(|line| line.strip_prefix(&*name));
     value
         .and_then(|value| value.parse().ok())
-        .expect("it is counted")
+        .expect("the metric has a value")
 }

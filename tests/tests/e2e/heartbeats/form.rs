@@ -184,11 +184,15 @@ fn a_conflicting_edit_shows_what_it_would_overwrite() {
     ] {
         assert!(stale.body.contains(change), "{}", stale.body);
     }
-    assert_eq!(value(&stale, "every"), "27h", "what was typed stays");
+    assert_eq!(
+        value(&stale, "every"),
+        "27h",
+        "the form keeps the submitted value"
+    );
     assert_eq!(
         fixture.show("job")["every_seconds"],
         26 * 3600,
-        "and nothing was saved"
+        "nothing was saved"
     );
 
     let again = form_fields(value(&stale, "version"), &[("every", "27h")]);

@@ -37,7 +37,10 @@ fn a_failure_notifies_once_immediately_and_the_next_success_resolves_it() {
     ping(&format!("{url}/3"));
     let opened = fixture.wait_for("incident.opened", "import");
     let took = opened.at.duration_since(failed);
-    assert!(took <= ALERT_WITHIN, "{took:?} after it was said");
+    assert!(
+        took <= ALERT_WITHIN,
+        "the alert took {took:?} from the failure ping"
+    );
     let data = &opened.body["data"];
     assert_eq!(data["reason"]["code"], "heartbeat_failed");
     assert_eq!(data["reason"]["text"], "exit code 3");
@@ -93,11 +96,15 @@ fn a_job_that_starts_but_never_finishes_is_missed_with_that_reason() {
     ping(&url);
     // Each run has its own ID, as in the snippets.
     let mut run = 0;
-    wait::until_true_slow("it is missed though it begins", WAIT_TIMEOUT, || {
-        run += 1;
-        ping(&format!("{url}/start?rid=k{run}"));
-        status(&fixture, "rotate") == "down"
-    });
+    wait::until_true_slow(
+        "the heartbeat is missed despite start pings",
+        WAIT_TIMEOUT,
+        || {
+            run += 1;
+            ping(&format!("{url}/start?rid=k{run}"));
+            status(&fixture, "rotate") == "down"
+        },
+    );
     let opened = fixture.wait_for("incident.opened", "rotate");
     let reason = &opened.body["data"]["reason"];
     assert_eq!(reason["code"], "heartbeat_missed");
@@ -142,7 +149,10 @@ fn a_heartbeat_incident_is_acknowledged_explained_and_resolved_manually() {
     assert_eq!(resolved.body["data"]["incident"]["resolution"], "forced");
     wait_elapsed(Instant::now(), CHECK_INTERVAL * 2);
     let open = fixture.cli.rows(&["incident", "list", "--open"]);
-    assert!(open.is_empty(), "none opens until it pinged: {open:?}");
+    assert!(
+        open.is_empty(),
+        "no new incident opens before the next ping: {open:?}"
+    );
 
     let why = fixture.cli.ok(&["incident", "why", id]);
     for fact in ["every 1s", "backup"] {
@@ -190,7 +200,7 @@ fn heartbeats_and_monitors_share_routes_and_one_namespace() {
     assert_eq!(
         fixture.webhook_events("reports"),
         [""; 0],
-        "no route takes it there"
+        "no route matches the heartbeat to the webhook"
     );
     assert_eq!(
         fixture.email_subjects(&without_scheme(&target.url())),

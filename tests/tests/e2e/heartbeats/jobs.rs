@@ -85,13 +85,15 @@ impl JobFixture {
         let took = opened.at.duration_since(broken_at);
         assert!(
             took <= HEARTBEAT_INTERVAL + ALERT_WITHIN,
-            "{took:?} after it went ill"
+            "the alert took {took:?} from the start of the failure"
         );
         self.assert_missed_payload(&opened);
         let title = format!("MISSED: {} heartbeat", self.name);
-        wait::until_true(&format!("people are told {title}"), WAIT_TIMEOUT, || {
-            self.notification_counts(&title) == [times; 3]
-        });
+        wait::until_true(
+            &format!("the notification {title} arrives"),
+            WAIT_TIMEOUT,
+            || self.notification_counts(&title) == [times; 3],
+        );
         let mail = self.scene.wait_for_mail("MISSED: ", self.name);
         let text = mail.text.unwrap();
         for fact in ["Expected: every 8s", "Last ping: ", " ago"] {
@@ -112,16 +114,18 @@ impl JobFixture {
         assert_eq!(resolved.body["data"]["incident"]["resolution"], "recovered");
         assert_eq!(resolved.body["data"]["heartbeat"]["state"], "up");
         let title = format!("UP: {} heartbeat", self.name);
-        wait::until_true(&format!("people are told {title}"), WAIT_TIMEOUT, || {
-            self.notification_counts(&title) == [times; 3]
-        });
+        wait::until_true(
+            &format!("the notification {title} arrives"),
+            WAIT_TIMEOUT,
+            || self.notification_counts(&title) == [times; 3],
+        );
         self.wait_for_pings();
     }
 
     /// Waits for the heartbeat's nth webhook, counted from 1.
     #[track_caller]
     fn wait_for_webhook(&self, number: usize) -> Delivery {
-        let what = format!("message {number} about {}", self.name);
+        let what = format!("notification {number} about {}", self.name);
         wait::until(&what, WAIT_TIMEOUT, || {
             let messages = self.scene.receiver.messages(crate::fixture::HOOK);
             let mut matching = messages.into_iter().filter(|m| m.monitor() == self.name);
@@ -147,13 +151,17 @@ impl JobFixture {
         assert_eq!(
             started.since(last),
             HEARTBEAT_INTERVAL,
-            "silent since it was due"
+            "the incident starts when the ping was due"
         );
     }
 }
 
 fn assert_alerts_on_failure_and_hang(fixture: &JobFixture) {
-    assert_eq!(fixture.scene.notification_count(), 0, "all is well so far");
+    assert_eq!(
+        fixture.scene.notification_count(),
+        0,
+        "no notification is sent before the outage"
+    );
     fixture.break_job(Manner::Fails, 1);
     assert!(fixture.application.log().contains("RuntimeError"));
     fixture.fix_job(1);

@@ -47,7 +47,7 @@ impl HeartbeatFixture {
 
     /// Starts the fixture. `more` adjusts the coordinator's options and receives its directory.
     pub(crate) fn start_with(more: impl FnOnce(Options, &Path) -> Options) -> Self {
-        let folder = tempfile::tempdir().expect("a folder can be made");
+        let folder = tempfile::tempdir().expect("a directory can be created");
         let options = more(Options::coordinator(), folder.path());
         let up = Up::start_in(folder, &options);
         let receiver = Receiver::start();
@@ -119,12 +119,12 @@ pub(crate) fn ping(url: &str) {
 /// Sends a GET request. Panics if there is no response.
 #[track_caller]
 pub(crate) fn http_get(url: &str) -> Answer {
-    background::get(url).unwrap_or_else(|| panic!("{url} answers"))
+    background::get(url).unwrap_or_else(|| panic!("no response from {url}"))
 }
 
 /// Waits until `time` has elapsed after `since`. Use only if there is no condition to wait for.
 pub(crate) fn wait_elapsed(since: Instant, time: Duration) {
-    wait::until_true("time passes", time + WAIT_TIMEOUT, || {
+    wait::until_true("the duration has elapsed", time + WAIT_TIMEOUT, || {
         since.elapsed() >= time
     });
 }

@@ -26,7 +26,12 @@ fn a_missed_heartbeat_notifies_once_after_its_interval_and_not_before() {
         ping(&url);
         wait_elapsed(before, every / 6);
         let events = fixture.webhook_events("sync_inventory");
-        assert_eq!(events, [""; 0], "after {} pings in time", round + 1);
+        assert_eq!(
+            events,
+            [""; 0],
+            "no incident after {} timely pings",
+            round + 1
+        );
     }
     let opened = fixture.wait_for("incident.opened", "sync_inventory");
     let silent = opened.at.duration_since(before);
@@ -147,9 +152,11 @@ fn ping_latency_under_load_stays_far_below_client_timeouts() {
     let url = fixture.add("busy", &["--every", "1h"]);
     let crowd = Crowd::start(&vec![url; 64], Duration::ZERO);
     let min_pings = 1_000;
-    wait::until_true("a thousand are answered", WAIT_TIMEOUT * 2, || {
-        crowd.answered() >= min_pings
-    });
+    wait::until_true(
+        "a thousand pings are acknowledged",
+        WAIT_TIMEOUT * 2,
+        || crowd.answered() >= min_pings,
+    );
     let paused = crowd.pause();
     let seen = crowd.seen();
     drop(paused);

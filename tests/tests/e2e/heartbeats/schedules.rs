@@ -69,7 +69,11 @@ fn the_next_three_run_times_are_shown_before_the_first_ping() {
         .cli
         .run(&[&add[..], &["--tz", "Europe/Berlin"]].concat());
     assert_eq!(added.code, 0, "{added:#?}");
-    assert_eq!(added.out.lines().count(), 1, "the URL alone: {added:#?}");
+    assert_eq!(
+        added.out.lines().count(),
+        1,
+        "only the URL is on stdout: {added:#?}"
+    );
     let times: Vec<&str> = added
         .err
         .lines()

@@ -125,7 +125,7 @@ impl Channels {
     /// a secret.
     #[track_caller]
     fn assert_no_secrets(&self, secrets: &Secrets) {
-        wait::until_true("people hear of the miss", WAIT_TIMEOUT, || {
+        wait::until_true("the missed heartbeat alert is sent", WAIT_TIMEOUT, || {
             let mut mails = self.mail.messages().into_iter();
             let mut slack = self.slack.posts().into_iter();
             let mut discord = self.discord.posts().into_iter();
@@ -192,7 +192,7 @@ fn assert_events_hide_secrets(fixture: &HeartbeatFixture, viewer: &str, secrets:
         let watch = ["watch", "--since-cursor", "oldest", "--token", viewer];
         let watch = [&watch[..], &["-o", format]].concat();
         let watch = fixture.cli.start(&watch, &out);
-        wait::until_true("the miss is told", WAIT_TIMEOUT, || {
+        wait::until_true("the missed heartbeat alert is sent", WAIT_TIMEOUT, || {
             watch.log().contains("no ping since")
         });
         secrets.assert_not_in("watch", &watch.log());
@@ -228,5 +228,5 @@ fn assert_pages_hide_secrets(
         secrets.assert_not_in(path, &page.body);
     }
     let heartbeat = http_get(&fixture.up.url("/heartbeats/job"));
-    assert_ne!(heartbeat.status, 200, "strangers see nothing");
+    assert_ne!(heartbeat.status, 200, "the page requires authentication");
 }

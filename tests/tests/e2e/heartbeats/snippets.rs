@@ -34,9 +34,12 @@ impl SnippetFixture {
     pub(super) fn snippet(&self, tool: &str, job: &str) -> String {
         let show = ["heartbeat", "show", "nightly cleanup", "--snippets"];
         let all = self.heartbeats.cli.json(&show);
-        let all = all["snippets"].as_array().expect("there are some").clone();
+        let all = all["snippets"]
+            .as_array()
+            .expect("the output has a list of snippets")
+            .clone();
         let found = all.iter().find(|snippet| snippet["tool"] == tool);
-        let found = found.unwrap_or_else(|| panic!("none for {tool}"));
+        let found = found.unwrap_or_else(|| panic!("no snippet for {tool}"));
         found["text"].as_str().unwrap().replace(JOB, job)
     }
 
@@ -99,7 +102,7 @@ fn the_shell_and_crontab_snippets_report_the_exit_status() {
         };
         let command = line
             .strip_prefix("0 2 * * * ")
-            .expect("the times come first");
+            .expect("the line starts with the schedule");
         let exports = variables.iter().map(|line| format!("export {line}\n"));
         let script = exports.collect::<String>() + command;
         let _ = snippets.run("sh", &["-c", &script]);
@@ -133,7 +136,10 @@ fn cron_accepts_every_generated_line() {
     }
     snippets.reader.write("crontab", "0 7/4 * * * true\n");
     let rejected = snippets.run("crontab", &["-n", "crontab"]);
-    assert_eq!(rejected.code, 1, "it does look: {rejected:#?}");
+    assert_eq!(
+        rejected.code, 1,
+        "crontab rejects an invalid schedule: {rejected:#?}"
+    );
 }
 
 #[test]
@@ -261,7 +267,7 @@ fn the_github_workflow_is_valid_and_its_commands_ping() {
     let each = |step: &Value| step["uses"].is_string() != step["run"].is_string();
     assert!(steps.iter().all(each), "{steps:#?}");
     let url = text.lines().find_map(|line| line.strip_prefix("# http"));
-    let url = format!("http{}", url.expect("it stands outside of the file"));
+    let url = format!("http{}", url.expect("a comment contains the ping URL"));
     let pinging = steps.iter().filter_map(|step| step["run"].as_str());
     let pinging: Vec<&str> = pinging.filter(|run| run.contains("$VIGILMON")).collect();
     for command in &pinging {
@@ -296,13 +302,15 @@ fn the_python_snippets_ping_on_success_and_failure() {
             .reader
             .write("job.py", &format!("{program}{FAILING_JOB}{main}"));
         let done = snippets.run("python", &["job.py"]);
-        assert_eq!(done.code, 1, "the error goes on: {done:#?}");
+        assert_eq!(done.code, 1, "the job's exception propagates: {done:#?}");
         snippets.assert_signals(&["fail", "start"]);
     }
 }
 
 fn split_at_main(program: &str) -> (String, String) {
-    let at = program.find("\nif __name__").expect("it can be run");
+    let at = program
+        .find("\nif __name__")
+        .expect("the snippet has a main block");
     (program[..at].to_owned(), program[at..].to_owned())
 }
 

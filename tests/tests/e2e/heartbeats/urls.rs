@@ -98,9 +98,11 @@ fn pings_of_a_paused_heartbeat_are_recorded_and_do_not_resume_it() {
     ping(&url);
     fixture.wait_for_status("job", "up");
     let opened = |events: Vec<String>| events.iter().filter(|t| *t == "incident.opened").count();
-    vigilmon_tests::wait::until_true("it alarms again", crate::fixture::WAIT_TIMEOUT, || {
-        opened(fixture.webhook_events("job")) == 2
-    });
+    vigilmon_tests::wait::until_true(
+        "a second incident opens",
+        crate::fixture::WAIT_TIMEOUT,
+        || opened(fixture.webhook_events("job")) == 2,
+    );
 }
 
 #[test]
@@ -232,9 +234,12 @@ fn the_ping_history_shows_signals_and_run_durations() {
     assert_eq!(pings[3]["rid"], "b");
     assert_eq!(pings[3]["body_size"], 13);
     assert!(pings[3]["run_seconds"].is_number() && pings[4]["run_seconds"].is_number());
-    assert_eq!(pings[1]["never_finished"], true, "another began");
-    assert_eq!(pings[0]["never_finished"], false, "it may yet end");
-    assert_eq!(shown["status"], "down", "the job said that it failed");
+    assert_eq!(pings[1]["never_finished"], true, "a later run has started");
+    assert_eq!(
+        pings[0]["never_finished"], false,
+        "the latest run can still finish"
+    );
+    assert_eq!(shown["status"], "down", "the job reported a failure");
     let number = pings[3]["number"].to_string();
     let body = fixture.cli.ok(&["heartbeat", "body", "job", &number]);
     assert_eq!(body, "no space left");

@@ -66,10 +66,13 @@ fn a_restored_coordinator_resumes_from_the_backed_up_state() {
     let bytes = fs::read(&file).unwrap();
     let key = fs::read(fixture.up.data().join("secret.key")).unwrap();
     let holds = |part: &[u8]| bytes.windows(part.len()).any(|window| window == part);
-    assert!(!holds(key.trim_ascii()), "the key is not in it");
+    assert!(
+        !holds(key.trim_ascii()),
+        "the backup does not contain the key"
+    );
     assert!(
         !holds(fixture.receiver.url(HOOK).as_bytes()),
-        "secrets stay sealed"
+        "secrets stay encrypted"
     );
     fixture.cli.ok(&["monitor", "remove", "other"]);
 
@@ -106,17 +109,13 @@ fn a_restored_coordinator_resumes_from_the_backed_up_state() {
     site.behave(Behaviour::status(200));
     let resolved = fixture
         .receiver
-        .wait_for(HOOK, "its end", WAIT_TIMEOUT, |delivery| {
+        .wait_for(HOOK, "the resolution", WAIT_TIMEOUT, |delivery| {
             delivery.kind() == "incident.resolved" && delivery.monitor() == "site"
         });
     assert_eq!(resolved.incident(), opened.incident());
     let openings = fixture.receiver.messages(HOOK).into_iter();
     let openings = openings.filter(|d| d.kind() == "incident.opened" && d.monitor() == "site");
-    assert_eq!(
-        openings.count(),
-        1,
-        "what was told before is not told again"
-    );
+    assert_eq!(openings.count(), 1, "the alert is not sent again");
     let (code, stderr) = restore(&file, &up.data(), Some(&up.data()));
     assert!(code == 1 && stderr.contains("is not empty"), "{stderr}");
 }
@@ -198,11 +197,15 @@ fn doctor_reports_problems_and_sets_the_exit_code() {
         assert_eq!(done.code, 1, "{done:#?}");
         serde_json::from_str(&done.out).unwrap()
     };
-    wait::until_true_slow("the relay is gone", WAIT_TIMEOUT, || {
-        found()
-            .iter()
-            .any(|row| row["check"] == "mail" && row["level"] == "fail")
-    });
+    wait::until_true_slow(
+        "the SMTP server is reported as unavailable",
+        WAIT_TIMEOUT,
+        || {
+            found()
+                .iter()
+                .any(|row| row["check"] == "mail" && row["level"] == "fail")
+        },
+    );
     let all = found();
     let region = all.iter().find(|row| row["check"] == "regions").unwrap();
     assert_eq!(region["level"], "fail");

@@ -79,14 +79,14 @@ fn daemons_with_config_files_detect_an_outage_in_three_regions() {
     target.wait_for_hits(&REGIONS, 2, WAIT_TIMEOUT);
 
     target.behave_in("us-east", Behaviour::status(503));
-    wait::until_true_slow("one region of three says down", WAIT_TIMEOUT, || {
+    wait::until_true_slow("one of three regions votes down", WAIT_TIMEOUT, || {
         let site = cli.json(&["monitor", "show", "site"]);
         let regions = site["regions"].as_array().unwrap();
         regions.iter().any(|row| row["vote"] == "down") && site["status"] == "up"
     });
     assert!(
         receiver.messages(HOOK).is_empty(),
-        "one region is no quorum"
+        "one region is not a quorum"
     );
     target.behave(Behaviour::status(503));
     let opened = receiver.wait_for(HOOK, "the alert", WAIT_TIMEOUT, |message| {
@@ -108,7 +108,7 @@ fn daemons_with_config_files_detect_an_outage_in_three_regions() {
     );
     agents[0].process().signal(Signal::TERM);
     assert_eq!(agents[0].process().wait(EXIT_TIMEOUT).code(), Some(0));
-    wait::until_true_slow("the agent is away", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the agent is disconnected", WAIT_TIMEOUT, || {
         let rows = cli.rows(&["agent", "list"]);
         let stopped = rows.iter().find(|row| row["region"] == "us-east");
         stopped.is_some_and(|row| row["state"] != "connected")
@@ -171,7 +171,7 @@ fn all_config_file_errors_are_reported_with_their_lines_before_startup() {
     assert_eq!((code, stderr.as_str()), (Some(0), ""));
     assert!(
         !folder.path().join("made").exists(),
-        "a check starts nothing"
+        "checking the configuration creates no directory"
     );
 }
 
@@ -221,16 +221,19 @@ fn sighup_reloads_certificates_and_the_log_filter_unless_a_file_is_invalid() {
     let first = write_certificate(folder.path(), name);
     fs::write(&file, settings("info")).unwrap();
     let mut process = coordinator(&file);
-    wait::until_true("pages are served by TLS", WAIT_TIMEOUT, || {
+    wait::until_true("pages are served over TLS", WAIT_TIMEOUT, || {
         process.must_run();
         serves_certificate(http, name, &first)
     });
-    assert!(serves_certificate(grpc, name, &first), "agents see it too");
+    assert!(
+        serves_certificate(grpc, name, &first),
+        "the gRPC port serves the same certificate"
+    );
     let internal_ca = fs::read(folder.path().join("data/ca.pem")).unwrap();
     let internal_ca = reqwest::Certificate::from_pem(&internal_ca).unwrap();
     assert!(
         serves_certificate(grpc, "localhost", &internal_ca),
-        "and others the coordinator's own"
+        "other host names get a certificate from the internal CA"
     );
     let config = file.to_str().unwrap();
     assert_eq!(
@@ -241,7 +244,7 @@ fn sighup_reloads_certificates_and_the_log_filter_unless_a_file_is_invalid() {
     let second = write_certificate(folder.path(), name);
     fs::write(&file, settings("warn")).unwrap();
     process.signal(Signal::HUP);
-    wait::until_true("the new certificate is shown", WAIT_TIMEOUT, || {
+    wait::until_true("the new certificate is served", WAIT_TIMEOUT, || {
         serves_certificate(http, name, &second)
     });
     assert!(serves_certificate(grpc, name, &second) && !serves_certificate(http, name, &first));
@@ -251,7 +254,7 @@ fn sighup_reloads_certificates_and_the_log_filter_unless_a_file_is_invalid() {
     fs::write(folder.path().join("cert.pem"), "no certificate").unwrap();
     process.signal(Signal::HUP);
     let reload_error = "reload failed, keeping the current settings";
-    wait::until_true("the bad file is refused", WAIT_TIMEOUT, || {
+    wait::until_true("the invalid file is rejected", WAIT_TIMEOUT, || {
         process.log().contains(reload_error)
     });
     assert!(
@@ -342,13 +345,13 @@ fn an_agent_reports_its_status_and_reloads_its_token_on_sighup() {
         .env("VIGILMON_AGENT_TOKEN_FILE", &token)
         .env("VIGILMON_METRICS", format!("127.0.0.1:{metrics}"));
     let health = || plan.command().arg("--health").status().unwrap().code();
-    assert_eq!(health(), Some(1), "nobody is there yet");
+    assert_eq!(health(), Some(1), "the health check fails before startup");
     let mut process = plan.start(&folder.path().join("log"));
     let status = |path: &str| {
         background::get(&format!("http://127.0.0.1:{metrics}{path}"))
             .map(|response| response.status)
     };
-    wait::until_true("it is refused", WAIT_TIMEOUT, || {
+    wait::until_true("the agent is rejected", WAIT_TIMEOUT, || {
         process.must_run();
         process.log().contains("coordinator rejected this agent")
     });
@@ -362,7 +365,7 @@ fn an_agent_reports_its_status_and_reloads_its_token_on_sighup() {
     fs::write(&token, generated).unwrap();
     process.signal(Signal::HUP);
     let timeout = Duration::from_secs(60);
-    wait::until_true("it is let in", timeout, || {
+    wait::until_true("the agent is ready with the valid token", timeout, || {
         status("/health/ready") == Some(200)
     });
     let url = format!("http://127.0.0.1:{metrics}/metrics");

@@ -132,7 +132,7 @@ fn a_damaged_store_aborts_startup_and_is_not_modified() {
     assert_eq!(
         fs::read(&database).unwrap(),
         damaged,
-        "nothing was mended or thrown away"
+        "the damaged database is left unchanged"
     );
 
     fs::write(&database, &intact).unwrap();
@@ -166,7 +166,7 @@ fn stored_data_survives_a_crash() {
     );
     assert_eq!(
         before, after,
-        "also the token of the context is still valid"
+        "the data is unchanged and the context's token is still valid"
     );
 }
 
@@ -284,7 +284,7 @@ fn assert_exits_with_error(mut process: Process, expected: &[&str]) {
     );
     assert!(!log.contains("panicked"), "{log}");
     for word in expected {
-        assert!(log.contains(word), "{word} is not named: {log}");
+        assert!(log.contains(word), "{word} is missing from the log: {log}");
     }
 }
 

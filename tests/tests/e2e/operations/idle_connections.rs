@@ -100,7 +100,11 @@ fn pings_health_checks_alerts_and_agents_get_past_idle_connections() {
     wait_for_agents(2);
     let agents = cli.rows(&["agent", "list"]);
     let first = agents.iter().find(|row| row["region"] == "us-east");
-    assert_eq!(first.unwrap()["since"], first_session, "it was not evicted");
+    assert_eq!(
+        first.unwrap()["since"],
+        first_session,
+        "the agent's connection was not evicted"
+    );
 
     let log = up.process().log();
     assert!(!log.contains("Too many open files"), "{log}");

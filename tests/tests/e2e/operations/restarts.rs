@@ -85,7 +85,7 @@ fn an_incidents_explanation_is_unchanged_by_a_restart_and_an_edit() {
     for region in REGIONS {
         assert!(
             before.contains(region),
-            "every assigned region is named: {before}"
+            "every assigned region is listed: {before}"
         );
     }
     fixture.cli.ok(&[

@@ -29,7 +29,7 @@ fn a_secret_is_used_and_never_shown() {
     let hit = target.hits().pop().unwrap();
     assert!(
         hit.headers["x-key"].to_str().unwrap().contains(CANARY),
-        "it is used"
+        "the request includes the secret"
     );
     assert!(
         hit.headers.contains_key("authorization"),

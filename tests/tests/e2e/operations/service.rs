@@ -29,7 +29,7 @@ impl Manager {
     fn receive(&self) -> String {
         let mut buffer = [0; 4096];
         let read = self.socket.recv(&mut buffer);
-        let length = read.expect("a sign of life comes in time");
+        let length = read.expect("a systemd notification arrives in time");
         String::from_utf8_lossy(&buffer[..length]).into_owned()
     }
 
@@ -42,7 +42,10 @@ impl Manager {
                 return message;
             }
             assert_eq!(message.trim(), "WATCHDOG=1", "while waiting for {prefix}");
-            assert!(start.elapsed() < WAIT_TIMEOUT, "{prefix} does not come");
+            assert!(
+                start.elapsed() < WAIT_TIMEOUT,
+                "timed out waiting for {prefix}"
+            );
         }
     }
 }

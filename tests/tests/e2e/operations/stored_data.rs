@@ -42,8 +42,9 @@ fn sample(format: u32, name: &str) -> PathBuf {
 }
 
 fn recorded_output(format: u32) -> Value {
-    let text = std::fs::read_to_string(sample(format, "said.json")).expect("the sample is there");
-    serde_json::from_str(&text).expect("it is JSON")
+    let text =
+        std::fs::read_to_string(sample(format, "said.json")).expect("the sample file exists");
+    serde_json::from_str(&text).expect("the sample is JSON")
 }
 
 /// A new directory with the sample's data directory in it.
@@ -53,7 +54,7 @@ fn unpacked(format: u32) -> TempDir {
         .args(["xzf", sample(format, "data.tar.gz").to_str().unwrap(), "-C"])
         .arg(folder.path())
         .status();
-    assert!(unpacked.expect("tar is there").success());
+    assert!(unpacked.expect("tar is installed").success());
     folder
 }
 

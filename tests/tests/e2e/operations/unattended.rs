@@ -395,7 +395,7 @@ fn only_sign_in_waits_for_a_server_that_is_starting() {
         let mut sign_in = container
             .plan(&[], &format!("{context} sign-in"))
             .start(&log);
-        wait::until_true("sign-in waits", WAIT_TIMEOUT, || {
+        wait::until_true("sign-in waits for the coordinator", WAIT_TIMEOUT, || {
             sign_in.log().contains("waiting")
         });
         // While it is suspended, a slow start cannot use up its attempts.

@@ -154,7 +154,7 @@ fn a_custom_domain_serves_only_its_page_even_when_signed_in() {
         assert_eq!(ask(HOST, Method::GET, path).status, 404, "{path}");
         let own = ask(&own, Method::GET, path);
         let exists = own.status != 404 || path == "/ping/nothing";
-        assert!(exists, "{path} is no path of Vigilmon's: {}", own.status);
+        assert!(exists, "{path} is not a Vigilmon route: {}", own.status);
     }
     assert_eq!(ask(HOST, Method::POST, "/sign-in").status, 405);
 }
@@ -168,7 +168,7 @@ fn nginx_caches_the_page_and_refreshes_it_promptly() {
     );
     let blocks = docs::blocks("web-ui/status-pages.md", "nginx");
     let [cache, location] = blocks.as_slice() else {
-        panic!("other blocks than expected: {blocks:#?}");
+        panic!("unexpected code blocks: {blocks:#?}");
     };
     let port = ports::free();
     let cache = cache.replace("/var/cache/nginx/status", "kept");

@@ -105,7 +105,7 @@ fn imported_endpoints_keep_their_verdicts_and_recipients() {
         .env("BROKEN", &broken.url())
         .env("HOOK", hook.url("").trim_end_matches('/'));
     cli.ok(&["apply", "-f", "imported.yaml"]);
-    wait::until_true_slow("the verdicts of Gatus", WAIT_TIMEOUT, || {
+    wait::until_true_slow("Gatus has results", WAIT_TIMEOUT, || {
         let monitors = cli.rows(&["monitor", "list"]);
         let has = |(name, status): &(String, &str)| {
             let mut monitors = monitors.iter();

@@ -67,7 +67,7 @@ fn the_documented_migration_to_three_coordinators_and_back_works() {
     );
     postgres.sql(&docs::blocks(PAGE, "sql")[0]);
     let [copy_in, keys, start, inspect, copy_out] = &docs::blocks(PAGE, "sh")[..] else {
-        panic!("other blocks than expected");
+        panic!("unexpected code blocks");
     };
     let here = |block: &str, data: &Path| {
         format!("{}\n{block}", copy_in.lines().next().unwrap())
@@ -97,7 +97,7 @@ fn the_documented_migration_to_three_coordinators_and_back_works() {
             .plan("sh")
             .args(["-c", &line])
             .start(&data.with_extension("log"));
-        wait::until_true_slow("it is ready", WAIT_TIMEOUT, || {
+        wait::until_true_slow("the coordinator is ready", WAIT_TIMEOUT, || {
             curl(&[&format!("http://{http}/health/ready")]).contains("\"ready\"")
         });
         node

@@ -32,7 +32,7 @@ pub(super) fn pair() -> (Postgres, Postgres, ClusterFixture) {
 fn failover_to_a_synchronous_standby_loses_no_acknowledged_data() {
     let (mut primary, standby, fixture) = pair();
     primary.sql("ALTER SYSTEM SET synchronous_standby_names = '*'; SELECT pg_reload_conf()");
-    wait::until_true_slow("it is synchronous", WAIT_TIMEOUT, || {
+    wait::until_true_slow("replication is synchronous", WAIT_TIMEOUT, || {
         primary.sql("SELECT sync_state FROM pg_stat_replication") == "sync"
     });
 
@@ -53,7 +53,7 @@ fn failover_to_a_synchronous_standby_loses_no_acknowledged_data() {
 fn agents_resend_results_that_an_asynchronous_standby_lacks() {
     let (mut primary, mut standby, fixture) = pair();
     let written = primary.sql("SELECT pg_current_wal_flush_lsn()");
-    wait::until_true_slow("it has the monitors", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the standby has the monitors", WAIT_TIMEOUT, || {
         standby.sql(&format!("SELECT pg_last_wal_replay_lsn() >= '{written}'")) == "t"
     });
     standby.stop();
@@ -116,12 +116,16 @@ fn a_one_minute_database_outage_causes_no_exit_and_no_false_alert() {
         postgres.stop();
         let stopped = Instant::now();
         for node in &fixture.cluster.nodes {
-            wait::until_true_slow("it says why it is not ready", WAIT_TIMEOUT, || {
-                let response = curl(&["-i", &node.url("/health/ready")]);
-                ["503", "since 20", "database is not available"]
-                    .iter()
-                    .all(|part| response.contains(part))
-            });
+            wait::until_true_slow(
+                "the coordinator reports why it is not ready",
+                WAIT_TIMEOUT,
+                || {
+                    let response = curl(&["-i", &node.url("/health/ready")]);
+                    ["503", "since 20", "database is not available"]
+                        .iter()
+                        .all(|part| response.contains(part))
+                },
+            );
             assert_contains_all(&curl(&[&node.url("/health/live")]), &["live"]);
         }
         assert_contains_all(

@@ -82,7 +82,7 @@ fn a_standby_serves_pings_pages_and_forms_as_the_leader_does() {
 
     // More concurrent requests than one connection to the leader allows.
     let crowd = Crowd::start(&vec![ping; 100], std::time::Duration::from_millis(200));
-    wait::until_true("each job is answered", WAIT_TIMEOUT, || {
+    wait::until_true("every job gets a response", WAIT_TIMEOUT, || {
         crowd.seen().iter().all(|job| !job.answered.is_empty())
     });
     assert!(crowd.seen().iter().all(|job| job.refused.is_empty()));
@@ -122,9 +122,11 @@ fn list_and_doctor_report_the_status_of_the_coordinators() {
         [0, 1].map(|node| cluster.leads(node)),
         [Some(true), Some(false)]
     );
-    wait::until_true_slow("all is well", WAIT_TIMEOUT, || {
-        doctor().contains("2 coordinators, all ready for failover")
-    });
+    wait::until_true_slow(
+        "doctor reports both coordinators as ready",
+        WAIT_TIMEOUT,
+        || doctor().contains("2 coordinators, all ready for failover"),
+    );
 
     let closed_address = format!("127.0.0.1:{}", ports::free());
     cluster.add(|options| {
@@ -157,15 +159,17 @@ fn list_and_doctor_report_the_status_of_the_coordinators() {
     assert!(!findings.contains("hunter2"), "{findings}");
 
     cluster.nodes[2].process().kill();
-    wait::until_true_slow("it is missed", WAIT_TIMEOUT, || {
-        doctor().contains(&format!("({closed_address}) has been offline"))
-    });
+    wait::until_true_slow(
+        "doctor reports the killed coordinator as offline",
+        WAIT_TIMEOUT,
+        || doctor().contains(&format!("({closed_address}) has been offline")),
+    );
     cluster.nodes[0].stop();
     cluster.leader_among(&[1]);
     assert_eq!(
         cli.rows(&["coordinator", "list"]).len(),
         2,
-        "who stops in order is not missed"
+        "a coordinator that shuts down cleanly is removed from the list"
     );
 }
 
@@ -177,9 +181,11 @@ fn a_version_that_does_not_know_the_format_never_leads() {
     cluster.nodes[0].stop();
 
     let ready = cluster.nodes[1].url("/health/ready");
-    wait::until_true_slow("it says so", WAIT_TIMEOUT, || {
-        curl(&[&ready]).contains("upgrade this coordinator")
-    });
+    wait::until_true_slow(
+        "the readiness endpoint reports that an upgrade is required",
+        WAIT_TIMEOUT,
+        || curl(&[&ready]).contains("upgrade this coordinator"),
+    );
     assert_eq!(cluster.leads(1), Some(false));
 }
 

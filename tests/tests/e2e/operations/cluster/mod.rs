@@ -50,7 +50,7 @@ impl ClusterFixture {
             "--secret",
             receiver::SECRET,
         ]);
-        wait::until_true_slow("all agents are there", WAIT_TIMEOUT, || {
+        wait::until_true_slow("all agents are connected", WAIT_TIMEOUT, || {
             cli.rows(&["agent", "list"]).len() == REGIONS.len()
         });
         for (name, target) in [("site", &site), ("calm", &calm)] {
@@ -85,9 +85,11 @@ impl ClusterFixture {
     /// Waits for the nth notification, counted from 1.
     #[track_caller]
     fn message(&self, count: usize) -> Delivery {
-        wait::until(&format!("message {count} comes"), WAIT_TIMEOUT, || {
-            self.notifications().into_iter().nth(count - 1)
-        })
+        wait::until(
+            &format!("notification {count} arrives"),
+            WAIT_TIMEOUT,
+            || self.notifications().into_iter().nth(count - 1),
+        )
     }
 
     /// The notifications about monitors and heartbeats, without system events.

@@ -98,7 +98,7 @@ fn a_frozen_leader_resumes_as_a_standby_without_writing_or_sending() {
         wait_elapsed(frozen, Duration::from_secs(20));
         let former_leader = fixture.cluster.nodes[0].process();
         former_leader.signal(Signal::CONT);
-        wait::until_true("it stands by", WAIT_TIMEOUT, || {
+        wait::until_true("the former leader becomes a standby", WAIT_TIMEOUT, || {
             former_leader.log().contains("running as standby")
         });
         assert_eq!(fixture.cluster.leader_among(&[0, 1, 2]), leader);
@@ -173,7 +173,7 @@ fn a_ping_whose_response_was_lost_goes_to_the_next_leader() {
     assert_eq!(
         cli.json(&["heartbeat", "show", "job"])["pings"],
         2,
-        "rather twice than never"
+        "the ping is stored twice (at-least-once)"
     );
 }
 
@@ -216,14 +216,16 @@ fn up_applies_its_file_as_a_standby_and_starts_its_agents_when_it_leads() {
         "-f",
         &file,
     ]));
-    wait::until_true("it stands by", WAIT_TIMEOUT, || {
+    wait::until_true("the new coordinator is on standby", WAIT_TIMEOUT, || {
         up.process().log().contains("Vigilmon is on standby")
     });
     up.cli().ok(&["heartbeat", "remove", "job"]);
 
     cluster.nodes[0].stop();
-    wait::until_true("its agents run", WAIT_TIMEOUT, || {
-        up.process().log().contains("Vigilmon is ready")
-    });
+    wait::until_true(
+        "the new coordinator becomes ready after failover",
+        WAIT_TIMEOUT,
+        || up.process().log().contains("Vigilmon is ready"),
+    );
     assert_eq!(up.cli().rows(&["heartbeat", "list"]).len(), 0);
 }
