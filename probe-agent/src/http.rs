@@ -101,7 +101,7 @@ async fn status(address: SocketAddr) -> anyhow::Result<StatusCode> {
         .header(http::header::HOST, address.to_string())
         .body(Empty::<Bytes>::new())?;
     tokio::select! {
-        answer = sender.send_request(request) => Ok(answer?.status()),
+        response = sender.send_request(request) => Ok(response?.status()),
         ended = connection => {
             ended?;
             anyhow::bail!("{address} closed the connection")

@@ -154,13 +154,13 @@ fn message(arguments: &TokenStream) -> Option<String> {
 
 #[test]
 fn the_log_message_check_rejects_only_invalid_messages() {
-    let judged = |text: &str| check_log_message(&text.parse().unwrap());
-    assert_eq!(judged(r#"monitor = %id, "monitor saved""#), Ok(()));
-    assert_eq!(judged(r#"monitor = %f(a, b), "monitor saved","#), Ok(()));
-    assert!(judged(r#""Monitor saved""#).is_err());
-    assert!(judged(r#""monitor saved.""#).is_err());
-    assert!(judged(r#""monitor {id} saved""#).is_err());
-    assert!(judged(r#""saved {}", id"#).is_err());
-    assert!(judged("?state").is_err());
-    assert!(judged("").is_err());
+    let check = |text: &str| check_log_message(&text.parse().unwrap());
+    assert_eq!(check(r#"monitor = %id, "monitor saved""#), Ok(()));
+    assert_eq!(check(r#"monitor = %f(a, b), "monitor saved","#), Ok(()));
+    assert!(check(r#""Monitor saved""#).is_err());
+    assert!(check(r#""monitor saved.""#).is_err());
+    assert!(check(r#""monitor {id} saved""#).is_err());
+    assert!(check(r#""saved {}", id"#).is_err());
+    assert!(check("?state").is_err());
+    assert!(check("").is_err());
 }

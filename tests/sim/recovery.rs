@@ -207,16 +207,16 @@ impl<'a> Recovery<'a> {
                 &spec.name,
             );
             for (region, agents) in self.agents.iter().enumerate() {
-                let is_wanted = monitor.is_active && sim.world.regions_of(spec).contains(&region);
-                let wanted = vec![
+                let is_expected = monitor.is_active && sim.world.regions_of(spec).contains(&region);
+                let expected = vec![
                     (spec.meaning(), spec.interval);
-                    if is_wanted { agents.len().min(2) } else { 0 }
+                    if is_expected { agents.len().min(2) } else { 0 }
                 ];
                 let held = agents
                     .iter()
                     .filter_map(|&agent| record.agents[agent].assigned.get(&number));
                 sim.require(
-                    held.map(|it| (it.meaning, it.interval)).eq(wanted),
+                    held.map(|it| (it.meaning, it.interval)).eq(expected),
                     "agents come to check what is configured",
                     &spec.name,
                 );

@@ -152,7 +152,7 @@ impl Session<'_> {
                 let wait = self.end.next_wake()?.since(self.sim.wall());
                 tokio::select! {
                     biased;
-                    said = from_engine.recv() => inputs.push_back(self.engine_input(said?)),
+                    message = from_engine.recv() => inputs.push_back(self.engine_input(message?)),
                     message = inbound.receive() => received = Some(message?),
                     () = tokio::time::sleep(wait) => {}
                 }

@@ -42,7 +42,7 @@ fn fenced(text: &str, language: &str) -> Vec<String> {
                 block.push_str(line);
                 block.push('\n');
             }
-            (Some(_), Some(_)) => found.extend(open.take().filter(|(wanted, _)| *wanted)),
+            (Some(_), Some(_)) => found.extend(open.take().filter(|(is_match, _)| *is_match)),
             (None | Some((false, _)), None) => {}
         }
     }

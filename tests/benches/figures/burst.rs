@@ -64,7 +64,8 @@ async fn send(server: SocketAddr, paths: &[String]) -> Burst {
                 .expect("the semaphore is never closed");
             let start = Instant::now();
             let result = tokio::time::timeout(PING_TIMEOUT, ping(server, n, &request)).await;
-            let succeeded = matches!(result, Ok(Ok(answer)) if answer.starts_with(b"HTTP/1.1 200"));
+            let succeeded =
+                matches!(result, Ok(Ok(response)) if response.starts_with(b"HTTP/1.1 200"));
             succeeded.then(|| start.elapsed())
         });
     }

@@ -12,9 +12,9 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Channel;
 use vigilmon_common::session::agent::BATCH_MAX;
 use vigilmon_proto::v1;
-use vigilmon_proto::v1::agent_message::Message as Say;
+use vigilmon_proto::v1::agent_message::Message as FromAgent;
 use vigilmon_proto::v1::agent_service_client::AgentServiceClient;
-use vigilmon_proto::v1::coordinator_message::Message as Heard;
+use vigilmon_proto::v1::coordinator_message::Message as ToAgent;
 use vigilmon_tests::background::wait_for;
 use vigilmon_tests::up::{Options, Up};
 
@@ -100,7 +100,7 @@ impl Agent {
             ..Default::default()
         };
         let first = v1::AgentMessage {
-            message: Some(Say::Hello(hello)),
+            message: Some(FromAgent::Hello(hello)),
         };
         outbound.send(first).await.expect("the stream is open");
         let opened = client
@@ -130,31 +130,31 @@ impl Agent {
             .expect("the session stream has no error")
             .expect("the coordinator keeps the stream open");
         match received.message.expect("the message has a payload") {
-            Heard::Welcome(welcome) => {
+            ToAgent::Welcome(welcome) => {
                 self.credits = welcome.credits.into();
                 let done = v1::VoteSummary {
                     last: true,
                     ..Default::default()
                 };
-                self.send(Say::VoteSummary(done)).await;
+                self.send(FromAgent::VoteSummary(done)).await;
             }
-            Heard::SnapshotBegin(begin) => self.ack_assignment(begin.state).await,
-            Heard::SnapshotPart(part) => self.add_assignments(part.monitors),
-            Heard::Delta(delta) => {
+            ToAgent::SnapshotBegin(begin) => self.ack_assignment(begin.state).await,
+            ToAgent::SnapshotPart(part) => self.add_assignments(part.monitors),
+            ToAgent::Delta(delta) => {
                 self.add_assignments(delta.upserts);
                 self.ack_assignment(delta.state).await;
             }
-            Heard::Ack(ack) => {
+            ToAgent::Ack(ack) => {
                 assert!(ack.refused.is_empty(), "refused: {:?}", ack.refused);
                 self.acked = ack.seq;
                 self.credits = ack.credits.into();
             }
-            Heard::Pulse(_) => {
+            ToAgent::Pulse(_) => {
                 let keepalive = v1::AgentPulse {
                     wall_clock_ms: wall_clock(),
                     ..Default::default()
                 };
-                self.send(Say::Pulse(keepalive)).await;
+                self.send(FromAgent::Pulse(keepalive)).await;
             }
             _ => {}
         }
@@ -166,14 +166,14 @@ impl Agent {
     }
 
     async fn ack_assignment(&mut self, state: Option<v1::AssignmentState>) {
-        self.send(Say::AssignmentAck(v1::AssignmentAck {
+        self.send(FromAgent::AssignmentAck(v1::AssignmentAck {
             applied: state,
             rejected: vec![],
         }))
         .await;
     }
 
-    async fn send(&mut self, message: Say) {
+    async fn send(&mut self, message: FromAgent) {
         let message = v1::AgentMessage {
             message: Some(message),
         };
@@ -238,7 +238,7 @@ impl Agent {
             results,
         };
         self.sent += BATCH_MAX as u64;
-        self.send(Say::Results(batch)).await;
+        self.send(FromAgent::Results(batch)).await;
     }
 }
 

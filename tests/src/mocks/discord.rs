@@ -351,7 +351,7 @@ mod tests {
 
     #[test]
     fn the_retry_delay_unit_depends_on_the_api_version() {
-        let told = |version| {
+        let retry_delays = |version| {
             let response = rate_limit_response(1.25, version);
             let header = response.headers()["retry-after"]
                 .to_str()
@@ -362,8 +362,8 @@ mod tests {
                 serde_json::from_slice(&crate::background::wait_for(body).unwrap()).unwrap();
             (header, body["retry_after"].to_string())
         };
-        assert_eq!(told(7), ("1250".to_owned(), "1250".to_owned()));
-        assert_eq!(told(8), ("2".to_owned(), "1.25".to_owned()));
+        assert_eq!(retry_delays(7), ("1250".to_owned(), "1250".to_owned()));
+        assert_eq!(retry_delays(8), ("2".to_owned(), "1.25".to_owned()));
     }
 
     #[test]

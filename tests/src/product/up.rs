@@ -325,7 +325,7 @@ fn launch(
     database: Option<&Database>,
 ) -> Process {
     let log = directory.join(format!("log-{http}"));
-    let given = |flag: &str| options.arguments.iter().any(|argument| argument == flag);
+    let has_flag = |flag: &str| options.arguments.iter().any(|argument| argument == flag);
     let is_standalone = options.program.starts_with("vigilmon-coordinator");
     let all_in_one: &[&str] = if is_standalone { &[] } else { &["up"] };
     let mut plan = Plan::new(options.build.program(&options.program))
@@ -341,7 +341,7 @@ fn launch(
         ("--grpc", grpc.into()),
         ("--data", data),
     ] {
-        if !given(flag) {
+        if !has_flag(flag) {
             plan = plan.args([OsString::from(flag), value]);
         }
     }

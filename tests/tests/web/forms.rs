@@ -124,12 +124,12 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     reader.eval("window.same = true");
 
     databases.redis.stop();
-    let told = |kind: &str| {
+    let wait_for_event = |kind: &str| {
         receiver.wait_for(HOOK, kind, WAIT_TIMEOUT, |delivery| {
             delivery.kind() == kind && delivery.monitor() == "app"
         })
     };
-    let opened = told("incident.opened");
+    let opened = wait_for_event("incident.opened");
     assert!(opened.body.to_string().contains("503"), "{}", opened.body);
     let shows = |expected: &str| {
         wait::until_true(expected, LIVE_UPDATE_TIMEOUT, || {
@@ -138,7 +138,7 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     };
     shows("Major outage");
     databases.redis.start_again();
-    told("incident.resolved");
+    wait_for_event("incident.resolved");
     shows("All systems operational");
     assert_eq!(
         reader.eval("window.same"),

@@ -96,8 +96,8 @@ async fn look_up(
         Some(server) => query_by_name(checker, spec, server, &question, deadline, trace).await?,
         None => query_by_address(checker, spec, &question, liveness, trace).await?,
     };
-    let (name, wanted) = (question.queries[0].name(), question.queries[0].query_type());
-    let records = records(&response, name, wanted);
+    let (name, query_type) = (question.queries[0].name(), question.queries[0].query_type());
+    let records = records(&response, name, query_type);
     let records = records.filter_map(|data| Some(Data::answered(spec.record, fields(data)?)));
     Ok(Answered {
         rcode: Rcode(response.response_code.into()),
@@ -196,13 +196,13 @@ async fn query_by_name(
 pub(crate) fn records<'a>(
     response: &'a Message,
     name: &Name,
-    wanted: RecordType,
+    query_type: RecordType,
 ) -> impl Iterator<Item = &'a RData> + use<'a> {
     let mut owners = aliases(response, name);
     owners.push(shown(name));
     let records = response.answers.iter();
     records
-        .filter(move |it| it.record_type() == wanted && owners.contains(&shown(&it.name)))
+        .filter(move |it| it.record_type() == query_type && owners.contains(&shown(&it.name)))
         .map(|record| &record.data)
 }
 
@@ -301,9 +301,9 @@ async fn exchange(
     trace: &mut Trace,
 ) -> Result<Message, Failure> {
     if transport == Transport::Udp
-        && let Some(answer) = over_udp(server, question, trace).await?
+        && let Some(response) = over_udp(server, question, trace).await?
     {
-        return Ok(answer);
+        return Ok(response);
     }
     over_tcp(server, question, trace).await
 }
@@ -321,17 +321,17 @@ async fn over_udp(
     trace.enter(Phase::FirstByte);
     loop {
         socket.send(&bytes).await.map_err(failed)?;
-        let answer = async {
+        let response = async {
             loop {
                 let length = socket.recv(&mut buffer).await.map_err(failed)?;
-                if let Some(answer) = read(&buffer[..length], question, server)? {
-                    return Ok(answer);
+                if let Some(response) = read(&buffer[..length], question, server)? {
+                    return Ok(response);
                 }
             }
         };
-        if let Ok(answer) = tokio::time::timeout(RESEND_AFTER, answer).await {
+        if let Ok(response) = tokio::time::timeout(RESEND_AFTER, response).await {
             trace.leave();
-            return answer.map(Answer::whole);
+            return response.map(QueryResponse::whole);
         }
     }
 }
@@ -367,8 +367,8 @@ async fn over_tcp(
     })?;
     trace.leave();
     match read(&bytes, question, server)? {
-        Some(Answer::Whole(answer)) => Ok(answer),
-        Some(Answer::Truncated) | None => Err(malformed_response(server)),
+        Some(QueryResponse::Whole(response)) => Ok(response),
+        Some(QueryResponse::Truncated) | None => Err(malformed_response(server)),
     }
 }
 
@@ -380,13 +380,13 @@ fn encode_query(question: &Message) -> Result<Vec<u8>, Failure> {
 }
 
 /// A response that matches the query.
-enum Answer {
+enum QueryResponse {
     Whole(Message),
     /// The response did not fit in a datagram.
     Truncated,
 }
 
-impl Answer {
+impl QueryResponse {
     fn whole(self) -> Option<Message> {
         match self {
             Self::Whole(message) => Some(message),
@@ -396,7 +396,11 @@ impl Answer {
 }
 
 /// Parses a response. Returns `None` if it does not match the query, as with a spoofed one.
-fn read(bytes: &[u8], question: &Message, server: SocketAddr) -> Result<Option<Answer>, Failure> {
+fn read(
+    bytes: &[u8],
+    question: &Message,
+    server: SocketAddr,
+) -> Result<Option<QueryResponse>, Failure> {
     let Ok(header) = Header::read(&mut BinDecoder::new(bytes)) else {
         return Ok(None);
     };
@@ -405,18 +409,18 @@ fn read(bytes: &[u8], question: &Message, server: SocketAddr) -> Result<Option<A
     }
     if header.truncation {
         // The data may end in the middle of a record.
-        return Ok(Some(Answer::Truncated));
+        return Ok(Some(QueryResponse::Truncated));
     }
-    let answer = Message::from_vec(bytes).map_err(|_| malformed_response(server))?;
+    let response = Message::from_vec(bytes).map_err(|_| malformed_response(server))?;
     let same = |(ours, theirs): (&Query, &Query)| {
         ours.query_type() == theirs.query_type() && ours.name().eq_ignore_root(theirs.name())
     };
     // A server that could not parse the query does not echo it.
-    let matches_query = match &answer.queries[..] {
-        [] => answer.response_code != ResponseCode::NoError,
+    let matches_query = match &response.queries[..] {
+        [] => response.response_code != ResponseCode::NoError,
         queries => question.queries.iter().zip(queries).all(same),
     };
-    Ok(matches_query.then_some(Answer::Whole(answer)))
+    Ok(matches_query.then_some(QueryResponse::Whole(response)))
 }
 
 fn malformed_response(server: SocketAddr) -> Failure {

@@ -84,7 +84,7 @@ async fn read_connack(session: &mut Session<'_>) -> Result<u8, Failure> {
 }
 
 fn refusal(code: u8) -> Failure {
-    let (reason, meaning) = match code {
+    let (reason, description) = match code {
         1 => (ReasonCode::MqttReply, "unacceptable protocol version"),
         2 => (ReasonCode::MqttReply, "client identifier rejected"),
         3 => (ReasonCode::MqttReply, "server unavailable"),
@@ -98,7 +98,7 @@ fn refusal(code: u8) -> Failure {
         4 | 5 => "check the username in the URL and the password",
         _ => "",
     };
-    let text = format!("the broker refused the connection: {meaning} (CONNACK {code})");
+    let text = format!("the broker refused the connection: {description} (CONNACK {code})");
     Failure::down(reason, text).with_hint(hint)
 }
 

@@ -29,7 +29,7 @@ pub(super) enum QueryTransport {
 /// Starts a loopback name server on UDP and TCP. The callback returns the messages to send for each
 /// query.
 pub(super) fn name_server(
-    say: impl Fn(&Message, QueryTransport) -> Vec<Vec<u8>> + Send + Sync + 'static,
+    respond: impl Fn(&Message, QueryTransport) -> Vec<Vec<u8>> + Send + Sync + 'static,
 ) -> SocketAddr {
     let (udp, tcp) = loop {
         let udp = UdpSocket::bind("127.0.0.1:0").unwrap();
@@ -39,13 +39,13 @@ pub(super) fn name_server(
         }
     };
     let address = udp.local_addr().unwrap();
-    let say = Arc::new(say);
-    let also = Arc::clone(&say);
+    let respond = Arc::new(respond);
+    let also = Arc::clone(&respond);
     std::thread::spawn(move || {
         let mut buffer = [0; 1500];
         while let Ok((length, from)) = udp.recv_from(&mut buffer) {
             let question = Message::from_vec(&buffer[..length]).unwrap();
-            for message in say(&question, QueryTransport::Udp) {
+            for message in respond(&question, QueryTransport::Udp) {
                 udp.send_to(&message, from).unwrap();
             }
         }
@@ -69,13 +69,13 @@ pub(super) fn name_server(
 
 /// Encodes a response with these records.
 pub(super) fn dns_response(question: &Message, code: ResponseCode, data: &[RData]) -> Vec<u8> {
-    let mut answer = question.clone().into_response();
-    answer.metadata.response_code = code;
+    let mut response = question.clone().into_response();
+    response.metadata.response_code = code;
     let name = question.queries[0].name().clone();
     for data in data {
-        answer.add_answer(Record::from_rdata(name.clone(), 60, data.clone()));
+        response.add_answer(Record::from_rdata(name.clone(), 60, data.clone()));
     }
-    answer.to_vec().unwrap()
+    response.to_vec().unwrap()
 }
 
 fn address(last: u8) -> RData {
@@ -83,10 +83,10 @@ fn address(last: u8) -> RData {
 }
 
 /// Sets the TC flag of a response (RFC 1035, section 4.1.1) and truncates it within a record.
-fn truncated(mut answer: Vec<u8>) -> Vec<u8> {
-    answer[2] |= 0b10;
-    answer.truncate(answer.len() - 3);
-    answer
+fn truncated(mut response: Vec<u8>) -> Vec<u8> {
+    response[2] |= 0b10;
+    response.truncate(response.len() - 3);
+    response
 }
 
 fn spec(draft: DnsDraft, timeout: Duration) -> CheckSpec {
@@ -154,10 +154,10 @@ async fn a_truncated_response_is_fetched_over_tcp() {
 #[tokio::test]
 async fn a_malformed_response_is_a_server_failure() {
     let server = name_server(|question, _| {
-        let mut answer = dns_response(question, ResponseCode::NoError, &[address(1)]);
+        let mut response = dns_response(question, ResponseCode::NoError, &[address(1)]);
         // The address is one byte shorter than its declared length.
-        answer.pop();
-        vec![answer]
+        response.pop();
+        vec![response]
     });
     let checked = run_check(server).await;
     let text = format!("{server} sent a malformed DNS response");

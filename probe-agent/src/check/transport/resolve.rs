@@ -176,12 +176,12 @@ async fn lookups(
     families: &Families<'_>,
     time_limit: Duration,
 ) -> Found {
-    let ask = |record| names.query(name, record, time_limit);
+    let query = |record| names.query(name, record, time_limit);
     match families.wanted {
-        IpFamily::V4 => ask(RecordType::A).await,
-        IpFamily::V6 => ask(RecordType::AAAA).await,
+        IpFamily::V4 => query(RecordType::A).await,
+        IpFamily::V6 => query(RecordType::AAAA).await,
         IpFamily::Any => {
-            let (v6, v4) = (ask(RecordType::AAAA), ask(RecordType::A));
+            let (v6, v4) = (query(RecordType::AAAA), query(RecordType::A));
             tokio::pin!(v6, v4);
             let (v6, v4) = families.both(v6, v4).await;
             merge_families(v6, v4)

@@ -27,7 +27,7 @@ pub(super) fn check(workload: &Workload<'_>, span: Duration) -> CheckCost {
     let client = reqwest::Client::builder().no_proxy().build();
     let client = client.expect("a client can be made");
     let checks = workload.checks_in(span);
-    let ask = |n: u32| {
+    let probe = |n: u32| {
         let target = workload.url(n);
         let request = client.get(exporter.probe_url("http", &target)).send();
         async move {
@@ -42,7 +42,7 @@ pub(super) fn check(workload: &Workload<'_>, span: Duration) -> CheckCost {
         }
     };
     // The first probe loads the CAs.
-    wait_for(async { ask(0).await });
+    wait_for(async { probe(0).await });
     let (start, before) = (Instant::now(), cpu(exporter.id()));
     let took = wait_for(async {
         let mut took = Vec::with_capacity(checks as usize);
@@ -53,7 +53,7 @@ pub(super) fn check(workload: &Workload<'_>, span: Duration) -> CheckCost {
             if in_flight.len() >= CONCURRENT_PROBES {
                 took.extend(in_flight.join_next().await);
             }
-            in_flight.spawn(ask(n));
+            in_flight.spawn(probe(n));
         }
         while let Some(result) = in_flight.join_next().await {
             took.push(result);

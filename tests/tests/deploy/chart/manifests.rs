@@ -261,10 +261,10 @@ fn run(plane: &ControlPlane, script: &str) -> String {
 }
 
 #[track_caller]
-fn find<'a>(objects: &'a [Value], kind: &str, wanted: &str) -> &'a Value {
+fn find<'a>(objects: &'a [Value], kind: &str, object_name: &str) -> &'a Value {
     let mut objects = objects.iter();
-    let found = objects.find(|object| object["kind"] == kind && name(object) == wanted);
-    found.unwrap_or_else(|| panic!("no {kind} {wanted}"))
+    let found = objects.find(|object| object["kind"] == kind && name(object) == object_name);
+    found.unwrap_or_else(|| panic!("no {kind} {object_name}"))
 }
 
 fn names<'a>(objects: &'a [Value], kind: &str) -> Vec<&'a str> {

@@ -110,7 +110,7 @@ fn servers<const N: usize>() -> ([UdpSocket; N], String, u16) {
     }
 }
 
-fn respond(question: &[u8], say: &impl Fn(&str, u16) -> ScriptedReply) -> Option<Vec<u8>> {
+fn respond(question: &[u8], script: &impl Fn(&str, u16) -> ScriptedReply) -> Option<Vec<u8>> {
     let mut end = 12;
     let mut name = String::new();
     while question[end] != 0 {
@@ -119,7 +119,7 @@ fn respond(question: &[u8], say: &impl Fn(&str, u16) -> ScriptedReply) -> Option
         end += length + 1;
     }
     let kind = u16::from_be_bytes([question[end + 1], question[end + 2]]);
-    let (code, addresses) = match say(&name.to_ascii_lowercase(), kind) {
+    let (code, addresses) = match script(&name.to_ascii_lowercase(), kind) {
         ScriptedReply::Addresses(all) => {
             let v4 = kind == A;
             (0, all.into_iter().filter(|ip| ip.is_ipv4() == v4).collect())
@@ -436,13 +436,13 @@ async fn only_the_first_name_server_is_queried_while_it_responds() {
 
 #[tokio::test]
 async fn the_next_name_server_is_queried_after_a_timeout_or_an_error() {
-    for says in [
+    for reply in [
         || ScriptedReply::Nothing,
         || ScriptedReply::Code(2),
         || ScriptedReply::Code(5),
     ] {
         let ([first, second], conf, port) = servers();
-        serve(first, move |_, _| says());
+        serve(first, move |_, _| reply());
         serve(second, |_, _| {
             ScriptedReply::Addresses(vec![ip("192.0.2.2")])
         });
@@ -563,10 +563,10 @@ fn address(text: &str) -> ScriptedReply {
 async fn search(
     host: &str,
     ndots: u8,
-    say: impl Fn(&str) -> ScriptedReply + Send + 'static,
+    script: impl Fn(&str) -> ScriptedReply + Send + 'static,
 ) -> Result<Vec<IpAddr>, Failure> {
     let ([socket], conf, port) = servers();
-    serve(socket, move |name, _| say(name));
+    serve(socket, move |name, _| script(name));
     let directory = tempfile::tempdir().unwrap();
     let conf = format!("{conf}search one.test two.test\noptions ndots:{ndots}\n");
     // A query outlasts the check, so only the fallback gets past an unresponsive domain.
