@@ -102,7 +102,7 @@ fn a_stopped_cache_causes_one_alert_and_one_recovery_per_channel() {
     );
 }
 
-fn outage(break_it: fn(&mut Databases), mend_it: fn(&mut Databases)) {
+fn outage(break_it: fn(&mut Databases), fix_it: fn(&mut Databases)) {
     let mut applications = Applications::start();
     let fixture = Fixture::with_email();
     let dependent = applications.endpoints(&DEPENDENT);
@@ -133,7 +133,7 @@ fn outage(break_it: fn(&mut Databases), mend_it: fn(&mut Databases)) {
     // sent as a digest.
     fixture.wait_for_checks(12);
 
-    mend_it(&mut applications.databases);
+    fix_it(&mut applications.databases);
     let restored = Instant::now();
     for (name, url) in &dependent {
         let resolved = fixture.wait_for("incident.resolved", name);

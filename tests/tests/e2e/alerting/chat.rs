@@ -145,10 +145,11 @@ fn retry_after_from_a_chat_service_is_respected() {
         RETRY_AFTER,
         || {
             let deliveries = chat.cli.rows(&["channel", "deliveries", "team"]);
-            let says = |row: usize, field: &str, text: &str| {
+            let row_contains = |row: usize, field: &str, text: &str| {
                 deliveries.get(row).is_some_and(|row| row[field] == text)
             };
-            says(0, "result", "waiting") && says(1, "detail", "HTTP 429: rate_limited")
+            row_contains(0, "result", "waiting")
+                && row_contains(1, "detail", "HTTP 429: rate_limited")
         },
     );
     chat.slack.wait_for("🔴 DOWN: ", RETRY_AFTER + WAIT_TIMEOUT);

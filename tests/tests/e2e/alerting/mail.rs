@@ -189,7 +189,7 @@ fn only_deferred_recipients_are_retried_and_in_order() {
         fixture.cli.json(&["monitor", "show", "site"])["status"] == "up"
     });
     target.behave(Behaviour::status(503));
-    let heard = |address: &str| {
+    let received_by = |address: &str| {
         let subjects = smtp.subjects_to(address).into_iter();
         let prefixes = subjects.map(|subject| subject.split(':').next().unwrap().to_owned());
         prefixes
@@ -197,13 +197,13 @@ fn only_deferred_recipients_are_retried_and_in_order() {
             .collect::<Vec<_>>()
     };
     wait::until_true("ops receives the alert", WAIT_TIMEOUT, || {
-        heard(OPS) == ["DOWN"]
+        received_by(OPS) == ["DOWN"]
     });
     target.behave(Behaviour::status(200));
     wait::until_true("ops receives the resolution", WAIT_TIMEOUT, || {
-        heard(OPS) == ["DOWN", "UP"]
+        received_by(OPS) == ["DOWN", "UP"]
     });
-    assert!(heard(FULL).is_empty());
+    assert!(received_by(FULL).is_empty());
     let waiting = fixture.cli.rows(&["channel", "deliveries", "team"]);
     let deferred = waiting.iter().filter(|entry| entry["receiver"] == FULL);
     assert!(deferred.count() >= 2, "{waiting:#?}");
@@ -212,7 +212,7 @@ fn only_deferred_recipients_are_retried_and_in_order() {
     wait::until_true(
         "the previously full mailbox receives both emails in order",
         RETRY_TIMEOUT,
-        || heard(FULL) == ["DOWN", "UP"],
+        || received_by(FULL) == ["DOWN", "UP"],
     );
     wait::until_true_slow("no delivery is pending", WAIT_TIMEOUT, || {
         let remaining = fixture.cli.rows(&["channel", "deliveries", "team"]);
@@ -220,8 +220,8 @@ fn only_deferred_recipients_are_retried_and_in_order() {
             .iter()
             .all(|entry| entry["next_attempt_at"].is_null())
     });
-    assert_eq!(heard(OPS), ["DOWN", "UP"]);
-    assert!(heard(GONE).is_empty());
+    assert_eq!(received_by(OPS), ["DOWN", "UP"]);
+    assert!(received_by(GONE).is_empty());
 }
 
 #[test]

@@ -315,15 +315,15 @@ fn a_route_that_matches_nothing_is_saved_with_a_warning() {
     let fixture = Fixture::with_email();
     let target = Target::start();
     fixture.add_monitor("shop", &target.url(), &["--label", "team=web"]);
-    let told = |name: &str, label: &str| {
+    let warns_of_no_match = |name: &str, label: &str| {
         let add = ["route", "add", name, "--label", label, "--to", HOOK];
         let done = fixture.cli.run(&add);
         assert_eq!(done.code, 0, "{done:#?}");
         done.err
             .contains(&format!("{name} does not match any existing monitor"))
     };
-    assert!(told("mistyped", "team=wbe"));
-    assert!(!told("web", "team=web"));
+    assert!(warns_of_no_match("mistyped", "team=wbe"));
+    assert!(!warns_of_no_match("web", "team=web"));
 }
 
 #[test]

@@ -35,34 +35,35 @@ fn a_watcher_receives_every_transition_once_across_a_crash() {
 
     target.behave(Behaviour::status(503));
     let opened = fixture.wait_for("incident.opened", "site");
-    let told = |count: usize, watch: &Process| event_types(&printed(watch), "site").len() == count;
+    let has_events =
+        |count: usize, watch: &Process| event_types(&printed(watch), "site").len() == count;
     wait::until_true("watch prints the opened event", WAIT_TIMEOUT, || {
-        told(1, &watch)
+        has_events(1, &watch)
     });
     fixture.restart();
     fixture.cli.ok(&["incident", "ack", opened.incident()]);
     wait::until_true("watch reconnects after the restart", WAIT_TIMEOUT, || {
-        told(2, &watch)
+        has_events(2, &watch)
     });
     fixture.up.process().kill();
     target.behave(Behaviour::status(200));
     fixture.restart();
     fixture.wait_for("incident.resolved", "site");
     wait::until_true("watch prints the resolution", WAIT_TIMEOUT, || {
-        told(3, &watch)
+        has_events(3, &watch)
     });
     watch.must_run();
 
     let all = printed(&watch);
     let expected = ["incident.opened", "incident.updated", "incident.resolved"];
     assert_eq!(event_types(&all, "site"), expected);
-    let told = fixture.receiver.messages(crate::fixture::HOOK);
+    let webhooks = fixture.receiver.messages(crate::fixture::HOOK);
     for event in all
         .iter()
         .filter(|e| e["data"]["monitor"]["name"] == "site")
     {
         let seq = &event["data"]["transition"]["seq"];
-        let same = told.iter().find(|hook| {
+        let same = webhooks.iter().find(|hook| {
             hook.monitor() == "site" && hook.body["data"]["transition"]["seq"] == *seq
         });
         let hook = &same.expect("the webhook received the same event").body;

@@ -229,12 +229,12 @@ fn an_unresponsive_server_times_out_for_every_check_type() {
 #[test]
 fn flags_of_another_check_type_are_reported_with_all_other_errors() {
     let fixture = Fixture::start();
-    let refused = |line: &[&str]| {
+    let rejection_of = |line: &[&str]| {
         let done = fixture.cli.run(line);
         assert_ne!(done.code, 0, "{done:#?}");
         done.err
     };
-    let all = refused(&[
+    let all = rejection_of(&[
         "monitor",
         "add",
         "db",
@@ -256,13 +256,13 @@ fn flags_of_another_check_type_are_reported_with_all_other_errors() {
     ] {
         assert!(all.contains(expected), "{expected}: {all}");
     }
-    assert!(refused(&["monitor", "add", "db"]).contains("monitor add db --tcp"));
+    assert!(rejection_of(&["monitor", "add", "db"]).contains("monitor add db --tcp"));
     let two = ["monitor", "add", "db", "--tcp", "db:1", "--tls", "db:1"];
-    assert!(refused(&two).contains("cannot be used with"));
+    assert!(rejection_of(&two).contains("cannot be used with"));
     let both = ["monitor", "check", "witness", "--tcp", "db:1"];
-    assert!(refused(&both).contains("more than one target specified"));
+    assert!(rejection_of(&both).contains("more than one target specified"));
     // No flag specifies the type, so the stored type (HTTP) applies.
     let edit = ["monitor", "edit", "witness", "--service", "a"];
-    assert!(refused(&edit).contains("not an option of an HTTP check"));
+    assert!(rejection_of(&edit).contains("not an option of an HTTP check"));
     assert_eq!(fixture.cli.rows(&["monitor", "list"]).len(), 1);
 }

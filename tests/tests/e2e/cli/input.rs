@@ -158,7 +158,7 @@ fn malformed_input_is_rejected_with_field_value_and_fix_and_changes_nothing() {
     let mut up = Up::start(&Options::new());
     let cli = up.cli();
     let mut failures = Vec::new();
-    let mut judge = |arguments: &[&str], code: i32, expected: &[&str]| {
+    let mut assert_rejected = |arguments: &[&str], code: i32, expected: &[&str]| {
         let done = cli.run(arguments);
         let has_details = expected.iter().all(|word| done.err.contains(word));
         let is_error = done.err.contains("error:") && done.out.is_empty();
@@ -167,22 +167,22 @@ fn malformed_input_is_rejected_with_field_value_and_fix_and_changes_nothing() {
         }
     };
     for (arguments, code, expected) in MONITORS {
-        judge(
+        assert_rejected(
             &[&["monitor", "add", "bad"], *arguments].concat(),
             *code,
             expected,
         );
     }
     for (arguments, code, expected) in OTHERS {
-        judge(arguments, *code, expected);
+        assert_rejected(arguments, *code, expected);
     }
     let nested = format!("${} == 1", "[?(".repeat(3000));
-    judge(
+    assert_rejected(
         &["monitor", "add", "bad", "--http", URL, "--json", &nested],
         1,
         &["json"],
     );
-    judge(
+    assert_rejected(
         &["monitor", "add", &"n".repeat(101), "--http", URL],
         1,
         &["name"],

@@ -119,7 +119,7 @@ fn live_updates_work_over_http_2() {
         (live.version(), live.status().as_u16()),
         (Version::HTTP_2, 200)
     );
-    let mut hears = |what: &str| {
+    let mut next_event = |what: &str| {
         let chunk = wait_for(async { tokio::time::timeout(WAIT_TIMEOUT, live.chunk()).await });
         let chunk = chunk
             .expect(what)
@@ -127,10 +127,10 @@ fn live_updates_work_over_http_2() {
             .expect("the event stream stays open");
         String::from_utf8(chunk.to_vec()).unwrap()
     };
-    let first = hears("the initial event arrives");
+    let first = next_event("the initial event arrives");
     assert!(first.contains("event: changed"), "{first}");
     cli.ok(&["heartbeat", "add", "job", "--every", "1h"]);
-    let second = hears("an event for the new heartbeat arrives");
+    let second = next_event("an event for the new heartbeat arrives");
     assert!(second.contains("event: changed"), "{second}");
     assert_ne!(first, second);
 }
@@ -163,10 +163,10 @@ fn monitor_subject_count(up: &Up, prefix: &str) -> usize {
 #[test]
 fn unknown_host_names_are_rejected() {
     let up = Up::start(&Options::new().args(&["--demo"]));
-    let asked_as = |host: &str| ask(Method::GET, &up.url("/demo/state"), &[("host", host)]);
+    let get_with_host = |host: &str| ask(Method::GET, &up.url("/demo/state"), &[("host", host)]);
     let address = up.url("").trim_start_matches("http://").to_owned();
-    assert_eq!(asked_as(&address).unwrap().status, 200);
-    let rebound = asked_as("rebound.example.com").unwrap();
+    assert_eq!(get_with_host(&address).unwrap().status, 200);
+    let rebound = get_with_host("rebound.example.com").unwrap();
     assert!((400..500).contains(&rebound.status), "{rebound:?}");
 }
 

@@ -426,8 +426,8 @@ impl Crates {
             .filter_map(|line| serde_json::from_str(line).ok());
         let library = |message: Value| {
             let name = message["target"]["name"].as_str()?.to_owned();
-            let wanted = ["reqwest", "tokio"].contains(&&*name);
-            let files = message["filenames"].as_array().filter(|_| wanted)?;
+            let is_required = ["reqwest", "tokio"].contains(&&*name);
+            let files = message["filenames"].as_array().filter(|_| is_required)?;
             let mut files = files.iter().filter_map(Value::as_str);
             let file = files.find(|file| file.ends_with(".rlib"))?;
             Some((name, file.to_owned()))

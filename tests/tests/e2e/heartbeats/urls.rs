@@ -173,12 +173,12 @@ fn a_wrong_secret_key_is_reported_and_pings_still_count() {
     std::fs::remove_file(fixture.up.data().join("secret.key")).unwrap();
     fixture.up.start_again(&Options::coordinator());
 
-    let asked = |text: &[&str]| {
+    let rejection_of = |text: &[&str]| {
         let rejected = fixture.cli.run(&[&["heartbeat"], text].concat());
         assert_eq!(rejected.code, 1, "{rejected:#?}");
         rejected.err
     };
-    let stderr = asked(&["key"]);
+    let stderr = rejection_of(&["key"]);
     let text = "error: the project's ping key cannot be shown: it was encrypted with \
                 a different key; restore the secret.key that belongs to this data";
     assert!(stderr.contains(text), "{stderr}");
@@ -190,7 +190,7 @@ fn a_wrong_secret_key_is_reported_and_pings_still_count() {
         stderr.contains("`vigilmon heartbeat key --rotate`"),
         "{stderr}"
     );
-    let stderr = asked(&["show", "job", "--snippets"]);
+    let stderr = rejection_of(&["show", "job", "--snippets"]);
     assert!(
         stderr.contains("error: the ping URL cannot be shown: it was encrypted"),
         "{stderr}"

@@ -133,7 +133,7 @@ fn a_backup_that_is_incomplete_or_lacks_its_key_is_rejected_without_writing() {
     assert!(stdout.out.starts_with("vigilmon backup 1\n"), "{stdout:#?}");
     let whole = fs::read(&file).unwrap();
     let data = folder.path().join("data");
-    let refused = |file: &Path, keys: Option<&Path>, cause: &str| {
+    let assert_rejected = |file: &Path, keys: Option<&Path>, cause: &str| {
         let (code, stderr) = restore(file, &data, keys);
         assert!(code == 1 && stderr.contains(cause), "{stderr}");
         assert!(!data.exists(), "nothing was written");
@@ -141,14 +141,14 @@ fn a_backup_that_is_incomplete_or_lacks_its_key_is_rejected_without_writing() {
     let damaged = folder.path().join("damaged");
     fs::write(&damaged, &whole[..whole.len() - 40]).unwrap();
     let (own, foreign) = (up.data(), other.data());
-    refused(&damaged, Some(&own), "is corrupt");
+    assert_rejected(&damaged, Some(&own), "is corrupt");
     let mut flipped = whole.clone();
     flipped[whole.len() / 2] ^= 1;
     fs::write(&damaged, &flipped).unwrap();
-    refused(&damaged, Some(&own), "checksum mismatch");
-    refused(&file, Some(folder.path()), "secret.key does not exist");
-    refused(&file, None, "use --keys to specify");
-    refused(
+    assert_rejected(&damaged, Some(&own), "checksum mismatch");
+    assert_rejected(&file, Some(folder.path()), "secret.key does not exist");
+    assert_rejected(&file, None, "use --keys to specify");
+    assert_rejected(
         &file,
         Some(&foreign),
         "the secret.key that was in use at backup time",

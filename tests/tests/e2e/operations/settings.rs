@@ -53,8 +53,8 @@ fn with_token(up: &Up) -> Visitor {
 }
 
 fn get_as(up: &Up, host: &str, path: &str) -> Answer {
-    let answer = background::ask(Method::GET, &up.url(path), &[("Host", host)]);
-    answer.unwrap()
+    let response = background::ask(Method::GET, &up.url(path), &[("Host", host)]);
+    response.unwrap()
 }
 
 #[test]

@@ -115,25 +115,25 @@ fn assert_same_settings(recorded: &Value, cli: &Cli) {
 
 /// Opens the sample's data directory and compares what all formats have.
 fn open_and_verify(format: u32) -> Up {
-    let said = recorded_output(format);
+    let recorded = recorded_output(format);
     let up = Up::start_in(unpacked(format), &Options::new());
     let cli = up.cli();
-    assert_same_settings(&said, &cli);
-    assert_same_objects(&said["heartbeats"], &cli.rows(&["heartbeat", "list"]));
-    assert_same_objects(&said["incidents"], &cli.rows(&["incident", "list"]));
-    for (incident, why) in said["why"].as_object().unwrap() {
+    assert_same_settings(&recorded, &cli);
+    assert_same_objects(&recorded["heartbeats"], &cli.rows(&["heartbeat", "list"]));
+    assert_same_objects(&recorded["incidents"], &cli.rows(&["incident", "list"]));
+    for (incident, why) in recorded["why"].as_object().unwrap() {
         // The stored evidence is unchanged. Releases before 0.2.0 printed its labels in lower case.
         let why = why.as_str().unwrap().replace("  rule  ", "  Rule  ");
         let why = why.replace("  otherwise  ", "  Otherwise  ");
         assert_eq!(cli.ok(&["incident", "why", incident]), why);
     }
-    let ping = said["ping"].as_str().unwrap();
+    let ping = recorded["ping"].as_str().unwrap();
     let (_, path) = ping.split_once("/ping/").unwrap();
     let response = background::get(&up.url(&format!("/ping/{path}"))).unwrap();
     assert_eq!((response.status, response.body.as_str()), (200, "OK"));
 
     let export = up.folder().join("export.yaml");
-    std::fs::write(&export, said["export"].as_str().unwrap()).unwrap();
+    std::fs::write(&export, recorded["export"].as_str().unwrap()).unwrap();
     let applied = cli.ok(&["apply", "-f", export.to_str().unwrap()]);
     assert_eq!(applied, "no changes\n");
     up
@@ -184,11 +184,11 @@ fn data_from_before_projects_belongs_to_default() {
 
 #[track_caller]
 fn agent_tokens_of_format_5_admit_any_name(up: &Up) {
-    let said = recorded_output(5);
+    let recorded = recorded_output(5);
     let tokens = up.cli().rows(&["agent", "token", "list"]);
-    assert_same_objects(&said["agent_tokens"], &tokens);
+    assert_same_objects(&recorded["agent_tokens"], &tokens);
     assert!(tokens.iter().all(|token| token["agent_name"].is_null()));
-    let _agent = start_named(up, said["agent_token"].as_str().unwrap(), "eu-1");
+    let _agent = start_named(up, recorded["agent_token"].as_str().unwrap(), "eu-1");
     connected(&up.cli(), 1);
 }
 
@@ -258,9 +258,9 @@ fn data_directories_and_backups_of_formats_12_and_17_keep_all_projects() {
 
 #[test]
 fn every_flag_of_format_1_still_exists() {
-    let said = recorded_output(1);
+    let recorded = recorded_output(1);
     let folder = TempDir::new().unwrap();
-    for (command, help) in said["help"].as_object().unwrap() {
+    for (command, help) in recorded["help"].as_object().unwrap() {
         let arguments: Vec<&str> = command.split(' ').chain(["--help"]).collect();
         let now = run_without_context(folder.path(), &arguments).out;
         let flags = |text: &str| -> Vec<String> {

@@ -127,14 +127,14 @@ fn a_custom_domain_serves_only_its_page_even_when_signed_in() {
     let context = std::fs::read_to_string(up.data().join("context.toml")).unwrap();
     let token = context.split('"').find(|part| part.starts_with("vtk_"));
     let token = format!("Bearer {}", token.unwrap());
-    let ask = |host: &str, method: Method, path: &str| {
+    let request = |host: &str, method: Method, path: &str| {
         let headers = [("host", host), ("authorization", token.as_str())];
         ask(method, &up.url(path), &headers).unwrap()
     };
-    let page = ask(HOST, Method::GET, "/");
+    let page = request(HOST, Method::GET, "/");
     assert_eq!(page.status, 200);
     assert!(page.body.contains("Acme") && !page.body.contains("/health"));
-    assert_eq!(ask(HOST, Method::GET, "/health/live").status, 200);
+    assert_eq!(request(HOST, Method::GET, "/health/live").status, 200);
     let own = up.url("").replace("http://", "");
     for path in [
         "/metrics",
@@ -151,12 +151,12 @@ fn a_custom_domain_serves_only_its_page_even_when_signed_in() {
         "/assets/pages.js",
         "/ping/nothing",
     ] {
-        assert_eq!(ask(HOST, Method::GET, path).status, 404, "{path}");
-        let own = ask(&own, Method::GET, path);
+        assert_eq!(request(HOST, Method::GET, path).status, 404, "{path}");
+        let own = request(&own, Method::GET, path);
         let exists = own.status != 404 || path == "/ping/nothing";
         assert!(exists, "{path} is not a Vigilmon route: {}", own.status);
     }
-    assert_eq!(ask(HOST, Method::POST, "/sign-in").status, 405);
+    assert_eq!(request(HOST, Method::POST, "/sign-in").status, 405);
 }
 
 #[test]

@@ -129,7 +129,7 @@ fn coordinators_wait_for_an_empty_database_and_set_it_up_together() {
             Options::coordinator().args(&["--store-file", &file, "--keys", &keys, "--http", &http]);
         (launch_in(folder.path(), &options), http, folder)
     });
-    let mut all_say = |expected: &str| {
+    let mut wait_for_readiness_text = |expected: &str| {
         for (process, http, _) in &mut nodes {
             wait::until_true_slow(expected, WAIT_TIMEOUT, || {
                 process.must_run();
@@ -138,11 +138,11 @@ fn coordinators_wait_for_an_empty_database_and_set_it_up_together() {
         }
     };
 
-    all_say("database is not available");
+    wait_for_readiness_text("database is not available");
     postgres.start_again();
-    all_say("read-only");
+    wait_for_readiness_text("read-only");
     postgres.sql("ALTER SYSTEM RESET ALL; SELECT pg_reload_conf()");
-    all_say("\"ready\"");
+    wait_for_readiness_text("\"ready\"");
 }
 
 #[test]

@@ -94,15 +94,15 @@ fn pages_and_pings_are_not_served_at_the_grpc_port_without_the_key() {
     let cluster = Cluster::start(&database.url(), 2);
     let cli = cluster.nodes[0].cli();
     let ping = add_job(&cli, "job", "1h");
-    let authority = cluster.keys().join("ca.pem").display().to_string();
+    let ca_file = cluster.keys().join("ca.pem").display().to_string();
     for node in &cluster.nodes {
         let url = format!("https://{}{ping}", node.grpc());
-        let ask = |header| curl(&["-i", "--cacert", &authority, "-H", header, &url]);
+        let request_with = |header| curl(&["-i", "--cacert", &ca_file, "-H", header, &url]);
         assert_contains_all(
-            &ask("vigilmon-forwarded: guess http 10.0.0.1 true 0"),
+            &request_with("vigilmon-forwarded: guess http 10.0.0.1 true 0"),
             &["403"],
         );
-        assert_contains_all(&ask("accept: */*"), &["grpc-status: 16"]);
+        assert_contains_all(&request_with("accept: */*"), &["grpc-status: 16"]);
     }
     assert_eq!(cli.json(&["heartbeat", "show", "job"])["pings"], 0);
 }
