@@ -212,7 +212,11 @@ mod tests {
         assert_eq!(intake.take(), Intake::Full);
         drop(first);
         let _second = next.await;
-        assert_eq!(intake.take(), Intake::Full, "it was since");
+        assert_eq!(
+            intake.take(),
+            Intake::Full,
+            "the intake was full since the last call"
+        );
         assert_eq!(intake.take(), Intake::Open);
     }
 
@@ -226,8 +230,12 @@ mod tests {
         assert!(poll!(&mut next).is_pending());
         assert_eq!(intake.take(), Intake::Full);
         sleep(ACCEPT_RETRY * 2).await;
-        assert!(poll!(&mut next).is_pending(), "nobody connects");
-        assert_eq!(intake.take(), Intake::Full, "it was since");
+        assert!(poll!(&mut next).is_pending(), "no client connects");
+        assert_eq!(
+            intake.take(),
+            Intake::Full,
+            "the intake was full since the last call"
+        );
         assert_eq!(intake.take(), Intake::Open);
     }
 

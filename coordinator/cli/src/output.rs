@@ -138,7 +138,7 @@ fn json(value: &Value) -> String {
 
 /// Serializes to YAML. Strings that look like another type (`no`, `1.0`, `2026-03-01`) are quoted.
 pub(crate) fn yaml(value: &Value) -> String {
-    serde_saphyr::to_string(value).expect("JSON's values are all known to YAML")
+    serde_saphyr::to_string(value).expect("every JSON value can be serialized as YAML")
 }
 
 /// Prints a sentence to stdout, word-wrapped only on a terminal.

@@ -79,7 +79,7 @@ mod tests {
         assert_eq!(
             read("chain"),
             Ok(chain),
-            "as `openssl s_client -showcerts` prints it"
+            "the output of `openssl s_client -showcerts` is accepted"
         );
         assert_eq!(read(" ").as_deref(), Ok(""));
         for (input, expected) in [

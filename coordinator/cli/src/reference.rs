@@ -24,7 +24,9 @@ fn assert_current(page: &str, generated: &str) {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference");
     let path = directory.join(page);
     let committed = fs::read_to_string(&path).unwrap();
-    let (introduction, _) = committed.split_once(MARKER).expect("the marker");
+    let (introduction, _) = committed
+        .split_once(MARKER)
+        .expect("the page contains the marker");
     let expected = format!("{introduction}{MARKER}{generated}");
     if std::env::var_os("VIGILMON_UPDATE_DOCS").is_some() {
         fs::write(&path, &expected).unwrap();

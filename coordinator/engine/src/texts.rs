@@ -23,7 +23,7 @@ macro_rules! texts {
             fn from_table(mut table: HashMap<String, String>) -> Self {
                 let mut texts = Self::default();
                 for (name, text) in [$((stringify!($name), &mut texts.$name),)*] {
-                    *text = table.remove(name).expect("a test finds every text");
+                    *text = table.remove(name).expect("the table contains every text");
                 }
                 debug_assert!(table.is_empty(), "unused texts: {table:?}");
                 texts
@@ -144,7 +144,7 @@ texts! {
 
 static ALL: LazyLock<HashMap<String, Texts>> = LazyLock::new(|| {
     let file = include_str!("../texts/status_pages.toml");
-    let tables: HashMap<_, _> = toml::from_str(file).expect("a test reads it");
+    let tables: HashMap<_, _> = toml::from_str(file).expect("status_pages.toml is valid");
     let texts = |(language, table)| (language, Texts::from_table(table));
     tables.into_iter().map(texts).collect()
 });

@@ -68,7 +68,7 @@ mod tests {
                 tokio::time::timeout(Duration::from_millis(900), TcpStream::connect(address));
             let stream = connected
                 .await
-                .unwrap_or_else(|_| panic!("no room for {n}"));
+                .unwrap_or_else(|_| panic!("connection {n} did not fit in the listen backlog"));
             waiting.push(stream.unwrap());
         }
         assert_eq!(waiting.len(), burst_size);

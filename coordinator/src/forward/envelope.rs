@@ -67,7 +67,7 @@ impl Proof {
                 format!("{proof} http {client} {is_known} {size}")
             }
         };
-        let mut value = HeaderValue::try_from(text).expect("all its parts are ASCII");
+        let mut value = HeaderValue::try_from(text).expect("the header value is ASCII");
         value.set_sensitive(true);
         let host = request_host(request).filter(|host| !host.contains('@'));
         let host = host.and_then(|host| host.parse::<Authority>().ok());
@@ -83,7 +83,8 @@ impl Proof {
         uri.authority = host.or(Some(Authority::from_static("invalid")));
         uri.path_and_query
             .get_or_insert(PathAndQuery::from_static("/"));
-        *request.uri_mut() = Uri::from_parts(uri).expect("all three parts are there");
+        *request.uri_mut() =
+            Uri::from_parts(uri).expect("the URI has a scheme, an authority and a path");
         *request.version_mut() = Version::HTTP_2;
     }
 

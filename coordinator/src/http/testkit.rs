@@ -51,10 +51,15 @@ pub(in crate::http) struct TestResponse {
 impl TestResponse {
     /// Parses the last response received on a connection.
     pub(in crate::http) fn read(text: &str) -> Self {
-        let text = text.rsplit_once("HTTP/1.").expect("an answer").1;
-        let (head, body) = text.split_once("\r\n\r\n").expect("a head");
+        let text = text
+            .rsplit_once("HTTP/1.")
+            .expect("the text contains an HTTP response")
+            .1;
+        let (head, body) = text
+            .split_once("\r\n\r\n")
+            .expect("a blank line ends the headers");
         Self {
-            status: head[2..5].parse().expect("a status"),
+            status: head[2..5].parse().expect("the status code is a number"),
             head: head.to_ascii_lowercase(),
             body: body.to_owned(),
         }
@@ -82,10 +87,16 @@ impl Fixture {
             bodies_max: vigilmon_common::heartbeat::BODIES_TOTAL_MAX,
             intake: engine::IntakeStatus::default(),
         };
-        let engine = engine::start(options, &tasks).await.expect("memory stores");
+        let engine = engine::start(options, &tasks)
+            .await
+            .expect("the engine starts with in-memory stores");
         let key = SecretKey::from_bytes(&[7; 32]);
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let address = listener.local_addr().expect("bound");
+        let listener = TcpListener::bind("127.0.0.1:0")
+            .await
+            .expect("a free port is available");
+        let address = listener
+            .local_addr()
+            .expect("the listener has a local address");
         let pings = Pings::new(engine.clone(), key.clone());
         let hosts = Hosts::new(&PUBLIC_URL.parse().expect("a URL"), None);
         let pages = PublicPages::new(
@@ -133,7 +144,7 @@ impl Fixture {
         let (text, stored_token) = token::for_pings(&self.key);
         let by = Actor::coordinator();
         let heartbeat = self.engine.create_heartbeat(by, draft, stored_token).await;
-        let id = heartbeat.expect("a good draft").id;
+        let id = heartbeat.expect("the draft is valid").id;
         // Pages omit a heartbeat until its owner has published its first status.
         let published = async {
             while self.engine.standing(&[id])[0].is_none() {
@@ -146,7 +157,7 @@ impl Fixture {
     }
 
     pub(in crate::http) fn stored(&self, name: &str) -> Arc<Heartbeat> {
-        self.engine.heartbeat(name).expect("it exists")
+        self.engine.heartbeat(name).expect("the heartbeat exists")
     }
 
     /// Sends these bytes and reads until the other end closes.
@@ -160,9 +171,9 @@ impl Fixture {
         let both = async { tokio::join!(write, read) };
         let (_, read) = tokio::time::timeout(TEST_TIMEOUT, both)
             .await
-            .expect("in time");
-        read.expect("an answer");
-        TestResponse::read(&String::from_utf8(response).expect("text"))
+            .expect("the operation finishes before the timeout");
+        read.expect("the response is read");
+        TestResponse::read(&String::from_utf8(response).expect("the response is UTF-8"))
     }
 
     /// Sends a GET request with this `Host` header.
@@ -207,6 +218,9 @@ impl Fixture {
     }
 
     pub(in crate::http) async fn stop(self) {
-        assert!(self.tasks.shut_down(TEST_TIMEOUT).await, "everything ends");
+        assert!(
+            self.tasks.shut_down(TEST_TIMEOUT).await,
+            "all tasks stop before the timeout"
+        );
     }
 }

@@ -254,9 +254,9 @@ fn the_example_states_the_default_of_each_non_default_value() {
         }
         let without = with(at, "");
         match line.split_once(DEFAULT) {
-            None => assert_eq!(without, as_shown, "the default of `{line}` is another"),
+            None => assert_eq!(without, as_shown, "omitting `{line}` changes the options"),
             Some((setting, default)) => {
-                assert_ne!(without, as_shown, "`{line}` is the default");
+                assert_ne!(without, as_shown, "`{line}` must differ from the default");
                 if default != "none" {
                     let (key, _) = setting.split_once('=').unwrap();
                     let written = with(at, &format!("{key}= {default}"));

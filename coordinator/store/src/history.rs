@@ -82,7 +82,7 @@ pub struct StoredPing {
 
 /// The index of a ping in its heartbeat's ring buffer.
 pub(super) fn ring_index(ping: &Ping) -> u8 {
-    u8::try_from(ping.n % PINGS_KEPT as u64).expect("fewer than 256 are kept")
+    u8::try_from(ping.n % PINGS_KEPT as u64).expect("the ring buffer has at most 256 slots")
 }
 
 /// A query for a monitor's results.

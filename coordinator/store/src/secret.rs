@@ -101,7 +101,7 @@ impl SecretKey {
 
     #[must_use]
     pub fn from_bytes(key: &[u8; KEY_LEN]) -> Self {
-        let cipher = RandomizedNonceKey::new(&AES_256_GCM, key).expect("32 bytes are a key");
+        let cipher = RandomizedNonceKey::new(&AES_256_GCM, key).expect("the key is 32 bytes long");
         let mut key_id = [0; KEY_ID_LEN];
         key_id.copy_from_slice(&digest(&SHA256, key).as_ref()[..KEY_ID_LEN]);
         let hmac_key = hmac::Key::new(hmac::HMAC_SHA256, key);
@@ -129,7 +129,7 @@ impl SecretKey {
             .0
             .cipher
             .seal_in_place_append_tag(Aad::from(&sealed), &mut text)
-            .expect("a secret is far below the cipher's bound of 64 GiB");
+            .expect("a secret is far below the cipher's limit of 64 GiB");
         sealed.extend_from_slice(nonce.as_ref());
         sealed.append(&mut text);
         sealed

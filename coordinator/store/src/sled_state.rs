@@ -372,7 +372,7 @@ mod tests {
             assert_eq!(sled.commit, CommitNo(expected * 100));
         }
         sled.serve(&mut [Request::Size(Reply::detached())]).unwrap();
-        assert_eq!(syncs.load(Ordering::Acquire), 3, "reading needs none");
+        assert_eq!(syncs.load(Ordering::Acquire), 3, "a read does not sync");
     }
 
     #[test]
@@ -440,9 +440,12 @@ mod tests {
         assert!(crate::record::state::read(unfinished, &Plain).is_err());
         drop(sled);
         redo::save(dir, &[(vec![0, 2], None)]).unwrap();
-        assert!(Sled::open(dir).is_err(), "another file");
+        assert!(
+            Sled::open(dir).is_err(),
+            "a mismatched redo file is rejected"
+        );
         redo::remove(dir).unwrap();
-        assert!(Sled::open(dir).is_err(), "no file");
+        assert!(Sled::open(dir).is_err(), "a missing redo file is rejected");
     }
 
     fn blobs(dir: &Path) -> usize {

@@ -299,13 +299,14 @@ mod tests {
 
         fs::write(&file, &changed[..changed.len() / 2]).unwrap();
         let repaired = start(&["10.0.0.6"]);
-        assert_ne!(
-            repaired, changed,
-            "a damaged file is no reason not to start"
-        );
+        assert_ne!(repaired, changed, "a damaged certificate is regenerated");
         fs::remove_file(dir.path().join(CA_FILE)).unwrap();
         fs::remove_file(dir.path().join(CA_KEY_FILE)).unwrap();
-        assert_ne!(start(&["10.0.0.6"]), repaired, "by the new authority");
+        assert_ne!(
+            start(&["10.0.0.6"]),
+            repaired,
+            "the new CA issues a new certificate"
+        );
         use std::os::unix::fs::PermissionsExt;
         let mode = fs::metadata(&file).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600);

@@ -347,7 +347,7 @@ mod tests {
         }
         assert!(
             is_final("test", DeliveryResult::Sent),
-            "a test is tried once"
+            "a test notification is attempted only once"
         );
     }
 }

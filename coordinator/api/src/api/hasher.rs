@@ -192,7 +192,7 @@ mod tests {
             may_finish.recv().unwrap_err();
         });
         tokio::select! {
-            _ = request => panic!("the work ended early"),
+            _ = request => panic!("the request finished before it was canceled"),
             started = has_started => started.unwrap(),
         }
         assert!(hasher.ticket().is_none());

@@ -38,7 +38,7 @@ fn http(configuration: &v1::Configuration) -> v1::HttpSpec {
     let spec = configuration.monitors[0].spec.clone().unwrap();
     match spec.kind {
         Some(v1::monitor_spec::Kind::Http(http)) => http,
-        _ => panic!("no kind"),
+        _ => panic!("expected an HTTP monitor"),
     }
 }
 
@@ -70,9 +70,12 @@ monitors:
     );
     assert_eq!(read.regions[0].display_name, "New York");
     let Some(v1::channel::Kind::Webhook(hook)) = &read.channels[0].kind else {
-        panic!("a webhook");
+        panic!("expected a webhook channel");
     };
-    assert_eq!(hook.secret, "…", "keep is what is stored");
+    assert_eq!(
+        hook.secret, "…",
+        "`keep` is parsed as the mask for the stored secret"
+    );
     assert_eq!(read.routes[0].to, ["hook"]);
     assert_eq!(read.routes[0].labels["team"], "web");
     let step = &read.routes[0].then[0];

@@ -15,7 +15,7 @@ fn read<M: FromFlags>(args: &[&str], empty: EmptyText) -> ParsedFlags<M> {
 fn http(spec: &v1::MonitorSpec) -> &v1::HttpSpec {
     match &spec.kind {
         Some(v1::monitor_spec::Kind::Http(http)) => http,
-        Some(v1::monitor_spec::Kind::Check(_)) | None => panic!("it is one"),
+        Some(v1::monitor_spec::Kind::Check(_)) | None => panic!("expected an HTTP monitor"),
     }
 }
 
@@ -117,7 +117,7 @@ fn an_empty_string_clears_a_list_in_an_edit() {
     assert_eq!(
         http.json.len(),
         2,
-        "what is wrong beside another is refused"
+        "an empty value among others is kept, so that validation rejects it"
     );
     assert_eq!(parsed.mask, ["spec.http.contains", "spec.http.json"]);
 }
@@ -239,7 +239,7 @@ fn cron_expression_and_time_zone_change_independently() {
         let flags = try_flags::<v1::HeartbeatSpec>(args).unwrap();
         let parsed = flags.read(stored.message.clone(), EmptyText::Clears);
         let Some(v1::heartbeat_spec::Schedule::Cron(cron)) = parsed.message.schedule else {
-            panic!("it has one");
+            panic!("expected a cron schedule");
         };
         (parsed.mask, cron.expression, cron.time_zone)
     };

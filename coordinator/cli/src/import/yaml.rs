@@ -107,7 +107,8 @@ fn string(out: &mut String, text: &str, is_in_flow: bool) {
             match c {
                 '"' | '\\' | '\n' | '\r' | '\t' => out.extend(c.escape_default()),
                 c if needs_escape(c) => {
-                    write!(out, "\\u{:04x}", u32::from(c)).expect("a string accepts every write");
+                    write!(out, "\\u{:04x}", u32::from(c))
+                        .expect("writing to a string cannot fail");
                 }
                 c => out.push(c),
             }

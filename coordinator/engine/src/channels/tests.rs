@@ -97,7 +97,7 @@ fn an_invalid_signing_secret_is_rejected() {
         );
         assert!(
             bad.len() < 8 || !error.contains(bad),
-            "no secret in a message"
+            "the message contains no secret"
         );
     }
 }

@@ -102,7 +102,11 @@ mod tests {
         assert_eq!(applied.to_store(), None, "group 6 is not applied yet");
         slow.applied();
         assert_eq!(applied.to_store(), Some(HistoryNo(7)));
-        assert_eq!(applied.to_store(), None, "nothing moved since");
+        assert_eq!(
+            applied.to_store(),
+            None,
+            "no group was applied since the last call"
+        );
     }
 
     #[test]

@@ -349,7 +349,11 @@ mod tests {
         while found.len() < 5 {
             found.extend(all.next().await.unwrap());
         }
-        assert_eq!(seconds(&found), [1, 2, 3, 4, 5], "each once");
+        assert_eq!(
+            seconds(&found),
+            [1, 2, 3, 4, 5],
+            "each event is delivered once"
+        );
     }
 
     #[tokio::test]
@@ -403,7 +407,7 @@ mod tests {
             .unwrap();
         let old = Watcher::from(&events, &stores, ProjectId::DEFAULT, Some(PendingId::START)).await;
         let Err(WatchError::TooOld { oldest }) = old else {
-            panic!("it is no longer kept");
+            panic!("expected `TooOld` for an expired cursor");
         };
         let mut rest = Watcher::from(&events, &stores, ProjectId::DEFAULT, Some(oldest))
             .await

@@ -348,7 +348,7 @@ impl Fixture {
     pub(in crate::engine) async fn stop(self) {
         assert!(
             self.tasks.shut_down(SHUTDOWN_TIMEOUT).await,
-            "everything ends"
+            "all tasks stop before the timeout"
         );
         assert!(!self.tasks.has_failed());
     }
@@ -395,7 +395,7 @@ impl Fixture {
             }
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
-        panic!("{what}: it never was");
+        panic!("timed out waiting until {what}");
     }
 
     pub(in crate::engine) async fn channel(&self, name: &str) -> Channel {

@@ -217,7 +217,11 @@ async fn clock_steps_neither_hide_nor_lengthen_an_outage() {
     world.fixture.clock.advance(secs(8));
     world.fixture.clock.step(600_000);
     world.report(0, &down()).await;
-    assert_eq!(world.scopes(), [], "down for 8 s, not for 10 min");
+    assert_eq!(
+        world.scopes(),
+        [],
+        "a wall clock step does not count as time spent down"
+    );
     world.report_for(secs(30), &[UP, UP, UP]).await;
 
     world.fixture.clock.step(-120_000);

@@ -30,7 +30,10 @@ pub(super) async fn wait_for<T>(name: &str, mut what: impl FnMut() -> Option<T>)
         if let Some(found) = what() {
             return found;
         }
-        assert!(watch.elapsed() < TEST_TIMEOUT, "{name} did not happen");
+        assert!(
+            watch.elapsed() < TEST_TIMEOUT,
+            "timed out waiting for {name}"
+        );
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }

@@ -150,7 +150,7 @@ impl Fixture {
         let mut agent = self.dial(token).await.unwrap();
         agent.hello(region_id, boot).await;
         let CoordinatorMessage::Welcome(welcome) = agent.next().await else {
-            panic!("a welcome comes first")
+            panic!("the first message is a welcome")
         };
         (agent, welcome)
     }
@@ -224,12 +224,15 @@ impl Agent {
 
     async fn try_next(&mut self) -> Result<Option<CoordinatorMessage>, Status> {
         let next = tokio::time::timeout(TEST_TIMEOUT, self.messages.message()).await;
-        let wire = next.expect("a message comes in time")?;
+        let wire = next.expect("a message arrives before the timeout")?;
         Ok(wire.map(|wire| coordinator_message_from_wire(wire).unwrap()))
     }
 
     async fn next(&mut self) -> CoordinatorMessage {
-        self.try_next().await.unwrap().expect("the stream goes on")
+        self.try_next()
+            .await
+            .unwrap()
+            .expect("the stream is still open")
     }
 
     /// Skips messages until the closure returns a value.

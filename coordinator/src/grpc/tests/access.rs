@@ -61,7 +61,7 @@ async fn every_call_except_health_requires_a_valid_token() {
     assert_eq!(
         response.message(),
         "reached",
-        "agents bring tokens of their own"
+        "agent requests bypass API token authentication"
     );
 
     let mut authorized = MonitorServiceClient::new(fixture.authorized());

@@ -36,7 +36,7 @@ async fn a_channel_never_shows_its_secrets_again() {
     };
     assert_eq!(shown.url, "…");
     let is_shown = shown.secret.starts_with("whsec_");
-    assert!(is_shown, "one that was made is shown once");
+    assert!(is_shown, "a generated secret is shown once");
     let get = v1::GetChannelRequest {
         r#ref: "hook".to_owned(),
         ..Default::default()
@@ -70,7 +70,7 @@ async fn a_channel_never_shows_its_secrets_again() {
         .clone();
     assert_eq!(
         after.kind, before.kind,
-        "a mask that comes back keeps what is stored"
+        "submitting a masked value keeps the stored value"
     );
 
     let bad = v1::CreateChannelRequest {
@@ -222,7 +222,10 @@ async fn the_url_of_a_chat_service_is_a_secret_like_any_other() {
             .channel(name)
             .unwrap()
             .clone();
-        assert_eq!(after.kind, before.kind, "a mask keeps what is stored");
+        assert_eq!(
+            after.kind, before.kind,
+            "a masked value keeps the stored value"
+        );
     }
     // If the channel type changes, the mask does not refer to any stored secret.
     let update = v1::UpdateChannelRequest {

@@ -132,7 +132,10 @@ async fn a_second_apply_changes_nothing() {
         let second = client.apply(apply(configuration)).await.unwrap();
         let second = second.into_inner();
         assert_eq!((second.steps.len(), second.unchanged), (0, 5));
-        assert!(second.secrets.is_empty(), "no secret is made twice");
+        assert!(
+            second.secrets.is_empty(),
+            "the second apply generates no secrets"
+        );
     }
     fixture.stop().await;
 }
@@ -165,7 +168,7 @@ async fn an_editor_can_apply_a_configuration_that_changes_no_region() {
     let denied = editor.apply(apply(desired)).await.unwrap_err();
     assert_eq!(denied.code(), Code::PermissionDenied);
     let monitors = fixture.engine.configuration().monitors;
-    assert_eq!(monitors.len(), 3, "nothing of it was applied");
+    assert_eq!(monitors.len(), 3, "a denied apply changes nothing");
     fixture.stop().await;
 }
 

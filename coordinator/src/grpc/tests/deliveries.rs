@@ -106,7 +106,7 @@ async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {
     assert_eq!(
         resend("3").await.unwrap_err().code(),
         Code::NotFound,
-        "it is not settled"
+        "a pending delivery cannot be resent"
     );
     let rejected = resend("1").await.unwrap_err();
     assert_eq!(rejected.code(), Code::FailedPrecondition, "{rejected}");
@@ -114,7 +114,7 @@ async fn deliveries_are_paged_newest_first_and_a_finished_one_can_be_resent() {
     assert_eq!(
         (again.key.as_str(), again.delivered),
         ("msg_2", false),
-        "nobody sends here"
+        "the fixture has no delivery worker"
     );
     let entries = fixture.engine.stores().state.load().await.unwrap().rows;
     let outbox_entry = &entries[&again.id.parse::<u64>().unwrap()];

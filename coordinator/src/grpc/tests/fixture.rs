@@ -77,7 +77,7 @@ impl Fixture {
         let created = engine
             .create_api_token(actor, NewApiToken::admin("tester"))
             .await;
-        let (_, token) = created.expect("a token");
+        let (_, token) = created.expect("the API token is created");
         let api = Api {
             engine: engine.clone(),
             public_url: "http://127.0.0.1:8440/".into(),
@@ -89,8 +89,12 @@ impl Fixture {
             demo: None,
         };
         let gateway = Gateway::new(api.clone());
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let address = listener.local_addr().expect("bound");
+        let listener = TcpListener::bind("127.0.0.1:0")
+            .await
+            .expect("a free port is available");
+        let address = listener
+            .local_addr()
+            .expect("the listener has a local address");
         let stop = tasks.stop_token();
         tasks.spawn("grpc", Policy::Critical, async move {
             let incoming = TcpListenerStream::new(listener);
@@ -157,7 +161,7 @@ impl Fixture {
         drop(self.channel);
         assert!(
             self.tasks.shut_down(TEST_TIMEOUT).await,
-            "everything ends when told to"
+            "all tasks stop before the timeout"
         );
     }
 }
@@ -179,7 +183,7 @@ impl FakeAgent {
     pub(super) async fn next_check_request(&mut self) -> CheckNow {
         loop {
             let next = tokio::time::timeout(TEST_TIMEOUT, self.inbox.recv()).await;
-            match next.expect("the engine asks in time") {
+            match next.expect("the engine requests a check before the timeout") {
                 Some(ToAgent::CheckNow(request)) => return request,
                 Some(_) => {}
                 None => panic!("the session was closed"),
@@ -267,7 +271,8 @@ pub(super) struct Bearer(String);
 
 impl tonic::service::Interceptor for Bearer {
     fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
-        let value = MetadataValue::try_from(self.0.as_str()).expect("printable");
+        let value =
+            MetadataValue::try_from(self.0.as_str()).expect("the token is a valid metadata value");
         request.metadata_mut().insert("authorization", value);
         Ok(request)
     }

@@ -114,7 +114,11 @@ async fn an_ambiguous_agent_reference_fails_and_lists_the_ids() {
     let revoked = fleet.revoke_agent(revoke(&ids[0])).await.unwrap();
     assert_eq!(revoked.into_inner().state(), v1::AgentState::Revoked);
     let left = fleet.get_agent(get("us-east-1")).await.unwrap();
-    assert_eq!(left.into_inner().id, ids[1], "the name means the other now");
+    assert_eq!(
+        left.into_inner().id,
+        ids[1],
+        "the name now refers to the remaining agent"
+    );
     fixture.stop().await;
 }
 

@@ -51,7 +51,9 @@ fn url_of(reference: &str) -> v1::GetPingUrlRequest {
 }
 
 fn fields(status: &Status) -> Vec<String> {
-    let bad = status.get_details_bad_request().expect("fields");
+    let bad = status
+        .get_details_bad_request()
+        .expect("the status has BadRequest details");
     bad.field_violations
         .into_iter()
         .map(|violation| violation.field)
@@ -60,8 +62,14 @@ fn fields(status: &Status) -> Vec<String> {
 
 /// Submits a ping to the engine, as the HTTP server does.
 async fn ping(fixture: &Fixture, url: &str, signal: Signal, body: Option<&'static [u8]>) {
-    let token = url.rsplit_once('/').expect("a ping URL").1;
-    let target = fixture.engine.find_ping(token).expect("a good token");
+    let token = url
+        .rsplit_once('/')
+        .expect("the ping URL contains a slash")
+        .1;
+    let target = fixture
+        .engine
+        .find_ping(token)
+        .expect("the ping token is valid");
     let request = PingRequest {
         signal,
         rid: None,
@@ -305,7 +313,11 @@ async fn a_ping_url_is_shown_to_editors_and_can_be_replaced() {
     let same = heartbeats
         .get_ping_key(v1::GetPingKeyRequest::default())
         .await;
-    assert_eq!(same.unwrap().into_inner(), key, "it is made once");
+    assert_eq!(
+        same.unwrap().into_inner(),
+        key,
+        "the ping key is generated only once"
+    );
     let other = heartbeats
         .rotate_ping_key(v1::RotatePingKeyRequest::default())
         .await;
@@ -453,7 +465,11 @@ async fn confusing_a_monitor_with_a_heartbeat_returns_a_hint() {
     monitors.create_monitor(monitor).await.unwrap();
     let taken = super::create("job", super::api("https://example.com"));
     let taken = monitors.create_monitor(taken).await.unwrap_err();
-    assert_eq!(taken.code(), Code::AlreadyExists, "one name space");
+    assert_eq!(
+        taken.code(),
+        Code::AlreadyExists,
+        "monitors and heartbeats share one namespace"
+    );
 
     let rejected = monitors.get_monitor(get_monitor("job")).await.unwrap_err();
     assert_eq!(rejected.code(), Code::NotFound);

@@ -57,7 +57,9 @@ async fn start_outage_with(
             }
         }
     });
-    let incident = found.await.expect("two results in a row open an incident");
+    let incident = found
+        .await
+        .expect("two consecutive failures open an incident");
     (agent, monitor, incident.id)
 }
 
@@ -110,7 +112,10 @@ async fn an_incident_is_shown_explained_acknowledged_and_resolved() {
         .into_inner()
         .incidents;
     assert_eq!(list.len(), 1);
-    assert!(list[0].transitions.is_empty(), "lists are brief");
+    assert!(
+        list[0].transitions.is_empty(),
+        "a list omits the transitions"
+    );
     assert_eq!(list[0].reason.as_ref().unwrap().code, "http_status");
     assert_eq!(list[0].regions.as_ref().unwrap().failing, ["us-east"]);
     assert_eq!(list[0].url, format!("http://127.0.0.1:8440/incidents/{id}"));
@@ -193,7 +198,11 @@ async fn an_archived_incident_is_found_by_id_prefix() {
     };
     let expected = IncidentId::from_bytes(first).to_string();
     assert_eq!(get("FEFE").await, Ok(expected));
-    assert_eq!(get("fe").await, Err(Code::NotFound), "too little of it");
+    assert_eq!(
+        get("fe").await,
+        Err(Code::NotFound),
+        "the ID prefix is too short"
+    );
     history.record(vec![old(second)]).await.unwrap();
     assert_eq!(get("fefe").await, Err(Code::FailedPrecondition));
     assert_eq!(get(&id[..8]).await, Ok(id.clone()));

@@ -70,7 +70,7 @@ async fn a_monitor_is_saved_shown_changed_and_removed() {
     assert_eq!(
         spec.timeout,
         Some(duration(Duration::from_secs(5))),
-        "the default follows"
+        "the default timeout is derived from the new interval"
     );
     let stale = monitors.update_monitor(change).await.unwrap_err();
     assert_eq!(stale.code(), Code::Aborted, "{stale}");
@@ -111,7 +111,9 @@ async fn malformed_input_is_rejected_by_field_and_changes_nothing() {
     let _agent = fixture.agent("us-east").await;
     let mut monitors = MonitorServiceClient::new(fixture.authorized());
     let fields = |status: &tonic::Status| -> Vec<String> {
-        let bad = status.get_details_bad_request().expect("fields");
+        let bad = status
+            .get_details_bad_request()
+            .expect("the status has BadRequest details");
         bad.field_violations
             .into_iter()
             .map(|violation| violation.field)
@@ -134,7 +136,7 @@ async fn malformed_input_is_rejected_by_field_and_changes_nothing() {
     assert_eq!(
         rejected.code(),
         Code::FailedPrecondition,
-        "a reference that leads nowhere"
+        "the referenced resource does not exist"
     );
     assert_eq!(fields(&rejected), ["notify"]);
 
@@ -337,7 +339,10 @@ async fn an_on_demand_check_returns_one_result_per_region() {
     );
     assert_eq!(first.reason.unwrap().code, "region_lost");
     let check_request = agent.next_check_request().await;
-    assert!(check_request.answer, "it makes no vote");
+    assert!(
+        check_request.answer,
+        "an on-demand check does not count as a vote"
+    );
     let now = fixture.engine.clock().now();
     let seen = agent.result(
         vigilmon_common::id::MonitorId::from_bytes([0; 16]),

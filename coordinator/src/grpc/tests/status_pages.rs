@@ -61,7 +61,9 @@ fn post(status: v1::PostStatus, text: &str) -> v1::CreatePostRequest {
 
 /// The invalid fields listed in an error.
 fn fields(rejected: &Status) -> Vec<String> {
-    let details = rejected.get_details_bad_request().expect("it names fields");
+    let details = rejected
+        .get_details_bad_request()
+        .expect("the status has BadRequest details");
     let fields = details.field_violations.into_iter();
     fields.map(|one| one.field).collect()
 }
@@ -314,7 +316,7 @@ async fn posts_are_numbered_and_can_be_deleted() {
         .map(|one| (one.number, one.text.as_str()))
         .collect();
     assert_eq!(posts, [(3, "<b>Done</b>"), (1, "We look into it.")]);
-    assert_eq!(now.etag, etag, "a post is no change of the page");
+    assert_eq!(now.etag, etag, "a post does not change the page's etag");
 
     let remove = v1::DeleteStatusPageRequest {
         r#ref: "acme".to_owned(),
@@ -325,7 +327,11 @@ async fn posts_are_numbered_and_can_be_deleted() {
     let recreated = pages.create_status_page(create_request(page("acme", &["api"])));
     recreated.await.unwrap();
     let recreated = pages.get_status_page(get_request("acme")).await.unwrap();
-    assert_eq!(recreated.into_inner().posts, [], "they went with the page");
+    assert_eq!(
+        recreated.into_inner().posts,
+        [],
+        "the posts were deleted with the page"
+    );
     fixture.stop().await;
 }
 

@@ -50,7 +50,10 @@ async fn wait_for_system_incident(
             let open = fixture.engine.incidents(true).into_iter();
             let open = open.filter(|incident| incident.reason.code == code);
             let open = open.collect::<Vec<_>>();
-            assert!(open.len() <= 1, "one incident for all");
+            assert!(
+                open.len() <= 1,
+                "at most one incident is open for this reason"
+            );
             if wanted(open.first().map(Arc::as_ref)) {
                 return open.into_iter().next();
             }
@@ -59,13 +62,13 @@ async fn wait_for_system_incident(
         }
     };
     let found = tokio::time::timeout(TEST_TIMEOUT, found).await;
-    found.expect("the incident is as wanted in time")
+    found.expect("the incident reaches the expected state before the timeout")
 }
 
 fn affected(incident: &Incident) -> &[String] {
     match &incident.subject {
         Subject::System(facts) => &facts.affected,
-        Subject::Monitor(_) => panic!("a system incident is expected"),
+        Subject::Monitor(_) => panic!("expected a system incident"),
     }
 }
 
@@ -73,7 +76,7 @@ async fn region_reason(fixture: &Fixture, name: &str) -> v1::Reason {
     let mut monitors = MonitorServiceClient::new(fixture.authorized());
     let monitor = monitors.get_monitor(get(name)).await.unwrap().into_inner();
     let mut regions = monitor.state.unwrap().regions;
-    regions.remove(0).reason.expect("the region says why")
+    regions.remove(0).reason.expect("the region has a reason")
 }
 
 #[tokio::test]
@@ -118,7 +121,11 @@ async fn unevaluated_monitors_share_one_incident_until_all_have_a_verdict() {
         open.is_some_and(|open| affected(open) == ["cam"])
     });
     let left = left.await.unwrap();
-    assert_eq!((left.id, left.seq()), (open.id, 1), "no message of its own");
+    assert_eq!(
+        (left.id, left.seq()),
+        (open.id, 1),
+        "the update creates no notification"
+    );
     fixture.engine.agent_said(agent.id, None, Some(Vec::new()));
     report(&fixture, &agent, "cam", Outcome::Up).await;
     wait_for_system_incident(&fixture, &clock, code, |open| open.is_none()).await;

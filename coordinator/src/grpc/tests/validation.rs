@@ -122,7 +122,11 @@ async fn a_name_in_use_is_a_conflict_but_validators_list_it_with_other_errors() 
         ..Default::default()
     };
     let fields = invalid_fields(&fixture, "HeartbeatService/UpdateHeartbeat", request).await;
-    assert_eq!(fields, ["grace"], "a heartbeat keeps its own name");
+    assert_eq!(
+        fields,
+        ["grace"],
+        "a heartbeat does not conflict with its own name"
+    );
 
     let mut client = ChannelServiceClient::new(fixture.authorized());
     let channel = |fallback: &str| {

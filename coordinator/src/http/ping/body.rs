@@ -154,12 +154,16 @@ mod tests {
             BODY_TIMEOUT - Duration::from_millis(1),
             read(slow(), pending()),
         );
-        assert!(early.await.is_err(), "more may come");
+        assert!(early.await.is_err(), "the read continues until the timeout");
         let late = timeout(BODY_TIMEOUT * 2, read(slow(), pending())).await;
         let ended = read(slow(), ready(())).now_or_never();
         let cut = StreamBody::new(half().chain(stream::iter([Err("gone")])));
         let cut = read(cut, pending()).await;
-        for read in [late.expect("in time"), ended.expect("at once"), cut] {
+        for read in [
+            late.expect("the read finishes before the timeout"),
+            ended.expect("the read finishes immediately"),
+            cut,
+        ] {
             assert_eq!(
                 (&*read.held, read.size, read.is_complete),
                 (&b"half"[..], 4, false)

@@ -171,7 +171,10 @@ mod tests {
     fn every_ping_url_format_is_parsed() {
         for before in ["/ping", "/api/heartbeat", "/api/heartbeats", "/api/push"] {
             for after in ["", "/"] {
-                assert!(is_served(before), "below the path of a public URL too");
+                assert!(
+                    is_served(before),
+                    "the path is also served under the public URL's prefix"
+                );
                 let read = |part: &str| parsed_suffix(&format!("{before}/{TOKEN}{part}{after}"));
                 assert_eq!(read(""), Suffix::Absent);
                 assert_eq!(read("/start"), Suffix::Signal(Signal::Start));
@@ -185,7 +188,10 @@ mod tests {
             "/ping/s/pk_1/nightly-cleanup/start/",
             "/p/pk_1/nightly-cleanup/start",
         ] {
-            assert!(is_served(path), "below the path of a public URL too");
+            assert!(
+                is_served(path),
+                "the path is also served under the public URL's prefix"
+            );
             let call = PingPath::parse(path).unwrap();
             let start = Suffix::Signal(Signal::Start);
             assert_eq!(

@@ -205,7 +205,7 @@ mod tests {
         let mut two = [0; 2];
         let ping = active_pings.begin();
         connection.read_exact(&mut two).await.unwrap();
-        assert_eq!(&two, b"ab", "what comes is heard at once");
+        assert_eq!(&two, b"ab", "available data is read immediately");
         let mut rest = Vec::new();
         {
             let mut end = std::pin::pin!(connection.read_to_end(&mut rest));

@@ -67,7 +67,11 @@ impl Fixture {
     async fn stop(mut self) {
         self.stop.cancel();
         let ended = timeout(IDLE_MAX * 2, self.served.join_next()).await;
-        ended.expect("in time").unwrap().unwrap().unwrap();
+        ended
+            .expect("the server stops before the timeout")
+            .unwrap()
+            .unwrap()
+            .unwrap();
     }
 }
 
@@ -214,7 +218,10 @@ async fn an_unread_response_times_out() {
     let mut stream = fixture.connect().await;
     let requests = async { while stream.write_all(&GET.repeat(1000)).await.is_ok() {} };
     let finished = timeout(IDLE_MAX * 2, requests).await;
-    assert!(finished.is_ok(), "answers to requests of which no end is");
+    assert!(
+        finished.is_ok(),
+        "a client that never reads its responses is disconnected"
+    );
     fixture.stop().await;
 }
 
@@ -326,5 +333,8 @@ async fn a_ping_overtakes_a_backlog_of_page_requests() {
     }
     let paths = paths.lock().unwrap();
     let position = paths.iter().position(|path| path != "/").unwrap();
-    assert!(position < READERS / 2, "{position} pages came first");
+    assert!(
+        position < READERS / 2,
+        "{position} page requests were served before the ping"
+    );
 }

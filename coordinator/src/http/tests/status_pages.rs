@@ -28,7 +28,7 @@ async fn page(fixture: &Fixture, monitors: &[String], title: &str) -> StatusPage
     };
     let actor = Actor::coordinator();
     let saved = fixture.engine.save_status_page(actor, draft, None).await;
-    saved.expect("a good draft")
+    saved.expect("the draft is valid")
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -109,7 +109,11 @@ async fn a_custom_domain_serves_only_its_page() {
     }
     assert_eq!(fixture.get(HOST, "/health/live").await.status, 200);
     assert!(fixture.pings(heartbeat.id).await.is_empty());
-    assert_eq!(fixture.get("x", &ping).await.status, 200, "by another name");
+    assert_eq!(
+        fixture.get("x", &ping).await.status,
+        200,
+        "the ping is accepted on another host"
+    );
     fixture.stop().await;
 }
 
@@ -193,7 +197,7 @@ async fn visitor_connections_are_closed_while_slots_are_scarce() {
         (head.contains("connection: close"), stream)
     };
     let (is_closed, first) = ask("x", "/status/acme/logo").await;
-    assert!(!is_closed, "there are enough");
+    assert!(!is_closed, "the connection stays open below the limit");
     let mut others = Vec::new();
     for _ in 0..=CONNECTION_LIMIT / 2 {
         others.push(TcpStream::connect(fixture.address).await.unwrap());

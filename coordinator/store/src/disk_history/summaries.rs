@@ -360,7 +360,7 @@ mod tests {
         while step(tables, now).unwrap() {
             steps += 1;
         }
-        assert!(steps > 4, "{steps} steps, each of them small");
+        assert!(steps > 4, "expected several small steps, got {steps}");
         for monitor in 0..monitors {
             let summarized = hours(tables, monitor, Time::FAR_FUTURE);
             assert_eq!(summarized.len(), 2, "{monitor}");

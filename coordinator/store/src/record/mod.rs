@@ -74,7 +74,7 @@ pub(super) fn frame(message: &impl Message) -> Vec<u8> {
     out.push(VERSION);
     message
         .encode(&mut out)
-        .expect("a vector takes any message");
+        .expect("writing to a vector cannot fail");
     out
 }
 

@@ -43,7 +43,7 @@ fn a_new_key_file_is_readable_only_by_its_owner() {
     let again = SecretKey::open(directory.path()).unwrap();
     assert_eq!(*again.unseal(&first.seal(b"x")).unwrap(), b"x");
     let names: Vec<_> = fs::read_dir(directory.path()).unwrap().collect();
-    assert_eq!(names.len(), 1, "no draft stays behind");
+    assert_eq!(names.len(), 1, "no temporary file remains");
 }
 
 #[test]

@@ -100,7 +100,7 @@ async fn a_backup_of_either_backend_is_restored_with_a_new_epoch() {
             .audit((Time::FAR_FUTURE, PendingId::START), 9)
             .await
             .unwrap();
-        assert!(audit.is_empty(), "the history is not part of it");
+        assert!(audit.is_empty(), "a backup excludes the history");
         opened.stores.close().await.unwrap();
         let again = backup::read(&file, &Plain).unwrap();
         let error = again.restore(&into, &[], NEW_EPOCH).unwrap_err();

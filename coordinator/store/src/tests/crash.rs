@@ -161,7 +161,7 @@ async fn the_child_commits_until_it_cannot() {
         assert_eq!(
             health.failure(),
             Some(error.clone()),
-            "the first error sticks"
+            "the first error is retained"
         );
         println!("refused {error}");
     }
@@ -227,7 +227,11 @@ impl ChildReport {
     /// one.
     async fn check(&self, directory: &Path) {
         let blobs = std::fs::read_dir(directory.join("state/blobs")).unwrap();
-        assert_eq!(blobs.count(), 0, "files that nobody syncs");
+        assert_eq!(
+            blobs.count(),
+            0,
+            "no blob files exist, because they are never synced"
+        );
         let (_data, opened) = open_directory(directory).await;
         let opened = opened.unwrap();
         let state = opened.state;
@@ -274,11 +278,14 @@ impl ChildReport {
         assert!(last >= self.ping, "{last} < {}", self.ping);
         assert!(
             last.is_multiple_of(PINGS_PER_GROUP),
-            "a group is whole: {last}"
+            "a group is stored atomically: {last}"
         );
         let logged = history.replay_pings(0, usize::MAX).await.unwrap();
         let first = logged.first().map_or(1, |ping| ping.seq);
-        assert!(first <= last / 2 + 1, "{first} is behind what is forgotten");
+        assert!(
+            first <= last / 2 + 1,
+            "ping {first} is the first in the log, so too many were pruned"
+        );
         let pings = |all: Vec<u64>| all.into_iter().map(|seq| ping_of(seq).ping);
         assert!(pings((first..=last).collect()).eq(logged));
         for heartbeat in 0..3 {

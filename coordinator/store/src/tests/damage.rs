@@ -147,7 +147,10 @@ async fn damage_every_file_of(store: &str) {
                     detected += 1;
                     if store == "state" {
                         let left = fs::read(directory.path().join(file)).unwrap();
-                        assert!(left == damaged, "{case}: neither mended nor thrown away");
+                        assert!(
+                            left == damaged,
+                            "{case}: the damaged file is left unchanged"
+                        );
                     }
                     assert!(
                         matches!(error, OpenError::Damaged { .. }),
@@ -221,7 +224,7 @@ async fn a_missing_history_is_replaced_only_on_request_and_the_state_is_kept() {
     fs::remove_dir_all(&history).unwrap();
     let (data, rejected) = open_directory(directory.path()).await;
     assert!(matches!(rejected, Err(OpenError::HistoryMissing { .. })));
-    assert!(!history.exists(), "the original can still be moved back");
+    assert!(!history.exists(), "no empty history directory is created");
 
     let reset = open_allowing_missing_history(&data, new_epoch(), Arc::new(Plain)).await;
     let Opened { stores, state } = reset.unwrap();
@@ -287,7 +290,7 @@ async fn a_state_older_than_the_history_is_detected() {
     fs::create_dir(directory.path().join("backups")).unwrap();
     fs::write(directory.path().join("backups/one.backup"), "x").unwrap();
     let error = match open_directory(directory.path()).await.1 {
-        Ok(_) => panic!("an older state was taken"),
+        Ok(_) => panic!("an outdated state store was accepted"),
         Err(error) => error.to_string(),
     };
     assert!(

@@ -62,7 +62,7 @@ async fn a_write_whose_response_was_lost_counts_as_committed() {
     assert_eq!(
         leader.stores.state.load().await.unwrap().revision,
         0,
-        "it is not written again"
+        "the commit is not written again"
     );
     assert_eq!(set(&leader, 2).await, Ok(2));
 }
@@ -76,7 +76,7 @@ async fn a_lost_commit_that_only_the_former_leader_knows_begins_one_new_epoch() 
     let second = take_over(&database, "b").await;
     assert!(
         set(&first, 2).await.is_err(),
-        "its last number is there again, of another term"
+        "the same commit number from another term is rejected"
     );
 
     assert_eq!(first.membership.read().await.unwrap().lease.holder, None);

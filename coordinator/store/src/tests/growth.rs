@@ -98,7 +98,7 @@ async fn a_month_of_alive_marks_and_checkpoints_leaves_the_state_as_small_as_bef
     let size = state.size().await.unwrap();
     assert!(size < STATE_MAX, "the state has {size} bytes");
     let left = history.replay_pings(0, usize::MAX).await.unwrap();
-    assert_eq!(left.len(), 100, "the newest group");
+    assert_eq!(left.len(), 100, "only the newest group remains");
     let last = DAYS * 24 * HEARTBEATS;
     assert_eq!(history.last_ping(), last);
     assert_eq!(

@@ -55,7 +55,7 @@ async fn assert_opens_intact(directory: &Path, expected: &State) {
     let opened = opened.unwrap();
     assert_eq!(opened.state, *expected);
     let pending = opened.stores.state.pending(9).await.unwrap();
-    assert_eq!(pending.len(), 1, "what is on its way to the history");
+    assert_eq!(pending.len(), 1, "the pending history entry is preserved");
     assert_eq!(blobs(directory), 0);
     assert_eq!(stores_in(directory), ["history", "state"]);
     opened.stores.close().await.unwrap();
@@ -64,7 +64,10 @@ async fn assert_opens_intact(directory: &Path, expected: &State) {
 #[tokio::test]
 async fn a_store_with_large_values_is_rewritten_on_open() {
     let (directory, state) = directory_with_large_values().await;
-    assert!(blobs(directory.path()) > 0, "as versions before left it");
+    assert!(
+        blobs(directory.path()) > 0,
+        "the fixture has blob files, as in earlier versions"
+    );
     assert_opens_intact(directory.path(), &state).await;
     assert_opens_intact(directory.path(), &state).await;
 }

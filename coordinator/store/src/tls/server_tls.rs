@@ -238,7 +238,10 @@ mod tests {
         assert!(!selects_built_in(&tls, Some("mon.example.org")));
         assert!(selects_built_in(&tls, Some("coordinator")));
         assert!(selects_built_in(&tls, Some("localhost")));
-        assert!(selects_built_in(&tls, None), "by address");
+        assert!(
+            selects_built_in(&tls, None),
+            "a connection without SNI uses the built-in certificate"
+        );
         tls.change(Some(certificate("coordinator")));
         assert!(!selects_built_in(&tls, Some("coordinator")));
         tls.change(None);

@@ -37,7 +37,7 @@ impl Document {
             kind,
             gzipped: gzipped.unwrap_or_default().into(),
             text: text.into(),
-            tag: HeaderValue::from_str(&tag).expect("it has hexadecimal digits only"),
+            tag: HeaderValue::from_str(&tag).expect("the ETag is a valid header value"),
             headers: HeaderMap::new(),
         }
     }

@@ -443,7 +443,7 @@ mod tests {
         assert_eq!(
             reason(None, Some(&observation)),
             "",
-            "what is up needs no reason"
+            "a passing check has no failure reason"
         );
         assert_eq!(reason(Some(&why), None), "503 Service Unavailable");
     }

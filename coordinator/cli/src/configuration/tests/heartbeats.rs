@@ -28,7 +28,7 @@ heartbeats:
 ",
     );
     let [nightly, billing] = &specs(&read)[..] else {
-        panic!("two heartbeats: {read:?}");
+        panic!("expected two heartbeats: {read:?}");
     };
     let every = match nightly.schedule {
         Some(v1::heartbeat_spec::Schedule::Every(every)) => Some(every),
@@ -38,10 +38,10 @@ heartbeats:
     assert_eq!(
         (nightly.grace, nightly.severity),
         (None, 0),
-        "defaults are left open"
+        "omitted settings remain unset"
     );
     let Some(v1::heartbeat_spec::Schedule::Cron(cron)) = &billing.schedule else {
-        panic!("times by cron: {billing:?}");
+        panic!("expected a cron schedule: {billing:?}");
     };
     assert_eq!(
         (cron.expression.as_str(), cron.time_zone.as_str()),

@@ -38,7 +38,7 @@ heartbeats:
     assert_eq!(route.scopes, [v1::Scope::Global as i32]);
     assert_eq!(route.then[0].after.unwrap().seconds, 300);
     let Some(v1::channel::Kind::Slack(slack)) = &read.channels[0].kind else {
-        panic!("it is one");
+        panic!("expected a Slack channel");
     };
     assert_eq!(slack.url, "https://hooks.example.com/x");
     let job = read.heartbeats[0].spec.clone().unwrap();
@@ -147,7 +147,7 @@ fn a_lookalike_character_is_reported_with_its_location() {
     let errors = parse_errors("heartbeats:\n  - name: a # “nightly”\n    evry: 25h\n").join("\n");
     assert!(
         !errors.contains("quote"),
-        "a comment breaks nothing: {errors}"
+        "quotes in a comment are not reported: {errors}"
     );
     let errors = parse_errors("heartbeats:\n\t- name: a\n").join("\n");
     assert!(errors.contains("2:") && errors.contains("tab"), "{errors}");

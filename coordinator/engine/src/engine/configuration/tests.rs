@@ -80,7 +80,7 @@ fn planned(
 }
 
 fn fields(plan: Result<CompactPlan, vigilmon_common::problem::Problems>) -> Vec<String> {
-    let problems = plan.expect_err("something is wrong");
+    let problems = plan.expect_err("planning fails");
     problems
         .as_slice()
         .iter()
@@ -276,7 +276,7 @@ fn a_plan_lists_the_monitors_that_it_leaves_unrouted() {
     let after = current.with(&plan);
     assert!(
         current.silenced_by(&after).names.is_empty(),
-        "without routes all are heard of"
+        "without routes, no monitor becomes unrouted"
     );
     let narrow = DesiredConfiguration {
         routes: vec![RouteDraft {

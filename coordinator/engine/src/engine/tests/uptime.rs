@@ -79,7 +79,10 @@ async fn downtime_equals_the_incident_duration_and_a_restart_leaves_a_gap() {
     world.observe(secs(60), &[down(), down(), down()]).await;
     world.observe(secs(60), &[UP, UP, UP]).await;
     let second = world.fixture.engine.incidents(false)[0].duration().unwrap();
-    assert!(second > secs(3600), "it never saw the site up meanwhile");
+    assert!(
+        second > secs(3600),
+        "the incident's duration includes the unobserved time"
+    );
     let uptime = world.uptime().await;
     assert_eq!(uptime.span.length() - uptime.observed, gap);
     assert_eq!(uptime.down, lasted + second - gap);
@@ -218,10 +221,18 @@ async fn paused_time_is_not_observed_time() {
     world.observe(secs(600), &[]).await;
     assert_eq!(world.uptime().await.observed, secs(300));
     pause(false).await;
-    assert_eq!(world.uptime().await.observed, secs(300), "nobody has voted");
+    assert_eq!(
+        world.uptime().await.observed,
+        secs(300),
+        "time without votes is not counted as observed"
+    );
     world.observe(secs(300), &[UP, UP, UP]).await;
     let uptime = world.uptime().await;
-    assert_eq!(uptime.observed, secs(600) + STEP, "from the last mark on");
+    assert_eq!(
+        uptime.observed,
+        secs(600) + STEP,
+        "observed time is counted from the last mark"
+    );
     assert_eq!(uptime.uptime().unwrap().to_string(), "100%");
     let recent = world.fixture.engine.uptime_lately(&[world.monitor]);
     assert_eq!(recent[&world.monitor], [uptime; 4]);

@@ -98,7 +98,7 @@ async fn the_smtp_reply_determines_whether_to_retry() {
             refusals,
         } = send(&relay).await.answer
         else {
-            panic!("{line} was no refusal");
+            panic!("expected a rejection for {line}");
         };
         for Refusal { failure, .. } in refusals {
             assert_eq!(failure.kind, kind, "{line}: {}", failure.text);
@@ -200,7 +200,7 @@ async fn an_unreachable_smtp_server_is_a_transient_failure() {
         )
         .await;
     let DeliveryOutcome::Failed(failure) = sent.answer else {
-        panic!("sent");
+        panic!("expected the delivery to fail");
     };
     assert_eq!(failure.kind, FailureKind::Transient, "{}", failure.text);
 }

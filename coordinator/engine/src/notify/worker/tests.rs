@@ -205,7 +205,11 @@ async fn a_failed_attempt_is_recorded_and_retried_with_the_same_key_and_body() {
     let got = receiver.received();
     assert_eq!(got[0].headers["webhook-id"], got[1].headers["webhook-id"]);
     assert_eq!(got[0].body, got[1].body);
-    assert_eq!(bench.reports(), [""], "it works, told once");
+    assert_eq!(
+        bench.reports(),
+        [""],
+        "the healthy channel is reported once"
+    );
 }
 
 #[tokio::test]
@@ -241,12 +245,12 @@ async fn a_hanging_channel_delays_only_its_own_notifications() {
         testkit::webhook_channel(2, &fast.url()),
     ];
     let bench = Fixture::start(channels, (1..=20).map(|id| test_entry(id, 1)).collect()).await;
-    wait_for("hanging attempts", || {
+    wait_for("the attempts to the slow receiver", || {
         (slow.received().len() >= 8).then_some(())
     })
     .await;
     bench.add(vec![test_entry(21, 2)]).await;
-    wait_for("the message", || {
+    wait_for("the notification", || {
         (!fast.received().is_empty()).then_some(())
     })
     .await;
@@ -269,11 +273,11 @@ async fn a_gone_endpoint_disables_its_channel_and_notifies_the_fallback() {
         ..test_entry(id, 1)
     };
     bench.add(vec![with_fallback(1)]).await;
-    wait_for("the copy", || {
+    wait_for("the fallback notification", || {
         (bench.inbox.messages().len() == 1).then_some(())
     })
     .await;
-    wait_for("the report", || {
+    wait_for("the channel status report", || {
         bench
             .reports()
             .contains(&"disable".to_owned())
@@ -281,11 +285,15 @@ async fn a_gone_endpoint_disables_its_channel_and_notifies_the_fallback() {
     })
     .await;
     bench.add(vec![with_fallback(2)]).await;
-    wait_for("the second copy", || {
+    wait_for("the second fallback notification", || {
         (bench.inbox.messages().len() == 2).then_some(())
     })
     .await;
-    assert_eq!(receiver.received().len(), 1, "nothing more is sent there");
+    assert_eq!(
+        receiver.received().len(),
+        1,
+        "the failed channel receives no further requests"
+    );
     let copy = &bench.inbox.messages()[0];
     assert_eq!(copy.subject, "DOWN: api.example.com/health (api)");
     assert!(
@@ -391,7 +399,7 @@ async fn the_final_record_contains_the_data_for_a_resend() {
         ..test_entry(2, 1)
     };
     let bench = Fixture::start(channels, vec![test_entry(1, 1)]).await;
-    wait_for("the refusal", || {
+    wait_for("the rejection", || {
         (!receiver.received().is_empty()).then_some(())
     })
     .await;
@@ -403,9 +411,15 @@ async fn the_final_record_contains_the_data_for_a_resend() {
             .map(|r| r.message.clone())
     };
     let first: Vec<_> = kept(1).collect();
-    assert_eq!(first[0], None, "it was not settled yet");
+    assert_eq!(
+        first[0], None,
+        "the record of a pending delivery has no message"
+    );
     assert_eq!(first[1].as_ref().unwrap().body, test_entry(1, 1).body);
-    assert!(kept(2).all(|kept| kept.is_none()), "too long to keep");
+    assert!(
+        kept(2).all(|kept| kept.is_none()),
+        "an oversized message is not stored"
+    );
     assert!(log.iter().all(|r| r.subject.starts_with("DOWN: ")));
 }
 
@@ -417,12 +431,12 @@ async fn a_due_escalation_step_is_passed_to_its_owner_instead_of_sent() {
     let inbox = testkit::channel(1, ChannelKind::Inbox);
     let mut bench = Fixture::start(vec![inbox], vec![step.clone()]).await;
     let step_reported = || (bench.reports() == ["step 1"]).then_some(());
-    wait_for("the question", step_reported).await;
+    wait_for("the due escalation step", step_reported).await;
     assert!(bench.inbox.messages().is_empty());
 
     step.body = body;
     bench.add(vec![step]).await;
-    wait_for("the message", || bench.inbox.messages().pop()).await;
+    wait_for("the notification", || bench.inbox.messages().pop()).await;
     bench.stop().await;
 }
 

@@ -35,7 +35,7 @@ async fn the_first_failing_result_makes_the_other_regions_check_now() {
     let (mut other, _) = fixture.agent(&west, "eu-west", boot(1)).await;
     let assigned = failing_agent.assignment().await;
     let Assigned::Known(assignment) = &assigned[0] else {
-        panic!("it is known")
+        panic!("expected a known assignment")
     };
     let mut failed = failing_agent.result(monitor, down());
     failed.meaning = assignment.meaning;
@@ -105,7 +105,7 @@ async fn a_backfill_is_stored_and_acked_and_changes_no_vote() {
     let (mut agent, welcome) = fixture.agent(&token, "us-east", boot(1)).await;
     let assigned = agent.assignment().await;
     let Assigned::Known(assignment) = &assigned[0] else {
-        panic!("it is known")
+        panic!("expected a known assignment")
     };
     let mut failed = agent.result(monitor, down());
     failed.meaning = assignment.meaning;

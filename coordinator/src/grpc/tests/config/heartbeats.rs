@@ -88,7 +88,7 @@ async fn exported_heartbeats_omit_tokens_and_match_the_stored_ones() {
     client.apply(apply(desired)).await.unwrap();
     let exported = exported(&mut client).await;
     let [nightly] = &exported.heartbeats[..] else {
-        panic!("one heartbeat: {exported:?}");
+        panic!("expected one heartbeat: {exported:?}");
     };
     assert_eq!(nightly.name, "nightly");
     assert_eq!(nightly.ping_url, "");

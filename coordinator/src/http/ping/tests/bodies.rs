@@ -60,7 +60,7 @@ async fn a_long_body_is_accepted() {
     assert_eq!(
         fixture.send(&request).await.status,
         404,
-        "who sends all hears why"
+        "a client that sends the entire body receives the error response"
     );
     fixture.stop().await;
 }
@@ -85,7 +85,10 @@ async fn expect_100_continue_is_supported() {
     stream.read_to_string(&mut rest).await.unwrap();
     assert_eq!(TestResponse::read(&rest).body, "OK");
     let rejected = fixture.send(head("/ping/nobody").as_bytes()).await;
-    assert_eq!(rejected.status, 404, "nothing is sent in vain");
+    assert_eq!(
+        rejected.status, 404,
+        "the request is rejected before its body is sent"
+    );
     assert_eq!(fixture.pings(heartbeat.id).await[0].body_size, 4);
     fixture.stop().await;
 }
@@ -108,7 +111,7 @@ async fn a_ping_counts_if_the_client_disconnects_mid_body() {
     };
     tokio::time::timeout(TEST_TIMEOUT, stored)
         .await
-        .expect("it counts");
+        .expect("the ping is stored");
     let ping = fixture.pings(heartbeat.id).await.remove(0);
     assert_eq!(
         (ping.signal.to_string().as_str(), ping.body_size),

@@ -14,7 +14,7 @@ async fn read_until_eof(stream: &mut TcpStream) -> String {
     let read = stream.read_to_string(&mut text);
     tokio::time::timeout(TEST_TIMEOUT, read)
         .await
-        .expect("in time")
+        .expect("the read finishes before the timeout")
         .unwrap();
     text
 }
@@ -81,7 +81,7 @@ async fn a_ping_counts_if_the_client_does_not_read_the_response() {
     };
     tokio::time::timeout(TEST_TIMEOUT, stored)
         .await
-        .expect("all of them count");
+        .expect("all pings are stored");
     fixture.stop().await;
 }
 
@@ -137,7 +137,7 @@ async fn a_ping_delayed_by_the_connection_limit_is_not_missed() {
     assert_eq!(response.status, 200);
     assert!(
         fixture.engine.incidents(false).is_empty(),
-        "nobody was alarmed"
+        "no incident opens"
     );
     // Below the connection limit, an absent ping counts as missed.
     let missed = async {
@@ -147,7 +147,7 @@ async fn a_ping_delayed_by_the_connection_limit_is_not_missed() {
     };
     tokio::time::timeout(TEST_TIMEOUT, missed)
         .await
-        .expect("a miss");
+        .expect("the missed ping is detected");
     fixture.stop().await;
 }
 

@@ -191,7 +191,7 @@ async fn a_rotated_token_is_valid_during_the_overlap() {
     assert_eq!(
         status(&heartbeat.token).await,
         404,
-        "a third one is dropped"
+        "only one previous token stays valid"
     );
     fixture
         .engine
@@ -257,10 +257,10 @@ async fn ping_formats_of_other_tools_keep_their_meaning() {
     let signals: Vec<_> = pings.iter().map(|ping| ping.signal).collect();
     assert_eq!(signals, cases.map(|(_, _, signal)| signal));
     assert_eq!(pings[2].rid.as_deref(), Some("a"));
-    assert_eq!(pings[0].body_size, 9, "its message");
+    assert_eq!(pings[0].body_size, 9, "the message is stored as the body");
     assert_eq!(pings[0].message.as_deref(), Some("disk full"));
     assert!(pings[1..].iter().all(|ping| ping.message.is_none()));
-    assert_eq!(pings[1].body_size, 0, "which says nothing");
+    assert_eq!(pings[1].body_size, 0, "a default message is not stored");
     fixture.stop().await;
 }
 

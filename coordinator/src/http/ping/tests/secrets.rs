@@ -67,7 +67,7 @@ async fn no_token_is_logged_at_any_level() {
     fixture.stop().await;
 
     let log = String::from_utf8(captured.0.lock().unwrap().clone()).unwrap();
-    assert!(log.contains("TRACE"), "much is logged");
+    assert!(log.contains("TRACE"), "the log includes the TRACE level");
     for secret in [token.as_str(), key.as_str(), foreign] {
         // Ignore the test's own HTTP client, which logs its URLs.
         let leak = log

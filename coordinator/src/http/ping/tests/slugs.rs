@@ -116,13 +116,21 @@ async fn heartbeat_creation_by_ping_is_limited() {
     let rejected = make(CREATED_BY_SLUG_MAX).await;
     assert_eq!(rejected.status, 403);
     assert!(rejected.body.contains("100 heartbeats"), "{rejected:?}");
-    assert_eq!(make(7).await.status, 200, "those that exist go on");
+    assert_eq!(
+        make(7).await.status,
+        200,
+        "existing heartbeats still accept pings"
+    );
     let actor = Actor::coordinator();
     fixture
         .engine
         .remove_heartbeat(actor, "job-7", None)
         .await
         .unwrap();
-    assert_eq!(make(CREATED_BY_SLUG_MAX).await.status, 201, "room was made");
+    assert_eq!(
+        make(CREATED_BY_SLUG_MAX).await.status,
+        201,
+        "deleting a heartbeat frees capacity"
+    );
     fixture.stop().await;
 }

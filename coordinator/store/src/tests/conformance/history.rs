@@ -135,7 +135,7 @@ async fn groups_are_numbered_and_replayed_in_order(fixture: &mut Fixture) {
     assert_eq!(
         history.append(&[]).await.unwrap(),
         HistoryNo(5),
-        "nothing to store"
+        "an empty append keeps the history number"
     );
     fixture.reopen().await;
     let history = &fixture.stores.history;
@@ -430,7 +430,7 @@ async fn settling_ends_while_records_keep_arriving(fixture: &mut Fixture) {
     };
     tokio::select! {
         moved = fixture.stores.settle() => assert!(moved.unwrap() > 0),
-        () = load => panic!("settling lasted as long as the load"),
+        () = load => panic!("settling did not finish under load"),
     }
 }
 
@@ -451,7 +451,11 @@ async fn records_reach_the_history_once(fixture: &mut Fixture) {
     fixture.stores.state.commit(changes).await.unwrap();
     let newest = (Time::FAR_FUTURE, PendingId::START);
     let all: Vec<String> = (0..600).rev().map(|n| action(n).name).collect();
-    assert_eq!(audit(fixture, newest, 1000).await, all, "on their way");
+    assert_eq!(
+        audit(fixture, newest, 1000).await,
+        all,
+        "pending audit entries are included"
+    );
     fixture.reopen().await;
     // Simulate a crash between the writes to the two stores: the same records arrive again.
     let pending = fixture.stores.state.pending(700).await.unwrap();

@@ -104,7 +104,7 @@ async fn the_ring_keeps_100_pings_even_if_one_group_wraps_around(fixture: &mut F
     assert_eq!(
         numbers(pings_of(fixture, 1).await),
         expected,
-        "71 was another's"
+        "ping 71 belongs to another heartbeat"
     );
     append(fixture, 1, 151..=600).await;
     for _ in 0..2 {
@@ -116,7 +116,7 @@ async fn the_ring_keeps_100_pings_even_if_one_group_wraps_around(fixture: &mut F
     assert_eq!(
         replayed(fixture, 0, usize::MAX).await.len(),
         600,
-        "the log has all"
+        "the log contains all pings"
     );
 }
 
@@ -140,7 +140,7 @@ async fn bodies_are_kept_until_they_are_dropped(fixture: &mut Fixture) {
     assert_eq!(
         pings_of(fixture, 1).await.len(),
         6,
-        "the pings themselves stay"
+        "the pings are retained"
     );
 }
 
@@ -168,7 +168,7 @@ async fn log_truncation_removes_whole_groups_and_keeps_the_newest(fixture: &mut 
     assert_eq!(
         forget(fixture, 2).await.first(),
         Some(&1),
-        "3 is still wanted"
+        "ping 3 is still needed"
     );
     assert_eq!(forget(fixture, 7).await, [7, 8, 9, 12, 13, 14]);
     fixture.reopen().await;
@@ -179,12 +179,16 @@ async fn log_truncation_removes_whole_groups_and_keeps_the_newest(fixture: &mut 
     assert_eq!(
         fixture.stores.history.last_ping(),
         14,
-        "numbers go on from here"
+        "the last sequence number is retained"
     );
     assert_eq!(replayed(fixture, 13, 9).await, [14]);
     append(fixture, 1, 15..=15).await;
     assert_eq!(forget(fixture, 14).await, [15]);
-    assert_eq!(pings_of(fixture, 1).await.len(), 13, "the ring stays");
+    assert_eq!(
+        pings_of(fixture, 1).await.len(),
+        13,
+        "the ring buffer is retained"
+    );
     assert_eq!(body(fixture, 1).await.as_deref(), Some("1"));
 }
 
@@ -205,7 +209,7 @@ async fn pings_of_a_removed_heartbeat_are_gone(fixture: &mut Fixture) {
     assert_eq!(
         replayed(fixture, 118, 2).await,
         [119, 120],
-        "the log is as it was"
+        "the log is unchanged"
     );
     append(fixture, 1, 131..=131).await;
     assert_eq!(pings_of(fixture, 1).await, [samples::ping(1, 131, 131)]);

@@ -306,7 +306,7 @@ async fn heartbeat_records_persist_until_removed(fixture: &mut Fixture) {
     assert_eq!(left, [second]);
     let left: Vec<_> = state.heartbeat_durables.into_keys().collect();
     assert_eq!(left, [second]);
-    assert_eq!(state.monitors.len(), 1, "a monitor is another thing");
+    assert_eq!(state.monitors.len(), 1, "the monitor is not removed");
 }
 
 async fn an_open_incident_is_loaded_with_its_heartbeat(fixture: &mut Fixture) {

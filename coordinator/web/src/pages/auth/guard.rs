@@ -309,7 +309,7 @@ mod tests {
             ("origin", "http://10.0.0.5:9000"),
             ("host", "10.0.0.5:8440")
         ]));
-        assert!(!from(&[]), "browsers say where a form comes from");
+        assert!(!from(&[]), "a request without origin headers is rejected");
     }
 
     #[test]

@@ -153,7 +153,7 @@ fn editors_see_the_ping_url_and_viewers_do_not() {
         assert!(page.contains("every day at 02:00, Europe/Berlin"));
         assert!(
             !page.contains(" style="),
-            "the policy allows no styles in a page"
+            "the Content Security Policy forbids inline styles"
         );
     }
 }

@@ -78,7 +78,7 @@ fn references_between_routes_heartbeats_and_channels_resolve_in_any_order() {
     desired.routes[0].monitors = vec![id];
     assert!(
         planned(&current, &desired).unwrap().is_empty(),
-        "by id as well"
+        "a reference by ID also produces an empty plan"
     );
 }
 
@@ -131,7 +131,7 @@ fn a_monitor_cannot_become_a_heartbeat_or_vice_versa() {
     assert_eq!(
         fields(planned(&current, &swapped)).len(),
         2,
-        "not by pruning either"
+        "the swap is also rejected with pruning"
     );
 }
 
@@ -234,7 +234,10 @@ fn a_new_heartbeat_needs_a_slug_that_is_unique_after_the_plan() {
             ),
         ]
     );
-    assert_eq!(reported[0].0, "heartbeats[3].name", "that is no name");
+    assert_eq!(
+        reported[0].0, "heartbeats[3].name",
+        "the invalid name is reported"
+    );
 
     // A heartbeat that the same apply prunes frees its slug. Existing heartbeats keep theirs.
     desired = with_heartbeats(vec![heartbeat("db.backup")]);

@@ -24,7 +24,7 @@ async fn slowly_applying_a_downtime_does_not_count_as_another_downtime() {
     let commits = fixture.state.commits() - before;
     assert!(
         (4..8).contains(&commits),
-        "told once, and marked: {commits}"
+        "only one notification and the liveness marks are committed: {commits}"
     );
     fixture.settle().await;
     let mark = fixture.stores.state.load().await.unwrap().alive.unwrap();
@@ -75,7 +75,11 @@ async fn a_crash_right_after_a_pause_leaves_no_heartbeat_listed() {
     let fixture = fixture.crash_and_restart(secs(300)).await;
     fixture.fire_deadline().await;
     let listed = |fixture: &Fixture| !fixture.engine.incidents(true).is_empty();
-    fixture.until("it is listed", || listed(&fixture)).await;
+    fixture
+        .until("the downtime incident lists the heartbeat", || {
+            listed(&fixture)
+        })
+        .await;
     // Commit the pause as the fleet owner does, without notifying the heartbeat owner.
     let state = fixture.stores.state.load().await.unwrap();
     let mut paused = state.heartbeats[&job].clone();
@@ -88,7 +92,9 @@ async fn a_crash_right_after_a_pause_leaves_no_heartbeat_listed() {
     fixture.stores.state.commit(vec![pause]).await.unwrap();
     let fixture = fixture.crash_and_restart(secs(1)).await;
     assert_eq!(fixture.status(job).await, HeartbeatStatus::Paused);
-    fixture.until("it is over", || !listed(&fixture)).await;
+    fixture
+        .until("the downtime incident is resolved", || !listed(&fixture))
+        .await;
     fixture.stop().await;
 }
 
@@ -128,7 +134,7 @@ async fn downtime_continues_and_no_deadline_fires_until_the_servers_open() {
     fixture.pass(secs(10)).await;
     assert!(
         fixture.engine.incidents(false).is_empty(),
-        "moved by the whole of it"
+        "the deadline moves by the entire downtime"
     );
     fixture.fire_deadline().await;
     assert_eq!(fixture.engine.incidents(true).len(), 1);

@@ -9,7 +9,7 @@ use crate::engine::testkit::{Fixture, every, secs};
 fn affected(incident: &Incident) -> Vec<String> {
     match &incident.subject {
         Subject::System(facts) => facts.affected.clone(),
-        Subject::Monitor(_) => panic!("a system incident"),
+        Subject::Monitor(_) => panic!("expected a system incident"),
     }
 }
 
@@ -77,7 +77,9 @@ async fn heartbeats_due_during_a_long_period_at_the_connection_limit_are_reporte
         let all = fixture.engine.incidents(true);
         all.len() == 1 && affected(&all[0]) == names
     };
-    fixture.until("it is told", || listed(&["first"])).await;
+    fixture
+        .until("the system incident opens", || listed(&["first"]))
+        .await;
     let incident = fixture.only_incident();
     assert_eq!(incident.reason.code, ReasonCode::OwnDowntime);
     let text = &incident.reason.text;
@@ -86,30 +88,40 @@ async fn heartbeats_due_during_a_long_period_at_the_connection_limit_are_reporte
     assert_eq!(incident.started_at, since);
     fixture.pass(secs(60)).await;
     fixture
-        .until("the second joins", || listed(&["first", "second"]))
+        .until("the incident also lists the second heartbeat", || {
+            listed(&["first", "second"])
+        })
         .await;
     // A ping that arrives despite the limit still counts.
     fixture.ping(second, Signal::Success).await;
     fixture.pass(secs(2)).await;
     fixture
-        .until("the second left", || listed(&["first"]))
+        .until("the incident no longer lists the second heartbeat", || {
+            listed(&["first"])
+        })
         .await;
     drop(reached);
     fixture.settle().await;
     fixture.pass(secs(20)).await;
     fixture
-        .until("it is over", || {
+        .until("the downtime incident is resolved", || {
             let text = fixture.only_incident().reason.text.clone();
             text.contains("could not receive pings from")
         })
         .await;
     let unobserved = fixture.engine.heartbeat_views(Some(vec![first])).await;
     assert!(unobserved.unwrap()[&first].unobserved.is_some());
-    assert_eq!(fixture.notifications(), ["system.opened"], "told once");
+    assert_eq!(
+        fixture.notifications(),
+        ["system.opened"],
+        "only one notification is sent"
+    );
     fixture.ping(first, Signal::Success).await;
     fixture.pass(secs(2)).await;
     fixture
-        .until("all is well", || fixture.engine.incidents(true).is_empty())
+        .until("all incidents are resolved", || {
+            fixture.engine.incidents(true).is_empty()
+        })
         .await;
     assert_eq!(
         fixture.notifications(),
@@ -129,7 +141,10 @@ async fn a_shutdown_at_the_connection_limit_stores_the_earlier_liveness_mark() {
     fixture.engine.intake().close();
     let fixture = fixture.restart(secs(10)).await;
     let mark = fixture.stores.state.load().await.unwrap().alive.unwrap();
-    assert!(mark >= fixture.now() - secs(1), "marked anew: {mark:?}");
+    assert!(
+        mark >= fixture.now() - secs(1),
+        "the liveness mark is updated: {mark:?}"
+    );
     // The deadline moved by the time at the limit plus the restart.
     fixture.pass(secs(20)).await;
     assert!(fixture.engine.incidents(false).is_empty());

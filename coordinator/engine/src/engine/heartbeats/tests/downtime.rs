@@ -11,14 +11,14 @@ use crate::engine::testkit::{Fixture, by, every, secs};
 fn open_downtime_incident(fixture: &Fixture) -> Option<Arc<Incident>> {
     let mut all = fixture.engine.incidents(true);
     all.retain(|one| one.reason.code == ReasonCode::OwnDowntime);
-    assert!(all.len() <= 1, "one at a time");
+    assert!(all.len() <= 1, "at most one downtime incident is open");
     all.pop()
 }
 
 fn affected(incident: &Incident) -> Vec<String> {
     match &incident.subject {
         Subject::System(facts) => facts.affected.clone(),
-        Subject::Monitor(_) => panic!("a system incident"),
+        Subject::Monitor(_) => panic!("expected a system incident"),
     }
 }
 
@@ -33,7 +33,7 @@ async fn heartbeats_due_during_downtime_are_listed_and_do_not_alert() {
     let fixture = fixture.crash_and_restart(secs(300)).await;
     fixture.fire_deadline().await;
     fixture
-        .until("it is listed", || {
+        .until("the downtime incident lists the heartbeat", || {
             open_downtime_incident(&fixture).is_some()
         })
         .await;
@@ -50,7 +50,7 @@ async fn heartbeats_due_during_downtime_are_listed_and_do_not_alert() {
     assert_eq!(
         fixture.engine.incidents(true).len(),
         1,
-        "no alarm beside it"
+        "only the downtime incident is open"
     );
     assert_eq!(fixture.notifications(), ["system.opened"]);
 
@@ -59,11 +59,13 @@ async fn heartbeats_due_during_downtime_are_listed_and_do_not_alert() {
     fixture.ping(job, Signal::Success).await;
     fixture.settle().await;
     fixture
-        .until("it is over", || open_downtime_incident(&fixture).is_none())
+        .until("the downtime incident is resolved", || {
+            open_downtime_incident(&fixture).is_none()
+        })
         .await;
     fixture.pass(secs(62)).await;
     let missed = fixture.engine.incidents(true);
-    assert_eq!(missed.len(), 1, "the next one counts again");
+    assert_eq!(missed.len(), 1, "the next missed ping opens an incident");
     assert_eq!(missed[0].reason.code, ReasonCode::HeartbeatMissed);
     fixture.stop().await;
 }
@@ -83,7 +85,7 @@ async fn later_heartbeats_are_listed_without_another_notification() {
     let fixture = fixture.crash_and_restart(secs(45)).await;
     fixture.fire_deadline().await;
     fixture
-        .until("the first is listed", || {
+        .until("the incident lists the first heartbeat", || {
             open_downtime_incident(&fixture).is_some()
         })
         .await;
@@ -91,7 +93,7 @@ async fn later_heartbeats_are_listed_without_another_notification() {
     assert_eq!(affected(&incident), ["first"]);
     fixture.pass(secs(20)).await;
     fixture
-        .until("the second joins", || {
+        .until("the incident also lists the second heartbeat", || {
             open_downtime_incident(&fixture).is_some_and(|i| affected(&i).len() == 2)
         })
         .await;
@@ -115,7 +117,9 @@ async fn later_heartbeats_are_listed_without_another_notification() {
         .unwrap();
     fixture.settle().await;
     fixture
-        .until("both left", || open_downtime_incident(&fixture).is_none())
+        .until("the downtime incident is resolved", || {
+            open_downtime_incident(&fixture).is_none()
+        })
         .await;
     assert_eq!(
         fixture.notifications(),
@@ -133,7 +137,7 @@ async fn a_manually_resolved_downtime_incident_does_not_reopen_after_a_restart()
     let fixture = fixture.crash_and_restart(secs(300)).await;
     fixture.fire_deadline().await;
     fixture
-        .until("it is listed", || {
+        .until("the downtime incident lists the heartbeat", || {
             open_downtime_incident(&fixture).is_some()
         })
         .await;
@@ -175,7 +179,7 @@ async fn a_forward_clock_step_does_not_alert_and_a_backward_step_preserves_perio
     // A clock step initially looks like a process stall.
     fixture.pass(secs(8)).await;
     fixture
-        .until("it is listed", || {
+        .until("the downtime incident lists the heartbeat", || {
             open_downtime_incident(&fixture).is_some()
         })
         .await;
@@ -183,7 +187,9 @@ async fn a_forward_clock_step_does_not_alert_and_a_backward_step_preserves_perio
     fixture.ping(job, Signal::Success).await;
     fixture.settle().await;
     fixture
-        .until("it is over", || open_downtime_incident(&fixture).is_none())
+        .until("the downtime incident is resolved", || {
+            open_downtime_incident(&fixture).is_none()
+        })
         .await;
 
     fixture.pass(secs(10)).await;
@@ -192,7 +198,7 @@ async fn a_forward_clock_step_does_not_alert_and_a_backward_step_preserves_perio
     assert!(fixture.engine.incidents(true).is_empty());
     fixture.fire_deadline().await;
     let open = fixture.engine.incidents(true);
-    assert_eq!(open.len(), 1, "a period waits no longer for the clock");
+    assert_eq!(open.len(), 1, "a clock step does not extend the period");
     assert_eq!(open[0].reason.code, ReasonCode::HeartbeatMissed);
     fixture.stop().await;
 }
@@ -209,7 +215,7 @@ async fn one_notification_counts_all_listed_heartbeats() {
     let fixture = fixture.crash_and_restart(secs(300)).await;
     fixture.fire_deadline().await;
     fixture
-        .until("all are listed", || {
+        .until("the incident lists all heartbeats", || {
             open_downtime_incident(&fixture).is_some()
         })
         .await;

@@ -83,7 +83,7 @@ async fn a_rename_keeps_everything_but_the_name() {
     assert!(matches!(stale.unwrap_err(), CommandError::Conflict { .. }));
     fixture.pass(secs(32)).await;
     let Subject::Monitor(facts) = &fixture.only_incident().subject else {
-        panic!("of a heartbeat")
+        panic!("expected a heartbeat incident")
     };
     assert_eq!(
         (facts.name.as_str(), facts.kind.as_str()),
@@ -113,7 +113,7 @@ async fn pausing_resolves_the_incident_and_resuming_restarts_the_deadline() {
     assert_eq!(
         fixture.status(job).await,
         HeartbeatStatus::Paused,
-        "only recorded"
+        "a ping does not resume the heartbeat"
     );
     let fixture = fixture.restart(secs(1)).await;
     assert_eq!(fixture.status(job).await, HeartbeatStatus::Paused);
@@ -175,7 +175,7 @@ async fn an_incident_can_be_acknowledged_but_resolving_it_requires_force() {
     assert_eq!(
         fixture.engine.incidents(true).len(),
         0,
-        "its silence is known"
+        "no incident reopens after a forced resolution"
     );
     fixture.ping(job, Signal::Success).await;
     fixture.pass(secs(62)).await;
@@ -214,7 +214,10 @@ async fn a_replaced_token_stays_valid_for_its_overlap_despite_another_rotation()
     rotate("third", None).await.unwrap();
     assert!(found("second") && found("third"));
     rotate("fifth", Some(Duration::ZERO)).await.unwrap();
-    assert!(!found("second") && !found("third"), "both end at once");
+    assert!(
+        !found("second") && !found("third"),
+        "both previous tokens expire immediately"
+    );
     let stored = fixture.engine.heartbeat("nightly").unwrap();
     assert_eq!(stored.tokens.len(), 1);
     let long = rotate("sixth", Some(OVERLAP_MAX + secs(1))).await;
@@ -300,7 +303,10 @@ async fn routes_and_notify_apply_to_heartbeats_and_prevent_channel_removal() {
         "{rejected}"
     );
     fixture.ping(other, Signal::Fail).await;
-    assert!(fixture.rows().is_empty(), "the only route takes another");
+    assert!(
+        fixture.rows().is_empty(),
+        "the only route does not match this heartbeat"
+    );
     fixture.ping(job, Signal::Fail).await;
     let mut to: Vec<_> = fixture.rows().iter().map(|entry| entry.channel).collect();
     to.sort();

@@ -29,13 +29,13 @@ async fn a_missed_ping_opens_one_incident_and_notifies_each_channel_once() {
     fixture.pass(secs(600)).await;
     assert!(
         fixture.engine.incidents(false).is_empty(),
-        "never pinged: no alarm"
+        "no incident opens before the first ping"
     );
     fixture.ping(job, Signal::Success).await;
     fixture.pass(secs(60)).await;
     assert!(
         fixture.engine.incidents(false).is_empty(),
-        "the deadline itself is in time"
+        "the heartbeat is not late at the exact deadline"
     );
     fixture.fire_deadline().await;
     let open = fixture.only_incident();
@@ -49,7 +49,11 @@ async fn a_missed_ping_opens_one_incident_and_notifies_each_channel_once() {
     assert_eq!(statuses, HeartbeatStatus::Down);
 
     fixture.pass(secs(600)).await;
-    assert_eq!(fixture.notifications().len(), 2, "once is enough");
+    assert_eq!(
+        fixture.notifications().len(),
+        2,
+        "the notifications are not repeated"
+    );
     let at = fixture.now();
     fixture.ping(job, Signal::Success).await;
     let closed = fixture.only_incident();
@@ -89,7 +93,7 @@ async fn a_deadline_waits_for_a_ping_that_is_being_read_and_for_no_longer() {
     fixture.pass(secs(4)).await;
     assert!(
         fixture.engine.incidents(false).is_empty(),
-        "its body still comes"
+        "no incident opens while a ping's body is being received"
     );
     fixture.finish(in_flight, Signal::Success).await.unwrap();
     fixture.pass(secs(50)).await;

@@ -82,7 +82,7 @@ async fn stored_pings_per_second_are_limited_and_survive_a_crash() {
     let counted = &fixture.engine.metrics().heartbeats.pings;
     let (accepted, thinned) = (counted.accepted.get(), counted.thinned.get());
     assert_eq!(accepted + thinned, all as u64);
-    assert!(accepted <= limit, "{accepted} of {all}");
+    assert!(accepted <= limit, "{accepted} of {all} pings were accepted");
     let logged = fixture.stores.history.replay_pings(0, usize::MAX).await;
     let logged = logged.unwrap().len();
     assert!(logged <= usize::try_from(accepted).unwrap() + 4 * (GROUPS + 1));
@@ -131,7 +131,11 @@ async fn the_oldest_body_is_evicted_and_counted_at_the_size_limit_even_after_a_c
     with_body(&fixture, hourly, "rows: 3").await;
     assert_eq!(body(&fixture, nightly, 1).await, None);
     let history = &fixture.stores.history;
-    assert_eq!(history.ping_body(oldest).await.unwrap(), None, "it is gone");
+    assert_eq!(
+        history.ping_body(oldest).await.unwrap(),
+        None,
+        "the oldest body is deleted"
+    );
     assert_eq!(body(&fixture, hourly, 1).await.unwrap(), "rows: 2");
     assert_eq!(body(&fixture, hourly, 2).await.unwrap(), "rows: 3");
     assert_eq!(dropped(&fixture).await, "1");
@@ -140,7 +144,7 @@ async fn the_oldest_body_is_evicted_and_counted_at_the_size_limit_even_after_a_c
     assert_eq!(
         dropped(&fixture).await,
         "0",
-        "what is gone does not go again"
+        "a deleted body is not dropped again"
     );
     with_body(&fixture, nightly, "rows: 4").await;
     assert_eq!(body(&fixture, hourly, 1).await, None);

@@ -64,7 +64,7 @@ async fn a_deadline_missed_before_a_crash_alerts_once_after_it() {
             .await;
         assert!(
             fixture.notifications().is_empty(),
-            "nothing leaves that is not on the disk"
+            "no notification is sent before its commit"
         );
         let fixture = fixture.crash_and_restart(secs(2)).await;
         fixture.pass(secs(120)).await;
@@ -85,7 +85,11 @@ async fn a_failure_ping_interrupted_by_a_crash_is_notified_once() {
         fixture.state.crash_at(when);
         let in_flight = fixture.engine.begin_ping(job);
         let response = fixture.finish(in_flight, Signal::Fail).await;
-        assert_eq!(response, Err(PingRefusal::Stopping), "it was not answered");
+        assert_eq!(
+            response,
+            Err(PingRefusal::Stopping),
+            "the ping is not acknowledged"
+        );
         let fixture = fixture.crash_and_restart(secs(2)).await;
         assert!(fixture.only_incident().is_open());
         let state = fixture.stores.state.load().await.unwrap();
@@ -141,14 +145,16 @@ async fn a_restore_reports_only_the_downtime_since_the_backup() {
     let fixture = fixture.crash_and_restart(secs(300)).await;
     fixture.fire_deadline().await;
     fixture
-        .until("it is told", || {
+        .until("the downtime is reported", || {
             fixture.notifications() == ["system.opened"]
         })
         .await;
     fixture.ping(job, Signal::Success).await;
     fixture.settle().await;
     fixture
-        .until("it is over", || fixture.notifications().len() == 2)
+        .until("the downtime incident is resolved", || {
+            fixture.notifications().len() == 2
+        })
         .await;
     fixture.pass(secs(5)).await;
 
@@ -158,7 +164,9 @@ async fn a_restore_reports_only_the_downtime_since_the_backup() {
     let start = time_of_day(&fixture);
     fixture.fire_deadline().await;
     fixture
-        .until("the new one is told", || fixture.notifications().len() == 3)
+        .until("the new incident's notification is sent", || {
+            fixture.notifications().len() == 3
+        })
         .await;
     let events = ["system.opened", "system.resolved", "system.opened"];
     assert_eq!(fixture.notifications(), events);
@@ -173,11 +181,17 @@ async fn a_restore_reports_only_the_downtime_since_the_backup() {
     fixture.ping(job, Signal::Success).await;
     fixture.settle().await;
     fixture
-        .until("it is over", || fixture.notifications().len() == 4)
+        .until("the downtime incident is resolved", || {
+            fixture.notifications().len() == 4
+        })
         .await;
     let fixture = fixture.restart(secs(1)).await;
     fixture.pass(secs(30)).await;
-    assert_eq!(fixture.notifications().len(), 4, "once is enough");
+    assert_eq!(
+        fixture.notifications().len(),
+        4,
+        "the notifications are not repeated"
+    );
     fixture.stop().await;
 }
 
@@ -191,7 +205,7 @@ async fn a_restore_does_not_repeat_an_already_reported_downtime() {
     let fixture = fixture.crash_and_restart(secs(300)).await;
     fixture.fire_deadline().await;
     fixture
-        .until("it is told", || {
+        .until("the downtime is reported", || {
             fixture.notifications() == ["system.opened"]
         })
         .await;
@@ -202,12 +216,14 @@ async fn a_restore_does_not_repeat_an_already_reported_downtime() {
     assert_eq!(
         fixture.notifications(),
         ["system.opened"],
-        "it goes on as it was"
+        "the incident continues without another notification"
     );
     fixture.ping(job, Signal::Success).await;
     fixture.settle().await;
     fixture
-        .until("it is over", || fixture.notifications().len() == 2)
+        .until("the downtime incident is resolved", || {
+            fixture.notifications().len() == 2
+        })
         .await;
     fixture.stop().await;
 }

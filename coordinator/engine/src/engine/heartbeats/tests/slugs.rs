@@ -68,7 +68,7 @@ async fn no_heartbeat_takes_the_slug_of_another() {
             "name: `DB.backup` has the same ping URL slug (`db-backup`) as heartbeat `db \
              backup`; choose a name that differs in more than case, spaces and punctuation",
         ],
-        "beside all else that is wrong"
+        "the slug conflict is reported with the other problems"
     );
     let edited = rename(&fixture, "web", "db_backup").await.unwrap_err();
     assert!(
@@ -80,13 +80,13 @@ async fn no_heartbeat_takes_the_slug_of_another() {
     assert_eq!(
         rename(&fixture, "db backup", "db.backup").await.unwrap(),
         "db.backup",
-        "its own slug"
+        "a heartbeat does not conflict with its own slug"
     );
     rename(&fixture, "db.backup", "db dump").await.unwrap();
     assert_eq!(
         rename(&fixture, "web", "db.backup").await.unwrap(),
         "db.backup",
-        "it is free again"
+        "the slug is available again"
     );
     fixture.stop().await;
 }

@@ -241,7 +241,10 @@ fn a_chart_is_cached_for_one_minute() {
     }
     let later = |secs| now() + Duration::from_secs(secs);
     assert!(charts.get(key(0), later(59)).is_some());
-    assert!(charts.get(key(99), later(59)).is_none(), "there is no room");
+    assert!(
+        charts.get(key(99), later(59)).is_none(),
+        "a full cache accepts no new chart"
+    );
     assert!(charts.get(key(0), later(60)).is_none());
     charts.put(key(99), later(60), &rendered);
     assert!(

@@ -56,7 +56,13 @@ fn sample<M>(key: &Key<M>) -> Vec<&'static str> {
     match &key.value {
         ValueType::Basic(_) => vec!["ann:a:b "],
         ValueType::Body(_) => vec!["\r\n{\r\n \"a\": 1 }\r\n"],
-        ValueType::Word(words, _) => vec![words.all.last().expect("it has words").0],
+        ValueType::Word(words, _) => vec![
+            words
+                .all
+                .last()
+                .expect("the key has at least one allowed value")
+                .0,
+        ],
         ValueType::Words(words, _) => words.list(),
         ValueType::Events(_) => vec!["opened", "system"],
         ValueType::Duration(_) => vec!["1h30m"],
