@@ -13,7 +13,7 @@ pub fn bytes<const N: usize>() -> [u8; N] {
     let mut out = [0; N];
     SysRng
         .try_fill_bytes(&mut out)
-        .expect("the operating system gives random bytes");
+        .expect("the operating system provides random bytes");
     out
 }
 

@@ -130,7 +130,7 @@ mod tests {
         assert_eq!(
             watchdog.load(Ordering::Relaxed),
             5,
-            "none while it is stuck"
+            "no watchdog notification is sent while the process is stuck"
         );
         stuck.store(false, Ordering::Relaxed);
         pass(20).await;

@@ -285,7 +285,7 @@ mod tests {
         assert_eq!(
             sessions.look(&[1; 32], T),
             Ok(()),
-            "looking uses nothing up"
+            "a lookup does not consume the link"
         );
         assert_eq!(sessions.follow(&[1; 32], T), Ok("admin"));
         assert_eq!(sessions.follow(&[1; 32], T), Err(LinkRefused::Used));
@@ -351,7 +351,7 @@ mod tests {
         assert_eq!(
             sessions.request(&[0; 32], now),
             None,
-            "the one idle longest"
+            "the least recently used session is evicted"
         );
         assert_eq!(sessions.request(&[255; 32], now), Some("quiet"));
     }
@@ -377,7 +377,11 @@ mod tests {
             assert!(sessions.request(&[2; 32], now).is_some());
             now = now + Duration::from_hours(24);
         }
-        assert_eq!(sessions.request(&[2; 32], now), None, "however busy");
+        assert_eq!(
+            sessions.request(&[2; 32], now),
+            None,
+            "an active session also expires"
+        );
 
         sessions.begin([3; 32], "viewer", T);
         sessions.end(&[3; 32]);

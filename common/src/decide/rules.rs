@@ -60,7 +60,7 @@ impl Rules {
         epoch: Epoch,
     ) -> Arc<Self> {
         let quorum = Quorum::new(spec.quorum, spec.regions.len())
-            .expect("a specification is made only with a quorum that its regions can make");
+            .expect("the quorum was validated against the monitor's regions");
         SHARED.intern(Cow::Owned(Self {
             constants,
             built_in,

@@ -204,7 +204,7 @@ mod tests {
         assert_eq!(granted, 50);
         assert!(
             budgets.take(agent(2), "h0", 1, Duration::ZERO),
-            "another agent has its own"
+            "each agent has its own budget"
         );
     }
 

@@ -150,7 +150,7 @@ mod tests {
         let incident = incidents.open.clone().unwrap();
         assert_eq!(key_of(&incident).as_deref(), Some("region_lost:us-east"));
         let Subject::System(facts) = &incident.subject else {
-            panic!("a system incident")
+            panic!("expected a system incident")
         };
         assert_eq!(facts.affected.len(), AFFECTED_MAX);
         let looking = ActionKind::Acknowledge("looking".to_owned());
@@ -178,7 +178,7 @@ mod tests {
         assert!(revise(&mut incident, cause(&["api", "web"])));
         assert!(!revise(&mut incident, cause(&["api", "web"])));
         let Subject::System(facts) = &incident.subject else {
-            panic!("a system incident")
+            panic!("expected a system incident")
         };
         assert_eq!(facts.affected, ["api", "web"]);
         assert_eq!(facts.summary, "2 suffer");

@@ -351,7 +351,7 @@ impl Body {
     /// The bytes that are signed and sent.
     #[must_use]
     pub fn to_json(&self) -> String {
-        serde_json::to_string(self).expect("every map in a body has text keys")
+        serde_json::to_string(self).expect("every map in a body has string keys")
     }
 
     /// Parses a stored payload.
@@ -383,7 +383,7 @@ impl Data {
     /// Serializes only the `data` object.
     #[must_use]
     pub fn to_json(&self) -> String {
-        serde_json::to_string(self).expect("every map in a body has text keys")
+        serde_json::to_string(self).expect("every map in a body has string keys")
     }
 }
 

@@ -325,10 +325,10 @@ mod tests {
         assert_eq!(
             again,
             Unrouted::default(),
-            "what was so before is not said again"
+            "already unrouted monitors are not reported again"
         );
         let added = silenced((watched().take(2), &after), (watched(), &after));
-        assert_eq!(names(&added), ["m-3"], "a new one is");
+        assert_eq!(names(&added), ["m-3"], "a new unrouted monitor is reported");
     }
 
     #[test]
@@ -355,7 +355,11 @@ mod tests {
         assert_eq!(reported, Unrouted::default());
         let narrow = routing(&[1], vec![of_team(route(1, &[1]), "core")]);
         let reported = silenced((watched(), &none), (watched(), &narrow));
-        assert_eq!(names(&reported), ["m-1"], "set up, and left out");
+        assert_eq!(
+            names(&reported),
+            ["m-1"],
+            "a monitor that the first route does not match is reported"
+        );
         let reported = silenced((watched(), &some), (watched(), &none));
         assert_eq!(
             (names(&reported), &*reported.remedy),

@@ -172,7 +172,8 @@ mod tests {
     #[test]
     fn slack_and_discord_keep_their_fields() {
         for service in [&SLACK, &DISCORD] {
-            let kind = post_to_wire(service, "x".to_owned()).expect("a field");
+            let kind =
+                post_to_wire(service, "x".to_owned()).expect("the service has its own field");
             assert_eq!(post_from_wire(&kind), Some((service, "x")));
         }
     }

@@ -169,7 +169,7 @@ mod tests {
         assert_eq!(
             key(steps(21, LIST_MAX)).unwrap(),
             "then[19].to",
-            "the total"
+            "the limit applies to the total of all steps"
         );
         let labels = (0..=LIST_MAX)
             .map(|n| (n.to_string(), String::new()))

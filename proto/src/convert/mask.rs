@@ -55,9 +55,10 @@ pub(super) fn merge<M: Message + Default>(
 ) -> M {
     let dynamic = |source: &M| {
         let descriptor = DESCRIPTORS.get_message_by_name(message);
-        let mut dynamic = DynamicMessage::new(descriptor.expect("callers name a message of ours"));
+        let mut dynamic =
+            DynamicMessage::new(descriptor.expect("callers pass the name of an API message"));
         let read = dynamic.transcode_from(source);
-        read.expect("it is the message of this name");
+        read.expect("the source has the named message type");
         dynamic
     };
     let (mut merged, update) = (dynamic(stored), dynamic(update));
@@ -83,7 +84,7 @@ pub(super) fn merge<M: Message + Default>(
         }
     }
     let merged = merged.transcode_to();
-    merged.expect("it was made of this message")
+    merged.expect("the merged message has the same type")
 }
 
 /// Copies one field. Returns false if the path is unknown.

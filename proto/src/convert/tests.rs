@@ -96,7 +96,10 @@ fn ages_are_counted_back_from_the_receipt() {
     let received = SENT + Duration::from_secs(3600);
     let got = result_from_wire(result_to_wire(&result, SENT), AGENT, received).unwrap();
     assert_eq!(received.since(got.started), SENT.since(result.started));
-    assert_eq!(got.run, result.run, "slots keep the agent's name for them");
+    assert_eq!(
+        got.run, result.run,
+        "the slot time is not adjusted for clock offset"
+    );
 }
 
 #[test]
@@ -176,7 +179,7 @@ fn a_monitor_of_an_unknown_kind_is_rejected_and_counts_in_the_digest() {
             Assigned::Unreadable { spec_hash, reject } => {
                 assert_eq!((spec_hash, reject.why), (77, RejectWhy::Unsupported));
             }
-            Assigned::Known(_) => panic!("nobody knows its kind"),
+            Assigned::Known(_) => panic!("expected an unknown check type"),
         }
     }
 }

@@ -28,7 +28,7 @@ impl Selection {
         if lists.is_empty() {
             return (Self(None), problems);
         }
-        let message = Message::find(message).expect("callers name a message of the API");
+        let message = Message::find(message).expect("callers pass the name of an API message");
         let mut selection = Self(Some(Vec::new()));
         for path in lists.iter().flat_map(|list| list.as_ref().split(',')) {
             match resolve(message, path.trim()) {

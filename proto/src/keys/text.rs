@@ -344,7 +344,9 @@ mod tests {
             | ValueType::Secret(_)
             | ValueType::Joined(_) => vec!["some text"],
             ValueType::Basic(_) => vec!["ann:a:b"],
-            ValueType::Word(words, _) => vec![words.all.last().expect("it has words").0],
+            ValueType::Word(words, _) => {
+                vec![words.all.last().expect("the word list is not empty").0]
+            }
             ValueType::Words(words, _) => words.list(),
             ValueType::Duration(_) => vec!["1h30m"],
             ValueType::Durations(_) => vec!["500ms", "2s"],

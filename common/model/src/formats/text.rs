@@ -286,7 +286,10 @@ mod tests {
         assert_eq!(torn, InvalidText::Binary { line: 2 });
         let half = &utf16("\u{feff}a\nb", u16::to_le_bytes)[..7];
         assert_eq!(decode(half), Err(InvalidText::Utf16 { line: 2 }));
-        assert!(decode(&[0xff, 0xfe, 0x00, 0xd8]).is_err(), "half a pair");
+        assert!(
+            decode(&[0xff, 0xfe, 0x00, 0xd8]).is_err(),
+            "an unpaired surrogate is invalid"
+        );
     }
 
     #[test]

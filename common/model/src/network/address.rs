@@ -201,7 +201,9 @@ impl AddressPolicy {
             v6(0, 1, 128),
             v6(0xfc00, 0, 7),
         ];
-        let net = |(ip, prefix)| IpNet::new(ip, prefix).expect("the prefixes fit their family");
+        let net = |(ip, prefix)| {
+            IpNet::new(ip, prefix).expect("the prefix lengths are valid for their address family")
+        };
         Self::new(ranges.into_iter().map(net).collect())
     }
 

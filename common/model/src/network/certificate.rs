@@ -276,7 +276,7 @@ mod tests {
             );
             let threshold = warnings
                 .reached(certificate, next)
-                .expect("it is reached now");
+                .expect("a threshold is reached at the next warning time");
             warned.push((
                 days_left(certificate.not_after, next),
                 threshold.as_secs_f64() / 86_400.0,

@@ -162,7 +162,7 @@ impl AssignedMonitors {
             index
         } else {
             self.entries.push(Some(entry));
-            u32::try_from(self.entries.len() - 1).expect("fewer than 2^32 monitors fit memory")
+            u32::try_from(self.entries.len() - 1).expect("there are fewer than 2^32 monitors")
         };
         self.index_by_id.insert(monitor, index);
         index

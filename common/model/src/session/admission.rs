@@ -222,7 +222,7 @@ mod tests {
         assert_eq!(
             fences.admit(agent, old),
             Ok(()),
-            "a reconnect is no replacement"
+            "a reconnect does not replace the agent process"
         );
         assert_eq!(fences.admit(agent, new), Ok(()));
         assert_eq!(fences.admit(agent, old), Err(Refusal::Replaced));

@@ -34,13 +34,13 @@ proptest! {
         prop_assert_eq!(world.agent.position(), Some(world.position()));
         let in_force: Vec<_> = world.applied.values().collect();
         prop_assert_eq!(in_force, world.fleet.values().collect::<Vec<_>>());
-        prop_assert_eq!(world.agent.unacked(), 0, "nothing wedges");
+        prop_assert_eq!(world.agent.unacked(), 0, "every result is acknowledged");
         // An acked result that a restore lost is less than five minutes old, so it is resent unless
         // its monitor was removed.
         let lost = world.acked.difference(&world.durable).count();
         prop_assert!(lost == 0 || lost <= world.refused, "{lost} acked results are lost");
         let settled = world.durable.len() + world.refused;
-        prop_assert!(settled as u64 >= world.produced, "every result is stored or refused");
+        prop_assert!(settled as u64 >= world.produced, "every result is stored or rejected");
         prop_assert_eq!(world.agent.dropped(), 0);
     }
 
@@ -55,7 +55,7 @@ proptest! {
             world.check_bounds(limits)?;
         }
         world.settle();
-        prop_assert_eq!(world.agent.unacked(), 0, "nothing wedges");
+        prop_assert_eq!(world.agent.unacked(), 0, "every result is acknowledged");
         // A full buffer may evict acked results before their five minutes are over.
         let stored = world.durable.union(&world.acked).count();
         let settled = (stored + world.refused) as u64 + world.agent.dropped();

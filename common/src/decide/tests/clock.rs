@@ -62,7 +62,11 @@ fn a_clock_set_forward_does_not_lengthen_a_failure() {
     world.advance_with(secs(240), &[down(), UP, UP]);
     assert_eq!(world.scope(), None);
     world.advance_with(secs(90), &[down(), UP, UP]);
-    assert_eq!(world.scope(), Some(Scope::Regional), "after five minutes");
+    assert_eq!(
+        world.scope(),
+        Some(Scope::Regional),
+        "a regional incident opens after five minutes"
+    );
 }
 
 #[test]
@@ -75,7 +79,7 @@ fn a_clock_step_does_not_age_votes() {
         assert_eq!((world.votes(), world.status()), ((0, 3), Status::Up));
         assert_eq!(world.state.status_summary().since, since.moved(by * 1000));
         world.advance(secs(80));
-        assert_eq!(world.votes(), (0, 0), "nor renews it");
+        assert_eq!(world.votes(), (0, 0), "a clock step does not renew a vote");
     }
 }
 

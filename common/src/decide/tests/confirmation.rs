@@ -61,7 +61,10 @@ fn a_second_down_result_in_a_row_1_s_after_the_first_confirms() {
     world.report(0, &down());
     world.advance(Duration::from_millis(999));
     world.report(0, &down());
-    assert!(confirmed(&world).is_empty(), "too soon to be a second look");
+    assert!(
+        confirmed(&world).is_empty(),
+        "the second result is too early to confirm the failure"
+    );
     world.advance(Duration::from_millis(1));
     world.report(0, &down());
     assert_eq!(world.scope(), Some(Scope::Global));
@@ -92,7 +95,7 @@ fn regions_that_fail_far_apart_do_not_confirm_each_other() {
     );
     world.report(0, &down());
     world.report(1, &down());
-    assert_eq!(confirmed(&world), [0], "90 s is more than W");
+    assert_eq!(confirmed(&world), [0], "90 s exceeds the vote window");
 }
 
 #[test]
@@ -121,7 +124,7 @@ fn a_down_vote_whose_newest_result_is_not_down_is_not_confirmed_and_confirms_non
     assert_eq!(
         world.votes(),
         (1, 2),
-        "one success of two: it still votes Down"
+        "the region still votes Down after one of two required successes"
     );
     world.report(1, &down());
     assert_eq!((confirmed(&world), world.scope()), (vec![], None));
@@ -157,10 +160,18 @@ fn an_always_failing_agent_does_not_confirm_its_neighbors_lost_packet() {
     world.report_from(agent(0, 1), &down());
     assert_eq!((world.votes(), world.scope()), ((1, 0), None));
     world.report_from(agent(0, 0), &down());
-    assert_eq!(world.scope(), None, "the round looked at both, once");
+    assert_eq!(
+        world.scope(),
+        None,
+        "each agent has failed only once in this round"
+    );
     world.advance(secs(1));
     world.report_from(agent(0, 1), &down());
-    assert_eq!(world.scope(), Some(Scope::Global), "repeated, it counts");
+    assert_eq!(
+        world.scope(),
+        Some(Scope::Global),
+        "a repeated failure confirms the vote"
+    );
 }
 
 #[test]

@@ -48,13 +48,17 @@ fn a_resumed_monitor_is_unknown_until_it_has_votes() {
     );
     world.advance(secs(1));
     world.report_all(&down());
-    assert_eq!(world.scope(), None, "nobody knows that it was ever up");
+    assert_eq!(
+        world.scope(),
+        None,
+        "without an earlier Up result, the failure needs confirmation"
+    );
     world.advance(secs(1));
     world.report_all(&down());
     assert_eq!(
         world.scope(),
         Some(Scope::Global),
-        "still down is news again"
+        "the continuing failure opens a new incident"
     );
 }
 

@@ -23,7 +23,10 @@ pub(super) fn check(
                     warning.about,
                     WarningAbout::CertificateExpiring { .. } | WarningAbout::DomainExpiring { .. }
                 );
-                assert!(is_expiring || open.is_none(), "an incident says more");
+                assert!(
+                    is_expiring || open.is_none(),
+                    "only expiry warnings are raised during an incident"
+                );
             }
             Effect::Save => {}
         }
@@ -31,7 +34,7 @@ pub(super) fn check(
     let ids = (open.map(|i| i.id), state.incident().map(|i| i.id));
     assert_eq!(
         ids.0, ids.1,
-        "an incident came or went without a transition"
+        "an incident opened or closed without a transition"
     );
     if let Some(incident) = state.incident() {
         assert!(incident.is_open() && !incident.named.is_empty());
@@ -41,7 +44,7 @@ pub(super) fn check(
     let refuted = state.rules.quorum.is_refuted(state.count.up);
     assert!(!(state.rules.quorum.is_met(state.count.down) && refuted));
     if let Some(wake) = state.next_wake() {
-        assert!(wake > now, "a timer in the past");
+        assert!(wake > now, "the next wake time is in the past");
     }
 }
 
@@ -73,7 +76,10 @@ fn check_transition(state: &MonitorState, before: Option<&Incident>, after: &Inc
         before.map(|i| (i.status, i.scope))
     );
     if let Some(before) = before {
-        assert_eq!(before.id, after.id, "two open incidents");
+        assert_eq!(
+            before.id, after.id,
+            "a second incident opened while one was open"
+        );
         assert_eq!(before.started_at, after.started_at);
         assert_eq!(
             before.transitions[..],

@@ -117,7 +117,7 @@ fn a_forced_regional_resolution_does_not_mute_global_incidents() {
     world.on(resolve(true)).unwrap();
     assert_eq!(world.state.durable().muted_regions, [region(0)]);
     world.advance_with(secs(900), &[down(), UP, UP]);
-    assert_eq!(world.scope(), None, "that region is known");
+    assert_eq!(world.scope(), None, "a muted region opens no incident");
     world.report(1, &down());
     world.advance(secs(1));
     world.report(0, &down());
@@ -198,7 +198,7 @@ fn the_open_incident_keeps_its_notified_channels() {
     world.state.complete(&another);
     assert!(
         world.state.incident().unwrap().told.is_empty(),
-        "another incident"
+        "data from another incident is ignored"
     );
     world.state.complete(&committed);
     world.advance(secs(30));
@@ -216,7 +216,11 @@ fn a_forced_resolution_mutes_even_without_votes() {
         world.advance(secs(2));
         world.report_all(&down());
     }
-    assert_eq!(world.scope(), None, "the same failure");
+    assert_eq!(
+        world.scope(),
+        None,
+        "the same failure does not reopen a manually resolved incident"
+    );
     world.report_all(&UP);
     world.advance(secs(30));
     world.report_all(&down());

@@ -33,7 +33,7 @@ fn two_of_three_regions_down_opens_one_incident_immediately() {
     assert_eq!(
         world.transitions(),
         [],
-        "one incident, however many results"
+        "further results open no second incident"
     );
     assert_eq!(world.affected(), [0, 1, 2]);
 }
@@ -60,7 +60,7 @@ fn an_incident_resolves_when_every_affected_region_votes_up() {
     assert_eq!(
         incident.ended_at,
         Some(recovered_at),
-        "the earliest sign of recovery dates it"
+        "the incident ends at the first successful result"
     );
     assert_eq!(world.transitions(), [TransitionKind::Resolved]);
     assert_eq!(world.status(), Status::Up);

@@ -131,7 +131,11 @@ fn reaction_to(mut world: World, event: Event) -> Reaction {
         let named = |durable: &Durable| durable.incidents.open.as_ref().map(|i| i.named.len());
         let after = world.state.durable();
         let saved = world.effects.contains(&Effect::Save);
-        assert_eq!(saved, before != after, "a change that is not announced");
+        assert_eq!(
+            saved,
+            before != after,
+            "a save is requested exactly when the durable state changes"
+        );
         return match named(&before) == named(&after) {
             true => Nothing,
             false => Named,

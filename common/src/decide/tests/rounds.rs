@@ -84,7 +84,11 @@ fn another_failing_agent_adds_only_its_recheck_to_the_round() {
         on_demand_run(9, 0),
         &down(),
     );
-    assert_eq!(world.check_requests(), [], "one second look a round");
+    assert_eq!(
+        world.check_requests(),
+        [],
+        "each round requests only one confirmation check"
+    );
 }
 
 #[test]
@@ -150,13 +154,13 @@ fn an_older_down_vote_opens_an_incident_only_after_the_round() {
     assert_eq!(
         world.scope(),
         None,
-        "the older vote must be looked at again"
+        "the older vote needs a confirmation check"
     );
     world.advance(ROUND);
     assert_eq!(
         world.scope(),
         Some(Scope::Global),
-        "nobody answered; older votes count too"
+        "older votes count when no agent responds"
     );
 }
 
@@ -171,7 +175,7 @@ fn a_down_vote_renewed_by_the_round_opens_an_incident_immediately() {
     assert_eq!(
         world.scope(),
         None,
-        "its own vote waits for its second look"
+        "the region's own vote needs a confirmation check"
     );
     world.report(1, &down());
     assert_eq!(world.scope(), Some(Scope::Global));
@@ -200,7 +204,7 @@ fn a_reconnected_agents_result_needs_no_extra_recheck() {
     world.effects.clear();
     world.set_status(1, AgentStatus::Connected);
     let Some(Effect::CheckNow(check)) = world.effects.pop() else {
-        panic!("it is asked")
+        panic!("expected a check request for the reconnected agent")
     };
     world.report_run(
         agent(1, 0),
@@ -224,7 +228,7 @@ fn a_reconnecting_agent_joins_the_round() {
     assert_eq!(
         world.check_requests(),
         [(1, 0, 1)],
-        "its answer went with the session"
+        "the request is repeated because the session was lost"
     );
 }
 
@@ -243,7 +247,7 @@ fn a_pass_during_an_incident_rechecks_all_down_regions() {
     assert_eq!(
         world.check_requests(),
         [(2, 1, 2)],
-        "one at a time; this adds its own second look"
+        "the active round only adds a confirmation check for this region"
     );
 }
 
@@ -283,7 +287,10 @@ fn down_regions_are_polled_with_backoff_for_intervals_above_60_s() {
         .map(|pair| pair[1] - pair[0])
         .collect();
     let last = *gaps.last().unwrap();
-    assert!((200..=300).contains(&last), "a tenth of the age: {gaps:?}");
+    assert!(
+        (200..=300).contains(&last),
+        "the interval is a tenth of the incident's age: {gaps:?}"
+    );
 }
 
 #[test]

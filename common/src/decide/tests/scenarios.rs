@@ -229,7 +229,7 @@ impl Sim {
             assert_eq!(
                 incident.scope,
                 Scope::Regional,
-                "one region of several paged everybody"
+                "a failure in one of several regions opened a global incident"
             );
         }
         self.oracle.verify(&self.world, &self.agents, incident);
@@ -269,7 +269,7 @@ fn healed(sim: &mut Sim) {
     assert_eq!(
         (sim.world.scope(), sim.world.status()),
         (None, Status::Up),
-        "it must be quiet"
+        "no incident is open and the monitor is up"
     );
     let down_since = sim.world.now;
     sim.target_down.fill(true);
@@ -281,7 +281,7 @@ fn healed(sim: &mut Sim) {
     assert_eq!(
         sim.world.scope(),
         Some(Scope::Global),
-        "down since {down_since}, unseen"
+        "the outage since {down_since} was not detected"
     );
     sim.run(secs(300));
     sim.target_down.fill(false);
@@ -289,7 +289,7 @@ fn healed(sim: &mut Sim) {
     assert_eq!(
         (sim.world.scope(), sim.world.status()),
         (None, Status::Up),
-        "up, unseen"
+        "the recovery was not detected"
     );
     let generation = sim.world.state.durable().incidents.generation;
     for at in 0..sim.agents.len() {
@@ -304,7 +304,7 @@ fn healed(sim: &mut Sim) {
     assert_eq!(
         sim.world.state.durable().incidents.generation,
         generation,
-        "a gap is no outage"
+        "a gap in results opens no incident"
     );
 }
 
@@ -329,7 +329,7 @@ fn random_scenarios_preserve_the_invariants_and_cover_the_edge_cases() {
         .iter()
         .filter(|case| !total.0.contains_key(*case))
         .collect();
-    assert!(missed.is_empty(), "never met: {missed:?}");
+    assert!(missed.is_empty(), "cases that never occurred: {missed:?}");
 }
 
 #[test]

@@ -25,11 +25,7 @@ fn a_region_that_fails_alone_for_regional_after_is_a_regional_incident_one_sever
         (incident.started_at, incident.decided_at),
         (began, world.now)
     );
-    assert_eq!(
-        world.status(),
-        Status::Up,
-        "the quorum does not see it down"
-    );
+    assert_eq!(world.status(), Status::Up, "no quorum votes Down");
 }
 
 #[test]
@@ -44,7 +40,11 @@ fn a_failing_region_is_rechecked_at_regional_after() {
     assert_eq!(world.check_requests(), []);
     world.advance(secs(1));
     assert_eq!(world.check_requests(), [(0, 0, 1)]);
-    assert_eq!(world.scope(), None, "it must still be down then");
+    assert_eq!(
+        world.scope(),
+        None,
+        "the incident waits for a check that confirms the failure"
+    );
     world.advance(Duration::from_millis(50));
     world.report(0, &down());
     assert_eq!(world.scope(), Some(Scope::Regional));
@@ -87,7 +87,7 @@ fn no_regional_incident_opens_with_too_few_votes() {
     assert_eq!(
         world.scope(),
         Some(Scope::Regional),
-        "the floor holds again"
+        "enough regions are voting again"
     );
 }
 
@@ -137,14 +137,14 @@ fn a_regional_incident_widens_on_k_confirmed_down_votes() {
     assert_eq!(
         incident.status,
         IncidentStatus::Open,
-        "widening voids the acknowledgement"
+        "widening the incident clears the acknowledgement"
     );
     assert_eq!(incident.acknowledged_by, None);
     let widened = incident.transitions.last().unwrap();
     assert_eq!(
         widened.since,
         Some(began),
-        "the first region failed for long"
+        "the transition dates from the first region's failure"
     );
     assert_eq!(world.affected(), [0, 1]);
     assert_eq!(world.status(), Status::Down);
@@ -165,7 +165,10 @@ fn a_region_becomes_affected_when_its_down_vote_is_confirmed() {
     world.effects.clear();
     world.report(4, &down());
     assert_eq!(world.affected(), [0, 4]);
-    assert!(world.effects.contains(&Effect::Save), "it must last");
+    assert!(
+        world.effects.contains(&Effect::Save),
+        "the affected regions are saved"
+    );
     assert_eq!(world.transitions(), []);
 }
 
@@ -210,7 +213,11 @@ fn an_incident_refuted_for_less_than_60_s_stays_global() {
     world.advance(secs(29));
     world.report(1, &UP);
     world.advance(secs(2));
-    assert_eq!(world.scope(), Some(Scope::Global), "the 60 s begin anew");
+    assert_eq!(
+        world.scope(),
+        Some(Scope::Global),
+        "the 60 s delay restarts"
+    );
 }
 
 #[test]

@@ -75,7 +75,7 @@ fn up_votes_from_summaries_close_nothing_until_live_results_renew_them() {
     assert_eq!(
         world.scope(),
         Some(Scope::Global),
-        "the third region is named too"
+        "the incident waits for the third affected region"
     );
     world.report(2, &UP);
     let incident = world.last_incident();
@@ -93,7 +93,11 @@ fn down_votes_from_summaries_open_nothing_until_live_results_renew_them() {
     }
     assert_eq!((world.votes(), world.scope()), ((3, 0), None));
     world.advance(secs(20));
-    assert_eq!(world.scope(), None, "nor after the round");
+    assert_eq!(
+        world.scope(),
+        None,
+        "no incident opens after the round either"
+    );
     world.report(0, &down());
     assert_eq!(world.scope(), None);
     world.report(1, &down());
@@ -102,7 +106,7 @@ fn down_votes_from_summaries_open_nothing_until_live_results_renew_them() {
     assert_eq!(
         incident.started_at,
         world.now - secs(20 + 130),
-        "the run began before the start"
+        "the failure streak began before the restart"
     );
 }
 
@@ -113,7 +117,11 @@ fn a_vote_that_turned_down_by_a_summary_starts_a_round() {
     world.summary(1, &down(), 5, 2, 35, Some(65));
     assert_eq!(world.check_requests(), [(0, 0, 1), (2, 0, 1), (1, 1, 1)]);
     world.summary(2, &down(), 5, 2, 35, Some(65));
-    assert_eq!(world.check_requests(), [(2, 1, 1)], "the second joins it");
+    assert_eq!(
+        world.check_requests(),
+        [(2, 1, 1)],
+        "the second summary joins the active round"
+    );
 }
 
 #[test]
@@ -142,7 +150,7 @@ fn a_vote_from_before_a_reconnect_opens_nothing_until_it_is_renewed() {
     world.advance(secs(5));
     world.set_status(0, AgentStatus::Connected);
     world.summary(0, &down(), 5, 1, 5, Some(35));
-    assert_eq!(world.votes(), (1, 2), "it still counts");
+    assert_eq!(world.votes(), (1, 2), "the vote still counts");
     assert!(world.check_requests().contains(&(0, 0, 1)));
     world.report(1, &down());
     assert_eq!(world.scope(), None);
@@ -213,9 +221,9 @@ fn a_short_streak_in_a_summary_keeps_the_presumed_vote() {
     three.spec.failures = NonZeroU8::new(3).unwrap();
     let mut world = World::without_results(three);
     world.summary(0, &down(), 5, 2, 35, Some(65));
-    assert_eq!(world.votes(), (0, 1), "it voted Up before");
+    assert_eq!(world.votes(), (0, 1), "the previous Up vote is kept");
     world.summary(1, &down(), 5, 2, 35, None);
-    assert_eq!(world.votes(), (0, 1), "it never had a vote");
+    assert_eq!(world.votes(), (0, 1), "the agent never had a vote");
     world.summary(2, &UP, 5, 1, 5, Some(35));
     assert_eq!(world.votes(), (0, 2));
 }
@@ -331,7 +339,7 @@ fn a_restart_preserves_the_status_and_its_start_time() {
         world.summary(r, &UP, 10, 40, 1200, None);
     }
     assert_eq!(world.state.status_summary(), before);
-    assert_eq!(world.effects, [], "nothing to say, nothing to save");
+    assert_eq!(world.effects, [], "nothing is reported or saved");
 }
 
 #[test]
@@ -357,7 +365,11 @@ fn one_result_after_a_restart_does_not_change_the_degraded_state() {
         assert_eq!(world.status(), status);
         world.advance(secs(30));
         world.report_all(&seen);
-        assert_ne!(world.status(), status, "the second in a row");
+        assert_ne!(
+            world.status(),
+            status,
+            "the second consecutive result changes the status"
+        );
     }
 }
 
@@ -434,7 +446,7 @@ fn a_restart_preserves_the_up_time_of_a_rarely_checked_monitor() {
     assert_ne!(
         world.state.status_summary(),
         before,
-        "that silence was no start"
+        "a gap without a restart changes the status summary"
     );
 }
 

@@ -30,7 +30,10 @@ fn a_region_that_has_failed_for_days_does_not_backdate_an_outage() {
     world.report(0, &down());
     world.report(1, &down());
     let incident = world.state.incident().unwrap();
-    assert_eq!(incident.started_at, began, "others saw it up until then");
+    assert_eq!(
+        incident.started_at, began,
+        "other regions reported Up until then"
+    );
 }
 
 #[test]
@@ -52,7 +55,7 @@ fn an_incident_ends_with_the_earliest_streak_of_the_recovery() {
     assert_eq!(
         incident.ended_at,
         Some(ended),
-        "region 0 was down once more before that"
+        "region 0 failed again before this time"
     );
     assert_eq!(incident.resolved_at, Some(world.now));
     assert_eq!(incident.duration(), Some(ended.since(incident.started_at)));

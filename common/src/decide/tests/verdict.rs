@@ -155,7 +155,7 @@ fn too_few_votes_leave_the_incident_open_and_the_status_unknown() {
     assert_eq!(
         world.scope(),
         Some(Scope::Global),
-        "one Up of three says nothing"
+        "one Up vote of three does not resolve the incident"
     );
     assert_eq!(world.status(), Status::Unknown);
 }

@@ -35,7 +35,11 @@ fn a_duplicate_result_counts_once() {
         world.report_run(agent(0, 0), started, Run::Slot(started), &down());
         world.advance(secs(2));
     }
-    assert_eq!(world.votes(), (0, 3), "one Down result is one, not five");
+    assert_eq!(
+        world.votes(),
+        (0, 3),
+        "a repeated Down result counts only once"
+    );
 }
 
 #[test]
@@ -48,11 +52,19 @@ fn an_inconclusive_result_affects_neither_the_vote_nor_the_streak() {
     assert_eq!(world.votes(), (0, 3));
     world.advance(secs(5));
     world.report(0, &down());
-    assert_eq!(world.votes(), (1, 2), "the run goes on over it");
+    assert_eq!(
+        world.votes(),
+        (1, 2),
+        "an inconclusive result does not break the failure streak"
+    );
     world.advance(WINDOW - secs(1));
     world.report(0, &inconclusive());
     world.advance(secs(1));
-    assert_eq!(world.votes(), (0, 0), "it renews nothing");
+    assert_eq!(
+        world.votes(),
+        (0, 0),
+        "an inconclusive result does not renew the vote"
+    );
 }
 
 #[test]
@@ -97,7 +109,7 @@ fn a_revoked_agent_loses_its_vote_immediately() {
     assert_eq!(
         world.votes(),
         (0, 2),
-        "nor do results that were on their way"
+        "in-flight results of a revoked agent are ignored"
     );
 }
 
@@ -125,7 +137,11 @@ fn a_result_from_the_future_is_no_vote() {
     world.report_run(agent(0, 0), hour_ahead, Run::Slot(hour_ahead), &down());
     assert_eq!(world.votes(), (0, 3));
     world.advance(WINDOW);
-    assert_eq!(world.votes(), (0, 0), "nor does it keep a vote alive");
+    assert_eq!(
+        world.votes(),
+        (0, 0),
+        "a result from the future does not renew the vote"
+    );
 }
 
 #[test]
@@ -168,7 +184,11 @@ fn an_agent_without_a_vote_votes_up_after_one_pass() {
         spec.successes = times(3);
     }));
     world.report(0, &down());
-    assert_eq!(world.votes(), (0, 0), "one failure of two is no vote yet");
+    assert_eq!(
+        world.votes(),
+        (0, 0),
+        "one of two required failures is not a Down vote"
+    );
     world.advance(secs(2));
     world.report(0, &Outcome::Up);
     assert_eq!(world.votes(), (0, 1));
@@ -196,7 +216,7 @@ fn an_agent_that_abstains_counts_for_neither_side_of_its_region() {
     world.set_agent_status(agent(0, 1), AgentStatus::Connected);
     world.report_from(agent(0, 0), &Outcome::Up);
     world.report_from(agent(0, 1), &down());
-    assert_eq!(world.votes(), (0, 1), "one of two is no majority");
+    assert_eq!(world.votes(), (0, 1), "one of two is not a majority");
     world.set_status(0, AgentStatus::Lost(world.now));
     world.advance(secs(60));
     assert_eq!(world.votes(), (1, 0));
@@ -210,7 +230,11 @@ fn an_agent_no_longer_assigned_counts_until_its_successors_first_conclusive_resu
     world.set_agent_status(agent(0, 1), AgentStatus::Connected);
     assert_eq!(world.votes(), (0, 1));
     world.report_from(agent(0, 1), &inconclusive());
-    assert_eq!(world.votes(), (0, 1), "an inconclusive one settles nothing");
+    assert_eq!(
+        world.votes(),
+        (0, 1),
+        "an inconclusive result does not change the vote"
+    );
     world.report_from(agent(0, 1), &down());
     assert_eq!(world.votes(), (1, 0));
 }
@@ -248,11 +272,11 @@ fn an_up_result_that_only_renews_a_vote_takes_the_fast_path() {
     assert_eq!(
         world.state.next_wake(),
         wake,
-        "judging would have moved the timer"
+        "an evaluation would have moved the timer"
     );
     world.report(1, &down());
     world.report(2, &Outcome::Up);
-    assert!(!world.state.steady, "a round runs");
+    assert!(!world.state.steady, "a confirmation round is active");
 }
 
 #[test]

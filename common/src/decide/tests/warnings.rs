@@ -72,14 +72,14 @@ fn a_slow_site_warns_once_and_clears_once() {
     let mut world = World::up(latency_monitor());
     let raised = world.warnings_during(600, &degraded());
     let [warning] = &raised[..] else {
-        panic!("one warning: {raised:?}");
+        panic!("expected one raised warning: {raised:?}");
     };
     let about = WarningAbout::Degraded { threshold: secs(1) };
     assert_eq!((warning.about, warning.seq), (about, 1));
     assert_eq!(
         warning.severity,
         Severity::Warning,
-        "one below the monitor's"
+        "the severity is one level below the monitor's"
     );
     assert_eq!(warning.reason.text, "took 1.2 s");
     world.mark_notified(warning, &[4, 2, 4]);
@@ -88,7 +88,7 @@ fn a_slow_site_warns_once_and_clears_once() {
     assert_eq!(world.warnings_during(120, &degraded()), []);
     let cleared = world.warnings_during(600, &Outcome::Up);
     let [end] = &cleared[..] else {
-        panic!("one end: {cleared:?}");
+        panic!("expected one cleared warning: {cleared:?}");
     };
     assert!(matches!(end.about, WarningAbout::DegradedCleared { .. }));
     assert_eq!((end.id, end.seq), (warning.id, 2));
@@ -139,7 +139,7 @@ fn the_critical_threshold_uses_the_monitors_severity() {
     assert_eq!(
         world.warnings_during(300, &degraded()),
         [],
-        "better is no news"
+        "an improvement raises no warning"
     );
     world.took = secs(0);
     assert_eq!(world.warnings_during(600, &Outcome::Up).len(), 1);
@@ -158,10 +158,10 @@ fn latency_notifications_are_deferred_during_an_incident() {
     assert_eq!(
         world.warnings_during(600, &down()),
         [],
-        "the incident says more"
+        "no warning is raised during an incident"
     );
     let after = world.warnings_during(600, &Outcome::Up);
-    assert_eq!(after.len(), 1, "a pair always");
+    assert_eq!(after.len(), 1, "the raised warning is cleared");
     assert!(matches!(
         after[0].about,
         WarningAbout::DegradedCleared { .. }
@@ -187,7 +187,11 @@ fn after_a_restart_a_warning_is_not_repeated_and_still_clears() {
     let mut world = World::up(latency_monitor());
     world.certificate = Some(certificate(13));
     let warnings = world.warnings_during(120, &degraded());
-    assert_eq!(warnings.len(), 2, "slow, and a certificate that ends soon");
+    assert_eq!(
+        warnings.len(),
+        2,
+        "one latency warning and one certificate expiry warning"
+    );
     world.restart();
     for r in 0..3 {
         world.set_status(r, AgentStatus::Connected);

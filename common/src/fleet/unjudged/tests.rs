@@ -148,13 +148,13 @@ fn monitors_without_a_verdict_for_five_minutes_are_reported_together() {
     assert_eq!(watch.on(&api, at(1000)), Report::Nothing);
     assert_eq!(watch.on(&both, at(1299)), Report::Nothing);
     let Report::This { cause, joined } = watch.on(&both, at(1300)) else {
-        panic!("one monitor is reported")
+        panic!("expected one reported monitor")
     };
     assert_eq!(cause.key(), "monitors_unjudged:monitors");
     assert_eq!((cause.since, joined), (at(1000), at(1300)));
     assert_eq!(cause.affected, ["api"]);
     let Report::This { cause, joined } = watch.on(&both, at(1599)) else {
-        panic!("both monitors are reported")
+        panic!("expected two reported monitors")
     };
     assert_eq!((cause.since, joined), (at(1000), at(1599)));
     assert_eq!(cause.affected, ["api", "cam"]);
@@ -182,7 +182,7 @@ fn a_reconnect_without_results_keeps_the_monitor_listed() {
         entry.told_after = Duration::from_secs(7200);
     }
     let Report::This { joined, .. } = watch.on(&api, at(1310)) else {
-        panic!("it stays listed until it has a verdict")
+        panic!("the monitor stays listed until it has a verdict")
     };
     assert_eq!(joined, at(1300));
 }

@@ -164,7 +164,7 @@ fn the_portable_expression_matches_the_same_times() {
         let spec = cron(expression, "Europe/Berlin");
         let portable = JobSchedule::of(&spec).portable().unwrap();
         let Schedule::Cron(input) = &spec.schedule else {
-            panic!("it is one");
+            panic!("expected a cron schedule");
         };
         let same = Cron::parse(&portable, "Europe/Berlin").unwrap();
         let mut at = Time::from_secs(1_772_359_323);

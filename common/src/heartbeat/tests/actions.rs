@@ -93,7 +93,11 @@ fn editing_the_schedule_restarts_the_deadline() {
     world.advance(secs(1));
     assert_eq!(world.status(), Down);
     world.save(|h| h.spec.schedule = Schedule::Every(hours(2)));
-    assert_eq!(world.status(), Down, "nobody has heard that it is well");
+    assert_eq!(
+        world.status(),
+        Down,
+        "the heartbeat stays down until a successful ping"
+    );
     world.success();
     assert_eq!(world.status(), Up);
     // A heartbeat that was never pinged keeps waiting for its first ping.
@@ -172,7 +176,10 @@ fn removing_the_run_limit_does_not_alert() {
     world.advance(hours(30));
     take_away(&mut world);
     world.advance_to(at("2026-11-27T02:10:00Z"));
-    assert!(world.incidents.is_empty(), "the next time counts");
+    assert!(
+        world.incidents.is_empty(),
+        "the deadline is based on the next scheduled time"
+    );
     world.advance(secs(1));
     assert_eq!(world.open().started_at, at("2026-11-27T02:00:00Z"));
 }

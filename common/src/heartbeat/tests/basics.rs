@@ -12,7 +12,7 @@ fn a_missed_ping_alerts_once_after_the_interval() {
     world.advance(mins(5));
     assert!(
         world.incidents.is_empty(),
-        "the very millisecond is in time"
+        "a ping exactly at the deadline is on time"
     );
     world.advance(Duration::from_millis(1));
     assert_eq!(world.status(), Down);
@@ -80,7 +80,11 @@ fn with_grace_a_ping_is_late_before_it_is_missed() {
     assert_eq!(view.due, Some(at("2026-11-25T11:00:00Z")));
     assert_eq!(view.deadline, Some(at("2026-11-25T11:10:00Z")));
     world.advance(mins(7));
-    assert_eq!(world.status(), Late, "the end of the grace is in time");
+    assert_eq!(
+        world.status(),
+        Late,
+        "the grace period includes its last instant"
+    );
     world.success();
     assert_eq!((world.status(), world.incidents.len()), (Up, 0));
     world.advance(mins(70) + secs(1));

@@ -29,7 +29,11 @@ fn a_deadline_fires_a_second_after_detection_with_the_detection_time() {
     for late in [MILLI, secs(5), hours(3)] {
         let mut deadlines = Deadlines::new();
         deadlines.set(id(1), Some(BEGIN));
-        assert_eq!(deadlines.due(BEGIN), None, "in time to the millisecond");
+        assert_eq!(
+            deadlines.due(BEGIN),
+            None,
+            "a deadline is not due at its exact millisecond"
+        );
         let found = BEGIN + late;
         assert_eq!(deadlines.due(found), None);
         assert_eq!(deadlines.first(), Some(found + FIRES_AFTER));
@@ -46,7 +50,11 @@ fn a_deadline_fires_a_second_after_detection_with_the_detection_time() {
         assert_eq!(deadlines.due(read_by + secs(1)), None);
         assert_eq!(deadlines.due(read_by + secs(2)), Some(due));
         deadlines.set(id(1), Some(BEGIN + late + mins(1)));
-        assert_eq!(deadlines.due(read_by + secs(2)), None, "another deadline");
+        assert_eq!(
+            deadlines.due(read_by + secs(2)),
+            None,
+            "the new deadline replaces the old one"
+        );
     }
 }
 

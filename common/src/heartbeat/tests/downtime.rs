@@ -59,7 +59,7 @@ fn a_short_downtime_moves_the_deadline_by_its_length_wherever_it_lies() {
         assert_eq!(
             alert_time(world),
             Some(at(BEGIN) + mins(70) + length),
-            "at the deadline"
+            "the downtime starts exactly at the deadline"
         );
     }
 }
@@ -133,7 +133,7 @@ fn a_long_downtime_excuses_a_miss_if_it_overlaps_the_window() {
             assert_eq!(
                 world.state.durable().unobserved,
                 None,
-                "an incident takes its place"
+                "the incident replaces the unobserved miss"
             );
             // A ping clears the unobserved miss.
             pinged.success();

@@ -33,7 +33,11 @@ impl World {
             self.apply(Input::Ping(row)).unwrap();
         }
         let alone = rows.iter().filter(|(row, _)| !row.shared).count() as u64;
-        assert_eq!(alone + sharing, all, "each is in exactly one row");
+        assert_eq!(
+            alone + sharing,
+            all,
+            "each ping is counted in exactly one row"
+        );
         rows.into_iter().map(|(row, _)| row).collect()
     }
 
@@ -103,7 +107,11 @@ fn the_last_ping_of_each_type_is_stored_in_order() {
     let rows: Vec<_> = rows.iter().map(|row| (row.signal, row.count)).collect();
     let expected = [(Signal::Exit(0), 2), (Signal::Fail, 2), (Signal::Log, 2)];
     assert_eq!(rows, expected);
-    assert_eq!(world.status(), HeartbeatStatus::Down, "it said so last");
+    assert_eq!(
+        world.status(),
+        HeartbeatStatus::Down,
+        "the last status signal was a failure"
+    );
     world.group([Signal::Fail, Signal::Success].map(now));
     assert_eq!(world.status(), HeartbeatStatus::Up);
     assert_eq!(world.incidents.len(), 1);
@@ -140,7 +148,7 @@ fn the_end_of_an_open_run_gets_its_own_record() {
     ]);
     rows.retain(|row| !row.shared);
     let ends: Vec<_> = rows.iter().map(|row| row.rid.as_deref()).collect();
-    assert_eq!(ends, [Some("a"), None], "each once");
+    assert_eq!(ends, [Some("a"), None], "each run ends once");
     assert!(world.state.durable().runs.is_empty());
     world.advance(mins(2));
     assert!(world.incidents.is_empty());

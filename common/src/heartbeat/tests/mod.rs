@@ -156,7 +156,7 @@ impl World {
 
     fn check(&self) {
         for pair in self.incidents.windows(2) {
-            let ended = pair[0].ended_at.expect("at most one is open");
+            let ended = pair[0].ended_at.expect("at most one incident is open");
             assert!(ended <= pair[1].started_at, "incidents overlap");
         }
         for incident in &self.incidents {
@@ -192,7 +192,10 @@ impl World {
             self.now = self.now.max(wake + Duration::from_millis(1));
             self.apply(Input::Tick).unwrap();
             let next = self.state.next_wake();
-            assert!(next.is_none_or(|next| next > wake), "a tick goes forward");
+            assert!(
+                next.is_none_or(|next| next > wake),
+                "a tick advances the wake time"
+            );
         }
         self.now = self.now.max(to);
         self.apply(Input::Tick).unwrap();

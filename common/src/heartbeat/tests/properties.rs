@@ -86,7 +86,11 @@ fn apply(world: &mut World, event: &Event, restarts: bool) {
             let known = world.incidents.len();
             world.save(|h| h.spec.max_run = minutes.map(mins));
             world.apply(Input::Tick).unwrap();
-            assert_eq!(world.incidents.len(), known, "by the edit alone");
+            assert_eq!(
+                world.incidents.len(),
+                known,
+                "the edit alone opens no incident"
+            );
         }
         Event::Resolve => {
             let (by, force) = ("ada".to_owned(), true);

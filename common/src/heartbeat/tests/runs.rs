@@ -21,7 +21,11 @@ fn a_failure_opens_one_incident_immediately_and_a_success_resolves_it() {
     ] {
         let mut world = World::begin(&every(hours(25)), at(BEGIN));
         world.send(signal);
-        assert_eq!(world.status(), Down, "also by its first ping");
+        assert_eq!(
+            world.status(),
+            Down,
+            "a failure counts even as the first ping"
+        );
         assert_eq!(world.open().reason.code, ReasonCode::HeartbeatFailed);
         assert_eq!(world.open().reason.text, text);
         assert_eq!(world.state.view(world.now).reason, text);
@@ -35,7 +39,11 @@ fn a_failure_opens_one_incident_immediately_and_a_success_resolves_it() {
         assert_eq!(world.incidents[0].duration(), Some(hours(100) + mins(5)));
         world.advance(mins(1));
         world.send(signal);
-        assert_eq!(world.incidents.len(), 2, "the next failure is another one");
+        assert_eq!(
+            world.incidents.len(),
+            2,
+            "the next failure opens a new incident"
+        );
     }
 }
 
@@ -155,7 +163,11 @@ fn runs_with_ids_end_independently() {
     assert_eq!(world.state.view(world.now).last_run, Some(mins(90)));
     assert_eq!(world.state.view(world.now).runs.len(), 1);
     world.send_for_run(Signal::Success, None);
-    assert_eq!(world.state.view(world.now).runs.len(), 1, "another one");
+    assert_eq!(
+        world.state.view(world.now).runs.len(),
+        1,
+        "a ping without a run ID does not end the other run"
+    );
     world.advance(mins(90));
     assert!(world.incidents.is_empty());
     world.advance(secs(1));
@@ -172,7 +184,7 @@ fn a_run_that_never_ended_is_counted() {
     let view = world.state.view(world.now);
     assert_eq!((view.never_finished, view.runs.len()), (1, 1));
     world.advance(hours(1) + secs(1));
-    assert!(world.incidents.is_empty(), "the first one is given up");
+    assert!(world.incidents.is_empty(), "the first run is abandoned");
 }
 
 #[test]
@@ -300,7 +312,7 @@ fn runs_whose_limits_pass_while_an_incident_is_open_open_no_further_one() {
             assert_eq!(
                 over,
                 [true, true, true, false, false],
-                "told while it is open"
+                "overruns are recorded while the incident is open"
             );
             world.restart();
             if manually {
@@ -412,14 +424,26 @@ fn an_outdated_run_without_a_limit_is_abandoned_when_a_later_one_succeeds() {
     world.send_for_run(Signal::Start, Some("k2"));
     world.advance(mins(30));
     world.send_for_run(Signal::Success, Some("k2"));
-    assert_eq!(counted(&world), (0, vec![], vec![1]), "it may yet end");
+    assert_eq!(
+        counted(&world),
+        (0, vec![], vec![1]),
+        "the first run may still finish"
+    );
     world.advance(hours(24));
     world.send_for_run(Signal::Start, Some("k3"));
     world.advance(mins(30));
     world.send_for_run(Signal::Fail, Some("k3"));
-    assert_eq!(counted(&world).0, 0, "no good end");
+    assert_eq!(
+        counted(&world).0,
+        0,
+        "a failed run does not abandon earlier runs"
+    );
     world.success();
-    assert_eq!(counted(&world).0, 0, "of no run that began later");
+    assert_eq!(
+        counted(&world).0,
+        0,
+        "a success without a later start does not abandon earlier runs"
+    );
     world.send_for_run(Signal::Start, Some("k4"));
     world.send_for_run(Signal::Start, Some("k5"));
     world.send_for_run(Signal::Success, Some("k4"));
@@ -477,7 +501,7 @@ fn an_out_of_order_result_does_not_affect_incidents() {
     assert_eq!(
         world.status(),
         Up,
-        "of the same millisecond the later one counts"
+        "the later of two pings in the same millisecond wins"
     );
 }
 
@@ -493,7 +517,11 @@ fn a_start_does_not_hide_the_delayed_result_of_the_previous_run() {
     world.ping_read_at(at(BEGIN) + secs(9), Signal::Fail, None);
     assert_eq!(world.status(), Down);
     let view = world.state.view(world.now);
-    assert_eq!(view.runs.len(), 1, "the run that goes on is not its");
+    assert_eq!(
+        view.runs.len(),
+        1,
+        "a delayed failure does not end a run that started later"
+    );
     world.restart();
     world.ping_read_at(at(BEGIN) + secs(8), Signal::Success, None);
     assert_eq!(world.status(), Down, "the failure is newer");
@@ -505,7 +533,7 @@ fn a_start_does_not_hide_the_delayed_result_of_the_previous_run() {
     world.advance(secs(10));
     world.send(Signal::Start);
     world.ping_read_at(world.now - secs(5), Signal::Success, None);
-    assert_eq!(world.status(), Up, "the same of a success");
+    assert_eq!(world.status(), Up, "a delayed success also sets the status");
 }
 
 #[test]

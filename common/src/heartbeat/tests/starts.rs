@@ -190,7 +190,11 @@ fn a_start_counts_for_a_run_whose_end_may_be_lost() {
         assert_eq!(world.status() == Up, is_up, "{down:?}");
         world.start_run(RunIds::Unique, 3);
         world.advance(mins(50));
-        assert_eq!(world.status(), Down, "the second one could be heard");
+        assert_eq!(
+            world.status(),
+            Down,
+            "the second start was outside the downtime"
+        );
     }
 }
 
@@ -224,14 +228,18 @@ fn a_success_and_a_start_both_count_if_they_arrive_out_of_order() {
     // This ping is applied late because its body took longer to read.
     world.ping_read_at(world.now - secs(2), Signal::Success, Some("k1"));
     let due = Some(world.now + hours(1));
-    assert_eq!(world.state.status_summary().due, due, "of the start");
+    assert_eq!(
+        world.state.status_summary().due,
+        due,
+        "the due time is based on the latest start"
+    );
     world.restart();
     assert_eq!(world.state.status_summary().due, due);
     world.advance(mins(50));
     world.start_run(RunIds::Unique, 3);
     world.advance(mins(11));
     world.start_run(RunIds::Unique, 4);
-    assert_eq!(world.status(), Down, "and it was the only one");
+    assert_eq!(world.status(), Down, "only one start extends the deadline");
     // The same applies if the late success resolves an incident.
     world.ping_read_at(world.now - secs(2), Signal::Success, Some("k3"));
     assert_eq!((world.status(), world.incidents.len()), (Up, 1));
@@ -251,7 +259,7 @@ fn an_edit_or_a_pause_restarts_the_deadline() {
     assert_eq!(
         world.state.status_summary().due,
         due,
-        "the first one may be dead"
+        "the first run may have crashed"
     );
     world.save(|h| h.paused = true);
     world.start_run(RunIds::Unique, 3);

@@ -90,7 +90,11 @@ fn only_the_global_periods_of_an_incident_are_downtime() {
         transition.since = None;
     }
     let known = [(405, Some(500)), (701, Some(800))];
-    assert_eq!(spans(&closed), known, "as the first version stored it");
+    assert_eq!(
+        spans(&closed),
+        known,
+        "transitions stored without `since` are supported"
+    );
 }
 
 #[test]
@@ -207,7 +211,11 @@ fn paused_monitors_are_marked_only_once() {
     assert_eq!(mark(&all, 10), (10_001, 10_000));
     assert_eq!(mark(&all, 70), (1, 10_000));
     all.retain(|one, _| *one == id(7));
-    assert_eq!(mark(&all, 130), (10_000, 1), "what is removed is forgotten");
+    assert_eq!(
+        mark(&all, 130),
+        (10_000, 1),
+        "histories of removed monitors are dropped"
+    );
     assert_eq!(mark(&all, 190), (1, 1));
 }
 

@@ -227,7 +227,7 @@ fn a_recovered_channel_receives_all_pending_entries() {
     let waited = (0..6).find(|_| fixture.wait(1) == [1]);
     assert!(
         waited.is_some(),
-        "tried as soon as the shortest wait allows"
+        "the entry is retried after the minimum backoff"
     );
 }
 
@@ -332,7 +332,10 @@ fn a_fallback_that_received_the_opening_receives_the_resolution() {
     assert_eq!(tried, [2, COPY + 1]);
     fixture.deliver(2);
     fixture.deliver(COPY + 1);
-    assert!(fixture.stored.is_empty(), "all is forgotten with the end");
+    assert!(
+        fixture.stored.is_empty(),
+        "the resolution removes all stored entries"
+    );
 }
 
 #[test]
@@ -355,7 +358,7 @@ fn an_unattempted_copy_is_superseded_when_the_original_is_delivered() {
     assert_eq!(
         fixture.wait(120),
         NONE,
-        "the fallback asked to be left alone"
+        "the fallback channel's Retry-After is respected"
     );
     fixture.deliver(1);
     let key = fixture.log[&1].key.clone();

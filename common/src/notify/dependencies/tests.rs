@@ -228,7 +228,10 @@ fn the_release_waits_for_a_check_after_the_grace_period() {
     let mut fixture = held();
     let now = fixture.now;
     fixture.router().outage.as_mut().unwrap().recovered_at = Some(now);
-    assert!(fixture.evaluate(Time::EPOCH).recheck, "at the recovery");
+    assert!(
+        fixture.evaluate(Time::EPOCH).recheck,
+        "the recovery triggers a check"
+    );
     fixture.pass(29).now = now + SECOND * 30;
     let update = fixture.evaluate(now);
     assert!(update.recheck && update.dependencies.holds[0].is_active());

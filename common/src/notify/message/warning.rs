@@ -94,7 +94,7 @@ mod tests {
         };
         let body = Body::of_warning(&warning, "https://mon.example.org/");
         let again = Body::from_json(&body.to_json()).unwrap();
-        assert_eq!(again, body, "a frozen body opens whole");
+        assert_eq!(again, body, "the body round-trips through JSON");
         Message::render(&body, &BTreeMap::new(), None).to_text()
     }
 

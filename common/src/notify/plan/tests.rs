@@ -357,7 +357,7 @@ proptest! {
             let receivers: BTreeSet<_> = entries.iter().map(|r| r.channel).collect();
             prop_assert_eq!(receivers.len(), entries.len(), "a channel got a transition twice");
             for entry in entries {
-                prop_assert!(keys.insert(entry.key.clone()), "two rows share a key");
+                prop_assert!(keys.insert(entry.key.clone()), "two outbox entries share an idempotency key");
                 prop_assert_eq!(entry.seq, incident.seq());
                 selected.entry(entry.channel).or_default().push(entry.event);
             }

@@ -158,7 +158,7 @@ fn quiet_hours_of_one_channel_delay_no_other() {
     );
     assert!(
         outage.sent().all(|entry| entry.fallback.is_none()),
-        "no copy wakes it"
+        "no entry is a fallback copy"
     );
 }
 

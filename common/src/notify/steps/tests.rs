@@ -102,7 +102,11 @@ fn a_step_waits_from_the_commit_of_the_opening() {
     assert_eq!(entry.channel, channel_id(2));
     assert_eq!(entry.next_at, START + 5 * MINUTE);
     let notified: Vec<ChannelId> = fixture.incident.told.iter().map(|t| t.channel).collect();
-    assert_eq!(notified, [channel_id(1)], "whoever waits was not told");
+    assert_eq!(
+        notified,
+        [channel_id(1)],
+        "channels with a pending step are not notified yet"
+    );
 }
 
 #[test]
@@ -196,7 +200,10 @@ fn a_notified_channel_is_not_notified_again() {
     let routes = vec![then(route(1, &[1]), &[(300, &[2])]), route(2, &[2])];
     let mut fixture = Fixture::new(Scope::Global, routing(&[1, 2], routes));
     fixture.transition(Opened);
-    assert!(fixture.waiting.is_empty(), "channel 2 hears of it at once");
+    assert!(
+        fixture.waiting.is_empty(),
+        "channel 2 is notified immediately"
+    );
 
     let mut fixture = Fixture::new(Scope::Global, escalating());
     fixture.transition(Opened);
@@ -221,7 +228,10 @@ fn a_channel_of_several_steps_waits_for_the_earliest() {
         .routes
         .retain(|_, r| r.name.as_str() == "route-1");
     let entry = fixture.fire(0, START + MINUTE);
-    assert!(entry.is_waiting(), "the other route leads there later");
+    assert!(
+        entry.is_waiting(),
+        "the other route escalates to this channel later"
+    );
     assert_eq!(entry.next_at, START + 5 * MINUTE);
 }
 
@@ -349,7 +359,7 @@ proptest! {
                 if entry.state == RowState::Pending {
                     prop_assert_eq!(desk.incident.status, IncidentStatus::Open);
                     prop_assert!(!entry.body.is_empty());
-                    prop_assert!(keys.insert(entry.key.clone()), "two rows share a key");
+                    prop_assert!(keys.insert(entry.key.clone()), "two outbox entries share an idempotency key");
                     desk.notified.push((entry.channel.as_bytes()[0], entry.event));
                 }
             }
@@ -362,7 +372,7 @@ proptest! {
         for channel in 1..=5 {
             let selected: Vec<&str> = desk.notified().into_iter().filter(|t| t.0 == channel).map(|t| t.1).collect();
             let begun = selected.iter().filter(|e| **e == "incident.opened").count();
-            prop_assert!(begun <= 1, "told of the beginning twice: {selected:?}");
+            prop_assert!(begun <= 1, "notified of the opening twice: {selected:?}");
             if begun == 1 {
                 prop_assert_eq!(selected[0], "incident.opened");
                 let told = desk.incident.told.iter().find(|t| t.channel == channel_id(channel)).unwrap();

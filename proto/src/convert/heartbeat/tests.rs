@@ -11,7 +11,7 @@ use super::*;
 const HOUR: Duration = Duration::from_secs(3600);
 
 fn check(draft: &HeartbeatDraft) -> HeartbeatSpec {
-    draft.check(&Known::default()).expect("a good draft")
+    draft.check(&Known::default()).expect("the draft is valid")
 }
 
 fn every(every: Duration) -> v1::HeartbeatSpec {

@@ -20,7 +20,7 @@ fn check(draft: &MonitorDraft) -> MonitorSpec {
         regions: Some(&regions),
         ..Known::default()
     };
-    draft.check(&known).expect("a good draft")
+    draft.check(&known).expect("the draft is valid")
 }
 
 fn http(url: &str) -> v1::MonitorSpec {

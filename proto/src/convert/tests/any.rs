@@ -299,7 +299,7 @@ pub(super) fn http() -> impl Strategy<Value = HttpSpec> {
                 cert_min_validity: redirects.map(|n| Duration::from_hours(24) * n),
                 own: OwnCertificatesDraft::default(),
             };
-            draft.check(None).expect("a good draft")
+            draft.check(None).expect("the draft is valid")
         },
     )
 }

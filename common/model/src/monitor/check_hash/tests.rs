@@ -289,7 +289,11 @@ fn every_request_setting_and_assertion_affects_the_hash() {
     let mut seen = vec![base];
     for variant in changed {
         let check_hash = spec(&draft(variant)).meaning();
-        assert!(!seen.contains(&check_hash), "the one after {}", seen.len());
+        assert!(
+            !seen.contains(&check_hash),
+            "variant {} has a duplicate check hash",
+            seen.len()
+        );
         seen.push(check_hash);
     }
     let slower = MonitorDraft {

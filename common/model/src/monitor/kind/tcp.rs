@@ -206,7 +206,7 @@ mod tests {
         };
         assert!(
             without_warnings.check(None).is_ok(),
-            "an edit takes them away so"
+            "an edit that removes the warnings is valid"
         );
     }
 

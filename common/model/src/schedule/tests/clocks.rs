@@ -21,7 +21,7 @@ fn missed_slots_are_skipped_and_reported_not_replayed() {
     world.sleep(secs(600));
     world.on(Input::Tick);
     let woke = world.now.monotonic;
-    assert_eq!(world.starts.len(), before, "nothing starts in a burst");
+    assert_eq!(world.starts.len(), before, "no burst of checks starts");
     let reported: u64 = world.missed.iter().map(|(_, _, _, count)| count).sum();
     assert!((u64::from(N) * 59..=u64::from(N) * 61).contains(&reported));
     world.advance(secs(10));
@@ -29,7 +29,7 @@ fn missed_slots_are_skipped_and_reported_not_replayed() {
     for n in 0..N {
         assert!(
             world.starts_of(n).last().unwrap().at >= woke,
-            "monitor {n} goes on"
+            "monitor {n} is still scheduled"
         );
     }
 }
@@ -59,7 +59,10 @@ fn a_wall_clock_step_causes_no_burst_and_no_future_slot() {
                 start.run,
                 Run::Slot(grid(n, secs(10)).at_or_before(start.wall))
             );
-            assert!(start.at + secs(11) > world.now.monotonic, "it goes on");
+            assert!(
+                start.at + secs(11) > world.now.monotonic,
+                "the monitor is still scheduled"
+            );
         }
     }
 }

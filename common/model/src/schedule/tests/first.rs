@@ -28,7 +28,7 @@ fn first_checks(world: &World, interval: Duration) -> Vec<Started> {
     let mut first: Vec<_> = world.starts.clone();
     first.retain(|start| {
         let Run::Slot(slot) = start.run else {
-            panic!("nothing was asked for")
+            panic!("no on-demand check was requested")
         };
         let phase = identity::phase(start.monitor, interval, Place::ALONE);
         Grid::new(interval, phase).at_or_before(slot) != slot

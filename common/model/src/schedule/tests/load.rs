@@ -19,7 +19,10 @@ fn the_concurrency_limit_is_never_exceeded() {
     ));
     world.advance(secs(60));
     assert_eq!(world.peak, 2);
-    assert!(world.overloaded.is_empty(), "there is time enough for all");
+    assert!(
+        world.overloaded.is_empty(),
+        "the scheduler is not overloaded"
+    );
     assert!(world.starts.iter().any(|start| start.lateness > millis(50)));
     assert!(world.scheduler.take_load().lateness_max > millis(50));
 }

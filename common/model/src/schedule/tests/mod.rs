@@ -139,7 +139,7 @@ impl World {
 
     fn start(&mut self, run: &DueRun, mut ticket: Ticket) {
         if let Run::Slot(slot) = run.run {
-            assert!(slot <= self.now.wall, "slot {slot} lies in the future");
+            assert!(slot <= self.now.wall, "slot {slot} is in the future");
         }
         self.counter += 1;
         let (outcome, lasts) = match run.monitor < id(self.hanging_below) {

@@ -16,7 +16,7 @@ fn a_new_monitor_is_checked_immediately_and_then_on_schedule() {
     assert_eq!(starts.len(), 4, "{starts:?}");
     for start in &starts[1..] {
         let Run::Slot(slot) = start.run else {
-            panic!("a planned run is expected")
+            panic!("expected a scheduled run")
         };
         assert_eq!(grid.at_or_before(slot), slot);
         let most = START_STEP + millis(1);
@@ -91,7 +91,7 @@ fn scheduled_runs_are_coalesced_and_never_early() {
     );
     for start in &world.starts {
         let Run::Slot(slot) = start.run else {
-            panic!("a planned run is expected")
+            panic!("expected a scheduled run")
         };
         assert!(slot <= start.wall && start.wall.since(slot) < START_STEP);
     }
@@ -108,7 +108,7 @@ fn restart_and_failover_do_not_move_the_slots() {
     second.advance(secs(40));
     let slots = |world: &World| world.planned_slots()[&id(1)].clone();
     let common = slots(&first).intersection(&slots(&second)).count();
-    assert!(common >= 2, "both see the same grid");
+    assert!(common >= 2, "both schedulers use the same slots");
 }
 
 #[test]
@@ -136,7 +136,11 @@ fn a_new_check_hash_triggers_an_immediate_check() {
     edited.meaning = CheckHash(2);
     world.on(Input::Assign(vec![edited]));
     let starts = world.starts_of(1);
-    assert_eq!(starts.len(), 2, "it does not wait for the run under way");
+    assert_eq!(
+        starts.len(),
+        2,
+        "the new check does not wait for the running one"
+    );
     assert_eq!(starts[1].meaning, CheckHash(2));
 }
 
@@ -146,7 +150,7 @@ fn another_interval_takes_effect_with_the_next_slot() {
     world.on(Input::Assign(vec![assignment(1, secs(3600))]));
     world.advance(secs(10));
     world.on(Input::Assign(vec![assignment(1, secs(10))]));
-    assert_eq!(world.starts_of(1).len(), 1, "its meaning is the same");
+    assert_eq!(world.starts_of(1).len(), 1, "the check hash is unchanged");
     world.advance(secs(20));
     assert_eq!(world.starts_of(1).len(), 3);
 }

@@ -65,7 +65,10 @@ impl ResultQueue {
 
     /// Must not be called while results are in flight.
     pub(super) fn prepend(&mut self, results: impl DoubleEndedIterator<Item = CheckResult>) {
-        debug_assert_eq!(self.sent, 0, "numbers of sent results must stay");
+        debug_assert_eq!(
+            self.sent, 0,
+            "sequence numbers of sent results must not change"
+        );
         for result in results.rev() {
             self.items.push_front(result);
         }

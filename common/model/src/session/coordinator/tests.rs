@@ -156,7 +156,7 @@ fn a_digest_mismatch_triggers_an_immediate_snapshot() {
         !fixture
             .keepalive(mismatched, at(6))
             .contains(&Effect::WantSnapshot),
-        "it is on its way"
+        "a snapshot was already requested"
     );
     let effects = fixture.on(Input::Snapshot(snapshot(10, &initial_monitors())), at(6));
     assert_eq!(snapshots(&effects), 1);
@@ -312,7 +312,7 @@ fn an_undecodable_result_is_rejected_by_sequence_number() {
     let effects = fixture.receive(AgentMessage::Results(received), at(1));
     assert_eq!(stored(&effects).len(), 1);
     let [ack] = &acks(&fixture.on(Input::Durable(5), at(1)))[..] else {
-        panic!("everything is settled")
+        panic!("expected one acknowledgement for the whole batch")
     };
     let refused: Vec<_> = ack.refused.iter().map(|r| (r.seq, r.why)).collect();
     let invalid = |seq| (seq, RefusedWhy::Invalid);

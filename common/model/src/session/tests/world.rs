@@ -257,7 +257,7 @@ impl World {
                 }
             }
             agent::Effect::CloseBackfill => self.backfill = None,
-            agent::Effect::Stop(why) => panic!("nobody stops the agent: {why:?}"),
+            agent::Effect::Stop(why) => panic!("the agent was stopped unexpectedly: {why:?}"),
         }
     }
 
@@ -273,7 +273,7 @@ impl World {
             assert_eq!(
                 digest(self.applied.values()),
                 position.digest,
-                "whole or not at all"
+                "an assignment update is applied atomically"
             );
             let rejects = change.rejects;
             self.drive_agent(agent::Input::Applied { position, rejects });
@@ -301,7 +301,7 @@ impl World {
                     self.drive_coordinator(coordinator::Input::Snapshot(snapshot));
                 }
                 coordinator::Effect::Close(coordinator::Closed::Silent) => self.cut(),
-                coordinator::Effect::Close(why) => panic!("the agent kept to the rules: {why}"),
+                coordinator::Effect::Close(why) => panic!("unexpected protocol violation: {why}"),
                 coordinator::Effect::Summary(_)
                 | coordinator::Effect::Rejected(_)
                 | coordinator::Effect::Health(_)

@@ -204,7 +204,7 @@ impl Sim {
             .unwrap();
         assert!(
             self.agents[at].connected,
-            "asked an agent without a session"
+            "a check was requested from a disconnected agent"
         );
         // Simulate a request that a budget rejects. Scheduled checks must then suffice.
         if !self.healed && self.rng.one_in(10) {

@@ -64,7 +64,7 @@ impl Oracle {
         let last = incident.transitions.last().unwrap();
         match last.kind {
             TransitionKind::Opened => {
-                assert!(self.ids.insert(incident.id), "an id came twice");
+                assert!(self.ids.insert(incident.id), "duplicate incident ID");
                 let after = self.last_end.is_none_or(|end| incident.started_at >= end);
                 assert!(after, "incidents overlap");
                 self.verify_votes(world, agents, incident);
@@ -136,7 +136,7 @@ impl Oracle {
                 live.is_some_and(|live| live.iter().any(|observed| !observed.outcome.is_down()))
             });
             let before = self.recovered.iter().any(|&r| region(r) == *affected);
-            assert!(before || up.count() > 0, "{affected} was never heard Up");
+            assert!(before || up.count() > 0, "{affected} never reported Up");
         }
     }
 }

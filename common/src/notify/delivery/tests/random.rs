@@ -133,22 +133,28 @@ impl World {
         for entry in self.fixture.on(input) {
             assert!(
                 !entry.body.is_empty(),
-                "a step was tried before it was decided"
+                "an escalation step was sent before it was evaluated"
             );
             let body = self.bodies.entry(entry.key.clone());
             let body = body.or_insert_with(|| entry.body.clone());
-            assert_eq!(*body, entry.body, "one key, one body");
+            assert_eq!(
+                *body, entry.body,
+                "an idempotency key always has the same body"
+            );
             if let Some(before) = self.tried_at.insert(entry.id, now) {
-                assert!(now.since(before) >= RETRY_MIN, "tried again too soon");
+                assert!(
+                    now.since(before) >= RETRY_MIN,
+                    "retried before the minimum backoff"
+                );
             }
             if let Some(until) = self.held_until.get(&Destination::of(&entry)) {
-                assert!(now >= *until, "tried although asked for time");
+                assert!(now >= *until, "retried before Retry-After elapsed");
             }
             let same_line = |o: &OutboxEntry| {
                 o.subject == entry.subject && Destination::of(o) == Destination::of(&entry)
             };
             let alone = !self.in_flight.iter().any(same_line);
-            assert!(alone, "two of one line at once");
+            assert!(alone, "concurrent attempts for one subject and destination");
             self.in_flight.push(entry);
         }
     }
@@ -156,7 +162,7 @@ impl World {
     fn accept(&mut self, entry: &OutboxEntry) {
         let again = self.accepted.iter().any(|t| t.key == entry.key);
         let may_repeat = self.repeatable_keys.contains(&entry.key);
-        assert!(!again || may_repeat, "sent twice without need");
+        assert!(!again || may_repeat, "unexpected duplicate delivery");
         self.accepted.push(entry.clone());
     }
 
@@ -197,7 +203,7 @@ impl World {
                 Mailbox::IsGone => {
                     let again = !self.refused.insert(mail);
                     let may_repeat = self.repeated.contains(&(entry.subject.clone(), entry.seq));
-                    assert!(!again || may_repeat, "asked again after a refusal for good");
+                    assert!(!again || may_repeat, "retried after a permanent rejection");
                     Failure::new(FailureKind::Permanent, "550 gone")
                 }
             };
@@ -316,7 +322,7 @@ impl World {
             .dispatched
             .remove(index % self.fixture.dispatched.len());
         let RowSubject::Incident(id) = &entry.subject else {
-            panic!("a step is about an incident");
+            panic!("an escalation step must belong to an incident");
         };
         let incident = usize::from(id.as_bytes()[0]);
         if self.acknowledged[incident] || self.transitions[incident] == 3 {
@@ -324,7 +330,7 @@ impl World {
         } else {
             assert!(
                 !self.escalated[incident],
-                "asked about again after it fired"
+                "an escalation step was evaluated again after it fired"
             );
             self.escalated[incident] = true;
             entry.body = format!("as of {}", self.transitions[incident]);
@@ -404,23 +410,29 @@ impl World {
 
     fn check(&self) {
         let left: Vec<&OutboxEntry> = self.fixture.stored.values().collect();
-        assert!(left.is_empty(), "left over: {left:?}");
+        assert!(left.is_empty(), "unsettled entries: {left:?}");
         let log: Vec<&OutboxEntry> = self.fixture.log.values().collect();
         let keys: BTreeSet<&String> = log.iter().map(|entry| &entry.key).collect();
-        assert_eq!(keys.len(), log.len(), "two rows share a key");
+        assert_eq!(
+            keys.len(),
+            log.len(),
+            "two outbox entries share an idempotency key"
+        );
         let notices = log
             .iter()
             .filter(|entry| entry.purpose == Purpose::Notice && entry.recipients.only.is_none());
         let notices = notices.count() as u64;
-        assert_eq!(notices, self.notices, "every row that was due has an end");
+        assert_eq!(notices, self.notices, "every due entry is settled");
         let steps = log.iter().filter(|entry| entry.purpose == Purpose::Step);
         let begun = self.transitions.iter().filter(|count| **count > 0).count();
-        assert_eq!(steps.count(), begun, "every step has an end");
+        assert_eq!(steps.count(), begun, "every escalation step is settled");
         for entry in &log {
             let accepted = self.accepted.iter().any(|t| t.key == entry.key);
             match &entry.state {
-                RowState::Pending => panic!("a settled row is pending: {entry:?}"),
-                RowState::Sent(_) => assert!(accepted, "sent, but not taken: {entry:?}"),
+                RowState::Pending => panic!("a settled entry is pending: {entry:?}"),
+                RowState::Sent(_) => {
+                    assert!(accepted, "marked as sent, but not accepted: {entry:?}")
+                }
                 RowState::Superseded(by) => {
                     assert_eq!(entry.attempts, 0);
                     assert!(self.accepted.iter().any(|t| t.key == *by));
@@ -430,9 +442,9 @@ impl World {
                     assert_eq!(
                         entry.purpose,
                         Purpose::Step,
-                        "nothing was switched off: {entry:?}"
+                        "only escalation steps can be suppressed here: {entry:?}"
                     );
-                    assert!(!accepted, "withheld, but taken: {entry:?}");
+                    assert!(!accepted, "marked as withheld, but accepted: {entry:?}");
                 }
             }
         }
@@ -452,7 +464,10 @@ impl World {
                     let again = self.repeated.contains(&((*subject).clone(), pair[0]));
                     pair[0] < pair[1] || (pair[0] == pair[1] && again)
                 });
-                assert!(in_order, "{recipient} heard {seqs:?} of {subject:?}");
+                assert!(
+                    in_order,
+                    "{recipient} received {seqs:?} of {subject:?} out of order"
+                );
             }
             let sent = |entry: &&&OutboxEntry| {
                 let is_whole = entry.recipients.only.is_none();
@@ -475,7 +490,7 @@ impl World {
                 });
                 assert!(
                     got || refused || given_up,
-                    "{recipient} was never told: {entry:?}"
+                    "{recipient} was never notified: {entry:?}"
                 );
             }
         }
@@ -505,7 +520,10 @@ fn check_copied(dead: &OutboxEntry, log: &[&OutboxEntry]) {
     };
     let copied = log.iter().any(|entry| says_it(&entry));
     let has_no_fallback = dead.fallback.is_none();
-    assert!(has_no_fallback || copied, "dead without a copy: {dead:?}");
+    assert!(
+        has_no_fallback || copied,
+        "a dead entry has no fallback copy: {dead:?}"
+    );
 }
 
 proptest! {

@@ -76,17 +76,16 @@ fn a_delayed_recipient_gets_the_resolution_in_order_without_delaying_others() {
     assert_eq!(fixture.add(vec![resolved(2, 1, A)]), [2]);
     assert_eq!(fixture.stored[&2].recipients.without, ["bob"]);
     fixture.deliver(2);
-    assert_eq!(
-        fixture.restart(),
-        NONE,
-        "bob is asked again when that is due"
-    );
+    assert_eq!(fixture.restart(), NONE, "the retry for bob is not due yet");
     assert_eq!(fixture.wait(5), [FIRST_CREATED]);
     assert_eq!(fixture.deliver(FIRST_CREATED), [FIRST_CREATED + 1]);
     let end = &fixture.stored[&(FIRST_CREATED + 1)];
     assert_eq!((end.seq, end.recipients.only.as_deref()), (2, Some("bob")));
     fixture.deliver(FIRST_CREATED + 1);
-    assert!(fixture.stored.is_empty(), "all is forgotten with the end");
+    assert!(
+        fixture.stored.is_empty(),
+        "the resolution removes all stored entries"
+    );
 }
 
 #[test]
@@ -115,7 +114,7 @@ fn if_all_recipients_fail_the_retry_omits_permanent_rejections() {
     assert_eq!(
         copy.recipients,
         Recipients::default(),
-        "ann and bob may be receivers of the fallback too"
+        "ann and bob may also be recipients of the fallback channel"
     );
 }
 

@@ -104,7 +104,7 @@ fn a_postponed_step_is_dispatched_again() {
     assert_eq!(
         fixture.dispatched_after(100),
         NONE,
-        "the store said nothing new"
+        "adding an unchanged step does not dispatch it again"
     );
     fixture.add(vec![step_entry(1, 1, 1, 300)]);
     assert_eq!(fixture.dispatched_after(139), NONE);
@@ -167,7 +167,7 @@ fn a_clock_jump_does_not_change_the_delay_of_a_step() {
         assert_eq!(
             fixture.stored[&2].next_at,
             step.next_at.moved(by * 1000),
-            "it holds over a restart"
+            "the adjusted time is stored"
         );
         assert_eq!(fixture.dispatched_after(299), NONE);
         assert_eq!(fixture.dispatched_after(1), [2]);

@@ -121,7 +121,10 @@ fn a_target_response_creates_no_mention_on_any_compatible_service() {
     }
     let shown = payload["text"].as_str().unwrap().replace(chat::BREAK, "");
     let shown = shown.replace("&lt;", "<").replace("&gt;", ">");
-    assert!(shown.contains(response), "it reads as it was: {shown}");
+    assert!(
+        shown.contains(response),
+        "the response text is preserved: {shown}"
+    );
 }
 
 #[test]
@@ -137,7 +140,10 @@ fn a_target_response_creates_no_link() {
         "{response}"
     );
     let facts = payload["attachments"][0]["blocks"][0]["text"].clone();
-    assert_eq!(facts["verbatim"], true, "a plain address stays one");
+    assert_eq!(
+        facts["verbatim"], true,
+        "Slack does not turn URLs into links"
+    );
     let facts = facts["text"].as_str().unwrap();
     assert!(facts.contains(" &amp; https://evil.example\n"), "{facts}");
     assert!(!facts.contains("<") && !facts.contains("]("), "{facts}");
@@ -196,7 +202,7 @@ proptest! {
             for (at, _) in text.match_indices('&') {
                 let rest = &text[at..];
                 let whole = ["&amp;", "&lt;", "&gt;"].iter().any(|e| rest.starts_with(e));
-                prop_assert!(whole, "a cut escape: {}", text);
+                prop_assert!(whole, "truncated escape sequence: {}", text);
             }
         }
     }

@@ -120,7 +120,7 @@ impl HttpDraft {
         let url = self.check_url(schemes, addresses, &mut problems);
         // A placeholder URL lets validation continue. It is never returned, because a problem was
         // added.
-        let placeholder = || Url::parse("http://stand-in/").expect("a constant URL");
+        let placeholder = || Url::parse("http://stand-in/").expect("the constant URL is valid");
         let mut spec = HttpSpec::to(url.unwrap_or_else(placeholder));
         self.check_request(&mut spec, &mut problems);
         let backend = self.connect_to.as_deref();

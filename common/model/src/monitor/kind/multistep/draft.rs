@@ -103,7 +103,8 @@ impl MultistepDraft {
             problems.add("url", "the base URL cannot contain credentials", remedy);
         }
         let url = url.filter(|url| !has_user_info(url));
-        let url = url.unwrap_or_else(|| Url::parse(STAND_IN_URL).expect("a constant URL"));
+        let url =
+            url.unwrap_or_else(|| Url::parse(STAND_IN_URL).expect("the constant URL is valid"));
         let secrets = self.check_secrets(&mut problems);
         if self.steps.is_empty() {
             let remedy = "specify at least one, such as `- url: /login`";

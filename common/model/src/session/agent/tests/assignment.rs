@@ -23,7 +23,7 @@ fn a_delta_of_another_revision_or_epoch_is_not_applied() {
     let upserts = &change(&effects).unwrap().upserts;
     assert!(
         upserts.len() == 1 && upserts[0].fresh,
-        "it means something else now"
+        "the check hash changed"
     );
 }
 
@@ -138,7 +138,7 @@ fn rejections_are_reported_again_in_every_session() {
         applied: position,
         rejects: Vec::new(),
     });
-    assert_eq!(effects, [expected], "it means something else now");
+    assert_eq!(effects, [expected], "the check hash changed");
 }
 
 #[test]

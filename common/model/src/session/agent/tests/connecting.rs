@@ -50,7 +50,7 @@ fn the_reconnections_of_a_thousand_agents_are_staggered() {
     let most = attempts.chunk_by(|a, b| a / 100 == b / 100).map(<[_]>::len);
     assert!(
         most.max().is_some_and(|most| most <= 150),
-        "in a tenth of a second"
+        "at most 150 attempts start in any 100 ms"
     );
 }
 
@@ -102,7 +102,11 @@ fn reconnections_are_spread_over_the_drain_window() {
     let window = Duration::from_secs(8);
     let why = CloseReason::Drain;
     let effects = fixture.receive(CoordinatorMessage::GoAway { window, why }, at(1));
-    assert_eq!(batches(&effects), [(1, 1)], "what waits goes first");
+    assert_eq!(
+        batches(&effects),
+        [(1, 1)],
+        "queued results are sent before disconnecting"
+    );
     let refused = false;
     fixture.on(
         Input::Disconnected {

@@ -158,7 +158,11 @@ fn acked_results_are_kept_for_five_minutes_only() {
     let mut restored = welcome(Sync::Snapshot, 4096);
     restored.epoch = epoch(2);
     let effects = fixture.connect(at(310), restored);
-    assert_eq!(backfilled(&effects), 1, "the second one alone");
+    assert_eq!(
+        backfilled(&effects),
+        1,
+        "only the second result is backfilled"
+    );
 }
 
 #[test]
@@ -208,7 +212,7 @@ fn an_overflow_drops_the_oldest_successes_and_reports_a_gap() {
         })
         .collect();
     let [gap] = &gaps[..] else {
-        panic!("the failure was kept: {gaps:?}")
+        panic!("expected one gap with the retained failure: {gaps:?}")
     };
     assert_eq!((gap.monitor, gap.why), (monitor(1), GapReason::Overflow));
     assert_eq!((gap.from, gap.count), (at(2), fixture.end.dropped()));

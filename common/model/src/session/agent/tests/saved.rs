@@ -41,7 +41,11 @@ fn write(
 ) -> Vec<(&'static str, usize)> {
     let mut written = Vec::new();
     while let Some(checkpoint) = checkpoints.next(&fixture.end, now) {
-        assert_eq!(checkpoints.next(&fixture.end, now), None, "one at a time");
+        assert_eq!(
+            checkpoints.next(&fixture.end, now),
+            None,
+            "only one checkpoint is in progress at a time"
+        );
         checkpoints.finished(succeeds, now);
         written.push(match checkpoint {
             Checkpoint::Assignment(saved) => ("assignment", saved.map_or(0, |s| s.monitors.len())),
