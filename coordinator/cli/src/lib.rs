@@ -193,10 +193,10 @@ mod tests {
 
     #[test]
     fn an_argument_with_a_lookalike_is_identified_by_position() {
-        let said_with = |arguments: &[&str], error_text: &str| {
+        let hint_for = |arguments: &[&str], error_text: &str| {
             lookalike(arguments.iter().map(ToString::to_string), error_text)
         };
-        let named = |arguments: &[&str]| said_with(arguments, "");
+        let named = |arguments: &[&str]| hint_for(arguments, "");
         let dash = named(&[
             "vigilmon",
             "monitor",
@@ -215,7 +215,7 @@ mod tests {
         assert!(!secret.contains("hunter"), "{secret}");
         assert_eq!(named(&["vigilmon", "Störung", "支付"]), None);
         let rejection = "remove `’`: names can contain only letters, digits, spaces and . _ -";
-        assert_eq!(said_with(&["vigilmon", "Ana’s blog"], rejection), None);
+        assert_eq!(hint_for(&["vigilmon", "Ana’s blog"], rejection), None);
     }
 
     #[test]

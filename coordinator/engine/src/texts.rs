@@ -411,7 +411,7 @@ mod tests {
 
     #[test]
     fn durations_have_at_most_two_units() {
-        let said = |language, seconds| Texts::of(language).span(Duration::from_secs(seconds));
+        let span = |language, seconds| Texts::of(language).span(Duration::from_secs(seconds));
         for (seconds, text) in [
             (0, "1 s"),
             (59, "59 s"),
@@ -420,8 +420,8 @@ mod tests {
             (5400, "1 h 30 min"),
             (90_000, "1 d 1 h"),
         ] {
-            assert_eq!(said(Language::English, seconds), text);
+            assert_eq!(span(Language::English, seconds), text);
         }
-        assert_eq!(said(Language::German, 5400), "1 Std. 30 Min.");
+        assert_eq!(span(Language::German, 5400), "1 Std. 30 Min.");
     }
 }

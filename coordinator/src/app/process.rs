@@ -161,11 +161,11 @@ impl Process {
     /// The address policy of the agents in this process, if there are any. A caller's own policy
     /// applies until the stored settings change the default.
     pub(super) fn probe_addresses(&self, settings: &Effective) -> Option<AddressPolicy> {
-        let given = self.local.probe_addresses.as_ref()?;
+        let custom = self.local.probe_addresses.as_ref()?;
         let is_default = settings.addresses == self.configured.defaults().addresses;
         Some(
             if is_default {
-                given
+                custom
             } else {
                 &settings.addresses
             }

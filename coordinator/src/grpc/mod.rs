@@ -76,9 +76,9 @@ where
     serve_with(handler, incoming, stop).await
 }
 
-/// Serves requests with `answer` until `stop`, then waits for in-flight calls.
+/// Serves requests with `handler` until `stop`, then waits for in-flight calls.
 pub(crate) async fn serve_with<F, IO>(
-    answer: impl Fn(Request) -> F + Clone + Send + 'static,
+    handler: impl Fn(Request) -> F + Clone + Send + 'static,
     incoming: impl Stream<Item = io::Result<IO>>,
     stop: impl Future<Output = ()>,
 ) -> anyhow::Result<()>
@@ -92,7 +92,7 @@ where
         let is_health = request.uri().path().starts_with("/grpc.health.v1.Health/");
         let in_flight = usage.map(|usage| usage.begin_request());
         let in_flight = in_flight.filter(|_| !is_health);
-        answer(request.map(Body::new)).map(move |response| {
+        handler(request.map(Body::new)).map(move |response| {
             Ok::<_, Infallible>(match in_flight {
                 Some(in_flight) => response.map(|body| in_flight.attach(body)),
                 None => response,

@@ -194,10 +194,10 @@ fn find_ca(pem: &str, der: &[u8]) -> Option<Vec<u8>> {
         store.add(CertificateDer::from(der)).ok()?;
         store.roots.pop()
     };
-    let wanted = anchor(der)?;
+    let expected = anchor(der)?;
     let in_file = vigilmon_runtime::tls::certificates(pem.as_bytes(), CA_FILE).ok()?;
     let mut in_file = in_file.iter().map(|certificate| certificate.to_vec());
-    in_file.find(|der| anchor(der).as_ref() == Some(&wanted))
+    in_file.find(|der| anchor(der).as_ref() == Some(&expected))
 }
 
 /// Loads the certificate if its file starts with `header`. A corrupt file counts as missing.

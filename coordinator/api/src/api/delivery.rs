@@ -113,13 +113,13 @@ pub(crate) async fn resend(
     reject_stale_alert(ctx, &channel.kind, &record)?;
     let key = record.key.clone();
     reject_pending(ctx, channel, &key).await?;
-    let entry = ctx.resend_delivery(&channel.id.to_string(), record).await?;
-    let first = first_attempt(ctx, channel, FIRST_ATTEMPT_TIMEOUT, |one| one.row == entry).await?;
+    let id = ctx.resend_delivery(&channel.id.to_string(), record).await?;
+    let first = first_attempt(ctx, channel, FIRST_ATTEMPT_TIMEOUT, |one| one.row == id).await?;
     Ok(v1::ResendDeliveryResponse {
         delivered: first.delivered,
         detail: first.detail,
         key,
-        id: entry.to_string(),
+        id: id.to_string(),
     })
 }
 

@@ -226,9 +226,9 @@ async fn unchanged(update: &Operation, viewer: Viewer, input: Input) -> Result<R
     let get = get.expect("a unit test checks that every PATCH of a resource has a GET");
     let reply = get.method.call(viewer, input.encode(get).request).await?;
     if let Reply::Message(resource) = &reply
-        && let Some(given) = input.body["etag"].as_str().filter(|etag| !etag.is_empty())
+        && let Some(expected_etag) = input.body["etag"].as_str().filter(|etag| !etag.is_empty())
         && let Some(etag) = get.rpc.output.field("etag")
-        && WireView::new(resource).str(etag.number) != given
+        && WireView::new(resource).str(etag.number) != expected_etag
     {
         return Err(ApiError::Rejected {
             message: format!("`{}` was modified concurrently", input.path.concat()),

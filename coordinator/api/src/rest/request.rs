@@ -192,8 +192,8 @@ impl Input {
         let (Some(mask), Some(body), [first, ..]) = (mask, self.body.as_object(), fields) else {
             return;
         };
-        let given = fields.iter().filter(|it| body.contains_key(it.json_name));
-        let paths: Vec<String> = given.map(|field| field.name.to_owned()).collect();
+        let present = fields.iter().filter(|it| body.contains_key(it.json_name));
+        let paths: Vec<String> = present.map(|field| field.name.to_owned()).collect();
         if paths.is_empty() {
             let keys: Vec<&str> = fields.iter().map(|field| field.json_name).collect();
             let remedy = format!("set at least one of {}", keys.join(", "));
@@ -228,7 +228,7 @@ impl Input {
             let (message, remedy) = match (object.get(key), in_path.or(in_query)) {
                 (None, _) => continue,
                 _ if in_body => continue,
-                (Some(given), Some(in_url)) if given == in_url => continue,
+                (Some(body_value), Some(in_url)) if body_value == in_url => continue,
                 // `select_project` has compared it with the URL.
                 _ if key == PROJECT => continue,
                 (_, Some(_)) => ("differs from the value in the URL", "remove it"),

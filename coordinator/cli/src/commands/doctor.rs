@@ -167,19 +167,23 @@ mod tests {
     fn a_long_line_wraps_with_an_indent() {
         let text = "word ".repeat(30);
         let line = Line::new("store", "warn", text.trim(), "do something about it");
-        let said = format_line(&line);
+        let output = format_line(&line);
         assert!(
-            said.iter()
+            output
+                .iter()
                 .all(|line| line.chars().count() <= format::COLUMNS),
-            "{said:#?}"
+            "{output:#?}"
         );
         assert!(
-            said[0].starts_with("warn  store       word word"),
-            "{said:#?}"
+            output[0].starts_with("warn  store       word word"),
+            "{output:#?}"
         );
-        assert!(said[1].starts_with("                  word"), "{said:#?}");
+        assert!(
+            output[1].starts_with("                  word"),
+            "{output:#?}"
+        );
         assert_eq!(
-            said.last().unwrap(),
+            output.last().unwrap(),
             "                → do something about it"
         );
     }

@@ -534,7 +534,7 @@ async fn response_times(
 }
 
 async fn results(args: &ResultsArgs, client: &Client, format: Format) -> Result<u8, Failure> {
-    let wanted = match (args.limit, args.since) {
+    let limit = match (args.limit, args.since) {
         (Some(limit), _) => limit as usize,
         (None, Some(_)) => RESULTS_MAX as usize,
         (None, None) => RESULTS_SHOWN as usize,
@@ -542,14 +542,14 @@ async fn results(args: &ResultsArgs, client: &Client, format: Format) -> Result<
     // Without `--since`, list the latest results of any age. The API defaults to one hour.
     let since = args.since.map_or(Time::EPOCH, |it| it.assume_utc(format));
     let since = Some(vigilmon_proto::convert::timestamp(since));
-    let part = pages::up_to(wanted, args.cursor.clone(), async |wanted, page_token| {
+    let part = pages::up_to(limit, args.cursor.clone(), async |limit, page_token| {
         let request = v1::ListResultsRequest {
             project: client.project.clone(),
             monitor: args.name.clone(),
             region: args.region.clone().unwrap_or_default(),
             since,
             until: None,
-            page_size: pages::size(wanted),
+            page_size: pages::size(limit),
             page_token,
         };
         let page = client.results().list_results(request).await?.into_inner();

@@ -49,8 +49,8 @@ impl Selection {
 
     /// Filters on the client, because older coordinators ignore the filter in the request.
     pub(super) fn matches(&self, status: Option<i32>, labels: &HashMap<String, String>) -> bool {
-        let mut wanted = self.labels.iter();
-        wanted.all(|(key, value)| labels.get(key).is_some_and(|of| is_same(of, value)))
+        let mut required = self.labels.iter();
+        required.all(|(key, value)| labels.get(key).is_some_and(|of| is_same(of, value)))
             && (self.statuses.is_empty()
                 || status.is_some_and(|status| self.statuses.contains(&status)))
     }

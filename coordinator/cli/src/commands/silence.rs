@@ -281,7 +281,7 @@ async fn edit(
         }
         None => None,
     };
-    let given = [
+    let specified = [
         ("match.monitors", !args.monitor.is_empty()),
         ("match.labels", !args.label.is_empty()),
         ("match.severities", !args.severity.is_empty()),
@@ -295,8 +295,8 @@ async fn edit(
         ("reason", args.reason.is_some()),
         ("announce", announce.is_some()),
     ];
-    let given = given.into_iter().filter(|(_, is_given)| *is_given);
-    let paths: Vec<String> = given.map(|(path, _)| path.to_owned()).collect();
+    let specified = specified.into_iter().filter(|(_, is_set)| *is_set);
+    let paths: Vec<String> = specified.map(|(path, _)| path.to_owned()).collect();
     if paths.is_empty() {
         let hint = "specify what to change, such as --at 23:00 or --for 3h";
         return Err(Failure::usage("no changes specified", hint));

@@ -110,10 +110,16 @@ mod tests {
             count,
             remedy: "add a route".to_owned(),
         };
-        let said = |count| lines("is", &of(count))[0].clone();
-        assert_eq!(said(1), "warning: no channel is notified when m1 fails");
-        assert_eq!(said(2), "warning: no channel is notified when m1, m2 fail");
-        let long = said(5_000);
+        let first_line = |count| lines("is", &of(count))[0].clone();
+        assert_eq!(
+            first_line(1),
+            "warning: no channel is notified when m1 fails"
+        );
+        assert_eq!(
+            first_line(2),
+            "warning: no channel is notified when m1, m2 fail"
+        );
+        let long = first_line(5_000);
         assert!(long.ends_with("m9, m10 and 4990 more fail"), "{long}");
     }
 }

@@ -151,7 +151,7 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
         let code = code.map(|code| secret("--setup-code", code)).transpose()?;
         Ok::<_, Failure>((read_configuration(&args.files)?, code))
     };
-    let (wanted, setup_code) = match read() {
+    let (desired, setup_code) = match read() {
         Ok(inputs) => inputs,
         Err(failure) => {
             output::failure(&failure);
@@ -171,7 +171,7 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
         scripts,
         args.demo,
         setup_code,
-        wanted,
+        desired,
     ))? {
         None => Ok(exit::DONE),
         Some(failure) => {

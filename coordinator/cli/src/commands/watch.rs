@@ -157,7 +157,7 @@ mod tests {
 
     #[test]
     fn an_event_is_summarized_in_one_line() {
-        let said = |kind: &str, data: Value| {
+        let describe_event = |kind: &str, data: Value| {
             let event = v1::Event {
                 r#type: kind.to_owned(),
                 ..Default::default()
@@ -170,7 +170,7 @@ mod tests {
             "regions": { "failing": ["us-east", "eu-west"] },
         });
         assert_eq!(
-            said("incident.opened", opened),
+            describe_event("incident.opened", opened),
             "-  incident.opened    api: 503 Service Unavailable (us-east, eu-west)"
         );
         let missed = json!({
@@ -179,7 +179,7 @@ mod tests {
             "regions": null,
         });
         assert_eq!(
-            said("incident.opened", missed),
+            describe_event("incident.opened", missed),
             "-  incident.opened    nightly: no ping since 09:02"
         );
         let acknowledged = json!({
@@ -187,12 +187,12 @@ mod tests {
             "transition": { "kind": "acknowledged", "by": "anna" },
         });
         assert_eq!(
-            said("incident.updated", acknowledged),
+            describe_event("incident.updated", acknowledged),
             "-  incident.updated   api: acknowledged by anna"
         );
         let lost = json!({ "monitor": null, "system": { "summary": "US-East has no agent" } });
         assert_eq!(
-            said("system.opened", lost),
+            describe_event("system.opened", lost),
             "-  system.opened      US-East has no agent"
         );
     }

@@ -266,7 +266,7 @@ impl<'a> Validator<'a> {
 
 fn scalar_error<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
     let Value::Scalar { text, expanded } = &node.value else {
-        let wanted = match value {
+        let expected_type = match value {
             ValueType::Duration(_) | ValueType::Durations(_) => "a duration such as 30s",
             ValueType::Count(_) => "a whole number",
             ValueType::Truth(_) => "true or false",
@@ -274,7 +274,7 @@ fn scalar_error<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
             value if value.is_list() => "a string or a list of strings",
             _ => "a string",
         };
-        return Some(expected(wanted, node));
+        return Some(expected(expected_type, node));
     };
     let no_word = |words: &[&str]| {
         scalar::word(text, words)
@@ -336,16 +336,16 @@ fn pair_error<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
     }
 }
 
-fn expected(wanted: &str, node: &Node) -> String {
+fn expected(expected_type: &str, node: &Node) -> String {
     let found = match &node.value {
         Value::Null => "nothing".to_owned(),
         // A string in place of a map may be one of the map's values, and thus a secret.
-        Value::Scalar { .. } if wanted.starts_with("a map") => "a string".to_owned(),
+        Value::Scalar { .. } if expected_type.starts_with("a map") => "a string".to_owned(),
         Value::Scalar { text, .. } => format!("`{}`", excerpt(text)),
         Value::List(_) => "a list".to_owned(),
         Value::Map(_) => "a map".to_owned(),
     };
-    format!("expected {wanted}, found {found}")
+    format!("expected {expected_type}, found {found}")
 }
 
 pub(super) fn unknown(noun: &str, names: &[&'static str], key: &str) -> String {

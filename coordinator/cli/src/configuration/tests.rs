@@ -526,7 +526,7 @@ proptest::proptest! {
             labels: [("label".to_owned(), text.clone())].into(),
             ..v1::MonitorSpec::default()
         };
-        let given = v1::Configuration {
+        let original = v1::Configuration {
             monitors: vec![v1::Monitor {
                 name: "api".to_owned(),
                 spec: Some(spec),
@@ -535,8 +535,8 @@ proptest::proptest! {
             ..v1::Configuration::default()
         };
         for written in [
-            serde_saphyr::to_string(&document(&given)).unwrap(),
-            serde_json::to_string(&document(&given)).unwrap(),
+            serde_saphyr::to_string(&document(&original)).unwrap(),
+            serde_json::to_string(&document(&original)).unwrap(),
         ] {
             let read = texts(&[("a.yaml", &written)]);
             proptest::prop_assert_eq!(read.problems.lines(), Vec::<String>::new(), "{}", &written);

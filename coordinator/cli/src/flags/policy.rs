@@ -20,8 +20,8 @@ impl PolicyFlags {
     /// A request that proposes the specified settings.
     pub(crate) fn request(&self) -> Result<v1::SimulatePolicyRequest, Failure> {
         let parsed = self.0.read(v1::MonitorSpec::default(), EmptyText::Clears);
-        let is_given = |key: &str| parsed.mask.contains(&format!("spec.{key}"));
-        let request = v1::SimulatePolicyRequest::proposing(&parsed.message, is_given);
+        let is_set = |key: &str| parsed.mask.contains(&format!("spec.{key}"));
+        let request = v1::SimulatePolicyRequest::proposing(&parsed.message, is_set);
         parsed.errors.or(request)
     }
 }

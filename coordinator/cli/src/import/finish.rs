@@ -48,10 +48,10 @@ impl Import {
         Report::new(self)
     }
 
-    fn imported(&self, is_wanted: impl Fn(Kind) -> bool) -> Vec<Id> {
+    fn imported(&self, is_selected: impl Fn(Kind) -> bool) -> Vec<Id> {
         let objects = self.objects.iter().enumerate();
-        let wanted = objects.filter(|(_, it)| it.is_imported() && is_wanted(it.kind));
-        wanted.map(|(index, _)| Id(index)).collect()
+        let selected = objects.filter(|(_, it)| it.is_imported() && is_selected(it.kind));
+        selected.map(|(index, _)| Id(index)).collect()
     }
 
     /// The environment variables that the imported objects use.

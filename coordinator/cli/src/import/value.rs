@@ -62,9 +62,9 @@ impl Value {
         found.map_or(&NULL, |(_, value)| value)
     }
 
-    /// A map with only the entries whose key satisfies `is_wanted`.
-    pub(crate) fn select(&self, is_wanted: impl Fn(&str) -> bool) -> Self {
-        let entries = self.entries().iter().filter(|(key, _)| is_wanted(key));
+    /// A map with only the entries whose key satisfies `is_selected`.
+    pub(crate) fn select(&self, is_selected: impl Fn(&str) -> bool) -> Self {
+        let entries = self.entries().iter().filter(|(key, _)| is_selected(key));
         Self::Map(entries.cloned().collect())
     }
 

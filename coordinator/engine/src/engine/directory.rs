@@ -204,9 +204,9 @@ impl Directory {
     pub fn find_fallback(
         &self,
         channel: ChannelId,
-        wanted: Option<&str>,
+        fallback: Option<&str>,
     ) -> Result<Option<ChannelId>, Problems> {
-        let Some(reference) = wanted else {
+        let Some(reference) = fallback else {
             return Ok(None);
         };
         let Some(found) = self.channel(reference) else {

@@ -184,25 +184,29 @@ impl Dispatch {
         &self,
         monitor: MonitorId,
         host: Option<&str>,
-        wanted: &decide::CheckNow,
+        confirmation: &decide::CheckNow,
         now: Duration,
     ) {
         let mut table = self.lock();
-        if !table.live.contains_key(&wanted.agent) {
+        if !table.live.contains_key(&confirmation.agent) {
             self.undelivered.fetch_add(1, Ordering::Relaxed);
             return;
         }
-        if host.is_some_and(|host| !table.budgets.take(wanted.agent, host, wanted.count, now)) {
+        if host.is_some_and(|host| {
+            !table
+                .budgets
+                .take(confirmation.agent, host, confirmation.count, now)
+        }) {
             return;
         }
-        let Some(live) = table.live.get(&wanted.agent) else {
+        let Some(live) = table.live.get(&confirmation.agent) else {
             return;
         };
         let request = CheckNow {
-            nonce: wanted.nonce,
-            count: wanted.count,
-            spacing: wanted.spacing,
-            delay: wanted.delay,
+            nonce: confirmation.nonce,
+            count: confirmation.count,
+            spacing: confirmation.spacing,
+            delay: confirmation.delay,
             timeout: None,
             what: Target::Monitor {
                 monitor,

@@ -175,7 +175,7 @@ pub(crate) async fn mark(context: &EngineContext) -> Result<Time, StoreError> {
     // A new hour changes the fingerprint, so that expired history is pruned.
     let hour = now.floor(RUNNING_MAX).as_millis().cast_unsigned() | 1;
     let (uptime, mut current) = (&context.uptime, hour);
-    for_each_watched(context, |id, judged| current ^= hash_of(id, judged));
+    for_each_watched(context, |id, evaluable| current ^= hash_of(id, evaluable));
     if current == uptime.compared.load(Ordering::Relaxed) {
         let marks = [uptime.read().running_mark(now)];
         context.stores.history.mark(&marks).await?;
@@ -186,7 +186,7 @@ pub(crate) async fn mark(context: &EngineContext) -> Result<Time, StoreError> {
         context.stores.history.mark(&marks).await?;
         uptime.write().marked(&marks, &all, now);
         // Computed again, because a status may have changed between the two reads.
-        let hashes = all.iter().map(|(id, judged)| hash_of(*id, *judged));
+        let hashes = all.iter().map(|(id, evaluable)| hash_of(*id, *evaluable));
         let compared = hashes.fold(hour, |sum, hash| sum ^ hash);
         uptime.compared.store(compared, Ordering::Relaxed);
     }
@@ -194,15 +194,15 @@ pub(crate) async fn mark(context: &EngineContext) -> Result<Time, StoreError> {
     Ok(now)
 }
 
-fn hash_of(id: MonitorId, judged: Judged) -> u64 {
-    BuildHasherDefault::<DefaultHasher>::default().hash_one((id, judged == Judged::Yes))
+fn hash_of(id: MonitorId, evaluable: Judged) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one((id, evaluable == Judged::Yes))
 }
 
 /// Whether each monitor and heartbeat can currently be evaluated.
 fn evaluability(context: &EngineContext) -> HashMap<MonitorId, Judged> {
     let mut all = HashMap::new();
-    for_each_watched(context, |id, judged| {
-        all.insert(id, judged);
+    for_each_watched(context, |id, evaluable| {
+        all.insert(id, evaluable);
     });
     all
 }

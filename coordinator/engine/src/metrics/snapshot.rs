@@ -173,8 +173,8 @@ impl Metrics {
     }
 }
 
-fn count<T: PartialEq>(values: &[T], wanted: &T) -> i64 {
-    saturate(values.iter().filter(|value| *value == wanted).count())
+fn count<T: PartialEq>(values: &[T], target: &T) -> i64 {
+    saturate(values.iter().filter(|value| *value == target).count())
 }
 
 pub(super) fn saturate(value: impl TryInto<i64>) -> i64 {

@@ -68,7 +68,7 @@ impl Mailer {
         })
     }
 
-    /// Sends one email for all `rows`, which must have the same recipients.
+    /// Sends one email for all `entries`, which must have the same recipients.
     pub(super) async fn send(
         &self,
         to: &[String],

@@ -284,12 +284,12 @@ impl Worker {
         let others = std::iter::from_fn(|| self.attempts.try_join_next_with_id());
         let input = |ended: Result<(Id, Finished), JoinError>| {
             let task = ended.as_ref().map_or_else(JoinError::id, |(id, _)| *id);
-            let entries = self.entries.remove(&task)?;
-            let entry = *entries.first()?;
+            let ids = self.entries.remove(&task)?;
+            let first_id = *ids.first()?;
             let finished = ended.map(|(_, finished)| finished).unwrap_or_else(|error| {
-                tracing::error!(entry, %error, "delivery attempt failed with an internal error");
+                tracing::error!(entry = first_id, %error, "delivery attempt failed with an internal error");
                 Finished {
-                    entries: entries.into_iter().collect(),
+                    entries: ids.into_iter().collect(),
                     at: self.shared.clock.now(),
                     took: Duration::ZERO,
                     outcome: Attempted::failed(Failure::transient(
@@ -300,7 +300,7 @@ impl Worker {
             let (outcome, random) = (finished.outcome.answer.clone(), random::number());
             Some((
                 Input::Finished {
-                    row: entry,
+                    row: first_id,
                     answer: outcome,
                     random,
                 },

@@ -47,7 +47,7 @@ async fn receive(
     };
     let session = open.session.as_ref().try_into().map(SessionId::from_bytes);
     let session = session.map_err(|_| Status::invalid_argument("session: must be 16 bytes"))?;
-    let validator = validate(service, token, session).await?;
+    let validator = fetch_validator(service, token, session).await?;
     let stop = service.tasks.stop_token();
     let mut next_seq = FIRST_SEQ;
     loop {
@@ -81,7 +81,7 @@ async fn receive(
 }
 
 /// Fetches the result validator from the live session.
-async fn validate(
+async fn fetch_validator(
     service: &Service,
     token: &AgentTokenRecord,
     session: SessionId,

@@ -154,11 +154,11 @@ impl Session {
             other => error::status(other),
         })?;
         service.access.forget_removed(&mut service.fences());
-        let (validator, validator_requests) = mpsc::channel(1);
+        let (validator_sender, validator_requests) = mpsc::channel(1);
         let live = LiveSession {
             agent,
             token: token.id,
-            validator_requests: validator,
+            validator_requests: validator_sender,
         };
         service.live().insert(id, live);
         let mut effects = Vec::new();
@@ -213,11 +213,11 @@ impl Session {
             // Engine messages come first: once the engine has closed the session, the agent's
             // queued messages must be ignored.
             biased;
-            said = self.from_engine.recv(), if is_accepting => Event::Engine(said),
+            message = self.from_engine.recv(), if is_accepting => Event::Engine(message),
             Some(stored) = self.in_flight.next() => Event::Stored(stored),
             message = self.inbound.message(), if reads => Event::Message(message),
             fetched = fetched(&mut self.snapshot) => Event::Snapshot(fetched),
-            Some(ask) = self.validator_requests.recv() => Event::ValidatorRequest(ask),
+            Some(reply) = self.validator_requests.recv() => Event::ValidatorRequest(reply),
             () = self.stop.cancelled(), if is_accepting => Event::Stop,
             () = self.out.closed() => Event::Disconnected,
             () = tokio::time::sleep(wait) => Event::Time,

@@ -236,9 +236,9 @@ impl Agent {
     }
 
     /// Skips messages until the closure returns a value.
-    async fn until<T>(&mut self, wanted: impl Fn(CoordinatorMessage) -> Option<T>) -> T {
+    async fn until<T>(&mut self, extract: impl Fn(CoordinatorMessage) -> Option<T>) -> T {
         loop {
-            if let Some(found) = wanted(self.next().await) {
+            if let Some(found) = extract(self.next().await) {
                 return found;
             }
         }

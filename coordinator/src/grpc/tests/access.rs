@@ -97,18 +97,21 @@ async fn reflection_is_served_to_authenticated_callers() {
     use tonic_reflection::pb::v1::server_reflection_response::MessageResponse;
 
     let fixture = Fixture::start().await;
-    let ask = || {
+    let reflection_request = || {
         tokio_stream::once(ServerReflectionRequest {
             host: String::new(),
             message_request: Some(MessageRequest::ListServices(String::new())),
         })
     };
     let mut anonymous = ServerReflectionClient::new(fixture.channel.clone());
-    let rejected = anonymous.server_reflection_info(ask()).await.unwrap_err();
+    let rejected = anonymous
+        .server_reflection_info(reflection_request())
+        .await
+        .unwrap_err();
     assert_eq!(rejected.code(), Code::Unauthenticated);
     let mut authorized = ServerReflectionClient::new(fixture.authorized());
     let mut responses = authorized
-        .server_reflection_info(ask())
+        .server_reflection_info(reflection_request())
         .await
         .unwrap()
         .into_inner();

@@ -43,7 +43,7 @@ async fn wait_for_system_incident(
     fixture: &Fixture,
     clock: &FastClock,
     code: ReasonCode,
-    wanted: impl Fn(Option<&Incident>) -> bool,
+    predicate: impl Fn(Option<&Incident>) -> bool,
 ) -> Option<Arc<Incident>> {
     let found = async {
         loop {
@@ -54,7 +54,7 @@ async fn wait_for_system_incident(
                 open.len() <= 1,
                 "at most one incident is open for this reason"
             );
-            if wanted(open.first().map(Arc::as_ref)) {
+            if predicate(open.first().map(Arc::as_ref)) {
                 return open.into_iter().next();
             }
             clock.skip(MINUTE);

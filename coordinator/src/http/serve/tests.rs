@@ -111,9 +111,9 @@ async fn a_request_is_answered_and_its_peer_is_known() {
     let fixture = Fixture::start().await;
     let mut stream = fixture.connect().await;
     stream.write_all(GET).await.unwrap();
-    let answer = read_response(&mut stream).await;
-    assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
-    assert!(answer.contains("content-length: 9"), "{answer}");
+    let response = read_response(&mut stream).await;
+    assert!(response.starts_with("HTTP/1.1 200"), "{response}");
+    assert!(response.contains("content-length: 9"), "{response}");
     fixture.stop().await;
 }
 

@@ -185,7 +185,7 @@ async fn visitor_connections_are_closed_while_slots_are_scarce() {
     let fixture = Fixture::start().await;
     fixture.heartbeat("import").await;
     page(&fixture, &["import".to_owned()], "Acme").await;
-    let ask = async |host: &str, path: &str| {
+    let fetch = async |host: &str, path: &str| {
         let stream = TcpStream::connect(fixture.address).await.unwrap();
         let mut stream = BufReader::new(stream);
         let request = format!("GET {path} HTTP/1.1\r\nhost: {host}\r\n\r\n");
@@ -196,21 +196,21 @@ async fn visitor_connections_are_closed_while_slots_are_scarce() {
         }
         (head.contains("connection: close"), stream)
     };
-    let (is_closed, first) = ask("x", "/status/acme/logo").await;
+    let (is_closed, first) = fetch("x", "/status/acme/logo").await;
     assert!(!is_closed, "the connection stays open below the limit");
     let mut others = Vec::new();
     for _ in 0..=CONNECTION_LIMIT / 2 {
         others.push(TcpStream::connect(fixture.address).await.unwrap());
     }
     let few_are_left = async {
-        while !ask("x", "/status/acme/logo").await.0 {
+        while !fetch("x", "/status/acme/logo").await.0 {
             tokio::time::sleep(std::time::Duration::from_millis(10)).await;
         }
     };
     tokio::time::timeout(TEST_TIMEOUT, few_are_left)
         .await
         .unwrap();
-    assert!(ask(HOST, "/logo").await.0);
+    assert!(fetch(HOST, "/logo").await.0);
     drop((first, others));
     fixture.stop().await;
 }

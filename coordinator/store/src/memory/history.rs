@@ -156,7 +156,7 @@ impl HistoryStore for MemoryHistory {
         limit: usize,
     ) -> Result<Vec<Incident>, StoreError> {
         self.health.check()?;
-        let is_wanted = |i: &&Incident| match (&i.subject, monitor) {
+        let is_match = |i: &&Incident| match (&i.subject, monitor) {
             (_, None) => true,
             (Subject::Monitor(facts), Some(id)) => facts.id == id,
             (Subject::System(_), Some(_)) => false,
@@ -164,7 +164,7 @@ impl HistoryStore for MemoryHistory {
         let inner = self.inner();
         let earlier = inner.incidents.values().rev();
         let earlier = earlier.filter(|i| i.decided_at < before && i.project() == project);
-        Ok(earlier.filter(is_wanted).take(limit).cloned().collect())
+        Ok(earlier.filter(is_match).take(limit).cloned().collect())
     }
 
     async fn audit(
@@ -419,11 +419,11 @@ fn timings<'a>(
     from: Time,
     to: Time,
 ) -> Vec<Timing> {
-    let wanted = results.filter(|r| {
+    let matching = results.filter(|r| {
         let started = r.result.started;
         r.result.monitor == monitor && (from..to).contains(&started)
     });
-    wanted.map(RegionResult::timing).collect()
+    matching.map(RegionResult::timing).collect()
 }
 
 impl Inner {

@@ -105,8 +105,8 @@ mod tests {
             ("gzip;q=0", false),
             ("identity", false),
         ] {
-            let answer = document.respond(&headers_with(ACCEPT_ENCODING, values));
-            let is_packed = answer.headers().contains_key(CONTENT_ENCODING);
+            let response = document.respond(&headers_with(ACCEPT_ENCODING, values));
+            let is_packed = response.headers().contains_key(CONTENT_ENCODING);
             assert_eq!(is_packed, gzipped, "{values}");
         }
     }
@@ -117,12 +117,12 @@ mod tests {
         let tag = document.tag.to_str().unwrap();
         let plain = tag.trim_start_matches("W/");
         for known in [tag, plain, &format!("\"x\", {tag}")] {
-            let answer = document.respond(&headers_with(IF_NONE_MATCH, known));
-            assert_eq!(answer.status(), StatusCode::NOT_MODIFIED, "{known}");
-            assert_eq!(answer.headers()[CACHE_CONTROL], CACHING);
+            let response = document.respond(&headers_with(IF_NONE_MATCH, known));
+            assert_eq!(response.status(), StatusCode::NOT_MODIFIED, "{known}");
+            assert_eq!(response.headers()[CACHE_CONTROL], CACHING);
         }
-        let answer = document.respond(&headers_with(IF_NONE_MATCH, "\"x\""));
-        assert_eq!(answer.status(), StatusCode::OK);
+        let response = document.respond(&headers_with(IF_NONE_MATCH, "\"x\""));
+        assert_eq!(response.status(), StatusCode::OK);
     }
 
     #[test]

@@ -152,8 +152,8 @@ impl MonitorKeys {
         // Only an explicit `spec.http` changes the check type.
         let is_http = is_set("spec.http")
             || (!is_set("spec.check") && stored_kind.is_none_or(|kind| kind == "http"));
-        let given = ALIASES.iter().filter(|alias| body.contains_key(alias.key));
-        let constrained = given.filter_map(|alias| Some((alias.constrains?, alias.key)));
+        let present = ALIASES.iter().filter(|alias| body.contains_key(alias.key));
+        let constrained = present.filter_map(|alias| Some((alias.constrains?, alias.key)));
         let constrained = constrained.filter(|(path, _)| !is_set(path)).collect();
 
         let mut moved = Vec::new();

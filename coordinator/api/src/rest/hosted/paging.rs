@@ -81,11 +81,13 @@ impl Paging {
         message: Message,
         request: WireView<'_>,
     ) -> [(&'static str, Value); 2] {
-        let given = message
+        let requested_size = message
             .field("page_size")
             .map(|field| request.varint(field.number));
-        let given = given.filter(|size| *size != 0);
-        let size = given.unwrap_or(self.default_size).min(PAGE_SIZE_MAX as u64);
+        let requested_size = requested_size.filter(|size| *size != 0);
+        let size = requested_size
+            .unwrap_or(self.default_size)
+            .min(PAGE_SIZE_MAX as u64);
         let earlier_pages = if self.has_token {
             0
         } else {
@@ -93,7 +95,7 @@ impl Paging {
         };
         // No list is that long, so the page is empty either way.
         let skip = i32::try_from(u64::from(earlier_pages) * size).unwrap_or(i32::MAX);
-        let default_size = given.is_none().then_some(size);
+        let default_size = requested_size.is_none().then_some(size);
         [("page_size", default_size.into()), ("skip", skip.into())]
     }
 

@@ -31,21 +31,21 @@ fn escalation(route: &v1::Route) -> Vec<String> {
 /// The output of `route show`.
 pub(super) fn lines(route: &v1::Route, has_scopes: bool) -> Vec<String> {
     let mut lines = vec![route.name.clone()];
-    let mut say = |label: &str, value: String| lines.push(format::field(label, &value));
+    let mut add_field = |label: &str, value: String| lines.push(format::field(label, &value));
     for (_, label, values) in matchers(route) {
         if !values.is_empty() {
-            say(label, values.join(", "));
+            add_field(label, values.join(", "));
         }
     }
     if has_scopes && route.scopes.is_empty() {
-        say("Scope", "global".to_owned());
+        add_field("Scope", "global".to_owned());
     }
-    say("Channels", route.to.join(", "));
+    add_field("Channels", route.to.join(", "));
     for (index, one) in route.then.iter().enumerate() {
-        say(if index == 0 { "Escalation" } else { "" }, step(one));
+        add_field(if index == 0 { "Escalation" } else { "" }, step(one));
     }
     if route.remind.is_some() {
-        say(
+        add_field(
             "Reminder",
             format!("after {}", format::span_text(route.remind.as_ref())),
         );

@@ -31,7 +31,7 @@ pub(super) fn lines(silence: &v1::Silence, windows: usize) -> Vec<String> {
         title(silence),
         silence.creator
     )];
-    let mut say = |label: &str, value: &str| {
+    let mut add_field = |label: &str, value: &str| {
         if !value.is_empty() {
             lines.extend(format::wrapped_field(label, value));
         }
@@ -40,19 +40,19 @@ pub(super) fn lines(silence: &v1::Silence, windows: usize) -> Vec<String> {
     let labels = labels(&matching)
         .into_iter()
         .map(|(key, value)| format!("{key}={value}"));
-    say("Reason", &silence.reason);
+    add_field("Reason", &silence.reason);
     let announcement: Vec<_> = silence.announce.split_whitespace().collect();
-    say("Announcement", &announcement.join(" "));
+    add_field("Announcement", &announcement.join(" "));
     if matching == v1::SilenceMatch::default() {
-        say("Monitors", "all");
+        add_field("Monitors", "all");
     }
-    say("Monitors", &matching.monitors.join(", "));
-    say("Removed", &silence.missing_monitors.join(", "));
-    say("Labels", &labels.collect::<Vec<_>>().join(", "));
-    say("Severity", &severities(&matching).join(", "));
-    say("Channels", &matching.channels.join(", "));
+    add_field("Monitors", &matching.monitors.join(", "));
+    add_field("Removed", &silence.missing_monitors.join(", "));
+    add_field("Labels", &labels.collect::<Vec<_>>().join(", "));
+    add_field("Severity", &severities(&matching).join(", "));
+    add_field("Channels", &matching.channels.join(", "));
     if silence.next.len() > 1 {
-        say("Repeats", &silence.schedule);
+        add_field("Repeats", &silence.schedule);
     }
     for (index, window) in silence.next.iter().take(windows).enumerate() {
         let (start, end) = (local(window.start_time), local(window.end_time));
@@ -71,7 +71,7 @@ pub(super) fn lines(silence: &v1::Silence, windows: usize) -> Vec<String> {
             end.strftime(end_form),
             end.strftime("%Z")
         );
-        say(
+        add_field(
             if index == 0 && silence.active {
                 "Active"
             } else {
@@ -81,7 +81,7 @@ pub(super) fn lines(silence: &v1::Silence, windows: usize) -> Vec<String> {
         );
     }
     if silence.end_time.is_some() {
-        say(
+        add_field(
             "Ended",
             &local(silence.end_time)
                 .strftime(&format!("{DAY_AND_TIME} %Z"))

@@ -33,37 +33,37 @@ pub(super) fn access(page: &v1::StatusPage) -> &'static str {
 /// The output of `status-page show`. Entries use the syntax of `--monitors`.
 pub(super) fn lines(page: &v1::StatusPage) -> Vec<String> {
     let mut lines = format::wrapped(&format!("{}: ", page.name), &page.title);
-    let mut say = |label: &str, value: &str| {
+    let mut add_field = |label: &str, value: &str| {
         lines.extend(format::wrapped_field(label, value));
     };
-    say("URL", &page.url);
-    say("Access", access(page));
+    add_field("URL", &page.url);
+    add_field("Access", access(page));
     if page.monitors.is_empty() {
-        say("Entries", "none");
+        add_field("Entries", "none");
     }
     for (index, entry) in page.monitors.iter().enumerate() {
-        say(if index == 0 { "Entries" } else { "" }, entry);
+        add_field(if index == 0 { "Entries" } else { "" }, entry);
     }
     if let Some(logo) = logo(page) {
         let kind = match logo.kind {
             LogoKind::Png => "PNG",
             LogoKind::Svg => "SVG",
         };
-        say("Logo", &format!("{kind}, {} bytes", logo.bytes.len()));
+        add_field("Logo", &format!("{kind}, {} bytes", logo.bytes.len()));
     }
     if !page.accent.is_empty() {
-        say("Accent color", &page.accent);
+        add_field("Accent color", &page.accent);
     }
-    say("Language", &setting(page, "language"));
+    add_field("Language", &setting(page, "language"));
     if !page.host.is_empty() {
-        say("Custom domain", &page.host);
+        add_field("Custom domain", &page.host);
     }
-    say(
+    add_field(
         "Subscriptions",
         if page.subscriptions() { "on" } else { "off" },
     );
     if page.subscriptions() {
-        say("Notify after", &setting(page, "notify_after"));
+        add_field("Notify after", &setting(page, "notify_after"));
     }
     lines.extend(page.mailings.iter().flat_map(mailings::lines));
     if page.posts.is_empty() {

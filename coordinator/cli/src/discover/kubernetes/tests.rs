@@ -222,7 +222,7 @@ fn solvers_are_skipped() {
 
 #[test]
 fn a_cron_job_keeps_the_meaning_of_its_schedule() {
-    for (given, schedule, zone) in [
+    for (input, schedule, zone) in [
         ("@daily", "@daily", "Etc/UTC"),
         ("@every 1h30m", "@every 1h30m", "Etc/UTC"),
         ("CRON_TZ=Asia/Tokyo  0 2 * * *", "0 2 * * *", "Asia/Tokyo"),
@@ -235,7 +235,7 @@ fn a_cron_job_keeps_the_meaning_of_its_schedule() {
     ] {
         let job = object::<CronJob>(json!({
             "metadata": {"name": "backup", "annotations": {"vigilmon.enable": "true"}},
-            "spec": {"schedule": given, "timeZone": "Etc/UTC", "suspend": true},
+            "spec": {"schedule": input, "timeZone": "Etc/UTC", "suspend": true},
             "status": {"lastSuccessfulTime": "2026-01-02T03:04:05Z",
                 "lastScheduleTime": "2026-01-03T02:00:00Z", "active": [{"name": "backup-1"}]},
         }));
@@ -247,6 +247,6 @@ fn a_cron_job_keeps_the_meaning_of_its_schedule() {
             last_schedule: "2026-01-03T02:00:00Z".parse().ok(),
             last_success: "2026-01-02T03:04:05Z".parse().ok(),
         });
-        assert_eq!(job.unwrap().workload, Some(expected), "{given}");
+        assert_eq!(job.unwrap().workload, Some(expected), "{input}");
     }
 }

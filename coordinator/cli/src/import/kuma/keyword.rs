@@ -73,7 +73,7 @@ fn json_tokens(keyword: &str) -> Option<Vec<&str>> {
     // The fragment may start inside a string, as `status":"ok"` does.
     let split = |in_string| tokenize(keyword, in_string).filter(|tokens| tokens.len() > 1);
     let tokens = split(false).or_else(|| split(true))?;
-    let has = |wanted: &[char]| tokens.iter().any(|token| token.starts_with(wanted));
+    let has = |prefixes: &[char]| tokens.iter().any(|token| token.starts_with(prefixes));
     // `12:30` and `1, 2` are text.
     let is_json = keyword.contains('"') || has(&['{', '}', '[', ']']) || keyword.starts_with(':');
     (has(&PUNCTUATION) && is_json).then_some(tokens)

@@ -229,11 +229,11 @@ impl Directory {
     /// as a conflict instead.
     fn slug_problem(&self, draft: &HeartbeatDraft, former: Option<&Heartbeat>) -> Option<Problem> {
         let name = Name::parse(draft.name.as_deref()?).ok()?;
-        let wanted = slug(name.as_str());
-        if former.is_some_and(|former| slug(former.spec.name.as_str()) == wanted) {
+        let new_slug = slug(name.as_str());
+        if former.is_some_and(|former| slug(former.spec.name.as_str()) == new_slug) {
             return None;
         }
-        let other = self.with_slug(&wanted, former.map(|former| former.id))?;
+        let other = self.with_slug(&new_slug, former.map(|former| former.id))?;
         let other = &other.spec.name;
         (*other != name).then(|| slug_taken(name.as_str(), other.as_str()))
     }

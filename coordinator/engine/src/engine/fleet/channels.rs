@@ -93,8 +93,11 @@ impl ProjectFleet<'_> {
             channel.time_zone = time_zone;
         }
         if let Some(fallback) = options.fallback {
-            let wanted = Some(fallback.as_str()).filter(|f| !f.is_empty());
-            channel.fallback = self.directory.read().find_fallback(channel.id, wanted)?;
+            let fallback_ref = Some(fallback.as_str()).filter(|f| !f.is_empty());
+            channel.fallback = self
+                .directory
+                .read()
+                .find_fallback(channel.id, fallback_ref)?;
         }
         channel.disabled = None;
         channel.version += 1;

@@ -193,13 +193,13 @@ impl Fleet {
             .filter(|it| !impaired.is_empty() || !it.reported.is_empty())
             .filter_map(|health| {
                 let outvoted = outvoted.get(&health.project.id);
-                let wanted = health.to_report(&impaired, outvoted.map_or(&[], Vec::as_slice));
-                (wanted != health.reported).then(|| (Arc::clone(&health.project), wanted))
+                let desired = health.to_report(&impaired, outvoted.map_or(&[], Vec::as_slice));
+                (desired != health.reported).then(|| (Arc::clone(&health.project), desired))
             })
             .take(REPORTS_PER_TICK)
             .collect();
-        for (project, wanted) in due {
-            self.in_project(project).report_shared(wanted, now).await?;
+        for (project, desired) in due {
+            self.in_project(project).report_shared(desired, now).await?;
         }
         Ok(())
     }
@@ -259,14 +259,14 @@ impl ProjectFleet<'_> {
 
     async fn report_shared(
         &mut self,
-        wanted: BTreeMap<Region, Reported>,
+        desired: BTreeMap<Region, Reported>,
         now: Time,
     ) -> Result<(), Failure> {
-        let before = std::mem::replace(&mut self.health().reported, wanted.clone());
-        for region in before.keys().filter(|r| !wanted.contains_key(*r)) {
+        let before = std::mem::replace(&mut self.health().reported, desired.clone());
+        for region in before.keys().filter(|r| !desired.contains_key(*r)) {
             self.resolve_cause(CODE, region.as_str(), now).await?;
         }
-        for (region, report) in wanted {
+        for (region, report) in desired {
             match (before.get(&region), report) {
                 (Some(Reported::Blind), Reported::Blind) => {}
                 (_, Reported::Blind) => self.report_blind(&region, now, now).await?,

@@ -96,7 +96,7 @@ impl Handle {
         self.directory.read().compact_configuration()
     }
 
-    /// Plans the changes from `current` to `wanted`. `earlier` has the problems that the caller
+    /// Plans the changes from `current` to `desired`. `earlier` has the problems that the caller
     /// already found, and `new_token` generates the ping tokens of new heartbeats.
     ///
     /// # Errors
@@ -113,7 +113,7 @@ impl Handle {
         plan.map(CompactPlan::expand)
     }
 
-    /// Like [`Self::plan`], with `monitors` in place of those in `wanted`.
+    /// Like [`Self::plan`], with `monitors` in place of those in `desired`.
     #[doc(hidden)]
     pub fn plan_with(
         &self,

@@ -57,11 +57,11 @@ impl Handle {
             let directory = self.directory.read();
             ids.iter().map(|id| directory.watched_since(*id)).collect()
         };
-        let judged: Vec<_> = ids.iter().map(|id| self.evaluability(*id)).collect();
+        let evaluable: Vec<_> = ids.iter().map(|id| self.evaluability(*id)).collect();
         // An outage is numbered and measured from its start, which can precede the first day.
         self.read_uptime(Time::EPOCH, self.context.clock.now(), |log| {
-            let all = ids.iter().zip(created).zip(judged);
-            all.map(|((id, created), judged)| Some(log.daily(*id, created?, judged, days)))
+            let all = ids.iter().zip(created).zip(evaluable);
+            all.map(|((id, created), evaluable)| Some(log.daily(*id, created?, evaluable, days)))
                 .collect()
         })
     }

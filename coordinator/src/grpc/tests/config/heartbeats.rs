@@ -54,8 +54,8 @@ fn describe_steps(steps: &[v1::ConfigStep]) -> Vec<String> {
 async fn heartbeats_are_created_once_and_keep_their_tokens() {
     let fixture = Fixture::start().await;
     let mut client = client(&fixture);
-    let wanted = || with_heartbeats(vec![heartbeat("nightly"), heartbeat("weekly")]);
-    let first = client.apply(apply(wanted())).await.unwrap().into_inner();
+    let desired = || with_heartbeats(vec![heartbeat("nightly"), heartbeat("weekly")]);
+    let first = client.apply(apply(desired())).await.unwrap().into_inner();
     assert_eq!(
         describe_steps(&first.steps),
         ["create heartbeat nightly", "create heartbeat weekly"]
@@ -64,10 +64,10 @@ async fn heartbeats_are_created_once_and_keep_their_tokens() {
     assert!(created.iter().all(|one| one.tokens.len() == 1));
     assert_ne!(created[0].tokens[0].digest, created[1].tokens[0].digest);
 
-    let again = client.apply(apply(wanted())).await.unwrap().into_inner();
+    let again = client.apply(apply(desired())).await.unwrap().into_inner();
     assert_eq!((again.steps.len(), again.unchanged), (0, 7));
 
-    let mut changed = wanted();
+    let mut changed = desired();
     let spec = changed.heartbeats[0].spec.as_mut().unwrap();
     spec.schedule = Some(every(3600));
     spec.post_only = true;
@@ -187,11 +187,11 @@ async fn heartbeats_are_pruned_by_label_and_each_change_is_audited() {
         .await;
     let entries = audit.unwrap();
     let of_nightly = entries.iter().rev().filter(|entry| entry.name == "nightly");
-    let said: Vec<(&str, &str)> = of_nightly
+    let actual: Vec<(&str, &str)> = of_nightly
         .map(|entry| (entry.action.as_str(), entry.detail.as_str()))
         .collect();
     assert_eq!(
-        said,
+        actual,
         [("heartbeat.create", "apply"), ("heartbeat.remove", "apply")]
     );
     fixture.stop().await;

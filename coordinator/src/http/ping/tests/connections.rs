@@ -92,7 +92,7 @@ async fn clients_beyond_the_connection_limit_are_all_served() {
     let path = format!("/ping/{}/log", heartbeat.token);
     let clients = (0..100).map(|_| fixture.request("GET", &path));
     let responses = futures_util::future::join_all(clients).await;
-    assert!(responses.iter().all(|answer| answer.status == 200));
+    assert!(responses.iter().all(|response| response.status == 200));
     let pings = &fixture.engine.metrics().heartbeats.pings;
     assert_eq!(pings.accepted.get() + pings.thinned.get(), 100);
     fixture.stop().await;

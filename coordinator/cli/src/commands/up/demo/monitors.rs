@@ -147,11 +147,11 @@ impl DemoMonitor {
                 let Some(mask) = self.update_mask(&stored.spec) else {
                     return Ok(None);
                 };
-                let given = v1::Monitor {
+                let update = v1::Monitor {
                     spec: Some(self.spec),
                     ..Default::default()
                 };
-                let edit = move |stored: &MonitorSpec| edited(stored, &given, &mask);
+                let edit = move |stored: &MonitorSpec| edited(stored, &update, &mask);
                 engine.update_monitor(by, self.name, None, edit).await?
             }
             Err(_) => {

@@ -12,7 +12,7 @@ fn labels(team: &str) -> BTreeMap<String, String> {
     BTreeMap::from([("team".to_owned(), team.to_owned())])
 }
 
-/// The result of applying `wanted` to an empty configuration.
+/// The result of applying `desired` to an empty configuration.
 fn after(desired: &DesiredConfiguration) -> CompactConfiguration {
     let nothing = CompactConfiguration::default();
     let first = planned(&nothing, desired).unwrap();

@@ -230,7 +230,7 @@ async fn a_replaced_token_stays_valid_for_its_overlap_despite_another_rotation()
 #[tokio::test(start_paused = true)]
 async fn concurrent_requests_for_the_first_ping_key_get_the_same_key() {
     let fixture = Fixture::start().await;
-    let ask = |text: &str| {
+    let request_key = |text: &str| {
         let key = PingKeyRecord {
             digest: token::digest(text),
             sealed: text.as_bytes().to_vec(),
@@ -238,7 +238,7 @@ async fn concurrent_requests_for_the_first_ping_key_get_the_same_key() {
         };
         fixture.engine.first_ping_key(by(), key)
     };
-    let (one, other) = tokio::join!(ask("pk_1"), ask("pk_2"));
+    let (one, other) = tokio::join!(request_key("pk_1"), request_key("pk_2"));
     let kept = one.unwrap();
     assert_eq!(other.unwrap(), kept);
     assert_eq!(fixture.engine.ping_key(), Some(kept));

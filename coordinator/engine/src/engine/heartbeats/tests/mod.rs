@@ -175,8 +175,8 @@ async fn pings_are_rejected_when_the_mailbox_is_full() {
         let mut ping = Box::pin(fixture.finish(in_flight, Signal::Success));
         tokio::select! {
             biased;
-            answer = &mut ping => {
-                assert_eq!(answer, Err(PingRefusal::Overloaded));
+            response = &mut ping => {
+                assert_eq!(response, Err(PingRefusal::Overloaded));
                 rejected += 1;
             }
             () = std::future::ready(()) => waiting.push(ping),

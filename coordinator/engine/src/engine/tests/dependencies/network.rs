@@ -289,7 +289,7 @@ impl Network {
         })
     }
 
-    /// Returns whether an owner was given a row to evaluate.
+    /// Returns whether an owner received an outbox entry to evaluate.
     async fn deliver(&mut self) -> bool {
         let mut incidents = self.fixture.take_changed_holds();
         if self.mutant == Some(Mutant::ReleaseIgnored) {
