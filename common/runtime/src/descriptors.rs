@@ -51,19 +51,19 @@ impl ConnectionBudget {
 pub fn raise() -> u64 {
     let limit = getrlimit(Resource::Nofile);
     let current = limit.current.unwrap_or(DESCRIPTORS_MAX);
-    let wanted = limit
+    let target = limit
         .maximum
         .unwrap_or(DESCRIPTORS_MAX)
         .min(DESCRIPTORS_MAX);
-    if wanted <= current {
+    if target <= current {
         return current;
     }
     let raised = Rlimit {
-        current: Some(wanted),
+        current: Some(target),
         maximum: limit.maximum,
     };
     match setrlimit(Resource::Nofile, raised) {
-        Ok(()) => wanted,
+        Ok(()) => target,
         Err(_) => current,
     }
 }

@@ -272,8 +272,8 @@ impl MonitorState {
             .iter()
             .filter(|voter| voter.region_index() == Some(index))
         {
-            let wanted = voter.vote == Some(Vote::Down) && Some(voter.agent) != except;
-            if wanted && voter.is_available() {
+            let needs_check = voter.vote == Some(Vote::Down) && Some(voter.agent) != except;
+            if needs_check && voter.is_available() {
                 effects.push(check_now(voter.agent, nonce, count, Duration::ZERO));
             }
         }

@@ -1,6 +1,6 @@
 //! The outbox state machine: schedules delivery attempts and records their outcomes, without I/O.
 //!
-//! A *row* is an outbox entry. It is *settled* once it is sent, suppressed, superseded or dead.
+//! An outbox entry is *settled* once it is sent, suppressed, superseded or dead.
 //!
 //! # Rules
 //! - The entries of one subject and channel form a *line* and are delivered in order, so Up never
@@ -141,10 +141,10 @@ impl Delivery {
         match input {
             Input::Added(entries) => self.added(entries, &mut cx),
             Input::Finished {
-                row: entry,
+                row: id,
                 answer: outcome,
                 random,
-            } => self.finished(entry, outcome, random, &mut cx),
+            } => self.finished(id, outcome, random, &mut cx),
             Input::ChannelSaved(channel) => {
                 for to in self.queues.destinations(channel) {
                     let queue = self.queues.queue(&to);

@@ -9,7 +9,7 @@
 //! - A flapping ancestor interrupts the grace period at most [`INTERRUPTIONS_MAX`] times.
 //!
 //! [`update`] records all of this in the incident. Planning reads only that record, through
-//! [`holder`], and a held row waits in the outbox as it does in a silence.
+//! [`holder`], and a held entry waits in the outbox as it does in a silence.
 
 use std::fmt;
 use std::time::Duration;

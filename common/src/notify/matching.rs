@@ -303,12 +303,12 @@ pub fn steps<'a>(
     case: &Case<'_>,
     routing: &'a Routing,
 ) -> impl Iterator<Item = StepPick<'a>> + use<'a> {
-    let wanted = match case.about {
+    let opening_event = match case.about {
         About::Monitor { .. } => event::OPENED,
         About::System => event::SYSTEM,
     };
     let routes: Vec<&Route> = matching_routes(case, routing)
-        .filter(|route| asks_for(&route.events, wanted))
+        .filter(|route| asks_for(&route.events, opening_event))
         .collect();
     routes.into_iter().flat_map(|route| {
         route

@@ -260,11 +260,11 @@ fn event_for(
             | TransitionKind::Flapping => None,
         };
     }
-    let asks = |event| asks_for(&notified.events, event);
+    let subscribes_to = |event| asks_for(&notified.events, event);
     // A channel that subscribes to `opened` receives no later event before that one.
-    let may_follow = notified.opened || !asks(event::OPENED);
+    let may_follow = notified.opened || !subscribes_to(event::OPENED);
     match kind {
-        TransitionKind::Opened => asks(event::OPENED).then_some("incident.opened"),
+        TransitionKind::Opened => subscribes_to(event::OPENED).then_some("incident.opened"),
         TransitionKind::Widened | TransitionKind::Narrowed if !may_follow => {
             Some("incident.opened")
         }
@@ -273,10 +273,10 @@ fn event_for(
         | TransitionKind::Acknowledged
         | TransitionKind::Commented
         | TransitionKind::Flapping => {
-            (may_follow && asks(event::UPDATED)).then_some("incident.updated")
+            (may_follow && subscribes_to(event::UPDATED)).then_some("incident.updated")
         }
         TransitionKind::Resolved => {
-            (may_follow && asks(event::RESOLVED)).then_some("incident.resolved")
+            (may_follow && subscribes_to(event::RESOLVED)).then_some("incident.resolved")
         }
     }
 }

@@ -11,8 +11,8 @@
 //!   replaced. Steps count from the start of the incident, so an overdue step fires immediately.
 //!
 //! [`reroute`] is idempotent, so the caller may run it after any change and after a restart. It
-//! cancels nothing: a waiting row is evaluated again when it is due, and a notified channel always
-//! receives the resolution. System incidents follow [`crate::notify::system`] instead.
+//! cancels nothing: a waiting entry is evaluated again when it is due, and a notified channel
+//! always receives the resolution. System incidents follow [`crate::notify::system`] instead.
 
 use std::time::Duration;
 
@@ -96,11 +96,12 @@ impl HeartbeatState {
     }
 }
 
-/// Builds the record of waiting rows for an incident that an older version stored without one.
-/// `outbox` contains the incident's own rows.
+/// Builds the record of waiting entries for an incident that an older version stored without one.
+/// `outbox` contains the incident's own entries.
 ///
 /// The notifications that the incident lacks at this point were canceled, or belong to changes made
-/// before the upgrade. They get an entry without a row, so that [`reroute`] never adds them.
+/// before the upgrade. They are recorded without an outbox entry, so that [`reroute`] never adds
+/// them.
 fn rebuild(
     mut incident: Incident,
     outbox: &[&OutboxEntry],
@@ -137,7 +138,7 @@ fn rebuild(
     scheduled
 }
 
-/// Updates the incident's record of waiting rows with rows that were just created or evaluated.
+/// Updates the incident's record of waiting entries with those that were just created or evaluated.
 pub(super) fn record(incident: &mut Incident, entries: &[OutboxEntry]) {
     for entry in entries {
         let (id, channel) = (entry.id, entry.channel);
@@ -170,7 +171,8 @@ pub(super) fn record(incident: &mut Incident, entries: &[OutboxEntry]) {
     }
 }
 
-/// Whether a newer row has replaced this one. The outbox drops such a row unless it was already due.
+/// Whether a newer entry has replaced this one. The outbox drops such an entry unless it was
+/// already due.
 pub(super) fn is_replaced(entry: &OutboxEntry, incident: &Incident) -> bool {
     let is_reminder = matches!(entry.purpose, Purpose::Reminder(_));
     let known = incident.scheduled.find(entry.channel, is_reminder);

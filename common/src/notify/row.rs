@@ -133,8 +133,8 @@ pub enum RowState {
     Dead(String),
 }
 
-/// The idempotency key of the notification that carries `rows`. A digest that is retried with other
-/// entries gets a new key, so that a recipient does not discard it as a duplicate.
+/// The idempotency key of the notification that carries `entries`. A digest that is retried with
+/// other entries gets a new key, so that a recipient does not discard it as a duplicate.
 #[must_use]
 pub fn message_key(entries: &[OutboxEntry]) -> String {
     match entries {

@@ -123,11 +123,11 @@ pub struct MergedEscalation<'a> {
 pub fn wanted<'a>(
     case: &Case<'_>,
     routing: &'a Routing,
-    is_told: impl Fn(ChannelId) -> bool,
+    is_notified: impl Fn(ChannelId) -> bool,
 ) -> BTreeMap<ChannelId, MergedEscalation<'a>> {
     let mut merged: BTreeMap<ChannelId, MergedEscalation<'a>> = BTreeMap::new();
     for step in steps(case, routing) {
-        if is_told(step.channel) || !routing.channels.contains_key(&step.channel) {
+        if is_notified(step.channel) || !routing.channels.contains_key(&step.channel) {
             continue;
         }
         let events = match case.about {

@@ -218,7 +218,7 @@ mod tests {
         }
     }
 
-    fn warning(about: WarningAbout, told: &[u8]) -> Warning {
+    fn warning(about: WarningAbout, notified: &[u8]) -> Warning {
         Warning {
             id: WarningId::from_bytes([9; 16]),
             seq: 1,
@@ -228,7 +228,7 @@ mod tests {
             reason: Reason::new(ReasonCode::Latency, "took 1.2s, more than 800ms"),
             certificate: None,
             monitor: facts(),
-            told: told.iter().copied().map(channel_id).collect(),
+            told: notified.iter().copied().map(channel_id).collect(),
         }
     }
 

@@ -11,12 +11,11 @@ use super::{duration, span, timestamp};
 use crate::v1;
 
 impl v1::SimulatePolicyRequest {
-    /// Proposes the policy settings of `spec` for whose key `is_given` is true. As in an update, one that
-    /// is unset in `spec` gets its default.
+    /// Proposes the policy settings of `spec` for whose key `is_set` is true. As in an update, one
+    /// that is unset in `spec` gets its default.
     #[must_use]
-    pub fn proposing(spec: &v1::MonitorSpec, is_given: impl Fn(&str) -> bool) -> Self {
-        let [quorum, failures, successes, regional_after, down_after] =
-            SIMULATED_KEYS.map(is_given);
+    pub fn proposing(spec: &v1::MonitorSpec, is_set: impl Fn(&str) -> bool) -> Self {
+        let [quorum, failures, successes, regional_after, down_after] = SIMULATED_KEYS.map(is_set);
         let delay = spec
             .regional_after
             .unwrap_or(duration(REGIONAL_AFTER_DEFAULT));
@@ -32,18 +31,18 @@ impl v1::SimulatePolicyRequest {
 
     /// The stored settings with the proposed policy, validated like an update of the monitor.
     pub fn proposed(&self, stored: &MonitorSpec) -> Result<MonitorSpec, Problems> {
-        let is_given = [
+        let is_set = [
             self.quorum.is_some(),
             self.failures.is_some(),
             self.successes.is_some(),
             self.regional_after.is_some(),
             self.down_after.is_some(),
         ];
-        let given = SIMULATED_KEYS
+        let set_keys = SIMULATED_KEYS
             .iter()
-            .zip(is_given)
-            .filter(|(_, is_given)| *is_given);
-        let mask: Vec<String> = given.map(|(key, _)| format!("spec.{key}")).collect();
+            .zip(is_set)
+            .filter(|(_, is_set)| *is_set);
+        let mask: Vec<String> = set_keys.map(|(key, _)| format!("spec.{key}")).collect();
         if mask.is_empty() {
             return Ok(stored.clone());
         }

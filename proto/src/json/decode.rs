@@ -49,16 +49,16 @@ impl Message {
     pub fn mask(self, value: &Value) -> Vec<String> {
         let mut paths = Vec::new();
         for field in self.fields() {
-            let Some(given) = value.get(field.json_name) else {
+            let Some(provided) = value.get(field.json_name) else {
                 continue;
             };
-            let is_unselected = given.is_null() && field.alternatives().next().is_some();
+            let is_unselected = provided.is_null() && field.alternatives().next().is_some();
             if field.is_output_only() || field.name == "etag" || is_unselected {
                 continue;
             }
             match field.maskable() {
-                Some(message) if given.is_object() => {
-                    let below = message.mask(given).into_iter();
+                Some(message) if provided.is_object() => {
+                    let below = message.mask(provided).into_iter();
                     paths.extend(below.map(|path| format!("{}.{path}", field.name)));
                 }
                 _ => paths.push(field.name.to_owned()),
@@ -170,8 +170,10 @@ fn unknown_key(
     }
     let mut names = writable_keys(message);
     names.extend(aliases);
-    let given = shortened(key).to_lowercase();
-    let scores = names.iter().map(|name| (similarity(&given, name), *name));
+    let provided = shortened(key).to_lowercase();
+    let scores = names
+        .iter()
+        .map(|name| (similarity(&provided, name), *name));
     let similar = scores.max_by(|a, b| a.0.total_cmp(&b.0));
     let similar = similar.filter(|(score, _)| *score > 0.8);
     let remedy = match at_another_level(key, parent).or(similar.map(|(_, name)| name.to_owned())) {
@@ -189,10 +191,10 @@ fn writable_keys(message: Message) -> Vec<&'static str> {
 }
 
 /// A score from 0 to 1. It ignores the suffix that all durations share.
-fn similarity(given: &str, name: &str) -> f64 {
-    match [given, name].map(|key| key.trim_end_matches("_seconds")) {
+fn similarity(provided: &str, name: &str) -> f64 {
+    match [provided, name].map(|key| key.trim_end_matches("_seconds")) {
         ["interval", "every"] | ["every", "interval"] => 1.0,
-        [given, name] => strsim::jaro_winkler(given, name),
+        [provided, name] => strsim::jaro_winkler(provided, name),
     }
 }
 
@@ -216,11 +218,11 @@ fn at_another_level(key: &str, path: Path<'_>) -> Option<String> {
         search(message, key, outermost, &mut found);
     }
     // `spec.check.tcp.insecure` is closer to `spec.check.insecure` than to `spec.http.insecure`.
-    let given = path.to_string();
+    let provided = path.to_string();
     found.into_iter().min_by_key(|it| {
         let shared = it
             .split('.')
-            .zip(given.split('.'))
+            .zip(provided.split('.'))
             .take_while(|(a, b)| a == b);
         it.split('.').count() - shared.count()
     })

@@ -86,11 +86,11 @@ impl Selection {
         self.find(|field| field.number == number)
     }
 
-    fn find(&self, is_wanted: impl Fn(&Field) -> bool) -> Option<&Self> {
+    fn find(&self, predicate: impl Fn(&Field) -> bool) -> Option<&Self> {
         let Some(fields) = &self.0 else {
             return Some(self);
         };
-        let found = fields.iter().find(|(field, _)| is_wanted(field));
+        let found = fields.iter().find(|(field, _)| predicate(field));
         found.map(|(_, selection)| selection)
     }
 

@@ -69,10 +69,10 @@ impl<'a> WireView<'a> {
         }
     }
 
-    pub(super) fn values(self, wanted: u32) -> impl Iterator<Item = Wire<'a>> {
+    pub(super) fn values(self, field_number: u32) -> impl Iterator<Item = Wire<'a>> {
         let mut rest = self.0;
         std::iter::from_fn(move || next_field(&mut rest).ok())
-            .filter_map(move |(number, value)| (number == wanted).then_some(value))
+            .filter_map(move |(number, value)| (number == field_number).then_some(value))
     }
 }
 

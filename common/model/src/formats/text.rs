@@ -315,11 +315,11 @@ mod tests {
 
     #[test]
     fn lookalikes_are_reported_with_their_replacement() {
-        let said = |text: &str| {
+        let diagnose = |text: &str| {
             Lookalike::first(text)
                 .map(|(at, lookalike)| format!("{at}: {lookalike}, {}", lookalike.remedy()))
         };
-        let is = |text: &str, expected: &str| assert_eq!(said(text).as_deref(), Some(expected));
+        let is = |text: &str, expected: &str| assert_eq!(diagnose(text).as_deref(), Some(expected));
         is(
             "a\u{a0}b",
             "1: a no-break space (U+00A0), replace it with a regular space",
@@ -337,7 +337,7 @@ mod tests {
             "name：x",
             "4: a full-width character (U+FF1A), replace it with `:`",
         );
-        assert_eq!(said("Störung 支付 😀\t\r\n"), None);
+        assert_eq!(diagnose("Störung 支付 😀\t\r\n"), None);
     }
 
     #[test]

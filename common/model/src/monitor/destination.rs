@@ -20,13 +20,14 @@ pub struct MovedSecrets {
 }
 
 impl MovedSecrets {
-    /// Compares the destinations of two checks. `reused` lists the fields of `wanted` whose secrets
-    /// were copied from `stored`. A secret that the user supplied is not reused, even if it is equal.
+    /// Compares the destinations of two checks. `reused` lists the fields of `updated` whose
+    /// secrets were copied from `stored`. A secret that the user supplied is not reused, even if it
+    /// is equal.
     #[must_use]
-    pub fn find(stored: &Kind, wanted: &Kind, reused: Vec<&'static str>) -> Option<Self> {
-        let changed = stored.destination().difference(&wanted.destination())?;
+    pub fn find(stored: &Kind, updated: &Kind, reused: Vec<&'static str>) -> Option<Self> {
+        let changed = stored.destination().difference(&updated.destination())?;
         (!reused.is_empty()).then(|| Self {
-            kind: wanted.as_str(),
+            kind: updated.as_str(),
             fields: reused,
             variables: Vec::new(),
             changed,

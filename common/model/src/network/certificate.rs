@@ -286,7 +286,7 @@ mod tests {
         warned
     }
 
-    fn given(days: &[u32]) -> ExpiryWarnings {
+    fn with_thresholds(days: &[u32]) -> ExpiryWarnings {
         let mut problems = Problems::none();
         let configured: Vec<Duration> = days.iter().map(|days| DAY * *days).collect();
         let warnings = ExpiryWarnings::check("cert_warn", Some(&configured), &mut problems);
@@ -316,13 +316,13 @@ mod tests {
     #[test]
     fn configured_thresholds_are_not_capped() {
         assert_eq!(
-            warning_schedule(&given(&[3, 60]), 90),
+            warning_schedule(&with_thresholds(&[3, 60]), 90),
             [(60, 60.0), (3, 3.0), (0, 0.0)]
         );
-        assert_eq!(given(&[3, 60, 3]).given(), [DAY * 60, DAY * 3]);
-        assert!(warning_schedule(&given(&[0]), 90).is_empty());
-        assert_eq!(given(&[0]).given(), [Duration::ZERO]);
-        assert_eq!(given(&[]), ExpiryWarnings::default());
+        assert_eq!(with_thresholds(&[3, 60, 3]).given(), [DAY * 60, DAY * 3]);
+        assert!(warning_schedule(&with_thresholds(&[0]), 90).is_empty());
+        assert_eq!(with_thresholds(&[0]).given(), [Duration::ZERO]);
+        assert_eq!(with_thresholds(&[]), ExpiryWarnings::default());
     }
 
     #[test]

@@ -163,10 +163,10 @@ mod tests {
 
     #[test]
     fn ambiguous_input_is_rejected_with_a_suggestion() {
-        let said = |text| parse(text).unwrap_err().to_string();
-        assert_eq!(said("30"), "`30` has no unit; use 30s, 30m, 30h or 30d");
+        let error_of = |text| parse(text).unwrap_err().to_string();
+        assert_eq!(error_of("30"), "`30` has no unit; use 30s, 30m, 30h or 30d");
         assert_eq!(
-            said("5M"),
+            error_of("5M"),
             "`5M` is ambiguous (minutes or months); use 5m for minutes"
         );
     }

@@ -48,13 +48,13 @@ fn the_documented_timelines_are_accurate() {
                 .map(|(r, word)| (r, if *word == "up" { Outcome::Up } else { down() }))
                 .collect();
             world.advance_with_regions(parse(row[0]).unwrap(), &outcomes);
-            let told: Vec<_> = world
+            let transitions: Vec<_> = world
                 .effects
                 .drain(..)
                 .filter_map(describe_transition)
                 .collect();
             assert_eq!(
-                (world.status().as_str(), told.join(", ")),
+                (world.status().as_str(), transitions.join(", ")),
                 (row[4], row[5..].join(" ")),
                 "{row:?}"
             );

@@ -178,10 +178,10 @@ proptest! {
             apply(&mut world, event, &same);
             apply(&mut relabelled, event, &as_region);
             prop_assert_eq!(world.votes(), relabelled.votes());
-            let asked = |world: &World| {
+            let requests_of = |world: &World| {
                 world.effects.iter().filter(|e| matches!(e, Effect::CheckNow(_))).count()
             };
-            prop_assert_eq!(asked(&world), asked(&relabelled));
+            prop_assert_eq!(requests_of(&world), requests_of(&relabelled));
         }
         prop_assert_eq!(decisions(&world), decisions(&relabelled));
     }
@@ -239,10 +239,10 @@ proptest! {
             {
                 before.latest.clone_from(&after.latest);
             }
-            let said = world.effects.iter().any(|effect| {
+            let save_requested = world.effects.iter().any(|effect| {
                 matches!(effect, Effect::Transition(_) | Effect::Save)
             });
-            prop_assert!(said || before == world.state.durable(), "{event:?}");
+            prop_assert!(save_requested || before == world.state.durable(), "{event:?}");
         }
     }
 }

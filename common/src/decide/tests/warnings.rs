@@ -224,9 +224,13 @@ fn a_certificate_warns_once_per_threshold_across_regions() {
             days.push((threshold.as_secs() / 86_400, warning.reason.text));
         }
     }
-    let said = |days: u64| format!("the certificate expires in {days} days");
+    let expiry_reason = |days: u64| format!("the certificate expires in {days} days");
     // Each warning is raised by the first check after its threshold.
-    let expected = [(30, said(29)), (14, said(13)), (7, said(6))];
+    let expected = [
+        (30, expiry_reason(29)),
+        (14, expiry_reason(13)),
+        (7, expiry_reason(6)),
+    ];
     assert_eq!(days, expected);
     let view = world.state.view(world.now);
     assert_eq!(view.certificate_expires_at, Some(certificate(40).not_after));

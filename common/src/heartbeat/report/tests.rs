@@ -136,7 +136,7 @@ fn an_empty_value_is_reported() {
 
 #[test]
 fn malformed_json_is_reported() {
-    let said = |content_type: &str, body: &str| {
+    let diagnose = |content_type: &str, body: &str| {
         let report = Report::of_body(content_type, body.as_bytes());
         assert_eq!(report.signal, None, "{body}");
         let unclear = report.unclear.iter().map(ToString::to_string);
@@ -150,18 +150,22 @@ fn malformed_json_is_reported() {
         "{exit_code: 3}",
     ] {
         for content_type in ["application/json", FORM, ""] {
-            assert_eq!(said(content_type, body), broken, "{content_type} {body}");
+            assert_eq!(
+                diagnose(content_type, body),
+                broken,
+                "{content_type} {body}"
+            );
         }
     }
-    assert_eq!(said("application/json", "status=fail"), broken);
+    assert_eq!(diagnose("application/json", "status=fail"), broken);
     for log in [
         "{'files': 3}",
         "{3 files, status unknown}",
         "{\"a\": 1}\n{\"a\": 2}",
     ] {
-        assert_eq!(said("text/plain", log), [""; 0], "{log}");
+        assert_eq!(diagnose("text/plain", log), [""; 0], "{log}");
     }
-    assert_eq!(said("application/json", ""), [""; 0]);
+    assert_eq!(diagnose("application/json", ""), [""; 0]);
     let long = format!(
         r#"{{"status": "fail", "log": "{}"#,
         "x".repeat(BODY_KEPT_MAX)

@@ -115,9 +115,9 @@ impl Spelling {
         self.with_alternative(fields, Self::fields)
     }
 
-    fn with_alternative(&self, text: String, say: fn(&Self) -> String) -> String {
+    fn with_alternative(&self, text: String, render: fn(&Self) -> String) -> String {
         match &self.or {
-            Some(other) => format!("{text}{OR}{}", say(other)),
+            Some(other) => format!("{text}{OR}{}", render(other)),
             None => text,
         }
     }

@@ -88,8 +88,8 @@ impl Fields {
 
     /// Whether `date` is the nearest weekday in its month to one of `near_days`.
     fn is_nearest_weekday(&self, date: Date) -> bool {
-        let wanted = (1..=date.days_in_month()).filter(|day| has(self.near_days, *day));
-        wanted.into_iter().any(|day| {
+        let target_days = (1..=date.days_in_month()).filter(|day| has(self.near_days, *day));
+        target_days.into_iter().any(|day| {
             let Ok(target) = Date::new(date.year(), date.month(), day) else {
                 return false;
             };

@@ -485,7 +485,7 @@ fn a_suggestion_is_formatted_as_flags_keys_and_form_fields() {
         let problems = cron(expression, "UTC").check(&known).unwrap_err();
         problems.as_slice()[0].remedy.clone()
     };
-    let said = |remedy: &str| {
+    let spellings = |remedy: &str| {
         let spelling = Spelling::of_remedy(remedy).unwrap();
         (spelling.keys(), spelling.fields())
     };
@@ -493,14 +493,14 @@ fn a_suggestion_is_formatted_as_flags_keys_and_form_fields() {
     assert_eq!(line, "use --cron '0 2 * * *' --tz Europe/Berlin");
     let keys = "`cron: '0 2 * * *'` and `tz: Europe/Berlin`";
     let fields = "0 2 * * * with the time zone Europe/Berlin";
-    assert_eq!(said(&line), (keys.to_owned(), fields.to_owned()));
+    assert_eq!(spellings(&line), (keys.to_owned(), fields.to_owned()));
     let either = remedy("0 2 * * * *");
     let keys = "`cron: '0 2 * * *'`, or `cron: '2 * * * *'`";
     let fields = "0 2 * * *, or 2 * * * *";
-    assert_eq!(said(&either), (keys.to_owned(), fields.to_owned()));
+    assert_eq!(spellings(&either), (keys.to_owned(), fields.to_owned()));
     let every = remedy("@every 5m");
     assert_eq!(
-        said(&every),
+        spellings(&every),
         ("`every: 5m`".to_owned(), "an interval of 5m".to_owned())
     );
     assert_eq!(Spelling::of_remedy(&remedy("never")), None);

@@ -332,16 +332,16 @@ proptest! {
     ) {
         // The interval is 25 hours. Runs start 20 to 24 hours apart and take at most 200 minutes.
         let mut world = World::begin(&every(hours(25)), at(BEGIN));
-        let mut said = vec![(at(BEGIN), None)];
+        let mut timeline = vec![(at(BEGIN), None)];
         let mut begins = at(BEGIN);
         for (run, (later, takes)) in (0_u64..).zip(&runs) {
             begins = begins + hours(20) + mins(*later);
-            said.push((begins, Some((true, run))));
-            said.push((begins + mins(*takes), Some((false, run))));
+            timeline.push((begins, Some((true, run))));
+            timeline.push((begins + mins(*takes), Some((false, run))));
         }
         let mut downtimes = downtimes.into_iter();
         let mut downtime = None;
-        for (when, what) in said {
+        for (when, what) in timeline {
             let (from, to) = *downtime.get_or_insert_with(|| next_downtime(&mut downtimes, world.now));
             if from <= when {
                 world.advance_to(from);

@@ -506,9 +506,9 @@ proptest! {
             let [uptime] = log.of(ID, world.at(0), world.evaluation_state(), [span]);
             let observed = all.iter().filter(|second| **second >= from);
             let down = observed.clone().filter(|second| world.is_down(**second));
-            let said = (uptime.observed, uptime.down);
+            let reported = (uptime.observed, uptime.down);
             let real = (secs(observed.count() as u64), secs(down.count() as u64));
-            prop_assert_eq!(said, real, "{}..{}", from, now);
+            prop_assert_eq!(reported, real, "{}..{}", from, now);
             let covered = world.windows.covered.range(from..).count();
             prop_assert_eq!(uptime.maintenance, secs(covered as u64), "{}..{}", from, now);
         }

@@ -89,15 +89,16 @@ impl Delivery {
             return;
         };
         let of_entry = Purpose::Fallback(entry.channel);
-        let told = |known: &OutboxEntry| known.channel == to && known.purpose == of_entry;
+        let is_matching_copy =
+            |known: &OutboxEntry| known.channel == to && known.purpose == of_entry;
         if let Some(delivered) = self.retained.get(&entry.subject)
-            && delivered.iter().any(told)
+            && delivered.iter().any(is_matching_copy)
         {
             return;
         }
         let mut untried = None;
         for id in self.queues.line_of(&entry.subject, to) {
-            let Some(queued) = self.entries.get(&id).filter(|e| told(&e.entry)) else {
+            let Some(queued) = self.entries.get(&id).filter(|e| is_matching_copy(&e.entry)) else {
                 continue;
             };
             if queued.in_flight || queued.entry.attempts > 0 {

@@ -261,13 +261,16 @@ mod tests {
     #[test]
     fn retry_after_accepts_seconds_or_a_date() {
         let now = Time::parse_rfc3339("2026-03-01T10:00:00Z").unwrap();
-        let asked = |value| retry_after(value, now);
-        assert_eq!(asked(" 120 "), Some(Duration::from_secs(120)));
+        let parse_header = |value| retry_after(value, now);
+        assert_eq!(parse_header(" 120 "), Some(Duration::from_secs(120)));
         let date = "Sun, 01 Mar 2026 10:01:30 GMT";
-        assert_eq!(asked(date), Some(Duration::from_secs(90)));
-        assert_eq!(asked("Sun, 01 Mar 2026 09:00:00 GMT"), Some(Duration::ZERO));
+        assert_eq!(parse_header(date), Some(Duration::from_secs(90)));
+        assert_eq!(
+            parse_header("Sun, 01 Mar 2026 09:00:00 GMT"),
+            Some(Duration::ZERO)
+        );
         for invalid in ["", "soon", "-1", "1.5"] {
-            assert_eq!(asked(invalid), None, "{invalid}");
+            assert_eq!(parse_header(invalid), None, "{invalid}");
         }
     }
 

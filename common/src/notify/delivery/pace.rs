@@ -40,7 +40,7 @@ impl Pace {
         }
     }
 
-    /// Records a notification with `rows` entries. A single-entry notification ends a storm.
+    /// Records a notification and its number of entries. A single-entry notification ends a storm.
     pub(super) fn sent(&mut self, entries: usize, now: Time) {
         match self {
             Self::Storm { since, next } if entries > 1 => {

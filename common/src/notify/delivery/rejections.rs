@@ -84,14 +84,14 @@ impl Rejections {
         self.backoff = None;
     }
 
-    pub(super) fn forget(&mut self, entry: u64) {
-        self.entries.remove(&entry);
+    pub(super) fn forget(&mut self, id: u64) {
+        self.entries.remove(&id);
     }
 
     /// The earliest attempt of an entry during a backoff.
-    pub(super) fn not_before(&self, entry: u64) -> Option<Time> {
+    pub(super) fn not_before(&self, id: u64) -> Option<Time> {
         let backoff = self.backoff.as_ref()?;
-        Some(if self.entries.contains(&entry) {
+        Some(if self.entries.contains(&id) {
             backoff.retry_at
         } else {
             backoff.fresh_at

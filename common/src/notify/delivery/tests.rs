@@ -108,21 +108,21 @@ impl Fixture {
         ids(self.on(Input::Added(entries)))
     }
 
-    fn finish(&mut self, entry: u64, outcome: DeliveryOutcome) -> Vec<u64> {
+    fn finish(&mut self, id: u64, outcome: DeliveryOutcome) -> Vec<u64> {
         let random = self.random;
         ids(self.on(Input::Finished {
-            row: entry,
+            row: id,
             answer: outcome,
             random,
         }))
     }
 
-    fn fail(&mut self, entry: u64) -> Vec<u64> {
-        self.finish(entry, DeliveryOutcome::of_status(503, None))
+    fn fail(&mut self, id: u64) -> Vec<u64> {
+        self.finish(id, DeliveryOutcome::of_status(503, None))
     }
 
-    fn deliver(&mut self, entry: u64) -> Vec<u64> {
-        self.finish(entry, DeliveryOutcome::Delivered)
+    fn deliver(&mut self, id: u64) -> Vec<u64> {
+        self.finish(id, DeliveryOutcome::Delivered)
     }
 
     fn wait(&mut self, seconds: u64) -> Vec<u64> {
@@ -143,8 +143,8 @@ impl Fixture {
         ids(self.on(Input::Added(entries)))
     }
 
-    fn state(&self, entry: u64) -> &RowState {
-        let found = self.log.get(&entry).or_else(|| self.stored.get(&entry));
+    fn state(&self, id: u64) -> &RowState {
+        let found = self.log.get(&id).or_else(|| self.stored.get(&id));
         &found.unwrap().state
     }
 }
@@ -209,16 +209,13 @@ fn a_recovered_channel_receives_all_pending_entries() {
     let mut fixture = Fixture::new();
     fixture.random = u64::MAX;
     fixture.add(vec![opened(1, 1, B), opened(2, 2, B)]);
-    for entry in [1, 2] {
-        fixture.fail(entry);
+    for id in [1, 2] {
+        fixture.fail(id);
     }
-    // Queued 1 fails until its backoff is long. Then entry 2 is delivered.
+    // Entry 1 fails until its backoff is long. Then entry 2 is delivered.
     let mut tried = Vec::new();
     while tried != [2] || fixture.stored[&1].attempts < 8 {
-        tried = tried
-            .into_iter()
-            .flat_map(|entry| fixture.fail(entry))
-            .collect();
+        tried = tried.into_iter().flat_map(|id| fixture.fail(id)).collect();
         if tried.is_empty() {
             tried = fixture.wait(1);
         }
@@ -291,7 +288,7 @@ fn a_rejected_entry_is_copied_immediately_and_retried_for_a_day() {
         fixture
             .wait(60)
             .into_iter()
-            .for_each(|entry| drop(fixture.finish(entry, DeliveryOutcome::of_status(400, None))));
+            .for_each(|id| drop(fixture.finish(id, DeliveryOutcome::of_status(400, None))));
     }
     while fixture.wait(60) != [1] {}
     fixture.deliver(1);
@@ -450,7 +447,7 @@ fn a_channel_is_reported_after_five_minutes_and_again_when_it_works() {
         fixture
             .wait(1)
             .into_iter()
-            .for_each(|entry| drop(fixture.fail(entry)));
+            .for_each(|id| drop(fixture.fail(id)));
     }
     let channel = channel_id(B);
     let error = "HTTP 503".to_owned();
@@ -490,7 +487,7 @@ fn an_entry_expires_after_a_day() {
         fixture
             .wait(0)
             .into_iter()
-            .for_each(|entry| drop(fixture.fail(entry)));
+            .for_each(|id| drop(fixture.fail(id)));
     }
     assert_eq!(fixture.now.since(START), EXPIRY);
     let dead = RowState::Dead("gave up after 24h: HTTP 503".to_owned());
@@ -537,7 +534,7 @@ fn concurrent_attempts_are_limited_per_channel_and_in_total() {
 #[test]
 fn slow_recipients_of_one_project_do_not_delay_other_projects() {
     let mut fixture = Fixture::new();
-    // Queues 100 rows to 10 channels of a project, and returns how many attempts start.
+    // Queues 100 entries to 10 channels of a project, and returns how many attempts start.
     let flood = |fixture: &mut Fixture, project: u8| {
         let channels = project * 10..project * 10 + 10;
         for n in channels.clone() {

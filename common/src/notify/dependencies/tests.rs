@@ -79,7 +79,7 @@ impl Fixture {
         )
     }
 
-    /// Returns whether held rows must be evaluated again.
+    /// Returns whether held entries must be evaluated again.
     fn update(&mut self) -> bool {
         if !self.incident.is_open() {
             return true;
@@ -381,7 +381,7 @@ fn a_failure_that_is_confirmed_after_the_recovery_gets_the_rest_of_the_grace_per
 }
 
 #[test]
-fn a_row_waits_for_both_a_silence_and_a_dependency() {
+fn an_entry_waits_for_both_a_silence_and_a_dependency() {
     for (silence, sent) in [("for=1m", 150), ("for=5m", 300)] {
         let mut fixture = Fixture::new(route(1, &[1]));
         fixture
@@ -395,7 +395,7 @@ fn a_row_waits_for_both_a_silence_and_a_dependency() {
 }
 
 #[test]
-fn a_new_route_is_held_and_replaces_no_held_row() {
+fn a_new_route_is_held_and_replaces_no_held_entry() {
     let mut fixture = Fixture::new(then(route(1, &[1]), &[(20, &[3])]));
     fixture
         .router_fails(&[1, 2], &[3])

@@ -159,22 +159,22 @@ https://mon.example.org/monitors/01010101-0101-0101-0101-010101010101
 
     #[test]
     fn a_certificate_warning_shows_the_remaining_validity() {
-        let said = |hours: u32| {
+        let text_at = |hours: u32| {
             let about = WarningAbout::CertificateExpiring {
                 expires_at: START + Duration::from_secs(3600) * hours,
                 threshold: Duration::from_secs(14 * 86_400),
             };
             rendered_text(about, Reason::new(ReasonCode::CertificateExpiring, ""))
         };
-        let weeks = said(24 * 13 + 5);
+        let weeks = text_at(24 * 13 + 5);
         let title = "CERTIFICATE EXPIRES IN 13 DAYS: api.example.com/health (api)";
         assert_eq!(weeks.lines().next(), Some(title));
         assert!(
             weeks.contains("Expires: 2026-03-14 15:02:03 UTC"),
             "{weeks}"
         );
-        assert!(said(30).starts_with("CERTIFICATE EXPIRES IN 1 DAY: "));
-        assert!(said(5).starts_with("CERTIFICATE EXPIRES WITHIN A DAY: "));
-        assert!(said(0).starts_with("CERTIFICATE HAS EXPIRED: "));
+        assert!(text_at(30).starts_with("CERTIFICATE EXPIRES IN 1 DAY: "));
+        assert!(text_at(5).starts_with("CERTIFICATE EXPIRES WITHIN A DAY: "));
+        assert!(text_at(0).starts_with("CERTIFICATE HAS EXPIRED: "));
     }
 }

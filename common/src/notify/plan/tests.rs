@@ -69,16 +69,16 @@ fn a_monitors_own_channels_replace_the_default_route() {
     let routing = routing(&[1, 2], Vec::new());
     let notify = [channel_id(2)];
     let mut global = incident(Scope::Global);
-    let told = notified_with(&mut global, Opened, &routing, &notify);
-    assert_eq!(told, expect(&[(2, OPENED_EVENT)]));
+    let actual = notified_with(&mut global, Opened, &routing, &notify);
+    assert_eq!(actual, expect(&[(2, OPENED_EVENT)]));
 }
 
 #[test]
 fn a_monitors_own_channels_are_added_to_those_of_routes() {
     let routing = routing(&[1, 2], vec![route(1, &[1])]);
     let mut global = incident(Scope::Global);
-    let told = notified_with(&mut global, Opened, &routing, &[channel_id(2)]);
-    assert_eq!(told, expect(&[(1, OPENED_EVENT), (2, OPENED_EVENT)]));
+    let actual = notified_with(&mut global, Opened, &routing, &[channel_id(2)]);
+    assert_eq!(actual, expect(&[(1, OPENED_EVENT), (2, OPENED_EVENT)]));
 }
 
 #[test]
@@ -277,8 +277,8 @@ fn a_system_only_route_matches_no_monitor() {
 #[test]
 fn a_channel_is_not_notified_of_its_own_failure() {
     let mut failing = system_incident(ReasonCode::ChannelFailing, "channel-1");
-    let told = notified(&mut failing, Opened, &routing(&[1, 2], Vec::new()));
-    assert_eq!(told, expect(&[(2, "system.opened")]));
+    let actual = notified(&mut failing, Opened, &routing(&[1, 2], Vec::new()));
+    assert_eq!(actual, expect(&[(2, "system.opened")]));
 }
 
 #[test]
@@ -362,17 +362,19 @@ proptest! {
                 selected.entry(entry.channel).or_default().push(entry.event);
             }
         }
-        for told in &incident.told {
-            let selected = selected.get(&told.channel).cloned().unwrap_or_default();
-            let asks = |event| asks_for(&told.events, event);
-            if told.opened {
+        for recipient in &incident.told {
+            let selected = selected.get(&recipient.channel).cloned().unwrap_or_default();
+            let subscribes_to = |event| asks_for(&recipient.events, event);
+            if recipient.opened {
                 prop_assert_eq!(selected.first().map(String::as_str), Some(OPENED_EVENT));
                 prop_assert_eq!(selected.iter().filter(|e| *e == OPENED_EVENT).count(), 1);
             } else {
                 prop_assert!(!selected.iter().any(|e| e == OPENED_EVENT));
             }
             let ended = selected.last().map(String::as_str) == Some(RESOLVED_EVENT);
-            let due = of > 1 && asks(event::RESOLVED) && (told.opened || !asks(event::OPENED));
+            let due = of > 1
+                && subscribes_to(event::RESOLVED)
+                && (recipient.opened || !subscribes_to(event::OPENED));
             prop_assert_eq!(ended, due);
         }
     }

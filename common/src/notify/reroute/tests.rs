@@ -17,7 +17,7 @@ use crate::silence::tests::silence_from_flags;
 
 const MINUTE: Duration = Duration::from_mins(1);
 
-/// An incident and all of its rows. Replaced rows stay, as they do when they are already due.
+/// An incident and all of its entries. Replaced entries stay, as they do when they are already due.
 struct Outage {
     incident: Incident,
     routing: Routing,
@@ -65,7 +65,7 @@ impl Outage {
         self.entries.extend(entries);
     }
 
-    /// Returns the number of new rows.
+    /// Returns the number of new entries.
     fn reroute(&mut self) -> usize {
         let before = self.entries.len();
         let ids = &mut counter(&mut self.last_id);
@@ -74,7 +74,7 @@ impl Outage {
         self.entries.len() - before
     }
 
-    /// Restarts with the incident as an older version stored it. Returns the number of new rows.
+    /// Restarts with the incident as an older version stored it. Returns the number of new entries.
     fn upgrade(&mut self) -> usize {
         let outbox: Vec<_> = self.entries.iter().collect();
         let stored = self.incident.clone();

@@ -287,17 +287,17 @@ fn all_step_problems_are_reported_together() {
         after: Duration::from_secs(after),
         to: to.iter().copied().map(channel_id).collect(),
     };
-    let said = |then: &[Step], events: &[&str]| {
+    let problems_of = |then: &[Step], events: &[&str]| {
         let events: Vec<String> = events.iter().map(|e| (*e).to_owned()).collect();
         let mut problems = Problems::none();
         let name = |id: ChannelId| format!("channel-{}", id.as_bytes()[0]);
         check(then, &[channel_id(1)], &events, &name, &mut problems);
         problems.to_string()
     };
-    assert_eq!(said(&[step(300, &[2]), step(900, &[3])], &[]), "");
+    assert_eq!(problems_of(&[step(300, &[2]), step(900, &[3])], &[]), "");
     let invalid = [step(300, &[1]), step(300, &[]), step(8 * 86_400, &[2])];
     assert_eq!(
-        said(&invalid, &["resolved"]),
+        problems_of(&invalid, &["resolved"]),
         "\
 then: escalation steps require the `opened` event; add `opened` to the route's events
 then: channel `channel-1` is already notified before the step at 5m; escalate to a different channel
@@ -306,7 +306,7 @@ then: the escalation step at 5m has no channel; specify a channel
 then: escalation delay 8d is out of range; use 1s to 7d"
     );
     let many: Vec<Step> = (1..=11).map(|n| step(n, &[10 + n as u8])).collect();
-    assert!(said(&many, &[]).starts_with("then: too many escalation steps (11, limit 10)"));
+    assert!(problems_of(&many, &[]).starts_with("then: too many escalation steps (11, limit 10)"));
 }
 
 /// A sequence of transitions and step firings, each with the routes configured at that time.
@@ -375,8 +375,8 @@ proptest! {
             prop_assert!(begun <= 1, "notified of the opening twice: {selected:?}");
             if begun == 1 {
                 prop_assert_eq!(selected[0], "incident.opened");
-                let told = desk.incident.told.iter().find(|t| t.channel == channel_id(channel)).unwrap();
-                let due = asks_for(&told.events, event::RESOLVED);
+                let recipient = desk.incident.told.iter().find(|t| t.channel == channel_id(channel)).unwrap();
+                let due = asks_for(&recipient.events, event::RESOLVED);
                 prop_assert_eq!(selected.last() == Some(&"incident.resolved"), due);
             }
         }

@@ -24,14 +24,14 @@ pub fn moved_secrets(
     if reused.is_empty() {
         return None;
     }
-    let wanted = draft.kind.as_ref()?;
-    if let Ok(wanted) = wanted.check(None) {
-        let moved = MovedSecrets::find(stored, &wanted, reused)?;
+    let updated = draft.kind.as_ref()?;
+    if let Ok(updated) = updated.check(None) {
+        let moved = MovedSecrets::find(stored, &updated, reused)?;
         return Some(moved.with_variables(secrets::masked_variables(requested)));
     }
     // The request will be rejected. Compare what is valid, so that all errors are reported together.
     let stored = kind_draft_from_wire(&kind_to_wire(stored), ignored)?;
-    MovedSecrets::find(&server_only(&stored)?, &server_only(wanted)?, reused)
+    MovedSecrets::find(&server_only(&stored)?, &server_only(updated)?, reused)
 }
 
 /// The check, for HTTP with only the settings that select the server.

@@ -179,11 +179,11 @@ fn have_same_format(a: &str, b: &str) -> bool {
 }
 
 fn numeric_order(node: &Operand<'_>, expected: &Operand<'_>) -> Result<Ordering, Mismatch> {
-    let (got, wanted) = (node.type_name(), expected.type_name());
+    let (got, expected_type) = (node.type_name(), expected.type_name());
     match (node.number(), expected.number()) {
         (Some(a), Some(b)) => Ok(a.cmp(&b)),
         (None, Some(_)) => Err(Mismatch::NotANumber),
-        (_, None) if got != wanted => Err(Mismatch::Types(got, wanted)),
+        (_, None) if got != expected_type => Err(Mismatch::Types(got, expected_type)),
         (_, None) => Err(Mismatch::Unordered(got)),
     }
 }

@@ -47,12 +47,12 @@ pub struct ClientCertificate {
 impl OwnCertificatesDraft {
     /// Each field name, and whether the field is set.
     pub(super) fn field_presence(&self) -> [(&'static str, bool); 3] {
-        let is_given = |text: Option<&str>| text.is_some_and(|text| !text.trim().is_empty());
+        let is_set = |text: Option<&str>| text.is_some_and(|text| !text.trim().is_empty());
         let key = self.key.as_ref().map(Secret::expose);
         [
-            ("tls_ca", is_given(self.authorities.as_deref())),
-            ("client_cert", is_given(self.certificate.as_deref())),
-            ("client_key", is_given(key)),
+            ("tls_ca", is_set(self.authorities.as_deref())),
+            ("client_cert", is_set(self.certificate.as_deref())),
+            ("client_key", is_set(key)),
         ]
     }
 

@@ -351,9 +351,9 @@ mod tests {
     fn latency_limits_apply_to_the_mean_round_trip_time() {
         let mut draft = ping_draft("example.com");
         draft.options.max_latency = Some(Duration::from_millis(30));
-        let judge = |trips: &[u64]| spec(draft.clone()).judge(&millis(trips)).outcome;
-        assert_eq!(judge(&[10, 10, 70]), Outcome::Up);
-        let slow = judge(&[10, 10, 71]);
+        let evaluate = |trips: &[u64]| spec(draft.clone()).judge(&millis(trips)).outcome;
+        assert_eq!(evaluate(&[10, 10, 70]), Outcome::Up);
+        let slow = evaluate(&[10, 10, 71]);
         let code = slow.reason().map(|reason| reason.code);
         assert!(
             slow.is_down() && code == Some(ReasonCode::Latency),

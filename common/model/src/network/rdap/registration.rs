@@ -216,12 +216,12 @@ fn registered(
 }
 
 /// The date of the latest event with this action.
-fn event_date(events: &Value, wanted: &str) -> Expiration {
-    let is_wanted = |event: &&Value| {
+fn event_date(events: &Value, event_action: &str) -> Expiration {
+    let has_action = |event: &&Value| {
         let action = event["eventAction"].as_str();
-        action.is_some_and(|action| is_term(action, wanted))
+        action.is_some_and(|action| is_term(action, event_action))
     };
-    let events = elements(events).filter(is_wanted);
+    let events = elements(events).filter(has_action);
     let dates: Vec<&str> = events.filter_map(|it| it["eventDate"].as_str()).collect();
     match (dates.iter().copied().filter_map(date).max(), dates.first()) {
         (Some(at), _) => Expiration::At(at),

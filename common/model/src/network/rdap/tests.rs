@@ -113,7 +113,7 @@ fn expiry_is_evaluated_at_the_time_of_the_check() {
 
 #[test]
 fn holds_and_deletions_are_down_in_any_spelling() {
-    for (given, status) in [
+    for (raw_status, status) in [
         ("client hold", "client hold"),
         ("serverHold", "server hold"),
         ("REDEMPTION_PERIOD", "redemption period"),
@@ -123,7 +123,7 @@ fn holds_and_deletions_are_down_in_any_spelling() {
         for date in ["2030-01-01", "none"] {
             let text = format!("example.com has the status `{status}`");
             let expected = (OutcomeKind::Down, ReasonCode::DomainExpired, text);
-            assert_eq!(reason(&domain(date, &["active", given])), expected);
+            assert_eq!(reason(&domain(date, &["active", raw_status])), expected);
         }
     }
     let harmless = ["client delete prohibited", "pending transfer", "inactive"];

@@ -119,8 +119,8 @@ impl AgentEnd {
                 let change = self.assignment.delta(delta);
                 self.on_assignment_change(change, now, out);
             }
-            CoordinatorMessage::CheckNow(ask) => {
-                let action = self.deferred.submit(ask, &self.assignment, now);
+            CoordinatorMessage::CheckNow(request) => {
+                let action = self.deferred.submit(request, &self.assignment, now);
                 self.run(action, out);
             }
             CoordinatorMessage::Ack(ack) => self.acked(&ack, now, out),

@@ -30,8 +30,8 @@ impl Candidates for Numbered {
         names.position(|name| name.as_str() == reference).map(id)
     }
 
-    fn name(&self, wanted: MonitorId) -> Option<Name> {
-        let number = (0..self.0.len()).find(|number| id(*number) == wanted)?;
+    fn name(&self, monitor_id: MonitorId) -> Option<Name> {
+        let number = (0..self.0.len()).find(|number| id(*number) == monitor_id)?;
         Some(self.0[number].clone())
     }
 

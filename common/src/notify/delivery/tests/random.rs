@@ -66,7 +66,7 @@ fn event() -> impl Strategy<Value = Event> {
         8 => any::<usize>().prop_map(Event::Answer),
         1 => any::<bool>().prop_map(Event::Crash),
         1 => (0..4u8).prop_map(Event::Acknowledge),
-        3 => (any::<usize>(), prop::bool::weighted(0.9)).prop_map(|(n, told)| Event::Decide(n, told)),
+        3 => (any::<usize>(), prop::bool::weighted(0.9)).prop_map(|(n, notify)| Event::Decide(n, notify)),
         1 => Just(Event::Reload),
     ]
 }
@@ -89,7 +89,7 @@ struct World {
     escalated: [bool; 4],
     /// The outbox missed an entry, and receives no more until it reloads the store.
     missed: bool,
-    next_row: u64,
+    next_id: u64,
     notices: u64,
     /// The entries that endpoints accepted, in order.
     accepted: Vec<OutboxEntry>,
@@ -117,7 +117,7 @@ impl World {
             acknowledged: [false; 4],
             escalated: [false; 4],
             missed: false,
-            next_row: 0,
+            next_id: 0,
             notices: 0,
             accepted: Vec::new(),
             repeatable_keys: BTreeSet::new(),
@@ -219,7 +219,7 @@ impl World {
         }
     }
 
-    fn answer(&mut self, index: usize) {
+    fn finish_attempt(&mut self, index: usize) {
         if self.in_flight.is_empty() {
             return;
         }
@@ -304,8 +304,8 @@ impl World {
     }
 
     fn new_entry(&mut self, incident: u8, seq: u32, channel: u8, event: &str) -> OutboxEntry {
-        self.next_row += 1;
-        let mut entry = test_entry(self.next_row, incident, seq, channel, event);
+        self.next_id += 1;
+        let mut entry = test_entry(self.next_id, incident, seq, channel, event);
         entry.created_at = self.fixture.now;
         entry.next_at = self.fixture.now;
         entry.fallback = Some(channel_id(B));
@@ -377,7 +377,7 @@ impl World {
                 self.fixture.now = self.fixture.now + Duration::from_secs(seconds);
                 self.input(Input::Tick);
             }
-            Event::Answer(index) => self.answer(index),
+            Event::Answer(index) => self.finish_attempt(index),
             Event::Crash(reached) => self.crash(reached),
             Event::Acknowledge(incident) => self.acknowledged[usize::from(incident)] = true,
             Event::Decide(index, notify) => self.decide(index, notify),
@@ -397,7 +397,7 @@ impl World {
         }
         loop {
             while !self.in_flight.is_empty() || !self.fixture.dispatched.is_empty() {
-                self.answer(0);
+                self.finish_attempt(0);
                 self.decide(0, true);
             }
             let Some(wake) = self.fixture.machine.next_wake() else {
@@ -515,10 +515,10 @@ impl World {
 }
 
 fn check_copied(dead: &OutboxEntry, log: &[&OutboxEntry]) {
-    let says_it = |entry: &&&OutboxEntry| {
+    let is_its_copy = |entry: &&&OutboxEntry| {
         entry.subject == dead.subject && entry.seq >= dead.seq && entry.channel == channel_id(B)
     };
-    let copied = log.iter().any(|entry| says_it(&entry));
+    let copied = log.iter().any(|entry| is_its_copy(&entry));
     let has_no_fallback = dead.fallback.is_none();
     assert!(
         has_no_fallback || copied,

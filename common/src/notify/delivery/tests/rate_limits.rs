@@ -28,7 +28,7 @@ fn send_times(service: &'static Service, gaps: &[u64], clock_step: i64) -> Vec<u
             break;
         }
         fixture.set_clock(clock_step);
-        // The worker does this before every batch of rows.
+        // The worker does this before every batch of entries.
         fixture
             .machine
             .configure_channel(channel.id, Some(&channel));

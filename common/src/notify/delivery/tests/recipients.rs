@@ -58,7 +58,7 @@ fn one_rejected_recipient_affects_neither_channel_health_nor_the_fallback() {
         fixture
             .wait(5)
             .into_iter()
-            .for_each(|entry| drop(fixture.fail(entry)));
+            .for_each(|id| drop(fixture.fail(id)));
     }
     let channel = channel_id(A);
     assert_eq!(fixture.reports, [Report::Working { channel }]);
@@ -149,9 +149,9 @@ fn the_backlog_of_one_recipient_does_not_block_the_channel() {
     let mut fixture = Fixture::new();
     let entries: Vec<OutboxEntry> = (0..20).map(|n| opened(n, n as u8, B)).collect();
     let mut tried = fixture.add(entries);
-    while let Some(entry) = tried.pop() {
+    while let Some(id) = tried.pop() {
         let refusals = (0..12).map(|n| full(&n.to_string())).collect();
-        tried.extend(fixture.finish(entry, delivered_except(refusals)));
+        tried.extend(fixture.finish(id, delivered_except(refusals)));
     }
     let individual = fixture.wait(60);
     assert_eq!(individual.len(), Limits::default().per_channel);

@@ -132,7 +132,7 @@ fn the_server_must_be_an_allowed_address_of_the_selected_family() {
 
 #[test]
 fn a_response_is_evaluated_by_rcode_then_records_then_latency() {
-    let judge = |draft: &DnsDraft, answered: &Answered| {
+    let evaluate = |draft: &DnsDraft, answered: &Answered| {
         let spec = draft.check(None).unwrap();
         let outcome = spec.judge(answered, Duration::from_millis(20)).outcome;
         outcome
@@ -224,7 +224,7 @@ fn a_response_is_evaluated_by_rcode_then_records_then_latency() {
         ),
     ] {
         let expected = expected.map(|(code, text)| (code, text.to_owned()));
-        assert_eq!(judge(draft, &dns_response(rcode, ips)), expected);
+        assert_eq!(evaluate(draft, &dns_response(rcode, ips)), expected);
     }
 }
 

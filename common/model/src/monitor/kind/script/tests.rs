@@ -158,15 +158,15 @@ fn no_part_of_the_password_survives_truncation() {
 fn the_name_and_every_parameter_determine_who_receives_the_password() {
     let kind = |name, params| Kind::Script(Box::new(draft(name, params).check(None).unwrap()));
     let stored = kind("login", &[("a", "1")]);
-    for (wanted, is_moved) in [
+    for (updated, is_moved) in [
         (kind("login", &[("a", "1")]), false),
         (kind("Login", &[("a", "1")]), true),
         (kind("login", &[("a", "2")]), true),
         (kind("login", &[("a", "1"), ("b", "")]), true),
         (kind("login", &[]), true),
     ] {
-        let moved = MovedSecrets::find(&stored, &wanted, vec!["password"]);
-        assert_eq!(moved.is_some(), is_moved, "{wanted:?}");
+        let moved = MovedSecrets::find(&stored, &updated, vec!["password"]);
+        assert_eq!(moved.is_some(), is_moved, "{updated:?}");
     }
 }
 
