@@ -210,7 +210,7 @@ impl Worker {
         let entries = self.outbox.load().await?;
         if !entries.is_empty() {
             tracing::info!(
-                entries = entries.len(),
+                rows = entries.len(),
                 "pending notifications loaded from the outbox"
             );
         }
@@ -287,7 +287,7 @@ impl Worker {
             let ids = self.entries.remove(&task)?;
             let first_id = *ids.first()?;
             let finished = ended.map(|(_, finished)| finished).unwrap_or_else(|error| {
-                tracing::error!(entry = first_id, %error, "delivery attempt failed with an internal error");
+                tracing::error!(row = first_id, %error, "delivery attempt failed with an internal error");
                 Finished {
                     entries: ids.into_iter().collect(),
                     at: self.shared.clock.now(),
