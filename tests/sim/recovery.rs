@@ -217,7 +217,7 @@ impl<'a> Recovery<'a> {
                     .filter_map(|&agent| record.agents[agent].assigned.get(&number));
                 sim.require(
                     held.map(|it| (it.meaning, it.interval)).eq(expected),
-                    "agents come to check what is configured",
+                    "assignments converge to the configuration",
                     &spec.name,
                 );
             }
@@ -260,7 +260,7 @@ impl<'a> Recovery<'a> {
                 let left = (began + bound).saturating_sub(sim.now());
                 self.within(
                     left,
-                    "incidents end after the trouble",
+                    "incidents resolve after the faults end",
                     &spec.name,
                     |record| record.monitors[*monitor].open.is_none(),
                 )
@@ -273,7 +273,7 @@ impl<'a> Recovery<'a> {
     async fn regions_are_trusted(&self, bound: Duration) {
         self.within(
             bound,
-            "a region that is well is trusted again",
+            "a healthy region leaves quarantine",
             "all regions",
             |record| {
                 let mut regions = record.regions.iter().zip(&self.agents);
@@ -339,7 +339,7 @@ impl<'a> Recovery<'a> {
             let bound = detection_bound(&spec, watching.len());
             self.within(
                 bound,
-                "an outage is told as soon as `monitor show` says",
+                "an outage is notified within the time that `monitor show` prints",
                 name,
                 |record| record.monitors[monitor].is_down() && record.is_hook_notified(monitor),
             )
@@ -350,7 +350,7 @@ impl<'a> Recovery<'a> {
             truly_down += recovered_at - began;
             self.within(
                 recovery_bound(&spec),
-                "a recovery is known in time",
+                "a recovery is detected in time",
                 name,
                 |record| !record.monitors[monitor].is_down(),
             )
@@ -364,7 +364,7 @@ impl<'a> Recovery<'a> {
         };
         self.within(
             (recovered_at + recovery_bound(&spec) + hold).saturating_sub(sim.now()),
-            "only flapping holds an end back, and for the hold alone",
+            "only flapping delays a resolution, by at most the hold period",
             name,
             |record| record.monitors[monitor].open.is_none(),
         )
@@ -374,7 +374,7 @@ impl<'a> Recovery<'a> {
             counted.abs_diff(truly_down) <= (spec.interval + spec.timeout + secs(2)) * outages;
         sim.require(
             is_near,
-            "downtime is the time that it was down",
+            "reported downtime matches the outage",
             format_args!("{name}: {counted:?} for {truly_down:?}"),
         );
     }
@@ -421,7 +421,7 @@ impl<'a> Recovery<'a> {
             self.inject(Kind::Blind { region });
             self.within(
                 noticed + secs(70),
-                "a blind region is told",
+                "a blind region causes a notification",
                 region,
                 |record| record.regions[region].is_reported,
             )
@@ -477,7 +477,7 @@ impl<'a> Recovery<'a> {
             self.inject(Kind::JobStops { job: 0 });
             self.within(
                 JOB_EVERY + JOB_GRACE + secs(3),
-                "a job that stops is told",
+                "a missed heartbeat causes a notification",
                 "job0",
                 |record| record.jobs[0].is_down,
             )
@@ -485,7 +485,7 @@ impl<'a> Recovery<'a> {
             self.end_last_fault();
             self.within(
                 JOB_EVERY + secs(1),
-                "a ping ends the incident of its job",
+                "a ping resolves its heartbeat's incident",
                 "job0",
                 |record| !record.jobs[0].is_down,
             )

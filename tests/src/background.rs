@@ -135,7 +135,7 @@ fn client() -> &'static reqwest::Client {
             .no_proxy()
             .pool_max_idle_per_host(0)
             .redirect(reqwest::redirect::Policy::none());
-        client.build().expect("a client can be made")
+        client.build().expect("the HTTP client can be built")
     })
 }
 

@@ -56,7 +56,7 @@ impl Browser {
             .timeout(CALL_TIMEOUT)
             .no_proxy()
             .build()
-            .expect("a client can be made");
+            .expect("the HTTP client can be built");
         let base = format!("http://127.0.0.1:{port}");
         let options = capabilities(&directory.path().join("profile"));
         let session = wait::until("the browser has started", START_TIMEOUT, || {

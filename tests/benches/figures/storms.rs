@@ -118,7 +118,7 @@ fn post_all(posts: Vec<(String, Bytes)>) -> Instant {
     let client = reqwest::Client::builder()
         .no_proxy()
         .build()
-        .expect("a client can be made");
+        .expect("the HTTP client can be built");
     let posts = Arc::new(Mutex::new(posts));
     let start = Instant::now();
     let sender = |_| {

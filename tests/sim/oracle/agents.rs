@@ -30,7 +30,7 @@ impl Record {
         }
         sim.require(
             agent.revoked_at.is_none_or(|at| sim.now() < at + LAG),
-            "a revoked agent stays out",
+            "a revoked agent cannot reconnect",
             number,
         );
         (agent.id, agent.connected_at, agent.lost_at) = (Some(id), sim.now(), None);
@@ -185,7 +185,11 @@ impl Load {
             );
             let is_in_phase =
                 slot.since(slot.floor(interval)) == phase(run.monitor, interval, assignment.place);
-            sim.require(is_in_phase, "slots keep their phase", run.monitor);
+            sim.require(
+                is_in_phase,
+                "scheduled checks keep their offset within the interval",
+                run.monitor,
+            );
         }
         starts.push(sim.now());
     }

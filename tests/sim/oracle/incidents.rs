@@ -26,7 +26,11 @@ impl Record {
         let before = self.incidents.insert(incident.id, incident.clone());
         let before = before.as_ref().map_or(&[][..], |it| &it.transitions);
         let Some(new_transitions) = incident.transitions.strip_prefix(before) else {
-            return sim.require(false, "what is stored of an incident stays", incident.id);
+            return sim.require(
+                false,
+                "a stored incident's history is append-only",
+                incident.id,
+            );
         };
         check_structure(sim, incident);
         self.record_alert(sim, incident, new_transitions);
@@ -55,7 +59,7 @@ impl Record {
                 && self.notified_at(incident.id, HOOK).is_none();
             sim.require(
                 has_entry || needs_no_notification || is_held,
-                "a transition and its messages are one commit",
+                "a transition and its notifications are committed atomically",
                 incident.id,
             );
         }
@@ -229,30 +233,30 @@ impl Record {
                     .any(|region| lasts(region) && !votes.is_quarantined(region));
                 require(
                     is_due && required(&monitor.spec) > 1 && !spec.regional_after.is_zero(),
-                    "a regional incident needs a trusted region that has failed for long",
+                    "a regional incident needs a sustained failure in a trusted region",
                 );
                 require(
                     votes.reporting_regions() >= needed,
-                    "nothing opens while too few regions are heard",
+                    "no incident opens while too few regions report",
                 );
             }
             (Narrowed, _) | (Resolved, Some(Resolution::Refuted)) => {
                 sim.count("refuted incidents");
                 require(
                     votes.up() > spec.regions.len() - needed && votes.reporting_regions() >= needed,
-                    "only live Up votes refute",
+                    "only live Up votes dismiss a suspected outage",
                 );
                 require(
                     monitor
                         .changes
                         .last()
                         .is_some_and(|&at| now >= at + secs(60)),
-                    "an incident is global for a minute before it narrows",
+                    "an incident stays global for a minute before it becomes regional",
                 );
                 require(
                     !named.all(|region| votes.has_surely_recovered(region))
                         || transition.kind == Resolved,
-                    "a region that has recovered is not waited for",
+                    "a recovered region does not delay the resolution",
                 );
             }
             (Resolved, Some(Resolution::Recovered)) => {
@@ -262,7 +266,7 @@ impl Record {
                 );
                 require(
                     named.filter(counts).all(|region| votes.was_seen_up(region)),
-                    "a recovery was seen in every named region",
+                    "every affected region recovered before the resolution",
                 );
             }
             (Resolved, Some(Resolution::Unobserved)) => {
@@ -275,7 +279,7 @@ impl Record {
                 };
                 require(
                     votes.up() >= needed && named.any(is_silent),
-                    "a region is given up after ten minutes of silence only",
+                    "a region is excluded only after ten minutes without results",
                 );
             }
             _ => {}
@@ -325,7 +329,7 @@ impl Record {
                 .fold(*last, Duration::max);
             require(
                 now >= since + hold,
-                "the end of a flapping incident waits for the hold",
+                "a flapping incident resolves only after the hold period",
             );
         }
         let is_notified = transition.by.is_none() && !self.may_be_in_maintenance(sim, number);
@@ -392,7 +396,7 @@ impl Record {
                     && failing.len() * 10 > here().count() * 3;
                 sim.require(
                     are_many,
-                    "a quarantine needs 30 % of the monitors, 5 on 3 hosts, that others see up",
+                    "a quarantine needs failures of 30 % of the monitors, at least 5 on 3 hosts, that pass elsewhere",
                     region,
                 );
                 sim.require(
@@ -417,7 +421,7 @@ impl Record {
                 };
                 sim.require(
                     was_blind(now) && was_blind(now.saturating_sub(secs(60))),
-                    "a region is called blind after a minute of it only",
+                    "a region is marked blind only after a minute without connectivity",
                     region,
                 );
             }
@@ -489,7 +493,7 @@ impl Record {
                         monitor.status_flips.iter().filter(|&&at| at <= due).count() % 2 == 1;
                     sim.require(
                         was_down,
-                        "an outage is told during the trouble too",
+                        "an outage is also notified during the faults",
                         format_args!("{} by {due:?}", spec.name),
                     );
                 }

@@ -60,7 +60,7 @@ impl Messages {
         };
         sim.require(
             receiver(entry.channel) == MAIL && self.stored.values().any(is_later_alert),
-            "only an email is dropped, after one about the monitor's next incident",
+            "only an email is superseded, by one about the monitor's next incident",
             &entry.key,
         );
     }
@@ -90,7 +90,7 @@ impl Messages {
         }
         sim.require(
             self.keys.insert(entry.key.clone()),
-            "two messages never share a key",
+            "idempotency keys are unique",
             &entry.key,
         );
         if let (Purpose::Step, RowSubject::Incident(incident)) = (entry.purpose, &entry.subject) {
@@ -162,7 +162,7 @@ impl Messages {
             sim.count("repeated messages");
             require(
                 message.may_be_redelivered,
-                "a message is repeated only after a crash or a lost answer",
+                "a notification is redelivered only after a crash or a lost response",
             );
         }
         message.may_be_redelivered = is_response_lost;

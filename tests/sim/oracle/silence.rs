@@ -264,7 +264,7 @@ impl Record {
         let since = wait.timely_pass_at.max(wait.restarted_at);
         sim.require(
             since < edited_at || now + LAG >= since + wait.limit + BACKSTOP_DELAY,
-            "timely passes never trigger the general rule",
+            "timely passes never trigger the backstop",
             sim.world.name(monitor),
         );
     }

@@ -116,7 +116,7 @@ impl Record {
                 .contains(&sim.world.regions[sim.world.agents[agent]]);
             sim.require(
                 is_assigned || sim.now() < monitor.edited_at + LAG,
-                "results are taken from assigned regions only",
+                "results are accepted only from assigned regions",
                 agent,
             );
             let check = &mut monitor.checks[agent][index];

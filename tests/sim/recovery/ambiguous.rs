@@ -81,7 +81,7 @@ impl Recovery<'_> {
         let reviews = if has_quorum { Duration::ZERO } else { REVIEWS };
         self.within(
             detection_bound(&spec, 1) + reviews,
-            "an agent that cannot check delays an alert no more than a lost one",
+            "inconclusive checks delay an alert no longer than a disconnected agent",
             &spec.name,
             |record| match has_quorum {
                 true => record.monitors[monitor].is_down(),

@@ -23,7 +23,7 @@ impl Recovery<'_> {
         let sim = self.sim;
         // The budgets for confirmation checks must have refilled.
         sleep(secs(15)).await;
-        let pairs = self.dependents_to_time();
+        let pairs = self.measurable_dependents();
         if pairs.is_empty() {
             return;
         }
@@ -39,7 +39,7 @@ impl Recovery<'_> {
     }
 
     /// Pairs of a dependent, none of whose ancestors has an incident, and one of these ancestors.
-    fn dependents_to_time(&self) -> Vec<(Monitor, Monitor)> {
+    fn measurable_dependents(&self) -> Vec<(Monitor, Monitor)> {
         let candidates = self.monitors_to_time();
         let record = self.sim.record();
         let mut pairs = Vec::new();
@@ -90,7 +90,7 @@ impl Recovery<'_> {
         self.end_fault(cause);
         self.within(
             recovery_bound(&ancestor.1),
-            "a recovery is known in time",
+            "a recovery is detected in time",
             &ancestor.1.name,
             |record| !record.monitors[ancestor.0].is_down(),
         )

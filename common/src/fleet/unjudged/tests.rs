@@ -62,7 +62,11 @@ fn a_lost_region_does_not_cover_a_fault_in_another_region() {
     ]);
     let interval = Duration::from_secs(30);
     let find = |lost: &str| Unjudged::find("api", interval, &view, |it| it.as_str() != lost);
-    assert_eq!(find("eu-west"), None, "the monitor only lacks an agent");
+    assert_eq!(
+        find("eu-west"),
+        None,
+        "a monitor that only lacks an agent is not reported"
+    );
     for lost in ["us-east", "none"] {
         let found = find(lost).unwrap();
         assert_eq!(found.reason, "the resolver does not answer");

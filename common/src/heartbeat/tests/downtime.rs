@@ -360,7 +360,7 @@ fn a_clock_set_forward_early_in_an_interval_does_not_shorten_it() {
     assert_eq!(
         world.status(),
         HeartbeatStatus::Up,
-        "four hours have passed"
+        "the heartbeat is still up after four hours"
     );
     world.advance(secs(1));
     assert_eq!(world.status(), HeartbeatStatus::Down);

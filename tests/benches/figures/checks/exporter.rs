@@ -25,7 +25,7 @@ modules:
 pub(super) fn check(workload: &Workload<'_>, span: Duration) -> CheckCost {
     let exporter = Exporter::start(MODULES, &workload.ca_file());
     let client = reqwest::Client::builder().no_proxy().build();
-    let client = client.expect("a client can be made");
+    let client = client.expect("the HTTP client can be built");
     let checks = workload.checks_in(span);
     let probe = |n: u32| {
         let target = workload.url(n);

@@ -36,7 +36,7 @@ impl Documented {
         let text = page(PAGE);
         let (_, text) = text
             .split_once("\n## Output by command")
-            .expect("the page has the section");
+            .expect("the JSON reference has the section `Output by command`");
         let mut all = Self::default();
         // Objects with the same fields share a row.
         let mut objects = Vec::new();

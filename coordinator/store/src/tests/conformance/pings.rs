@@ -187,7 +187,7 @@ async fn log_truncation_removes_whole_groups_and_keeps_the_newest(fixture: &mut 
     assert_eq!(
         pings_of(fixture, 1).await.len(),
         13,
-        "the ring buffer is retained"
+        "the heartbeat keeps its recent pings"
     );
     assert_eq!(body(fixture, 1).await.as_deref(), Some("1"));
 }
