@@ -41,11 +41,16 @@ impl<P: Probe> Runner<P> {
             Effect::Apply(change) => self.apply_assignment_change(change),
             Effect::Run(run) => self.run_now(*run),
             Effect::OpenBackfill(session) => {
-                self.streams += 1;
+                self.last_stream_id += 1;
                 let connection = self.connection.as_ref();
                 self.backfill = connection.and_then(|connection| {
                     let event_sender = self.event_sender.clone();
-                    connection.backfill(self.streams, session, event_sender, &self.supervisor)
+                    connection.backfill(
+                        self.last_stream_id,
+                        session,
+                        event_sender,
+                        &self.supervisor,
+                    )
                 });
             }
             Effect::SendBackfill(batch) => {
@@ -68,11 +73,11 @@ impl<P: Probe> Runner<P> {
     }
 
     fn connect(&mut self) {
-        self.streams += 1;
+        self.last_stream_id += 1;
         let endpoint = self.dialer.next();
         let event_sender = self.event_sender.clone();
         self.connection = Some(Connection::open(
-            self.streams,
+            self.last_stream_id,
             endpoint,
             event_sender,
             &self.supervisor,

@@ -25,7 +25,7 @@ pub struct Behaviour {
 impl Behaviour {
     /// A healthy response: 200, immediately.
     #[must_use]
-    pub fn well() -> Self {
+    pub fn healthy() -> Self {
         Self::status(200)
     }
 
@@ -45,7 +45,7 @@ impl Behaviour {
     pub fn silent() -> Self {
         Self {
             after: Duration::from_secs(3600),
-            ..Self::well()
+            ..Self::healthy()
         }
     }
 
@@ -54,7 +54,7 @@ impl Behaviour {
     pub fn body(body: &str) -> Self {
         Self {
             body: body.to_owned(),
-            ..Self::well()
+            ..Self::healthy()
         }
     }
 }
@@ -204,7 +204,7 @@ async fn respond(State(site): State<Shared<Site>>, request: Request) -> Response
             .as_mut()
             .is_none_or(|bucket| bucket.try_acquire(now));
         let behaviour = match is_allowed {
-            true => behaviour.unwrap_or_else(Behaviour::well),
+            true => behaviour.unwrap_or_else(Behaviour::healthy),
             false => Behaviour::status(429),
         };
         site.hits.push(Hit {

@@ -39,7 +39,7 @@ impl Databases {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Manner {
     /// Succeeds and pings.
-    Well,
+    Healthy,
     /// Raises an exception.
     Fails,
     /// Blocks until the behavior is reset.
@@ -133,7 +133,7 @@ impl Application {
     pub fn job(&self, behavior: Manner) {
         let file = self.directory.path().join(JOB_FAULT_FILE);
         match behavior {
-            Manner::Well => fs::remove_file(file).expect("the job was set to fail or hang"),
+            Manner::Healthy => fs::remove_file(file).expect("the job was set to fail or hang"),
             // Replace the file atomically, because the job may be reading it.
             Manner::Fails | Manner::Hangs => {
                 let word = if behavior == Manner::Fails {

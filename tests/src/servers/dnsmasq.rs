@@ -54,12 +54,12 @@ impl Dnsmasq {
     }
 
     /// Suspends the server. Its port stays open, but it does not respond.
-    pub fn fall_silent(&self) {
+    pub fn stop_responding(&self) {
         self.running().signal(Signal::STOP);
     }
 
     /// Resumes the server.
-    pub fn speak_again(&self) {
+    pub fn resume_responding(&self) {
         self.running().signal(Signal::CONT);
     }
 

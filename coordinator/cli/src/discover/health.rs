@@ -36,7 +36,7 @@ pub(super) struct Heartbeat {
     schedule: Option<v1::heartbeat_spec::Schedule>,
     grace: Duration,
     /// Its last success, or else its creation.
-    confirmed: Timestamp,
+    last_success_at: Timestamp,
     /// Whether it has never been pinged, and is neither paused nor down.
     is_new: bool,
     /// Whether the last ping was a failure.
@@ -56,7 +56,7 @@ impl Heartbeat {
         Self {
             schedule: spec.schedule.clone(),
             grace: grace.unwrap_or_default(),
-            confirmed: Timestamp::new(time.seconds, time.nanos).unwrap_or_default(),
+            last_success_at: Timestamp::new(time.seconds, time.nanos).unwrap_or_default(),
             is_new: state.pings == 0 && matches!(state.status(), New | Late),
             has_failed: state.last_signal == "fail",
             has_incident: !state.incident.is_empty(),

@@ -61,7 +61,7 @@ struct World {
     fixture: Fixture,
     agents: Vec<Agent>,
     monitor: MonitorId,
-    meaning: CheckHash,
+    check_hash: CheckHash,
 }
 
 impl World {
@@ -87,7 +87,7 @@ impl World {
             fixture,
             agents,
             monitor: created.id,
-            meaning: created.spec.meaning(),
+            check_hash: created.spec.meaning(),
         }
     }
 
@@ -112,7 +112,7 @@ impl World {
             monitor: self.monitor,
             agent: agent.id,
             run: Run::Slot(started),
-            meaning: self.meaning,
+            meaning: self.check_hash,
             started,
             took: Duration::ZERO,
             lateness: Duration::ZERO,

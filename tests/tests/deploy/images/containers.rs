@@ -219,7 +219,7 @@ fn an_agent_that_is_recreated_during_an_outage_keeps_checking_and_delivers_its_r
     target.behave(Behaviour::status(418));
     target.wait_for_hits(&["eu"], 3, TIMEOUT);
     host.sh("docker stop agent && docker rm agent && docker start coordinator");
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     wait_for_coordinator(&host);
     host.podman.start_container("agent", &options);
 

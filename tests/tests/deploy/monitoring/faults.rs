@@ -142,7 +142,7 @@ impl Replicated {
     fn overload_the_remaining_agent(&self) {
         self.target.behave(Behaviour {
             after: Duration::from_secs(2),
-            ..Behaviour::well()
+            ..Behaviour::healthy()
         });
     }
 

@@ -37,7 +37,7 @@ fn the_series_and_the_panels_match_the_state_of_each_monitor() {
     let (shop, broken) = (Target::start(), Target::start());
     let slow = Behaviour {
         after: DELAY,
-        ..Behaviour::well()
+        ..Behaviour::healthy()
     };
     shop.behave_in("us", slow);
     broken.behave(Behaviour::status(500));

@@ -146,7 +146,7 @@ fn results_from_several_restarts_during_an_outage_are_stored_once_and_do_not_vot
     assert_eq!(hit.headers["authorization"], format!("Bearer {PASSWORD}"));
     let saved = fs::read(host.data.join("results")).unwrap();
 
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     let mut agent = host.start();
     target.wait_for_hits(&[REGION], 1, WAIT_TIMEOUT);
     agent.kill();

@@ -57,7 +57,7 @@ fn built_in_regions_do_not_outvote_two_remote_ones() {
     );
     let exit_codes = ["monitor check site", "monitor check uplink"].map(|it| run(it).code);
     assert_eq!(exit_codes, [1, 0]);
-    site.behave(Behaviour::well());
+    site.behave(Behaviour::healthy());
     fixture.wait_for("incident.resolved", "site");
     uplink.wait_for_hits(&REGIONS, 5, WAIT_TIMEOUT);
     assert_eq!(fixture.monitor("uplink")["status"], "up");

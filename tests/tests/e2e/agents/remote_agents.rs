@@ -61,7 +61,7 @@ fn standalone_daemons_notify_an_outage_once_across_a_coordinator_crash() {
         "no duplicate notification is sent"
     );
 
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     let timeout = RECONNECT_TIMEOUT + WAIT_TIMEOUT;
     let resolved = receiver.wait_for(HOOK, "the recovery", timeout, |notification| {
         notification.kind() == "incident.resolved"

@@ -44,7 +44,7 @@ fn only_the_root_cause_is_notified_until_it_stops_holding() {
 
     fixture.restart();
     fixture.wait_for_status("router", "down");
-    shop.behave(Behaviour::well());
+    shop.behave(Behaviour::healthy());
     let detail = format!("{held}; the incident was resolved before the hold ended");
     wait_for_delivery(&fixture, "suppressed", &detail);
     assert_eq!(fixture.webhook_events("web"), [""; 0]);
@@ -93,7 +93,7 @@ fn a_dependent_of_a_healthy_monitor_is_notified() {
     web.behave(Behaviour::status(503));
     let alert = fixture.wait_for("incident.opened", "web");
     assert!(alert.body["data"]["monitor"].get("dependents").is_none());
-    web.behave(Behaviour::well());
+    web.behave(Behaviour::healthy());
     fixture.wait_for("incident.resolved", "web");
     assert_eq!(fixture.webhook_events("router"), [""; 0]);
 }

@@ -38,7 +38,7 @@ fn a_short_outage_is_ignored_and_a_long_one_alerts_despite_a_restart() {
     let (mut fixture, target) = (Fixture::start(), Target::start());
     add(&fixture, "app", &target, "--down-after 20s");
     begin_outage(&fixture, "app", &target);
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     wait::until_true_slow("the alert delay ends", WAIT_TIMEOUT * 2, || {
         fixture.monitor("app")["reason"].is_null()
     });

@@ -97,7 +97,7 @@ fn each_service_follows_an_incident_and_an_invalid_recipient_disables_its_channe
     cli.ok(&[&new_key[..], &[jira::KEY]].concat());
 
     cli.ok(&["incident", "ack", id]);
-    site.behave(Behaviour::well());
+    site.behave(Behaviour::healthy());
     let targets = |requests: Vec<Received>| -> Vec<String> {
         requests[1..].iter().map(|it| it.uri.to_string()).collect()
     };

@@ -22,7 +22,7 @@ fn a_manual_check_updates_a_monitor_in_both_directions() {
     target.behave(Behaviour::status(503));
     fails(&fixture.cli, "monitor check app", 1);
     fixture.wait_for("incident.opened", "app");
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     ok(&fixture.cli, "monitor check app");
     fixture.wait_for("incident.resolved", "app");
 }
@@ -57,7 +57,7 @@ fn a_monitor_stays_down_after_a_forced_resolution_until_a_check_passes() {
         .body;
     assert!(summary.contains(r#""status":"down""#), "{summary}");
 
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     fixture.wait_for_status("shop", "up");
     assert_eq!(
         fixture.webhook_events("shop"),

@@ -45,7 +45,7 @@ fn an_unchanged_policy_reproduces_the_stored_incident_and_a_stricter_one_drops_i
         text.lines().all(|line| line.chars().count() <= 80),
         "{text}"
     );
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     fixture.wait_for("incident.resolved", "api");
     fixture.cli.ok(&["monitor", "pause", "api"]);
 

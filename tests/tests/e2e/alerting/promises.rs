@@ -70,7 +70,7 @@ fn a_lasting_regional_failure_is_notified_if_a_route_matches() {
     let text = mail.text.unwrap();
     assert!(text.contains("US-East — 1 of 3"), "{text}");
     assert_eq!(fixture.monitor("site")["status"], "up");
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     fixture.wait_for_mail("UP: ", &without_scheme(&target.url()));
     assert_eq!(
         fixture.webhook_events("site"),
@@ -163,7 +163,7 @@ fn a_slow_target_is_degraded_and_opens_no_incident() {
     fixture.add_monitor("site", &target.url(), &limits);
     target.behave(Behaviour {
         after: Duration::from_millis(400),
-        ..Behaviour::well()
+        ..Behaviour::healthy()
     });
     fixture.wait_for_status("site", "degraded");
     let results = fixture
@@ -171,7 +171,7 @@ fn a_slow_target_is_degraded_and_opens_no_incident() {
         .rows(&["monitor", "results", "site", "--since", "1m"]);
     let slow = results.iter().find(|row| row["outcome"] == "degraded");
     assert_eq!(slow.unwrap()["reason"]["code"], "latency");
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     fixture.wait_for_status("site", "up");
     assert_eq!(fixture.webhook_events("site"), ["monitor.degraded"]);
     assert_eq!(fixture.cli.rows(&["incident", "list"]).len(), 0);
@@ -189,7 +189,7 @@ fn a_route_selects_failure_or_recovery_notifications() {
     fixture.add_monitor("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
     fixture.wait_for("incident.opened", "site");
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     fixture.wait_for_mail("UP: ", &without_scheme(&target.url()));
     fixture.wait_for_checks(2);
     assert_eq!(fixture.webhook_events("site"), ["incident.opened"]);

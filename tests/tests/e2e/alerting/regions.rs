@@ -25,7 +25,7 @@ fn an_outage_alerts_once_it_reaches_the_quorum_and_again_when_it_ends() {
     let opened = fixture.wait_for("incident.opened", "site");
     assert_eq!(opened.regions("failing"), ["eu-west", "us-east"]);
 
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     let resolved = fixture.wait_for("incident.resolved", "site");
     assert_eq!(resolved.incident(), opened.incident());
     assert_eq!(
@@ -84,7 +84,7 @@ fn two_regions_of_three_failing_open_one_incident_that_names_them() {
     let shown = fixture.monitor("site");
     assert_eq!(shown["status"], "down");
 
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     let restored = std::time::Instant::now();
     let resolved = fixture.wait_for("incident.resolved", "site");
     assert_close(

@@ -79,7 +79,7 @@ fn one_route_sends_only_critical_incidents_to_webhook_and_email() {
     shop.behave(Behaviour::status(503));
     fixture.wait_for("incident.opened", "shop");
     fixture.wait_for_mail("DOWN: ", &without_scheme(&shop.url()));
-    shop.behave(Behaviour::well());
+    shop.behave(Behaviour::healthy());
     fixture.wait_for("incident.resolved", "shop");
     fixture.wait_for_mail("UP: ", &without_scheme(&shop.url()));
 
@@ -118,7 +118,7 @@ fn an_escalation_channel_receives_an_unacknowledged_incident_and_its_resolution(
     let waited = wall_time(second.at) - Duration::from_millis(decided.as_millis().unsigned_abs());
     assert!(waited >= Duration::from_secs(2), "{waited:?}");
 
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     fixture.wait_for("incident.resolved", "site");
     wait_for_escalation(&fixture, "incident.resolved", "site");
     let both = ["incident.opened", "incident.resolved"];
@@ -145,9 +145,9 @@ fn an_acknowledgment_stops_escalation_but_not_the_recovery_notification() {
             notified.kind() == "incident.opened" && notified.monitor() == "left"
         });
 
-    acknowledged.behave(Behaviour::well());
+    acknowledged.behave(Behaviour::healthy());
     fixture.wait_for("incident.resolved", "taken");
-    unacknowledged.behave(Behaviour::well());
+    unacknowledged.behave(Behaviour::healthy());
     wait_for_escalation(&fixture, "incident.resolved", "left");
     assert_eq!(escalated_events(&fixture, "taken"), Vec::<String>::new());
     let notified = ["incident.opened", "incident.updated", "incident.resolved"];
@@ -165,7 +165,7 @@ fn an_escalation_step_survives_a_restart() {
 
     fixture.restart();
     wait_for_escalation(&fixture, "incident.opened", "site");
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     fixture.wait_for("incident.resolved", "site");
     wait_for_escalation(&fixture, "incident.resolved", "site");
     let both = ["incident.opened", "incident.resolved"];

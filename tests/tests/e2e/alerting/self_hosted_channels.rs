@@ -94,7 +94,7 @@ fn each_service_receives_an_incident_and_its_resolution_as_plain_text() {
         }
         assert!(!text.contains("<users/all>") && !text.contains("@room"));
     }
-    site.behave(Behaviour::well());
+    site.behave(Behaviour::healthy());
 
     let both = |mock: &Mock, pointer| {
         let requests = mock.wait_for(2, WAIT_TIMEOUT);
@@ -164,7 +164,7 @@ fn home_assistant_is_disabled_after_one_failed_login_until_its_token_is_replaced
     let token = home_assistant::TOKEN;
     ok(&cli, &format!("channel edit home --access-token {token}"));
     assert!(!is_disabled());
-    site.behave(Behaviour::well());
+    site.behave(Behaviour::healthy());
     assert!(
         home.wait_for(1, WAIT_TIMEOUT)[0]
             .path()

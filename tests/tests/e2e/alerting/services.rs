@@ -69,7 +69,7 @@ fn every_service_is_notified_and_acknowledging_in_ntfy_stops_escalation() {
     wait::until_true_slow("the escalation step is canceled", 3 * WAIT_TIMEOUT, || {
         step() == "suppressed"
     });
-    site.behave(Behaviour::well());
+    site.behave(Behaviour::healthy());
     let events = services.wait_for("pagerduty", 3, WAIT_TIMEOUT);
     let actions: Vec<_> = events.iter().map(|event| &event["event_action"]).collect();
     assert_eq!(actions, ["trigger", "acknowledge", "resolve"]);

@@ -73,13 +73,13 @@ fn an_outage_that_outlasts_its_maintenance_window_is_notified_afterwards() {
         "maintenance add upgrade --label team=db --for 1h --reason <b>disks",
     ));
 
-    earlier.behave(Behaviour::well());
+    earlier.behave(Behaviour::healthy());
     fixture.wait_for("incident.resolved", "earlier");
     for (name, target) in [("stays", &stays), ("mends", &recovers)] {
         target.behave(Behaviour::status(503));
         fixture.wait_for_status(name, "down");
     }
-    recovers.behave(Behaviour::well());
+    recovers.behave(Behaviour::healthy());
     fixture.wait_for_status("mends", "up");
     wait_for_delivery_text(&fixture, "held by maintenance upgrade (<b>disks)");
     for line in [
@@ -174,7 +174,7 @@ fn a_held_warning_is_sent_only_if_it_still_applies() {
     let (fixture, slow) = (Fixture::with_email(), Target::start());
     slow.behave(Behaviour {
         after: std::time::Duration::from_millis(100),
-        ..Behaviour::well()
+        ..Behaviour::healthy()
     });
     fixture.cli.ok(&words("maintenance add quiet --for 1h"));
     for name in ["slow", "paused"] {
@@ -294,7 +294,7 @@ fn no_crash_loses_a_held_notification_or_changes_its_idempotency_key() {
         wait::until_true(point, WAIT_TIMEOUT, || {
             fixture.webhook_events("site").len() > 2 * round
         });
-        target.behave(Behaviour::well());
+        target.behave(Behaviour::healthy());
         wait::until_true(point, WAIT_TIMEOUT, || {
             fixture.webhook_events("site").len() > 2 * round + 1
         });

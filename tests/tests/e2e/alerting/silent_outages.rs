@@ -135,12 +135,12 @@ fn an_outage_and_its_recovery_are_notified_while_one_of_two_regions_has_no_resol
         return;
     };
     scenario.add_passing("shop");
-    scenario.regions.resolvers[0].fall_silent();
+    scenario.regions.resolvers[0].stop_responding();
     scenario.wait_for_result("shop", "agent_resolver");
     scenario.regions.target.behave(Behaviour::status(503));
     let opened = scenario.wait_for_system_incident("region_lost", &["shop is down", "no quorum"]);
 
-    scenario.regions.target.behave(Behaviour::well());
+    scenario.regions.target.behave(Behaviour::healthy());
     scenario
         .receiver
         .wait_for(HOOK, "the recovery", NOTIFICATION_TIMEOUT, |it| {
@@ -154,10 +154,10 @@ fn an_inconclusive_first_check_is_retried_before_the_next_interval() {
     let Some(scenario) = Scenario::start(1) else {
         return;
     };
-    scenario.regions.resolvers[0].fall_silent();
+    scenario.regions.resolvers[0].stop_responding();
     scenario.add("daily", "--every 24h --timeout 2s");
     scenario.wait_for_result("daily", "agent_resolver");
-    scenario.regions.resolvers[0].speak_again();
+    scenario.regions.resolvers[0].resume_responding();
     wait::until_true_slow("a retry passes", NOTIFICATION_TIMEOUT, || {
         scenario.status("daily") == "up"
     });
@@ -178,7 +178,7 @@ fn newly_unevaluated_monitors_open_a_further_incident() {
     scenario.add_passing("shop");
     let first = scenario.wait_for_system_incident(UNJUDGED, &["backup"]);
 
-    scenario.regions.resolvers[0].fall_silent();
+    scenario.regions.resolvers[0].stop_responding();
     let second = scenario.wait_for_system_incident(UNJUDGED, &["shop", "resolver"]);
     assert_ne!(first.incident(), second.incident());
 }

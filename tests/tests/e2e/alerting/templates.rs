@@ -77,7 +77,7 @@ fn alertmanager_shows_the_alert_exactly_while_the_incident_is_open() {
         || shows(&["api"]),
     );
 
-    site.behave(Behaviour::well());
+    site.behave(Behaviour::healthy());
     wait::until_true(
         "Alertmanager no longer lists the alert",
         WAIT_TIMEOUT,
@@ -132,7 +132,7 @@ fn a_templated_request_is_signed_and_its_template_is_kept_secret() {
             .contains(">Acknowledge<")
     );
 
-    site.behave(Behaviour::well());
+    site.behave(Behaviour::healthy());
     wait::until_true_slow("a blank body is not sent", WAIT_TIMEOUT, || {
         fixture.cli.rows(&["channel", "deliveries", "push"])[0]["result"] == "suppressed"
     });

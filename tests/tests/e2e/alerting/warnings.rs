@@ -39,7 +39,7 @@ fn a_slow_site_warns_once_and_clears_once() {
     fixture.wait_for_status("shop", "up");
     target.behave(Behaviour {
         after: Duration::from_secs(1),
-        ..Behaviour::well()
+        ..Behaviour::healthy()
     });
     let degraded = fixture.wait_for(SLOW, "shop").body["data"].clone();
     assert!(degraded["incident"].is_null(), "{degraded}");
@@ -52,7 +52,7 @@ fn a_slow_site_warns_once_and_clears_once() {
     assert!(text.contains("exceeding 700ms"), "{text}");
     assert_eq!(fixture.monitor("shop")["status"], "degraded");
 
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     let cleared = fixture
         .receiver
         .wait_for(HOOK, FAST, CLEAR_TIMEOUT, |delivery| {

@@ -100,7 +100,7 @@ fn the_python_receiver_accepts_webhooks_during_secret_rotation() {
     );
     reader.types(&format!("{prepared}{replaced}"));
     assert_eq!(example.handled("test -"), 2);
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     example.wait_for("incident.resolved site");
 }
 
@@ -185,7 +185,7 @@ fn payloads_have_the_documented_shape() {
     let test = fixture
         .receiver
         .wait_for(HOOK, "the test notification", WAIT_TIMEOUT, is_test);
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     let resolved = fixture.wait_for("incident.resolved", "site");
     let add = ["heartbeat", "add", "nightly_cleanup", "--every", "1s"];
     let url = fixture.cli.ok(&add).trim().to_owned();
@@ -195,7 +195,7 @@ fn payloads_have_the_documented_shape() {
     let slow = Target::start();
     slow.behave(Behaviour {
         after: Duration::from_millis(50),
-        ..Behaviour::well()
+        ..Behaviour::healthy()
     });
     let labelled = ["--label", "team=web", "--degraded-latency", "20ms"];
     let add = ["monitor", "add", "slow", "--every", "1s", "--http"];

@@ -91,7 +91,7 @@ fn a_python_client_receives_events_once_and_in_order_across_a_crash() {
         printed(&first).len() == 1
     });
     fixture.restart();
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     fixture.wait_for("incident.resolved", "site");
     wait::until_true("the client prints the resolved event", WAIT_TIMEOUT, || {
         printed(&first).len() == 2

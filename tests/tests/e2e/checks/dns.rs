@@ -179,7 +179,7 @@ fn a_dns_response_meets_its_assertions_or_the_reason_explains_the_mismatch() {
         "--timeout",
         "500ms",
     ];
-    server.fall_silent();
+    server.stop_responding();
     assert_eq!(check(&cli, &silent), "timeout");
     assert_eq!(
         check(&cli, &[&silent[..], &["--transport", "tcp"]].concat()),
@@ -196,7 +196,7 @@ fn a_dns_response_meets_its_assertions_or_the_reason_explains_the_mismatch() {
     ];
     let with = |flags: &[&str]| check(&cli, &[&by_name, flags].concat());
     assert_eq!(with(&["--timeout", "500ms"]), "timeout");
-    server.speak_again();
+    server.resume_responding();
     assert_eq!(with(&["--transport", "udp"]), "up");
     assert_eq!(with(&["--transport", "tcp"]), "up");
     let again = ["--dns", "shop.example.com", "--server", &address];

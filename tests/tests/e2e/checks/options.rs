@@ -179,7 +179,7 @@ fn names_are_resolved_by_the_monitors_own_dns_server() {
         "cname=www.example.com,shop.example.com",
     ]);
     let silent = Dnsmasq::start(&[]);
-    silent.fall_silent();
+    silent.stop_responding();
     let (site, health, fixture) = (Target::start(), HealthServer::start(None), Fixture::start());
     site.behave(Behaviour::body(r#"{"v": "2.1", "items": [1, 2, 3]}"#));
 

@@ -105,9 +105,9 @@ fn an_unresponsive_domain_is_down_and_other_domains_are_not() {
     assert_cases(cli, &cases("www.other.test", &Case::up));
     assert_cases(cli, &cases("www.shop.test", &down));
 
-    upstream.fall_silent();
+    upstream.stop_responding();
     assert_cases(cli, &cases("www.other.test", &inconclusive));
-    upstream.speak_again();
+    upstream.resume_responding();
 
     // While its queue is full, dnsmasq refuses queries for every domain.
     fill_queue(resolver);

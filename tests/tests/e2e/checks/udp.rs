@@ -33,6 +33,6 @@ fn a_udp_server_is_up_while_it_replies() {
         ],
     );
     add_monitor(&fixture, "dns", &query);
-    dnsmasq.fall_silent();
+    dnsmasq.stop_responding();
     fixture.wait_for("incident.opened", "dns");
 }

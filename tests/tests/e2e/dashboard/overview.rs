@@ -50,7 +50,7 @@ fn monitors_are_filtered_sorted_and_marked() {
     let (fast, slow, broken) = (Target::start(), Target::start(), Target::start());
     slow.behave(Behaviour {
         after: Duration::from_millis(700),
-        ..Behaviour::well()
+        ..Behaviour::healthy()
     });
     broken.behave(Behaviour::status(503));
     let authority = Authority::new();

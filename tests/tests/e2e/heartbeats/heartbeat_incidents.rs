@@ -219,7 +219,7 @@ fn heartbeats_and_monitors_share_routes_and_one_namespace() {
         Duration::from_secs(1)
     );
     ping(&url);
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     fixture.wait_for_mail("UP: reports heartbeat", "reports");
     fixture.wait_for("incident.resolved", "site");
 }

@@ -108,7 +108,7 @@ impl JobFixture {
     /// Fixes the job and asserts that each channel is notified once.
     #[track_caller]
     fn fix_job(&self, times: usize) {
-        self.application.job(Manner::Well);
+        self.application.job(Manner::Healthy);
         let resolved = self.wait_for_webhook(times * 2);
         assert_eq!(resolved.kind(), "incident.resolved");
         assert_eq!(resolved.body["data"]["incident"]["resolution"], "recovered");

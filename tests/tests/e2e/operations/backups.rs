@@ -46,7 +46,7 @@ fn a_restored_coordinator_resumes_from_the_backed_up_state() {
     fixture.add_monitor("other", &other.url(), &annotations::FLAGS);
     fail_in_two_regions(&other);
     let past = compared_incident(&fixture.cli, "other");
-    other.behave(Behaviour::well());
+    other.behave(Behaviour::healthy());
     fixture.wait_for("incident.resolved", "other");
     let why_args = ["incident", "why", past["id"].as_str().unwrap()];
     let explanation = fixture.cli.ok(&why_args);

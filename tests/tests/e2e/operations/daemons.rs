@@ -94,7 +94,7 @@ fn daemons_with_config_files_detect_an_outage_in_three_regions() {
     });
     let link = opened.body["data"]["incident"]["url"].as_str().unwrap();
     assert!(link.starts_with("https://status.example.org/"), "{link}");
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     receiver.wait_for(HOOK, "the recovery", WAIT_TIMEOUT, |message| {
         message.kind() == "incident.resolved"
     });

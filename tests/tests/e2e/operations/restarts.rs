@@ -61,7 +61,7 @@ fn a_restart_during_an_incident_repeats_no_alert_and_the_recovery_is_notified() 
     assert_eq!(fixture.webhook_events("site"), ["incident.opened"]);
     assert_eq!(fixture.cli.rows(&["incident", "list", "--open"]).len(), 1);
 
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     let resolved = fixture.wait_for("incident.resolved", "site");
     assert_eq!(resolved.incident(), opened.incident());
     fixture.wait_for_checks(3);
@@ -78,7 +78,7 @@ fn an_incidents_explanation_is_unchanged_by_a_restart_and_an_edit() {
     fixture.add_monitor("site", &target.url(), &[]);
     target.behave(Behaviour::status(503));
     let opened = fixture.wait_for("incident.opened", "site");
-    target.behave(Behaviour::well());
+    target.behave(Behaviour::healthy());
     fixture.wait_for("incident.resolved", "site");
 
     let before = fixture.cli.ok(&["incident", "why", opened.incident()]);
@@ -124,7 +124,7 @@ fn the_alert_arrives_once_despite_a_crash_at(point: &str, passages: &[u32]) {
         fixture.restart();
         let opened = fixture.wait_for("incident.opened", "site");
         target.wait_for_hits(&REGIONS, 4, CHECK_INTERVAL * 30);
-        target.behave(Behaviour::well());
+        target.behave(Behaviour::healthy());
         let resolved = fixture.wait_for("incident.resolved", "site");
         assert_eq!(resolved.incident(), opened.incident());
         fixture.wait_for_checks(3);

@@ -22,7 +22,7 @@ pub(super) fn signal(
     // The controller sets the time of a success when it removes the job from the active ones.
     let unsuccessful = job.last_schedule.filter(|&it| Some(it) > job.last_success);
     // The second case is a success between the listing and the heartbeat's creation.
-    if job.last_success > Some(heartbeat.confirmed)
+    if job.last_success > Some(heartbeat.last_success_at)
         || heartbeat.has_failed && job.last_success.is_some() && unsuccessful.is_none()
     {
         return Some(Signal::Success);
@@ -76,7 +76,7 @@ mod tests {
                 time_zone: "UTC".to_owned(),
             })),
             grace: Duration::from_mins(10),
-            confirmed: at("05:02"),
+            last_success_at: at("05:02"),
             is_new: true,
             ..Heartbeat::default()
         }

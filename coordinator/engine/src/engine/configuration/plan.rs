@@ -175,7 +175,7 @@ pub(crate) fn plan(
     planner.routes(&desired.routes, &channels, &watched);
     planner.status_pages(&desired.status_pages, &watched);
     planner.silences(desired, &channels, &watched);
-    planner.follow_removals();
+    planner.update_references();
     planner
         .problems
         .extend((input.quota_problems)(&planner.out));
@@ -420,7 +420,7 @@ impl Planner<'_> {
         existing(matcher, exists).unwrap_or_else(|| matcher.to_vec())
     }
 
-    fn follow_removals(&mut self) {
+    fn update_references(&mut self) {
         let removed = self.out.removed_names();
         if removed.is_empty() {
             return;

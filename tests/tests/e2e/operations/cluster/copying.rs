@@ -40,7 +40,7 @@ fn the_documented_migration_to_three_coordinators_and_back_works() {
     fail_in_two_regions(&site);
     let opened = fixture.wait_for("incident.opened", "site");
     compared_incident(&fixture.cli, "site");
-    site.behave(Behaviour::well());
+    site.behave(Behaviour::healthy());
     fixture.wait_for("incident.resolved", "site");
     fixture.cli.ok(&["monitor", "pause", "site"]);
     fixture.wait_for_checks(3);

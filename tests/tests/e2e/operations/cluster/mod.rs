@@ -104,7 +104,7 @@ impl ClusterFixture {
     #[track_caller]
     fn end_outage(&self, nth: usize) {
         let opened = self.message(2 * nth - 1);
-        self.site.behave(Behaviour::well());
+        self.site.behave(Behaviour::healthy());
         assert_eq!(self.message(2 * nth).incident(), opened.incident());
         self.calm.wait_for_hits(&REGIONS, 2, WAIT_TIMEOUT);
         let events = self.notifications();

@@ -35,7 +35,7 @@ fn database_outage(meanwhile: impl FnOnce(&mut ClusterFixture)) {
     wait::until_true("the leader steps down", WAIT_TIMEOUT, || {
         fixture.cluster.leads(0) == Some(false)
     });
-    for behaviour in [Behaviour::status(503), Behaviour::well()] {
+    for behaviour in [Behaviour::status(503), Behaviour::healthy()] {
         fixture.site.behave(behaviour);
         fixture.site.wait_for_hits(&REGIONS, 1, WAIT_TIMEOUT);
     }
@@ -77,7 +77,7 @@ fn a_promoted_lagging_replica_opens_an_incident_and_resolves_lost_ones() {
     let lost = fixture.message(1);
 
     primary.crash();
-    fixture.site.behave(Behaviour::well());
+    fixture.site.behave(Behaviour::healthy());
     replica.start_again();
     replica.sql("SELECT pg_promote()");
 

@@ -128,7 +128,7 @@ fn a_full_disk_is_notified_once_and_failures_are_listed_after_recovery() {
     );
     let mut restarted = launch_in(fixture.up.folder(), &fixture.options);
     assert!(!restarted.wait(WAIT_TIMEOUT).success());
-    for behaviour in [Behaviour::status(503), Behaviour::well()] {
+    for behaviour in [Behaviour::status(503), Behaviour::healthy()] {
         site.behave(behaviour);
         wait_for_checks();
     }
