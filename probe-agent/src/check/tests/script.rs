@@ -103,7 +103,7 @@ async fn the_exit_ends_the_check_and_the_processes_that_hold_its_pipes() {
     let checked = run(&directory, &spec(), TEST_TIMEOUT).await;
     let (code, text) = down(&checked);
     assert_eq!(code, ReasonCode::ScriptFailed);
-    assert!(text.contains('7') && text.contains("first"), "{text}");
+    assert_eq!(text, "exit code 7: first; last");
     let seen = format!("{:?}", checked.observation);
     assert!(seen.contains("100000") && seen.contains("last"), "{seen}");
     assert_ended(&directory, 4);

@@ -5,15 +5,20 @@
 
 use std::time::Duration;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
+
 use super::ScriptSpec;
 use crate::assertion::judge_latency;
 use crate::duration;
-use crate::outcome::{Outcome, Reason, ReasonCode};
+use crate::outcome::{Outcome, REASON_TEXT_MAX, Reason, ReasonCode};
 use crate::redact::SentSecrets;
 use crate::result::{EXCERPT_MAX, Observation};
 
 /// How many bytes are kept of each end of a stream.
 const KEPT_MAX: usize = 8 * 1024;
+/// Shorter Base64 fragments can occur by coincidence.
+const FRAGMENT_MIN: usize = 6;
 const NAGIOS_WARNING: i32 = 1;
 const NAGIOS_UNKNOWN: i32 = 3;
 
@@ -49,6 +54,7 @@ impl Output {
         let mut secrets = SentSecrets::default();
         secrets.add(password);
         secrets.add(password.trim());
+        add_base64(&mut secrets, password);
         // Removing characters can both split a password and assemble one.
         let masked = |bytes| {
             let text = secrets.mask(&String::from_utf8_lossy(bytes));
@@ -60,8 +66,9 @@ impl Output {
         // The gap can split a password, whose parts are not recognized.
         let (head, tail) = self.bytes.split_at(KEPT_MAX);
         let (head, tail) = (masked(head), masked(tail));
-        let head = &head[..head.floor_char_boundary(head.len().saturating_sub(password.len()))];
-        let tail = &tail[tail.ceil_char_boundary(password.len())..];
+        let encoded = password.len() * "%00".len();
+        let head = &head[..head.floor_char_boundary(head.len().saturating_sub(encoded))];
+        let tail = &tail[tail.ceil_char_boundary(encoded)..];
         format!("{head}\n…{tail}")
     }
 }
@@ -94,15 +101,7 @@ impl ScriptSpec {
             Exit::Signal(signal) => format!("killed by signal {signal}"),
             Exit::Timeout(limit) => format!("timed out after {}", duration::format(limit)),
         };
-        let lines = stdout.lines().map(|line| match line.split_once('|') {
-            Some((text, _performance_data)) if self.nagios => text,
-            Some(_) | None => line,
-        });
-        let mut lines = lines.chain(stderr.lines()).map(str::trim);
-        let text = match lines.find(|line| !line.is_empty()) {
-            Some(line) => format!("{status}: {}", line.replace('\t', " ")),
-            None => status,
-        };
+        let text = self.reason_text(&status, &stdout, &stderr);
         let reason = |code| Reason::new(code, text);
         let outcome = match (exit, self.nagios) {
             (Exit::Code(0), _) => latency,
@@ -124,6 +123,57 @@ impl ScriptSpec {
             ..Observation::default()
         };
         (outcome, Some(Box::new(observation)))
+    }
+
+    /// The status, the first line of output and the last line of stderr. Java and Go print their error
+    /// first, and most other programs last.
+    fn reason_text(&self, status: &str, stdout: &str, stderr: &str) -> String {
+        let lines = stdout.lines().map(|line| match line.split_once('|') {
+            Some((text, _performance_data)) if self.nagios => text,
+            Some(_) | None => line,
+        });
+        let printed = lines.map(str::trim).find(|line| !line.is_empty());
+        let errors = || stderr.lines().map(str::trim).filter(|it| !it.is_empty());
+        let Some(first) = printed.or_else(|| errors().next()) else {
+            return status.to_owned();
+        };
+        let uses_stderr = !self.nagios || printed.is_none();
+        let last = errors().next_back();
+        let text = match last.filter(|last| uses_stderr && *last != first) {
+            Some(last) => {
+                // Each line gets half of the room, and what the other does not need.
+                let room = REASON_TEXT_MAX - status.len() - ": ; ".len();
+                let first = shortened(first, room - last.len().min(room / 2));
+                let last = shortened(last, room - first.len());
+                format!("{status}: {first}; {last}")
+            }
+            None => format!("{status}: {first}"),
+        };
+        text.replace('\t', " ")
+    }
+}
+
+/// `line` in at most `limit` bytes.
+fn shortened(line: &str, limit: usize) -> String {
+    if line.len() <= limit {
+        return line.to_owned();
+    }
+    let end = line.floor_char_boundary(limit - '…'.len_utf8());
+    format!("{}…", &line[..end])
+}
+
+/// Adds the password as it appears within Base64 text, such as the `Authorization` header that
+/// `curl -v` prints. Its encoding depends on the number of bytes before it, modulo three.
+fn add_base64(secrets: &mut SentSecrets, password: &str) {
+    for before in 0..3_usize {
+        let bytes = "\0".repeat(before) + password;
+        let encoded = STANDARD_NO_PAD.encode(&bytes);
+        // The characters at both ends also encode bits of the adjacent bytes.
+        let (start, end) = ((before * 8).div_ceil(6), bytes.len() * 8 / 6);
+        if end >= start + FRAGMENT_MIN {
+            secrets.add(&encoded[start..end]);
+            secrets.add(&encoded[start..]);
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 use super::*;
 use crate::monitor::{Kind, Known, MonitorDraft, MovedSecrets};
-use crate::outcome::{Outcome, OutcomeKind};
+use crate::outcome::{Outcome, OutcomeKind, REASON_TEXT_MAX};
 use crate::result::EXCERPT_MAX;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -103,9 +103,14 @@ fn the_latency_limit_applies_to_a_success_and_to_a_warning() {
 }
 
 #[test]
-fn the_reason_is_the_first_printable_line() {
-    let cases: [(bool, &[u8], &[u8], &str); 6] = [
-        (false, b"\n \r\na | b\nc", b"d", "a | b"),
+fn the_reason_is_the_first_printable_line_and_the_last_line_of_stderr() {
+    let cases: [(bool, &[u8], &[u8], &str); 11] = [
+        (false, b"\n \r\na | b\nc", b"d", "a | b; d"),
+        (false, b"", b"Traceback\n x\nError\n \n", "Traceback; Error"),
+        (true, b"", b"Traceback\n x\nError\n", "Traceback; Error"),
+        (true, b"CRITICAL\n", b"noise\n", "CRITICAL"),
+        (false, b"", b"error\n", "error"),
+        (false, b"error\n", b"error\n", "error"),
         (true, b"DISK CRITICAL| /=1MB\n", b"", "DISK CRITICAL"),
         (true, b"|a=1\n", b"\nerror\n", "error"),
         (false, b"\x1b[1;31mred\x1b(B\x1b[m\0\n", b"", "red"),
@@ -127,10 +132,45 @@ fn the_reason_is_the_first_printable_line() {
 }
 
 #[test]
+fn both_lines_fit_into_the_reason() {
+    let plain = spec(|_| {});
+    let (long, other) = ("é".repeat(400), "ü".repeat(400));
+    for (first, last, start, middle) in [
+        (long.as_str(), "error", "é", "é…; error"),
+        ("start", other.as_str(), "start", "start; ü"),
+        (long.as_str(), other.as_str(), "é", "é…; ü"),
+    ] {
+        let (outcome, _) = run(&plain, Exit::Code(1), first.as_bytes(), last.as_bytes());
+        let text = &outcome.reason().unwrap().text;
+        assert!(text.starts_with(&format!("exit code 1: {start}")), "{text}");
+        assert!(text.contains(middle), "{text}");
+        assert!(text.len() >= REASON_TEXT_MAX - 1, "{text}");
+    }
+}
+
+#[test]
+fn an_encoded_password_is_masked_in_stderr() {
+    let spec = spec(|it| it.password = Some("hunter/2".into()));
+    for (stderr, shown) in [
+        ("?p=hunter%2F2", "?p=…"),
+        (r#""hunter\/2""#, r#""…""#),
+        // `al:hunter/2`, `ann:hunter/2` and `anna:hunter/2`
+        ("Basic YWw6aHVudGVyLzI=", "Basic YWw6…="),
+        ("Basic YW5uOmh1bnRlci8y", "Basic YW5uOm…"),
+        ("Basic YW5uYTpodW50ZXIvMg==", "Basic YW5uYTp…=="),
+    ] {
+        let (outcome, excerpt) = run(&spec, Exit::Code(1), b"a", stderr.as_bytes());
+        let text = &outcome.reason().unwrap().text;
+        assert_eq!(*text, format!("exit code 1: a; {shown}"));
+        assert_eq!(excerpt, format!("a\n{shown}"));
+    }
+}
+
+#[test]
 fn the_excerpt_is_the_end_of_the_output() {
     let stdout = format!("first\n{}last\n", "é\n".repeat(100_000));
     let (outcome, excerpt) = run(&spec(|_| {}), Exit::Code(1), stdout.as_bytes(), b"error\n");
-    assert_eq!(outcome.reason().unwrap().text, "exit code 1: first");
+    assert_eq!(outcome.reason().unwrap().text, "exit code 1: first; error");
     assert!(excerpt.len() <= EXCERPT_MAX && excerpt.ends_with("é\nlast\nerror"));
 }
 
@@ -149,7 +189,9 @@ fn no_part_of_the_password_survives_truncation() {
         password.replace('|', "\u{1b}[0m|"),
     ] {
         let (outcome, excerpt) = run(&spec, Exit::Code(2), stdout.as_bytes(), b"");
-        let shown = format!("{} {excerpt}", outcome.reason().unwrap());
+        let (from_stderr, _) = run(&spec, Exit::Code(2), b"", format!("a\n{stdout}").as_bytes());
+        let [first, last] = [&outcome, &from_stderr].map(|it| &it.reason().unwrap().text);
+        let shown = format!("{first} {last} {excerpt}");
         assert!(!shown.contains(['Q', 'Z']), "{shown}");
     }
 }
