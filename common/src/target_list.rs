@@ -26,6 +26,9 @@ const BYTES_MAX: usize = 10 * 1024 * 1024;
 /// Limits the time and memory of an import.
 const ROWS_MAX: usize = 100_000;
 const DELIMITERS: [char; 4] = [',', ';', '\t', '|'];
+/// A derived name depends on the other rows, so another list can derive it for a different target.
+const DERIVED_NAMES: &str = "names are derived from the targets, and `apply` replaces monitors with \
+    the same names; run `vigilmon diff` first, or add a `Name` column";
 
 /// A parsed list.
 #[derive(Debug, Default)]
@@ -103,6 +106,9 @@ impl List {
         let (slots, targets): (Vec<_>, Vec<_>) = unnamed
             .map(|(name, entry)| (name, entry.target.as_str()))
             .unzip();
+        if !targets.is_empty() {
+            self.notes.push(DERIVED_NAMES.to_owned());
+        }
         for (slot, name) in slots.into_iter().zip(names.derive_all(&targets, "")) {
             *slot = name;
         }
@@ -141,9 +147,14 @@ fn read_lines(text: &str, title_lines: usize, list: &mut List) -> Result<(), Str
             let reason = "it has several columns, but no header describes them";
             list.add(number, "", Err(reason.to_owned()))?;
         } else if number > title_lines {
-            let reason = match line.contains("://") {
-                true => "it is not a single URL; write a space in a URL as %20",
-                false => entry::NO_TARGET,
+            let starts_with_url = |word: &&str| word.contains("://") && is_target(word);
+            let reason = if words.first().is_some_and(starts_with_url) {
+                "it has text after its URL; write a space in a URL as %20, or use a CSV file with a \
+                 header"
+            } else if line.contains("://") {
+                "it is not a single URL; use one URL per line, or a CSV file with a header"
+            } else {
+                entry::NO_TARGET
             };
             list.add(number, "", Err(reason.to_owned()))?;
         }

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use vigilmon_model::duration;
+
 use super::columns::{Cells, Column};
 use super::{DELIMITERS, Entry, List, ROWS_MAX, has_target, is_padding, unquoted};
 
@@ -150,7 +152,7 @@ fn unit(
         let number = super::entry::number(record.as_ref().ok()?.get(index)?)?;
         (number > 0.0).then_some((line, number))
     });
-    let mut has_numbers = false;
+    let (mut first, mut are_thousands) = (None, true);
     for (line, number) in numbers {
         if column == Column::Interval && number < SECONDS_MIN {
             return Err(format!(
@@ -158,13 +160,25 @@ fn unit(
                  column to `{title} (s)` or `{title} (min)`"
             ));
         }
-        has_numbers = true;
+        first = first.or(Some((line, number)));
+        are_thousands &= number % 1_000.0 == 0.0;
     }
-    if has_numbers {
-        list.notes.push(format!(
+    match first {
+        Some((line, number)) if are_thousands => {
+            let seconds = format!("{number}s");
+            let span = duration::parse(&seconds).map_or(seconds.clone(), duration::format);
+            list.warnings.push(format!(
+                "numbers in the column `{title}` are read as seconds, so `{number}` on line {line} \
+                 is {span}, but as milliseconds it is {}s; rename the column to `{title} (s)` or \
+                 `{title} (ms)`",
+                number / 1_000.0
+            ));
+        }
+        Some(_) => list.notes.push(format!(
             "numbers in the column `{title}` are read as seconds; for minutes, rename it to \
              `{title} (min)`"
-        ));
+        )),
+        None => {}
     }
     Ok(1_000)
 }

@@ -1,4 +1,4 @@
-//! Splitting URLs and deriving names. The tests of `vigilmon import list` cover whole files.
+//! Splitting URLs, deriving names, and advice. The tests of `vigilmon import list` cover whole files.
 
 use super::*;
 
@@ -34,4 +34,54 @@ fn names_are_distinct_and_contain_no_credentials() {
         Names::new([]).derive_all(&urls[..1], "Prod"),
         ["Prod example.com"]
     );
+}
+
+#[test]
+fn a_note_reports_that_a_derived_name_can_replace_a_monitor() {
+    for (text, is_derived) in [
+        ("https://a.test/\n", true),
+        ("name,url\na,https://a.test/\n,https://b.test/\n", true),
+        ("name,url\na,https://a.test/\n,nonsense\n", false),
+    ] {
+        let notes = parse(text).unwrap().notes;
+        assert_eq!(notes == [DERIVED_NAMES], is_derived, "{text}");
+    }
+}
+
+#[test]
+fn durations_that_look_like_milliseconds_get_a_warning_instead_of_the_note() {
+    let list = |title: &str, second: &str| {
+        let rows = format!("a,https://a.test/,60000\nb,https://b.test/,{second}\n");
+        parse(&format!("name,url,{title}\n{rows}")).unwrap()
+    };
+    for (title, second) in [("interval", "120000"), ("interval", "5m"), ("timeout", "")] {
+        let list = list(title, second);
+        let expected = format!(
+            "`60000` on line 2 is 16h40m, but as milliseconds it is 60s; rename the column to \
+             `{title} (s)` or `{title} (ms)`"
+        );
+        assert!(list.warnings[0].ends_with(&expected), "{list:?}");
+        assert!(list.notes.is_empty() && list.rows[0].entry.is_ok());
+    }
+    for (title, second, notes) in [
+        ("interval", "300", 1),
+        ("interval (s)", "120000", 0),
+        ("interval (ms)", "120000", 0),
+    ] {
+        let list = list(title, second);
+        assert_eq!((list.warnings.len(), list.notes.len()), (0, notes));
+    }
+}
+
+#[test]
+fn only_text_after_a_url_can_be_an_unescaped_space() {
+    for (line, advice) in [
+        ("shop=https://shop.test/", "one URL per line, or a CSV file"),
+        ("shop: https://shop.test/", "one URL per line"),
+        ("- https://shop.test/", "one URL per line"),
+        ("https://shop.test/my cart", "%20"),
+    ] {
+        let reason = parse(line).unwrap().rows.remove(0).entry.unwrap_err();
+        assert!(reason.contains(advice), "{line}: {reason}");
+    }
 }

@@ -17,6 +17,16 @@ const BYTES_MAX: u64 = 64 * 1024 * 1024;
 const SQLITE_HEADER: &[u8] = b"SQLite format 3\0";
 const GZIP_HEADER: &[u8] = b"\x1f\x8b";
 const ZIP_HEADER: &[u8] = b"PK\x03\x04";
+/// The container of Excel's `.xls` files.
+const OLE_HEADER: &[u8] = b"\xd0\xcf\x11\xe0";
+/// The offset of the first entry's name in a ZIP file.
+const ZIP_NAME_OFFSET: usize = 30;
+/// How the names of the entries in an Office Open XML or OpenDocument file start.
+const SPREADSHEET_ENTRIES: [&str; 5] =
+    ["[Content_Types]", "_rels/", "docProps/", "xl/", "mimetype"];
+const SPREADSHEET_EXTENSIONS: [&str; 5] = ["xlsx", "xlsm", "xlsb", "ods", "numbers"];
+/// How many bytes are read to recognize a binary format.
+const HEADER_MAX: u64 = 64;
 
 enum Content {
     /// A SQLite database. It can be very large, so only its header has been read.
@@ -80,6 +90,19 @@ fn is_own_file(document: &Value) -> bool {
     !document.get("monitors").is_null()
 }
 
+fn is_spreadsheet(path: &Path, header: &[u8]) -> bool {
+    let extension = path.extension().unwrap_or_default();
+    let entry = header.get(ZIP_NAME_OFFSET..).unwrap_or_default();
+    let has_extension = SPREADSHEET_EXTENSIONS
+        .iter()
+        .any(|it| extension.eq_ignore_ascii_case(it));
+    let has_entry = SPREADSHEET_ENTRIES
+        .iter()
+        .any(|it| entry.starts_with(it.as_bytes()));
+    header.starts_with(OLE_HEADER)
+        || (header.starts_with(ZIP_HEADER) && (has_extension || has_entry))
+}
+
 fn is_stdin(path: &Path) -> bool {
     path.as_os_str() == STDIN
 }
@@ -132,10 +155,19 @@ impl Input<'_> {
             false => Box::new(File::open(path).map_err(unreadable)?),
         };
         let mut bytes = Vec::new();
-        let mut header = file.by_ref().take(SQLITE_HEADER.len() as u64);
+        let mut header = file.by_ref().take(HEADER_MAX);
         header.read_to_end(&mut bytes).map_err(unreadable)?;
-        if bytes == SQLITE_HEADER {
+        if bytes.starts_with(SQLITE_HEADER) {
             return Ok(Content::Database);
+        }
+        if is_spreadsheet(path, &bytes) {
+            let reason = match self.tool == Tool::List {
+                true => "it is a spreadsheet; save the sheet as CSV",
+                false => {
+                    "it is a spreadsheet; save the sheet as CSV, and use `vigilmon import list`"
+                }
+            };
+            return Err(self.failure(path, reason));
         }
         if bytes.starts_with(GZIP_HEADER) || bytes.starts_with(ZIP_HEADER) {
             return Err(self.failure(path, "it is compressed; extract it first"));

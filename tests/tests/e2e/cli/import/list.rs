@@ -47,7 +47,13 @@ fn each_line_becomes_a_monitor_that_is_named_after_its_target() {
     assert_eq!(output["monitors"], expected);
     assert_mentions(
         &stderr,
-        &["line 6: ", "line 8: ", "line 9: ", "https:// is assumed"],
+        &[
+            "line 6: ",
+            "line 8: ",
+            "line 9: ",
+            "https:// is assumed",
+            "vigilmon diff",
+        ],
     );
     assert!(!stderr.contains("s3cret"), "{stderr}");
 }
@@ -142,5 +148,18 @@ fn an_ambiguous_file_is_an_error_that_states_the_cause() {
         ("", "no checks"),
     ] {
         assert_mentions(&rejected("list", content.as_bytes()), &[cause]);
+    }
+}
+
+#[test]
+fn a_spreadsheet_is_distinguished_from_an_archive() {
+    let zip = |entry: &str| format!("PK\x03\x04{}{entry}", "\0".repeat(26)).into_bytes();
+    for (content, advice) in [
+        (zip("[Content_Types].xml"), "save the sheet as CSV"),
+        (zip("mimetype"), "save the sheet as CSV"),
+        (b"\xd0\xcf\x11\xe0".to_vec(), "save the sheet as CSV"),
+        (zip("sites.csv"), "extract it first"),
+    ] {
+        assert_mentions(&rejected("list", &content), &[advice]);
     }
 }
