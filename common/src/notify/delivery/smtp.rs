@@ -1,9 +1,15 @@
-//! Determines what an SMTP rejection applies to.
+//! Determines what an SMTP rejection applies to, and which secrets it can echo.
 //!
 //! A 5xx code does not prove that an email is undeliverable: providers also use it for an exhausted
 //! quota, at any step. The evidence is the step, then the enhanced status code
 //! (<https://www.rfc-editor.org/rfc/rfc3463>), then the text.
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use vigilmon_model::redact::SentSecrets;
+
+/// The length of the shortest part of a Base64 form that is masked.
+const FRAGMENT_LENGTH: usize = 8;
 /// Phrases about one recipient or message, even if the reply also mentions a limit.
 const EMAIL: &str = "user unknown|unknown user|no such|greylist|size|too large";
 /// Phrases about the sender's account.
@@ -68,6 +74,24 @@ impl Cause {
     }
 }
 
+/// The password, and the Base64 forms that `AUTH PLAIN` and `AUTH LOGIN` send.
+#[doc(hidden)]
+#[must_use]
+pub fn login_secrets(user: &str, password: &str) -> SentSecrets {
+    let mut secrets = SentSecrets::default();
+    secrets.add(password);
+    let plain = format!("\0{user}\0{password}");
+    for sent in [plain.as_str(), user, password] {
+        let encoded = STANDARD.encode(sent);
+        secrets.add(&encoded);
+        // A server can truncate its copy of a command, or wrap it over several lines.
+        for end in FRAGMENT_LENGTH..=encoded.len() {
+            secrets.add(&encoded[end - FRAGMENT_LENGTH..end]);
+        }
+    }
+    secrets
+}
+
 /// The subject and detail of a leading code such as `5.4.5`.
 fn enhanced_code(text: &str) -> Option<(u16, u16)> {
     let (_class, code) = text.split_whitespace().next()?.split_once('.')?;
@@ -93,6 +117,22 @@ mod tests {
             let causes = [Stage::Recipient, Stage::Data].map(|stage| Cause::of(stage, reply));
             assert_eq!(causes, expected, "{reply}");
             assert_eq!(Cause::of(Stage::Setup, reply), Cause::Sender);
+        }
+    }
+
+    #[test]
+    fn every_form_of_a_login_is_masked_even_if_truncated_or_wrapped() {
+        let secrets = login_secrets("ann", "hunter2!");
+        for (reply, shown) in [
+            (
+                "AUTH PLAIN AGFubgBodW50ZXIyIQ== failed",
+                "AUTH PLAIN … failed",
+            ),
+            ("AGFubgBodW50ZX", "…"),
+            ("AGFubgBodW 50ZXIyIQ==", "… …"),
+            ("YW5u, aHVudGVyMiE=, hunter2!", "…, …, …"),
+        ] {
+            assert_eq!(secrets.mask(reply), shown);
         }
     }
 

@@ -158,6 +158,9 @@ impl Mailer {
         let mail = self.compose(&addresses, entries, message);
         let mail = mail.map_err(|text| Failure::new(FailureKind::Permanent, text))?;
         let text = mail.formatted();
+        if let Some((_, token)) = message.ack_link.as_ref().and_then(|it| it.rsplit_once('/')) {
+            session.add_secret(token);
+        }
         session.send(&self.from.email, &addresses, &text).await
     }
 

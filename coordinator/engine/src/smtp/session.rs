@@ -18,8 +18,9 @@ use lettre::transport::smtp::extension::{ClientId, Extension, MailBodyParameter,
 use tokio::net::UdpSocket;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
-use vigilmon_common::notify::delivery::smtp::{Cause, Stage};
+use vigilmon_common::notify::delivery::smtp::{Cause, Stage, login_secrets};
 use vigilmon_common::notify::delivery::{Failure, FailureKind};
+use vigilmon_common::redact::SentSecrets;
 use vigilmon_runtime::tls_failure::TlsFailure;
 
 use super::address::needs_utf8;
@@ -79,6 +80,8 @@ pub struct Session<'a> {
     connection: AsyncSmtpConnection,
     /// Set after an error. A late reply could otherwise be attributed to the next command.
     is_broken: bool,
+    /// What errors must not quote from a reply.
+    secrets: SentSecrets,
     pool: &'a Sessions,
     _permit: SemaphorePermit<'a>,
     _claim: Claim<'a>,
@@ -141,16 +144,20 @@ impl Sessions {
             let text = format!("all {SESSIONS_MAX} connections to the SMTP server are busy");
             return Err(Failure::transient(text));
         };
+        let login = self.smtp.user();
+        let secrets = login.map(|(user, password)| login_secrets(user, password.expose()));
+        let secrets = secrets.unwrap_or_default();
         let connection = match self.take_idle().await {
             Some(connection) => connection,
             None => self.connect().await.map_err(|error| {
                 claim.connection_failed();
-                error.failure(Stage::Setup)
+                error.failure(Stage::Setup, &secrets)
             })?,
         };
         Ok(Session {
             connection,
             is_broken: false,
+            secrets,
             pool: self,
             _permit: permit,
             _claim: claim,
@@ -258,6 +265,11 @@ impl Session<'_> {
             .supports_feature(Extension::SmtpUtfEight)
     }
 
+    /// Masks a secret of the message in errors, because a content filter can quote it.
+    pub(crate) fn add_secret(&mut self, secret: &str) {
+        self.secrets.add(secret);
+    }
+
     /// Whether the session cannot send another email.
     pub(crate) const fn is_broken(&self) -> bool {
         self.is_broken
@@ -284,7 +296,7 @@ impl Session<'_> {
         let Err((stage, error)) = transaction.await else {
             return Ok(());
         };
-        let failure = error.failure(stage);
+        let failure = error.failure(stage, &self.secrets);
         if error.cause(stage) == Cause::Sender || failure.kind == FailureKind::Doubtful {
             // An open session would delay alerts while the mailing is paused.
             self.is_broken = true;
@@ -310,7 +322,7 @@ impl Session<'_> {
         }
         if let Err(error) = self.begin(from, to).await {
             self.is_broken = true;
-            return Err(error.failure(Stage::Setup));
+            return Err(error.failure(Stage::Setup, &self.secrets));
         }
         self.complete(to, text).await
     }
@@ -321,7 +333,7 @@ impl Session<'_> {
             Ok(rejected) => rejected,
             Err(error) => {
                 self.is_broken = true;
-                return Err(error.failure(Stage::Recipient));
+                return Err(error.failure(Stage::Recipient, &self.secrets));
             }
         };
         if rejected.len() == to.len() {
@@ -338,12 +350,12 @@ impl Session<'_> {
             Err(error) => {
                 self.is_broken = true;
                 if rejected.is_empty() {
-                    return Err(error.failure(Stage::Data));
+                    return Err(error.failure(Stage::Data, &self.secrets));
                 }
                 Ok(Replies::all_failed(
                     rejected,
                     to.len(),
-                    &error.failure(Stage::Data),
+                    &error.failure(Stage::Data, &self.secrets),
                 ))
             }
         }
@@ -369,7 +381,9 @@ impl Session<'_> {
                 match self.add_recipient(recipient).await {
                     Ok(()) => {}
                     Err(error) if error.ends_session() => return Err(error),
-                    Err(error) => rejected.push((index, error.failure(Stage::Recipient))),
+                    Err(error) => {
+                        rejected.push((index, error.failure(Stage::Recipient, &self.secrets)))
+                    }
                 }
             }
             Ok(rejected)
@@ -451,7 +465,7 @@ impl StepError {
     }
 
     /// The error to report, and whether to retry.
-    fn failure(&self, stage: Stage) -> Failure {
+    fn failure(&self, stage: Stage, secrets: &SentSecrets) -> Failure {
         let error = match self {
             Self::Smtp(error) => error,
             Self::Timeout(limit) => {
@@ -460,7 +474,7 @@ impl StepError {
                 return Failure::transient(text);
             }
         };
-        let cause: String = root_cause(error).chars().take(QUOTED_REPLY_MAX).collect();
+        let cause = secrets.quote(&root_cause(error), QUOTED_REPLY_MAX);
         let Some(code) = error.status().map(|code| code.to_string()) else {
             let trust_remedy = match cause.contains("CaUsedAsEndEntity") {
                 true => "configure the SMTP server with a non-CA certificate (CA:FALSE)",
@@ -485,7 +499,7 @@ impl StepError {
         match code.as_str() {
             "530" | "534" | "535" | "538" => Failure::new(
                 FailureKind::Doubtful,
-                format!("{text}; check the username and password in VIGILMON_SMTP_URL"),
+                format!("{text}; check the username and password in the SMTP settings"),
             ),
             _ if is_about_hello => Failure::new(
                 FailureKind::Doubtful,

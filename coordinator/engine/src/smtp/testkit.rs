@@ -14,7 +14,8 @@ pub(crate) struct ReceivedEmail {
     pub(crate) data: String,
 }
 
-/// A minimal plaintext SMTP server that records the emails it receives.
+/// A minimal plaintext SMTP server that records the emails it receives. It rejects every login
+/// with a copy of the command.
 pub(crate) struct Relay {
     pub(crate) port: u16,
     received: Arc<Mutex<Vec<ReceivedEmail>>>,
@@ -65,8 +66,13 @@ async fn serve(
     let mut mail = ReceivedEmail::default();
     while let Ok(Some(line)) = lines.next_line().await {
         let word = line.split([' ', ':']).next().unwrap_or_default();
+        let echo;
         let reply = match word.to_ascii_uppercase().as_str() {
-            "EHLO" => "250-relay\r\n250 8BITMIME",
+            "EHLO" => "250-relay\r\n250-AUTH PLAIN\r\n250 8BITMIME",
+            "AUTH" => {
+                echo = format!("535 rejected {line}");
+                echo.as_str()
+            }
             "MAIL" => {
                 mail.from = line;
                 "250 ok"

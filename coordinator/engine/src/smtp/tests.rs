@@ -101,3 +101,17 @@ fn invalid_smtp_settings_are_rejected_with_all_problems() {
     );
     assert!(parse_error("smtp://h", "").contains("VIGILMON_SMTP_FROM: is not set"));
 }
+
+#[tokio::test]
+async fn a_rejected_login_is_quoted_without_the_credentials() {
+    let relay = testkit::Relay::start().await;
+    // The quoted part of the reply ends within the longer one.
+    for password in ["hunter2".to_owned(), "hunter2".repeat(40)] {
+        let url = format!("smtp://ann:{password}@127.0.0.1:{}?tls=none", relay.port);
+        assert_eq!(
+            smtp(&url).reach().await.unwrap_err(),
+            "the SMTP server returned 535 rejected AUTH PLAIN …; check the username and password in \
+             the SMTP settings"
+        );
+    }
+}

@@ -228,3 +228,18 @@ async fn plaintext_is_used_only_if_configured() {
     );
     assert!(relay.received().is_empty());
 }
+
+#[tokio::test]
+async fn a_rejection_that_quotes_the_acknowledgment_link_omits_its_token() {
+    let relay = Relay::start().await;
+    relay.reject_next("550 blocked https://example.org/ack/signed");
+    let url = format!("smtp://127.0.0.1:{}?tls=none", relay.port);
+    let entry = test_entry(1, 1);
+    let body = Body::from_json(&entry.body).unwrap();
+    let mut message = Message::render(&body, &BTreeMap::new(), None);
+    message.ack_link = Some("https://example.org/ack/signed".to_owned());
+    let mailer = Mailer::new(smtp(&url)).unwrap();
+    let to = ["ops@example.com".to_owned()];
+    let sent = mailer.send(&to, &[entry], &message).await;
+    assert!(sent.detail.ends_with("example.org/ack/…"), "{sent:?}");
+}
