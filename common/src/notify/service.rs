@@ -31,6 +31,7 @@ pub mod ntfy;
 mod pager;
 pub mod pagerduty;
 pub mod pushover;
+mod secrets;
 mod settings;
 pub mod signal;
 pub mod slack;
@@ -40,6 +41,7 @@ pub mod twilio;
 
 pub use http::{FORM, Header, JSON, Method, bearer, endpoint};
 use http::{split_endpoint, without_parameter};
+use secrets::{redacted_excerpt, url_secrets};
 pub use settings::{ACCESS_TOKEN, FROM, Setting, Settings, TO, URL, phone_number};
 
 /// Calls a macro with all services, as `module::STATIC`, in the order in which interfaces list them.
@@ -76,8 +78,6 @@ macro_rules! declare_services {
 
 with_services!(declare_services);
 
-/// Maximum length of a quoted response, in characters.
-const EXCERPT_MAX: usize = 160;
 /// Longest setting other than a URL, in bytes.
 const SETTING_MAX: usize = 1024;
 /// Shorter URL parts, such as `api` and `hooks`, are not treated as secrets. In bytes.
@@ -350,34 +350,11 @@ impl Reply {
 /// Classifies a plain text response. A failure quotes the body, which is the only source of its
 /// cause.
 pub(super) fn classify_plain_response(url: &str, reply: &Reply) -> DeliveryOutcome {
-    let failure = reply.false_success(url);
-    failure.unwrap_or_else(|| {
-        reply.answer(&redacted_excerpt(
-            &String::from_utf8_lossy(&reply.body),
-            url,
-        ))
+    let secrets = url_secrets(url);
+    reply.false_success(&secrets).unwrap_or_else(|| {
+        let body = String::from_utf8_lossy(&reply.body);
+        reply.answer(&redacted_excerpt(&body, &secrets))
     })
-}
-
-/// The first line of a response, truncated and with potentially secret parts of `url` masked.
-pub(super) fn redacted_excerpt(text: &str, url: &str) -> String {
-    let line = text.trim().lines().next().unwrap_or_default();
-    let mut line: String = line
-        .chars()
-        .map(|c| if c.is_control() { ' ' } else { c })
-        .collect();
-    let mut parts: Vec<&str> = url
-        .split(['/', '?', '&', '=', '#', '@', ':'])
-        .filter(|part| part.len() >= PART_MIN)
-        .collect();
-    parts.sort_by_key(|part| std::cmp::Reverse(part.len()));
-    for part in parts {
-        line = line.replace(part, "…");
-    }
-    match line.char_indices().nth(EXCERPT_MAX) {
-        Some((end, _)) => format!("{}…", &line[..end]),
-        None => line,
-    }
 }
 
 /// Strips copy-and-paste artifacts from a URL: whitespace, quotes and Slack's link markup (`<URL>`,

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use url::Url;
 
-use super::{Place, Reply, Request, Service, Setting, Site, URL, redacted_excerpt};
+use super::{Place, Reply, Request, Service, Setting, Site, URL, redacted_excerpt, url_secrets};
 use crate::notify::chat;
 use crate::notify::delivery::{DeliveryOutcome, FailureKind};
 use crate::notify::message::{Fact, Message, RUNBOOK};
@@ -69,14 +69,15 @@ pub(super) fn request(url: &str, message: &Message) -> Request {
 }
 
 pub(super) fn outcome(url: &str, reply: &Reply) -> DeliveryOutcome {
-    if let Some(failure) = reply.false_success(url) {
+    let secrets = url_secrets(url);
+    if let Some(failure) = reply.false_success(&secrets) {
         return failure;
     }
     let error: ErrorResponse = serde_json::from_slice(&reply.body).unwrap_or_default();
     let code = error.code.filter(|code| *code != 0);
     let shown = code.map(|code| format!(" (code {code})"));
     let text = format!("{}{}", error.message, shown.unwrap_or_default());
-    let mut outcome = reply.answer(&redacted_excerpt(&text, url));
+    let mut outcome = reply.answer(&redacted_excerpt(&text, &secrets));
     if let DeliveryOutcome::Failed(failure) = &mut outcome {
         let wait = error.retry_after;
         let wait = wait.and_then(|value| Endpoint::of(url).retry_after(value));

@@ -3,6 +3,7 @@
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 use url::Url;
+use vigilmon_model::redact::SentSecrets;
 
 use super::{ACCESS_TOKEN, DeliveryOutcome, PART_MIN, Reply, Settings, redacted_excerpt};
 use crate::notify::delivery::{Failure, FailureKind};
@@ -93,20 +94,20 @@ impl Reply {
         let body = String::from_utf8_lossy(&self.body);
         self.answer(&redacted_excerpt(
             error.unwrap_or(&body),
-            &settings.joined(),
+            &settings.secrets(),
         ))
     }
 
     /// As [`Self::quoting`], but a 2xx response also fails if its body is a web page or reports an error.
     #[must_use]
     pub fn api_answer(&self, error: Option<&str>, settings: &Settings) -> DeliveryOutcome {
-        let failure = self.false_success(&settings.joined());
+        let failure = self.false_success(&settings.secrets());
         failure.unwrap_or_else(|| self.quoting(error, settings))
     }
 
     /// The failures that any service can return with a 2xx status: a sign-in page or web client at its
     /// URL, or the JSON error of Slack, Telegram, Rocket.Chat and compatible services.
-    pub(super) fn false_success(&self, secrets: &str) -> Option<DeliveryOutcome> {
+    pub(super) fn false_success(&self, secrets: &SentSecrets) -> Option<DeliveryOutcome> {
         if !self.is_success() {
             return None;
         }
@@ -134,7 +135,7 @@ impl Reply {
 
     /// The failure for a 2xx response that reports `error`. It is retried, and the fallback channel is
     /// notified immediately.
-    pub(super) fn undelivered(&self, error: &str, secrets: &str) -> DeliveryOutcome {
+    pub(super) fn undelivered(&self, error: &str, secrets: &SentSecrets) -> DeliveryOutcome {
         let text = format!(
             "HTTP {}, but not delivered: {}",
             self.status,
@@ -147,14 +148,11 @@ impl Reply {
     #[must_use]
     pub fn without_credentials(mut self, headers: &[Header]) -> Self {
         let credentials = headers.iter().filter_map(|it| it.1.rsplit(' ').next());
+        let mut secrets = SentSecrets::default();
         for credential in credentials.filter(|it| it.len() >= PART_MIN) {
-            // Some JSON encoders escape the `/` and `=` of base64.
-            let escaped = credential.replace('/', "\\/");
-            self.body = String::from_utf8_lossy(&self.body)
-                .replace(credential.trim_end_matches('='), "…")
-                .replace(escaped.trim_end_matches('='), "…")
-                .into();
+            secrets.add(credential.trim_end_matches('='));
         }
+        self.body = secrets.mask(&String::from_utf8_lossy(&self.body)).into();
         self
     }
 }
@@ -183,8 +181,11 @@ mod tests {
     #[test]
     fn an_echoed_header_is_masked() {
         let headers = [("Authorization", "Basic QUMx/nNlY3JldA==".to_owned())];
-        let echo = reply(401, r#"["Basic QUMx/nNlY3JldA==","QUMx\/nNlY3JldA"]"#);
+        let echo = reply(
+            401,
+            r#"["Basic QUMx/nNlY3JldA==","QUMx\/nNlY3JldA","QUMx%2FnNlY3JldA","QUMx\u002FnNlY3JldA"]"#,
+        );
         let masked = echo.without_credentials(&headers).json();
-        assert_eq!(masked, serde_json::json!(["Basic …==", "…"]));
+        assert_eq!(masked, serde_json::json!(["Basic …==", "…", "…", "…"]));
     }
 }

@@ -127,7 +127,7 @@ fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
     if reply.is_success()
         && let Some(text) = no_devices.or(error["errors"][0].as_str())
     {
-        return reply.undelivered(text, &settings.joined());
+        return reply.undelivered(text, &settings.secrets());
     }
     let outcome = reply.api_answer(error["errors"][0].as_str(), settings);
     // An invalid parameter appears as a key. Pushover blocks clients that keep causing 4xx responses.

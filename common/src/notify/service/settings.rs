@@ -140,11 +140,6 @@ impl Settings {
     pub fn url_or<'a>(&'a self, address: &'a str) -> &'a str {
         self.0.get(URL).map_or(address, String::as_str)
     }
-
-    /// All values joined as a path, for [`super::redacted_excerpt`] to mask.
-    pub(super) fn joined(&self) -> String {
-        self.iter().flat_map(|(_, value)| [value, "/"]).collect()
-    }
 }
 
 /// A phone number in E.164 format, without the separators that people write in it.

@@ -1,13 +1,14 @@
 //! Signal, through a signal-cli-rest-api server.
 
-use serde_json::json;
+use serde_json::{Value, json};
+use vigilmon_model::redact::SentSecrets;
 
 use super::{
     DeliveryOutcome, FROM, Outgoing, Problems, Reply, Request, Service, Setting, Settings, TO, URL,
-    endpoint, phone_number, split_endpoint,
+    endpoint, phone_number, redacted_excerpt, split_endpoint, url_secrets,
 };
 use crate::notify::chat;
-use crate::notify::delivery::FailureKind;
+use crate::notify::delivery::{Failure, FailureKind, Refusal};
 
 pub static SIGNAL: Service = Service {
     name: "signal",
@@ -75,6 +76,9 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
 fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
     let error = reply.json();
     let mut outcome = reply.api_answer(error["error"].as_str(), settings);
+    if outcome == DeliveryOutcome::Delivered {
+        return accepted(settings, reply, &error);
+    }
     // Temporary failures, such as network errors, also return 400.
     if let (400, DeliveryOutcome::Failed(failure)) = (reply.status, &mut outcome) {
         failure.kind = FailureKind::Transient;
@@ -91,10 +95,57 @@ fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
     }
 }
 
+/// The outcome of a 2xx response, which lists the recipients who were not reached.
+fn accepted(settings: &Settings, reply: &Reply, body: &Value) -> DeliveryOutcome {
+    let secrets = url_secrets(settings.get(URL));
+    let results = body
+        .as_array()
+        .map_or(std::slice::from_ref(body), Vec::as_slice);
+    let errors = results
+        .iter()
+        .filter_map(|it| it["errors"]["recipients"].as_array());
+    let refusals: Vec<Refusal> = errors.flatten().map(|it| refusal(it, &secrets)).collect();
+    let to = settings.get(TO);
+    if refusals.is_empty() {
+        DeliveryOutcome::Delivered
+    } else if refusals.iter().any(|it| it.receiver == to) {
+        // The channel has no other recipient, so a retry repeats nothing.
+        reply.undelivered(&Refusal::told(&refusals), &secrets)
+    } else {
+        DeliveryOutcome::ByReceiver {
+            reached: true,
+            refusals,
+        }
+    }
+}
+
+/// It is permanent, because a retry would repeat the notification for the rest of the group.
+fn refusal(error: &Value, secrets: &SentSecrets) -> Refusal {
+    let field = |key: &str| {
+        let text = error[key].as_str().filter(|text| !text.is_empty());
+        text.map(|text| redacted_excerpt(text, secrets))
+    };
+    let receiver = ["number", "username", "uuid"].into_iter().find_map(field);
+    let reason = field("reason").unwrap_or_else(|| "not reached".to_owned());
+    Refusal {
+        receiver: receiver.unwrap_or_else(|| "unknown recipient".to_owned()),
+        failure: Failure::new(FailureKind::Permanent, reason),
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::super::testkit::problems;
+    use super::super::testkit::{failure, problems, settings};
     use super::*;
+
+    #[test]
+    fn a_notification_that_misses_its_only_recipient_is_not_delivered() {
+        let body =
+            r#"[{"errors":{"recipients":[{"number":"+15551234567","reason":"NETWORK_FAILURE"}]}}]"#;
+        let failure = failure(&SIGNAL, &settings(&[(TO, "+15551234567")]), 201, body);
+        assert_eq!(failure.kind, FailureKind::Rejected);
+        assert!(failure.text.ends_with("+15551234567: NETWORK_FAILURE"));
+    }
 
     #[test]
     fn the_recipient_is_one_number_username_or_group() {

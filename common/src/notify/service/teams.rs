@@ -96,7 +96,7 @@ fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
     // A connector reports errors with status 200, and `check` cannot detect one behind a proxy.
     let body = String::from_utf8_lossy(&reply.body);
     if reply.is_success() && body.contains("endpoint returned HTTP error") {
-        return reply.undelivered(&body, &settings.joined());
+        return reply.undelivered(&body, &settings.secrets());
     }
     reply.api_answer(None, settings)
 }

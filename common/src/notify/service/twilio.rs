@@ -157,7 +157,7 @@ fn outcome(settings: &Settings, reply: &Reply) -> DeliveryOutcome {
         && let Some(status @ ("failed" | "undelivered" | "canceled")) = error["status"].as_str()
     {
         let text = error["error_message"].as_str().unwrap_or(status);
-        return reply.undelivered(text, &settings.joined());
+        return reply.undelivered(text, &settings.secrets());
     }
     let code = error["code"].as_u64();
     let text = error["message"].as_str().map(|text| match code {

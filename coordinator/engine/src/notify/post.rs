@@ -15,7 +15,7 @@ use reqwest::{Client, Method, Request, Response, StatusCode, Url, redirect};
 use rustls_pki_types::CertificateDer;
 use vigilmon_common::address::{AddressPolicy, Denied};
 use vigilmon_common::notify::delivery::{
-    Attempted, DeliveryOutcome, Failure, FailureKind, retry_after,
+    Attempted, DeliveryOutcome, Failure, FailureKind, Refusal, retry_after,
 };
 use vigilmon_common::notify::service::{self, Header, JSON, Outgoing, Reply, Service, Settings};
 use vigilmon_common::proxy::ProxySettings;
@@ -198,6 +198,13 @@ impl Poster {
         };
         match classify(&reply) {
             DeliveryOutcome::Failed(failure) => Attempted::failed(failure),
+            DeliveryOutcome::ByReceiver { reached, refusals } => Attempted {
+                detail: format!(
+                    "{status}, but not delivered to {}",
+                    Refusal::told(&refusals)
+                ),
+                answer: DeliveryOutcome::ByReceiver { reached, refusals },
+            },
             outcome => Attempted {
                 detail: status.to_string(),
                 answer: outcome,

@@ -6,6 +6,7 @@ use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::discord::{self, DISCORD};
 use vigilmon_common::notify::message::Message;
 use vigilmon_common::notify::service::pagerduty::PAGERDUTY;
+use vigilmon_common::notify::service::signal::SIGNAL;
 use vigilmon_common::notify::slack::{self, SLACK};
 
 use super::*;
@@ -246,4 +247,24 @@ async fn an_event_that_pagerduty_accepts_is_reported_as_only_queued() {
     let sent = send_to_pagerduty(Body::of_test(now()), [202, 202]).await;
     assert_eq!(sent.answer, DeliveryOutcome::Delivered);
     assert!(sent.detail.contains("only queued"), "{sent:?}");
+}
+
+#[tokio::test]
+async fn a_partial_signal_delivery_lists_who_was_not_reached_and_is_final() {
+    let receiver = Receiver::start().await;
+    let body = r#"{"timestamp":"1","errors":{"recipients":[
+        {"number":"+15551234567","uuid":"a1","reason":"IDENTITY_FAILURE"},
+        {"number":"","uuid":"b2","reason":"NETWORK_FAILURE"}]}}"#;
+    receiver.plan([planned_response(201, body)]);
+    let mut settings = settings_for(&receiver.url());
+    settings.set("to", "group.YWJj");
+    let sent = poster().send(&SIGNAL, &settings, &outgoing(), now()).await;
+    assert_eq!(
+        sent.detail,
+        "201 Created, but not delivered to +15551234567: IDENTITY_FAILURE; b2: NETWORK_FAILURE"
+    );
+    let DeliveryOutcome::ByReceiver { reached, refusals } = sent.answer else {
+        panic!("{}", sent.detail);
+    };
+    assert!(reached && refusals.iter().all(|it| it.is_final()));
 }
