@@ -1,28 +1,34 @@
 //! The cookie jar of one check. Many sites set a cookie, redirect to the same page and expect the
 //! cookie there.
 //!
-//! An unexpired cookie is sent on later requests under its path to the same origin (scheme, host
-//! and port), and after an upgrade to HTTPS. Only the jar of a multi-step check also honors
-//! `Secure` and `Domain`.
+//! Cookies are stored and selected as in RFC 6265, sections 5.3 and 5.4. There is no public suffix
+//! list: the jar holds only what the monitored site sets during one check.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::cmp::Reverse;
 
 use http::header::{HeaderMap, SET_COOKIE};
-use url::{Origin, Url};
+use url::Url;
 use vigilmon_model::time::Time;
 
 use super::redirect;
+
+mod expiry;
 
 /// The maximum number and size (in bytes) of cookies, matching browsers' per-site limits.
 const COOKIES_MAX: usize = 50;
 const COOKIE_MAX: usize = 4096;
 
 /// The cookies of one check.
+///
+/// The default jar also returns every cookie to the origin that set it, whatever its `Domain` and
+/// `Secure`. A backend that is checked at its own address sets those of the public site.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Cookies {
+    /// The most recently set cookie is last.
     stored: Vec<Cookie>,
-    /// The origins that `Domain` can extend a cookie to. `None` ignores `Domain` and `Secure`.
-    declared: Option<Vec<Origin>>,
+    /// The number of cookies that were set so far.
+    received: usize,
+    is_strict: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -31,22 +37,26 @@ struct Cookie {
     path: String,
     domain: Option<String>,
     is_secure: bool,
+    expires: Time,
+    /// The position in the order of creation, which a replacement inherits.
+    created: usize,
     name: Vec<u8>,
     value: Vec<u8>,
 }
 
 impl Cookies {
-    /// An empty jar that honors `Secure`, and `Domain` among these origins.
-    pub(crate) const fn sharing_among(declared: Vec<Origin>) -> Self {
+    /// An empty jar that makes no exception for the origin of a cookie.
+    pub(crate) fn strict() -> Self {
         Self {
-            stored: Vec::new(),
-            declared: Some(declared),
+            is_strict: true,
+            ..Self::default()
         }
     }
 
-    /// Stores the cookies set by the response from `url`, and removes those that it expires as of
+    /// Stores the cookies set by the response from `url`, and removes all that have expired as of
     /// `now`.
     pub(crate) fn store(&mut self, url: &Url, headers: &HeaderMap, now: Time) {
+        self.stored.retain(|cookie| cookie.expires > now);
         for header in headers.get_all(SET_COOKIE) {
             let mut parts = header.as_bytes().split(|&byte| byte == b';');
             let Some((name, value)) = pair(parts.next().unwrap_or_default()) else {
@@ -56,19 +66,21 @@ impl Cookies {
                 continue;
             }
             let attributes = Attributes::read(parts, now);
-            let cookie = Cookie {
+            let mut cookie = Cookie {
                 source: url.clone(),
                 path: attributes.path.unwrap_or_else(|| default_path(url.path())),
-                domain: attributes
-                    .domain
-                    .filter(|_| self.declared.is_some())
-                    .map(str::to_ascii_lowercase),
-                is_secure: attributes.is_secure && self.declared.is_some(),
+                domain: attributes.domain.map(str::to_ascii_lowercase),
+                is_secure: attributes.is_secure,
+                expires: attributes.expires,
+                created: self.received,
                 name: name.to_vec(),
                 value: value.to_vec(),
             };
-            self.stored.retain(|other| !other.is_replaced_by(&cookie));
-            if attributes.expired {
+            self.received += 1;
+            if let Some(at) = self.stored.iter().position(|it| it.is_replaced_by(&cookie)) {
+                cookie.created = self.stored.remove(at).created;
+            }
+            if cookie.expires <= now {
                 continue;
             }
             if self.stored.len() == COOKIES_MAX {
@@ -88,24 +100,26 @@ impl Cookies {
     /// The value of the newest cookie with this name, preferring those of the server of `url`.
     pub(crate) fn value(&self, name: &str, url: &Url) -> Option<String> {
         let named = self.stored.iter().filter(|it| it.name == name.as_bytes());
-        let cookie = named.max_by_key(|cookie| self.is_for_server(cookie, url))?;
+        let cookie = named.max_by_key(|cookie| cookie.matches_host(url))?;
         Some(String::from_utf8_lossy(&cookie.value).into_owned())
     }
 
     /// The `Cookie` header for `url`: the monitor's `configured` cookies, which take precedence,
-    /// followed by the stored ones. `None` if no stored cookie applies.
+    /// followed by the stored ones, longest path first. `None` if no stored cookie applies.
     pub(crate) fn header(&self, url: &Url, configured: Option<&[u8]>) -> Option<Vec<u8>> {
+        if self.stored.is_empty() {
+            return None;
+        }
         let configured = configured.unwrap_or_default();
         let is_own = |name: &[u8]| {
             let mut pairs = configured.split(|&byte| byte == b';').filter_map(pair);
             pairs.any(|(other, _)| other == name)
         };
         let mut all = configured.to_vec();
-        let set = self
-            .stored
-            .iter()
-            .filter(|cookie| cookie.is_for(url) && self.is_for_server(cookie, url));
-        for cookie in set.filter(|cookie| !is_own(&cookie.name)) {
+        let is_sent = |cookie: &&Cookie| self.applies(cookie, url) && !is_own(&cookie.name);
+        let mut selected: Vec<&Cookie> = self.stored.iter().filter(is_sent).collect();
+        selected.sort_by_key(|cookie| (Reverse(cookie.path.len()), cookie.created));
+        for cookie in selected {
             if !all.is_empty() {
                 all.extend_from_slice(b"; ");
             }
@@ -116,35 +130,37 @@ impl Cookies {
         (all.len() > configured.len()).then_some(all)
     }
 
-    fn is_for_server(&self, cookie: &Cookie, url: &Url) -> bool {
-        let Some(domain) = &cookie.domain else {
-            return cookie.is_from(url);
-        };
-        let is_declared = || self.declared.iter().flatten().any(|it| *it == url.origin());
-        // Browsers reject a cookie for a domain that does not include its source.
-        is_within(&cookie.source, domain)
-            && (cookie.is_from(url) || (is_within(url, domain) && is_declared()))
+    fn applies(&self, cookie: &Cookie, url: &Url) -> bool {
+        let is_standard =
+            cookie.matches_host(url) && (!cookie.is_secure || url.scheme() == "https");
+        cookie.matches_path(url) && (is_standard || (!self.is_strict && cookie.is_from(url)))
     }
 }
 
 impl Cookie {
+    /// As in browsers, a cookie with `Domain` and one without are distinct, even on the same host.
     fn is_replaced_by(&self, newer: &Self) -> bool {
-        let is_shared = |domain: &String| is_within(&newer.source, domain);
         (&self.name, &self.path, &self.domain) == (&newer.name, &newer.path, &newer.domain)
-            && (self.is_from(&newer.source) || self.domain.as_ref().is_some_and(is_shared))
+            && (self.matches_host(&newer.source) || self.is_from(&newer.source))
     }
 
     fn is_from(&self, url: &Url) -> bool {
         self.source.origin() == url.origin() || redirect::is_upgrade(&self.source, url)
     }
 
-    /// Whether the path and the scheme match.
-    fn is_for(&self, url: &Url) -> bool {
+    fn matches_host(&self, url: &Url) -> bool {
+        match &self.domain {
+            // Browsers reject a cookie for a domain that does not include its source.
+            Some(domain) => is_within(&self.source, domain) && is_within(url, domain),
+            None => self.source.host() == url.host(),
+        }
+    }
+
+    fn matches_path(&self, url: &Url) -> bool {
         let below = url.path().strip_prefix(self.path.as_str());
-        let below = below.is_some_and(|rest| {
+        below.is_some_and(|rest| {
             rest.is_empty() || rest.starts_with('/') || self.path.ends_with('/')
-        });
-        below && (!self.is_secure || url.scheme() == "https")
+        })
     }
 }
 
@@ -153,13 +169,13 @@ struct Attributes<'a> {
     path: Option<String>,
     domain: Option<&'a str>,
     is_secure: bool,
-    expired: bool,
+    expires: Time,
 }
 
 impl<'a> Attributes<'a> {
     fn read(parts: impl Iterator<Item = &'a [u8]>, now: Time) -> Self {
         let (mut path, mut max_age, mut expires) = (None, None, None);
-        let (mut domain, mut is_secure) = (None, false);
+        let (mut domain, mut is_secure) = (None::<&str>, false);
         for part in parts {
             is_secure |= part.trim_ascii().eq_ignore_ascii_case(b"secure");
             let Some((name, value)) = pair(part) else {
@@ -172,21 +188,16 @@ impl<'a> Attributes<'a> {
                 b"path" => path = value.starts_with('/').then(|| value.to_owned()),
                 b"domain" if !value.is_empty() => domain = Some(value.trim_start_matches('.')),
                 b"secure" => is_secure = true,
-                b"max-age" => max_age = value.parse::<i64>().ok().or(max_age),
-                b"expires" => expires = date(value).or(expires),
+                b"max-age" => max_age = expiry::from_max_age(value, now).or(max_age),
+                b"expires" => expires = expiry::from_date(value).or(expires),
                 _ => {}
             }
         }
-        let expired = match (max_age, expires) {
-            (Some(seconds), _) => seconds <= 0,
-            (None, Some(end)) => end <= now,
-            (None, None) => false,
-        };
         Self {
             path,
-            domain,
+            domain: domain.filter(|it| !it.is_empty()),
             is_secure,
-            expired,
+            expires: max_age.or(expires).unwrap_or(Time::FAR_FUTURE),
         }
     }
 }
@@ -195,7 +206,8 @@ impl<'a> Attributes<'a> {
 fn is_within(url: &Url, domain: &str) -> bool {
     let subdomain = url.domain().and_then(|host| host.strip_suffix(domain));
     url.host_str() == Some(domain)
-        || (domain.contains('.') && subdomain.is_some_and(|it| it.ends_with('.')))
+        || (domain.trim_end_matches('.').contains('.')
+            && subdomain.is_some_and(|it| it.ends_with('.')))
 }
 
 /// Splits `name=value` and trims both parts.
@@ -210,15 +222,6 @@ fn default_path(path: &str) -> String {
         None | Some(0) => "/".to_owned(),
         Some(end) => path[..end].to_owned(),
     }
-}
-
-/// Parses an HTTP date. Also accepts `-` between day, month and year, which is common in cookies.
-fn date(text: &str) -> Option<Time> {
-    let parsed = httpdate::parse_http_date(text)
-        .or_else(|_| httpdate::parse_http_date(&text.replace('-', " ")));
-    let since: SystemTime = parsed.ok()?;
-    let seconds = since.duration_since(UNIX_EPOCH).ok()?.as_secs();
-    Some(Time::from_secs(i64::try_from(seconds).ok()?))
 }
 
 #[cfg(test)]

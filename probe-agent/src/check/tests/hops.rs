@@ -78,7 +78,7 @@ async fn a_redirect_loop_ends_at_the_limit() {
 }
 
 #[tokio::test]
-async fn a_cookie_from_a_redirect_is_sent_to_later_hops_of_its_origin() {
+async fn a_cookie_from_a_redirect_is_sent_to_later_hops_of_its_host() {
     let (other, other_requests) = serve_with(|_| response("302 Found", &["location: /end"], b""));
     let elsewhere = format!("location: http://{other}/");
     let (address, origin_requests) = serve_with(move |request| {
@@ -108,7 +108,8 @@ async fn a_cookie_from_a_redirect_is_sent_to_later_hops_of_its_origin() {
         cookies(origin_requests.recv().unwrap()).as_deref(),
         Some("own=1; seen=1")
     );
-    assert_eq!(cookies(other_requests.recv().unwrap()), None);
+    let on_another_port = cookies(other_requests.recv().unwrap());
+    assert_eq!(on_another_port.as_deref(), Some("seen=1"));
 }
 
 #[tokio::test]

@@ -20,23 +20,84 @@ fn set(cookies: &mut Cookies, at: &str, lines: &[&str]) {
 fn sent(lines: &[&str], to: &str) -> String {
     let mut cookies = Cookies::default();
     set(&mut cookies, "https://a.example/shop/cart", lines);
-    let header = cookies.header(&url(to), None).unwrap_or_default();
-    String::from_utf8(header).unwrap()
+    header(&cookies, to)
+}
+
+fn header(cookies: &Cookies, to: &str) -> String {
+    String::from_utf8(cookies.header(&url(to), None).unwrap_or_default()).unwrap()
 }
 
 #[test]
-fn a_cookie_is_sent_only_to_its_origin() {
-    let to = |to| sent(&["seen=1; Path=/; Domain=example"], to);
-    assert_eq!(to("https://a.example/"), "seen=1");
-    assert_eq!(to("https://a.example:443/any"), "seen=1");
-    for other in [
-        "http://a.example/",
-        "https://a.example:8443/",
-        "https://b.example/",
-        "https://x.a.example/",
-    ] {
-        assert_eq!(to(other), "", "{other}");
+fn domain_and_secure_select_the_recipients_of_a_cookie() {
+    let www = "https://www.a.example";
+    #[rustfmt::skip] // one case per row
+    let cases = [
+        (www, "", "http://WWW.a.example:81", true),
+        (www, "", "https://x.www.a.example", false),
+        (www, "", "https://a.example", false),
+        (www, "Domain=", "https://www.a.example:81", true),
+        (www, "Domain=.", "https://www.a.example:81", true),
+        (www, "Domain=a.example", "https://a.example", true),
+        (www, "domain = .A.Example", "http://x.y.a.example:81", true),
+        (www, "Domain=b.example; Domain=a.example", "https://a.example", true),
+        (www, "Domain=a.example", "https://nota.example", false),
+        (www, "Domain=b.example", "https://b.example", false),
+        (www, "Domain=id.a.example", "https://id.a.example", false),
+        (www, "Domain=example", "https://b.example", false),
+        (www, "Secure", "https://www.a.example:81", true),
+        (www, "Secure", "http://www.a.example", false),
+        (www, "Domain=a.example; secure=1", "http://a.example", false),
+        ("https://a.example.", "Domain=example.", "https://b.example.", false),
+        ("http://localhost", "Domain=localhost", "http://localhost:81", true),
+        ("http://localhost", "Domain=localhost", "http://a.localhost", false),
+        ("http://192.0.2.1", "Domain=192.0.2.1", "http://192.0.2.1:81", true),
+        ("http://192.0.2.1", "Domain=0.2.1", "http://10.0.2.1", false),
+        ("http://[2001:db8::1]", "", "http://[2001:db8::1]:81", true),
+        ("http://[2001:db8::1]", "", "http://[2001:db8::2]", false),
+    ];
+    for (from, attributes, to, is_sent) in cases {
+        for mut cookies in [Cookies::default(), Cookies::strict()] {
+            set(&mut cookies, from, &[&format!("a=1; {attributes}")]);
+            let expected = if is_sent { "a=1" } else { "" };
+            assert_eq!(header(&cookies, to), expected, "{from} {attributes} {to}");
+        }
     }
+}
+
+#[test]
+fn only_the_default_jar_returns_every_cookie_to_its_origin() {
+    let backend = "http://192.0.2.1:8000";
+    let lines = [
+        "a=1; Domain=a.example",
+        "b=1; Secure",
+        "a=2; Domain=a.example",
+    ];
+    let (mut lenient, mut strict) = (Cookies::default(), Cookies::strict());
+    set(&mut lenient, backend, &lines);
+    set(&mut strict, backend, &lines);
+    assert_eq!(header(&lenient, backend), "a=2; b=1");
+    assert_eq!(header(&lenient, "https://192.0.2.1"), "a=2; b=1");
+    assert_eq!(header(&lenient, "http://192.0.2.1:8001"), "");
+    assert_eq!(header(&strict, backend), "");
+}
+
+#[test]
+fn cookies_are_ordered_by_path_length_and_then_by_creation() {
+    let lines = [
+        "s=root; Path=/",
+        "t=1; Path=/",
+        "s=app; Path=/app",
+        "s=new; Path=/",
+    ];
+    assert_eq!(sent(&lines, "https://a.example/app/x"), "s=app; s=new; t=1");
+}
+
+#[test]
+fn a_cookie_expires_during_a_check() {
+    let (mut cookies, site) = (Cookies::strict(), "https://a.example/");
+    set(&mut cookies, site, &["a=1; Max-Age=2", "b=1; Max-Age=3"]);
+    cookies.store(&url(site), &HeaderMap::new(), NOW.moved(2000));
+    assert_eq!(header(&cookies, site), "b=1");
 }
 
 #[test]
@@ -66,6 +127,20 @@ fn an_expired_cookie_is_removed() {
         ("; Expires=Fri, 01 Jan 2100 00:00:00 GMT", true),
         ("; Expires=Thu, 01 Jan 1970 00:00:00 GMT; Max-Age=9", true),
         ("; Expires=tomorrow", true),
+        ("; Expires=Mon, 01-Jan-70 00:00:01 UTC", false),
+        ("; Expires=Wed, 31 Dec 1969 23:59:59 +0000", false),
+        ("; Expires=Sunday November 6 8:49:37 1994", false),
+        ("; Expires=01-Jan-69 00:00:00", true),
+        ("; Expires=31 Feb 2001 00:00:00", true),
+        (
+            "; Expires=1 Jan 2001 0:0:0; Expires=31 Dec 9999 23:59:59",
+            true,
+        ),
+        (
+            "; Max-Age=99999999999999999999; Expires=1 Jan 2001 0:0:0",
+            true,
+        ),
+        ("; Max-Age=soon; Expires=1 Jan 2001 0:0:0", false),
     ] {
         let lines = ["a=1; Path=/", &format!("a=2; Path=/{attributes}")];
         let expected = if is_kept { "a=2" } else { "" };
@@ -108,40 +183,35 @@ fn a_cookie_follows_an_upgrade_to_https_and_can_be_replaced_there() {
     set(&mut cookies, "https://a.example/", &["b=2"]);
     let to = |to| cookies.header(&url(to), None).unwrap_or_default();
     assert_eq!(to("https://a.example/"), b"a=1; b=2");
-    assert_eq!(to("http://a.example/"), b"a=1");
+    assert_eq!(to("http://a.example/"), b"a=1; b=2");
     assert_eq!(to("https://b.example/"), b"");
 }
 
 #[test]
-fn a_multistep_jar_honors_secure_and_domain_among_declared_origins() {
-    let (www, api, plain) = (
-        "https://www.a.example/",
-        "https://api.a.example/",
-        "http://api.a.example/",
-    );
-    let (undeclared, other) = ("https://cdn.a.example/", "https://nota.example/");
-    let origins = [www, api, plain, other].map(|it| url(it).origin());
-    let mut cookies = Cookies::sharing_among(origins.to_vec());
-    let lines = [
-        "host=1",
-        "shared=1; Domain=.A.example",
-        "tls=1; Domain=a.example; secure",
-        "tld=1; Domain=example",
-        "foreign=1; Domain=nota.example",
-    ];
-    set(&mut cookies, www, &lines);
-    let to = |cookies: &Cookies, to| {
-        String::from_utf8(cookies.header(&url(to), None).unwrap_or_default()).unwrap()
-    };
-    assert_eq!(to(&cookies, www), "host=1; shared=1; tls=1");
-    assert_eq!(to(&cookies, api), "shared=1; tls=1");
-    assert_eq!(to(&cookies, plain), "shared=1");
-    assert_eq!(to(&cookies, undeclared), "");
-    assert_eq!(to(&cookies, other), "");
-
-    set(&mut cookies, api, &["shared=2; Domain=a.example", "host=2"]);
-    set(&mut cookies, other, &["tls=; Domain=a.example; Max-Age=0"]);
-    assert_eq!(to(&cookies, www), "host=1; tls=1; shared=2");
-    assert_eq!(cookies.value("host", &url(www)).unwrap(), "1");
-    assert_eq!(cookies.value("host", &url(other)).unwrap(), "2");
+fn only_a_recipient_of_a_cookie_can_replace_or_delete_it() {
+    let (www, api) = ("https://www.a.example/", "https://api.a.example/");
+    let other = "https://nota.example/";
+    for mut cookies in [Cookies::default(), Cookies::strict()] {
+        let lines = ["host=1", "shared=1; Domain=.A.example", "gone=1"];
+        set(&mut cookies, www, &lines);
+        set(&mut cookies, api, &["shared=2; Domain=a.example", "host=2"]);
+        set(
+            &mut cookies,
+            other,
+            &["shared=; Domain=a.example; Max-Age=0"],
+        );
+        set(
+            &mut cookies,
+            www,
+            &["host=; Domain=www.a.example; Max-Age=0"],
+        );
+        set(
+            &mut cookies,
+            "https://www.a.example:81",
+            &["gone=; Max-Age=0"],
+        );
+        assert_eq!(header(&cookies, www), "host=1; shared=2");
+        assert_eq!(cookies.value("host", &url(www)).unwrap(), "1");
+        assert_eq!(cookies.value("host", &url(other)).unwrap(), "2");
+    }
 }
