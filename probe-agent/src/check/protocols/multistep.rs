@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use url::Url;
 use vigilmon_model::assertion::{self, CheckedResponse};
 use vigilmon_model::certificate::Expiry;
-use vigilmon_model::monitor::multistep::{RenderError, Step, Variables};
+use vigilmon_model::monitor::multistep::{Outline, RenderError, Step, Variables};
 use vigilmon_model::monitor::{HttpSpec, MultistepSpec};
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_model::redact::SentSecrets;
@@ -34,6 +34,8 @@ use crate::probe::Checked;
 const RESERVE_DIVISOR: u32 = 5;
 /// A shorter prefix of a captured value reveals nothing, and often occurs by coincidence.
 const PREFIX_MIN: usize = 4;
+/// Limits the work of masking the parameters of a `Location`.
+const PARAMETERS_MAX: usize = 32;
 
 pub(crate) async fn check(checker: &Checker, spec: &MultistepSpec, timeout: Duration) -> Checked {
     let watch = Stopwatch::start();
@@ -123,7 +125,7 @@ impl<'a> Run<'a> {
             spec,
             started: clock::by_timers(),
             variables,
-            cookies: Cookies::sharing_among(spec.origins()),
+            cookies: Cookies::strict(),
             secrets,
             captured: Vec::new(),
             previous: None,
@@ -200,11 +202,22 @@ impl<'a> Run<'a> {
         };
         let mut checked = match trace.conclude(ran, limit) {
             Ok((response, hop)) => {
-                let capture_failure = capture_error.map(|it| uncaptured(it, &response, &trace));
-                let mut checked = http::build_result(spec, &hop, response, took, &trace).await;
+                let mut checked =
+                    http::build_result(spec, &hop, response.clone(), took, &trace).await;
+                let has_failed = checked.outcome.is_down() || capture_error.is_some();
+                let mut outline = None;
+                if has_failed && step.withholds_values(response.status.as_u16()) {
+                    outline = Some(withhold(&response, &mut trace.secrets).await);
+                    // Again, because values must be masked before a reason truncates them.
+                    let again = http::build_result(spec, &hop, response.clone(), took, &trace);
+                    checked = Box::pin(again).await;
+                }
                 self.mask_assertions(&mut checked);
-                if let Some(failure) = capture_failure.filter(|_| !checked.outcome.is_down()) {
-                    checked = failure;
+                if let Some(error) = capture_error.filter(|_| !checked.outcome.is_down()) {
+                    checked = uncaptured(error, &response, &trace);
+                }
+                if let (Some(outline), Some(observation)) = (outline, &mut checked.observation) {
+                    observation.body_excerpt = outline.excerpt(&trace.secrets);
                 }
                 if let Some(minimum) = base.extras().cert_min_validity
                     && (hop.url.scheme() == "https" || hop.url.origin() == base.url.origin())
@@ -331,6 +344,29 @@ fn evaluate_captures(
         ..CheckedResponse::default()
     };
     step.capture(&checked_response, cookie, variables).err()
+}
+
+/// Adds the likely credentials in the body and the `Location` of a response to the secrets, and
+/// returns the outline that replaces its excerpt.
+async fn withhold(response: &HttpResponse, secrets: &mut SentSecrets) -> Outline {
+    if let Some(location) = response.headers.get("location") {
+        let location = String::from_utf8_lossy(location.as_bytes());
+        let parameters = location.split(['?', '&', '#']).skip(1);
+        for (name, value) in parameters
+            .filter_map(|it| it.split_once('='))
+            .take(PARAMETERS_MAX)
+        {
+            secrets.add_parameter(name, value);
+        }
+    }
+    let (headers, body) = (response.headers.clone(), response.body.clone());
+    let parse = move || Outline::of(&text::decoded(&headers, &body));
+    let outline = match response.body.len() > http::INLINE_EVALUATION_MAX {
+        true => tokio::task::spawn_blocking(parse).await.unwrap_or_default(),
+        false => parse(),
+    };
+    outline.tokens().iter().for_each(|token| secrets.add(token));
+    outline
 }
 
 /// The result of a step whose capture failed.

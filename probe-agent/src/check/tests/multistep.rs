@@ -98,6 +98,91 @@ async fn steps_share_cookies_and_captures_but_runs_do_not() {
 }
 
 #[tokio::test]
+async fn both_check_types_share_a_cookie_between_subdomains() {
+    let (address, _) = serve_with(|request| {
+        let (_, port) = header_of(request, "host").unwrap().split_once(':').unwrap();
+        let to =
+            |host: &str, path: &str| format!("Location: http://{host}.shop.localhost:{port}{path}");
+        let cookie = "Set-Cookie: sso=1; Domain=shop.localhost; Path=/";
+        match (path(request), header_of(request, "cookie")) {
+            ("/site", Some("sso=1")) => ok(""),
+            ("/site", _) => response("302 Found", &[&to("id", "/bounce")], b""),
+            _ => response("302 Found", &[&to("www", "/site"), cookie], b""),
+        }
+    });
+    let url = format!("http://www.shop.localhost:{}/site", address.port());
+    assert_eq!(check(&url, HttpDraft::default()).await.outcome, Outcome::Up);
+    let spec = spec_with(&url, vec![step("/site")], OptionsDraft::default());
+    let checked = checker().check(&spec, TEST_TIMEOUT).await;
+    assert_eq!(checked.outcome, Outcome::Up);
+}
+
+#[tokio::test]
+async fn a_step_on_another_port_gets_the_cookies_with_the_longest_path_first() {
+    let cookies = ["Set-Cookie: s=root; Path=/", "Set-Cookie: s=app; Path=/app"];
+    let (login, _) = serve_response(response("200 OK", &cookies, b""));
+    let (app, requests) = serve_response(ok(""));
+    run(login, vec![step("/"), step(&format!("http://{app}/app/x"))]).await;
+    assert_eq!(header_of(&next(&requests), "cookie"), Some("s=app; s=root"));
+}
+
+#[tokio::test]
+async fn the_xsrf_cookie_is_decoded_only_in_its_capture_and_masked_in_both_forms() {
+    let (address, requests) = serve_with(|request| match path(request) {
+        "/" => response("200 OK", &["Set-Cookie: XSRF-TOKEN=canary+1%3D"], b""),
+        _ => response("419 Page Expired", &[], request.as_bytes()),
+    });
+    let mut login = step("/login");
+    login.request.header = list(&["X-XSRF-TOKEN: {{xsrf}}"]);
+    let steps = vec![capturing("/", "xsrf", "cookie XSRF-TOKEN"), login];
+    let excerpt = run(address, steps).await.observation.unwrap().body_excerpt;
+    next(&requests);
+    let sent = next(&requests);
+    assert_eq!(header_of(&sent, "x-xsrf-token"), Some("canary+1="));
+    assert_eq!(header_of(&sent, "cookie"), Some("XSRF-TOKEN=canary+1%3D"));
+    assert_eq!(header_of(&excerpt, "x-xsrf-token"), Some("…"));
+    assert_eq!(header_of(&excerpt, "cookie"), Some("XSRF-TOKEN=…"));
+}
+
+#[tokio::test]
+async fn a_failed_step_with_captures_shows_no_values_of_a_successful_response() {
+    let (address, _) = serve_with(|request| match path(request) {
+        "/html" => ok("<input name=csrf value=canary>"),
+        "/list" => ok(r#"["canary"]"#),
+        "/moved" => response("302 Found", &["Location: /#token=canary"], b"canary"),
+        "/denied" => response("401 Unauthorized", &[], b"wrong password"),
+        _ => {
+            ok(r#"{"data": {"jwt": "canary.0123456789"}, "state": "new", "token": "canary-token"}"#)
+        }
+    });
+    let keys = r#"{"data": …, "state": …, "token": …}"#;
+    let renamed = |url: &str| capturing(url, "token", "json $.access_token");
+    let asserting = |assertion: &str| {
+        let mut step = capturing("/", "state", "json $.state");
+        step.request.json = list(&[assertion]);
+        step
+    };
+    let mut moved = renamed("/moved");
+    moved.request.follow_redirects = Some(0);
+    moved.request.expect_header = list(&["Location: /home"]);
+    for (step, excerpt, reason) in [
+        (renamed("/"), keys, "`$.access_token` not found"),
+        (renamed("/html"), "", "not JSON"),
+        (renamed("/list"), "[…]", "not found"),
+        (renamed("/denied"), "wrong password", "401"),
+        (moved, "", "302"),
+        (asserting("$.data == 1"), keys, r#"got {"jwt":"…"}"#),
+        (asserting("$.token == 1"), keys, r#"got "…""#),
+        (asserting(r#"$.state == "ok""#), keys, r#"got "new""#),
+    ] {
+        let checked = run(address, vec![step]).await;
+        assert!(down(&checked).1.contains(reason), "{checked:?}");
+        assert!(!format!("{checked:?}").contains("canary"), "{checked:?}");
+        assert_eq!(checked.observation.unwrap().body_excerpt, excerpt);
+    }
+}
+
+#[tokio::test]
 async fn the_first_failure_counts_and_only_always_steps_with_their_variables_follow() {
     let (address, requests) = serve_with(|request| match path(request) {
         "/create" => response("500 Internal Server Error", &[], br#"{"id": 7}"#),
@@ -136,7 +221,7 @@ async fn a_missing_capture_fails_like_an_assertion_also_when_inverted() {
         "{text}"
     );
     let excerpt = &checked.observation.as_ref().unwrap().body_excerpt;
-    assert!(excerpt.starts_with("maintenance"));
+    assert_eq!(excerpt, "");
     let inverted = checked.inverted(&spec.kind);
     assert_eq!(inverted.outcome, Outcome::Up);
     assert_eq!(outcomes(&inverted), ["down", "skipped"]);

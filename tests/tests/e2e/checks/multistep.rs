@@ -1,4 +1,4 @@
-//! The manual's multi-step checks, against Django's admin site and Vigilmon's own REST API.
+//! The manual's multi-step checks, against Django, Flask-WTF and Vigilmon's own REST API.
 
 use std::fs;
 use std::time::Duration;
@@ -17,27 +17,29 @@ const PAGE: &str = "monitoring/multistep.md";
 const PASSWORD: &str = "canary &=+%\"ü{{csrf}}";
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
-struct Django {
+/// An application with a login, served over HTTPS.
+struct Site {
     server: Process,
     url: String,
     directory: TempDir,
 }
 
-impl Django {
-    fn start(authority: &Authority) -> Self {
+impl Site {
+    /// Starts an application of `tests/apps`, and waits until it logs `ready`.
+    fn start(name: &str, ready: &str, authority: &Authority) -> Self {
         let (directory, port) = (tempfile::tempdir().unwrap(), ports::free());
         authority.issue(directory.path(), |_| {});
         let mut server = Plan::new(programs::python("python"))
-            .args([programs::tests().join("apps/django/app.py")])
+            .args([programs::tests().join(format!("apps/{name}/app.py"))])
             .args([
                 &port.to_string(),
                 directory.path().to_str().unwrap(),
                 PASSWORD,
             ])
             .start(&directory.path().join("log"));
-        wait::until_true("Django listens", START_TIMEOUT, || {
+        wait::until_true("the application listens", START_TIMEOUT, || {
             server.must_run();
-            server.log().contains("Uvicorn running")
+            server.log().contains(ready)
         });
         Self {
             server,
@@ -46,7 +48,26 @@ impl Django {
         }
     }
 
-    fn deactivate_users(&self) {
+    /// Runs the manual's login example, and asserts that it reaches the logout.
+    fn run_login_example(&self, reader: &Reader, authority: &Authority) {
+        let example = docs::blocks(PAGE, "yaml")[0]
+            .replace("https://shop.example.com", &self.url)
+            .replace("      steps:", "      tls_ca: ca.pem\n      steps:");
+        reader.write("ca.pem", authority.pem());
+        reader.write("login.yaml", &example);
+        let table = run_example(reader, 0, "", ["SHOP_PASSWORD", PASSWORD]);
+        assert!(
+            table.contains("logout") && !table.contains("skipped"),
+            "{table}"
+        );
+        let log = self.server.log();
+        assert!(
+            log.contains(r#""POST /admin/logout/ HTTP/1.1" 200"#),
+            "{log}"
+        );
+    }
+
+    fn deactivate_django_users(&self) {
         let script = "import sqlite3\n\
             with sqlite3.connect('db.sqlite3') as db: db.execute('UPDATE auth_user SET is_active = 0')";
         let python = Plan::new(programs::python("python")).folder(self.directory.path());
@@ -70,26 +91,12 @@ fn run_example(reader: &Reader, index: usize, url: &str, [name, value]: [&str; 2
 #[test]
 fn a_django_login_is_monitored_and_its_alert_names_the_failed_step() {
     let authority = Authority::new();
-    let django = Django::start(&authority);
+    let django = Site::start("django", "Uvicorn running", &authority);
     let (fixture, reader) = (Fixture::with_email(), Reader::new());
     reader.link(&fixture.up.data(), "vigilmon-data");
-    let example = docs::blocks(PAGE, "yaml")[0]
-        .replace("https://shop.example.com", &django.url)
-        .replace("      steps:", "      tls_ca: ca.pem\n      steps:");
-    reader.write("ca.pem", authority.pem());
-    reader.write("login.yaml", &example);
-    let table = run_example(&reader, 0, "", ["SHOP_PASSWORD", PASSWORD]);
-    assert!(
-        table.contains("logout") && !table.contains("skipped"),
-        "{table}"
-    );
-    let log = django.server.log();
-    assert!(
-        log.contains(r#""POST /admin/logout/ HTTP/1.1" 200"#),
-        "{log}"
-    );
+    django.run_login_example(&reader, &authority);
 
-    django.deactivate_users();
+    django.deactivate_django_users();
     let cli = &fixture.cli;
     cli.ok(&["monitor", "edit", "admin-login", "--every", "2s"]);
     let reason = "step 2 (login): body does not contain `Log out`";
@@ -104,6 +111,15 @@ fn a_django_login_is_monitored_and_its_alert_names_the_failed_step() {
         assert!(text.contains(reason) && !text.contains("canary"), "{text}");
     }
     assert!(!cli.ok(&["export"]).contains("canary"));
+}
+
+#[test]
+fn the_login_example_passes_the_csrf_protection_of_flask_wtf() {
+    let authority = Authority::new();
+    let flask = Site::start("flask_wtf", "Running on https://", &authority);
+    let (fixture, reader) = (Fixture::start(), Reader::new());
+    reader.link(&fixture.up.data(), "vigilmon-data");
+    flask.run_login_example(&reader, &authority);
 }
 
 #[test]

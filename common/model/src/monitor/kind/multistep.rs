@@ -20,11 +20,14 @@ use crate::result::STEPS_MAX;
 mod capture;
 mod draft;
 mod literals;
+mod outline;
 mod render;
 mod template;
 
 pub use capture::Capture;
 pub use draft::{MultistepDraft, StepDraft};
+#[doc(hidden)]
+pub use outline::Outline;
 pub use render::RenderError;
 pub use template::{Variables, placeholders};
 

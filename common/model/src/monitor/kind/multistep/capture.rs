@@ -2,6 +2,7 @@
 
 use std::cell::LazyCell;
 
+use percent_encoding::percent_decode_str;
 use serde_json::Value;
 
 use super::template::has_placeholder;
@@ -12,6 +13,9 @@ use crate::assertion::{CheckedResponse, JsonAssertion, Pattern};
 const VALUE_MAX: usize = 16 * 1024;
 /// The maximum length of an HTML character reference that is decoded, in bytes.
 const REFERENCE_MAX: usize = 16;
+/// Axios and Angular percent-decode this cookie before they copy it to a header, so frameworks such
+/// as Laravel expect that. A step may need any other cookie unchanged.
+const XSRF_COOKIE: &str = "XSRF-TOKEN";
 
 /// A variable and the part of a response that defines it.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -89,7 +93,11 @@ impl Step {
         let is_html = header("content-type").is_some_and(|it| it.to_lowercase().contains("html"));
         let read = |source: &Source| match source {
             Source::Header(name) => header(name).ok_or_else(|| format!("no `{name}` header")),
-            Source::Cookie(name) => cookie(name).ok_or_else(|| format!("no `{name}` cookie")),
+            Source::Cookie(name) => match cookie(name) {
+                Some(value) if name == XSRF_COOKIE => Ok(percent_decoded(&value)),
+                Some(value) => Ok(value),
+                None => Err(format!("no `{name}` cookie")),
+            },
             Source::Json(path) => match (*document).as_ref().map(|it| path.first(it)) {
                 None if response.truncated => Err("the body exceeds the read limit".to_owned()),
                 None => Err("the body is not JSON".to_owned()),
@@ -123,6 +131,24 @@ impl Step {
         }
         result
     }
+}
+
+/// Decodes percent-encoding. Keeps `+`, and escapes that are malformed or are not UTF-8.
+fn percent_decoded(mut text: &str) -> String {
+    let mut decoded = String::new();
+    while let Some(at) = text.find('%') {
+        let (plain, rest) = text.split_at(at);
+        let character = (1..=4_usize).find_map(|bytes| {
+            let (escapes, after) = rest.split_at_checked(bytes * "%00".len())?;
+            let character = percent_decode_str(escapes).decode_utf8().ok()?;
+            (character.len() == bytes).then_some((character, after))
+        });
+        let (character, after) = character.unwrap_or_else(|| ("%".into(), &rest[1..]));
+        decoded.push_str(plain);
+        decoded.push_str(&character);
+        text = after;
+    }
+    decoded + text
 }
 
 /// Decodes numeric character references and the five XML entities.

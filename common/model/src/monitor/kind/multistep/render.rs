@@ -5,6 +5,7 @@ use url::Url;
 use super::template::Encoding::{Json, Percent, Verbatim};
 use super::template::{Encoding, Substitution, is_placeholder, percent_encoded};
 use super::{MultistepSpec, Step, StepDraft, Variables, placeholders};
+use crate::monitor::http::Header;
 use crate::monitor::{HttpDraft, HttpSpec};
 use crate::redact::Secret;
 
@@ -56,6 +57,15 @@ impl MultistepSpec {
         })?;
         spec.matches.clone_from(&step.sample.matches);
         spec.extras_mut().clone_from(step.sample.extras());
+        // CSRF protection needs it over HTTPS. `Origin` is not added, because some OAuth token
+        // endpoints reject it.
+        if !template.form.is_empty() && !spec.headers.iter().any(|it| it.name == "referer") {
+            let origin = previous.unwrap_or(&url).origin();
+            spec.headers.push(Header {
+                name: "referer".to_owned(),
+                value: origin.ascii_serialization() + "/",
+            });
+        }
         spec.url = url;
         Ok(spec)
     }

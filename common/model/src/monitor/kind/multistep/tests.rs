@@ -147,6 +147,45 @@ fn captures_read_json_headers_and_html() {
 }
 
 #[test]
+fn only_the_xsrf_cookie_is_percent_decoded() {
+    let captured = |name: &str, value: &str| {
+        let lines = format!("capture v=cookie {name}");
+        let spec = draft(&[&lines]).check(None).unwrap();
+        let mut variables = spec.variables([0; 16]);
+        let cookie = |_: &str| Some(value.to_owned());
+        let response = CheckedResponse::default();
+        spec.steps[0]
+            .capture(&response, &cookie, &mut variables)
+            .unwrap();
+        variables.get("v").unwrap().to_owned()
+    };
+    assert_eq!(captured("XSRF-TOKEN", "a+b%3D%3d%253D"), "a+b==%3D");
+    assert_eq!(captured("XSRF-TOKEN", "%zz%ff%C3%A9%aé%3"), "%zz%ffé%aé%3");
+    assert_eq!(captured("session", "a%3D"), "a%3D");
+}
+
+#[test]
+fn a_form_sends_the_origin_of_the_previous_response_as_referer() {
+    let referers = |request: HttpSpec| -> Vec<String> {
+        assert!(request.headers.iter().all(|it| it.name != "origin"));
+        let named = request
+            .headers
+            .into_iter()
+            .filter(|it| it.name == "referer");
+        named.map(|it| it.value).collect()
+    };
+    let later = |lines: &str| referers(render(lines, "1").unwrap());
+    assert_eq!(later("form a=b"), ["https://api.example/"]);
+    assert_eq!(later("form a=b\nheader REFERER: /own"), ["/own"]);
+    assert!(later("method POST\nbody a=b").is_empty());
+
+    let lines = "url https://id.example:8443/in?a=b\nform a=b";
+    let spec = draft(&[lines]).check(None).unwrap();
+    let first = spec.render(&spec.steps[0], &spec.variables([0; 16]), None);
+    assert_eq!(referers(first.unwrap()), ["https://id.example:8443/"]);
+}
+
+#[test]
 fn an_invalid_step_is_rejected_with_its_number_and_key() {
     for (lines, key, message) in [
         (
