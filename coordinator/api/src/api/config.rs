@@ -11,7 +11,7 @@ use futures_util::stream;
 use prost::Message;
 use vigilmon_common::fleet::coverage::quorum_warning;
 use vigilmon_common::monitor::{MonitorDraft, MonitorSpec, MovedSecrets};
-use vigilmon_common::name::Name;
+use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
@@ -29,11 +29,11 @@ use vigilmon_store::token;
 
 use self::capacity::RegionGrowth;
 use self::format::ChangeList;
-use self::request::Submitted;
 use super::status_page_draft::SubmittedPage;
 use super::warnings::add_warning;
 use super::{
     Admin, ApiError, Editor, Object, RequiredRole, Result, Streaming, Viewer, error, ping_token,
+    retry,
 };
 
 mod capacity;
@@ -49,7 +49,7 @@ pub use request::Request;
 const PROBLEMS_MAX: usize = 10_000;
 
 pub async fn plan(ctx: &Editor, request: Request) -> Result<v1::PlanResponse> {
-    let planned = compute_plan(ctx, request.configuration, request.prune).await?;
+    let planned = compute_plan(ctx, request).await?;
     let mut response = v1::PlanResponse {
         etag: planned.current.etag.clone(),
         ..v1::PlanResponse::default()
@@ -69,8 +69,18 @@ pub async fn plan(ctx: &Editor, request: Request) -> Result<v1::PlanResponse> {
 }
 
 pub async fn apply(ctx: &Editor, request: Request) -> Result<v1::ApplyResponse> {
-    let planned = compute_plan(ctx, request.configuration, request.prune).await?;
-    if !request.etag.is_empty() && request.etag != planned.current.etag {
+    let _turn = ctx.lock_applies().await;
+    if request.etag.is_empty() {
+        retry::on_conflict(|| plan_and_apply(ctx, request.clone())).await
+    } else {
+        Box::pin(plan_and_apply(ctx, request)).await
+    }
+}
+
+async fn plan_and_apply(ctx: &Editor, request: Request) -> Result<v1::ApplyResponse> {
+    let etag = request.etag.clone();
+    let planned = compute_plan(ctx, request).await?;
+    if !etag.is_empty() && etag != planned.current.etag {
         return Err(ApiError::Conflict {
             object: Object::Configuration,
             reference: ctx.project().to_owned(),
@@ -96,9 +106,7 @@ pub async fn apply(ctx: &Editor, request: Request) -> Result<v1::ApplyResponse> 
 }
 
 pub(crate) async fn validate(ctx: &Editor, request: Request) -> Result<()> {
-    compute_plan(ctx, request.configuration, request.prune)
-        .await?
-        .plan?;
+    compute_plan(ctx, request).await?.plan?;
     Ok(())
 }
 
@@ -226,14 +234,14 @@ fn plan_steps(
 }
 
 /// Runs on a blocking thread, because validating thousands of resources is slow.
-async fn compute_plan(
-    ctx: &Editor,
-    wire: Option<Submitted>,
-    prune: Option<v1::Prune>,
-) -> Result<Planned> {
-    let mut wire = error::required(wire, "configuration")?;
+async fn compute_plan(ctx: &Editor, request: Request) -> Result<Planned> {
+    let (prune, replace) = (request.prune, request.replace);
+    let mut wire = error::required(request.configuration, "configuration")?;
     let mut pages = Vec::new();
-    for page in std::mem::take(&mut wire.others.status_pages) {
+    for mut page in std::mem::take(&mut wire.others.status_pages) {
+        if replace {
+            page = page.with_explicit_subscriptions();
+        }
         let stored = ctx.status_page(page.name.trim()).ok();
         let stored = stored.as_ref().map(|stored| &stored.page);
         pages.push(SubmittedPage::hash(ctx, page, stored).await?);
@@ -241,6 +249,9 @@ async fn compute_plan(
     let caller = ctx.clone();
     let work = tokio::task::spawn_blocking(move || -> Result<Planned> {
         let ctx = caller;
+        if replace {
+            wire.make_explicit();
+        }
         let current = ctx.compact_configuration();
         let mut converter = Converter {
             ctx: &ctx,
@@ -307,6 +318,16 @@ impl Converter<'_> {
         pages: Vec<SubmittedPage>,
         prune: Option<v1::Prune>,
     ) -> Result<(DesiredConfiguration, Vec<MonitorOutline>)> {
+        for (index, region) in wire.regions.iter().enumerate() {
+            // An export has `false` for every region, so only `true` is a request.
+            if region.private && self.is_shared(&region.id) {
+                self.problems.add(
+                    format!("regions[{index}].private"),
+                    "a configuration cannot make a region private",
+                    "create or update the region as a private one first, or remove this key",
+                );
+            }
+        }
         let regions = wire.regions.into_iter().map(|region| WantedRegion {
             name: region.id,
             display_name: region.display_name,
@@ -334,9 +355,10 @@ impl Converter<'_> {
             let monitor = monitor.map_err(|error| ApiError::Internal(error.to_string()))?;
             let spec = monitor.spec.unwrap_or_default();
             let name = Name::parse(&monitor.name).ok();
-            desired.paused.extend(name.zip(spec.paused));
-            let mut nested = Problems::none();
             let stored = stored_spec(self.current, &monitor.name);
+            let paused = requested_pause(spec.paused, monitor.paused, stored.is_none());
+            desired.paused.extend(name.zip(paused));
+            let mut nested = Problems::none();
             let draft = monitor_draft(&monitor.name, &spec, stored.as_ref(), &mut nested);
             if let Some(stored) = &stored
                 && let Some(moved) = moved_secrets(stored, &spec, &draft)
@@ -368,7 +390,8 @@ impl Converter<'_> {
             desired
                 .ping_tokens
                 .extend(name.clone().zip(token.map(|it| it.stored)));
-            desired.paused.extend(name.zip(spec.paused));
+            let paused = requested_pause(spec.paused, heartbeat.paused, stored.is_none());
+            desired.paused.extend(name.zip(paused));
             self.problems
                 .extend_below(&format!("heartbeats[{index}]"), nested);
             desired.heartbeats.push(draft);
@@ -400,6 +423,15 @@ impl Converter<'_> {
         Ok((desired, outlines))
     }
 
+    /// Whether other projects can use the region once the configuration is applied.
+    fn is_shared(&self, id: &str) -> bool {
+        Region::parse(id).is_ok_and(|region| {
+            let stored = self.current.regions.get(&region);
+            self.current.shared_regions.contains(&region)
+                || (self.current.project.is_default() && stored.is_none_or(|it| !it.private))
+        })
+    }
+
     fn channel(&mut self, path: &str, input: v1::Channel) -> WantedChannel {
         let stored = self.current.channel_named(&input.name);
         let stored = stored.map(|stored| &stored.kind);
@@ -424,6 +456,11 @@ impl Converter<'_> {
             time_zone,
         }
     }
+}
+
+/// The state that an export reports may be out of date, so it applies only to a new object.
+fn requested_pause(in_spec: Option<bool>, reported: bool, is_new: bool) -> Option<bool> {
+    in_spec.or((is_new && reported).then_some(true))
 }
 
 fn stored_spec(current: &CompactConfiguration, name: &str) -> Option<MonitorSpec> {

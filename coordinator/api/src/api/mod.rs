@@ -53,6 +53,7 @@ mod ping_token;
 pub mod policy;
 pub(crate) mod project;
 mod result;
+mod retry;
 pub mod route;
 mod server_settings;
 pub mod settings;

@@ -51,6 +51,8 @@ pub async fn validate_create(ctx: &Editor, request: v1::CreateRouteRequest) -> R
 
 pub async fn update(ctx: &Editor, request: v1::UpdateRouteRequest) -> Result<v1::Route> {
     let input = error::required(request.route, "route")?;
+    // The fields outside the mask are copied from `stored`, which would undo a concurrent update.
+    let _turn = ctx.lock_applies().await;
     let stored = find(ctx, &request.r#ref)?;
     error::check_etag(
         &input.etag,

@@ -12,7 +12,7 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::mask_tokens;
 
 use super::hints;
-use crate::api::ApiError;
+use crate::api::{ApiError, Object};
 
 /// Limits on an error response, which repeats parts of the request.
 pub(super) const PROBLEMS_MAX: usize = 1000;
@@ -105,6 +105,14 @@ impl From<ApiError> for Failure {
             ApiError::NotFound { .. } | ApiError::Unimplemented(_) => {
                 new(StatusCode::NOT_FOUND, "")
             }
+            ApiError::Conflict {
+                object: Object::Configuration,
+                ..
+            } => Self::new(
+                StatusCode::CONFLICT,
+                "the configuration was modified concurrently; if the request has an `etag`, plan \
+                 again and use the new one, and otherwise repeat the request",
+            ),
             ApiError::Conflict { .. } => Self::new(
                 StatusCode::CONFLICT,
                 format!("{error} with its current `etag`"),

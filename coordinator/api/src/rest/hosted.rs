@@ -7,6 +7,7 @@ use serde_json::Value;
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::json::{Message, WireView};
 
+use super::intent;
 use super::operation::Operation;
 use super::request::{EncodedRequest, Input};
 use crate::api::Viewer;
@@ -16,6 +17,7 @@ mod output;
 mod paging;
 
 use input::MonitorKeys;
+pub(super) use input::{IS_ACTIVE, OUTPUT_ONLY};
 pub(super) use output::hooks;
 pub(super) use paging::Paging;
 
@@ -31,6 +33,7 @@ impl Hosted {
     pub(super) fn rewrite(operation: &Operation, viewer: &Viewer, input: &mut Input) -> Self {
         let (id, mut problems) = (operation.route.operation_id, Problems::none());
         let paging = Paging::rewrite(id, &mut input.query, &mut problems);
+        intent::rewrite(operation, &mut input.body, &mut problems);
         let keys = match (id, input.body.as_object_mut(), &input.path[..]) {
             ("createMonitor", Some(body), _) => MonitorKeys::for_create(body, &mut problems),
             ("updateMonitor", Some(body), [reference]) => {

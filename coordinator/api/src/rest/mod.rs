@@ -26,6 +26,7 @@ mod body;
 mod error;
 mod hints;
 mod hosted;
+mod intent;
 mod keys;
 mod metrics;
 mod openapi;

@@ -310,6 +310,8 @@ async fn planned(
         project: client.project.clone(),
         configuration: Some(read.desired),
         prune,
+        // The objects are already explicit, because older coordinators ignore this field.
+        replace: false,
     }
     .encode_to_vec();
     let response = client.configuration().plan_encoded(request.clone()).await;

@@ -40,7 +40,7 @@ impl FlagErrors {
         let request = v1::PlanRequest {
             project: client.project.clone(),
             configuration: Some(rest),
-            prune: None,
+            ..Default::default()
         };
         // If the request fails, still report the local errors.
         if let Ok(plan) = client.configuration().plan(request).await {

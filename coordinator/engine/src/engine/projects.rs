@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use arc_swap::ArcSwap;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::{Mutex, Semaphore, watch};
 use vigilmon_common::heartbeat::ping_token_taken;
 use vigilmon_common::id::{Epoch, ProjectId};
 use vigilmon_common::maintenance::LogChange;
@@ -49,6 +49,8 @@ pub struct ProjectState {
     /// Incremented when something that a page may show has changed.
     pub(crate) changed: watch::Sender<u64>,
     pub(crate) throttle: Throttle,
+    /// Held from reading the configuration until a change that is computed from it is applied.
+    pub(crate) applying: Arc<Mutex<()>>,
 }
 
 impl ProjectState {
@@ -347,6 +349,7 @@ fn new_state(
         heartbeat_statuses: HeartbeatStatuses::default(),
         changed: watch::Sender::new(0),
         throttle: Throttle::default(),
+        applying: Arc::default(),
     })
 }
 

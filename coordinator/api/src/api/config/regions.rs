@@ -14,9 +14,17 @@ use vigilmon_proto::v1;
 use super::capacity::RegionGrowth;
 use super::{count, plan_steps, problems_to_wire};
 use crate::api::filter::Filter;
-use crate::api::{Editor, Object, Result, error};
+use crate::api::{Editor, Object, Result, error, retry};
 
 pub async fn reassign_region(
+    ctx: &Editor,
+    request: v1::ReassignRegionRequest,
+) -> Result<v1::ReassignRegionResponse> {
+    let _turn = ctx.lock_applies().await;
+    retry::on_conflict(|| plan_and_apply(ctx, request.clone())).await
+}
+
+async fn plan_and_apply(
     ctx: &Editor,
     request: v1::ReassignRegionRequest,
 ) -> Result<v1::ReassignRegionResponse> {

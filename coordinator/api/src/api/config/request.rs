@@ -11,7 +11,7 @@ use vigilmon_proto::v1;
 const MONITORS: u32 = 4;
 
 /// An `ApplyRequest`, or a `PlanRequest`, which has the same fields except for `etag`.
-#[derive(Message)]
+#[derive(Clone, Message)]
 pub struct Request {
     #[prost(string, tag = "1")]
     project: String,
@@ -21,6 +21,8 @@ pub struct Request {
     pub(super) prune: Option<v1::Prune>,
     #[prost(string, tag = "4")]
     pub(super) etag: String,
+    #[prost(bool, tag = "5")]
+    pub(super) replace: bool,
 }
 
 impl Request {
@@ -45,10 +47,31 @@ impl vigilmon_proto::Request for Request {
 }
 
 /// A `Configuration`.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Submitted {
     pub(super) monitors: Vec<Bytes>,
     pub(super) others: v1::Configuration,
+}
+
+impl Submitted {
+    /// Sets the fields of monitors, heartbeats and maintenance windows that would otherwise keep their
+    /// stored values.
+    pub(super) fn make_explicit(&mut self) {
+        for encoded in &mut self.monitors {
+            // A malformed monitor is reported when it is converted.
+            if let Ok(mut monitor) = v1::Monitor::decode(encoded.clone()) {
+                monitor.spec = monitor.spec.map(v1::MonitorSpec::with_explicit_defaults);
+                *encoded = monitor.encode_to_vec().into();
+            }
+        }
+        for heartbeat in &mut self.others.heartbeats {
+            let spec = heartbeat.spec.take();
+            heartbeat.spec = spec.map(v1::HeartbeatSpec::with_explicit_annotations);
+        }
+        for window in &mut self.others.maintenance {
+            window.announce.get_or_insert_default();
+        }
+    }
 }
 
 impl Message for Submitted {
@@ -98,6 +121,7 @@ mod tests {
             }),
             prune: Some(v1::Prune::default()),
             etag: "1".to_owned(),
+            replace: true,
         };
         let request = Request::decode(&*sent.encode_to_vec()).unwrap();
         assert_eq!(

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::mpsc;
+use tokio::sync::{OwnedMutexGuard, mpsc};
 use vigilmon_common::account::Email;
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, HeartbeatSpec, PingToken};
@@ -57,6 +57,10 @@ impl Editor {
             on: &CompactConfiguration, desired: &DesiredConfiguration, monitors: &DesiredMonitors<'_>, problems: Problems,
             new_token: &dyn Fn() -> PingToken
         ) -> Result<CompactPlan, Problems>;
+    }
+
+    pub(in crate::api) async fn lock_applies(&self) -> OwnedMutexGuard<()> {
+        self.engine().lock_applies().await
     }
 
     commands! {

@@ -11,8 +11,8 @@ use vigilmon_common::problem::{Problem, Problems};
 use super::message;
 
 /// Keys of responses that are ignored in requests.
-const OUTPUT_ONLY: [&str; 2] = ["current_status", "last_checked_at"];
-const IS_ACTIVE: &str = "is_active";
+pub(in crate::rest) const OUTPUT_ONLY: [&str; 2] = ["current_status", "last_checked_at"];
+pub(in crate::rest) const IS_ACTIVE: &str = "is_active";
 const EXPECTED_STATUS: &str = "expected_status_code";
 const DEFAULT_STATUS: u16 = 200;
 

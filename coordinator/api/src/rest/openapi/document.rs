@@ -28,8 +28,8 @@ RFC 3339.
 are replaced as a whole. Unknown keys are rejected. You can send back the `data` of a response, \
 but three rules apply when you edit it:
 
-- Output-only keys are ignored, including `paused`. To pause a monitor or heartbeat, use its \
-`/pause` and `/resume` routes, `spec.paused`, or a monitor's `is_active`.
+- Output-only keys are ignored, and so is `paused` in a body with `id`. To pause a monitor or \
+heartbeat, send only `paused`, or set `spec.paused`. A `PATCH` with only output-only keys is rejected.
 - A monitor's `url`, `method` and `check_interval_seconds` repeat values of `spec`, and are rejected \
 if they contradict it. Send only `etag` and `spec`: \
 `jq '.data | {etag, spec} | .spec.interval_seconds = 60'`.

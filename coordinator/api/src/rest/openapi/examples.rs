@@ -44,7 +44,8 @@ pub(super) fn body(operation_id: &str) -> Option<Value> {
         "sendTestEmail" => json!({"to": "ops@example.com"}),
         "createSignInLink" => json!({"read_only": true}),
         "planConfig" | "applyConfig" => {
-            json!({"configuration": {"monitors": [{"name": "shop", "spec": {"http": http}}]}})
+            let monitors = json!([{"name": "shop", "spec": {"http": http}}]);
+            json!({"configuration": {"monitors": monitors}, "replace": true})
         }
         _ => return None,
     })

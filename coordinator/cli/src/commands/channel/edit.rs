@@ -145,7 +145,7 @@ async fn open_alert_warnings(stored: &v1::Channel, new: &Kind, client: &Client) 
             channels: vec![channel],
             ..Default::default()
         }),
-        prune: None,
+        ..Default::default()
     };
     // The update itself reports any error.
     let plan = client.configuration().plan(request).await;

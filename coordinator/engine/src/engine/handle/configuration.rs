@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tokio::sync::OwnedMutexGuard;
 use vigilmon_common::heartbeat::PingToken;
 use vigilmon_common::id::{ChannelId, RouteId};
 use vigilmon_common::name::{Name, Region};
@@ -94,6 +95,12 @@ impl Handle {
     #[must_use]
     pub fn compact_configuration(&self) -> CompactConfiguration {
         self.directory.read().compact_configuration()
+    }
+
+    /// Waits for the project's earlier applies. Each would make a concurrently computed plan stale.
+    #[doc(hidden)]
+    pub async fn lock_applies(&self) -> OwnedMutexGuard<()> {
+        Arc::clone(&self.project.applying).lock_owned().await
     }
 
     /// Plans the changes from `current` to `desired`. `earlier` has the problems that the caller
