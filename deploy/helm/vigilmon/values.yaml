@@ -123,11 +123,12 @@ agents:
   extraVolumes: []
   extraVolumeMounts: []
 
-# Creates monitors for Ingresses and HTTPRoutes, and heartbeats for CronJobs, that have `vigilmon.`
-# annotations. See docs/monitoring/discovery.md. The pod uses the coordinator's image.
+# Creates monitors for Ingresses, HTTPRoutes and IngressRoutes, and heartbeats for CronJobs, that
+# have `vigilmon.` annotations. See docs/monitoring/discovery.md. The pod uses the coordinator's
+# image.
 discovery:
   enabled: false
-  # Also monitors Ingresses and HTTPRoutes without annotations.
+  # Also monitors objects without annotations, except CronJobs.
   all: false
   # Namespaces to list, each with a Role. If empty, a ClusterRole allows listing all of them.
   namespaces: []

@@ -1,8 +1,6 @@
 //! Lists containers through the Docker Engine API, which Podman also serves. It never inspects a
 //! container, so it works through a proxy that hides their environment variables.
 
-mod traefik;
-
 use std::collections::{BTreeMap, HashSet};
 use std::ops::Range;
 use std::time::Duration;
@@ -11,13 +9,15 @@ use jiff::Timestamp;
 use serde::Deserialize;
 
 use super::http::Api;
-use super::source::{self, OBJECTS_MAX, Object, Source, Workload};
+use super::source::{self, Listing, OBJECTS_MAX, Object, Source, Transient, Workload};
+use super::traefik;
 use crate::failure::Failure;
 
 /// Podman's list omits the health status, but both servers can filter by it.
 const UNHEALTHY: &str = r#"{"health":["unhealthy"]}"#;
 /// The number of digits in the abbreviated ID of a container.
 const SHORT_ID: usize = 12;
+const PROJECT_LABEL: &str = "com.docker.compose.project";
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {
@@ -56,6 +56,33 @@ struct Container {
     labels: Option<BTreeMap<String, String>>,
 }
 
+impl Container {
+    fn label(&self, key: &str) -> Option<&str> {
+        self.labels.as_ref()?.get(key).map(String::as_str)
+    }
+
+    /// Its Compose project and service.
+    fn service(&self) -> Option<(String, String)> {
+        let service = self.label("com.docker.compose.service")?;
+        Some((self.label(PROJECT_LABEL)?.to_owned(), service.to_owned()))
+    }
+
+    /// The services that had to complete before it started, with their project.
+    fn prerequisites(&self) -> impl Iterator<Item = (String, String)> {
+        // Each entry has the form `SERVICE:CONDITION:RESTART`.
+        let entries = self.label("com.docker.compose.depends_on");
+        entries
+            .unwrap_or_default()
+            .split(',')
+            .filter_map(move |entry| {
+                let mut fields = entry.trim().split(':');
+                let (project, service) = (self.label(PROJECT_LABEL)?, fields.next()?);
+                let completes = fields.next()? == "service_completed_successfully";
+                completes.then(|| (project.to_owned(), service.to_owned()))
+            })
+    }
+}
+
 impl Docker {
     pub(super) fn new(args: &Args) -> Result<Self, Failure> {
         let api = Api::new(&args.api_url, None);
@@ -65,7 +92,7 @@ impl Docker {
 }
 
 impl Source for Docker {
-    async fn list(&self) -> Result<Vec<Object>, String> {
+    async fn list(&mut self) -> Result<Listing, String> {
         // Docker deprecates paths without a version and rejects old versions, so no fixed version
         // works everywhere. The server can be upgraded between two passes.
         let version: Version = self.api.get("/version", &[], None).await?;
@@ -77,22 +104,41 @@ impl Source for Docker {
         let query = [("all", "true"), ("filters", UNHEALTHY)];
         let unhealthy: Vec<Container> = self.api.get(&path, &query, None).await?;
         let unhealthy = unhealthy.into_iter().map(|it| it.id).collect();
-        Ok(objects(all, &unhealthy))
+        Ok(Listing {
+            objects: objects(all, &unhealthy),
+            notes: Vec::new(),
+        })
     }
 }
 
 /// While Compose recreates a container, two have the same name. The running one wins, then the newer.
 fn objects(mut containers: Vec<Container>, unhealthy: &HashSet<String>) -> Vec<Object> {
     containers.sort_by_key(|it| (it.state == "running", it.created));
+    let prerequisites: HashSet<_> = containers
+        .iter()
+        .flat_map(Container::prerequisites)
+        .collect();
     let by_name: BTreeMap<_, _> = containers
         .into_iter()
-        .filter_map(|container| object(container, unhealthy))
+        .filter_map(|container| object(container, unhealthy, &prerequisites))
         .map(|object| (object.name.clone(), object))
         .collect();
     by_name.into_values().collect()
 }
 
-fn object(container: Container, unhealthy: &HashSet<String>) -> Option<Object> {
+/// `None` for a container without a name, which is being removed.
+fn object(
+    container: Container,
+    unhealthy: &HashSet<String>,
+    prerequisites: &HashSet<(String, String)>,
+) -> Option<Object> {
+    let one_off = container.label("com.docker.compose.oneoff");
+    let transient = if one_off.is_some_and(|value| value.eq_ignore_ascii_case("true")) {
+        Some(Transient::OneOff)
+    } else {
+        let awaited = container.service().filter(|it| prerequisites.contains(it));
+        awaited.map(|_| Transient::Prerequisite)
+    };
     let failure = failure(&container, unhealthy);
     let labels = container.labels.unwrap_or_default();
     let configuration = labels.get("com.docker.compose.config-hash");
@@ -103,15 +149,11 @@ fn object(container: Container, unhealthy: &HashSet<String>) -> Option<Object> {
         uptime: uptime(&container.status).unwrap_or(Duration::ZERO..Duration::MAX),
         revision: container.image_id + configuration.map_or("", String::as_str),
     });
-    let one_off = labels.get("com.docker.compose.oneoff");
-    if one_off.is_some_and(|value| value.eq_ignore_ascii_case("true")) {
-        return None;
-    }
     // Each link to the container adds a name of the form `/OTHER/ALIAS`.
     let names = container.names.iter().flatten();
     let mut names = names.map(|name| name.trim_start_matches('/'));
     let mut name = names.find(|name| !name.contains('/'))?;
-    if labels.contains_key("com.docker.compose.project") {
+    if labels.contains_key(PROJECT_LABEL) {
         name = without_temporary_prefixes(name);
     }
     let routes = traefik::routes(&labels);
@@ -124,6 +166,7 @@ fn object(container: Container, unhealthy: &HashSet<String>) -> Option<Object> {
         routes: routes.unwrap_or_default(),
         settings: source::settings(labels),
         workload: Some(workload),
+        transient,
     })
 }
 
@@ -245,15 +288,35 @@ mod tests {
     }
 
     #[test]
-    fn names_exclude_links_and_one_off_containers() {
+    fn names_exclude_links_and_one_off_containers_are_transient() {
         let mut containers = ["db", "run", "gone", "0123456789ab_own"]
             .map(|name| container(name, "running", "Up 1 second"));
         containers[0]["Names"] = json!(["/web/database", "/db"]);
         containers[0]["Labels"] = json!({"com.docker.compose.oneoff": "False"});
         containers[1]["Labels"] = json!({"com.docker.compose.oneoff": "True"});
         containers[2]["Names"] = Value::Null;
-        let names: Vec<_> = list(&containers).into_iter().map(|it| it.name).collect();
-        assert_eq!(names, ["0123456789ab_own", "db"]);
+        let objects = list(&containers);
+        let names: Vec<_> = objects.iter().map(|it| (&*it.name, it.transient)).collect();
+        let run = ("run", Some(Transient::OneOff));
+        assert_eq!(names, [("0123456789ab_own", None), ("db", None), run]);
+    }
+
+    #[test]
+    fn only_a_service_whose_completion_its_own_project_awaits_is_a_prerequisite() {
+        let service = |project: &str, service: &str, depends_on: &str| {
+            let mut container = container(&format!("{project}-{service}"), "exited", "Exited (0)");
+            container["Labels"] = json!({PROJECT_LABEL: project,
+                "com.docker.compose.service": service, "com.docker.compose.depends_on": depends_on});
+            container
+        };
+        let depends_on = "db:service_healthy:false,migrate:service_completed_successfully:false,\
+            seed:service_completed_successfully,cache";
+        let mut containers = vec![service("a", "web", depends_on), service("b", "migrate", "")];
+        containers.extend(["db", "migrate", "seed", "cache"].map(|it| service("a", it, "")));
+        let mut objects = list(&containers);
+        objects.retain(|it| it.transient == Some(Transient::Prerequisite));
+        let names: Vec<_> = objects.into_iter().map(|it| it.name).collect();
+        assert_eq!(names, ["a-migrate", "a-seed"]);
     }
 
     #[test]

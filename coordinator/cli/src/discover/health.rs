@@ -1,7 +1,7 @@
 //! Decides which pings a pass sends. It performs no I/O.
 //!
 //! Heartbeats are matched with objects by their labels, so an object with an invalid annotation
-//! still pings its existing heartbeat.
+//! still pings its existing heartbeat. The heartbeat of a route follows its healthiest replica.
 
 mod container;
 mod cron_job;
@@ -88,6 +88,7 @@ impl Health {
     pub(super) fn pings<'a>(
         &mut self,
         objects: &[Object],
+        replicas: &HashMap<String, Vec<Owner>>,
         stored: &'a Inventory,
         listing: Range<Instant>,
         now: Timestamp,
@@ -112,7 +113,14 @@ impl Health {
                 let history = self.containers.entry(id.clone()).or_insert(history);
                 history.observe(container, heartbeat, &timing)
             };
-            let object = objects.get(&one.owner);
+            let replicas = replicas.get(name).into_iter().flatten();
+            let object = replicas
+                .chain([&one.owner])
+                .filter_map(|it| objects.get(it).copied());
+            let object = object.max_by_key(|it| match &it.workload {
+                Some(Workload::Container(it)) => Some((it.failure.is_none(), it.uptime.start)),
+                Some(Workload::CronJob(_)) | None => None,
+            });
             let signal = match object.and_then(|it| Some((it.created, it.workload.as_ref()?))) {
                 Some((_, Workload::Container(container))) => observe(Some(container)),
                 Some((created, Workload::CronJob(job))) => {

@@ -1,6 +1,7 @@
-//! Lists the Ingresses, HTTPRoutes and CronJobs of a cluster. It needs only the `list` verb.
+//! Lists the Ingresses, HTTPRoutes, IngressRoutes and CronJobs of a cluster. It needs only the
+//! `list` verb.
 //!
-//! Each page is reduced to [`Object`]s before the next one is requested, so memory use does not
+//! Each page is reduced to objects before the next one is requested, so memory use does not
 //! depend on the size of the manifests.
 
 mod resources;
@@ -10,14 +11,13 @@ mod tests;
 use std::collections::BTreeSet;
 use std::net::Ipv6Addr;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::Deserialize;
 use vigilmon_runtime::{environment, files};
 
-use self::resources::{CronJob, HttpRoute, Ingress, Item, Resource};
+use self::resources::{CronJob, HttpRoute, Ingress, IngressRoute, Item, Resource};
 use super::http::Api;
-use super::source::{OBJECTS_MAX, Object, Source};
+use super::source::{Listing, OBJECTS_MAX, Source};
 use crate::failure::{Failure, exit};
 
 const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
@@ -52,8 +52,8 @@ pub(super) struct Kubernetes {
     token_file: Option<PathBuf>,
     /// `/namespaces/NAME` for each namespace, or one empty string for the whole cluster.
     scopes: BTreeSet<String>,
-    /// Whether the optional resource has been listed, after which a 404 is an outage.
-    has_optional: AtomicBool,
+    /// The resources that have been listed in each scope. From then on, none of them is optional.
+    listed: BTreeSet<(&'static str, String)>,
 }
 
 /// `items` is required, so that an unrelated JSON response is not mistaken for an empty list.
@@ -99,24 +99,26 @@ impl Kubernetes {
             api,
             token_file: file(&args.api_token_file, "token"),
             scopes,
-            has_optional: AtomicBool::new(false),
+            listed: BTreeSet::new(),
         })
     }
 
     /// Appends all objects of one resource in one scope, using the first version that is served.
     async fn append<R: Resource>(
-        &self,
+        &mut self,
         scope: &str,
         token: Option<&str>,
-        objects: &mut Vec<Object>,
+        listing: &mut Listing,
     ) -> Result<(), String> {
+        let Listing { objects, notes } = listing;
+        let key = (R::PLURAL, scope.to_owned());
         let start = objects.len();
         let mut versions = R::VERSIONS;
         let mut next = String::new();
         let mut restarted = false;
         for _ in 0..REQUESTS_MAX {
             let Some((version, older)) = versions.split_first() else {
-                return match self.has_optional.load(Ordering::Relaxed) {
+                return match self.listed.contains(&key) {
                     true => Err(format!(
                         "the API server now returns 404 for {}; if you removed their CRD, restart \
                          discovery",
@@ -135,6 +137,14 @@ impl Kubernetes {
                 Err(error) => {
                     match error.status {
                         Some(404) if R::OPTIONAL && next.is_empty() => versions = older,
+                        Some(403) if R::MAY_BE_FORBIDDEN && !self.listed.contains(&key) => {
+                            notes.push(format!(
+                                "{} are skipped, because GET {path} is forbidden; if you use \
+                                 them, allow `list` in discovery's role",
+                                R::PLURAL
+                            ));
+                            return Ok(());
+                        }
                         // The token expired. The response offers another one, but that would
                         // continue in a different snapshot.
                         Some(410) if !restarted => {
@@ -147,8 +157,8 @@ impl Kubernetes {
                     continue;
                 }
             };
-            self.has_optional.fetch_or(R::OPTIONAL, Ordering::Relaxed);
-            objects.extend(page.items.into_iter().filter_map(Item::into_object));
+            self.listed.insert(key.clone());
+            objects.extend(page.items.into_iter().map(Item::into_object));
             if objects.len() > OBJECTS_MAX {
                 return Err(format!(
                     "the cluster has more than {OBJECTS_MAX} objects; select fewer with --namespace"
@@ -167,20 +177,23 @@ impl Kubernetes {
 }
 
 impl Source for Kubernetes {
-    async fn list(&self) -> Result<Vec<Object>, String> {
+    async fn list(&mut self) -> Result<Listing, String> {
         // The kubelet replaces the token before it expires.
         let token = self.token_file.as_deref().map(|path| {
             files::value(path).map_err(|error| format!("cannot read {}: {error}", path.display()))
         });
         let token = token.transpose()?;
         let token = token.as_deref();
-        let mut objects = Vec::new();
-        for scope in &self.scopes {
-            self.append::<Ingress>(scope, token, &mut objects).await?;
-            self.append::<HttpRoute>(scope, token, &mut objects).await?;
-            self.append::<CronJob>(scope, token, &mut objects).await?;
+        let mut listing = Listing::default();
+        for scope in self.scopes.clone() {
+            self.append::<Ingress>(&scope, token, &mut listing).await?;
+            self.append::<HttpRoute>(&scope, token, &mut listing)
+                .await?;
+            self.append::<CronJob>(&scope, token, &mut listing).await?;
+            self.append::<IngressRoute>(&scope, token, &mut listing)
+                .await?;
         }
-        Ok(objects)
+        Ok(listing)
     }
 }
 

@@ -1,7 +1,10 @@
 //! Maps an object to the monitors or the heartbeat that it defines. It performs no I/O and does not
-//! compare objects with each other.
+//! resolve conflicts between objects.
 
-use std::collections::HashMap;
+mod notes;
+mod shadowing;
+
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use aws_lc_rs::digest::{SHA256, digest};
@@ -12,7 +15,8 @@ use vigilmon_common::{duration, scalar};
 use vigilmon_proto::keys::{HEARTBEAT, MONITOR};
 use vigilmon_proto::v1;
 
-use super::source::{CronJob, Object, Route, Workload, shortest};
+use self::shadowing::Prefixes;
+use super::source::{CronJob, Object, Route, Transient, Workload, shortest};
 use crate::configuration::{Defaults, Keys, OBJECT_LABEL, SOURCE_LABEL};
 
 const NAMESPACE_LABEL: &str = "namespace";
@@ -26,6 +30,17 @@ const OWN_PASSES: u32 = 4;
 const CONTAINER_PASSES: u32 = 6;
 /// The annotations that are not configuration keys.
 const OWN_KEYS: [&str; 3] = ["enable", "name", "path"];
+/// The keys that a route's heartbeat shares with its monitor.
+const ALERTING_KEYS: [&str; 6] = [
+    "notify",
+    "severity",
+    "labels",
+    "label",
+    "description",
+    "runbook_url",
+];
+/// A container without labels that ends sooner was a command, not a service.
+const SERVICE_AGE: Duration = Duration::from_mins(2);
 
 /// Identifies the object from which a monitor is derived. It is stored in the monitor's labels.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -78,17 +93,27 @@ pub(super) struct Definition {
     pub(super) is_heartbeat: bool,
     /// An encoded `Configuration` with only this definition. The decoded message is ten times as large.
     pub(super) encoded: Vec<u8>,
-    /// If false, the definition only applies to a monitor that already exists.
-    pub(super) may_create: bool,
+    /// If set, the definition only applies to a monitor that already exists.
+    pub(super) delay: Option<Delay>,
     /// The address that a monitor checks. It is empty for a heartbeat.
     pub(super) target: String,
     origin: Origin,
 }
 
+/// Why a monitor is not created yet.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Delay {
+    MinAge,
+    NotRunning,
+    ServiceAge,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Origin {
     /// The name is derived from a host, which several objects can serve.
-    Host,
+    Host {
+        is_annotated: bool,
+    },
     /// The schedule is that of a CronJob.
     Schedule,
     Other,
@@ -97,9 +122,27 @@ enum Origin {
 impl Definition {
     /// Whether this monitor also checks what `other`, which has the same name, would check.
     pub(super) fn covers(&self, other: &Self) -> bool {
+        let shares_route = match (self.origin, other.origin) {
+            (Origin::Host { is_annotated: a }, Origin::Host { is_annotated: b }) => {
+                let path = |it: &Self| it.host_and_path().map(|(_, path)| path.to_owned());
+                self.is_heartbeat == other.is_heartbeat && (!(a && b) || path(self) == path(other))
+            }
+            _ => false,
+        };
         self.owner == other.owner
-            || self.origin == Origin::Host && other.origin == Origin::Host
+            || shares_route
             || !self.is_heartbeat && self.target == other.target
+    }
+
+    pub(super) const fn may_create(&self) -> bool {
+        self.delay.is_none()
+    }
+
+    /// `None` unless the target is an HTTP URL.
+    fn host_and_path(&self) -> Option<(&str, &str)> {
+        let rest = self.target.strip_prefix("https://");
+        let rest = rest.or(self.target.strip_prefix("http://"))?;
+        Some(rest.split_at(rest.find(['/', ':', '?']).unwrap_or(rest.len())))
     }
 
     /// The annotation or field of the object that sets a key.
@@ -124,6 +167,12 @@ pub(super) struct Desired {
     /// The names that invalid objects would define. These monitors are kept, even if their previous
     /// object is gone.
     pub(super) retained: Vec<String>,
+    /// The containers that serve a route, by the name of its heartbeat.
+    pub(super) replicas: HashMap<String, Vec<Owner>>,
+    /// Probable mistakes in valid objects.
+    pub(super) notes: Vec<String>,
+    /// Why objects or routes define nothing. Only a dry run prints these.
+    pub(super) skipped: Vec<String>,
 }
 
 pub(super) struct Mapping {
@@ -152,45 +201,87 @@ impl Mapping {
                 Err(problem) => desired.invalid.push((self.itself(), problem)),
             }
         }
+        let prefixes = Prefixes::of(objects);
         let mut objects: Vec<&Object> = objects.iter().collect();
         objects.sort_by_key(|it| {
             let identity = (&it.namespace, &it.name, it.kind);
             (it.settings.is_empty(), it.created, identity)
         });
         for object in objects {
-            let is_cron_job = matches!(object.workload, Some(Workload::CronJob(_)));
-            if object.settings.is_empty() && (!self.all || is_cron_job) {
-                continue;
-            }
-            let enabled = object.settings.get("enable").map(|it| scalar::truth(it));
-            let defined = match (enabled, &object.error) {
-                (Some(Ok(false)), _) => {
-                    desired.disabled.push(Owner::of(object));
-                    continue;
-                }
-                (Some(Err(_)), _) => Err("vigilmon.enable: expected true or false".to_owned()),
-                (_, Some(error)) => Err(error.clone()),
-                (_, None) => self
-                    .define(object, now)
-                    .map_err(|it| format!("vigilmon.{it}")),
-            };
-            if matches!(&object.workload, Some(Workload::Container(it)) if it.failure.is_some()) {
-                desired.failing.push(Owner::of(object));
-            }
-            match defined {
-                Ok(definitions) => desired.definitions.extend(definitions),
-                Err(problem) => {
-                    desired.invalid.push((Owner::of(object), problem));
-                    match object.settings.get("name") {
-                        Some(name) => desired.retained.push(name.clone()),
-                        None => desired
-                            .retained
-                            .extend(hosts(&object.routes).iter().map(route_name)),
-                    }
-                }
+            if self.all || !object.settings.is_empty() {
+                self.add(object, &prefixes, now, &mut desired);
             }
         }
         desired
+    }
+
+    /// Adds what a selected object defines, or why it defines nothing.
+    fn add(
+        &self,
+        object: &Object,
+        prefixes: &Prefixes,
+        now: jiff::Timestamp,
+        desired: &mut Desired,
+    ) {
+        let owner = Owner::of(object);
+        let enabled = object.settings.get("enable").map(|it| scalar::truth(it));
+        let is_plain = object.settings.is_empty();
+        let exclusion = match (object.transient, &object.workload) {
+            (Some(Transient::Solver), _) => Some("it solves an ACME challenge"),
+            (Some(Transient::OneOff), _) => Some("it belongs to `docker compose run`"),
+            (Some(Transient::Prerequisite), _) if is_plain => {
+                desired.disabled.push(owner.clone());
+                Some("another Compose service waits for it to complete")
+            }
+            (_, Some(Workload::CronJob(_))) if is_plain => {
+                Some("a CronJob needs the annotation vigilmon.enable")
+            }
+            _ if matches!(enabled, Some(Ok(false))) => {
+                desired.disabled.push(owner.clone());
+                Some("vigilmon.enable is false")
+            }
+            _ => None,
+        };
+        if let Some(reason) = exclusion {
+            desired
+                .skipped
+                .push(format!("{owner} is skipped, because {reason}"));
+            return;
+        }
+        let shadowed = prefixes.shadowed(object);
+        let defined = match (enabled, &object.error) {
+            (Some(Err(_)), _) => Err("vigilmon.enable: expected true or false".to_owned()),
+            (_, Some(error)) => Err(error.clone()),
+            (_, None) => self
+                .define(object, now)
+                .and_then(|it| self.with_route_heartbeats(it, object, &shadowed, now))
+                .map_err(|it| format!("vigilmon.{it}")),
+        };
+        for route in &shadowed {
+            let replicas = desired.replicas.entry(self.route_heartbeat_name(route));
+            replicas.or_default().push(owner.clone());
+        }
+        if matches!(&object.workload, Some(Workload::Container(it)) if it.failure.is_some()) {
+            desired.failing.push(owner.clone());
+        }
+        match defined {
+            Ok(definitions) => {
+                desired.notes.extend(notes::mistakes(object, &definitions));
+                desired
+                    .skipped
+                    .extend(notes::omissions(object, &definitions));
+                desired.definitions.extend(definitions);
+            }
+            Err(problem) => {
+                desired.invalid.push((owner, problem));
+                let retained = &mut desired.retained;
+                match object.settings.get("name") {
+                    Some(name) => retained.push(name.clone()),
+                    None => retained.extend(hosts(&object.routes).iter().map(route_name)),
+                }
+                retained.extend(shadowed.iter().map(|it| self.route_heartbeat_name(it)));
+            }
+        }
     }
 
     fn own_name(&self) -> String {
@@ -206,7 +297,7 @@ impl Mapping {
         ];
         let keys = self.defaults.heartbeat.with(&Keys::parse(&HEARTBEAT, own)?);
         let spec = Spec::Heartbeat(Box::new(keys.message()));
-        self.definition(self.own_name(), self.itself(), spec, true, Origin::Other)
+        self.definition(self.own_name(), self.itself(), spec, None, Origin::Other)
     }
 
     /// The error starts with the key.
@@ -223,8 +314,7 @@ impl Mapping {
             Workload::Container(_) => hosts.is_empty() && !has_check,
             Workload::CronJob(_) => true,
         });
-        let age = now.duration_since(object.created);
-        let mut may_create = Duration::try_from(age).unwrap_or_default() >= self.min_age;
+        let delay = self.delay(object, workload.is_some(), now);
 
         let mut specs = Vec::new();
         let mut uses_hosts = false;
@@ -232,8 +322,7 @@ impl Mapping {
             if !self.heartbeats {
                 return Ok(Vec::new());
             }
-            may_create &= !matches!(workload, Workload::Container(it) if !it.running);
-            specs.push((self.name(object), self.heartbeat(object, workload)?));
+            specs.push((self.name(object), self.heartbeat(workload, keys(object))?));
         } else {
             let annotations = Keys::parse(&MONITOR, keys(object))?;
             let is_http = annotations.choice().is_none_or(|kind| kind == "http");
@@ -263,17 +352,69 @@ impl Mapping {
             .any(|key| setting(key).is_some());
         let origin = match workload {
             Some(Workload::CronJob(_)) if !sets_schedule => Origin::Schedule,
-            _ if uses_hosts && name.is_none() => Origin::Host,
+            _ if uses_hosts && name.is_none() => Origin::Host {
+                is_annotated: !object.settings.is_empty(),
+            },
             _ => Origin::Other,
         };
         let define = |(derived, spec)| match name.clone().unwrap_or(derived) {
             name if name == self.own_name() => Err(format!("name: `{name}` is reserved")),
-            name => self.definition(name, Owner::of(object), spec, may_create, origin),
+            name => self.definition(name, Owner::of(object), spec, delay, origin),
         };
         specs.into_iter().map(define).collect()
     }
 
-    fn heartbeat(&self, object: &Object, workload: &Workload) -> Result<Spec, String> {
+    /// Adds a heartbeat for each checked route in `shadowed`. The monitor does not depend on it,
+    /// because a failure of discovery would then hold the monitor's alerts.
+    fn with_route_heartbeats(
+        &self,
+        mut definitions: Vec<Definition>,
+        object: &Object,
+        shadowed: &[Route],
+        now: jiff::Timestamp,
+    ) -> Result<Vec<Definition>, String> {
+        let Some(workload) = object.workload.as_ref().filter(|_| self.heartbeats) else {
+            return Ok(definitions);
+        };
+        let checked = checked_hosts(&definitions);
+        let delay = self.delay(object, true, now);
+        let origin = Origin::Host {
+            is_annotated: !object.settings.is_empty(),
+        };
+        for route in shadowed.iter().filter(|it| checked.contains(&it.host)) {
+            let alerting = keys(object).filter(|&(path, _)| {
+                ALERTING_KEYS.contains(&path.split_once('.').map_or(path, |(key, _)| key))
+            });
+            let spec = self.heartbeat(workload, alerting)?;
+            let name = self.route_heartbeat_name(route);
+            definitions.push(self.definition(name, Owner::of(object), spec, delay, origin)?);
+        }
+        Ok(definitions)
+    }
+
+    fn route_heartbeat_name(&self, route: &Route) -> String {
+        name(&format!("{}.{}", self.source, route_name(route)))
+    }
+
+    fn delay(&self, object: &Object, is_heartbeat: bool, now: jiff::Timestamp) -> Option<Delay> {
+        let age = Duration::try_from(now.duration_since(object.created)).unwrap_or_default();
+        let is_plain = object.settings.is_empty();
+        match &object.workload {
+            Some(Workload::Container(it)) if !it.running && (is_heartbeat || is_plain) => {
+                Some(Delay::NotRunning)
+            }
+            Some(Workload::Container(_)) if is_heartbeat && is_plain && age < SERVICE_AGE => {
+                Some(Delay::ServiceAge)
+            }
+            _ => (age < self.min_age).then_some(Delay::MinAge),
+        }
+    }
+
+    fn heartbeat<'a>(
+        &self,
+        workload: &Workload,
+        annotations: impl Iterator<Item = (&'a str, &'a str)>,
+    ) -> Result<Spec, String> {
         // The defaults file overrides `base`, but not `derived`.
         let mut base = vec![("alarm_before_first_ping", "true".to_owned())];
         let mut derived = Vec::new();
@@ -306,7 +447,7 @@ impl Mapping {
         let keys = parse(&base)?
             .with(&self.defaults.heartbeat)
             .with(&parse(&derived)?)
-            .with(&Keys::parse(&HEARTBEAT, keys(object))?);
+            .with(&Keys::parse(&HEARTBEAT, annotations)?);
         let mut spec = keys.message();
         spec.depends_on.push(self.own_name());
         Ok(Spec::Heartbeat(Box::new(spec)))
@@ -325,7 +466,7 @@ impl Mapping {
         name: String,
         owner: Owner,
         spec: Spec,
-        may_create: bool,
+        delay: Option<Delay>,
         origin: Origin,
     ) -> Result<Definition, String> {
         // The coordinator returns names in their normalized form.
@@ -372,7 +513,7 @@ impl Mapping {
             owner,
             is_heartbeat: configuration.monitors.is_empty(),
             encoded,
-            may_create,
+            delay,
             target,
             origin,
         })
@@ -385,22 +526,32 @@ fn keys(object: &Object) -> impl Iterator<Item = (&str, &str)> {
     all.filter(|(key, _)| !OWN_KEYS.contains(key))
 }
 
+/// The hosts to which these definitions send HTTP requests.
+fn checked_hosts(definitions: &[Definition]) -> HashSet<String> {
+    let targets = definitions.iter().filter_map(Definition::host_and_path);
+    targets.map(|(host, _)| host.to_lowercase()).collect()
+}
+
 /// One route for each host that is not a wildcard, with the host's shortest literal path.
 fn hosts(routes: &[Route]) -> Vec<Route> {
     let mut hosts: Vec<Route> = Vec::new();
     let mut indexes = HashMap::new();
     for route in routes {
-        let host = route.host.trim().trim_end_matches('.').to_lowercase();
-        if host.is_empty() || host.contains('*') {
+        let Some(host) = route.literal_host() else {
             continue;
-        }
+        };
         let index = *indexes.entry(host.clone()).or_insert(hosts.len());
         if index == hosts.len() {
-            let (path, https) = (None, false);
-            hosts.push(Route { host, path, https });
+            hosts.push(Route {
+                host,
+                path: None,
+                is_below_root: true,
+                https: false,
+            });
         }
         let merged = &mut hosts[index];
         merged.https |= route.https;
+        merged.is_below_root &= route.is_below_root;
         let paths = merged.path.iter().chain(&route.path).map(String::as_str);
         merged.path = shortest(paths.filter(|path| path.starts_with('/')));
     }

@@ -23,7 +23,7 @@ use self::mapping::Mapping;
 use self::pings::Pinger;
 use self::reconcile::{Reconciler, Report};
 use self::selection::Absences;
-use self::source::Source;
+use self::source::{Listing, Source};
 use crate::client::Client;
 use crate::commands::print_steps;
 use crate::configuration::Defaults;
@@ -40,6 +40,7 @@ mod pings;
 mod reconcile;
 mod selection;
 mod source;
+mod traefik;
 
 /// Leaves room for the namespace and the object in names.
 const SOURCE_MAX: usize = 40;
@@ -48,7 +49,7 @@ const DEFAULTS_BYTES_MAX: u64 = 1024 * 1024;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum DiscoverCommand {
-    /// Create monitors from Ingresses, HTTPRoutes and CronJobs
+    /// Create monitors from Ingresses, HTTPRoutes, IngressRoutes and CronJobs
     #[command(after_help = "Examples:\n  \
         vigilmon discover kubernetes --source prod --all\n  \
         vigilmon discover kubernetes --source prod --dry-run \\\n    \
@@ -120,14 +121,14 @@ pub(crate) async fn run(
     let work = Box::pin(async {
         match command {
             DiscoverCommand::Kubernetes(args) => {
-                let source = kubernetes::Kubernetes::new(&args.api)?;
+                let mut source = kubernetes::Kubernetes::new(&args.api)?;
                 let discovery = Discovery::new(&args.options, args.min_age, context, format)?;
-                discovery.run(&source).await
+                discovery.run(&mut source).await
             }
             DiscoverCommand::Docker(args) => {
-                let source = docker::Docker::new(&args.api)?;
+                let mut source = docker::Docker::new(&args.api)?;
                 let discovery = Discovery::new(&args.options, Duration::ZERO, context, format)?;
-                discovery.run(&source).await
+                discovery.run(&mut source).await
             }
         }
     });
@@ -195,7 +196,7 @@ impl<'a> Discovery<'a> {
         })
     }
 
-    async fn run(mut self, source: &impl Source) -> Result<u8, Failure> {
+    async fn run(mut self, source: &mut impl Source) -> Result<u8, Failure> {
         let is_single = self.options.once || self.options.dry_run;
         let mut ticks = tokio::time::interval(self.options.every);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -230,7 +231,7 @@ impl<'a> Discovery<'a> {
         }
     }
 
-    async fn pass(&mut self, source: &impl Source, report: &mut Report) -> Result<(), Failure> {
+    async fn pass(&mut self, source: &mut impl Source, report: &mut Report) -> Result<(), Failure> {
         // The token can be rotated between passes.
         let context = self.context.resolve()?;
         let client = Client::connect(&context).await?;
@@ -247,7 +248,7 @@ impl<'a> Discovery<'a> {
             started..clock::by_timers().into_std(),
             jiff::Timestamp::now(),
         );
-        let mut objects =
+        let Listing { mut objects, notes } =
             objects.map_err(|error| Failure::new(exit::FAILED, error, "no monitor was changed"))?;
         let desired = self.mapping.desired(&objects, now);
         // Only the pings still need objects.
@@ -255,8 +256,11 @@ impl<'a> Discovery<'a> {
         objects.shrink_to_fit();
         self.reconciler.absences.observe(&desired);
         let stored = self.reconciler.run(&client, &desired, true, report).await?;
+        report.notes.extend(notes);
         if !self.options.once && !self.options.dry_run {
-            let pings = self.health.pings(&objects, &stored, listing, now);
+            let pings = self
+                .health
+                .pings(&objects, &desired.replicas, &stored, listing, now);
             let pings = self.pinger.run(&client, context.ca.as_deref(), &pings);
             report.problems.extend(pings.await);
         }

@@ -75,6 +75,9 @@ impl Reconciler {
             report.absent = absent.map(str::to_owned).collect();
             report.unchanged = plan.unchanged;
             report.notes = selection.notes();
+            if self.dry_run {
+                report.notes.extend(selection.account(&chosen));
+            }
             report.problems = selection.problems;
             removals.extend(selection.replacing.keys());
 
@@ -92,14 +95,6 @@ impl Reconciler {
                     .steps
                     .extend(selection.replacing.values().map(create));
                 report.steps.extend(plan.steps);
-                let changed: BTreeSet<_> = report.steps.iter().map(|step| &step.name).collect();
-                let all = chosen.iter().chain(selection.replacing.values());
-                for one in all.filter(|it| changed.contains(&it.name)) {
-                    report.notes.push(match one.is_heartbeat {
-                        true => format!("{} monitors {}", one.name, one.owner),
-                        false => format!("{} checks {} for {}", one.name, one.target, one.owner),
-                    });
-                }
                 return Ok(Inventory::new());
             }
             if !removals.is_empty() {

@@ -1,6 +1,8 @@
 //! Decides which definitions to apply and which stored monitors no object defines. It performs no
 //! I/O.
 
+mod accounting;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::time::{Duration, Instant};
 
@@ -103,8 +105,8 @@ impl<'a> Selection<'a> {
             let applies = match stored {
                 Some(stored) if self.is_frozen(stored) || !stored.accepts(one) => false,
                 Some(stored) if stored.is_heartbeat() == one.is_heartbeat => true,
-                Some(_) => one.may_create && !self.failing.contains(&one.owner),
-                None => one.may_create && !self.foreign.contains(&*one.name),
+                Some(_) => one.may_create() && !self.failing.contains(&one.owner),
+                None => one.may_create() && !self.foreign.contains(&*one.name),
             };
             if !applies || self.invalid.contains(&one.owner) || !names.insert(&one.name) {
                 continue;
@@ -202,18 +204,6 @@ impl<'a> Selection<'a> {
             .filter(|(_, it)| !self.failing.contains(&it.owner))
             .map(|(name, it)| (name.as_str(), disabled.contains(&it.owner)))
             .collect()
-    }
-
-    /// Explains why selected objects have no monitor, although they are valid.
-    pub(super) fn notes(&self) -> Vec<String> {
-        let definitions = self.desired.definitions.iter();
-        let waiting =
-            definitions.filter(|it| !it.may_create && !self.stored.contains_key(&it.name));
-        let waiting = waiting.map(|it| match it.owner.is_container() {
-            true => format!("{} is skipped until it runs", it.owner),
-            false => format!("{} is skipped until it reaches --min-age", it.owner),
-        });
-        waiting.collect()
     }
 
     fn reject(&mut self, owner: &'a Owner, problem: &str) {

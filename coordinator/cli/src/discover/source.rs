@@ -14,7 +14,14 @@ pub(super) const OBJECTS_MAX: usize = 10_000;
 
 pub(super) trait Source {
     /// Lists all objects, whether or not they are annotated. A partial listing is an error.
-    async fn list(&self) -> Result<Vec<Object>, String>;
+    async fn list(&mut self) -> Result<Listing, String>;
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Listing {
+    pub(super) objects: Vec<Object>,
+    /// The optional resources that could not be listed.
+    pub(super) notes: Vec<String>,
 }
 
 /// Annotations or labels, without their prefix.
@@ -22,7 +29,7 @@ pub(super) type Settings = BTreeMap<String, String>;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Object {
-    /// `ingress`, `httproute`, `cronjob` or `container`.
+    /// `ingress`, `httproute`, `ingressroute`, `cronjob` or `container`.
     pub(super) kind: &'static str,
     pub(super) namespace: Option<String>,
     pub(super) name: String,
@@ -33,14 +40,37 @@ pub(super) struct Object {
     pub(super) workload: Option<Workload>,
     /// Why the routes are unknown. It makes the object invalid.
     pub(super) error: Option<String>,
+    pub(super) transient: Option<Transient>,
+}
+
+/// Why an object is not a permanent service.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Transient {
+    /// cert-manager created it for an ACME challenge.
+    Solver,
+    /// A container of `docker compose run`, which inherits the labels of its service.
+    OneOff,
+    /// Another Compose service waits for it to complete. Only its own labels opt it in.
+    Prerequisite,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Route {
+    /// Empty if the route specifies none.
     pub(super) host: String,
     /// `None` for a pattern.
     pub(super) path: Option<String>,
+    /// Whether it has no literal path, and does not serve `/` either.
+    pub(super) is_below_root: bool,
     pub(super) https: bool,
+}
+
+impl Route {
+    /// The host in lowercase, unless it is missing or a wildcard.
+    pub(super) fn literal_host(&self) -> Option<String> {
+        let host = self.host.trim().trim_end_matches('.').to_lowercase();
+        (!host.is_empty() && !host.contains('*')).then_some(host)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -86,4 +116,17 @@ pub(super) fn settings(all: impl IntoIterator<Item = (String, String)>) -> Setti
 pub(super) fn shortest<'a>(paths: impl Iterator<Item = &'a str>) -> Option<String> {
     let path = paths.min_by_key(|path| (path.len(), *path));
     path.map(str::to_owned)
+}
+
+/// Whether a path pattern is a catch-all, such as `/*` or `/(.*)`. Each proxy has its own syntax, so
+/// this only looks for text that a path must contain.
+pub(super) fn matches_root(pattern: &str) -> bool {
+    // Traefik 2 names its patterns, as in `/{path:.*}`.
+    let named = pattern.strip_prefix("/{").and_then(|it| it.split_once(':'));
+    let pattern = named.map_or(pattern, |(_, rest)| rest);
+    // A negative lookahead requires no text.
+    let (start, rest) = pattern.split_once("(?!").unwrap_or((pattern, ""));
+    let end = rest.split_once(')').map_or(rest, |(_, end)| end);
+    let mut characters = start.chars().chain(end.chars());
+    !characters.any(|it| it.is_alphanumeric() || it == '+')
 }

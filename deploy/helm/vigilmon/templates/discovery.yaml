@@ -23,6 +23,7 @@ metadata:
 rules:
   - {apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [list]}
   - {apiGroups: [gateway.networking.k8s.io], resources: [httproutes], verbs: [list]}
+  - {apiGroups: [traefik.io], resources: [ingressroutes], verbs: [list]}
   - {apiGroups: [batch], resources: [cronjobs], verbs: [list]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -112,6 +112,8 @@ fn discovered_objects_are_monitored_until_they_are_deleted() {
     create(&mut cluster, &[http_route()]);
     wait_for_monitors(&mut cluster, &["shop.default.svc-api"]);
 
+    assert_dry_run_accounts_for_every_object(&mut cluster);
+
     // A release without a coordinator, with the same name in another namespace.
     let remote = documented("yaml", "source: staging");
     let remote = remote.replace("grpc.vigilmon.example.com", "vigilmon.vigilmon.svc");
@@ -134,11 +136,82 @@ fn discovered_objects_are_monitored_until_they_are_deleted() {
     }
 }
 
-const LIST_ONLY: [&str; 3] = [
+const LIST_ONLY: [&str; 4] = [
     "cronjobs.batch [] [] [list]",
     "httproutes.gateway.networking.k8s.io [] [] [list]",
     "ingresses.networking.k8s.io [] [] [list]",
+    "ingressroutes.traefik.io [] [] [list]",
 ];
+
+/// The annotated objects are paused, so that nothing checks their hosts.
+fn assert_dry_run_accounts_for_every_object(cluster: &mut Cluster) {
+    let mut definition = http_route_definition();
+    definition["metadata"] = json!({"name": "ingressroutes.traefik.io"});
+    definition["spec"]["group"] = json!("traefik.io");
+    definition["spec"]["names"] = json!({"kind": "IngressRoute", "plural": "ingressroutes"});
+    definition["spec"]["versions"][0]["name"] = json!("v1alpha1");
+    create(cluster, &[definition]);
+    cluster.run("kubectl wait --for=condition=Established --timeout=3m -f objects.json");
+
+    let paused = json!({"vigilmon.paused": "true"});
+    let pattern = |name: &str, path: &str, annotations: &Value| {
+        let mut object = ingress(name, "paths.test", annotations);
+        let entry = &mut object["spec"]["rules"][0]["http"]["paths"][0];
+        entry["path"] = json!(path);
+        entry["pathType"] = json!("ImplementationSpecific");
+        object
+    };
+    let health = json!({"vigilmon.paused": "true", "vigilmon.path": "/api/health"});
+    let traefik = json!({"traefik.ingress.kubernetes.io/router.tls": "true"});
+    let alb = json!({"alb.ingress.kubernetes.io/listen-ports": r#"[{"HTTPS": 443}]"#});
+    let route = json!({
+        "apiVersion": "traefik.io/v1alpha1",
+        "kind": "IngressRoute",
+        "metadata": {"name": "route", "annotations": paused},
+        "spec": {"entryPoints": ["https"], "routes": [{"match": "Host(`route.test`)"}]},
+    });
+    let mut job = cron_job();
+    job["metadata"]["name"] = json!("zoned");
+    job["spec"]["schedule"] = json!("22 * * * *");
+    job["spec"]["suspend"] = json!(true);
+    let objects = [
+        ingress("a-root", "paths.test", &paused),
+        pattern("api", "/api(/|$)(.*)", &health),
+        pattern("orders", "/orders/*", &paused),
+        ingress("traefik", "traefik.test", &traefik),
+        ingress("alb", "alb.test", &alb),
+        ingress("hostless", "", &json!({})),
+        route,
+        job,
+    ];
+    create(cluster, &objects);
+    let status = json!({"status": {"lastScheduleTime": "2021-01-01T00:52:00Z"}});
+    cluster.run(&format!(
+        "kubectl patch cronjob zoned --subresource status --type merge -p '{status}'"
+    ));
+    // The chart's role allows listing IngressRoutes.
+    wait_for_monitors(
+        cluster,
+        &["paths.test", "route.test", "shop.default.svc-api"],
+    );
+
+    let preview = example("--dry-run").replace("--source prod", "--source kubernetes --min-age 0s");
+    let preview = preview.trim_end();
+    // The conflict makes it exit with 1.
+    let preview = cluster.run(&format!("{WORKSTATION}\n{preview} || true"));
+    for expected in [
+        "ingress default/api: monitor `paths.test` already exists",
+        "ingress default/orders has no literal path on paths.test",
+        "checks https://traefik.test/ for ingress default/traefik",
+        "checks https://alb.test/ for ingress default/alb",
+        "checks https://route.test/ for ingressroute default/route",
+        "ingress default/hostless is skipped, because it has no host",
+        "cronjob default/zoned has no spec.timeZone",
+    ] {
+        assert!(preview.contains(expected), "{expected}: {preview}");
+    }
+    cluster.run("kubectl delete -f objects.json");
+}
 
 /// The command on the page about discovery that contains `marker`.
 fn example(marker: &str) -> String {

@@ -12,6 +12,7 @@ const DISCOVERY: &str = "vigilmon-discovery-discovery-1";
 const SHOP: &str = "shop.example.com";
 const WORKER: &str = "docker.app-worker-1";
 const FLAKY: &str = "docker.flaky";
+const ROUTE: &str = "docker.paths.test-api";
 const OWN: &str = "discovery-docker";
 
 /// The tests have no registry, so this system's nginx replaces the proxy's image.
@@ -43,6 +44,31 @@ LABELS
     entrypoint: [sh, -c, 'trap \"exit 3\" TERM; sleep 600 & wait']
     network_mode: none
     healthcheck: {test: [CMD, test, '!', -e, /tmp/broken], retries: 1, start_period: 1ms}
+";
+
+/// Only `api` is selected, and its HTTP monitor is paused.
+const NEIGHBORS: &str = "
+x-idle: &idle
+  image: vigilmon
+  entrypoint: [sh, -c, 'sleep 600']
+  network_mode: none
+  stop_signal: SIGKILL
+  healthcheck: {disable: true}
+services:
+  migrate:
+    <<: *idle
+    entrypoint: [sh, -c, 'exit 0']
+  front:
+    <<: *idle
+    depends_on: {migrate: {condition: service_completed_successfully}}
+    labels:
+      traefik.http.routers.front.rule: Host(`paths.test`)
+      traefik.http.routers.front.entrypoints: https
+  api:
+    <<: *idle
+    labels:
+      traefik.http.routers.api.rule: Host(`paths.test`) && PathPrefix(`/api`)
+      vigilmon.paused: 'true'
 ";
 
 fn write(host: &Host, name: &str, text: &str) {
@@ -144,19 +170,6 @@ fn containers_are_discovered_alert_when_they_break_and_are_removed_after_the_gra
     assert!(severities.contains(&"warning".to_owned()), "{severities:?}");
     assert_proxy_only_lists(&host);
 
-    // Without the proxy, and for the containers without labels.
-    let preview = host.sh(&format!(
-        ". discovery/.env; {} discover docker --source docker --all --dry-run \
-         --api-url $DOCKER_HOST --endpoint https://localhost:8441 --ca discovery/ca.pem \
-         --token $VIGILMON_TOKEN",
-        programs::vigilmon("vigilmon").display()
-    ));
-    assert!(
-        preview.contains(&format!("docker.{DISCOVERY}")),
-        "{preview}"
-    );
-    assert!(!preview.contains("worker-run"), "{preview}");
-
     host.sh("docker exec app-shop-1 rm /tmp/health && docker exec app-worker-1 touch /tmp/broken");
     assert!(!host.is_healthy("app-worker-1"));
     wait_for_event(&receiver, SHOP, "incident.opened", 1);
@@ -182,6 +195,34 @@ fn containers_are_discovered_alert_when_they_break_and_are_removed_after_the_gra
     wait_for_names(&host, "heartbeat", &[OWN, WORKER, FLAKY]);
     wait_for_event(&receiver, FLAKY, "incident.opened", 1);
     host.sh("docker rm -f --time 0 flaky");
+
+    write(&host, "paths/compose.yaml", NEIGHBORS);
+    host.sh("cd paths && docker compose up -d");
+    wait::until_true_slow("the route has a heartbeat", TIMEOUT, || {
+        let names = host.column("vigilmon", "heartbeat list", "name");
+        names.iter().any(|name| name == ROUTE)
+    });
+    host.sh("docker stop paths-api-1");
+    wait_for_event(&receiver, ROUTE, "incident.opened", 1);
+
+    // Without the proxy, and for the containers without labels.
+    let preview = host.sh(&format!(
+        "docker run -d --name command --network none --no-healthcheck --stop-signal KILL \
+         --entrypoint sh vigilmon -c 'sleep 600'
+         . discovery/.env; {} discover docker --source docker --all --dry-run \
+         --api-url $DOCKER_HOST --endpoint https://localhost:8441 --ca discovery/ca.pem \
+         --token $VIGILMON_TOKEN 2>&1",
+        programs::vigilmon("vigilmon").display()
+    ));
+    for expected in [
+        "checks https://paths.test/ for container paths-front-1",
+        "paths-migrate-1 is skipped, because another Compose service waits",
+        "is skipped, because it belongs to `docker compose run`",
+        "does not get docker.command until it is two minutes old",
+    ] {
+        assert!(preview.contains(expected), "{expected}: {preview}");
+    }
+    assert!(!preview.contains("docker.app-worker-run"), "{preview}");
 
     host.podman.ok(&["stop", "--time", "60", DISCOVERY]);
     assert_eq!(host.podman.inspect(DISCOVERY, "{{.State.ExitCode}}"), "0");

@@ -119,6 +119,13 @@ fn a_pass_creates_and_updates_monitors_and_an_unchanged_one_writes_nothing() {
     let audit = site.cli.rows(&["audit"]);
     assert_eq!(site.run(once, 0).out, "no changes\n");
     assert_eq!(site.cli.rows(&["audit"]), audit);
+    // A dry run also accounts for the objects that change nothing.
+    let notes = site
+        .run("kubernetes --dry-run --all --defaults defaults.yaml", 0)
+        .err;
+    for expected in [note, "shop/wild is skipped, because it has no host"] {
+        assert!(notes.contains(expected), "{notes}");
+    }
     ok(&site.cli, "monitor edit web.test --every 2m");
     let out = site.run(&format!("{once} --all"), 0).out;
     assert!(out.contains("~ monitor web.test: every 2m -> 1m"), "{out}");
@@ -346,6 +353,31 @@ fn a_container_that_restarts_between_passes_alerts_once_until_it_stays_up() {
     site.wait_for_status(name, "up");
     let incidents = site.cli.rows(&["incident", "list", "--monitor", name]);
     assert_eq!(incidents.len(), 1, "{incidents:?}");
+}
+
+#[test]
+fn the_heartbeat_of_a_route_fails_only_when_all_of_its_replicas_have_stopped() {
+    let site = Site::start();
+    let set = |first: &str, second: &str| {
+        let rule = |rule: &str| json!({"traefik.http.routers.web.rule": rule});
+        let api = rule("Host(`shop.test`) && PathPrefix(`/api`)");
+        let front = container("front", "running", &rule("Host(`shop.test`)"));
+        let replicas = [
+            container("api-1", first, &api),
+            container("api-2", second, &api),
+        ];
+        site.api
+            .set("containers", &[&replicas[..], &[front]].concat());
+    };
+    let name = "prod.shop.test-api";
+    set("running", "running");
+    let _process = site.spawn("docker --all");
+    site.wait_for_status(name, "up");
+    set("exited", "running");
+    site.wait_for_passes(3);
+    assert_eq!(site.show("heartbeat", name)["status"], "up");
+    set("exited", "exited");
+    site.wait_for_status(name, "down");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The fields of Ingresses, HTTPRoutes and CronJobs that discovery uses, and their translation to
+//! The fields of Kubernetes objects that discovery uses, and their translation to
 //! routes and schedules. Kubernetes omits empty fields, so almost all of them have defaults.
 
 use std::collections::BTreeMap;
@@ -7,10 +7,18 @@ use jiff::Timestamp;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
-use crate::discover::source::{self, Object, Route, Workload, shortest};
+use crate::discover::source::{self, Object, Route, Transient, Workload, matches_root, shortest};
+use crate::discover::traefik;
 
 /// Marks the temporary Ingresses and HTTPRoutes that cert-manager creates for ACME challenges.
 const SOLVER_LABEL: &str = "acme.cert-manager.io/http01-solver";
+/// <https://doc.traefik.io/traefik/routing/providers/kubernetes-ingress/#annotations>
+const TRAEFIK_ROUTER: &str = "traefik.ingress.kubernetes.io/router.";
+/// <https://kubernetes-sigs.github.io/aws-load-balancer-controller/latest/guide/ingress/annotations/>
+const ALB_PORTS: &str = "alb.ingress.kubernetes.io/listen-ports";
+const ALB_CERTIFICATE: &str = "alb.ingress.kubernetes.io/certificate-arn";
+
+type Annotations = BTreeMap<String, String>;
 
 /// The `spec` of a resource.
 pub(super) trait Resource: Default + DeserializeOwned {
@@ -20,8 +28,17 @@ pub(super) trait Resource: Default + DeserializeOwned {
     const VERSIONS: &[&str];
     /// Whether a cluster may lack the resource.
     const OPTIONAL: bool = false;
+    /// Whether the role of an older installation lacks the resource.
+    const MAY_BE_FORBIDDEN: bool = false;
 
-    fn translate(self, status: Status) -> (Vec<Route>, Option<Workload>);
+    /// The error starts with the invalid field.
+    fn routes(&self, _: &Annotations) -> Result<Vec<Route>, String> {
+        Ok(Vec::new())
+    }
+
+    fn workload(self, _: Status) -> Option<Workload> {
+        None
+    }
 }
 
 #[derive(Deserialize)]
@@ -38,7 +55,7 @@ struct Metadata {
     namespace: Option<String>,
     creation_timestamp: Option<Timestamp>,
     labels: Option<BTreeMap<String, IgnoredAny>>,
-    annotations: Option<BTreeMap<String, String>>,
+    annotations: Option<Annotations>,
 }
 
 #[derive(Default, Deserialize)]
@@ -50,25 +67,25 @@ pub(super) struct Status {
 }
 
 impl<R: Resource> Item<R> {
-    /// `None` for an object that discovery never selects.
-    pub(super) fn into_object(self) -> Option<Object> {
+    pub(super) fn into_object(self) -> Object {
         let metadata = self.metadata;
         let labels = metadata.labels.unwrap_or_default();
-        if labels.contains_key(SOLVER_LABEL) {
-            return None;
-        }
+        let annotations = metadata.annotations.unwrap_or_default();
         let spec = self.spec.unwrap_or_default();
-        let (routes, workload) = spec.translate(self.status.unwrap_or_default());
-        Some(Object {
+        let routes = spec.routes(&annotations);
+        Object {
             kind: R::KIND,
             namespace: metadata.namespace,
             name: metadata.name,
             created: metadata.creation_timestamp.unwrap_or_default(),
-            settings: source::settings(metadata.annotations.unwrap_or_default()),
-            routes,
-            workload,
-            error: None,
-        })
+            settings: source::settings(annotations),
+            error: routes.as_ref().err().cloned(),
+            routes: routes.unwrap_or_default(),
+            workload: spec.workload(self.status.unwrap_or_default()),
+            transient: labels
+                .contains_key(SOLVER_LABEL)
+                .then_some(Transient::Solver),
+        }
     }
 }
 
@@ -120,19 +137,43 @@ impl Resource for Ingress {
     const PLURAL: &str = "ingresses";
     const VERSIONS: &[&str] = &["networking.k8s.io/v1"];
 
-    fn translate(self, _: Status) -> (Vec<Route>, Option<Workload>) {
+    fn routes(&self, annotations: &Annotations) -> Result<Vec<Route>, String> {
+        let https = traefik_uses_https(annotations) || alb_requires_https(annotations);
         let routes = self.rules.iter().map(|rule| {
             let paths = rule.http.paths.iter();
             let paths = paths.map(|it| it.path.as_deref().unwrap_or("/"));
+            // Controllers interpret patterns in paths of any `pathType`.
+            let (patterns, literals): (Vec<&str>, Vec<&str>) =
+                paths.partition(|path| path.contains(is_pattern_syntax));
             Route {
                 host: rule.host.clone(),
-                // Controllers interpret patterns in paths of any `pathType`.
-                path: shortest(paths.filter(|path| !path.contains(is_pattern_syntax))),
-                https: self.tls.iter().any(|tls| tls.covers(&rule.host)),
+                is_below_root: literals.is_empty()
+                    && !patterns.is_empty()
+                    && !patterns.into_iter().any(matches_root),
+                path: shortest(literals.into_iter()),
+                https: https || self.tls.iter().any(|tls| tls.covers(&rule.host)),
             }
         });
-        (routes.collect(), None)
+        Ok(routes.collect())
     }
+}
+
+fn traefik_uses_https(annotations: &Annotations) -> bool {
+    annotations.iter().any(|(key, value)| {
+        let option = key.strip_prefix(TRAEFIK_ROUTER);
+        option.is_some_and(|it| traefik::selects_https(&it.to_ascii_lowercase(), value))
+    })
+}
+
+/// Whether an AWS load balancer listens for HTTPS, but not for HTTP on the default port.
+fn alb_requires_https(annotations: &Annotations) -> bool {
+    let Some(ports) = annotations.get(ALB_PORTS) else {
+        // A certificate changes the default listener to HTTPS.
+        return annotations.contains_key(ALB_CERTIFICATE);
+    };
+    let ports: Vec<BTreeMap<String, u16>> = serde_json::from_str(ports).unwrap_or_default();
+    ports.iter().any(|it| it.contains_key("HTTPS"))
+        && !ports.iter().any(|it| it.get("HTTP") == Some(&80))
 }
 
 #[derive(Default, Deserialize)]
@@ -164,14 +205,18 @@ struct PathMatch {
 }
 
 impl HttpMatch {
-    /// The path at which a plain GET request matches, if it is known.
-    fn literal_path(&self) -> Option<&str> {
+    /// The path or pattern at which a plain GET request matches.
+    fn plain_path(&self) -> Option<&str> {
         let is_plain = matches!(self.method.as_deref(), None | Some("GET"))
             && self.headers.is_empty()
             && self.query_params.is_empty();
+        is_plain.then(|| self.path.value.as_deref().unwrap_or("/"))
+    }
+
+    fn literal_path(&self) -> Option<&str> {
         let kind = self.path.r#type.as_deref();
         let is_literal = matches!(kind, None | Some("Exact" | "PathPrefix"));
-        (is_plain && is_literal).then(|| self.path.value.as_deref().unwrap_or("/"))
+        self.plain_path().filter(|_| is_literal)
     }
 }
 
@@ -185,18 +230,58 @@ impl Resource for HttpRoute {
     ];
     const OPTIONAL: bool = true;
 
-    fn translate(self, _: Status) -> (Vec<Route>, Option<Workload>) {
+    fn routes(&self, _: &Annotations) -> Result<Vec<Route>, String> {
         let paths = self.rules.iter().flat_map(|rule| {
             let literal = rule.matches.iter().filter_map(HttpMatch::literal_path);
             literal.chain(rule.matches.is_empty().then_some("/"))
         });
         let path = shortest(paths);
-        let routes = self.hostnames.into_iter().map(|host| Route {
-            host,
+        let matches = self.rules.iter().flat_map(|rule| &rule.matches);
+        let is_below_root = path.is_none()
+            && !self.rules.is_empty()
+            && !matches.filter_map(HttpMatch::plain_path).any(matches_root);
+        let routes = self.hostnames.iter().map(|host| Route {
+            host: host.clone(),
             path: path.clone(),
+            is_below_root,
             https: true,
         });
-        (routes.collect(), None)
+        Ok(routes.collect())
+    }
+}
+
+/// <https://doc.traefik.io/traefik/routing/providers/kubernetes-crd/#kind-ingressroute>
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct IngressRoute {
+    entry_points: Vec<String>,
+    routes: Vec<TraefikRoute>,
+    tls: Option<IgnoredAny>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct TraefikRoute {
+    #[serde(rename = "match")]
+    rule: String,
+}
+
+impl Resource for IngressRoute {
+    const KIND: &str = "ingressroute";
+    const PLURAL: &str = "ingressroutes";
+    const VERSIONS: &[&str] = &["traefik.io/v1alpha1"];
+    const OPTIONAL: bool = true;
+    const MAY_BE_FORBIDDEN: bool = true;
+
+    fn routes(&self, _: &Annotations) -> Result<Vec<Route>, String> {
+        let mut entry_points = self.entry_points.iter().map(String::as_str);
+        let https = self.tls.is_some() || entry_points.any(traefik::is_secure_entry_point);
+        let mut routes = Vec::new();
+        for (index, route) in self.routes.iter().enumerate() {
+            let field = format!("spec.routes[{index}].match");
+            routes.extend(traefik::rule_routes(&field, &route.rule, https)?);
+        }
+        Ok(routes)
     }
 }
 
@@ -213,7 +298,7 @@ impl Resource for CronJob {
     const PLURAL: &str = "cronjobs";
     const VERSIONS: &[&str] = &["batch/v1"];
 
-    fn translate(self, status: Status) -> (Vec<Route>, Option<Workload>) {
+    fn workload(self, status: Status) -> Option<Workload> {
         let text = self.schedule.trim();
         // Kubernetes rejects these prefixes in new CronJobs, but honors them in existing ones.
         let prefixed = text.strip_prefix("CRON_TZ=").or(text.strip_prefix("TZ="));
@@ -221,15 +306,14 @@ impl Resource for CronJob {
             Some((zone, schedule)) => (Some(zone.to_owned()), schedule),
             None => (self.time_zone, text),
         };
-        let workload = Workload::CronJob(source::CronJob {
+        Some(Workload::CronJob(source::CronJob {
             schedule: standard_cron(schedule),
             time_zone,
             suspended: self.suspend,
             is_active: status.active.is_some_and(|jobs| !jobs.is_empty()),
             last_schedule: status.last_schedule_time,
             last_success: status.last_successful_time,
-        });
-        (Vec::new(), Some(workload))
+        }))
     }
 }
 

@@ -9,7 +9,7 @@ use std::{fs, thread};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::discover::source::{self, Workload};
+use crate::discover::source::{self, Object, Transient, Workload};
 
 /// A server that sends these responses in order, and the headers of the requests that it received.
 fn serve(responses: Vec<(u16, Value)>) -> (Args, Receiver<String>) {
@@ -51,7 +51,7 @@ fn error(status: u16) -> (u16, Value) {
 }
 
 async fn names(args: &Args) -> Result<Vec<String>, String> {
-    let objects = Kubernetes::new(args).unwrap().list().await?;
+    let objects = Kubernetes::new(args).unwrap().list().await?.objects;
     Ok(objects.into_iter().map(|object| object.name).collect())
 }
 
@@ -60,13 +60,13 @@ fn targets(requests: &Receiver<String>) -> Vec<String> {
     requests.try_iter().map(target).collect()
 }
 
-fn object<R: Resource>(item: Value) -> Option<Object> {
+fn object<R: Resource>(item: Value) -> Object {
     let item: Item<R> = serde_json::from_value(item).unwrap();
     item.into_object()
 }
 
 fn urls<R: Resource>(spec: &Value) -> Vec<String> {
-    let object = object::<R>(json!({"metadata": {"name": "shop"}, "spec": spec})).unwrap();
+    let object = object::<R>(json!({"metadata": {"name": "shop"}, "spec": spec}));
     let urls = object.routes.into_iter().map(|route| {
         let scheme = if route.https { "https" } else { "http" };
         let path = route.path.unwrap_or_default();
@@ -84,6 +84,7 @@ async fn an_expired_continue_token_restarts_only_its_own_list() {
         page(&["first"], "b"),
         page(&[], "c"),
         page(&["last"], ""),
+        empty(),
         empty(),
     ]);
     assert_eq!(names(&args).await.unwrap(), ["ingress", "first", "last"]);
@@ -115,7 +116,13 @@ async fn a_partial_listing_is_an_error() {
 
 #[tokio::test]
 async fn each_namespace_is_listed_once_and_the_gateway_api_is_optional() {
-    let (mut args, requests) = serve(vec![page(&["shop"], ""), error(404), error(404), empty()]);
+    let (mut args, requests) = serve(vec![
+        page(&["shop"], ""),
+        error(404),
+        error(404),
+        empty(),
+        error(404),
+    ]);
     args.namespace = vec!["web".to_owned(); 2];
     assert_eq!(names(&args).await.unwrap(), ["shop"]);
     assert_eq!(
@@ -125,6 +132,7 @@ async fn each_namespace_is_listed_once_and_the_gateway_api_is_optional() {
             "/apis/gateway.networking.k8s.io/v1/namespaces/web/httproutes?limit=100",
             "/apis/gateway.networking.k8s.io/v1beta1/namespaces/web/httproutes?limit=100",
             "/apis/batch/v1/namespaces/web/cronjobs?limit=100",
+            "/apis/traefik.io/v1alpha1/namespaces/web/ingressroutes?limit=100",
         ]
     );
     for invalid in ["", "Web", "a/b", "..", "-a", "*"] {
@@ -134,9 +142,9 @@ async fn each_namespace_is_listed_once_and_the_gateway_api_is_optional() {
 
 #[tokio::test]
 async fn a_gateway_api_that_disappears_is_an_error() {
-    let mut responses = vec![empty(); 4];
+    let mut responses = vec![empty(); 5];
     responses.extend([error(404), error(404)]);
-    let source = Kubernetes::new(&serve(responses).0).unwrap();
+    let mut source = Kubernetes::new(&serve(responses).0).unwrap();
     source.list().await.unwrap();
     let error = source.list().await.unwrap_err();
     assert!(error.contains("404 for httproutes"), "{error}");
@@ -146,16 +154,16 @@ async fn a_gateway_api_that_disappears_is_an_error() {
 async fn each_pass_uses_the_current_token() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("token");
-    let (mut args, requests) = serve(vec![empty(); 6]);
+    let (mut args, requests) = serve(vec![empty(); 8]);
     args.api_token_file = Some(file.clone());
-    let source = Kubernetes::new(&args).unwrap();
+    let mut source = Kubernetes::new(&args).unwrap();
     assert!(source.list().await.unwrap_err().contains("cannot read"));
     for token in ["old", "new"] {
         fs::write(&file, format!("{token}\n")).unwrap();
         source.list().await.unwrap();
         let header = format!("authorization: Bearer {token}");
         let authorized = requests.try_iter().filter(|it| it.contains(&header));
-        assert_eq!(authorized.count(), 3);
+        assert_eq!(authorized.count(), 4);
     }
 }
 
@@ -210,14 +218,20 @@ fn an_http_route_has_the_shortest_path_that_a_plain_get_request_matches() {
 }
 
 #[test]
-fn solvers_are_skipped() {
+fn solvers_are_transient() {
     let solver = json!({"metadata": {
         "name": "cm-acme-http-solver-abcde",
         "labels": {"acme.cert-manager.io/http01-solver": "true"},
         "annotations": {"vigilmon.enable": "true"},
     }});
-    assert_eq!(object::<Ingress>(solver.clone()), None);
-    assert_eq!(object::<HttpRoute>(solver), None);
+    assert_eq!(
+        object::<Ingress>(solver.clone()).transient,
+        Some(Transient::Solver)
+    );
+    assert_eq!(
+        object::<HttpRoute>(solver).transient,
+        Some(Transient::Solver)
+    );
 }
 
 #[test]
@@ -247,6 +261,118 @@ fn a_cron_job_keeps_the_meaning_of_its_schedule() {
             last_schedule: "2026-01-03T02:00:00Z".parse().ok(),
             last_success: "2026-01-02T03:04:05Z".parse().ok(),
         });
-        assert_eq!(job.unwrap().workload, Some(expected), "{input}");
+        assert_eq!(job.workload, Some(expected), "{input}");
+    }
+}
+
+#[tokio::test]
+async fn ingress_routes_are_optional_until_they_have_been_listed() {
+    // The Gateway API is present throughout.
+    let passes = [
+        error(404),
+        error(403),
+        page(&["shop"], ""),
+        error(403),
+        error(404),
+    ];
+    let responses = passes
+        .into_iter()
+        .flat_map(|it| [empty(), empty(), empty(), it]);
+    let mut source = Kubernetes::new(&serve(responses.collect()).0).unwrap();
+    assert!(source.list().await.unwrap().notes.is_empty());
+    let notes = source.list().await.unwrap().notes;
+    assert!(
+        notes[0].starts_with("ingressroutes are skipped"),
+        "{notes:?}"
+    );
+    assert_eq!(source.list().await.unwrap().objects[0].kind, "ingressroute");
+    for expected in ["403", "404 for ingressroutes"] {
+        let error = source.list().await.unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn an_ingress_route_uses_https_with_tls_or_a_secure_entry_point() {
+    let routes = json!([{"match": "Host(`a.test`) && PathPrefix(`/api`)"}]);
+    for (mut spec, scheme) in [
+        (json!({"entryPoints": ["web"]}), "http"),
+        (json!({"entryPoints": ["https"]}), "https"),
+        (json!({"tls": {}}), "https"),
+    ] {
+        spec["routes"] = routes.clone();
+        assert_eq!(
+            urls::<IngressRoute>(&spec),
+            [format!("{scheme}://a.test/api")]
+        );
+    }
+    let spec = json!({"routes": [{"match": "Host(`a`)"}, {"match": "Host("}]});
+    let invalid = object::<IngressRoute>(json!({"metadata": {"name": "a"}, "spec": spec}));
+    assert!(invalid.error.unwrap().starts_with("spec.routes[1].match: "));
+}
+
+#[test]
+fn the_annotations_of_traefik_and_aws_select_https() {
+    for (controller, key, value, https) in [
+        ("traefik", "router.tls", "true", true),
+        ("traefik", "router.tls", "false", false),
+        ("traefik", "router.tls.certresolver", "acme", true),
+        ("traefik", "router.entrypoints", "web,websecure", true),
+        ("traefik", "router.entrypoints", "web", false),
+        ("alb", "listen-ports", r#"[{"HTTPS": 443}]"#, true),
+        (
+            "alb",
+            "listen-ports",
+            r#"[{"HTTP": 8080}, {"HTTPS": 443}]"#,
+            true,
+        ),
+        (
+            "alb",
+            "listen-ports",
+            r#"[{"HTTP": 80}, {"HTTPS": 443}]"#,
+            false,
+        ),
+        ("alb", "listen-ports", "HTTPS", false),
+        ("alb", "certificate-arn", "arn:aws:acm", true),
+    ] {
+        let key = format!("{controller}.ingress.kubernetes.io/{key}");
+        let ingress = object::<Ingress>(json!({
+            "metadata": {"name": "a", "annotations": {key.clone(): value}},
+            "spec": {"rules": [{"host": "a.test"}]},
+        }));
+        assert_eq!(ingress.routes[0].https, https, "{key}: {value}");
+    }
+}
+
+#[test]
+fn a_route_is_below_the_root_if_it_has_only_patterns_that_require_text() {
+    for (paths, expected) in [
+        (
+            &["/orders/*", "/api(/|$)(.*)", "/(a|b)/.*", "/{id}", "/(.+)"][..],
+            true,
+        ),
+        (&["/orders/*", "/*"], false),
+        (&["/orders/*", "/api"], false),
+        (&["/(.*)"], false),
+        (&["/((?!api).*)"], false),
+        (&[], false),
+    ] {
+        let item = |spec: Value| json!({"metadata": {"name": "a"}, "spec": spec});
+        let list: Value = paths.iter().map(|path| json!({"path": path})).collect();
+        let spec = json!({"rules": [{"host": "a.test", "http": {"paths": list}}]});
+        let ingress = object::<Ingress>(item(spec));
+        assert_eq!(ingress.routes[0].is_below_root, expected, "{paths:?}");
+
+        let rules = paths.iter().map(|&path| {
+            let kind = if path == "/api" {
+                "Exact"
+            } else {
+                "RegularExpression"
+            };
+            json!({"matches": [{"path": {"type": kind, "value": path}}]})
+        });
+        let rules: Value = rules.collect();
+        let route = object::<HttpRoute>(item(json!({"hostnames": ["a.test"], "rules": rules})));
+        assert_eq!(route.routes[0].is_below_root, expected, "{paths:?}");
     }
 }

@@ -1,15 +1,17 @@
-//! Derives routes from the labels of Traefik 2 and 3. A rule is a boolean expression, which is
-//! expanded into the combinations of host and path that it matches. Negations and other matchers
-//! are ignored, because they specify no address to check.
+//! Derives routes from the rules and labels of Traefik 2 and 3. A rule is a boolean expression,
+//! which is expanded into the combinations of host and path that it matches. Negations and other
+//! matchers are ignored, because they specify no address to check.
 
 use std::collections::BTreeMap;
 
-use crate::discover::source::Route;
+use super::source::{Route, matches_root};
 
 /// Each `&&` multiplies the combinations, so their number needs a limit.
 const MATCHES_MAX: usize = 1024;
 /// Limits the recursion of the parser.
 const DEPTH_MAX: usize = 32;
+/// The customary names of entry points with TLS. Their configuration is not visible here.
+const SECURE_ENTRY_POINTS: [&str; 2] = ["websecure", "https"];
 
 #[derive(Clone, Copy, Default)]
 struct Match<'a> {
@@ -17,11 +19,27 @@ struct Match<'a> {
     path: Path<'a>,
 }
 
+impl Match<'_> {
+    fn route(self, https: bool) -> Route {
+        Route {
+            host: self.host.unwrap_or_default().to_owned(),
+            path: match self.path {
+                Path::Any => Some("/".to_owned()),
+                Path::CatchAll | Path::Pattern => None,
+                Path::Literal(path) => Some(path.to_owned()),
+            },
+            is_below_root: self.path == Path::Pattern,
+            https,
+        }
+    }
+}
+
 /// Ordered from the least to the most specific. A path sorts after its prefixes.
 #[derive(Clone, Copy, Default, Eq, Ord, PartialEq, PartialOrd)]
 enum Path<'a> {
     #[default]
     Any,
+    CatchAll,
     Pattern,
     Literal(&'a str),
 }
@@ -48,34 +66,40 @@ pub(super) fn routes(labels: &BTreeMap<String, String>) -> Result<Vec<Route>, St
         let router = routers.entry(name.to_owned()).or_default();
         match option {
             "rule" => router.rule = Some((label, value)),
-            "entrypoints" => router.https |= value.split(',').any(|it| it.trim() == "websecure"),
-            "tls" => router.https |= !is_false(value),
-            _ => router.https |= option.starts_with("tls."),
+            _ => router.https |= selects_https(option, value),
         }
     }
     let mut routes = Vec::new();
     for router in routers.values() {
-        let Some((label, rule)) = router.rule else {
-            continue;
-        };
-        let mut parser = Parser(rule);
-        let matches = parser.or(0).filter(|_| parser.0.trim().is_empty());
-        let matches = matches.ok_or_else(|| {
-            format!("{label}: invalid rule; expected matchers such as Host(`example.com`)")
-        })?;
-        routes.extend(matches.into_iter().filter_map(|it| {
-            Some(Route {
-                host: it.host?.to_owned(),
-                path: match it.path {
-                    Path::Any => Some("/".to_owned()),
-                    Path::Pattern => None,
-                    Path::Literal(path) => Some(path.to_owned()),
-                },
-                https: router.https,
-            })
-        }));
+        routes.extend(match router.rule {
+            Some((label, rule)) => rule_routes(label, rule, router.https)?,
+            None => vec![Match::default().route(router.https)],
+        });
     }
     Ok(routes)
+}
+
+/// Expands a rule. The error starts with `field`.
+pub(super) fn rule_routes(field: &str, rule: &str, https: bool) -> Result<Vec<Route>, String> {
+    let mut parser = Parser(rule);
+    let matches = parser.or(0).filter(|_| parser.0.trim().is_empty());
+    let matches = matches.ok_or_else(|| {
+        format!("{field}: invalid rule; expected matchers such as Host(`example.com`)")
+    })?;
+    Ok(matches.into_iter().map(|it| it.route(https)).collect())
+}
+
+/// Whether a router's option, in lowercase, enables TLS.
+pub(super) fn selects_https(option: &str, value: &str) -> bool {
+    match option {
+        "entrypoints" => value.split(',').any(is_secure_entry_point),
+        "tls" => !is_false(value),
+        _ => option.starts_with("tls."),
+    }
+}
+
+pub(super) fn is_secure_entry_point(name: &str) -> bool {
+    SECURE_ENTRY_POINTS.contains(&name.trim().to_ascii_lowercase().as_str())
 }
 
 fn is_false(value: &str) -> bool {
@@ -133,6 +157,9 @@ impl<'a> Parser<'a> {
                 "host" | "hostheader" if value.trim().is_empty() => return None,
                 "host" | "hostheader" => found.host = Some(value),
                 "path" | "pathprefix" if !value.contains('{') => found.path = Path::Literal(value),
+                "path" | "pathprefix" | "pathregexp" if matches_root(value) => {
+                    found.path = Path::CatchAll;
+                }
                 "path" | "pathprefix" | "pathregexp" => found.path = Path::Pattern,
                 "hostregexp" | "clientip" | "method" | "query" | "queryregexp" => {}
                 "header" | "headers" | "headerregexp" | "headersregexp" => {}
@@ -191,8 +218,8 @@ mod tests {
             ("Host(`a`) && PathPrefix(`/{id:[0-9]+}`)", "a*"),
             ("Host(`a`) && PathRegexp(`^/(x||y)\\`)", "a*"),
             (r#"Header("x", "\") || Host(`b`)") && Host(`a`)"#, "a/"),
-            ("HostRegexp(`.+`) || !Host(`b`)", ""),
-            ("PathPrefix(`/x`)", ""),
+            ("HostRegexp(`.+`) || !Host(`b`)", "/"),
+            ("PathPrefix(`/x`)", "/x"),
         ] {
             let routes = derive(&[(RULE, rule)]).unwrap().into_iter();
             let urls = routes.map(|it| it.host + it.path.as_deref().unwrap_or("*"));
@@ -230,12 +257,30 @@ mod tests {
             ("web.tls", "false", false),
             ("web.tls.certResolver", "acme", true),
             ("web.entryPoints", "web, websecure", true),
+            ("web.entrypoints", "https", true),
             ("web.entrypoints", "web", false),
+            ("web.entrypoints", "http", false),
             ("other.tls", "true", false),
         ] {
             let key = format!("traefik.http.routers.{option}");
             let routes = derive(&[(RULE, "Host(`a`)"), (&key, value)]).unwrap();
-            assert_eq!(routes[0].https, https, "{option}={value}");
+            let route = routes.iter().find(|it| it.host == "a").unwrap();
+            assert_eq!(route.https, https, "{option}={value}");
+        }
+    }
+
+    #[test]
+    fn only_a_pattern_that_requires_text_is_below_the_root() {
+        for (matcher, expected) in [
+            ("PathRegexp(`^/api`)", true),
+            ("PathPrefix(`/{id:[0-9]+}`)", true),
+            ("PathRegexp(`^/.*`) && PathRegexp(`^/api`)", true),
+            ("PathRegexp(`^/.*$`)", false),
+            ("PathPrefix(`/{path:.*}`)", false),
+            ("PathPrefix(`/api`)", false),
+        ] {
+            let routes = derive(&[(RULE, &format!("Host(`a`) && {matcher}"))]).unwrap();
+            assert_eq!(routes[0].is_below_root, expected, "{matcher}");
         }
     }
 
