@@ -24,6 +24,7 @@ COPY deploy/docker/assemble-files deploy/docker/entrypoint deploy/docker/
 # Cargo compares modification times, so a cached build can look newer than changed sources.
 
 FROM sources AS build-agent
+ARG CARGO_BUILD_JOBS=default
 RUN --mount=type=cache,target=/usr/local/cargo/registry,sharing=locked \
     --mount=type=cache,target=/src/target,sharing=locked \
     find . -path ./target -prune -o -type f -exec touch {} + \
@@ -31,6 +32,7 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry,sharing=locked \
     && deploy/docker/assemble-files target/dist /files agent
 
 FROM sources AS build-coordinator
+ARG CARGO_BUILD_JOBS=default
 RUN --mount=type=cache,target=/usr/local/cargo/registry,sharing=locked \
     --mount=type=cache,target=/src/target,sharing=locked \
     find . -path ./target -prune -o -type f -exec touch {} + \

@@ -62,6 +62,9 @@ fn the_agent_image_needs_only_the_agent() {
         let (_, rest) = dockerfile.split_once(&format!(" AS {name}\n")).unwrap();
         rest.split("\nFROM ").next().unwrap()
     };
+    for name in ["build-agent", "build-coordinator"] {
+        assert!(stage(name).starts_with("ARG CARGO_BUILD_JOBS=default\n"));
+    }
     assert!(!stage("base").contains("--from="));
     let mut copies = stage("agent").split("--from=").skip(1);
     assert!(copies.all(|it| it.starts_with("build-agent ")));
