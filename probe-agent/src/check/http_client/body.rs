@@ -4,12 +4,11 @@
 //! browsers, `deflate` is accepted with or without its zlib header, because servers send both. A
 //! body in any other encoding is unreadable, and its compressed bytes are never searched.
 
-use std::io::{self, Write};
+mod deflate;
+mod gzip;
 
 use bytes::Bytes;
 use encoding_rs::Encoding;
-use flate2::write::GzDecoder;
-use flate2::{Decompress, FlushDecompress, Status};
 use http::header::{CONTENT_ENCODING, HeaderMap};
 
 /// The value of the `Accept-Encoding` header.
@@ -36,6 +35,15 @@ pub(crate) struct Body {
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct UnknownEncoding(pub(crate) String);
 
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum DecodeError {
+    /// The data is not in this encoding, so a browser displays nothing.
+    Invalid(&'static str),
+    /// The stream ends early, has a wrong checksum, or is corrupt after a complete gzip member.
+    /// Browsers usually display what precedes the damage.
+    Damaged,
+}
+
 impl Body {
     /// An empty body, of which up to `max` decoded bytes will be kept.
     pub(crate) fn new(headers: &HeaderMap, max: usize) -> Result<Self, UnknownEncoding> {
@@ -57,7 +65,7 @@ impl Body {
     }
 
     /// Decodes and appends the next chunk.
-    pub(crate) fn push(&mut self, chunk: Bytes) -> io::Result<()> {
+    pub(crate) fn push(&mut self, chunk: Bytes) -> Result<(), DecodeError> {
         let mut chunk = chunk;
         for decoder in &mut self.decoders {
             chunk = decoder.push(&chunk)?.into();
@@ -96,6 +104,11 @@ impl Body {
         }
     }
 
+    /// The maximum number of decoded bytes that are kept.
+    pub(crate) const fn limit(&self) -> usize {
+        self.max
+    }
+
     /// Whether the body exceeded the limit.
     pub(crate) fn is_truncated(&self) -> bool {
         self.truncated
@@ -104,8 +117,8 @@ impl Body {
     /// Marks the end of the body.
     ///
     /// # Errors
-    /// The compressed stream is incomplete.
-    pub(crate) fn end(&mut self) -> io::Result<()> {
+    /// The compressed stream is incomplete, or has a wrong checksum.
+    pub(crate) fn end(&mut self) -> Result<(), DecodeError> {
         if self.truncated {
             return Ok(());
         }
@@ -140,7 +153,6 @@ fn decoders(headers: &HeaderMap, max: usize) -> Result<Vec<Decoder>, UnknownEnco
             }
             decoders.push(Decoder {
                 kind,
-                begun: false,
                 ended: false,
                 produced: 0,
                 max,
@@ -156,8 +168,6 @@ fn decoders(headers: &HeaderMap, max: usize) -> Result<Vec<Decoder>, UnknownEnco
 #[derive(Debug)]
 struct Decoder {
     kind: Kind,
-    /// Whether any input was received.
-    begun: bool,
     /// Whether the compressed stream has ended. Trailing bytes are ignored, as in browsers.
     ended: bool,
     produced: usize,
@@ -167,25 +177,29 @@ struct Decoder {
 /// Decoder state is large, so it is allocated when the first byte arrives.
 #[derive(Debug)]
 enum Kind {
-    Gzip(Option<Box<GzDecoder<Vec<u8>>>>),
-    Deflate(Option<Decompress>),
+    Gzip(Option<Box<gzip::Stream>>),
+    Deflate(Option<deflate::Stream>),
 }
 
 impl Decoder {
-    fn push(&mut self, input: &[u8]) -> io::Result<Vec<u8>> {
+    fn push(&mut self, input: &[u8]) -> Result<Vec<u8>, DecodeError> {
         let Some(&first) = input.first() else {
             return Ok(Vec::new());
         };
         if self.ended || self.produced > self.max {
             return Ok(Vec::new());
         }
-        self.begun = true;
         let limit = self.max + 1 - self.produced;
         let (output, ended) = match &mut self.kind {
-            Kind::Gzip(state) => gunzip(state.get_or_insert_with(new_member), input, limit)?,
-            Kind::Deflate(state) => {
-                let state = state.get_or_insert_with(|| Decompress::new(has_zlib_header(first)));
-                inflate(state, input, limit)?
+            // The gzip decoder would accept any text that is shorter than a header.
+            Kind::Gzip(None) if first != gzip::FIRST_BYTE => return Err(gzip::INVALID),
+            Kind::Gzip(stream) => {
+                let stream = stream.get_or_insert_with(|| Box::new(gzip::Stream::new()));
+                stream.push(input, limit)?
+            }
+            Kind::Deflate(stream) => {
+                let stream = stream.get_or_insert_with(|| deflate::Stream::new(first));
+                stream.push(input, limit)?
             }
         };
         self.ended = ended;
@@ -193,73 +207,16 @@ impl Decoder {
         Ok(output)
     }
 
-    fn end(&mut self) -> io::Result<()> {
-        if self.ended || !self.begun {
+    fn end(&mut self) -> Result<(), DecodeError> {
+        if self.ended {
             return Ok(());
         }
         match &mut self.kind {
-            // gzip must be finished explicitly, because a checksum follows the data.
-            Kind::Gzip(Some(member)) => member.try_finish(),
-            Kind::Gzip(None) | Kind::Deflate(_) => Err(io::ErrorKind::UnexpectedEof.into()),
+            Kind::Gzip(None) | Kind::Deflate(None) => Ok(()),
+            Kind::Gzip(Some(stream)) => stream.end(),
+            Kind::Deflate(Some(_)) => Err(DecodeError::Damaged),
         }
     }
-}
-
-/// Whether a `deflate` body starts with zlib's compression method 8, which a raw stream never does.
-fn has_zlib_header(first: u8) -> bool {
-    first & 0x0f == 8
-}
-
-fn new_member() -> Box<GzDecoder<Vec<u8>>> {
-    Box::new(GzDecoder::new(Vec::new()))
-}
-
-/// Decodes until the input ends or the output reaches `limit`. Returns `true` at the end of the
-/// stream. Each write yields at most a few KiB, so the overshoot is small.
-fn gunzip(
-    member: &mut Box<GzDecoder<Vec<u8>>>,
-    mut input: &[u8],
-    limit: usize,
-) -> io::Result<(Vec<u8>, bool)> {
-    let mut output = Vec::new();
-    while let Some(&next) = input.first() {
-        let consumed = member.write(input)?;
-        input = &input[consumed..];
-        if output.len() + member.get_ref().len() >= limit {
-            break;
-        }
-        if consumed > 0 {
-            continue;
-        }
-        member.try_finish()?;
-        output.append(member.get_mut());
-        // Another member may follow; anything else is padding.
-        if next != 0x1f {
-            return Ok((output, true));
-        }
-        *member = new_member();
-    }
-    member.flush()?;
-    output.append(member.get_mut());
-    Ok((output, false))
-}
-
-fn inflate(state: &mut Decompress, mut input: &[u8], limit: usize) -> io::Result<(Vec<u8>, bool)> {
-    let mut output = Vec::new();
-    while output.len() < limit {
-        output.reserve(BUFFER_SIZE);
-        let before = (state.total_in(), output.len());
-        let status = state.decompress_vec(input, &mut output, FlushDecompress::None)?;
-        let consumed = usize::try_from(state.total_in() - before.0).unwrap_or(input.len());
-        input = &input[consumed..];
-        if status == Status::StreamEnd {
-            return Ok((output, true));
-        }
-        if consumed == 0 && output.len() == before.1 {
-            break;
-        }
-    }
-    Ok((output, false))
 }
 
 #[cfg(test)]

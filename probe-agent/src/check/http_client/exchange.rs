@@ -22,7 +22,7 @@ use tokio::time::{Instant, timeout_at};
 use vigilmon_model::outcome::ReasonCode;
 use vigilmon_runtime::clock;
 
-use super::body::{self, Body, UnknownEncoding};
+use super::body::{self, Body, DecodeError, UnknownEncoding};
 use super::exchange_error;
 use super::http1::{self, HEADER_LINES_MAX, HEADERS_MAX, Head};
 use crate::check::failure::Failure;
@@ -58,9 +58,10 @@ pub(crate) enum BodyMode {
     /// Read the start for the excerpt. The status or headers already failed, so body errors are
     /// ignored.
     Excerpt,
-    /// Read the start. The status and headers passed, so only a transfer error fails the check.
+    /// Read the start. The status and headers passed, so only a transfer error or invalid
+    /// compressed data fails the check.
     Integrity,
-    /// Read to the end to measure the latency. The content is used only for the excerpt.
+    /// Read to the end to measure the latency. Errors count as for `Integrity`.
     End,
     /// Read until all keywords are found.
     Keywords,
@@ -73,6 +74,8 @@ pub(crate) struct ReadOptions<'a> {
     pub(crate) body_mode: &'a (dyn Fn(StatusCode, &HeaderMap) -> BodyMode + Sync),
     /// Whether a partial body contains all keywords.
     pub(crate) has_keywords: &'a (dyn Fn(&HeaderMap, &[u8]) -> bool + Sync),
+    /// Whether the request accepts this content encoding.
+    pub(crate) accepts: &'a (dyn Fn(&str) -> bool + Sync),
     pub(crate) deadline: Instant,
     /// The time limit for reading a body that no assertion needs.
     pub(crate) drain_timeout: Duration,
@@ -139,6 +142,7 @@ async fn run_http2<S: Stream>(
         let head = Head {
             status: parts.status,
             headers: parts.headers,
+            has_transfer_coding: false,
         };
         read_response::<S>(head, Incoming::Http2(body), options, trace).await
     };
@@ -243,7 +247,7 @@ async fn read_response<S: Stream>(
         (Bytes::new(), false)
     } else {
         trace.enter(Phase::Transfer);
-        let read = options.read(&mut incoming, &head.headers, body_mode).await;
+        let read = options.read(&mut incoming, &head, body_mode).await;
         let read = read.map_err(|error| error.into_exchange_error(trace))?;
         trace.leave();
         read
@@ -259,7 +263,7 @@ async fn read_response<S: Stream>(
 enum BodyError {
     Http1(http1::Error),
     Http2(hyper::Error),
-    Undecodable,
+    Undecodable(DecodeError),
     Unknown(UnknownEncoding),
 }
 
@@ -269,7 +273,15 @@ impl BodyError {
         match self {
             Self::Http1(error) => exchange_error::describe_http1(&error, trace).into(),
             Self::Http2(error) => broken(&error, trace),
-            Self::Undecodable => {
+            Self::Undecodable(DecodeError::Invalid(name)) => undecodable(format!(
+                "cannot decode the body: it does not match `Content-Encoding: {name}`"
+            ))
+            .with_hint(
+                "check for output before the compressed data, such as a PHP warning, and \
+                         for a proxy that decompresses the body but keeps the header",
+            )
+            .into(),
+            Self::Undecodable(DecodeError::Damaged) => {
                 let text =
                     "cannot decode the body: it is truncated or does not match `Content-Encoding`";
                 undecodable(text.to_owned()).into()
@@ -293,9 +305,10 @@ impl ReadOptions<'_> {
     async fn read(
         &self,
         incoming: &mut Incoming<'_, impl Stream>,
-        headers: &HeaderMap,
+        head: &Head,
         body_mode: BodyMode,
     ) -> Result<(Bytes, bool), BodyError> {
+        let headers = &head.headers;
         let max = match body_mode {
             BodyMode::Nothing | BodyMode::Excerpt | BodyMode::Integrity => DRAIN_MAX,
             BodyMode::End | BodyMode::Keywords | BodyMode::Whole => BODY_MAX,
@@ -314,31 +327,59 @@ impl ReadOptions<'_> {
             }
         };
         let is_complete = match body_mode {
-            BodyMode::End | BodyMode::Whole => {
+            BodyMode::Whole => {
                 fill(&mut body, incoming).await?;
                 true
             }
+            BodyMode::End => self.skim(&mut body, incoming, head).await?,
             BodyMode::Keywords => self.search(&mut body, incoming, headers).await?,
             BodyMode::Nothing | BodyMode::Excerpt | BodyMode::Integrity => {
-                let filled = timeout_at(self.drain_deadline(), fill(&mut body, incoming))
-                    .await
-                    .ok();
-                match filled {
-                    // Without assertions on the body, only transfer errors count, not decoding
-                    // errors.
-                    Some(Err(error @ (BodyError::Http1(_) | BodyError::Http2(_))))
-                        if body_mode == BodyMode::Integrity =>
-                    {
-                        return Err(error);
-                    }
-                    Some(filled) => filled.is_ok(),
-                    None => false,
+                match timeout_at(self.drain_deadline(), self.skim(&mut body, incoming, head)).await
+                {
+                    Ok(Ok(is_complete)) => is_complete,
+                    Ok(Err(error)) if body_mode == BodyMode::Integrity => return Err(error),
+                    Ok(Err(_)) | Err(_) => false,
                 }
             }
         };
         let truncated = body.is_truncated() || !is_complete;
         let body = body.into_bytes();
         Ok((if readable { body } else { Bytes::new() }, truncated))
+    }
+
+    /// Reads a body that no assertion evaluates. Returns `false` after a tolerated decoding error.
+    async fn skim(
+        &self,
+        body: &mut Body,
+        incoming: &mut Incoming<'_, impl Stream>,
+        head: &Head,
+    ) -> Result<bool, BodyError> {
+        match fill(body, incoming).await {
+            Ok(()) => return Ok(true),
+            Err(BodyError::Undecodable(error)) if self.tolerates(error, head) => {}
+            Err(error) => return Err(error),
+        }
+        // The rest still counts as latency, and its transfer can fail.
+        let mut left = body.limit();
+        while left > 0
+            && let Some(data) = incoming.data().await?
+        {
+            left = left.saturating_sub(data.len());
+        }
+        Ok(false)
+    }
+
+    /// Whether a response can pass despite this error, if no assertion evaluates its body.
+    fn tolerates(&self, error: DecodeError, head: &Head) -> bool {
+        match error {
+            DecodeError::Damaged => true,
+            // A range can start within the stream, and browsers ignore transfer codings.
+            DecodeError::Invalid(name) => {
+                head.status == StatusCode::PARTIAL_CONTENT
+                    || head.has_transfer_coding
+                    || !(self.accepts)(name)
+            }
+        }
     }
 
     /// Reads until all keywords are found. Returns `true` if the body ended.
@@ -409,10 +450,10 @@ async fn next(
         false => incoming.data().await?,
     };
     let Some(data) = data else {
-        body.end().map_err(|_| BodyError::Undecodable)?;
+        body.end().map_err(BodyError::Undecodable)?;
         return Ok(false);
     };
-    body.push(data).map_err(|_| BodyError::Undecodable)?;
+    body.push(data).map_err(BodyError::Undecodable)?;
     Ok(true)
 }
 

@@ -106,6 +106,7 @@ fn malformed(error: &Malformed, trace: &Trace) -> Failure {
         },
         Malformed::StatusLine(bytes)
         | Malformed::ContentLength(bytes)
+        | Malformed::ConflictingLengths(bytes)
         | Malformed::ChunkSize(bytes) => with_received(bytes),
         Malformed::HeadersTooLarge | Malformed::TooManyHeaders => {
             Failure::down(ReasonCode::HttpHeadersTooLarge, error.to_string())

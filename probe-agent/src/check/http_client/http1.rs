@@ -12,7 +12,8 @@ use std::pin::Pin;
 use std::task::{Context, Poll, Waker, ready};
 
 use bytes::{Buf, Bytes};
-use http::{Method, Request};
+use http::header::HOST;
+use http::{HeaderName, Method, Request};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 pub(in crate::check) use self::parser::{HEADER_LINES_MAX, HEADERS_MAX, Head, Malformed, Parser};
@@ -133,18 +134,45 @@ fn encode(request: &Request<Bytes>) -> Bytes {
     let mut write = |parts: &[&[u8]]| parts.iter().for_each(|part| bytes.extend_from_slice(part));
     let (method, target) = (request.method().as_str(), uri.to_string());
     write(&[method.as_bytes(), b" ", target.as_bytes(), b" HTTP/1.1\r\n"]);
+    // `Host` comes first (RFC 9110, section 7.2).
+    for host in request.headers().get_all(HOST) {
+        write(&[b"Host: ", host.as_bytes(), b"\r\n"]);
+    }
     for (name, value) in request.headers() {
-        write(&[name.as_str().as_bytes(), b": ", value.as_bytes(), b"\r\n"]);
+        if name != HOST {
+            write(&[spelling(name).as_bytes(), b": ", value.as_bytes(), b"\r\n"]);
+        }
     }
     if !body.is_empty() {
         write(&[
-            b"content-length: ",
+            b"Content-Length: ",
             body.len().to_string().as_bytes(),
             b"\r\n",
         ]);
     }
     write(&[b"\r\n", body]);
     bytes.into()
+}
+
+/// The usual spelling of a common header, because some devices compare names case-sensitively.
+/// Other names stay lowercase: their original spelling is not stored, and a server may require
+/// `apikey`.
+fn spelling(name: &HeaderName) -> &str {
+    match name.as_str() {
+        "accept" => "Accept",
+        "accept-encoding" => "Accept-Encoding",
+        "authorization" => "Authorization",
+        "cache-control" => "Cache-Control",
+        "connection" => "Connection",
+        "content-length" => "Content-Length",
+        "content-type" => "Content-Type",
+        "cookie" => "Cookie",
+        "origin" => "Origin",
+        "proxy-authorization" => "Proxy-Authorization",
+        "referer" => "Referer",
+        "user-agent" => "User-Agent",
+        other => other,
+    }
 }
 
 #[cfg(test)]
@@ -161,10 +189,24 @@ mod tests {
         (Connection::new(client, request), server)
     }
 
+    #[test]
+    fn host_comes_first_and_only_common_headers_are_capitalized() {
+        let names = "Accept Accept-Encoding Authorization Cache-Control Connection Content-Length \
+                     Content-Type Cookie Origin Proxy-Authorization Referer User-Agent apikey x-id";
+        let mut request = Request::get("/");
+        let mut expected = "GET / HTTP/1.1\r\nHost: c\r\n".to_owned();
+        for name in names.split(' ') {
+            request = request.header(name, "0");
+            expected.extend([name, ": 0\r\n"]);
+        }
+        let request = request.header("host", "c").body(Bytes::new()).unwrap();
+        assert_eq!(encode(&request), expected + "\r\n");
+    }
+
     #[tokio::test]
     async fn a_request_is_sent_completely_in_several_writes() {
         let (mut connection, mut server) = post();
-        let expected = "POST /a?b HTTP/1.1\r\nhost: c\r\ncontent-length: 1000\r\n\r\n";
+        let expected = "POST /a?b HTTP/1.1\r\nHost: c\r\nContent-Length: 1000\r\n\r\n";
         let expected = expected.to_owned() + &"x".repeat(1000);
         let serve = async {
             let mut request = vec![0; expected.len()];

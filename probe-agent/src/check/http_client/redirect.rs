@@ -7,6 +7,7 @@
 
 use std::fmt::Write;
 
+use http::header::{HeaderMap, HeaderValue, LOCATION};
 use url::Url;
 use vigilmon_model::monitor::HttpSpec;
 use vigilmon_model::outcome::{Outcome, REASON_TEXT_MAX, ReasonCode};
@@ -22,6 +23,31 @@ const INVALID_LOCATION: &str = "invalid redirect location";
 /// Whether this status is a redirect, provided that the response has a `Location`.
 pub(crate) fn is_redirect(status: u16) -> bool {
     matches!(status, 301 | 302 | 303 | 307 | 308)
+}
+
+/// The redirect target.
+pub(crate) fn location(headers: &HeaderMap) -> Option<&[u8]> {
+    locations(headers).next()
+}
+
+/// Rejects a redirect with different targets, as browsers and curl do.
+pub(crate) fn require_one_location(headers: &HeaderMap) -> Result<(), Failure> {
+    let mut locations = locations(headers);
+    let first = locations.next();
+    if locations.all(|other| Some(other) == first) {
+        return Ok(());
+    }
+    Err(
+        Failure::down(ReasonCode::HttpProtocol, "conflicting Location headers").with_hint(
+            "check whether the application and a proxy in front of it both set the header",
+        ),
+    )
+}
+
+/// An empty `Location` is ignored, as in curl.
+fn locations(headers: &HeaderMap) -> impl Iterator<Item = &[u8]> {
+    let all = headers.get_all(LOCATION).into_iter();
+    all.map(HeaderValue::as_bytes).filter(|it| !it.is_empty())
 }
 
 /// Whether `to` is HTTPS on the host of the plain HTTP URL `from`, on any port.

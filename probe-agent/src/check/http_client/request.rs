@@ -75,6 +75,24 @@ pub(crate) fn address_to_proxy(
     Ok(())
 }
 
+/// Whether the requests of `spec` accept `encoding`, which is one of [`body::ACCEPTED`].
+pub(crate) fn accepts(spec: &HttpSpec, encoding: &str) -> bool {
+    let custom = spec
+        .headers
+        .iter()
+        .filter(|it| it.name == "accept-encoding");
+    let mut offers = custom.flat_map(|it| it.value.split(',')).peekable();
+    offers.peek().is_none()
+        || offers.any(|offer| {
+            let (name, weight) = offer.split_once(';').unwrap_or((offer, ""));
+            let weight = weight
+                .split_once('=')
+                .and_then(|(_, it)| it.trim().parse::<f32>().ok());
+            (name.trim() == "*" || name.trim().eq_ignore_ascii_case(encoding))
+                && weight.is_none_or(|weight| weight > 0.0)
+        })
+}
+
 fn authorize(spec: &HttpSpec, headers: &mut HeaderMap) -> Result<(), Failure> {
     let authorization = if let Some(basic) = &spec.basic {
         let pair = format!("{}:{}", basic.user, basic.password.expose());

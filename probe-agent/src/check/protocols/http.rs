@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use http::{HeaderMap, StatusCode, Version, header};
+use http::{HeaderMap, StatusCode, Version};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 use vigilmon_model::assertion;
@@ -226,11 +226,12 @@ async fn follow_redirects(
             }
             Ok(response) => response,
         };
-        let location = location(&response.headers);
+        let location = redirect::location(&response.headers);
         let status = response.status.as_u16();
         if spec.follow_redirects == 0 || !redirect::is_redirect(status) {
             return Ok((response, hop));
         }
+        redirect::require_one_location(&response.headers)?;
         keep_cookies(cookies, &hop, &response, &mut trace.secrets);
         let Some(next) = hop.after(status, location, spec, &trace.secrets)? else {
             return Ok((response, hop));
@@ -268,6 +269,7 @@ async fn send_hop(
             let text = text::decode(headers, body);
             spec.contains.iter().all(|keyword| text.contains(keyword))
         },
+        accepts: &|encoding| request::accepts(spec, encoding),
         deadline,
         drain_timeout: checker.limits.drain_timeout,
     };
@@ -340,7 +342,7 @@ pub(super) fn body_mode(
 ) -> BodyMode {
     // Skip the body of a followed redirect, and of responses that cannot have one.
     let empty = hop.method == "HEAD" || matches!(status.as_u16(), 204 | 304);
-    let redirects = redirect::is_redirect(status.as_u16()) && location(headers).is_some();
+    let redirects = redirect::is_redirect(status.as_u16()) && redirect::location(headers).is_some();
     if empty || (redirects && spec.follow_redirects > 0) {
         return BodyMode::Nothing;
     }
@@ -371,14 +373,6 @@ pub(super) fn whole_body(
         BodyMode::Nothing => BodyMode::Nothing,
         _ => BodyMode::Whole,
     }
-}
-
-/// The redirect target. An empty `Location` is ignored, as in browsers.
-fn location(headers: &HeaderMap) -> Option<&[u8]> {
-    let mut locations = headers.get_all(header::LOCATION).iter();
-    locations
-        .find(|location| !location.is_empty())
-        .map(|location| location.as_bytes())
 }
 
 /// The response headers, if any assertion needs them.

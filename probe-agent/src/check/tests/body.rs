@@ -48,6 +48,48 @@ async fn an_undecodable_body_is_reported() {
 }
 
 #[tokio::test]
+async fn without_body_assertions_only_invalid_data_in_a_requested_encoding_is_down() {
+    let page = gzip(b"<h1>Shop</h1>");
+    let warned = [b"Warning: Undefined variable".as_slice(), &page].concat();
+    let unverified = [&page[..page.len() - 8], &[0; 20]].concat();
+    let gzipped = |body: &[u8]| response("200 OK", &["content-encoding: gzip"], body);
+    let range = response(
+        "206 Partial Content",
+        &["content-encoding: gzip"],
+        &page[5..],
+    );
+    let transfer_coded = response("200 OK", &["transfer-encoding: gzip"], b"plain");
+    for (served, accepted, is_up) in [
+        (gzipped(&warned), None, false),
+        (gzipped(b"plain"), None, false),
+        (gzipped(b"plain"), Some("br, GZIP;q=0.5"), false),
+        (gzipped(b"plain"), Some("*"), false),
+        (gzipped(b"plain"), Some("identity, gzip;q=0"), true),
+        (gzipped(b""), None, true),
+        (gzipped(&page[..15]), None, true),
+        (gzipped(&unverified), None, true),
+        (range, None, true),
+        (transfer_coded, None, true),
+    ] {
+        let shown = format!("{accepted:?} {}", served.escape_ascii());
+        let (address, _) = serve_response(served);
+        for degraded_latency in [None, Some(vec![TEST_TIMEOUT / 2])] {
+            let http = HttpDraft {
+                header: accepted.map(|it| vec![format!("Accept-Encoding: {it}")]),
+                degraded_latency,
+                ..HttpDraft::default()
+            };
+            let checked = check(&format!("http://{address}/"), http).await;
+            assert_eq!(checked.outcome == Outcome::Up, is_up, "{shown}");
+            if !is_up {
+                let text = "cannot decode the body: it does not match `Content-Encoding: gzip`";
+                assert_eq!(down(&checked), (ReasonCode::HttpProtocol, text));
+            }
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_body_in_an_unknown_encoding_is_not_searched() {
     let (address, _) = serve_response(response("200 OK", &["content-encoding: br"], b"all fine"));
     let url = format!("http://{address}/");

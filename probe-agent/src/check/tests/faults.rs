@@ -166,10 +166,7 @@ async fn a_wrong_status_is_the_reason_whatever_the_body_does() {
 }
 
 #[tokio::test]
-async fn a_body_without_assertions_need_not_be_decodable() {
-    let mislabelled = "HTTP/1.1 200 OK\r\ncontent-encoding: gzip\r\n\r\nplain";
-    let (address, _) = serve_response(mislabelled);
-    assert_eq!(get(address).await.outcome, Outcome::Up);
+async fn a_body_without_assertions_must_be_transferred_completely() {
     let truncated = "HTTP/1.1 200 OK\r\ncontent-length: 10\r\n\r\nabc";
     let (address, _) = serve_response(truncated);
     assert_eq!(down(&get(address).await).0, ReasonCode::HttpProtocol);

@@ -47,7 +47,8 @@ async fn irregular_headers_and_framing_are_accepted() {
         "Content-Length: 4\n\npong",
         " X-Indented: 1\r\nX-Cr: a\rb\r\nX-Nul: a\0b\r\r\n\r\r\npong",
         "Content-Length: 4\r\nContent-Length: 4\r\n\r\npong",
-        "Content-Length: 9\r\nContent-Length: 4\r\n\r\npong",
+        "Content-Length: 4, 4\r\n\r\npong",
+        "Transfer-Encoding: chunked\nContent-Length: 1\nContent-Length: 2\n\n4\npong\n0\n\n",
         "Content-Length: +4 bytes\r\n\r\npong and more",
         "Content-Length:\r\n 4\r\n\r\npong and more",
         "Content-Length: 99999999999999999999999\r\n\r\npong",
@@ -140,6 +141,16 @@ async fn a_rejected_response_is_described_with_what_was_received() {
             "HTTP/1.1 200 OK\r\nContent-Length: -1\r\n\r\n",
             "invalid Content-Length header; received `-1`",
             "",
+        ),
+        (
+            "HTTP/1.1 200 OK\r\nContent-Length: 9\r\nContent-Length: 4\r\n\r\npong",
+            "conflicting Content-Length headers; received `9, 4`",
+            "",
+        ),
+        (
+            "HTTP/1.1 302 Found\r\nLocation: /a\r\nLocation: /b\r\n\r\n",
+            "conflicting Location headers",
+            "proxy",
         ),
         (
             "HTTP/1.1 200 OK\r\nContent-Le",

@@ -58,6 +58,7 @@ async fn a_message_that_arrives_with_the_upgrade_counts_and_the_check_closes_nor
     let (request, close) = received.split_at(received.len() - 8);
     let request = String::from_utf8_lossy(request);
     assert!(request.starts_with("GET /live HTTP/1.1\r\n"), "{request}");
+    assert!(request.contains(" HTTP/1.1\r\nHost: "), "{request}");
     assert!(request.contains("\r\nSec-WebSocket-Protocol: chat\r\n"));
     assert_eq!(request.matches("Connection:").count(), 1, "{request}");
     assert_eq!(close[..2], [0x88, 0x82]);

@@ -72,8 +72,9 @@ fn tls(ca_file: &Path) -> ClientConfig {
 fn send_request(address: SocketAddr, tls: Option<&Arc<ClientConfig>>) -> io::Result<Box<dyn Read>> {
     // The same request that the agent sends.
     let request = format!(
-        "GET / HTTP/1.1\r\nuser-agent: Vigilmon/0.1.0 (region=load; +https://vigilmon.org)\r\n\
-         accept: */*\r\naccept-encoding: gzip,deflate\r\nhost: {address}\r\nconnection: close\r\n\r\n"
+        "GET / HTTP/1.1\r\nHost: {address}\r\n\
+         User-Agent: Vigilmon/0.1.0 (region=load; +https://vigilmon.org)\r\n\
+         Accept: */*\r\nAccept-Encoding: gzip,deflate\r\nConnection: close\r\n\r\n"
     );
     let mut stream = TcpStream::connect(address)?;
     let Some(tls) = tls else {

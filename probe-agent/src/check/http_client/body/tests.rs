@@ -1,3 +1,5 @@
+use std::io::Write;
+
 use flate2::Compression;
 use flate2::write::{DeflateEncoder, GzEncoder, ZlibEncoder};
 use http::HeaderValue;
@@ -33,7 +35,7 @@ fn encoded(encodings: &[&str]) -> HeaderMap {
 }
 
 /// Decodes a body that arrives in chunks of `size` bytes.
-fn decode(encodings: &[&str], body: &[u8], size: usize) -> io::Result<Body> {
+fn decode(encodings: &[&str], body: &[u8], size: usize) -> Result<Body, DecodeError> {
     let mut read = Body::new(&encoded(encodings), MAX).unwrap();
     for chunk in body.chunks(size) {
         read.push(Bytes::copy_from_slice(chunk))?;
@@ -92,8 +94,55 @@ fn a_truncated_compressed_body_is_an_error() {
             assert!(read.is_err(), "{encoding} {end}");
         }
     }
-    assert!(decode(&["gzip"], b"not compressed at all", 4096).is_err());
-    assert!(decode(&["deflate"], b"not compressed at all", 4096).is_err());
+}
+
+#[test]
+fn invalid_data_is_distinguished_from_a_damaged_end_at_any_chunk_size() {
+    let page = b"<h1>Shop</h1><p>Everything is in stock.</p>";
+    let (gzipped, zlibbed) = (gzip(page), zlib(page));
+    let joined = |start: &[u8], end: &[u8]| [start, end].concat();
+    let (gzip_data, zlib_data) = (&gzipped[..gzipped.len() - 8], &zlibbed[..zlibbed.len() - 4]);
+    let corrupt = joined(&gzipped[..10], &[0xff; 20]);
+    let invalid = |name| Some(DecodeError::Invalid(name));
+    let damaged = Some(DecodeError::Damaged);
+    for (encoding, body, expected) in [
+        ("gzip", page.to_vec(), invalid("gzip")),
+        ("gzip", b"ok".to_vec(), invalid("gzip")),
+        ("gzip", joined(b"\n", &gzipped), invalid("gzip")),
+        ("gzip", corrupt.clone(), invalid("gzip")),
+        ("gzip, gzip", gzipped.clone(), invalid("gzip")),
+        ("deflate", page.to_vec(), invalid("deflate")),
+        ("deflate", gzipped.clone(), invalid("deflate")),
+        ("deflate", b"xylophone".to_vec(), invalid("deflate")),
+        (
+            "deflate",
+            joined(&zlibbed[..2], &[0xff; 20]),
+            invalid("deflate"),
+        ),
+        ("gzip", gzipped[..20].to_vec(), damaged),
+        ("gzip", joined(gzip_data, &[0; 8]), damaged),
+        ("gzip", joined(gzip_data, &[0; 20]), damaged),
+        ("gzip", joined(&gzipped, &corrupt), damaged),
+        ("deflate", zlib_data.to_vec(), damaged),
+        ("deflate", joined(zlib_data, &[0; 4]), damaged),
+        ("gzip", joined(&gzipped, b"\x1f"), None),
+        (
+            "gzip",
+            joined(&gzipped, b"\x1f is not a second member"),
+            None,
+        ),
+        ("deflate", joined(&zlibbed, b"padding"), None),
+    ] {
+        for size in [1, 7, usize::MAX] {
+            let error = decode(&[encoding], &body, size).err();
+            assert_eq!(
+                error,
+                expected,
+                "{encoding} by {size}: {}",
+                body.escape_ascii()
+            );
+        }
+    }
 }
 
 #[test]

@@ -26,6 +26,8 @@ pub(in crate::check) enum Malformed {
     StatusLine(Vec<u8>),
     #[error("invalid Content-Length header")]
     ContentLength(Vec<u8>),
+    #[error("conflicting Content-Length headers")]
+    ConflictingLengths(Vec<u8>),
     #[error("invalid chunked body: expected a chunk size")]
     ChunkSize(Vec<u8>),
     #[error("invalid chunked body: a chunk does not have its declared size")]
@@ -71,6 +73,8 @@ const COMPLETE: State = State::Sized { remaining: 0 };
 pub(in crate::check) struct Head {
     pub(in crate::check) status: StatusCode,
     pub(in crate::check) headers: HeaderMap,
+    /// Whether `Content-Encoding` includes a coding from `Transfer-Encoding`.
+    pub(in crate::check) has_transfer_coding: bool,
 }
 
 pub(in crate::check) struct Parser {
@@ -301,9 +305,11 @@ impl Parser {
             }
         };
         let (mut length, mut codings) = (None, Vec::new());
+        let mut lengths = Lengths::default();
         for (name, value) in lines.split(|&byte| byte == b'\n').filter_map(header) {
             if name == CONTENT_LENGTH {
                 length = Some(value);
+                lengths.add(value);
             } else if name == TRANSFER_ENCODING {
                 codings.extend(value.split(|&byte| byte == b',').map(<[u8]>::trim_ascii));
             } else {
@@ -314,6 +320,8 @@ impl Parser {
             .iter()
             .any(|coding| coding.eq_ignore_ascii_case(b"chunked"));
         codings.retain(|coding| !coding.eq_ignore_ascii_case(b"chunked"));
+        let is_identity = |coding: &&[u8]| coding.eq_ignore_ascii_case(b"identity");
+        let has_transfer_coding = !codings.iter().all(is_identity);
         if !codings.is_empty() {
             // Transfer codings are applied after content codings, and are decoded in the same way.
             add(CONTENT_ENCODING, codings.join(&b',').into());
@@ -322,6 +330,9 @@ impl Parser {
             add(TRANSFER_ENCODING, Bytes::from_static(b"chunked"));
         }
         let has_body = !self.is_head_request && !matches!(status.as_u16(), 101 | 204 | 304);
+        if let Some(values) = lengths.conflict.filter(|_| has_body && !is_chunked) {
+            return Err(Malformed::ConflictingLengths(values));
+        }
         let digits = leading_digits(length.unwrap_or_default());
         if let Some(value) = length.filter(|_| digits.is_empty() && has_body && !is_chunked) {
             return Err(Malformed::ContentLength([value, b"\n"].concat()));
@@ -338,8 +349,36 @@ impl Parser {
             Some(remaining) => State::Sized { remaining },
             None => State::UntilClosed,
         };
-        self.head = Some(Head { status, headers });
+        self.head = Some(Head {
+            status,
+            headers,
+            has_transfer_coding,
+        });
         Ok(())
+    }
+}
+
+/// Compares the values of `Content-Length`, which a proxy may have joined with commas.
+#[derive(Default)]
+struct Lengths<'a> {
+    first: Option<&'a [u8]>,
+    /// Two different values, as a line to quote.
+    conflict: Option<Vec<u8>>,
+}
+
+impl<'a> Lengths<'a> {
+    fn add(&mut self, list: &'a [u8]) {
+        let size = |value: &[u8]| number(leading_digits(value), 10);
+        let values = list.split(|&byte| byte == b',').map(<[u8]>::trim_ascii);
+        for value in values.filter(|value| !value.is_empty()) {
+            match self.first {
+                None => self.first = Some(value),
+                Some(first) if self.conflict.is_none() && size(first) != size(value) => {
+                    self.conflict = Some([first, b", ", value, b"\n"].concat());
+                }
+                Some(_) => {}
+            }
+        }
     }
 }
 
@@ -425,6 +464,8 @@ mod tests {
             ("101\n\nabc", "", Some(0)),
             ("204\n\nabc", "", Some(0)),
             ("304\nContent-Length: 5\n\n", "", Some(0)),
+            ("304\nContent-Length: 5, 6\n\n", "", Some(0)),
+            ("200\nContent-Length: 2, 02\n\nabc", "ab", Some(0)),
         ] {
             let found = parsed(format!("HTTP/1.1 {response}").as_bytes(), 1000).unwrap();
             assert_eq!(

@@ -68,7 +68,10 @@ fn encode_request(spec: &HttpSpec, key: &str, user_agent: &str) -> Result<Vec<u8
     let (hop, cookies) = (Hop::first(spec), Cookies::default());
     let request = request::build(spec, &hop, &cookies, Version::HTTP_11, user_agent)?;
     let mut bytes = format!("GET {} HTTP/1.1\r\n", request.uri()).into_bytes();
-    for (name, value) in request.headers() {
+    let mut headers: Vec<_> = request.headers().iter().collect();
+    // `Host` comes first (RFC 9110, section 7.2).
+    headers.sort_by_key(|&(name, _)| name != header::HOST);
+    for (name, value) in headers {
         if name != header::CONNECTION && name != header::ACCEPT_ENCODING {
             let name = capitalized(name);
             bytes.extend([name.as_bytes(), b": ", value.as_bytes(), b"\r\n"].concat());

@@ -1,0 +1,112 @@
+//! Decodes the `deflate` encoding, with or without its zlib header and checksum (RFC 1950).
+//!
+//! The zlib framing is handled here, because flate2 returns the same error for a wrong checksum and
+//! for invalid data.
+
+use flate2::{Decompress, FlushDecompress, Status};
+
+use super::{BUFFER_SIZE, DecodeError};
+
+const INVALID: DecodeError = DecodeError::Invalid("deflate");
+const ADLER_MODULUS: u32 = 65_521;
+/// The most bytes that can be summed before the Adler-32 sums may overflow.
+const ADLER_BLOCK: usize = 5552;
+
+#[derive(Debug)]
+pub(super) struct Stream {
+    data: Decompress,
+    part: Part,
+    /// The Adler-32 of the output so far. A raw stream has none.
+    checksum: Option<u32>,
+    /// What has arrived of the header or the trailer.
+    framing: Vec<u8>,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Part {
+    Header,
+    Data,
+    Trailer,
+}
+
+impl Stream {
+    /// `first` is the first byte of the stream.
+    pub(super) fn new(first: u8) -> Self {
+        // This is zlib's compression method, with which a raw stream never starts.
+        let is_zlib = first & 0x0f == 8;
+        Self {
+            data: Decompress::new(false),
+            part: if is_zlib { Part::Header } else { Part::Data },
+            checksum: is_zlib.then_some(1),
+            framing: Vec::new(),
+        }
+    }
+
+    /// Decodes until the input ends or the output reaches `limit`. Returns `true` at the end of the
+    /// stream.
+    pub(super) fn push(
+        &mut self,
+        mut input: &[u8],
+        limit: usize,
+    ) -> Result<(Vec<u8>, bool), DecodeError> {
+        let mut output = Vec::new();
+        if self.part == Part::Header
+            && let Some(header) = self.take_framing::<2>(&mut input)
+        {
+            let needs_dictionary = header[1] & 0x20 != 0;
+            if needs_dictionary || !u16::from_be_bytes(header).is_multiple_of(31) {
+                return Err(INVALID);
+            }
+            self.part = Part::Data;
+        }
+        while self.part == Part::Data && output.len() < limit {
+            output.reserve(BUFFER_SIZE);
+            let before = (self.data.total_in(), output.len());
+            let status = self
+                .data
+                .decompress_vec(input, &mut output, FlushDecompress::None);
+            let consumed = usize::try_from(self.data.total_in() - before.0).unwrap_or(input.len());
+            input = &input[consumed..];
+            if status.map_err(|_| INVALID)? == Status::StreamEnd {
+                self.part = Part::Trailer;
+            } else if consumed == 0 && output.len() == before.1 {
+                break;
+            }
+        }
+        self.checksum = self.checksum.map(|checksum| adler32(checksum, &output));
+        let ended = match (self.part, self.checksum) {
+            (Part::Header | Part::Data, _) => false,
+            (Part::Trailer, None) => true,
+            (Part::Trailer, Some(checksum)) => match self.take_framing::<4>(&mut input) {
+                None => false,
+                Some(trailer) if trailer == checksum.to_be_bytes() => true,
+                Some(_) => return Err(DecodeError::Damaged),
+            },
+        };
+        Ok((output, ended))
+    }
+
+    /// Consumes input, and returns `N` bytes once they have all arrived.
+    fn take_framing<const N: usize>(&mut self, input: &mut &[u8]) -> Option<[u8; N]> {
+        let (taken, rest) = input.split_at(input.len().min(N - self.framing.len()));
+        self.framing.extend_from_slice(taken);
+        *input = rest;
+        let complete = *self.framing.first_chunk::<N>()?;
+        self.framing.clear();
+        Some(complete)
+    }
+}
+
+/// Extends a checksum with `bytes`.
+fn adler32(checksum: u32, bytes: &[u8]) -> u32 {
+    let (mut low, mut high) = (checksum & 0xffff, checksum >> 16);
+    for block in bytes.chunks(ADLER_BLOCK) {
+        for &byte in block {
+            low += u32::from(byte);
+            high += low;
+        }
+        low %= ADLER_MODULUS;
+        high %= ADLER_MODULUS;
+    }
+    (high << 16) | low
+}
