@@ -11,6 +11,7 @@ mod first_run;
 mod forms;
 mod heartbeats;
 mod history_bar;
+mod http_verdicts;
 mod manual;
 mod monitor_page;
 mod overview;
