@@ -83,6 +83,10 @@ pub(in crate::check) struct Parser {
     body: Vec<u8>,
     state: State,
     is_head_request: bool,
+    is_http_1_0: bool,
+    /// The state to continue in if a chunked body does not start with a chunk size. HTTP/1.0 has no
+    /// chunks, so browsers ignore the header there, but curl decodes them. Both forms are accepted.
+    fallback: Option<State>,
     /// The incomplete line.
     line: Vec<u8>,
     /// Unfolded header lines, each preceded by a line feed.
@@ -99,6 +103,8 @@ impl Parser {
             body: Vec::new(),
             state: State::StatusLine,
             is_head_request,
+            is_http_1_0: false,
+            fallback: None,
             line: Vec::new(),
             headers: Vec::new(),
             section_size: 0,
@@ -202,6 +208,14 @@ impl Parser {
         let end = input.iter().position(|&byte| byte == b'\n');
         let length = end.map_or(input.len(), |end| end + 1);
         self.line.extend_from_slice(&input[..length]);
+        if let Some(state) = self.fallback.take() {
+            if chunk_size(&self.line).is_none() {
+                self.state = state;
+                let start = std::mem::take(&mut self.line);
+                return self.push(&start).map(|()| length);
+            }
+            self.fallback = end.is_none().then_some(state);
+        }
         self.section_size += length;
         self.reject_early(end.is_some())?;
         if end.is_some() {
@@ -240,6 +254,8 @@ impl Parser {
             State::StatusLine if line.trim_ascii().is_empty() => {}
             State::StatusLine => {
                 let status = status(line).ok_or_else(|| Malformed::StatusLine(terminated()))?;
+                let version = line.trim_ascii_start().get(b"HTTP/".len()..);
+                self.is_http_1_0 = version.is_some_and(|it| it.starts_with(b"1.0"));
                 self.state = State::Headers { status, lines: 0 };
             }
             State::Headers { status, .. } if line.is_empty() => self.end_headers(status)?,
@@ -330,6 +346,7 @@ impl Parser {
             add(TRANSFER_ENCODING, Bytes::from_static(b"chunked"));
         }
         let has_body = !self.is_head_request && !matches!(status.as_u16(), 101 | 204 | 304);
+        let may_be_plain = self.is_http_1_0 && lengths.conflict.is_none();
         if let Some(values) = lengths.conflict.filter(|_| has_body && !is_chunked) {
             return Err(Malformed::ConflictingLengths(values));
         }
@@ -342,12 +359,16 @@ impl Parser {
         if length.is_some() {
             add(CONTENT_LENGTH, lines.slice_ref(digits));
         }
-        self.state = match length {
-            _ if status == 101 => State::Upgraded,
-            _ if !has_body => COMPLETE,
-            _ if is_chunked => State::ChunkSize,
-            Some(remaining) => State::Sized { remaining },
-            None => State::UntilClosed,
+        let plain = length.map_or(State::UntilClosed, |remaining| State::Sized { remaining });
+        self.state = if status == 101 {
+            State::Upgraded
+        } else if !has_body {
+            COMPLETE
+        } else if is_chunked {
+            self.fallback = may_be_plain.then_some(plain);
+            State::ChunkSize
+        } else {
+            plain
         };
         self.head = Some(Head {
             status,
@@ -477,6 +498,25 @@ mod tests {
     }
 
     #[test]
+    fn a_chunked_http_1_0_body_may_be_plain_text() {
+        for (rest, expected) in [
+            ("\n<p>\nup", Some("<p>\nup")),
+            ("\ndatabase up", Some("database up")),
+            ("Content-Length: 2\n\nokay", Some("ok")),
+            ("\n2\nok\n0\n\n", Some("ok")),
+            ("\n2\nok\n<p>", None),
+            ("Content-Length: 2, 3\n\nokay", None),
+        ] {
+            let input = format!("HTTP/1.0 200 OK\nTransfer-Encoding: chunked\n{rest}");
+            for piece in 1..=input.len() {
+                let found = parsed(input.as_bytes(), piece).map(|it| (it.1, it.2));
+                let expected = expected.map(|body| (Bytes::from(body), Some(0)));
+                assert_eq!(found, expected, "{rest}");
+            }
+        }
+    }
+
+    #[test]
     fn endless_framing_is_rejected() {
         for (start, repeated) in [("1;", "x"), ("0\r\n", "T: 1\r\n"), ("1\r\na", " ")] {
             let body = repeated.repeat(HEADERS_MAX);
@@ -492,7 +532,7 @@ mod tests {
     proptest! {
         #[test]
         fn the_result_does_not_depend_on_packet_boundaries(
-            input in "(HTTP/1.1 [12]00\n)?(Transfer-Encoding:chunked\n|Content-Length:|\n|[\r\n 012a:\\x00]){0,20}",
+            input in "(HTTP/1.[01] [12]00\n)?(Transfer-Encoding:chunked\n|Content-Length:|\n|[\r\n 012a:\\x00]){0,20}",
             piece in 1_usize..8,
         ) {
             prop_assert_eq!(parsed(input.as_bytes(), piece), parsed(input.as_bytes(), 1000));
