@@ -547,6 +547,7 @@ fn hosts(routes: &[Route]) -> Vec<Route> {
                 path: None,
                 is_below_root: true,
                 https: false,
+                port: route.port,
             });
         }
         let merged = &mut hosts[index];
@@ -564,7 +565,8 @@ fn url(route: &Route, path: Option<&str>) -> Result<String, String> {
         return Err("path: must start with `/`".to_owned());
     }
     let scheme = if route.https { "https" } else { "http" };
-    Ok(format!("{scheme}://{}{path}", route.host))
+    let port = route.port.map(|it| format!(":{it}")).unwrap_or_default();
+    Ok(format!("{scheme}://{}{port}{path}", route.host))
 }
 
 fn route_name(route: &Route) -> String {

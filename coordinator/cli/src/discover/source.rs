@@ -63,6 +63,8 @@ pub(super) struct Route {
     /// Whether it has no literal path, and does not serve `/` either.
     pub(super) is_below_root: bool,
     pub(super) https: bool,
+    /// `None` for the default port of the scheme. It is not part of a derived name.
+    pub(super) port: Option<u16>,
 }
 
 impl Route {

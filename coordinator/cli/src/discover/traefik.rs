@@ -30,6 +30,7 @@ impl Match<'_> {
             },
             is_below_root: self.path == Path::Pattern,
             https,
+            port: None,
         }
     }
 }

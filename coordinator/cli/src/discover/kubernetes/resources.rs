@@ -17,6 +17,7 @@ const TRAEFIK_ROUTER: &str = "traefik.ingress.kubernetes.io/router.";
 /// <https://kubernetes-sigs.github.io/aws-load-balancer-controller/latest/guide/ingress/annotations/>
 const ALB_PORTS: &str = "alb.ingress.kubernetes.io/listen-ports";
 const ALB_CERTIFICATE: &str = "alb.ingress.kubernetes.io/certificate-arn";
+const HTTPS_PORT: u16 = 443;
 
 type Annotations = BTreeMap<String, String>;
 
@@ -138,7 +139,8 @@ impl Resource for Ingress {
     const VERSIONS: &[&str] = &["networking.k8s.io/v1"];
 
     fn routes(&self, annotations: &Annotations) -> Result<Vec<Route>, String> {
-        let https = traefik_uses_https(annotations) || alb_requires_https(annotations);
+        let alb_port = alb_https_port(annotations);
+        let https = traefik_uses_https(annotations) || alb_port.is_some();
         let routes = self.rules.iter().map(|rule| {
             let paths = rule.http.paths.iter();
             let paths = paths.map(|it| it.path.as_deref().unwrap_or("/"));
@@ -152,6 +154,7 @@ impl Resource for Ingress {
                     && !patterns.into_iter().any(matches_root),
                 path: shortest(literals.into_iter()),
                 https: https || self.tls.iter().any(|tls| tls.covers(&rule.host)),
+                port: alb_port.filter(|&port| port != HTTPS_PORT),
             }
         });
         Ok(routes.collect())
@@ -165,15 +168,20 @@ fn traefik_uses_https(annotations: &Annotations) -> bool {
     })
 }
 
-/// Whether an AWS load balancer listens for HTTPS, but not for HTTP on the default port.
-fn alb_requires_https(annotations: &Annotations) -> bool {
+/// The HTTPS port of an AWS load balancer, unless it also listens for HTTP on the default port.
+fn alb_https_port(annotations: &Annotations) -> Option<u16> {
     let Some(ports) = annotations.get(ALB_PORTS) else {
         // A certificate changes the default listener to HTTPS.
-        return annotations.contains_key(ALB_CERTIFICATE);
+        return annotations
+            .contains_key(ALB_CERTIFICATE)
+            .then_some(HTTPS_PORT);
     };
     let ports: Vec<BTreeMap<String, u16>> = serde_json::from_str(ports).unwrap_or_default();
-    ports.iter().any(|it| it.contains_key("HTTPS"))
-        && !ports.iter().any(|it| it.get("HTTP") == Some(&80))
+    if ports.iter().any(|it| it.get("HTTP") == Some(&80)) {
+        return None;
+    }
+    let https = ports.iter().filter_map(|it| it.get("HTTPS").copied());
+    https.min_by_key(|&port| (port != HTTPS_PORT, port))
 }
 
 #[derive(Default, Deserialize)]
@@ -245,6 +253,7 @@ impl Resource for HttpRoute {
             path: path.clone(),
             is_below_root,
             https: true,
+            port: None,
         });
         Ok(routes.collect())
     }

@@ -345,6 +345,22 @@ fn the_annotations_of_traefik_and_aws_select_https() {
 }
 
 #[test]
+fn an_aws_load_balancer_without_a_default_port_is_checked_on_its_https_port() {
+    for (ports, expected) in [
+        (r#"[{"HTTPS": 9443}, {"HTTPS": 8443}]"#, Some(8443)),
+        (r#"[{"HTTPS": 80}, {"HTTPS": 443}]"#, None),
+        (r#"[{"HTTP": 80}, {"HTTPS": 8443}]"#, None),
+    ] {
+        let annotations = json!({"alb.ingress.kubernetes.io/listen-ports": ports});
+        let ingress = object::<Ingress>(json!({
+            "metadata": {"name": "a", "annotations": annotations},
+            "spec": {"rules": [{"host": "a.test"}]},
+        }));
+        assert_eq!(ingress.routes[0].port, expected, "{ports}");
+    }
+}
+
+#[test]
 fn a_route_is_below_the_root_if_it_has_only_patterns_that_require_text() {
     for (paths, expected) in [
         (

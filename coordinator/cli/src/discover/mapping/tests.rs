@@ -15,6 +15,7 @@ fn ingress(settings: &[(&str, &str)], routes: &[(&str, Option<&str>)]) -> Object
         path: path.map(str::to_owned),
         is_below_root: false,
         https: true,
+        port: None,
     };
     let settings = settings.iter();
     Object {
@@ -106,6 +107,15 @@ fn http(definition: &Definition) -> v1::HttpSpec {
         Some(Kind::Http(http)) => http,
         other => unreachable!("{other:?}"),
     }
+}
+
+#[test]
+fn a_port_is_part_of_the_url_but_not_of_the_name() {
+    let mut object = ingress(&[], &[("a.test", Some("/api"))]);
+    object.routes[0].port = Some(8443);
+    let all = define("", &object).unwrap();
+    assert_eq!(all[0].name, "a.test-api");
+    assert_eq!(http(&all[0]).url, "https://a.test:8443/api");
 }
 
 #[test]
