@@ -43,6 +43,8 @@ impl Hosted {
             }
             _ => MonitorKeys::default(),
         };
+        // After the compatibility keys, which can fill `spec.http`.
+        intent::reject_empty_type(operation, viewer, input, &mut problems);
         Self {
             paging,
             keys,

@@ -4,12 +4,15 @@
 //! was sent back. Its output-only keys and its paused state may be out of date, so they are ignored.
 
 use serde_json::{Map, Value, json};
+use vigilmon_common::heartbeat::Schedule;
 use vigilmon_common::problem::Problems;
 use vigilmon_proto::json::{Field, Message};
 
-use super::hosted::{IS_ACTIVE, OUTPUT_ONLY};
+use super::hosted::{IS_ACTIVE, OUTPUT_ONLY, message};
 use super::operation::{Body, Operation};
+use super::request::Input;
 use super::routes::Verb;
+use crate::api::Viewer;
 
 type Object = Map<String, Value>;
 
@@ -36,6 +39,50 @@ pub(super) fn rewrite(operation: &Operation, body: &mut Value, problems: &mut Pr
             }
         }
         "updateSettings" => reset_null_settings(body, problems),
+        _ => {}
+    }
+}
+
+/// Rejects an empty object for a check type or schedule other than the stored one. It adds no path to
+/// the update mask, so the type would not change.
+pub(super) fn reject_empty_type(
+    operation: &Operation,
+    viewer: &Viewer,
+    input: &Input,
+    problems: &mut Problems,
+) {
+    let [reference] = &input.path[..] else {
+        return;
+    };
+    let spec = &input.body["spec"];
+    let is_empty = |value: &Value| value.as_object().is_some_and(Object::is_empty);
+    let mut reject = |path: &str| {
+        let remedy = "specify the required keys of the new type, or remove this key";
+        problems.add(format!("spec.{path}"), "cannot be empty", remedy);
+    };
+    match operation.route.operation_id {
+        "updateMonitor" => {
+            let resources = viewer.resources();
+            let Some(stored) = resources.monitor(reference) else {
+                return;
+            };
+            let kind = stored.spec.kind.as_str();
+            let other = if kind == "http" { "check" } else { "http" };
+            if is_empty(&spec[other]) {
+                reject(other);
+            }
+            for field in message("CheckKind").fields() {
+                if field.json_name != kind && is_empty(&spec["check"][field.json_name]) {
+                    reject(&format!("check.{}", field.json_name));
+                }
+            }
+        }
+        "updateHeartbeat" if is_empty(&spec["cron"]) => {
+            let stored = viewer.heartbeat(reference);
+            if stored.is_ok_and(|it| matches!(it.spec.schedule, Schedule::Every(_))) {
+                reject("cron");
+            }
+        }
         _ => {}
     }
 }

@@ -162,6 +162,28 @@ fn other_keys_take_effect_or_are_rejected() {
         let response = rest.patch(path, &json!({ key: value }));
         assert_eq!(response.invalid_keys(), [key], "{path}");
     }
+    let tcp = json!({ "name": "b", "spec": { "check": { "tcp": { "address": "127.0.0.1:9" } } } });
+    rest.post("/monitors", &tcp).data(201);
+    for (path, spec, key) in [
+        ("/monitors/a", json!({ "check": {} }), "spec.check"),
+        (
+            "/monitors/a",
+            json!({ "check": { "tls": {} } }),
+            "spec.check.tls",
+        ),
+        (
+            "/monitors/b",
+            json!({ "check": { "tls": {} } }),
+            "spec.check.tls",
+        ),
+        ("/monitors/b", json!({ "http": {} }), "spec.http"),
+        ("/heartbeats/job", json!({ "cron": {} }), "spec.cron"),
+    ] {
+        let response = rest.patch(path, &json!({ "spec": spec }));
+        assert_eq!(response.invalid_keys(), [key], "{path}");
+    }
+    let same_type = json!({ "spec": { "check": { "tcp": {} } } });
+    rest.patch("/monitors/b", &same_type).data(200);
     let mut response = rest.get("/monitors/a").data(200);
     response.as_object_mut().unwrap().remove("id");
     rest.patch("/monitors/a", &response).data(200);
