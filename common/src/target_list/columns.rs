@@ -52,7 +52,7 @@ const TITLES: [(Column, &str); 15] = [
 ];
 /// The units that can end the title of a duration column, as in `Interval (min)`.
 const UNITS: [(u32, &str); 4] = [
-    (1, "ms milliseconds"),
+    (1, "ms msec millis milliseconds"),
     (1_000, "s sec secs seconds"),
     (60_000, "m min mins minutes"),
     (3_600_000, "h hours"),
