@@ -214,7 +214,7 @@ impl Decoder {
         match &mut self.kind {
             Kind::Gzip(None) | Kind::Deflate(None) => Ok(()),
             Kind::Gzip(Some(stream)) => stream.end(),
-            Kind::Deflate(Some(_)) => Err(DecodeError::Damaged),
+            Kind::Deflate(Some(stream)) => Err(stream.early_end()),
         }
     }
 }

@@ -8,6 +8,8 @@ use flate2::{Decompress, FlushDecompress, Status};
 use super::{BUFFER_SIZE, DecodeError};
 
 const INVALID: DecodeError = DecodeError::Invalid("deflate");
+/// Fewer bytes of compressed data can be printable by coincidence.
+const TEXT_MIN: u64 = 8;
 const ADLER_MODULUS: u32 = 65_521;
 /// The most bytes that can be summed before the Adler-32 sums may overflow.
 const ADLER_BLOCK: usize = 5552;
@@ -20,6 +22,8 @@ pub(super) struct Stream {
     checksum: Option<u32>,
     /// What has arrived of the header or the trailer.
     framing: Vec<u8>,
+    /// Whether a raw stream has consisted only of printable ASCII.
+    is_text: bool,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -39,6 +43,15 @@ impl Stream {
             part: if is_zlib { Part::Header } else { Part::Data },
             checksum: is_zlib.then_some(1),
             framing: Vec::new(),
+            is_text: !is_zlib,
+        }
+    }
+
+    /// The error of a stream that ends early. Short text can be a valid start of a raw stream.
+    pub(super) fn early_end(&self) -> DecodeError {
+        match self.is_text && self.data.total_in() >= TEXT_MIN {
+            true => INVALID,
+            false => DecodeError::Damaged,
         }
     }
 
@@ -50,6 +63,8 @@ impl Stream {
         limit: usize,
     ) -> Result<(Vec<u8>, bool), DecodeError> {
         let mut output = Vec::new();
+        let is_text = |byte: &u8| byte.is_ascii_graphic() || byte.is_ascii_whitespace();
+        self.is_text = self.is_text && input.iter().all(is_text);
         if self.part == Part::Header
             && let Some(header) = self.take_framing::<2>(&mut input)
         {

@@ -113,6 +113,7 @@ fn invalid_data_is_distinguished_from_a_damaged_end_at_any_chunk_size() {
         ("gzip, gzip", gzipped.clone(), invalid("gzip")),
         ("deflate", page.to_vec(), invalid("deflate")),
         ("deflate", gzipped.clone(), invalid("deflate")),
+        ("deflate", br#"{"hello":1}"#.to_vec(), invalid("deflate")),
         ("deflate", b"xylophone".to_vec(), invalid("deflate")),
         (
             "deflate",
