@@ -1,27 +1,55 @@
-// Local times and keyboard navigation for response time charts. Each chart is one tab stop, and the arrow keys select
-// a point.
+// Local times and the tooltip of the response time chart. The pointer or the arrow keys select a point.
 
 const STEPS = { ArrowLeft: -1, ArrowRight: 1, Home: -Infinity, End: Infinity };
-// The index of the selected point in the focused chart.
-let at = 0;
+const TOOLTIP_GAP = 12;
+// The index of the selected point, or null while the tooltip is closed.
+let selected = null;
 
-function move(chart, step) {
-  const points = chart.querySelectorAll("g path");
-  if (!points.length) return;
-  at = Math.max(0, Math.min(at + step, points.length - 1));
-  chart.querySelector(".cursor").setAttribute("d", points[at].getAttribute("d"));
-  chart.parentNode.querySelector("output").textContent = points[at].textContent;
+const points = () => [...document.querySelectorAll(".trend .values path")];
+const isChart = (target) => target instanceof Element && target.closest(".trend .plot") !== null;
+
+function center(point) {
+  const { left, width } = point.getBoundingClientRect();
+  return left + width / 2;
 }
 
-document.addEventListener("focusin", (event) => {
-  if (event.target.matches(".trend svg")) move(event.target, STEPS.End);
-});
+function select(index) {
+  const all = points();
+  const output = document.querySelector(".trend output");
+  selected = index === null || !all.length ? null : Math.max(0, Math.min(index, all.length - 1));
+  output?.classList.toggle("shown", selected !== null);
+  const point = all[selected];
+  document.querySelector(".trend .cursor")?.setAttribute("d", point?.getAttribute("d") ?? "");
+  if (!point) return;
+  if (output.textContent !== point.textContent) output.textContent = point.textContent;
+  // The tooltip is on the side of the cursor that has more room.
+  const { left, width } = output.parentNode.getBoundingClientRect();
+  const x = center(point) - left;
+  const wanted = x > width / 2 ? x - TOOLTIP_GAP - output.offsetWidth : x + TOOLTIP_GAP;
+  output.style.left = `${Math.max(0, Math.min(wanted, width - output.offsetWidth))}px`;
+}
+
+function onPointer({ type, target, clientX }) {
+  if (isChart(target)) {
+    const distances = points().map((point) => Math.abs(center(point) - clientX));
+    select(distances.indexOf(Math.min(...distances)));
+  } else if (selected !== null && (type === "pointerdown" || !document.activeElement?.matches(".plot:focus-visible"))) {
+    select(null);
+  }
+}
+
+document.addEventListener("pointermove", onPointer);
+document.addEventListener("pointerdown", onPointer);
+document.addEventListener("focusin", ({ target }) => isChart(target) && select(selected ?? STEPS.End));
+document.addEventListener("focusout", ({ target }) => isChart(target) && select(null));
+addEventListener("resize", () => select(selected));
 
 document.addEventListener("keydown", (event) => {
+  if (event.key === "Escape") return select(null);
   const step = STEPS[event.key];
-  if (!step || event.altKey || event.ctrlKey || event.metaKey || !event.target.matches(".trend svg")) return;
+  if (!step || event.altKey || event.ctrlKey || event.metaKey || !isChart(event.target)) return;
   event.preventDefault();
-  move(event.target, step);
+  select((selected ?? points().length) + step);
 });
 
 // The start of a value's label, such as `14:05 UTC` or `2 Mar 14:05 UTC`.
@@ -54,4 +82,7 @@ function localizeValues() {
 }
 
 localizeValues();
-document.addEventListener("morphed", localizeValues);
+document.addEventListener("morphed", () => {
+  localizeValues();
+  select(selected);
+});

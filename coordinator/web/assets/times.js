@@ -27,11 +27,13 @@ function day(time) {
   return time.toLocaleDateString([], { month: "short", day: "numeric" });
 }
 
-function local(time) {
-  const clock = { hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" };
+function local(time, hasSeconds = true) {
+  const clock = { hour: "2-digit", minute: "2-digit", second: hasSeconds ? "2-digit" : undefined, hourCycle: "h23" };
   const today = time.toDateString() === new Date().toDateString();
   return time.toLocaleString([], today ? clock : { year: "numeric", month: "short", day: "numeric", ...clock });
 }
+
+const minute = (time) => local(time, false);
 
 // Localizes all times within `root`.
 export function localize(root) {
@@ -48,7 +50,7 @@ export function localize(root) {
     } else if (element.dataset.shown !== utc) {
       element.dataset.shown = utc;
       element.title = full;
-      write(element, ({ clock, day }[element.className] ?? local)(time));
+      write(element, ({ clock, day, minute }[element.className] ?? local)(time));
     }
   }
 }

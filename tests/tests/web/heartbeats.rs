@@ -127,7 +127,7 @@ fn an_editor_pauses_rotates_and_removes_and_a_viewer_sees_no_ping_url() {
     wait::until_true("the heartbeat is resumed", WAIT_TIMEOUT, || {
         status_is(&browser, "new")
     });
-    browser.eval("document.querySelectorAll('.deeds details').forEach(one => one.open = true)");
+    browser.press("#rotate summary");
     browser.press("form[action$='/rotate'] button");
     wait::until_true("the heartbeat has a new ping URL", WAIT_TIMEOUT, || {
         let url = browser.text("#ping-url");
@@ -147,7 +147,7 @@ fn an_editor_pauses_rotates_and_removes_and_a_viewer_sees_no_ping_url() {
     viewer.open(&up.url("/heartbeats/new"));
     assert_eq!(viewer.text("h1"), "Permission denied");
 
-    browser.eval("document.querySelectorAll('.deeds details').forEach(one => one.open = true)");
+    browser.press("#delete summary");
     browser.press("form[action$='/remove'] input[name=sure]");
     browser.press("form[action$='/remove'] button");
     wait::until_true("the heartbeat is deleted", WAIT_TIMEOUT, || {

@@ -38,7 +38,7 @@ fn a_monitor_leads_with_its_charts_and_its_incident_compares_the_regions() {
     sign_in(&up, &browser, &[]);
     browser.show_as(1280, false);
     browser.open(&up.url("/monitors/shop"));
-    wait::until_true("every region has a chart and a vote", WAIT_TIMEOUT, || {
+    wait::until_true("every region has a line and a vote", WAIT_TIMEOUT, || {
         browser.eval("document.querySelectorAll('.trend path.median[d^=M]').length") == 7
             && browser.text(".figures").contains("median of regions")
             && !browser.text(".warnings").contains("no vote")
@@ -46,17 +46,18 @@ fn a_monitor_leads_with_its_charts_and_its_incident_compares_the_regions() {
     // On a loaded machine, a warning about a late vote can push the charts down for a moment.
     wait_for(
         &browser,
-        "document.querySelector('.trend:last-child svg').getBoundingClientRect().bottom <= 800",
+        "document.querySelector('.trend .plot').getBoundingClientRect().bottom <= 800",
     );
     assert!(browser.text(".figures").contains("Detection time"));
     assert!(browser.text(".warnings").contains("set failures to 3"));
     assert_eq!(browser.text(".description"), "Takes orders");
-    browser.eval("document.querySelector('.trend svg').focus()");
-    assert!(
-        browser
-            .eval("document.querySelector('.trend .cursor').getAttribute('d')")
-            .is_string()
-    );
+    browser.press(".trend .plot");
+    wait_for_text(&browser, ".trend output.shown", "p95");
+    browser.type_keys("\u{e00c}");
+    assert_eq!(browser.text(".trend output.shown"), "", "Escape closes it");
+    browser.type_keys("\u{e010}");
+    wait_for_text(&browser, ".trend output.shown", "p95");
+    assert_eq!(browser.text(".deeds .main"), "Edit");
 
     browser.press("form[action$='/silence'] button");
     wait_for_text(&browser, ".silences", "shop");
@@ -140,6 +141,10 @@ fn a_responder_with_one_region_sees_the_cause_and_the_actions_on_a_phone() {
 
     open("/incidents");
     wait_for_text(&browser, "#acknowledge-all", "Acknowledge all (3)");
+    let has_filters = "document.getElementById('filters').checkVisibility()";
+    assert_eq!(browser.eval(has_filters), false);
+    browser.press("#show-filters summary");
+    assert_eq!(browser.eval(has_filters), true);
     let incidents = cli.rows(&["incident", "list", "--monitor", "shop"]);
     open(&format!(
         "/incidents/{}",
@@ -185,6 +190,47 @@ fn a_responder_with_one_region_sees_the_cause_and_the_actions_on_a_phone() {
         browser.text(".remedy a[href*='/new/channel/']"),
         "Add a channel"
     );
+    assert_eq!(browser.errors(), [""; 0]);
+}
+
+#[test]
+fn a_missed_ping_is_in_local_time_and_pages_show_the_next_maintenance() {
+    let up = Up::start(&Options::new().args(&["--regions", "local"]));
+    let (cli, site) = (up.cli(), Target::start());
+    cli.ok(&["monitor", "add", "shop", "--http", &site.url()]);
+    let ping = cli.ok(&["heartbeat", "add", "job", "--every", "2s", "--grace", "1s"]);
+    background::get(ping.trim()).unwrap();
+    for (name, monitor, at) in [
+        ("later", "shop", "2099-03-01 12:00"),
+        ("upgrade", "shop", "2099-02-01 12:00"),
+        ("move", "job", "2099-01-01 12:00"),
+    ] {
+        let add = ["maintenance", "add", name, "--monitor", monitor];
+        cli.ok(&[&add[..], &["--at", at, "--for", "2h", "--tz", "UTC"]].concat());
+    }
+    let browser = Browser::start();
+    browser.set_time_zone("America/New_York");
+    sign_in(&up, &browser, &[]);
+    for (path, window) in [("/monitors/shop", "upgrade"), ("/heartbeats/job", "move")] {
+        browser.open(&up.url(path));
+        assert_eq!(browser.text("#next-maintenance a"), window);
+        wait_for_text(&browser, "#next-maintenance", "07:00:00, for 2h");
+    }
+
+    let assert_local = |selector: &str| {
+        wait_for_text(&browser, selector, "no ping since");
+        let text = format!("document.querySelector('{selector}').textContent");
+        wait_for(&browser, &format!("!{text}.includes('UTC')"));
+    };
+    assert_local("#summary .reason");
+    wait_for_text(&browser, ".lead", "View incident");
+    let incident = browser.eval("document.querySelector('.lead a').href");
+    browser.open(incident.as_str().unwrap());
+    assert_local(".lead");
+    for path in ["/", "/heartbeats", "/incidents", "/wall"] {
+        browser.open(&up.url(path));
+        assert_local("main");
+    }
     assert_eq!(browser.errors(), [""; 0]);
 }
 

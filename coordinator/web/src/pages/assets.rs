@@ -38,6 +38,7 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| vec![
         "css/header.css",
         "css/agents.css",
         "css/incident.css",
+        "css/incidents.css",
         "css/overview.css",
         "css/bulk.css",
         "css/first_steps.css",

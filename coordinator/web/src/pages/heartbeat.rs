@@ -24,6 +24,7 @@ use super::{Frame, PageResult, Pages, RenderMode};
 use crate::pages::alerts::silences::Silences;
 use crate::pages::components::dependencies::Dependencies;
 use crate::pages::components::format::{HtmlTime, format_run_time};
+use crate::pages::components::maintenance::NextMaintenance;
 use crate::pages::components::phases::Bars;
 use crate::pages::components::uptime::Figure;
 use crate::pages::components::{schedule, uptime};
@@ -66,6 +67,7 @@ struct Run {
 struct HeartbeatPage {
     frame: Frame,
     silences: Silences,
+    next_maintenance: Option<NextMaintenance>,
     id: String,
     name: String,
     status: &'static str,
@@ -135,6 +137,7 @@ pub(super) async fn page(
     let data = PageData::of(&ctx, &heartbeat, listed).await?;
     let page = HeartbeatPage {
         silences: Silences::active(&ctx, Some((&*heartbeat).into())),
+        next_maintenance: NextMaintenance::of(&ctx, (&*heartbeat).into()),
         dependencies: Dependencies::of(&ctx, heartbeat.id),
         ..build_page(frame, &heartbeat, secret, data, now)
     };
@@ -209,6 +212,7 @@ fn build_page(
     HeartbeatPage {
         frame,
         silences: Silences::default(),
+        next_maintenance: None,
         id: heartbeat.id.to_string(),
         name: spec.name.to_string(),
         status: view.status.as_str(),

@@ -6,6 +6,8 @@ pub(crate) mod failure;
 pub(crate) mod format;
 pub(crate) mod history_bar;
 pub(crate) mod list;
+pub(crate) mod local_times;
+pub(crate) mod maintenance;
 pub(crate) mod params;
 pub(crate) mod phases;
 pub(crate) mod response_times;

@@ -1,8 +1,7 @@
-//! A monitor's response times over up to 90 days: one chart per region on a shared scale, and a
-//! table of the same values.
+//! A monitor's response times over up to 90 days: one chart with a line per region, and a table of
+//! the same values.
 //!
-//! The SVG charts need no styles or scripts. Separate charts avoid many lines that differ only in
-//! color.
+//! The SVG chart needs no inline styles or scripts. Lines differ in their dashes as well as in color.
 //!
 //! An open page is rendered again for every new result, and the charts read from disk. They are
 //! therefore cached for a minute, or a few seconds for the recent period.
@@ -36,6 +35,8 @@ const HEIGHT: i64 = 200;
 const OUTAGE_WIDTH: i64 = 3;
 /// The maximum number of grid lines above zero.
 const GRID_LINES_MAX: u64 = 4;
+/// The number of line colors, and of dash patterns, in `monitor.css`.
+const LINE_STYLES: usize = 8;
 /// How many of the latest incidents are searched for outages.
 const INCIDENTS_MAX: usize = 500;
 const CACHE_TTL: Duration = Duration::from_mins(1);
@@ -178,9 +179,8 @@ impl Charts {
     }
 }
 
-/// A monitor's downtime in one region: the outages that count for uptime, plus that region's
-/// regional incidents.
-fn down_in(region: &Region, incidents: &[Arc<Incident>], now: Time) -> Spans {
+/// The outages that count for uptime, plus the regional incidents of `regions`.
+fn down_in(regions: &[(Region, String)], incidents: &[Arc<Incident>], now: Time) -> Spans {
     let mut down = Spans::default();
     let mut add = |from, to: Option<Time>| {
         let to = to.unwrap_or(now);
@@ -191,7 +191,8 @@ fn down_in(region: &Region, incidents: &[Arc<Incident>], now: Time) -> Spans {
             add(outage.from, outage.to);
         }
         // The initial regions of an incident that later became global are not stored.
-        if incident.scope == Scope::Regional && incident.named.contains(region) {
+        let is_named = regions.iter().any(|(id, _)| incident.named.contains(id));
+        if incident.scope == Scope::Regional && is_named {
             add(incident.started_at, incident.ended_at);
         }
     }
@@ -209,7 +210,12 @@ struct ChartSection {
     axis: Vec<String>,
     /// The width of a point's hover area.
     column: i64,
-    charts: Vec<Chart>,
+    series: Vec<Series>,
+    /// SVG path data.
+    outages: String,
+    /// SVG path data that includes `outages`. Empty if it adds nothing to them.
+    regional_outages: String,
+    values: Vec<Tooltip>,
     rows: Vec<Row>,
     /// The end of the period. The script needs it to convert labels that have no date or year.
     end: String,
@@ -217,18 +223,20 @@ struct ChartSection {
     is_daily: bool,
 }
 
-/// The chart of one region.
-struct Chart {
+/// The lines and the legend entry of one region.
+struct Series {
     region: String,
+    /// The classes that select the color and the dash pattern.
+    style: String,
     median: String,
     p95: String,
-    /// This and the two lines are SVG path data.
-    outages: String,
+    /// SVG path data.
     median_line: String,
+    /// SVG path data, which is drawn only for a single region.
     p95_line: String,
-    values: Vec<Tooltip>,
 }
 
+/// The values of all regions at one time.
 struct Tooltip {
     x: i64,
     title: String,
@@ -236,6 +244,7 @@ struct Tooltip {
 
 /// A table row, with one cell per region.
 struct Row {
+    start: Time,
     at: String,
     cells: Vec<String>,
 }
@@ -249,7 +258,11 @@ impl ChartSection {
         points: &Points,
         incidents: &[Arc<Incident>],
     ) -> Self {
-        let longest = points.values().filter_map(Summary::p95).max();
+        let highest_line: fn(&Summary) -> Option<Duration> = match regions.len() {
+            1 => Summary::p95,
+            _ => Summary::median,
+        };
+        let longest = points.values().filter_map(highest_line).max();
         let (step, count) = scale(longest.unwrap_or_default());
         let drawing = Drawing {
             span,
@@ -262,11 +275,19 @@ impl ChartSection {
             let y = i64::try_from(n).unwrap_or(0) * HEIGHT / i64::try_from(count).unwrap_or(1);
             format!("M0 {y}h{WIDTH}")
         };
-        let chart = |(region, name): &(Region, String)| {
+        let series = |(index, (region, name)): (usize, &(Region, String))| {
             let own = points.iter().filter(|((of, _), _)| of == region);
             let own: Vec<_> = own.map(|((_, at), summary)| (*at, summary)).collect();
-            drawing.chart(name, &own, &down_in(region, incidents, span.to))
+            drawing.series(index, name, &own)
         };
+        let outages = drawing.outages(&down_in(&[], incidents, span.to));
+        let mut regional_outages = drawing.outages(&down_in(regions, incidents, span.to));
+        if regional_outages == outages {
+            regional_outages.clear();
+        }
+        let rows = rows(span, regions, points);
+        let tooltips = rows.iter().rev().map(|row| drawing.tooltip(row, regions));
+        let values: Vec<Tooltip> = tooltips.collect();
         let words = LATELY.into_iter().map(|(word, _)| word);
         let periods = [(RECENT, "Recent")]
             .into_iter()
@@ -278,8 +299,11 @@ impl ChartSection {
             lines: (0..=count).map(line).collect(),
             axis: drawing.axis(),
             column: drawing.x(span.from + span.step).max(1),
-            charts: regions.iter().map(chart).collect(),
-            rows: rows(span, regions, points),
+            series: regions.iter().enumerate().map(series).collect(),
+            outages,
+            regional_outages,
+            values,
+            rows,
             end: span.to.to_rfc3339(),
             is_daily: span.step >= DAY,
         }
@@ -308,25 +332,34 @@ impl Drawing {
         HEIGHT - i64::try_from(took * HEIGHT.unsigned_abs() as u128 / top).unwrap_or(HEIGHT)
     }
 
-    fn chart(&self, name: &str, points: &[(Time, &Summary)], down: &Spans) -> Chart {
+    fn series(&self, index: usize, name: &str, points: &[(Time, &Summary)]) -> Series {
         let mut whole = Summary::default();
         points.iter().for_each(|(_, summary)| whole.merge(summary));
-        let value = |(at, summary): &(Time, &Summary)| Tooltip {
-            x: self.x(*at + self.span.step / 2),
-            title: format!(
-                "{}: {}",
-                time_label(*at, self.span.step),
-                format_summary(summary)
-            ),
-        };
-        Chart {
+        // When the colors repeat, they get other dash patterns.
+        let dashes = (index + index / LINE_STYLES) % LINE_STYLES;
+        Series {
             region: name.to_owned(),
+            style: format!("color-{} dashes-{dashes}", index % LINE_STYLES),
             median: whole.median().map(format_latency).unwrap_or_default(),
             p95: whole.p95().map(format_latency).unwrap_or_default(),
-            outages: self.outages(down),
             median_line: self.line(points, Summary::median),
             p95_line: self.line(points, Summary::p95),
-            values: points.iter().map(value).collect(),
+        }
+    }
+
+    /// The time, followed by one line for each region that has results.
+    fn tooltip(&self, row: &Row, regions: &[(Region, String)]) -> Tooltip {
+        let mut title = row.at.clone();
+        for ((_, name), cell) in regions.iter().zip(&row.cells) {
+            if regions.len() == 1 {
+                let _ = write!(title, ": {cell}");
+            } else if !cell.is_empty() {
+                let _ = write!(title, "\n{name}: {cell}");
+            }
+        }
+        Tooltip {
+            x: self.x(row.start + self.span.step / 2),
+            title,
         }
     }
 
@@ -396,6 +429,7 @@ fn rows(span: SteppedSpan, regions: &[(Region, String)], points: &Points) -> Vec
         let of = |region: &Region| points.get(&(region.clone(), at));
         let found: Vec<_> = regions.iter().map(|(region, _)| of(region)).collect();
         found.iter().any(Option::is_some).then(|| Row {
+            start: at,
             at: time_label(at, span.step),
             cells: found
                 .into_iter()

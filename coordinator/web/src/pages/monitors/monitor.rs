@@ -29,6 +29,7 @@ use crate::pages::components::format::{
     HtmlTime, failing_since, format_latency, region_summary, status_reason, vote,
 };
 use crate::pages::components::history_bar::{HistoryBar, HistoryBars};
+use crate::pages::components::maintenance::NextMaintenance;
 use crate::pages::components::phases::{Bars, Timing};
 use crate::pages::components::response_times::{PeriodQuery, Rendered};
 use crate::pages::components::steps::{StepRow, step_rows};
@@ -140,6 +141,7 @@ impl Expiry {
 struct MonitorPage {
     frame: Frame,
     silences: Silences,
+    next_maintenance: Option<NextMaintenance>,
     id: String,
     name: String,
     kind: &'static str,
@@ -216,6 +218,7 @@ async fn build_page(
     let readings = ctx.readings().read().get(&monitor.id).copied();
     let uptimes = ctx.uptime_lately(&[monitor.id]);
     let silences = Silences::active(ctx, Some(monitor.into()));
+    let next_maintenance = NextMaintenance::of(ctx, monitor.into());
     let dependencies = Dependencies::of(ctx, monitor.id);
     let directory = ctx.resources();
     let spec = &monitor.spec;
@@ -239,6 +242,7 @@ async fn build_page(
     Ok(MonitorPage {
         frame,
         silences,
+        next_maintenance,
         id: monitor.id.to_string(),
         name: spec.name.to_string(),
         kind: spec.kind.as_str(),

@@ -82,7 +82,7 @@ fn a_monitor_that_is_checked_rarely_has_a_line_too() {
     let points: Points = points.collect();
     let line = |every| {
         let part = ChartSection::new(day.0, span(day), every, &regions, &points, &[]);
-        part.charts[0].median_line.matches('M').count()
+        part.series[0].median_line.matches('M').count()
     };
     assert_eq!(line(HOUR), 1);
     assert_eq!(line(Duration::from_secs(30)), points.len());
@@ -105,7 +105,26 @@ fn a_chart_with_values_is_focusable_and_announces_the_newest() {
     let points: Points = span(quarter).points().map(point).collect();
     let html = render(quarter, &regions, &points, &[]);
     assert_eq!(html.matches(r#"tabindex="0" role="img""#).count(), 1);
-    assert!(html.contains(">8 Mar: 84 ms, p95 84 ms</output>"), "{html}");
+    let newest = format!(">8 Mar\n{}: 84 ms, p95 84 ms</output>", regions[0].1);
+    assert!(html.contains(&newest), "{html}");
+}
+
+#[test]
+fn regions_share_one_chart_and_differ_in_their_dashes() {
+    let (day, regions) = (LATELY[0], regions(4));
+    let at = span(day).from;
+    let point = |(region, _): &(Region, String)| ((region.clone(), at), summary(&[84], 0));
+    let points: Points = regions.iter().map(point).collect();
+    let html = render(day, &regions, &points, &[]);
+    assert_eq!(html.matches("class=\"plot\"").count(), 1);
+    assert_eq!(paths(&html, "median").len(), 4);
+    assert!(paths(&html, "p95").is_empty());
+    for n in 0..4 {
+        // The line and its sample in the legend.
+        assert_eq!(html.matches(&format!("dashes-{n}")).count(), 2, "{html}");
+    }
+    let part = ChartSection::new(day.0, span(day), HOUR, &regions, &points, &[]);
+    assert_eq!(part.values[0].title.lines().count(), 1 + 4);
 }
 
 #[test]
@@ -158,7 +177,7 @@ fn closed(mut log: IncidentLog, after: Duration) -> Arc<Incident> {
 }
 
 #[test]
-fn even_short_outages_shade_the_affected_regions() {
+fn even_short_outages_are_shaded_by_their_scope() {
     let (quarter, regions) = (LATELY[3], regions(2));
     let minutes = Duration::from_mins;
     let incidents = [
@@ -168,7 +187,7 @@ fn even_short_outages_shade_the_affected_regions() {
         closed(incident(Scope::Global, &[], 24 * 200), minutes(60)),
     ];
     let html = render(quarter, &regions, &Points::new(), &incidents);
-    let shaded = paths(&html, "outage");
+    let shaded = [paths(&html, "outage"), paths(&html, "outage regional")].concat();
     let bars: Vec<_> = shaded.iter().map(|d| d.matches('M').count()).collect();
     assert_eq!(bars, [1, 2], "{shaded:?}");
     assert!(
@@ -187,7 +206,7 @@ fn an_outage_that_became_regional_shades_the_others_until_then() {
     log.rescoped(TransitionKind::Narrowed, narrowed, None, narrowed);
     let incidents = [closed(log, DAY * 20)];
     let down = |n: usize| {
-        let down = down_in(&regions[n].0, &incidents, now());
+        let down = down_in(&regions[n..=n], &incidents, now());
         let (from, to) = (Time::EPOCH, now());
         down.covered(Span { from, to })
     };
@@ -227,7 +246,7 @@ fn ninety_days_of_five_regions_are_below_60_kb() {
         }
     }
     let html = render(quarter, &regions, &points, &[]);
-    assert_eq!(html.matches("<title>").count(), 90 * 5);
+    assert_eq!(html.matches("<title>").count(), 90);
     assert!(html.len() < 60_000, "{} bytes", html.len());
 }
 
