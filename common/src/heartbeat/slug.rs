@@ -69,6 +69,7 @@ mod tests {
         for (name, expected) in [
             ("Nightly  Cleanup_2.0", "nightly-cleanup-2-0"),
             ("DB.backup", "db-backup"),
+            ("Mom's R&D: backup", "mom-s-r-d-backup"),
             ("Störung", "störung"),
             ("STO\u{308}RUNG", "störung"),
             ("支付 EU", "支付-eu"),

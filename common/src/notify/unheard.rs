@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use vigilmon_model::id::{ChannelId, MonitorId};
 use vigilmon_model::monitor::{CompactMonitor, Monitor, Severity};
 use vigilmon_model::name::{Name, composed};
+use vigilmon_model::shell::shell_word;
 
 #[doc(hidden)]
 pub use self::Unrouted as Unheard;
@@ -146,10 +147,8 @@ fn of<'a>(found: impl Iterator<Item = Watched<'a>>, routing: &Routing) -> Unrout
 
 /// The shell command that assigns a channel directly.
 fn assign_channel_command(monitor: &Watched<'_>) -> String {
-    let (command, name) = (monitor.command, monitor.name);
-    // Names cannot contain quotes.
-    let quote = if name.as_str().contains(' ') { "'" } else { "" };
-    format!("`vigilmon {command} edit {quote}{name}{quote} --notify CHANNEL`")
+    let (command, name) = (monitor.command, shell_word(monitor.name.as_str()));
+    format!("`vigilmon {command} edit {name} --notify CHANNEL`")
 }
 
 fn find_unrouted<'a>(
@@ -334,7 +333,7 @@ mod tests {
     #[test]
     fn the_remedy_is_a_command_to_copy() {
         let mut job = one(1, "web");
-        job.name = Name::parse("Störung im Büro").unwrap();
+        job.name = Name::parse("Mom's R&D").unwrap();
         let watched = Watched {
             command: "heartbeat",
             ..job.watched()
@@ -342,7 +341,7 @@ mod tests {
         let reported = assign_channel_command(&watched);
         assert_eq!(
             reported,
-            "`vigilmon heartbeat edit 'Störung im Büro' --notify CHANNEL`"
+            "`vigilmon heartbeat edit 'Mom'\\''s R&D' --notify CHANNEL`"
         );
     }
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use url::Url;
 use vigilmon_model::monitor::has_misread_login;
-use vigilmon_model::name::{NAME_MAX, Name};
+use vigilmon_model::name::{Class, NAME_MAX, Name};
 
 use crate::heartbeat::slug;
 
@@ -37,6 +37,12 @@ impl Names {
         self.reserve(&host, &path)
     }
 
+    /// `name`, shortened if necessary, and with a number if it is in use.
+    #[doc(hidden)]
+    pub fn unused(&mut self, name: &str) -> String {
+        self.reserve(name, "")
+    }
+
     /// A name for each target, starting with `prefix`.
     pub fn derive_all(&mut self, targets: &[impl AsRef<str>], prefix: &str) -> Vec<String> {
         let parts: Vec<_> = targets
@@ -61,7 +67,7 @@ impl Names {
     fn reserve(&mut self, host: &str, path: &str) -> String {
         let valid = |text: &str| {
             let text: String = text.chars().take(NAME_MAX - NUMBER_MAX).collect();
-            let name = Name::parse(text.trim_matches([' ', '.', '_', '-']));
+            let name = Name::parse(text.trim_matches(|c| Class::of(c) == Class::Separator));
             name.map_or_else(|_| "monitor".to_owned(), |name| name.to_string())
         };
         let (mut name, long) = (valid(host), valid(&format!("{host}-{path}")));

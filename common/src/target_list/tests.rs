@@ -37,6 +37,15 @@ fn names_are_distinct_and_contain_no_credentials() {
 }
 
 #[test]
+fn an_unused_name_is_numbered_and_stays_valid_when_it_is_shortened() {
+    let mut names = Names::new(["email".to_owned(), "email-2".to_owned()]);
+    assert_eq!(names.unused("email"), "email-3");
+    assert_eq!(names.unused("#R&D"), "#R&D");
+    let start = "x".repeat(91);
+    assert_eq!(names.unused(&format!("{start}&more")), start);
+}
+
+#[test]
 fn a_note_reports_that_a_derived_name_can_replace_a_monitor() {
     for (text, is_derived) in [
         ("https://a.test/\n", true),

@@ -226,8 +226,8 @@ impl Pings {
         text: &str,
     ) -> Result<(PingTarget, bool), PingError> {
         let slug = slug(text);
-        let name = Name::parse(text).or_else(|_| Name::parse(&slug));
-        let name = name.map_err(|_| malformed(BAD_SLUG))?;
+        let name = Name::verbatim(text).or_else(|| Name::verbatim(&slug));
+        let name = name.ok_or_else(|| malformed(BAD_SLUG))?;
         let access = &self.0.access;
         let error = match access
             .create_heartbeat(key, name.as_str(), &self.0.key)

@@ -10,6 +10,7 @@ use vigilmon_model::name::{InvalidName, Name, Region};
 use vigilmon_model::problem::Problems;
 use vigilmon_model::redact::reject_token;
 use vigilmon_model::schedule::Limits;
+use vigilmon_model::shell::shell_word;
 use vigilmon_runtime::capacity::{self, CHECKS_MAX};
 use vigilmon_runtime::settings::{Settings, Sourced, all_over};
 use vigilmon_runtime::telemetry::{self, Format};
@@ -208,7 +209,10 @@ fn check_name(
         problems.add(
             place,
             format!("the join token is for the agent {bound}, not {name}"),
-            format!("remove this setting, or create a join token with --name {name}"),
+            format!(
+                "remove this setting, or create a join token with --name {}",
+                shell_word(name.as_str())
+            ),
         );
     }
     Some(name)

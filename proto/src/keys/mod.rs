@@ -344,7 +344,7 @@ const fn key<M: 'static>(name: &'static str, value: ValueType<M>, help: &'static
 
 /// The name of a channel, a route, a monitor or a heartbeat.
 const fn name<M: 'static>() -> Key<M> {
-    let help = "Unique name: 1 to 100 letters, digits, spaces and the characters . _ - ( ) #";
+    let help = "Unique name: 1 to 100 letters, digits, spaces and the characters . _ - ' : & ( ) #";
     key("name", ValueType::Name, help).required()
 }
 

@@ -18,9 +18,9 @@ const DISPLAY_NAME_MAX: usize = 60;
 /// In characters.
 pub const REGION_MAX: usize = 40;
 
-/// A resource name: 1–100 letters and digits of any script, spaces and `. _ - ( ) #`. It contains a
-/// letter or digit, and neither starts nor ends with `.`, `_` or `-`. Case-sensitive, and normalized
-/// to NFC so that identical-looking names compare equal.
+/// A resource name: 1–100 letters and digits of any script, spaces and `. _ - ' : & ( ) #`. It
+/// contains a letter or digit, and neither starts nor ends with one of `. _ - ' : &`. Case-sensitive,
+/// and normalized to NFC so that identical-looking names compare equal.
 #[derive(Clone, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct Name(Arc<str>);
 
@@ -32,8 +32,8 @@ pub struct Region(Arc<str>);
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum InvalidName {
     #[error(
-        "use 1 to {NAME_MAX} letters, digits, spaces and . _ - ( ) #, with at least one letter or \
-         digit, and without . _ - at the start or end"
+        "use 1 to {NAME_MAX} letters, digits, spaces and . _ - ' : & ( ) #, with at least one \
+         letter or digit, and without . _ - ' : & at the start or end"
     )]
     Name,
     /// The name contains an invalid character. The string describes the fix.
@@ -61,6 +61,15 @@ impl Name {
         } else {
             Err(InvalidName::Name)
         }
+    }
+
+    /// The text as a name, if code that derives names keeps it unchanged. Such code replaces `'`, `:`
+    /// and `&`, so that the same source yields the same name in every release.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn verbatim(text: &str) -> Option<Self> {
+        let name = Self::parse(text).ok();
+        name.filter(|_| !text.contains(['\'', ':', '&']))
     }
 
     #[must_use]
@@ -167,6 +176,9 @@ mod tests {
             "Plex (living room)",
             "#alerts",
             "C#",
+            "Mom's NAS",
+            "API: checkout",
+            "R&D wiki",
             "a",
             "Shop 2.0_eu-west",
             "a  b",
@@ -181,6 +193,11 @@ mod tests {
             "-api",
             "api-",
             "(#)",
+            "'api'",
+            "api:",
+            ":api",
+            "&api",
+            "api &",
             "支付.",
             &"x".repeat(101),
             &"ö".repeat(101),

@@ -110,7 +110,7 @@ fn derive(kind: Kind, title: &str) -> String {
         let slug = sanitized(&title.to_ascii_lowercase(), SLUG_MAX, is_allowed).replace(' ', "-");
         return if slug.is_empty() { "status" } else { &slug }.to_owned();
     }
-    if let Ok(name) = Name::parse(title) {
+    if let Some(name) = Name::verbatim(title) {
         return name.to_string();
     }
     let is_ascii = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);

@@ -25,6 +25,19 @@ fn values<'a>(list: &'a serde_json::Value, key: &str) -> Vec<&'a str> {
 }
 
 #[test]
+fn apostrophes_colons_and_ampersands_are_replaced_so_that_a_repeated_import_matches() {
+    let mut import = Import::default();
+    for title in ["Mom's NAS", "API: checkout", "R&D wiki", "db:5432"] {
+        import.add(monitor(title));
+    }
+    let finished = finish(import);
+    assert_eq!(
+        values(&finished.json["monitors"], "name"),
+        ["Moms NAS", "API checkout", "R-D wiki", "db-5432"]
+    );
+}
+
+#[test]
 fn names_are_valid_and_unique_and_the_page_shows_the_originals() {
     let mut import = Import::default();
     let mut page = Object::status_page("My Page!", "Status");

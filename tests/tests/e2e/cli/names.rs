@@ -85,6 +85,32 @@ fn unicode_names_are_preserved_in_notifications_files_pages_and_tables() {
 }
 
 #[test]
+fn apostrophes_colons_and_ampersands_are_preserved_and_quoted() {
+    let fixture = Fixture::with_email();
+    let (cli, target) = (&fixture.cli, Target::start());
+    let name = "Mom's R&D: wiki";
+    fixture.add_monitor(name, &target.url(), &[]);
+    target.behave(Behaviour::status(500));
+    fixture.wait_for("incident.opened", name);
+    fixture.wait_for_mail("DOWN: ", name);
+
+    let added = cli.run(&["heartbeat", "add", "Mom's job", "--every", "25h"]);
+    assert!(added.err.contains(r"show 'Mom'\''s job' "), "{added:#?}");
+    let key = cli.ok(&["heartbeat", "key"]);
+    for (slug, status) in [("mom-s-job", 200), ("db:dump?create=1", 201)] {
+        let url = fixture.up.url(&format!("/ping/s/{}/{slug}", key.trim()));
+        assert_eq!(get(&url).unwrap().status, status, "{slug}");
+    }
+    assert_eq!(cli.json(&["heartbeat", "show", "db-dump"])["pings"], 1);
+
+    cli.ok(&["heartbeat", "add", "12:30", "--every", "25h"]);
+    let file = fixture.up.folder().join("names.yaml");
+    std::fs::write(&file, cli.ok(&["export"])).unwrap();
+    let apply = ["apply", "-f", file.to_str().unwrap()];
+    assert_eq!(cli.ok(&apply).trim(), "no changes");
+}
+
+#[test]
 fn a_ping_finds_its_slug_however_the_url_is_written() {
     let up = Up::start(&Options::coordinator());
     let cli = up.cli();
@@ -121,7 +147,7 @@ fn an_invalid_name_is_rejected_with_the_character_and_the_fix() {
     let up = Up::start(&Options::coordinator());
     let cli = up.cli();
     for (name, expected) in [
-        ("Müller & Söhne", "hint: remove `&`"),
+        ("Müller + Söhne", "hint: remove `+`"),
         (
             "pay\u{200b}ments",
             "hint: remove character 4, a zero-width space (U+200B)",

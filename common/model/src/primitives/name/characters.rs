@@ -1,6 +1,6 @@
-//! Validates the characters of names: letters and digits of any script, combining marks, space,
-//! `.`, `_`, `-`, `(`, `)` and `#`. Other punctuation separates names in lists and status page
-//! entries, or would run a command if a hint that contains the name were pasted into a shell.
+//! Validates the characters of names: letters and digits of any script, combining marks, space
+//! and `. _ - ' : & ( ) #`. Other punctuation separates names in lists and status page entries, or
+//! is expanded in configuration files. A command in a hint must quote names with `shell_word`.
 //!
 //! Identical-looking names must compare equal, so text is normalized to NFC and invisible
 //! characters are rejected. A joiner is allowed only where it affects rendering, by the rules for
@@ -55,7 +55,7 @@ pub enum Class {
     Letter,
     /// A combining mark.
     Mark,
-    /// `.`, `_`, `-` or a plain space.
+    /// One of `. _ - ' : &` or a plain space, which cannot start or end a name.
     Separator,
     /// `(`, `)` or `#`, which can also start or end a name.
     Punctuation,
@@ -69,7 +69,7 @@ impl Class {
     #[doc(hidden)]
     pub fn of(c: char) -> Self {
         match c {
-            ' ' | '.' | '_' | '-' => return Self::Separator,
+            ' ' | '.' | '_' | '-' | '\'' | ':' | '&' => return Self::Separator,
             '(' | ')' | '#' => return Self::Punctuation,
             ZERO_WIDTH_NON_JOINER | ZERO_WIDTH_JOINER => return Self::Joiner,
             _ if c.is_ascii_alphanumeric() => return Self::Letter,
@@ -205,13 +205,17 @@ fn remedy(c: char, position: usize) -> String {
     if c == MINUS || CATEGORY.get(c) == GeneralCategory::DashPunctuation {
         return format!("replace `{c}` with `-`");
     }
+    // Phone keyboards insert typographic apostrophes.
+    if matches!(c, '\u{2018}' | '\u{2019}') {
+        return format!("replace `{c}` with `'`");
+    }
     if Class::of(c) == Class::Mark {
         return format!(
             "remove character {position} (U+{code:04X}): combining marks must follow a letter, at \
              most {MARKS_MAX} per letter"
         );
     }
-    format!("remove `{c}`: names can contain only letters, digits, spaces and . _ - ( ) #")
+    format!("remove `{c}`: names can contain only letters, digits, spaces and . _ - ' : & ( ) #")
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Describes which routes, escalation steps, monitors and fallbacks use a channel.
 
+use vigilmon_common::shell::shell_word;
 use vigilmon_proto::v1;
 
 use crate::client::Client;
@@ -40,7 +41,7 @@ fn sentence(
         clauses.push(format!(
             "no routes exist yet, so {} is notified of every outage, unless the monitor has its \
              own --notify list",
-            channel.name
+            shell_word(&channel.name)
         ));
     }
     if !route_names.is_empty() {

@@ -27,8 +27,8 @@ fn names_have_letters_and_digits_of_any_script() {
         assert_eq!(Name::parse(good).unwrap().as_str(), good);
     }
     assert_eq!(
-        parse_error("Müller & Söhne"),
-        "remove `&`: names can contain only letters, digits, spaces and . _ - ( ) #"
+        parse_error("Müller + Söhne"),
+        "remove `+`: names can contain only letters, digits, spaces and . _ - ' : & ( ) #"
     );
     for bad in ["a/b", "✅ api", "½", "a\u{20e3}", "\u{e000}a", "\u{378}a"] {
         assert!(parse_error(bad).starts_with("remove `"), "{bad}");
@@ -99,6 +99,7 @@ fn invisible_characters_are_rejected_and_identified() {
             "a\tb",
             "replace character 2, a tab (U+0009), with a regular space",
         ),
+        ("Mom\u{2019}s NAS", "replace `\u{2019}` with `'`"),
         ("eu–west", "replace `–` with `-`"),
         ("eu\u{2212}1", "replace `\u{2212}` with `-`"),
     ] {
