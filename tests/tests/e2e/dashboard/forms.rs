@@ -427,6 +427,36 @@ fn names_with_punctuation_can_be_saved_tested_referenced_and_exported() {
 }
 
 #[test]
+fn a_channel_or_route_without_a_name_gets_an_unused_one() {
+    let up = Up::start(&Options::coordinator());
+    let (cli, receiver) = (up.cli(), Receiver::start());
+    let editor = DashboardSession::sign_in(&up, "editor");
+    let submit =
+        |path: &str, typed: &[(&str, &str)]| editor.submit_form(path, &editor.get(path), typed);
+    let url = receiver.url("hook");
+    let secret = ("webhook.secret", vigilmon_tests::receiver::SECRET);
+    for expected in ["webhook", "webhook-2"] {
+        let typed = [("name", " "), ("webhook.url", url.as_str()), secret];
+        let saved = submit("/new/channel/webhook", &typed);
+        assert_eq!(saved.status, 303, "{}", saved.body);
+        assert_eq!(cli.json(&["channel", "show", expected])["name"], expected);
+    }
+    let channel = cli.json(&["channel", "show", "webhook"]);
+    for expected in ["webhook", "webhook-2"] {
+        let saved = submit("/new/route", &[("to", channel["id"].as_str().unwrap())]);
+        assert_eq!(saved.status, 303, "{}", saved.body);
+        let routes = cli.rows(&["route", "list"]);
+        assert!(routes.iter().any(|it| it["name"] == expected), "{routes:?}");
+    }
+
+    let rejected = submit("/new/route", &[]).body;
+    assert!(rejected.contains("id=\"to-wrong\""), "{rejected}");
+    assert!(!rejected.contains("id=\"name-wrong\""), "{rejected}");
+    let rejected = submit("/alerts/channels/webhook/edit", &[("name", "")]).body;
+    assert!(rejected.contains("must not be empty"), "{rejected}");
+}
+
+#[test]
 fn the_email_form_reports_a_missing_smtp_server_before_saving() {
     let up = Up::start(&Options::coordinator());
     let editor = DashboardSession::sign_in(&up, "editor");

@@ -14,6 +14,7 @@ use vigilmon_common::notify::SERVICES;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::service::{Category, Service, URL};
 use vigilmon_common::problem::Problems;
+use vigilmon_common::target_list::Names;
 use vigilmon_proto::convert::channel::channel_to_wire;
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::CHANNEL;
@@ -31,7 +32,9 @@ use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unknown};
 const TEST_WAIT: Duration = Duration::from_secs(5);
 
 const MAIN: &[FieldLayout] = &[
-    field_layout("name", "Name").placeholder("on-call").hint(""),
+    field_layout("name", "Name")
+        .placeholder("on-call")
+        .hint("A new channel without a name is named after its type."),
     field_layout("slack.url", "Webhook URL")
         .placeholder("https://hooks.slack.com/services/…")
         .hint("The URL of a Slack incoming webhook, or of a Slack-compatible service."),
@@ -259,8 +262,12 @@ async fn handle_submit(
     if problems.is_empty() && form_request.is_stale(&values) {
         return form_request.conflict_response(values, &channel);
     }
+    let mut name = form_request.name(&values, &mut problems);
+    if name.is_empty() && edited.is_none() {
+        name = proposed_name(form_request.ctx, form_request.form.kind);
+    }
     let named = v1::Channel {
-        name: values.one("name").trim().to_owned(),
+        name,
         etag: version(&values).to_string(),
         ..channel.clone()
     };
@@ -296,6 +303,13 @@ async fn handle_submit(
         }
         Err(error) => form_request.error_response(values, &channel, error),
     }
+}
+
+/// An unused name for a channel of this type.
+fn proposed_name(ctx: &Editor, kind: &str) -> String {
+    let resources = ctx.resources();
+    let taken = resources.channels().values().map(|it| it.name.to_string());
+    Names::new(taken).unused(kind)
 }
 
 /// Sends a test notification. The channel's page shows the result.

@@ -8,6 +8,7 @@ use vigilmon_api::api;
 use vigilmon_api::api::route::{create, update, validate_create, validate_update};
 use vigilmon_api::api::{Editor, Viewer};
 use vigilmon_common::problem::Problems;
+use vigilmon_common::target_list::Names;
 use vigilmon_proto::convert::channel::route_to_wire;
 use vigilmon_proto::keys::ROUTE;
 use vigilmon_proto::v1;
@@ -22,7 +23,7 @@ static LAYOUT: Layout = Layout {
         Group {
             title: "",
             fields: &[
-                field_layout("name", "Name").placeholder("critical").hint(""),
+                field_layout("name", "Name").placeholder("critical").hint("A new route without a name is named after its channels."),
                 field_layout("to", "Channels").channels().hint("These channels are notified immediately."),
                 field_layout("severity", "Severities").hint("Select none to match all severities."),
                 field_layout("labels", "Labels")
@@ -149,8 +150,12 @@ async fn handle_form(form_request: FormRequest<'_, v1::Route>, values: FormValue
     if problems.is_empty() && form_request.is_stale(&values) {
         return form_request.conflict_response(values, &route);
     }
+    let mut name = form_request.name(&values, &mut problems);
+    if name.is_empty() && form_request.edited_id().is_none() {
+        name = proposed_name(form_request.ctx, &route);
+    }
     let named = v1::Route {
-        name: form_request.name(&values, &mut problems),
+        name,
         etag: version(&values).to_string(),
         ..route.clone()
     };
@@ -169,4 +174,18 @@ async fn handle_form(form_request: FormRequest<'_, v1::Route>, values: FormValue
         Ok(saved) => Ok(see_other(&path(saved.id))),
         Err(error) => form_request.error_response(values, &route, error),
     }
+}
+
+/// An unused name that lists the channels which the route notifies immediately.
+fn proposed_name(ctx: &Viewer, route: &v1::Route) -> String {
+    let channels = route.to.iter();
+    let channels = channels.filter_map(|reference| api::channel::find(ctx, reference).ok());
+    let channels: Vec<String> = channels.map(|it| it.name.to_string()).collect();
+    let name = match channels.is_empty() {
+        true => "route".to_owned(),
+        false => channels.join("-"),
+    };
+    let resources = ctx.resources();
+    let taken = resources.routes().values().map(|it| it.name.to_string());
+    Names::new(taken).unused(&name)
 }
