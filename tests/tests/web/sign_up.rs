@@ -164,7 +164,7 @@ fn an_outage_is_reported_and_acknowledged(fixture: &SignUpFixture, browser: &Bro
     browser.press("button");
     wait_for_heading(browser, "Acknowledged: app-report");
     browser.press(".ways a");
-    wait_for_text(browser, ".ledger", "link in me");
+    wait_for_text(browser, ".ledger", OWNER);
     assert_eq!(browser.eval("location.href"), incident);
     incident.to_owned()
 }

@@ -3,14 +3,15 @@
 
 use askama::Template;
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
 use axum::http::header::ACCESS_CONTROL_ALLOW_ORIGIN;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{Html, IntoResponse, Response};
 use vigilmon_api::api::access::ack::InvalidLink;
 use vigilmon_common::incident::{Incident, IncidentStatus, Subject};
 use vigilmon_common::public_url::BasePath;
 
 use super::{PageError, Pages, error_page, plain_error};
+use crate::pages::auth::guard;
 use crate::pages::components::format::HtmlTime;
 
 #[derive(Template)]
@@ -47,19 +48,30 @@ pub(super) async fn page(State(pages): State<Pages>, Path(token): Path<String>) 
         .unwrap_or_else(invalid_link)
 }
 
-pub(super) async fn press(State(pages): State<Pages>, Path(token): Path<String>) -> Response {
+pub(super) async fn press(
+    State(pages): State<Pages>,
+    Path(token): Path<String>,
+    headers: HeaderMap,
+) -> Response {
     // ntfy's web app posts cross-origin, and reports a failure unless it can read the response.
     let readable = [(ACCESS_CONTROL_ALLOW_ORIGIN, "*")];
-    let page = acknowledge(&pages, &token).await;
+    let page = acknowledge(&pages, &token, &headers).await;
     (readable, page.unwrap_or_else(invalid_link)).into_response()
 }
 
-async fn acknowledge(pages: &Pages, token: &str) -> Result<Response, InvalidLink> {
+async fn acknowledge(
+    pages: &Pages,
+    token: &str,
+    headers: &HeaderMap,
+) -> Result<Response, InvalidLink> {
     let link = pages.ack_links.verify(token)?;
     if is_acknowledged(link.incident()) {
         return Ok(render_page(pages, link.incident()));
     }
-    Ok(match pages.ack_links.acknowledge(link).await {
+    // Another site must not be able to acknowledge in the name of a signed-in user (CSRF).
+    let is_same_origin = guard::is_same_origin(headers, &pages.public_url);
+    let user = guard::user(pages, headers).filter(|_| is_same_origin);
+    Ok(match pages.ack_links.acknowledge(link, user).await {
         Ok(incident) => render_page(pages, &incident),
         // It may have been resolved or acknowledged in the meantime.
         Err(error) => match pages.ack_links.verify(token)?.incident() {

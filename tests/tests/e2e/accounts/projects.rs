@@ -332,6 +332,38 @@ fn projects_with_the_same_names_have_separate_histories() {
     );
 }
 
+#[test]
+fn an_acknowledgment_link_records_a_member_only_for_a_same_origin_request() {
+    let (up, slack) = (Up::start(&options()), Slack::start());
+    let (acme, other) = (Tenant::create(&up, "acme"), Tenant::create(&up, "other"));
+    acme.cli
+        .ok(&["channel", "add", "chat", "--slack", &slack.url()]);
+    Visitor::set_up(&up, "owner@example.org");
+    let join = |tenant: &Tenant, email: &str| {
+        let invitation = json(&tenant.cli, &format!("member invite {email} --role viewer"));
+        Visitor::join(&up, text(&invitation["url"])).cookie_header()
+    };
+    let member = join(&acme, "member@example.org");
+    let stranger = join(&other, "stranger@example.org");
+    for (name, cookie, site, actor) in [
+        ("own", &member, "same-origin", "member@example.org"),
+        ("embedded", &member, "same-site", "link in chat"),
+        ("foreign", &stranger, "same-origin", "link in chat"),
+    ] {
+        let (_, incident) = acme.failed_heartbeat(name);
+        let link = wait::until("the incident is posted", WAIT_TIMEOUT, || {
+            let mut posts = slack.posts().into_iter().map(|post| post.body.to_string());
+            let post = posts.find(|post| post.contains(&incident))?;
+            let rest = &post[post.find(&up.url("/ack/"))?..];
+            rest.split(['|', '>', '"']).next().map(str::to_owned)
+        });
+        let headers = [("cookie", cookie.as_str()), ("sec-fetch-site", site)];
+        let page = background::ask(Method::POST, &link, &headers).unwrap();
+        assert_eq!(page.status, 200, "{name}: {}", page.body);
+        assert_eq!(acme.column("/audit?page_size=1", "actor"), [actor]);
+    }
+}
+
 /// Starts an agent in a new region of the project.
 fn start_agent(up: &Up, tenant: &Tenant, region: &str) -> Process {
     let token = json(&tenant.cli, &format!("agent token add --region {region}"));

@@ -7,6 +7,8 @@ use vigilmon_common::notify::ack;
 use vigilmon_engine::engine::{Actor, CommandError, Handle, Key};
 use vigilmon_store::secret::SecretKey;
 
+use crate::api::Viewer;
+
 /// Reads and acknowledges the one incident that a link refers to.
 #[derive(Clone)]
 pub struct AckAccess {
@@ -56,9 +58,20 @@ impl AckAccess {
         engine.project().dashboard_path()
     }
 
-    pub async fn acknowledge(&self, link: AckLink) -> Result<Incident, CommandError> {
-        let (by, id) = (link.actor, link.incident.id);
+    /// Records `user` if they can access the incident's project, and otherwise the link. Their role
+    /// is irrelevant, because the link grants the permission.
+    pub async fn acknowledge(
+        &self,
+        link: AckLink,
+        user: Option<Viewer>,
+    ) -> Result<Incident, CommandError> {
+        let id = link.incident.id;
         let engine = self.engine.in_project_of(link.incident.project());
+        let by = user
+            .and_then(|user| user.in_project(engine.project().name.as_str()).ok())
+            .map_or(link.actor, |member| Actor {
+                name: member.name(),
+            });
         engine.acknowledge(by, id, String::new()).await
     }
 }

@@ -234,7 +234,7 @@ pub(crate) async fn same_origin(
     )
 }
 
-fn is_same_origin(headers: &HeaderMap, public_url: &Url) -> bool {
+pub(crate) fn is_same_origin(headers: &HeaderMap, public_url: &Url) -> bool {
     let text = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
     if let Some(site) = text("sec-fetch-site") {
         return site == "same-origin";
