@@ -229,12 +229,16 @@ fn an_identity_is_linked_by_an_invitation_or_while_signed_in() {
     assert_eq!(confirmation.status, 200);
     assert!(link(&confirmation.body, "code_challenge").starts_with(&provider.issuer()));
 
+    let second = authorize(&provider, &owner, START, &user("second", OWNER));
     let start = link(&owner.get("/account").body, START);
     let done = complete(&provider, &owner, &start, &owner_claims);
     assert_eq!(done.location(), Some("/account"), "{}", done.body);
-    complete(&provider, &owner, START, &user("second", OWNER))
-        .expect(403)
-        .shows("already linked");
+    owner.get(&second).expect(403).shows("already linked");
+
+    // The provider's app tile opens the dashboard for a linked user.
+    for tile in [START, &format!("{START}?iss={}", provider.issuer())] {
+        assert_eq!(owner.get(tile).location(), Some("/"), "{tile}");
+    }
 
     // Only password sign-in requires the TOTP code.
     owner.enable_totp();

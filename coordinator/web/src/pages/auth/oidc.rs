@@ -88,6 +88,11 @@ pub(crate) async fn start(
                 .to_owned(),
         ),
         (None, None, Some(current)) if to.is_none() => {
+            // A provider's app tile opens this path, with or without an `iss` parameter.
+            let identity = current.account.identity.as_ref();
+            if identity.is_some_and(|identity| oidc.is_current(identity)) {
+                return see_other("/");
+            }
             let email = current.account.email.to_string();
             let text = format!("Continue to link your identity at the provider to {email}.");
             (Intent::Link { email }, text)
