@@ -345,12 +345,13 @@ fn an_acknowledgment_link_records_a_member_only_for_a_same_origin_request() {
     };
     let member = join(&acme, "member@example.org");
     let stranger = join(&other, "stranger@example.org");
-    for (name, cookie, site, actor) in [
+    let cases = [
         ("own", &member, "same-origin", "member@example.org"),
         ("embedded", &member, "same-site", "link in chat"),
         ("foreign", &stranger, "same-origin", "link in chat"),
-    ] {
-        let (_, incident) = acme.failed_heartbeat(name);
+    ];
+    let incidents = cases.map(|(name, ..)| acme.failed_heartbeat(name).1);
+    for ((name, cookie, site, actor), incident) in cases.into_iter().zip(incidents) {
         let link = wait::until("the incident is posted", WAIT_TIMEOUT, || {
             let mut posts = slack.posts().into_iter().map(|post| post.body.to_string());
             let post = posts.find(|post| post.contains(&incident))?;
