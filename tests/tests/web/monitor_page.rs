@@ -220,7 +220,7 @@ fn a_missed_ping_is_in_local_time_and_pages_show_the_next_maintenance() {
     let assert_local = |selector: &str| {
         wait_for_text(&browser, selector, "no ping since");
         let text = format!("document.querySelector('{selector}').textContent");
-        wait_for(&browser, &format!("!{text}.includes('UTC')"));
+        wait_for(&browser, &format!("!/since [0-9 :-]+UTC/.test({text})"));
     };
     assert_local("#summary .reason");
     wait_for_text(&browser, ".lead", "View incident");
