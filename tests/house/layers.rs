@@ -14,12 +14,13 @@ const ALLOWED_DEPENDENCIES: &[(&str, &str)] = &[
     ("vigilmon-store", "common runtime proto"),
     ("vigilmon-engine", "common runtime proto store"),
     ("vigilmon-api", "common runtime proto store engine"),
-    ("vigilmon-web", "common runtime proto api"),
+    ("vigilmon-yaml", "common proto"),
+    ("vigilmon-web", "common runtime proto api yaml"),
     (
         "vigilmon-coordinator",
         "common runtime proto store engine api web",
     ),
-    ("vigilmon", "common runtime proto coordinator agent"),
+    ("vigilmon", "common runtime proto yaml coordinator agent"),
 ];
 
 const TEST_PACKAGES: &[&str] = &[

@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use serde::de::IgnoredAny;
 use vigilmon_common::text;
 use vigilmon_proto::keys::LISTS;
+use vigilmon_yaml::problems::Unreadable;
 
 use crate::atomic_file::AtomicFile;
 use crate::failure::{Failure, exit};
@@ -39,21 +40,6 @@ pub(super) struct File {
     /// The base directory for relative paths in the file.
     pub(super) directory: PathBuf,
     pub(super) text: Result<String, Unreadable>,
-}
-
-pub(super) struct Unreadable {
-    /// The line and column, if the error has a location.
-    pub(super) location: Option<(usize, usize)>,
-    pub(super) message: String,
-}
-
-impl Unreadable {
-    fn without_location(message: String) -> Self {
-        Self {
-            location: None,
-            message,
-        }
-    }
 }
 
 #[derive(Default)]

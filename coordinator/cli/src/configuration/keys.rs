@@ -11,8 +11,8 @@ use vigilmon_common::redact::is_secret_header;
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{HEARTBEAT, Key, MONITOR, Syntax, Table, ValueType};
 use vigilmon_proto::v1;
+use vigilmon_yaml::values::{self, KEEP};
 
-use super::messages::{self, KEEP};
 use super::tree::{Node, Value};
 use super::{check, parse_foreign};
 use crate::pem;
@@ -131,7 +131,7 @@ impl<M: Clone + Default> Keys<M> {
                 (ValueType::Certificates(field), Some(pem)) => {
                     (field.set)(&mut message, pem.to_owned());
                 }
-                _ => messages::read_value(node, key, &mut message),
+                _ => values::read_value(node, key, &mut message),
             }
         }
         message
@@ -205,7 +205,7 @@ impl<M: Clone + Default> Keys<M> {
         };
         check::value(&node, key, &full)?;
         if key.value.is_pairs() {
-            let pairs = messages::pairs(&node, if is_headers(key) { ':' } else { '=' });
+            let pairs = values::pairs(&node, if is_headers(key) { ':' } else { '=' });
             node = Node::map(pairs.iter().map(|(name, it)| (&**name, Node::scalar(it))));
         }
         if let Some(reason) = forbidden(key, &node, origin) {

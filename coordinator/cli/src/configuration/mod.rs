@@ -8,33 +8,30 @@
 //! coordinator can detect are mapped back to their locations. The key tables
 //! ([`vigilmon_proto::keys`]) define the valid keys.
 
-mod check;
-mod environment;
-mod export;
 mod files;
 mod keys;
 mod messages;
-mod problems;
 mod schema;
 mod steps;
-pub(crate) mod tree;
 mod validate;
 
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use vigilmon_proto::v1;
+use vigilmon_yaml::{check, problems};
 
 use crate::failure::Failure;
 use crate::output;
 
-pub(crate) use export::{Document, document};
 pub(crate) use files::{BYTES_MAX, STDIN, reject_existing, write, yaml_files};
 pub(crate) use keys::{Defaults, Keys, OBJECT_LABEL, SOURCE_LABEL};
-pub(crate) use problems::Problems;
 pub(crate) use schema::schema;
 pub(crate) use steps::StepsFile;
 pub(crate) use validate::{Invalid, validate};
+pub(crate) use vigilmon_yaml::export::{Document, document};
+pub(crate) use vigilmon_yaml::problems::Problems;
+pub(crate) use vigilmon_yaml::tree;
 
 pub(crate) struct ParsedFiles {
     /// The desired configuration, without invalid values.

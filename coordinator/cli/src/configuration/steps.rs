@@ -3,10 +3,12 @@
 use std::rc::Rc;
 
 use vigilmon_proto::v1;
+use vigilmon_yaml::literal_steps::single_document;
+use vigilmon_yaml::problems::{Problems, Source, location_of};
+use vigilmon_yaml::tree::{Dialect, Node};
+use vigilmon_yaml::{check, values};
 
-use super::problems::{Problems, Source, location_of};
-use super::tree::{self, Node, Value};
-use super::{check, environment, messages};
+use super::environment;
 
 /// The text is kept, because a pipe cannot be read again to locate the coordinator's errors.
 pub(crate) struct StepsFile {
@@ -24,7 +26,7 @@ impl StepsFile {
         for (location, message) in check::http_steps(&root, &problems).problems {
             problems.add(location, message);
         }
-        (messages::http_steps(&root), problems.lines())
+        (values::http_steps(&root), problems.lines())
     }
 
     /// `FILE:LINE:COLUMN` of an error at a path such as `[1].url`.
@@ -38,12 +40,7 @@ impl StepsFile {
             name: self.name.clone(),
             text: Rc::from(self.text.as_str()),
         }]);
-        let (dialect, size) = (tree::Dialect::Vigilmon(&environment), Default::default());
-        let mut documents = tree::parse(0, &self.text, dialect, &size, &mut problems);
-        documents.retain(|root| !matches!(root.value, Value::Null));
-        if let Some(second) = documents.get(1) {
-            problems.add(second.location, "expected one YAML document");
-        }
-        (documents.into_iter().next(), problems)
+        let root = single_document(&self.text, Dialect::Vigilmon(&environment), &mut problems);
+        (root, problems)
     }
 }

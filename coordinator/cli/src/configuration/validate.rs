@@ -23,7 +23,7 @@ use vigilmon_proto::keys::without_flags;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::channel::Kind;
 
-use super::export::Document;
+use super::Document;
 use super::messages::Messages;
 use super::tree::Node;
 

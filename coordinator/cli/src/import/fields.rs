@@ -1,9 +1,5 @@
 //! The settings of an imported object.
 
-use std::time::Duration;
-
-use vigilmon_common::duration;
-
 use super::{Document, Text};
 
 const HEADER: &str = "header";
@@ -79,47 +75,5 @@ impl Fields {
 impl From<Fields> for Document {
     fn from(fields: Fields) -> Self {
         Self::Map(fields.0)
-    }
-}
-
-impl From<&str> for Document {
-    fn from(literal: &str) -> Self {
-        Self::Text(literal.replace("${", "$${"))
-    }
-}
-
-impl From<String> for Document {
-    fn from(literal: String) -> Self {
-        literal.as_str().into()
-    }
-}
-
-impl From<&String> for Document {
-    fn from(literal: &String) -> Self {
-        literal.as_str().into()
-    }
-}
-
-impl From<u32> for Document {
-    fn from(number: u32) -> Self {
-        Self::Number(number)
-    }
-}
-
-impl From<bool> for Document {
-    fn from(value: bool) -> Self {
-        Self::Bool(value)
-    }
-}
-
-impl From<Duration> for Document {
-    fn from(span: Duration) -> Self {
-        Self::Text(duration::format(span))
-    }
-}
-
-impl<T: Into<Self>> From<Vec<T>> for Document {
-    fn from(items: Vec<T>) -> Self {
-        Self::List(items.into_iter().map(Into::into).collect())
     }
 }

@@ -12,8 +12,7 @@ use vigilmon_common::status_page::EntryParts;
 use vigilmon_common::text::Lookalike;
 use vigilmon_proto::v1;
 
-use super::files::Unreadable;
-use super::tree::{Location, Node, Value};
+use crate::tree::{Location, Node, Value};
 
 /// The maximum number of problems to print.
 const SHOWN_MAX: usize = 1000;
@@ -28,9 +27,25 @@ struct Problem {
 }
 
 /// A source file, kept for error messages.
-pub(super) struct Source {
-    pub(super) name: String,
-    pub(super) text: Rc<str>,
+pub struct Source {
+    pub name: String,
+    pub text: Rc<str>,
+}
+
+/// Why a file cannot be read.
+pub struct Unreadable {
+    /// The line and column, if the error has a location.
+    pub location: Option<(usize, usize)>,
+    pub message: String,
+}
+
+impl Unreadable {
+    pub fn without_location(message: String) -> Self {
+        Self {
+            location: None,
+            message,
+        }
+    }
 }
 
 /// An object of the desired configuration, with its source node.
@@ -42,7 +57,7 @@ struct Object {
 }
 
 /// All errors in the configuration files.
-pub(crate) struct Problems {
+pub struct Problems {
     files: Vec<Source>,
     problems: Vec<Problem>,
     /// Whether objects may be missing because a file was not read completely.
@@ -52,7 +67,7 @@ pub(crate) struct Problems {
 }
 
 impl Problems {
-    pub(super) fn of(files: Vec<Source>) -> Self {
+    pub fn of(files: Vec<Source>) -> Self {
         Self {
             files,
             problems: Vec::new(),
@@ -61,20 +76,20 @@ impl Problems {
         }
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.problems.is_empty()
     }
 
-    pub(super) fn len(&self) -> usize {
+    pub fn len(&self) -> usize {
         self.problems.len()
     }
 
     /// The messages without locations, in the order in which they were found.
-    pub(super) fn messages(&self) -> impl Iterator<Item = &str> {
+    pub fn messages(&self) -> impl Iterator<Item = &str> {
         self.problems.iter().map(|problem| problem.text.as_str())
     }
 
-    pub(super) fn add(&mut self, location: Location, message: impl Into<String>) {
+    pub fn add(&mut self, location: Location, message: impl Into<String>) {
         self.problems.push(Problem {
             location: Some(location),
             text: message.into(),
@@ -83,7 +98,7 @@ impl Problems {
     }
 
     /// Records a syntax error. The rest of the file is not parsed.
-    pub(super) fn add_syntax(&mut self, location: Location, message: impl Into<String>) {
+    pub fn add_syntax(&mut self, location: Location, message: impl Into<String>) {
         self.is_partial = true;
         self.problems.push(Problem {
             location: Some(location),
@@ -92,7 +107,7 @@ impl Problems {
         });
     }
 
-    pub(super) fn add_unreadable(&mut self, file: usize, error: &Unreadable) {
+    pub fn add_unreadable(&mut self, file: usize, error: &Unreadable) {
         self.is_partial = true;
         match error.location {
             Some((line, column)) => {
@@ -104,13 +119,13 @@ impl Problems {
     }
 
     /// Records an error about an entire file.
-    pub(super) fn add_for_file(&mut self, file: usize, message: &str) {
+    pub fn add_for_file(&mut self, file: usize, message: &str) {
         let name = self.files.get(file).map_or("", |file| &file.name);
         self.add_general(format!("{name}: {message}"));
     }
 
     /// Records an error without a location.
-    pub(super) fn add_general(&mut self, text: String) {
+    pub fn add_general(&mut self, text: String) {
         self.problems.push(Problem {
             location: None,
             text,
@@ -119,13 +134,13 @@ impl Problems {
     }
 
     /// Formats a location as `FILE:LINE:COLUMN`.
-    pub(super) fn at(&self, location: Location) -> String {
+    pub fn at(&self, location: Location) -> String {
         let file = self.files.get(location.file).map_or("", |file| &file.name);
         format!("{file}:{}:{}", location.line, location.column)
     }
 
     /// Registers the next object of a list in the request, with its invalid key paths.
-    pub(super) fn object(
+    pub fn object(
         &mut self,
         list: &'static str,
         node: &Rc<Node>,
@@ -144,7 +159,7 @@ impl Problems {
     }
 
     /// Adds the coordinator's errors, except those caused by errors that were found locally.
-    pub(crate) fn add_from_coordinator(&mut self, problems: Vec<v1::ConfigProblem>) {
+    pub fn add_from_coordinator(&mut self, problems: Vec<v1::ConfigProblem>) {
         for problem in problems {
             // The missing object may be defined in a part that was not read.
             let is_missing = |phrase: &str| problem.message.contains(phrase);
@@ -204,8 +219,32 @@ impl Problems {
         Some((object, field.trim_start_matches('.')))
     }
 
+    /// The line and message of the first `limit` errors, if there is only one file.
+    pub(crate) fn by_line(&self, limit: usize) -> Vec<(usize, String)> {
+        let lines: Vec<&str> = self.files.iter().flat_map(|it| it.text.lines()).collect();
+        let located = self
+            .problems
+            .iter()
+            .filter_map(|it| Some((it.location?, it)));
+        let mut located: Vec<(Location, &Problem)> = located.collect();
+        located.sort_by_key(|(location, _)| *location);
+        let error = |(location, problem): (Location, &Problem)| {
+            let line = lines.get(location.line.saturating_sub(1));
+            let has_variable = line.is_some_and(|line| code(line).contains("{{"));
+            let cause = match problem.lookalike(location, &lines) {
+                Some(cause) => cause,
+                None if problem.is_syntax && has_variable => {
+                    "; quote the value if it has a variable, as in \"{{name}}\"".to_owned()
+                }
+                None => String::new(),
+            };
+            (location.line, format!("{}{cause}", problem.text))
+        };
+        located.into_iter().take(limit).map(error).collect()
+    }
+
     /// One line per error, in file order.
-    pub(crate) fn lines(&self) -> Vec<String> {
+    pub fn lines(&self) -> Vec<String> {
         let mut sorted: Vec<&Problem> = self.problems.iter().collect();
         sorted.sort_by_key(|problem| problem.location);
         let texts: Vec<Vec<&str>> = self
@@ -324,7 +363,7 @@ fn lacks_variable(object: &Rc<Node>, path: &str, message: &str) -> bool {
     )
 }
 
-pub(super) fn location_of(object: &Rc<Node>, path: &str, message: &str) -> Location {
+pub fn location_of(object: &Rc<Node>, path: &str, message: &str) -> Location {
     node_of(object, path, message).location
 }
 
@@ -342,7 +381,7 @@ fn node_of<'a>(object: &'a Rc<Node>, path: &str, message: &str) -> &'a Node {
         let Value::Map(entries) = &node.value else {
             break;
         };
-        let named = |node: &'_ [super::tree::Entry]| {
+        let named = |node: &'_ [crate::tree::Entry]| {
             node.iter().position(|entry| {
                 entry.key == part
                     || format!("{}s", entry.key) == part

@@ -9,24 +9,24 @@ use vigilmon_common::text::{self, InvalidValue};
 use vigilmon_common::{duration, scalar};
 use vigilmon_proto::keys::{HTTP_STEP, Key, LISTS, OneOf, STEP, Table, ValueType};
 
-use super::problems::Problems;
-use super::tree::{Entry, Location, Node, Value};
+use crate::problems::Problems;
+use crate::tree::{Entry, Location, Node, Value};
 
 /// Top-level keys with this prefix are ignored, so they can hold YAML anchors.
-pub(super) const EXTENSION_PREFIX: &str = "x-";
+pub const EXTENSION_PREFIX: &str = "x-";
 
 /// The maximum number of characters that an error quotes from a value.
 const SHOWN_MAX: usize = 40;
 
 /// The errors in one object: their locations and messages, and the affected key paths.
 #[derive(Default)]
-pub(super) struct ObjectErrors {
-    pub(super) problems: Vec<(Location, String)>,
-    pub(super) paths: Vec<String>,
+pub struct ObjectErrors {
+    pub problems: Vec<(Location, String)>,
+    pub paths: Vec<String>,
 }
 
 /// Validates the top level of a document. Each object is validated when it is converted.
-pub(super) fn document(root: &Node, problems: &mut Problems) {
+pub fn document(root: &Node, problems: &mut Problems) {
     let lists = LISTS.map(|(name, _)| name);
     let entries = match &root.value {
         Value::Null => return,
@@ -62,21 +62,21 @@ pub(super) fn document(root: &Node, problems: &mut Problems) {
 }
 
 /// Validates one object against its table. `problems` is used only to format locations.
-pub(super) fn object<M>(node: &Node, table: &Table<M>, problems: &Problems) -> ObjectErrors {
+pub fn object<M>(node: &Node, table: &Table<M>, problems: &Problems) -> ObjectErrors {
     let mut validator = Validator::new(problems);
     validator.map(node, table, "");
     validator.found
 }
 
 /// Validates a document that is the list of steps of a multi-step check.
-pub(super) fn http_steps(node: &Node, problems: &Problems) -> ObjectErrors {
+pub fn http_steps(node: &Node, problems: &Problems) -> ObjectErrors {
     let mut validator = Validator::new(problems);
     validator.http_steps(node, "steps");
     validator.found
 }
 
 /// Validates the value of one key, and returns the first error.
-pub(super) fn value<M>(node: &Rc<Node>, key: &Key<M>, path: &str) -> Result<(), String> {
+pub fn value<M>(node: &Rc<Node>, key: &Key<M>, path: &str) -> Result<(), String> {
     let entry = Entry {
         key: String::new(),
         location: node.location,
@@ -348,7 +348,7 @@ fn expected(expected_type: &str, node: &Node) -> String {
     format!("expected {expected_type}, found {found}")
 }
 
-pub(super) fn unknown(noun: &str, names: &[&'static str], key: &str) -> String {
+pub fn unknown(noun: &str, names: &[&'static str], key: &str) -> String {
     let shown = excerpt(key);
     if let Some(known) = nearest(names, key) {
         return format!("unknown {noun} key `{shown}`; did you mean `{known}`?");

@@ -2,7 +2,7 @@
 //! parsing, so a value cannot inject YAML. `$${` is a literal `${`.
 
 /// Returns the expanded string, or `None` if there is nothing to expand.
-pub(super) fn expand(
+pub(crate) fn expand(
     text: &str,
     env: &dyn Fn(&str) -> Option<String>,
 ) -> Result<Option<String>, String> {

@@ -10,9 +10,9 @@ use std::rc::Rc;
 
 use granit_parser::{Event, Options, Parser, ScalarStyle, Span};
 
-use super::environment::expand;
-use super::export::Document;
-use super::problems::Problems;
+use crate::environment::expand;
+use crate::export::Document;
+use crate::problems::Problems;
 
 /// The maximum nesting depth of maps and lists.
 const DEPTH_MAX: usize = 32;
@@ -30,28 +30,30 @@ const MERGE: &str = "<<";
 
 /// The parsing rules for a file.
 #[derive(Clone, Copy)]
-pub(super) enum Dialect<'a> {
+pub enum Dialect<'a> {
     /// Variables are expanded with this function. Tags and duplicate keys are errors.
     Vigilmon(&'a dyn Fn(&str) -> Option<String>),
     /// Another tool's: variables are left as they are, tags are ignored, and the last duplicate key
     /// applies.
     Foreign,
+    /// Text from a form: variables are left as they are. Aliases, tags and duplicate keys are errors.
+    Literal,
 }
 
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-pub(super) struct Location {
+pub struct Location {
     /// The index of the file.
-    pub(super) file: usize,
+    pub file: usize,
     /// 1-based.
-    pub(super) line: usize,
+    pub line: usize,
     /// 1-based.
-    pub(super) column: usize,
+    pub column: usize,
 }
 
 #[derive(Debug)]
-pub(crate) struct Node {
-    pub(super) location: Location,
-    pub(crate) value: Value,
+pub struct Node {
+    pub location: Location,
+    pub value: Value,
     /// The number of values after expanding aliases.
     weight: u64,
     /// Its size after expanding aliases and variables.
@@ -60,10 +62,10 @@ pub(crate) struct Node {
 
 /// The expanded size of everything parsed so far, across all documents and files.
 #[derive(Default)]
-pub(super) struct ExpandedSize(Cell<usize>);
+pub struct ExpandedSize(Cell<usize>);
 
 impl ExpandedSize {
-    pub(super) fn exceeds_limit(&self) -> bool {
+    pub fn exceeds_limit(&self) -> bool {
         self.0.get() > EXPANDED_BYTES_MAX
     }
 
@@ -81,7 +83,7 @@ impl ExpandedSize {
 }
 
 #[derive(Debug)]
-pub(crate) enum Value {
+pub enum Value {
     /// `key:`, `~` or `null`.
     Null,
     /// `expanded` is set if variables were substituted.
@@ -95,15 +97,15 @@ pub(crate) enum Value {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Entry {
-    pub(crate) key: String,
-    pub(super) location: Location,
-    pub(crate) value: Rc<Node>,
+pub struct Entry {
+    pub key: String,
+    pub location: Location,
+    pub value: Rc<Node>,
 }
 
 impl Node {
     /// The tree that parsing a document would produce, without locations or variables.
-    pub(super) fn of(document: &Document) -> Rc<Self> {
+    pub fn of(document: &Document) -> Rc<Self> {
         match document {
             Document::Text(text) => {
                 let unescaped = expand(text, &|_| None).ok().flatten();
@@ -119,14 +121,14 @@ impl Node {
     }
 
     /// A literal string.
-    pub(super) fn scalar(text: &str) -> Rc<Self> {
+    pub fn scalar(text: &str) -> Rc<Self> {
         Self::new(Value::Scalar {
             text: text.to_owned(),
             expanded: false,
         })
     }
 
-    pub(super) fn map<'a>(entries: impl IntoIterator<Item = (&'a str, Rc<Self>)>) -> Rc<Self> {
+    pub fn map<'a>(entries: impl IntoIterator<Item = (&'a str, Rc<Self>)>) -> Rc<Self> {
         let entry = |(key, value): (&str, Rc<Self>)| Entry {
             key: key.to_owned(),
             location: value.location,
@@ -149,7 +151,7 @@ impl Node {
         })
     }
 
-    pub(super) fn get(&self, key: &str) -> Option<&Rc<Node>> {
+    pub fn get(&self, key: &str) -> Option<&Rc<Node>> {
         let Value::Map(entries) = &self.value else {
             return None;
         };
@@ -159,13 +161,13 @@ impl Node {
 
     /// Whether this map is a single item in place of a list. Items have a name, a destination or a
     /// start time.
-    pub(super) fn is_item(&self) -> bool {
+    pub fn is_item(&self) -> bool {
         ["name", "to", "at", "cron"]
             .iter()
             .any(|key| self.get(key).is_some())
     }
 
-    pub(super) fn text(&self) -> Option<&str> {
+    pub fn text(&self) -> Option<&str> {
         match &self.value {
             Value::Scalar { text, .. } => Some(text),
             Value::Null | Value::List(_) | Value::Map(_) => None,
@@ -175,7 +177,7 @@ impl Node {
 
 /// Rejects text with too many values in JSON syntax, before a parser allocates memory for them. The
 /// YAML parser buffers such a list as a whole. Strings count too, because they can contain JSON.
-pub(crate) fn check_size(text: &str) -> Result<(), String> {
+pub fn check_size(text: &str) -> Result<(), String> {
     let mut starts = [',', '[', '{'].into_iter().flat_map(|it| text.matches(it));
     match starts.nth(NODES_MAX as usize) {
         Some(_) => Err(format!("has more than {NODES_MAX} values; split the file")),
@@ -184,7 +186,7 @@ pub(crate) fn check_size(text: &str) -> Result<(), String> {
 }
 
 /// Parses a file into documents, and records errors in `problems`. Stops at a syntax error.
-pub(super) fn parse(
+pub fn parse(
     file: usize,
     text: &str,
     dialect: Dialect<'_>,
@@ -272,11 +274,14 @@ impl Builder<'_> {
                 self.weight = 0;
             }
             Event::Scalar(text, style, anchor, tag) => {
-                if tag.is_some() && matches!(self.dialect, Dialect::Vigilmon(_)) {
+                if tag.is_some() && !matches!(self.dialect, Dialect::Foreign) {
                     self.problems
                         .add(location, "YAML tags are not supported; remove the tag, or quote a value that starts with `!`");
                 }
                 self.scalar(&text, style, anchor, location)?;
+            }
+            Event::Alias(_) if matches!(self.dialect, Dialect::Literal) => {
+                return Err("YAML aliases are not supported here; repeat the value".to_owned());
             }
             Event::Alias(anchor) => {
                 let node = self.anchors.get(&anchor).cloned();
@@ -322,7 +327,7 @@ impl Builder<'_> {
             Dialect::Vigilmon(env) => expand(text, &|name| {
                 env(name).filter(|value| self.size.add(value.len()).is_ok())
             }),
-            Dialect::Foreign => Ok(None),
+            Dialect::Foreign | Dialect::Literal => Ok(None),
         };
         // Report the limit, not an unset variable, if that is what stopped the expansion.
         self.size.add(0)?;

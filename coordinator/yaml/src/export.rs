@@ -4,6 +4,7 @@
 //! when others are added. Masked secrets are written as `keep`.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use serde::Serialize;
 use serde::ser::SerializeMap;
@@ -16,16 +17,74 @@ use vigilmon_proto::keys::{
 };
 use vigilmon_proto::{convert, v1};
 
-use super::messages::KEEP;
+use crate::environment::expand;
+use crate::values::KEEP;
 
 /// A document value. Maps preserve their order.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Document {
+pub enum Document {
     Text(String),
     Number(u32),
     Bool(bool),
     List(Vec<Document>),
     Map(Vec<(String, Document)>),
+}
+
+impl From<&str> for Document {
+    fn from(literal: &str) -> Self {
+        Self::Text(literal.replace("${", "$${"))
+    }
+}
+
+impl From<String> for Document {
+    fn from(literal: String) -> Self {
+        literal.as_str().into()
+    }
+}
+
+impl From<&String> for Document {
+    fn from(literal: &String) -> Self {
+        literal.as_str().into()
+    }
+}
+
+impl From<u32> for Document {
+    fn from(number: u32) -> Self {
+        Self::Number(number)
+    }
+}
+
+impl From<bool> for Document {
+    fn from(value: bool) -> Self {
+        Self::Bool(value)
+    }
+}
+
+impl From<Duration> for Document {
+    fn from(span: Duration) -> Self {
+        Self::Text(duration::format(span))
+    }
+}
+
+impl<T: Into<Self>> From<Vec<T>> for Document {
+    fn from(items: Vec<T>) -> Self {
+        Self::List(items.into_iter().map(Into::into).collect())
+    }
+}
+
+impl Document {
+    /// The document for a reader that does not expand variables.
+    pub(crate) fn unescaped(self) -> Self {
+        match self {
+            Self::Text(text) => Self::Text(expand(&text, &|_| None).ok().flatten().unwrap_or(text)),
+            Self::List(items) => Self::List(items.into_iter().map(Self::unescaped).collect()),
+            Self::Map(entries) => {
+                let entries = entries.into_iter().map(|(key, it)| (key, it.unescaped()));
+                Self::Map(entries.collect())
+            }
+            Self::Number(_) | Self::Bool(_) => self,
+        }
+    }
 }
 
 impl Serialize for Document {
@@ -47,7 +106,7 @@ impl Serialize for Document {
 }
 
 /// Converts a configuration to a document that `apply` accepts.
-pub(crate) fn document(configuration: &v1::Configuration) -> Document {
+pub fn document(configuration: &v1::Configuration) -> Document {
     let regions = configuration.regions.iter().map(region);
     let channels = configuration.channels.iter();
     let channels = channels.map(|it| object(&it.name, &CHANNEL, Some(it)));
@@ -168,11 +227,7 @@ fn value<M>(key: &Key<M>, message: &M) -> Option<Document> {
         }
         ValueType::Pairs(field) => pairs((field.get)(message)?, |text| text),
         ValueType::Secrets(field) => pairs((field.get)(message)?, mask_to_keep),
-        ValueType::HttpSteps(field) => {
-            let steps = (field.get)(message)?.iter();
-            let steps = steps.map(|step| Document::Map(map(&HTTP_STEP, step)));
-            Some(Document::List(steps.collect()))
-        }
+        ValueType::HttpSteps(field) => Some(http_steps((field.get)(message)?)),
         ValueType::Steps(field) => {
             let steps = (field.get)(message)?.iter();
             let steps: Vec<_> = steps.map(|step| Document::Map(map(&STEP, step))).collect();
@@ -188,6 +243,11 @@ fn value<M>(key: &Key<M>, message: &M) -> Option<Document> {
         // `object` writes the name first.
         ValueType::Name => None,
     }
+}
+
+pub(crate) fn http_steps(steps: &[v1::HttpStep]) -> Document {
+    let step = |step: &v1::HttpStep| Document::Map(map(&HTTP_STEP, step));
+    Document::List(steps.iter().map(step).collect())
 }
 
 /// A map, or a list of maps if a name is repeated.
