@@ -6,11 +6,11 @@
 //! is written when a window starts or ends, and nothing is written for each monitor that it matches.
 //!
 //! Only windows that are [planned downtime](Silence::is_planned_downtime) are logged. This module does
-//! not decide which notifications they hold.
+//! not decide which notifications they hold. The log also has the incidents that are excluded from uptime.
 
 use std::collections::{BTreeMap, HashMap};
 
-use vigilmon_model::id::{MonitorId, SilenceId};
+use vigilmon_model::id::{IncidentId, MonitorId, SilenceId};
 use vigilmon_model::time::Time;
 
 use crate::silence::Silence;
@@ -18,10 +18,13 @@ use crate::uptime::report::RETENTION;
 use crate::uptime::{Span, Spans};
 
 mod announcements;
+mod exclusion;
 mod index;
 mod public;
 mod record;
 
+#[doc(hidden)]
+pub use exclusion::Exclusion;
 use index::SpanIndex;
 pub use public::{LISTED_AHEAD, PublicWindow, WindowKey};
 pub use record::{FormerIdentity, Identity, LogChange, Record, RecordKey, Revision, Target};
@@ -35,6 +38,7 @@ pub struct MaintenanceLog {
     revisions: BTreeMap<(SilenceId, Time), Revision>,
     /// By monitor, and by the time of the change.
     identities: HashMap<MonitorId, BTreeMap<Time, FormerIdentity>>,
+    exclusions: BTreeMap<(MonitorId, IncidentId), Exclusion>,
     /// The expanded schedules up to a time, so that a query only expands the rest.
     cache: Option<(Time, SpanIndex)>,
 }
@@ -79,6 +83,12 @@ impl MaintenanceLog {
                 let all = self.identities.entry(former.monitor).or_default();
                 all.insert(former.until, former);
             }
+            LogChange::Put(Record::Exclusion(it)) => {
+                self.exclusions.insert((it.monitor, it.incident), it);
+            }
+            LogChange::Remove(RecordKey::Exclusion(monitor, incident)) => {
+                self.exclusions.remove(&(monitor, incident));
+            }
             LogChange::Remove(RecordKey::Revision(id, from)) => {
                 self.revisions.remove(&(id, from));
             }
@@ -112,9 +122,11 @@ impl MaintenanceLog {
         let revisions = self.revisions.values().filter(|it| it.end() <= time);
         let identities = self.identities.values().flat_map(BTreeMap::values);
         let identities = identities.filter(|it| it.until <= time);
+        let exclusions = self.exclusions.values().filter(|it| it.period.to <= time);
         revisions
             .map(Revision::key)
             .chain(identities.map(FormerIdentity::key))
+            .chain(exclusions.map(Exclusion::key))
             .collect()
     }
 
@@ -122,7 +134,7 @@ impl MaintenanceLog {
     #[must_use]
     pub fn is_full(&self) -> bool {
         let identities: usize = self.identities.values().map(BTreeMap::len).sum();
-        self.revisions.len() + identities >= RECORDS_MAX
+        self.revisions.len() + identities + self.exclusions.len() >= RECORDS_MAX
     }
 
     /// Prepares queries as of `now`.
@@ -176,12 +188,14 @@ pub struct MaintenanceAt<'a> {
 
 impl MaintenanceAt<'_> {
     /// When a monitor or heartbeat was under maintenance within a period. A window that is in progress
-    /// is included up to its scheduled end.
+    /// is included up to its scheduled end, and so is each incident that is excluded from uptime.
     #[must_use]
     pub fn spans(&self, target: Target<'_>, period: Span) -> Spans {
         let identities = self.log.identities(target);
+        let excluded = self.log.excluded(target.id).map(|it| it.clipped(period));
         identities
             .flat_map(|(valid, identity)| self.matching(identity, valid.clipped(period)))
+            .chain(excluded)
             .collect()
     }
 

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use vigilmon_model::id::{MonitorId, ProjectId, SilenceId};
+use vigilmon_model::id::{IncidentId, MonitorId, ProjectId, SilenceId};
 use vigilmon_model::monitor::{CompactMonitor, Monitor};
 use vigilmon_model::name::{Name, has_labels};
 use vigilmon_model::time::Time;
 
+use super::Exclusion;
 use crate::heartbeat::Heartbeat;
 use crate::silence::{Schedule, Silence, Window};
 use crate::uptime::Span;
@@ -27,6 +28,8 @@ pub enum Record {
     Revision(Box<Revision>),
     /// The name and labels of a monitor or heartbeat before a change.
     Identity(FormerIdentity),
+    /// An incident that is excluded from uptime.
+    Exclusion(Exclusion),
 }
 
 /// Identifies a [`Record`].
@@ -36,6 +39,8 @@ pub enum RecordKey {
     Revision(SilenceId, Time),
     /// The monitor or heartbeat, and the time of the change.
     Identity(MonitorId, Time),
+    /// The monitor or heartbeat, and its incident.
+    Exclusion(MonitorId, IncidentId),
 }
 
 impl Record {
@@ -44,6 +49,7 @@ impl Record {
         match self {
             Self::Revision(revision) => revision.key(),
             Self::Identity(former) => former.key(),
+            Self::Exclusion(exclusion) => exclusion.key(),
         }
     }
 
@@ -52,6 +58,7 @@ impl Record {
         match self {
             Self::Revision(revision) => revision.window.project,
             Self::Identity(former) => former.project,
+            Self::Exclusion(exclusion) => exclusion.project,
         }
     }
 }

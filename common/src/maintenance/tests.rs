@@ -242,3 +242,29 @@ fn a_clock_that_was_briefly_ahead_loses_nothing() {
     project.advance(at(90));
     assert_eq!(project.minutes(at(90)), 60);
 }
+
+#[test]
+fn an_exclusion_follows_only_its_monitor_and_is_not_a_window() {
+    let exclusion = |monitor, number, from, to| Exclusion {
+        monitor,
+        incident: IncidentId::from_bytes([number; 16]),
+        period: Span {
+            from: at(from),
+            to: at(to),
+        },
+        project: ProjectId::DEFAULT,
+    };
+    let first = exclusion(MONITOR, 0, 10, 20);
+    let second = exclusion(MONITOR, u8::MAX, 30, 35);
+    let other = exclusion(MonitorId::from_bytes([2; 16]), 1, 0, 50);
+    let mut project = Project::default();
+    project.commit([first, second, other].map(|it| LogChange::Put(Record::Exclusion(it))));
+    project.edit_monitor("renamed", "web", at(40));
+    project.restart();
+    assert_eq!(project.minutes(at(60)), 15);
+    assert_eq!((project.minutes(at(15)), project.minutes(at(5))), (5, 0));
+    assert!(project.upcoming(at(15)).is_empty() && project.completed(at(60)).is_empty());
+    assert_eq!(project.log.expired(at(20)), [first.key()]);
+    project.commit([LogChange::Remove(first.key())]);
+    assert_eq!(project.minutes(at(60)), 5);
+}

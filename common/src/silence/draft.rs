@@ -339,6 +339,17 @@ impl SilenceDraft {
         now: Time,
     ) -> Result<Schedule, Problems> {
         let mut problems = Problems::none();
+        if let Some(Schedule::Once(window)) = &schedule
+            && window.starts_at < window.ends_at
+            && window.ends_at <= now
+        {
+            problems.add(
+                "at",
+                "with this start time, the silence ends in the past",
+                "specify a later time; to correct past uptime, run `vigilmon incident exclude`",
+            );
+            return Err(problems);
+        }
         let (field, value) = match self.span {
             Some(span) => ("for", vigilmon_model::duration::format(span)),
             None => ("until", self.until.clone()),

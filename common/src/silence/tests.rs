@@ -150,7 +150,10 @@ fn all_validation_errors_are_reported_together() {
             "monitor=none;at=25:00;tz=Berlin;every=hourly",
             &["`none`", "`25:00`", "`Berlin`", "`hourly`", "no end"][..],
         ),
-        ("at=2027-01-01 10:00;for=1h", &["ends before it starts"]),
+        (
+            "at=2027-01-01 10:00;for=1h",
+            &["ends in the past", "incident exclude"],
+        ),
         (
             "at=2027-02-02 10:00;until=2027-02-01 10:00",
             &["ends before it starts"],

@@ -2,6 +2,7 @@
 // because it may contain secrets.
 
 const TEXT_FIELDS = "input:not([type=hidden], [type=checkbox], [type=radio]), textarea";
+const TYPED_INPUTS = ["text", "url", "email", "number"];
 const REQUEST_TIMEOUT = 10000;
 const REASONS = { 401: "signed-out", 403: "read-only", 404: "deleted" };
 const main = document.getElementById("main");
@@ -12,7 +13,7 @@ const textFields = (root) => [...root.querySelectorAll(TEXT_FIELDS)].filter((fie
 export const hasInput = (form) => textFields(form).some((field) => field.value);
 
 // Whether a reload would discard something that cannot be loaded again.
-export const mustStay = () => hasInput(main) || Boolean(document.querySelector("#made-secret, #rescued textarea"));
+export const mustStay = () => hasInput(main) || Boolean(document.querySelector("#made-secret, #rescued :is(input, textarea)"));
 
 // Whether submitting this form would discard text that was typed into another one.
 export const discardsOtherInput = (form) =>
@@ -35,9 +36,12 @@ export async function canSubmit(url, headers) {
   return Boolean(response?.ok);
 }
 
-// Runs a live update, and restores the text areas with input that it removed.
+const isTyped = (field) =>
+  field.value && (field.matches("textarea") || (TYPED_INPUTS.includes(field.type) && field.value !== field.defaultValue));
+
+// Runs a live update, and restores the fields with typed text that it removed.
 export function keepingInput(update) {
-  const typed = textFields(main).filter((field) => field.matches("textarea[id]") && field.value);
+  const typed = textFields(main).filter(isTyped);
   const focused = document.activeElement;
   update();
   for (const field of typed) {

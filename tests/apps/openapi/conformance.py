@@ -130,7 +130,7 @@ def call_remaining_operations(api: Api) -> None:
     api.uncalled.remove("sendTestEmail")
     assert api.client.post("/settings/test-email", json={"to": "ops@example.com"}).status_code == httpx.codes.CONFLICT
     # These end or remove objects, so their order matters.
-    last = ["resolveIncident", "deletePost", "deleteSubscriber", "deleteStatusPage"]
+    last = ["resolveIncident", "excludeIncident", "deletePost", "deleteSubscriber", "deleteStatusPage"]
     last += ["deleteSilence", "deleteRoute", "deleteChannel"]
     last += ["deleteMonitor", "deleteHeartbeat", "deleteRegion", "revokeAgent", "revokeAgentToken", "revokeToken"]
     last += ["deleteProject"]

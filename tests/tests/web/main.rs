@@ -12,6 +12,7 @@ mod forms;
 mod heartbeats;
 mod history_bar;
 mod http_verdicts;
+mod incident;
 mod manual;
 mod monitor_page;
 mod overview;

@@ -101,6 +101,13 @@ fn a_comment_survives_the_acknowledgment_and_resolution_of_its_incident() {
     assert_eq!(value(&browser, "details[open] #note"), TEXT);
 
     get(&ping).unwrap();
+    wait_for_text(&browser, "#incident .pill", "resolved");
+    assert_eq!(value(&browser, "details[open] #note"), TEXT);
+
+    // Text whose form disappears moves to a banner.
+    let update = "import(new URL('unsaved.js', document.querySelector('script[type=module]').src))\
+        .then(it => it.keepingInput(() => document.getElementById('comment').remove()))";
+    browser.eval(update);
     wait_for_text(&browser, "#rescued:not([hidden])", "no longer available");
     assert_eq!(value(&browser, "#rescued textarea"), TEXT);
 }

@@ -95,8 +95,8 @@ fn a_window_in_progress_ends_now_if_its_new_end_has_passed() {
 fn an_edit_has_the_limits_of_a_new_silence() {
     let once = "at=2027-02-07 02:00;for=1h";
     for (created, edit, error) in [
-        (once, "at=2026-02-07 02:00", "ends before it starts"),
-        ("for=3d", "at=2026-02-07 02:00", "ends before it starts"),
+        (once, "at=2026-02-07 02:00", "ends in the past"),
+        ("for=3d", "at=2026-02-07 02:00", "ends in the past"),
         (once, "for=31d", "more than 30 days"),
         (once, "for=1h;until=05:00", "cannot be combined"),
         (once, "tz=Mars", "not a valid IANA time zone"),

@@ -1,4 +1,4 @@
-//! The API methods that list, explain, acknowledge, resolve and comment on incidents.
+//! The API methods that list, explain, acknowledge, resolve, comment on and exclude incidents.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -142,6 +142,18 @@ pub async fn comment(ctx: &Editor, request: v1::CommentIncidentRequest) -> Resul
     Ok(to_wire(ctx, &incident, Detail::Transitions))
 }
 
+pub async fn exclude(ctx: &Editor, request: v1::ExcludeIncidentRequest) -> Result<v1::Incident> {
+    let incident = find(ctx, &request.r#ref).await?;
+    ctx.set_excluded(Arc::clone(&incident), !request.undo)
+        .await?;
+    Ok(to_wire(ctx, &incident, Detail::Transitions))
+}
+
+/// Whether an incident has moved to the history store, and therefore accepts no comments.
+pub fn is_archived(ctx: &Viewer, incident: &Incident) -> bool {
+    ctx.incident(incident.id).is_err()
+}
+
 pub(crate) async fn explain(
     ctx: &Viewer,
     request: v1::ExplainIncidentRequest,
@@ -172,7 +184,10 @@ fn to_wire(ctx: &Viewer, incident: &Incident, detail: Detail) -> v1::Incident {
         ctx.public_url(),
         incident.id
     );
-    incident_to_wire(incident, ctx.project(), url, detail)
+    v1::Incident {
+        excluded: ctx.is_excluded(incident),
+        ..incident_to_wire(incident, ctx.project(), url, detail)
+    }
 }
 
 /// Finds an incident by its ID or an unambiguous prefix of it.

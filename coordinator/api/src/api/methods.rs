@@ -49,6 +49,7 @@ methods! {
     "IncidentService/Acknowledge" Editor incident::acknowledge;
     "IncidentService/Resolve" Editor incident::resolve;
     "IncidentService/Comment" Editor incident::comment;
+    "IncidentService/Exclude" Editor incident::exclude;
 
     "EventService/Watch" Viewer event::watch;
 

@@ -24,6 +24,7 @@ pub(super) const PHRASES: &[(&str, &str)] = &[
     ("`vigilmon heartbeat add`", "`POST /api/v1/heartbeats`"),
     ("run `vigilmon heartbeat key --rotate`", "use `POST /api/v1/ping-key/rotate`"),
     ("run `vigilmon heartbeat rotate`", "use `POST /api/v1/heartbeats/{ref}/rotate`"),
+    ("run `vigilmon incident exclude`", "use `POST /api/v1/incidents/{ref}/exclude`"),
     ("run `vigilmon incident show`", "use `GET /api/v1/incidents/{ref}`"),
     ("`vigilmon member invite`", "`POST /api/v1/members`"),
     ("`vigilmon token add --role admin`", "`POST /api/v1/tokens`"),

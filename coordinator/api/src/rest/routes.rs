@@ -137,6 +137,7 @@ pub(super) static ROUTES: &[Route] = {
     route(Post,   "/incidents/{ref}/acknowledge", "IncidentService/Acknowledge", "acknowledgeIncident"),
     route(Post,   "/incidents/{ref}/resolve", "IncidentService/Resolve", "resolveIncident"),
     route(Post,   "/incidents/{ref}/comment", "IncidentService/Comment", "commentOnIncident"),
+    route(Post,   "/incidents/{ref}/exclude", "IncidentService/Exclude", "excludeIncident"),
     route(Get,    "/incidents/{ref}/why", "IncidentService/Explain", "explainIncident"),
 
     route(Get,    "/channels", "ChannelService/ListChannels", "listChannels"),

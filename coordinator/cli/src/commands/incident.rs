@@ -42,8 +42,13 @@ pub(crate) enum IncidentCommand {
         vigilmon incident resolve 36cc48ca\n  \
         vigilmon incident resolve 36cc48ca --force")]
     Resolve(ResolveArgs),
-    /// Add a comment to an unresolved incident
+    /// Add a comment to an open or resolved incident
     Comment(CommentArgs),
+    /// Exclude a resolved incident from uptime and status page history
+    #[command(after_help = "Examples:\n  \
+        vigilmon incident exclude 36cc48ca\n  \
+        vigilmon incident exclude 36cc48ca --undo")]
+    Exclude(ExcludeArgs),
 }
 
 #[derive(Args, Debug)]
@@ -82,6 +87,15 @@ pub(crate) struct CommentArgs {
     id: String,
     /// Text of the comment
     text: String,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct ExcludeArgs {
+    /// Incident ID or unique ID prefix
+    id: String,
+    /// Count the incident again
+    #[arg(long)]
+    undo: bool,
 }
 
 /// Runs the command and returns the exit code.
@@ -146,6 +160,21 @@ pub(crate) async fn run(
             };
             let incident = by_id_or_name(&args.id, client, comment).await?;
             ("commented on", incident)
+        }
+        IncidentCommand::Exclude(args) => {
+            let exclude = async |r#ref| {
+                let request = v1::ExcludeIncidentRequest {
+                    project: project(),
+                    r#ref,
+                    undo: args.undo,
+                };
+                client.incidents().exclude(request).await
+            };
+            let incident = by_id_or_name(&args.id, client, exclude).await?;
+            match args.undo {
+                true => ("removed the exclusion of", incident),
+                false => ("excluded", incident),
+            }
         }
     };
     Ok(show_done(verb, &incident, format))
@@ -326,6 +355,9 @@ fn show(incident: &v1::Incident) -> Vec<String> {
     if let Some(resolution) = resolution(incident) {
         lines.push(format::field("Resolution", &resolution));
     }
+    if incident.excluded {
+        lines.push(format::field("Uptime", "excluded, counts as maintenance"));
+    }
     lines.push("  Timeline".to_owned());
     for transition in &incident.transitions {
         let time = format::time_text(transition.time.as_ref());
@@ -399,6 +431,7 @@ fn to_json(incident: &v1::Incident) -> Value {
         "duration_seconds": format::seconds(format::span(incident.duration.as_ref())),
         "up_seconds": format::seconds(format::span(incident.up_duration.as_ref())),
         "resolution": resolution(incident),
+        "excluded": incident.excluded,
         "acknowledged_by": format::text(&incident.acknowledged_by),
         "url": format::text(&incident.url),
         "named": incident.named,

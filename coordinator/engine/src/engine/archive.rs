@@ -4,6 +4,8 @@
 //! An incident is written to the history before it is removed from the state, and lookups read the
 //! state first. A lookup or a crash can therefore find it in both stores, but never in neither.
 //! Lookups drop the duplicate, and the next pass archives it again.
+//!
+//! A resolved incident accepts comments until it is archived. `ProjectState::archiving` orders the two.
 
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
@@ -60,6 +62,10 @@ pub(super) async fn archive(
     }
     while !selected.is_empty() {
         let batch = selected.split_off(selected.len().saturating_sub(BATCH_MAX));
+        let _guard = project.archiving.lock().await;
+        // An incident may have received a comment since it was selected.
+        let current = batch.iter().filter_map(|it| project.incidents.get(it.id));
+        let batch: Vec<Arc<Incident>> = current.collect();
         let records = batch.iter().map(|it| Box::new(Incident::clone(it)));
         let records = records.map(HistoryRecord::Incident).collect();
         stores.history.record(records).await?;

@@ -302,14 +302,55 @@ impl Handle {
     /// Adds a comment to an incident.
     ///
     /// # Errors
-    /// There is no such open incident.
+    /// The incident does not exist or has been archived.
     pub async fn comment(
         &self,
         by: Actor,
         id: IncidentId,
         note: String,
     ) -> Result<Incident, CommandError> {
-        self.action(by, id, ActionKind::Comment(note)).await
+        if self.incident_ever(id).await?.is_open() {
+            let kind = ActionKind::Comment(note.clone());
+            let result = self.action(by.clone(), id, kind).await;
+            // The owner rejects a comment if the incident is resolved while it is queued.
+            let is_rejected = matches!(
+                result,
+                Err(CommandError::NotFound { .. } | CommandError::Refused { .. })
+            );
+            if !is_rejected || self.incident(id).is_ok_and(|it| it.is_open()) {
+                return result;
+            }
+        }
+        // The command owns the guard, because it still runs if this call is canceled.
+        let guard = Arc::clone(&self.project.archiving).lock_owned().await;
+        self.fleet(move |fleet| {
+            Box::pin(async move {
+                let _guard = guard;
+                fleet.comment_on_resolved(by, id, note).await
+            })
+        })
+        .await
+    }
+
+    /// Excludes a resolved incident from uptime, or removes its exclusion.
+    #[doc(hidden)]
+    pub async fn set_excluded(
+        &self,
+        by: Actor,
+        incident: Arc<Incident>,
+        excluded: bool,
+    ) -> Result<(), CommandError> {
+        self.fleet(move |fleet| {
+            Box::pin(async move { fleet.set_excluded(&by, &incident, excluded).await })
+        })
+        .await
+    }
+
+    /// Whether an incident is excluded from uptime.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_excluded(&self, incident: &Incident) -> bool {
+        self.project.maintenance.read().is_excluded(incident)
     }
 
     /// An open or recently resolved incident.

@@ -51,6 +51,8 @@ pub struct ProjectState {
     pub(crate) throttle: Throttle,
     /// Held from reading the configuration until a change that is computed from it is applied.
     pub(crate) applying: Arc<Mutex<()>>,
+    /// Held from reading a resolved incident until it is archived or its comment is committed.
+    pub(crate) archiving: Arc<Mutex<()>>,
 }
 
 impl ProjectState {
@@ -350,6 +352,7 @@ fn new_state(
         changed: watch::Sender::new(0),
         throttle: Throttle::default(),
         applying: Arc::default(),
+        archiving: Arc::default(),
     })
 }
 

@@ -138,7 +138,7 @@ const EDITOR_RPCS: &str = "
     HeartbeatService/CreateHeartbeat HeartbeatService/UpdateHeartbeat HeartbeatService/DeleteHeartbeat
     HeartbeatService/Pause HeartbeatService/Resume HeartbeatService/RotateToken
     HeartbeatService/GetPingUrl HeartbeatService/GetPingKey HeartbeatService/RotatePingKey
-    IncidentService/Acknowledge IncidentService/Resolve IncidentService/Comment
+    IncidentService/Acknowledge IncidentService/Resolve IncidentService/Comment IncidentService/Exclude
     MonitorService/CreateMonitor MonitorService/UpdateMonitor MonitorService/DeleteMonitor
     MonitorService/Pause MonitorService/Resume MonitorService/Check
     RouteService/CreateRoute RouteService/UpdateRoute RouteService/DeleteRoute

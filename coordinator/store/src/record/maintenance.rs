@@ -1,8 +1,9 @@
 //! Records of the maintenance log.
 
-use vigilmon_common::id::MonitorId;
-use vigilmon_common::maintenance::{FormerIdentity, Record, RecordKey, Revision};
+use vigilmon_common::id::{IncidentId, MonitorId};
+use vigilmon_common::maintenance::{Exclusion, FormerIdentity, Record, RecordKey, Revision};
 use vigilmon_common::silence::Silence;
+use vigilmon_common::uptime::Span;
 
 use super::pb::maintenance_record::Kind;
 use super::{Invalid, Stored, id, name, pb, project, raw, required, time};
@@ -12,6 +13,14 @@ pub(super) fn key(key: RecordKey) -> Vec<u8> {
     let (kind, id, at) = match key {
         RecordKey::Revision(id, from) => (0, *id.as_bytes(), from),
         RecordKey::Identity(id, until) => (1, *id.as_bytes(), until),
+        RecordKey::Exclusion(monitor, incident) => {
+            return [
+                &[2_u8][..],
+                &monitor.as_bytes()[..],
+                &incident.as_bytes()[..],
+            ]
+            .concat();
+        }
     };
     [&[kind][..], &id, &at.as_millis().to_be_bytes()].concat()
 }
@@ -32,6 +41,15 @@ impl Stored for Record {
                 };
                 (it.until, Kind::Identity(identity))
             }
+            Self::Exclusion(it) => {
+                let exclusion = pb::Exclusion {
+                    monitor: raw(it.monitor.as_bytes()),
+                    incident: raw(it.incident.as_bytes()),
+                    to_ms: it.period.to.as_millis(),
+                    project: project::field(it.project),
+                };
+                (it.period.from, Kind::Exclusion(exclusion))
+            }
         };
         pb::MaintenanceRecord {
             at_ms: at.as_millis(),
@@ -50,6 +68,15 @@ impl Stored for Record {
                 until: time(m.at_ms),
                 name: name(&it.name)?,
                 labels: it.labels.into_iter().collect(),
+                project: project::read(&it.project)?,
+            }),
+            Kind::Exclusion(it) => Self::Exclusion(Exclusion {
+                monitor: id(&it.monitor, MonitorId::from_bytes)?,
+                incident: id(&it.incident, IncidentId::from_bytes)?,
+                period: Span {
+                    from: time(m.at_ms),
+                    to: time(it.to_ms),
+                },
                 project: project::read(&it.project)?,
             }),
         })

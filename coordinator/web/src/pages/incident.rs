@@ -96,6 +96,9 @@ struct IncidentPage {
     scope: &'static str,
     severity: &'static str,
     is_open: bool,
+    is_archived: bool,
+    /// Whether the incident is excluded from uptime.
+    is_excluded: bool,
     /// Whether several regions voted.
     has_quorum: bool,
     reason: String,
@@ -142,6 +145,8 @@ pub(super) async fn page(
         now,
     );
     page.failure = failure;
+    page.is_archived = api::incident::is_archived(&ctx, &incident);
+    page.is_excluded = ctx.is_excluded(&incident);
     Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
@@ -216,6 +221,8 @@ fn build_page(
         scope: incident.scope.as_str(),
         severity: incident.severity.as_str(),
         is_open: incident.is_open(),
+        is_archived: false,
+        is_excluded: false,
         has_quorum: has_quorum(incident),
         reason: incident.current_reason().to_string(),
         failure: None,
@@ -406,7 +413,7 @@ pub(super) struct ActionForm {
     force: String,
 }
 
-/// Acknowledges, comments on, silences or resolves an incident.
+/// Acknowledges, comments on, silences or resolves an incident, or changes its exclusion from uptime.
 pub(super) async fn act(
     ctx: Editor,
     Path((id, action)): Path<(String, String)>,
@@ -429,6 +436,10 @@ pub(super) async fn act(
             let force = form.force == "yes";
             api::incident::resolve(&ctx, request!(ResolveIncidentRequest { r#ref, force })).await
         }
+        "exclude" | "include" => {
+            let undo = action == "include";
+            api::incident::exclude(&ctx, request!(ExcludeIncidentRequest { r#ref, undo })).await
+        }
         "silence" => {
             let name = subject_id(&incident).and_then(|id| ctx.resources().watched_name(id));
             let Some(name) = name else {
@@ -447,7 +458,7 @@ pub(super) async fn act(
             unprocessable(&format!("The comment is longer than {limit} characters."))
         }
         // The API's hint refers to a command-line flag.
-        Err(ApiError::Rejected { message, hint }) if !hint.is_empty() => {
+        Err(ApiError::Rejected { message, hint }) if action == "resolve" && !hint.is_empty() => {
             let hint = "Acknowledge the incident, or go back and select \"Resolve even if it is still down\".";
             error_page(StatusCode::CONFLICT, "Request failed", &message, hint)
         }

@@ -11,6 +11,7 @@ use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::{background, wait};
 
 use crate::fixture::WAIT_TIMEOUT;
+use crate::operations::backups::restore;
 
 /// A status page with two heartbeats that are up.
 struct MaintenanceFixture {
@@ -324,4 +325,75 @@ fn the_dashboard_announces_a_window_and_silences_a_heartbeat() {
             .as_secs(),
         3600
     );
+}
+
+#[test]
+fn comments_and_exclusions_need_an_editor_and_survive_a_restart_and_a_backup() {
+    let mut fixture = MaintenanceFixture::start();
+    let (cli, rest) = (fixture.up.cli(), Rest::admin(&fixture.up));
+    fixture.fail(0);
+    fixture.fail(1);
+    let incident = cli
+        .rows(&["incident", "list", "--monitor", "billing"])
+        .remove(0);
+    let id = incident["id"].as_str().unwrap();
+    let path = |action: &str| format!("/incidents/{id}/{action}");
+    let rejected = rest.post(&path("exclude"), &json!({})).error(409);
+    assert!(rejected.contains("is still open"), "{rejected}");
+    for url in &fixture.ping_urls {
+        background::get(url).unwrap();
+    }
+
+    let viewer = rest.with_role("viewer");
+    for (action, body) in [("comment", json!({"text": "No"})), ("exclude", json!({}))] {
+        assert_eq!(viewer.post(&path(action), &body).status, 403, "{action}");
+    }
+    cli.ok(&["incident", "comment", id, "Planned work"]);
+    cli.ok(&["incident", "exclude", id]);
+    cli.ok(&["incident", "exclude", id, "--undo"]);
+    assert_eq!(fixture.uptime("billing")["outages"], 1);
+    for _ in 0..2 {
+        let excluded = rest.post(&path("exclude"), &json!({})).data(200);
+        assert_eq!(excluded["excluded"], true);
+    }
+    let audit = cli.rows(&["audit"]);
+    let count = |action: &str| audit.iter().filter(|it| it["action"] == action).count();
+    let actions = ["incident.comment", "incident.exclude", "incident.include"];
+    assert_eq!(actions.map(count), [1, 2, 1]);
+    cli.ok(&["heartbeat", "edit", "billing", "--rename", "invoices"]);
+
+    let assert_kept = |up: &Up| {
+        let cli = up.cli();
+        let incident = cli.json(&["incident", "show", id]);
+        assert_eq!(incident["excluded"], true);
+        assert_eq!(incident["transitions"][2]["note"], "Planned work");
+        for (name, outages) in [("invoices", 0), ("search", 1)] {
+            assert_eq!(cli.rows(&["uptime", name])[0]["outages"], outages, "{name}");
+        }
+        assert!(cli.rows(&["maintenance", "list"]).is_empty());
+        let feed = background::get(&up.url("/status/acme/feed.atom"))
+            .unwrap()
+            .body;
+        assert!(
+            feed.contains("Search is down") && !feed.contains("Billing is down"),
+            "{feed}"
+        );
+    };
+    assert_kept(&fixture.up);
+    fixture.up.stop();
+    fixture.up.start_again(&Options::coordinator());
+    assert_kept(&fixture.up);
+
+    let into = tempfile::tempdir().unwrap();
+    let (file, data) = (into.path().join("backup"), into.path().join("data"));
+    fixture.up.cli().ok(&["backup", file.to_str().unwrap()]);
+    let (code, stderr) = restore(&file, &data, Some(&fixture.up.data()));
+    assert_eq!(code, 0, "{stderr}");
+    std::fs::copy(
+        fixture.up.data().join("context.toml"),
+        data.join("context.toml"),
+    )
+    .unwrap();
+    drop(fixture);
+    assert_kept(&Up::start_in(into, &Options::coordinator()));
 }

@@ -342,6 +342,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
     run(&["incident", "show", incident]);
     run(&["incident", "why", incident]);
     run(&["incident", "resolve", incident, "--force"]);
+    run(&["incident", "exclude", incident]);
 
     run(&[
         "channel",

@@ -239,7 +239,10 @@ fn a_rejected_form_lists_all_problems_without_cli_flags_and_keeps_the_input() {
         ),
         (
             &[("scope", "all"), ("at", "2020-01-01 10:00"), ("for", "1h")],
-            &["id=\"at-wrong\">with this start time, the silence ends in the past<"],
+            &[
+                "id=\"at-wrong\">with this start time, the silence ends in the past",
+                "Exclude from uptime",
+            ],
         ),
         (
             &[("labels", "team"), ("for", "1h"), ("until", "07:00")],

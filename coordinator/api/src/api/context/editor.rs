@@ -91,6 +91,7 @@ impl Editor {
         acknowledge(id: IncidentId, note: String) -> Incident;
         resolve(id: IncidentId, force: bool) -> Incident;
         comment(id: IncidentId, text: String) -> Incident;
+        set_excluded(incident: Arc<Incident>, excluded: bool) -> ();
 
         create_channel(name: Name, kind: ChannelKind, options: ChannelOptions) -> Channel;
         update_channel(

@@ -84,6 +84,7 @@ impl Viewer {
         pub fn heartbeat(reference: &str) -> Result<Arc<Heartbeat>, CommandError>;
         pub fn status_page(reference: &str) -> Result<Arc<PublicPage>, CommandError>;
         pub fn incidents(only_open: bool) -> Vec<Arc<Incident>>;
+        pub fn is_excluded(incident: &Incident) -> bool;
         pub fn built_in_regions() -> &[Region];
         pub fn routing() -> Arc<Routing>;
         pub fn effective_routing() -> Routing;

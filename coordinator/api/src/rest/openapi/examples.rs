@@ -13,6 +13,7 @@ pub(super) fn body(operation_id: &str) -> Option<Value> {
         "rotatePingUrl" => json!({"overlap_seconds": 3600}),
         "acknowledgeIncident" => json!({"note": "Investigating"}),
         "resolveIncident" => json!({"force": true}),
+        "excludeIncident" => json!({"undo": false}),
         "commentOnIncident" => json!({"text": "Rolled back the deployment"}),
         "createChannel" => {
             json!({"name": "ops", "webhook": {"url": "https://hooks.example.com/vigilmon"}})

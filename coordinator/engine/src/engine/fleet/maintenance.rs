@@ -1,5 +1,5 @@
 //! Keeps the maintenance log in step with the configuration. Every commit passes through here, so no
-//! command can change the past.
+//! change of the configuration can change the past.
 
 use vigilmon_common::maintenance::{LogChange, RECORDS_MAX, Target};
 use vigilmon_common::silence::Silence;

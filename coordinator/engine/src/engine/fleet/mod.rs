@@ -56,6 +56,7 @@ mod recipients;
 mod references;
 mod regions;
 mod resend;
+mod resolved_incidents;
 mod routes;
 mod settings;
 mod silences;

@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
 use vigilmon_common::fleet::stages::Stage;
 use vigilmon_common::heartbeat::{HeartbeatDraft, Signal};
 use vigilmon_common::id::{IncidentId, ProjectId};
@@ -17,7 +18,7 @@ use super::*;
 use crate::engine::archive::{RESOLVED_MAX, UNTRUSTED_RESOLVED_MAX, archive};
 use crate::engine::testkit::{CrashPoint, every, request, token_of};
 use crate::engine::uptime::mark;
-use crate::engine::{CommandError, Handle, IncidentPlace};
+use crate::engine::{Handle, IncidentPlace};
 
 const JOBS: usize = 60;
 
@@ -136,17 +137,27 @@ async fn lookups_filters_and_actions_find_an_archived_incident() {
     let fixture = Fixture::start_on(&data).await;
     fixture.channel("ops").await;
     let (job, first) = resolve_one(&fixture, "first").await;
-    let rejection = |result: Result<Incident, CommandError>| result.unwrap_err().to_string();
     let engine = &fixture.engine;
-    let comment = || engine.comment(by(), first.id, "note".to_owned());
-    let rejected = rejection(comment().await);
+    let id = first.id;
+    let comment = || engine.comment(by(), id, "note".to_owned());
+    let first = Arc::new(comment().await.unwrap());
     let total = 1 + fixture.displace_incidents().await;
     assert_eq!(stored_count(&fixture).await, RESOLVED_MAX);
     assert!(engine.incident(first.id).is_err());
 
     let found = engine.incident_ever(first.id).await.unwrap();
     assert_eq!(found.transitions, first.transitions);
-    assert_eq!(rejection(comment().await), rejected);
+    let rejected = comment().await.unwrap_err().to_string();
+    assert!(rejected.contains("is archived"), "{rejected}");
+    let outages = || engine.daily(&[job], 1).remove(0).unwrap().outages.len();
+    for (excluded, expected) in [(true, 0), (true, 0), (false, 1)] {
+        let changed = engine.set_excluded(by(), Arc::clone(&found), excluded);
+        changed.await.unwrap();
+        assert_eq!(
+            (engine.is_excluded(&found), outages()),
+            (excluded, expected)
+        );
+    }
     let text = first.id.to_string();
     for length in [8, 9, 35] {
         let found = engine.incidents_beginning(&text[..length]).await;
@@ -262,5 +273,48 @@ async fn system_incidents_and_the_latest_of_an_ancestor_stay_until_they_are_old(
     archived.unwrap();
     assert_eq!(stored_count(&fixture).await, 0);
     assert_eq!(ids(engine).await.len(), total);
+    fixture.stop().await;
+}
+
+#[tokio::test]
+async fn a_comment_on_a_resolved_incident_changes_only_its_timeline() {
+    let fixture = Fixture::start().await;
+    fixture.channel("ops").await;
+    let (_, resolved) = resolve_one(&fixture, "job").await;
+    let engine = &fixture.engine;
+    let entries = async || fixture.stores.state.rows().await.unwrap().len();
+    let before = (engine.context.events.now(), entries().await);
+    let commented = engine.comment(by(), resolved.id, "note".to_owned()).await;
+    let mut commented = commented.unwrap();
+    assert_eq!((engine.context.events.now(), entries().await), before);
+    assert_eq!(commented.transitions.pop().unwrap().note, "note");
+    assert_eq!(commented, *resolved);
+    fixture.stop().await;
+}
+
+#[tokio::test]
+async fn a_concurrent_archive_pass_keeps_a_comment_or_causes_its_rejection() {
+    let fixture = Fixture::start().await;
+    let engine = &fixture.engine;
+    for is_comment_first in [true, false] {
+        let (_, incident) = resolve_one(&fixture, &format!("job-{is_comment_first}")).await;
+        let later = fixture.now() + INCIDENTS_RECENT * 2;
+        let mut comment = Box::pin(engine.comment(by(), incident.id, "note".to_owned()));
+        let mut pass = Box::pin(archive(engine.stores(), &engine.project, later));
+        // Both read the incident, and then wait for the lock in the order of their first poll.
+        let guard = engine.project.archiving.lock().await;
+        if is_comment_first {
+            assert!(comment.as_mut().now_or_never().is_none());
+        }
+        assert!(pass.as_mut().now_or_never().is_none());
+        assert!(comment.as_mut().now_or_never().is_none());
+        drop(guard);
+        let (commented, archived) = tokio::join!(comment, pass);
+        archived.unwrap();
+        assert_eq!(commented.is_ok(), is_comment_first);
+        assert_eq!(stored_count(&fixture).await, 0);
+        let found = engine.incident_ever(incident.id).await.unwrap();
+        assert_eq!(found.seq(), incident.seq() + u32::from(is_comment_first));
+    }
     fixture.stop().await;
 }

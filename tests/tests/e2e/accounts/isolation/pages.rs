@@ -38,7 +38,14 @@ const PARAMETERS: &[(&str, &[&str])] = &[
     ),
     (
         "/incidents/{id}/{action}",
-        &["acknowledge", "comment", "silence", "resolve"],
+        &[
+            "acknowledge",
+            "comment",
+            "silence",
+            "resolve",
+            "exclude",
+            "include",
+        ],
     ),
     ("/alerts/channels/{reference}/{action}", &["test", "remove"]),
     ("/heartbeats/{reference}/pings/{number}", &["1"]),

@@ -66,7 +66,11 @@ static LAYOUT: Layout = Layout {
 };
 
 /// The API's errors refer to CLI flags. Longer phrases precede the flags that they contain.
-const FORM_WORDING: [(&str, &str); 8] = [
+const FORM_WORDING: [(&str, &str); 9] = [
+    (
+        "run `vigilmon incident exclude`",
+        "open the incident and select “Exclude from uptime”",
+    ),
     (
         "specify --for 2h or --until 07:00",
         "enter a duration or an end time",
