@@ -70,6 +70,19 @@ for (const grace of document.querySelectorAll('input[data-script="grace"]')) {
   });
 }
 
+// Numbers the lines of a text area, because its errors refer to them.
+for (const code of document.querySelectorAll('textarea[data-script="line-numbers"]')) {
+  const numbers = made("div", { className: "line-numbers" }, { "aria-hidden": "true" });
+  code.before(numbers);
+  const show = () => {
+    numbers.dataset.numbers = code.value.split("\n").map((_, index) => index + 1).join("\n");
+    numbers.style.setProperty("--scrolled", `${-code.scrollTop}px`);
+  };
+  code.addEventListener("input", show);
+  code.addEventListener("scroll", show);
+  show();
+}
+
 // On a phone, the types scroll sideways.
 const types = document.querySelector(".kind-groups");
 const type = types?.querySelector("[aria-current]");

@@ -2,13 +2,18 @@
 //! by an outage.
 
 use vigilmon_tests::application::{Application, Databases};
+use vigilmon_tests::authority::Authority;
 use vigilmon_tests::browser::Browser;
 use vigilmon_tests::mail::MailServer;
+use vigilmon_tests::process::Plan;
 use vigilmon_tests::receiver::{self, Receiver};
 use vigilmon_tests::up::{Options, Up};
-use vigilmon_tests::wait;
+use vigilmon_tests::{ports, programs, wait};
 
-use crate::dashboard::{LIVE_UPDATE_TIMEOUT, WAIT_TIMEOUT, sign_in};
+use crate::dashboard::{
+    LIVE_UPDATE_TIMEOUT, WAIT_TIMEOUT, assert_responsive_and_accessible, sign_in, wait_for,
+    wait_for_text,
+};
 use crate::heartbeats::fill;
 
 /// The inbox of the receiver.
@@ -200,6 +205,81 @@ fn a_url_and_an_email_address_are_enough_to_get_alerts() {
     let uptime = browser.text(".uptime dd");
     assert!(uptime.contains('%') && uptime != "100%", "{uptime}");
     assert_eq!(browser.errors(), [""; 0]);
+}
+
+#[test]
+fn a_multistep_login_is_created_tested_and_edited_without_a_terminal() {
+    let (authority, directory) = (Authority::new(), tempfile::tempdir().unwrap());
+    authority.issue(directory.path(), |_| {});
+    let port = ports::free().to_string();
+    let mut django = Plan::new(programs::python("python"))
+        .args([programs::tests().join("apps/django/app.py")])
+        .args([port.as_str(), directory.path().to_str().unwrap(), "canary"])
+        .start(&directory.path().join("log"));
+    let up = Up::start(&Options::new().args(&["--regions", "local"]));
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+    wait::until_true("Django listens", WAIT_TIMEOUT, || {
+        django.must_run();
+        django.log().contains("Uvicorn running")
+    });
+    let edit_steps = |from: &str, to: &str| {
+        let field = "document.getElementById('multistep-steps')";
+        browser.eval(&format!(
+            "{field}.value = {field}.value.replaceAll('{from}', '{to}')"
+        ));
+    };
+    let wait_for_outcomes = |parent: &str, expected: &str| {
+        let pills = format!("[...document.querySelectorAll('{parent} .step-results .pill')]");
+        wait_for(
+            &browser,
+            &format!("{pills}.map(it => it.textContent).join() == '{expected}'"),
+        );
+    };
+    let is_in_view = |selector: &str| {
+        let bounds = format!("document.querySelector('{selector}').getBoundingClientRect()");
+        browser.eval(&format!(
+            "{bounds}.top >= 0 && {bounds}.bottom <= innerHeight"
+        )) == true
+    };
+
+    browser.show_as(1280, false);
+    browser.open(&up.url("/new/monitor/http"));
+    let first = browser.eval("document.querySelector('#form .field [name]').name");
+    assert_eq!(first, "http.url");
+    assert!(is_in_view("#form button.main") && is_in_view("[value=try]"));
+    assert!(browser.text("#form").contains("Consecutive failures"));
+    browser.press(".kinds a[href$=multistep]");
+    wait_for(&browser, "document.querySelector('.line-numbers') !== null");
+    let url = format!("https://127.0.0.1:{port}");
+    let typed = [
+        ("multistep-url", url.as_str()),
+        ("multistep-tls_ca", authority.pem()),
+        ("name", "login"),
+        ("every", "1s"),
+    ];
+    fill(&browser, &typed);
+    edit_steps("/login", "/admin/login/?next=/admin/");
+    edit_steps("csrf_token", "csrfmiddlewaretoken");
+    browser.press("[value=try]");
+    wait_for_text(&browser, "#multistep-steps-wrong", "Line 9: step 2 (login)");
+
+    fill(&browser, &[("multistep-secret", "password=canary")]);
+    browser.press("[value=try]");
+    wait_for_outcomes("#tried", "up,up");
+    assert!(is_in_view("#tried h2") && is_in_view("#form button.main"));
+    assert_responsive_and_accessible(&browser, "the tested form");
+    browser.press("#form button.main");
+    wait_for_outcomes("#steps", "up,up");
+
+    browser.open(&up.url("/monitors/login/edit"));
+    let secrets = browser.eval("document.getElementById('multistep-secret').value");
+    assert_eq!(secrets, "password=…");
+    edit_steps("Log out", "Goodbye");
+    browser.press("[value=try]");
+    wait_for_outcomes("#tried", "up,down");
+    browser.press("#form button.main");
+    wait_for_outcomes("#steps", "up,down");
 }
 
 #[test]

@@ -43,11 +43,11 @@ static KEYS: SpecTable = SpecTable {
         key("secret", Secrets(check!(Multistep, "multistep", secrets)),
             "Up to 16 secrets that steps insert with `{{name}}`; the value `keep` retains a stored secret")
             .flag_with_help("--secret <NAME=VALUE>", "Secret that steps insert with {{NAME}}; VALUE accepts @FILE or env:NAME")
-            .label("Secrets").example("password=VALUE").hint("One secret per line, as name=value."),
+            .label("Secrets").example("password=VALUE").hint("One secret per line, as name=value. Steps insert it with {{name}}."),
         key("steps", HttpSteps(check!(Multistep, "multistep", steps)), "Up to 10 requests, which are sent in order")
             .required()
             .flag_with_help("--steps <@FILE>", "YAML file with the list of steps").summary(Expression("step"))
-            .label("Steps").hint("Read-only. To change the steps, use a configuration file, the CLI or the API."),
+            .label("Steps").hint("A YAML list of up to 10 requests. Everyone who can view the monitor can read it, so put passwords in Secrets."),
         shared::proxy(check!(Multistep, "multistep", proxy)),
     ],
     one_of: None,

@@ -9,7 +9,7 @@ use vigilmon_tests::cli::Cli;
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::up::{Options, Up};
 
-use crate::visit::DashboardSession;
+use crate::visit::{DashboardSession, fields};
 
 const SECRET: &str = " 'hunter2=canary'";
 
@@ -107,9 +107,9 @@ fn steps_and_secrets_survive_export_and_every_way_of_editing() {
 
     let editor = DashboardSession::sign_in(&setup.up, "editor");
     let form = editor.get("/monitors/shop/edit");
-    assert!(form.body.contains("5: DELETE /orders/{{id}}, always"));
+    assert!(form.body.contains("always: true"));
     assert!(!form.body.contains("<login>"));
-    let changes = [("multistep.max_latency", ""), ("multistep.steps", "x")];
+    let changes = [("multistep.max_latency", "")];
     let saved = editor.submit_form("/monitors/shop/edit", &form, &changes);
     assert_eq!(saved.status, 303, "{}", saved.body);
     assert_eq!(setup.stored(0), stored);
@@ -118,7 +118,6 @@ fn steps_and_secrets_survive_export_and_every_way_of_editing() {
     let saved = editor.submit_form("/new/monitor/multistep", &copy, &[]);
     assert_eq!(saved.status, 303, "{}", saved.body);
     assert_eq!(setup.stored(1), stored);
-    assert_eq!(editor.get("/new/monitor/multistep").status, 404);
 
     cli.ok(&["monitor", "edit", "shop", "--add-secret=key=new-canary"]);
     let secrets = json!({ "key": "new-canary", "password": SECRET });
@@ -156,6 +155,72 @@ fn an_editor_who_changes_a_request_must_supply_the_secrets_again() {
             "spec.check.multistep.steps[3].headers",
             "spec.check.multistep.steps[4].bearer"
         ]
+    );
+}
+
+#[test]
+fn the_form_edits_steps_as_literal_text_and_protects_stored_secrets() {
+    const EDIT: &str = "/monitors/shop/edit";
+    const FIELD: &str = "multistep.steps";
+    let setup = Setup::with_monitor();
+    let (mut expected, editor) = (
+        setup.stored(0),
+        DashboardSession::sign_in(&setup.up, "editor"),
+    );
+    let form = editor.get(EDIT);
+    let (_, steps) = fields(&form.body)
+        .into_iter()
+        .find(|it| it.0 == FIELD)
+        .unwrap();
+    assert!(
+        steps.contains("${literal}") && !steps.contains("$${"),
+        "{steps}"
+    );
+
+    let moved = steps.replace("/login", "/search?q={{password}}");
+    let rejected = editor.submit_form(EDIT, &form, &[(FIELD, &moved)]);
+    assert_eq!(rejected.status, 422, "{}", rejected.body);
+    assert!(rejected.body.contains("multistep-secret-wrong"));
+    assert!(!rejected.body.contains("canary"));
+    let tested = editor.submit_form(EDIT, &form, &[(FIELD, &moved), ("do", "try")]);
+    assert_eq!(tested.status, 422, "{}", tested.body);
+
+    let alias = editor.submit_form(EDIT, &form, &[(FIELD, "- &a {url: /}\n- *a")]);
+    assert!(
+        alias.body.contains("Line 2: YAML aliases"),
+        "{}",
+        alias.body
+    );
+    assert!(!alias.body.contains("multistep-secret-wrong"));
+    let invalid = "- url: /{{a}}\n- url: /\n  contians: x";
+    let invalid = [(FIELD, invalid), ("multistep.secret", "")];
+    let invalid = editor.submit_form(EDIT, &form, &invalid).body;
+    let first = invalid.find("Line 1: step 1: undefined variable").unwrap();
+    assert!(invalid[first..].contains("Line 3: step 2: unknown step key"));
+
+    // An assertion does not change a request, so the secrets are kept.
+    let asserted = format!("{}\n  contains: Deleted", steps.trim_end());
+    let saved = editor.submit_form(EDIT, &form, &[(FIELD, &asserted)]);
+    assert_eq!(saved.status, 303, "{}", saved.body);
+    expected["steps"][4]["contains"] = json!(["Deleted"]);
+    assert_eq!(setup.stored(0), expected);
+
+    let literal = [
+        (
+            FIELD,
+            "- form: {a: '${PATH}', b: 'env:PATH', c: '@Cargo.toml'}",
+        ),
+        ("multistep.secret", "a=${PATH}\nb=env:PATH\nc=@Cargo.toml"),
+    ];
+    assert_eq!(editor.submit_form(EDIT, &form, &literal).status, 409);
+    let saved = editor.submit_form(EDIT, &editor.get(EDIT), &literal);
+    assert_eq!(saved.status, 303, "{}", saved.body);
+    // `export` escapes `${`.
+    let values = json!({ "a": "$${PATH}", "b": "env:PATH", "c": "@Cargo.toml" });
+    let stored = setup.stored(0);
+    assert_eq!(
+        [&stored["steps"][0]["form"], &stored["secret"]],
+        [&values; 2]
     );
 }
 

@@ -24,11 +24,13 @@ use crate::pages::components::code_spans::CodeSpans;
 
 mod cases;
 mod form_values;
+mod http_steps;
 mod layout;
 mod password;
 mod untouched;
 
 pub(crate) use form_values::FormValues;
+use http_steps::field_texts;
 pub(crate) use layout::{
     ANNOTATIONS, DEPENDENCIES, FieldLayout, Group, LABELS, Layout, NOTIFY, Values, field_layout,
 };
@@ -95,6 +97,17 @@ struct FieldGroup {
     fields: Vec<Field>,
 }
 
+impl FieldGroup {
+    /// The labels of the fields, which a closed group shows.
+    fn contents(&self) -> String {
+        let labels: Vec<&str> = self.fields.iter().map(|it| it.label.as_str()).collect();
+        match labels == [self.title] {
+            true => String::new(),
+            false => labels.join(" · "),
+        }
+    }
+}
+
 #[derive(Template)]
 #[template(path = "pages/forms/field.html")]
 struct Field {
@@ -128,8 +141,8 @@ enum Input {
     Line(String, Vec<String>),
     /// A text area whose line breaks are part of the value.
     TextArea(String),
-    /// Lines that describe a value that the form cannot change.
-    ReadOnly(String),
+    /// A text area that does not wrap, because errors refer to its lines.
+    Code(String),
     /// A list with one entry per line, and separately its multiline entries.
     Lines(String, Vec<String>),
     /// A list with one entry per line, and suggested names.
@@ -379,18 +392,19 @@ impl<M: Default + 'static> Form<M> {
         let filled =
             stored.map(|stored| (stored, self.filled("", stored, &FormOptions::default())));
         for leaf in self.leaves() {
-            if matches!(leaf.key.value, ValueType::HttpSteps(_)) {
-                if let Some(stored) = stored {
-                    untouched::copy_stored(leaf.key, stored, &mut message);
-                }
-                continue;
-            }
             // An untouched field keeps its stored value. An empty one leaves its key unset.
             if let Some((stored, filled)) = &filled
                 && !non_default_texts::<M>(leaf.key, stored).is_empty()
                 && self.is_field_untouched(&leaf, values, filled)
                 && untouched::copy_stored(leaf.key, stored, &mut message)
             {
+                continue;
+            }
+            if let ValueType::HttpSteps(field) = &leaf.key.value {
+                // Without steps, validation would also report that the stored secrets have moved.
+                let steps = http_steps::read(values.one(&leaf.path), &leaf.path, problems)
+                    .or_else(|| (field.get)(stored?).cloned());
+                (field.set)(&mut message, steps.unwrap_or_default());
                 continue;
             }
             let field_layout = self.layout.field(&leaf.path);
@@ -517,7 +531,13 @@ impl<M: Default + 'static> Form<M> {
         let field_layout = self.layout.field(&leaf.path);
         let own = problems.as_slice().iter();
         let own = own.filter(|one| is_about(one, &leaf.path));
-        let error = own.map(format_problem).collect::<Vec<_>>().join("\n");
+        let error = match &leaf.key.value {
+            ValueType::HttpSteps(_) => {
+                let own: Vec<&Problem> = own.collect();
+                http_steps::errors(values.one(&leaf.path), &leaf.path, &own)
+            }
+            _ => own.map(format_problem).collect::<Vec<_>>().join("\n"),
+        };
         let default = (leaf.key.default)(&M::default());
         let placeholder = field_layout.map_or("", |field| field.placeholder);
         let input = self.input(leaf, values, lists);
@@ -581,10 +601,10 @@ impl<M: Default + 'static> Form<M> {
                 Input::Lines(line(), Vec::new())
             }
             Widget::Line => Input::Line(line(), suggestions(value_source)),
-            Widget::TextArea => Input::TextArea(line()),
-            Widget::Lines if matches!(leaf.key.value, ValueType::HttpSteps(_)) => {
-                Input::ReadOnly(line())
+            Widget::TextArea if matches!(leaf.key.value, ValueType::HttpSteps(_)) => {
+                Input::Code(line())
             }
+            Widget::TextArea => Input::TextArea(line()),
             Widget::Lines if value_source == Values::Watched => {
                 let mut offered = offered_names(&values.lines(path), &lists.watched);
                 offered.more += lists.omitted_watched;
@@ -654,7 +674,7 @@ impl<M: Default + 'static> Form<M> {
             let label =
                 field_layout.map_or_else(|| title(leaf.key.name), |field| field.label.to_owned());
             let display_value = |message: &M| {
-                let mut texts = leaf.key.texts(message);
+                let mut texts = field_texts(leaf.key, message);
                 if texts.is_empty() && field_layout.is_none_or(|field| field.case.is_empty()) {
                     texts.push((leaf.key.default)(message).to_owned());
                 }
@@ -741,6 +761,7 @@ impl Widget {
             ValueType::Body(_)
             | ValueType::SecretBody(_)
             | ValueType::Certificates(_)
+            | ValueType::HttpSteps(_)
             | ValueType::PrivateKey(_) => Self::TextArea,
             ValueType::Word(..) => Self::Select,
             ValueType::Words(..) | ValueType::Events(_) | ValueType::Regions(_) => {
@@ -752,7 +773,6 @@ impl Widget {
             | ValueType::RequestHeaders(_)
             | ValueType::Pairs(_)
             | ValueType::Secrets(_)
-            | ValueType::HttpSteps(_)
             | ValueType::AnswerHeaders(_) => Self::Lines,
             ValueType::Truth(_) => Self::Checkbox,
             ValueType::Steps(_) => Self::Steps,
@@ -799,7 +819,7 @@ pub(crate) fn with_unit(duration: &str) -> String {
 
 /// The values of a key, or none if it has its default.
 fn non_default_texts<M>(key: &Key<M>, message: &M) -> Vec<String> {
-    let texts = key.texts(message);
+    let texts = field_texts(key, message);
     let default = (key.default)(message);
     if texts == [default] {
         Vec::new()

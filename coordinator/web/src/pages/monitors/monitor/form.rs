@@ -38,6 +38,19 @@ pub(crate) const HEARTBEAT_PATH: &str = "/heartbeats/new";
 /// The fields for keyword and JSON assertions.
 const CONTAINS: &str = "http.contains";
 const JSON: &str = "http.json";
+const STEPS: &str = "multistep.steps";
+const LOGIN_EXAMPLE: &str = r#"- name: form
+  url: /login
+  capture:
+    csrf: 'regex name="csrf_token" value="([^"]+)"'
+- name: login
+  url: /login
+  form:
+    username: probe
+    password: "{{password}}"
+    csrf_token: "{{csrf}}"
+  contains: Log out
+"#;
 /// The value of the button that simulates the policy.
 const PREVIEW: &str = "preview";
 
@@ -59,9 +72,11 @@ impl MonitorType {
         Self::all().find(|monitor_type| monitor_type.0 == name)
     }
 
-    /// Forms cannot edit steps, so a multi-step monitor can only be edited or duplicated.
-    fn has_blank_form(self) -> bool {
-        self.0 != "multistep"
+    /// Fills in the example that a new monitor of this type starts with.
+    fn add_example(self, values: &mut FormValues) {
+        if self.0 == "multistep" && values.one(STEPS).is_empty() {
+            values.set(STEPS, LOGIN_EXAMPLE);
+        }
     }
 
     fn of(monitor: &Monitor) -> Self {
@@ -106,7 +121,7 @@ pub(crate) fn kinds(current_path: &str) -> Vec<Link> {
     let mut links = Vec::new();
     let families = Family::ALL.map(Family::title);
     for family in families.into_iter().chain([OTHER_FAMILY]) {
-        let types = MonitorType::all().filter(|it| it.family() == family && it.has_blank_form());
+        let types = MonitorType::all().filter(|it| it.family() == family);
         links.extend(
             types.map(|monitor_type| link(family, monitor_type.path(), monitor_type.title())),
         );
@@ -137,9 +152,11 @@ pub(crate) async fn new(
     render_mode: RenderMode,
     Path(monitor_type): Path<String>,
 ) -> Response {
-    match MonitorType::named(&monitor_type).filter(|it| it.has_blank_form()) {
+    match MonitorType::named(&monitor_type) {
         Some(monitor_type) => {
-            form_request(&pages, &ctx, render_mode, monitor_type, None).initial_response()
+            let mut values = FormValues::default();
+            monitor_type.add_example(&mut values);
+            form_request(&pages, &ctx, render_mode, monitor_type, None).prefilled_response(&values)
         }
         None => unknown("check type"),
     }
@@ -279,6 +296,7 @@ async fn handle_form(
     }
     let button = values.take("do");
     if button.as_deref() == Some(FILL) {
+        monitor_type.add_example(&mut values);
         return Ok(form_request.respond(&values, &Problems::none()));
     }
     let is_test = button.is_some() || suggestion.is_some();

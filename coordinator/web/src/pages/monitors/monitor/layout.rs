@@ -93,15 +93,21 @@ fn layout(check_type: CheckType, promoted: &[&str]) -> Layout {
     };
     let name = field_layout("name", "Name").placeholder(example).hint("");
     let is_script = check_type.name == "script";
-    let mut first = vec![name.new_hint(match is_script {
+    let mut first = field_layouts("");
+    for field in &mut first {
+        *field = match field.path {
+            "http.url" => field.urls().new_hint(
+                "HTTP or HTTPS URL to check. To add several monitors, enter one URL per line.",
+            ),
+            "multistep.steps" => field.script("line-numbers"),
+            _ => *field,
+        };
+    }
+    // The steps determine which secrets are needed.
+    first.sort_by_key(|field| field.path == "multistep.secret");
+    first.push(name.new_hint(match is_script {
         true => "Leave empty to use the name of the script.",
         false => "Leave empty to use the hostname.",
-    })];
-    first.extend(field_layouts("").into_iter().map(|field| match field.path {
-        "http.url" => field.urls().new_hint(
-            "HTTP or HTTPS URL to check. To add several monitors, enter one URL per line.",
-        ),
-        _ => field,
     }));
     // A script monitor requires regions, so that field is not in a collapsed section.
     let mut regions = REGIONS;
