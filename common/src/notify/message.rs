@@ -133,6 +133,14 @@ impl Message {
         let warning = || data.warning.as_ref().map(|warning| &warning.url);
         message.link = incident.or_else(warning).cloned();
         message.severity = data.severity();
+        let is_alert = matches!(message.marker, Marker::Red | Marker::Yellow)
+            || super::reminders::is_reminder(&body.event);
+        if let Some(severity) = message.severity
+            && severity != Severity::Critical
+            && is_alert
+        {
+            message.add_fact("Severity", severity.as_str());
+        }
         let labels = data.monitor.iter().flat_map(|monitor| &monitor.labels);
         message.labels = labels
             .map(|(key, value)| format!("{key}={value}"))

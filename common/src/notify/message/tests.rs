@@ -102,6 +102,28 @@ https://mon.example.org/incidents/07070707-0707-0707-0707-070707070707
 }
 
 #[test]
+fn an_alert_that_is_not_critical_ends_with_its_severity() {
+    for (severity, last_fact) in [
+        (Severity::Info, "Severity: info"),
+        (Severity::Warning, "Severity: warning"),
+        (
+            Severity::Critical,
+            "Copy: pager could not deliver this notification",
+        ),
+    ] {
+        let mut incident = incident(Scope::Global);
+        step(&mut incident, Opened);
+        incident.severity = severity;
+        let body = Body::of_incident("incident.opened", &incident, "https://mon.example.org");
+        let alert = Message::render(&body.unwrap(), &BTreeMap::new(), Some("pager"));
+        assert_eq!(alert.title, "DOWN: api.example.com/health (api)");
+        assert_eq!(alert.facts.last().unwrap().to_string(), last_fact);
+        assert!(!text(&mut incident, Acknowledged).contains("Severity"));
+        assert!(!text(&mut incident, Resolved).contains("Severity"));
+    }
+}
+
+#[test]
 fn a_regional_failure_is_labeled_regional() {
     let mut incident = incident(Scope::Regional);
     assert!(text(&mut incident, Opened).starts_with("REGIONAL: api.example.com/health"));

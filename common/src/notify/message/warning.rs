@@ -109,6 +109,7 @@ SLOW: api.example.com/health (api)
 
 Reason: took 1.20 s, exceeding 800ms
 Since: 2026-03-01 10:02:03 UTC
+Severity: warning
 Labels: team=core
 
 https://mon.example.org/monitors/01010101-0101-0101-0101-010101010101
