@@ -19,6 +19,8 @@ use crate::v1;
 use crate::v1::monitor_spec::Kind as WireKind;
 
 #[doc(hidden)]
+pub mod bulk;
+#[doc(hidden)]
 pub mod summary;
 
 /// The draft of a new monitor.

@@ -77,6 +77,40 @@ fn the_selection_the_tab_and_the_wall_follow_live_changes() {
     wait_for_text(&browser, ".stale", "Signed out");
 }
 
+#[test]
+fn the_alert_delay_of_eleven_monitors_changes_in_one_action() {
+    let (up, target, browser) = (
+        Up::start(&Options::new()),
+        Target::start(),
+        Browser::start(),
+    );
+    let (cli, url) = (up.cli(), target.url());
+    let staging = (1..=11).map(|n| format!("staging-{n}"));
+    let monitor = |name: String| format!("  - name: {name}\n    http: {{url: '{url}'}}\n");
+    let monitors: String = staging.chain(["shop".to_owned()]).map(monitor).collect();
+    let file = up.folder().join("monitors.yaml");
+    std::fs::write(&file, format!("monitors:\n{monitors}")).unwrap();
+    cli.ok(&["apply", "-f", file.to_str().unwrap()]);
+    cli.ok(&["channel", "add", "chat", "--webhook", &url]);
+    Visitor::set_up(&up, EMAIL);
+    browser.open(&up.url("/sign-in"));
+    fill(&browser, &[("email", EMAIL), ("password", PASSWORD)]);
+    browser.press("form:has(#password) button");
+    wait_for_text(&browser, "h1", "All monitors are up");
+
+    browser.open(&up.url("/?q=staging"));
+    browser.press(&checkbox("staging-1"));
+    browser.press("#select-all");
+    browser.press("#bulk [value=edit]");
+    wait_for_text(&browser, "h1", "Edit 11 monitors");
+    assert_responsive_and_accessible(&browser, "the bulk edit form");
+    fill(&browser, &[("down_after", "5m")]);
+    browser.press(".bulk button.main");
+    wait_for_text(&browser, "#bulk-result", "Edited 11 monitors.");
+    assert_eq!(cli.ok(&["export"]).matches("down_after: 5m").count(), 11);
+    assert_eq!(browser.errors(), [""; 0]);
+}
+
 fn selects_with_the_mouse_and_the_keyboard(browser: &Browser) {
     let has_bar = || browser.eval("document.getElementById('bulk').checkVisibility()");
     let position = || browser.eval("document.getElementById('monitors').offsetTop");

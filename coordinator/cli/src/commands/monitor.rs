@@ -22,6 +22,7 @@ use crate::moment::Moment;
 use crate::output::{self, Format};
 use crate::{format, pages};
 
+mod bulk;
 mod check;
 mod fetch;
 mod list;
@@ -60,15 +61,19 @@ pub(crate) enum MonitorCommand {
     List(ListArgs),
     /// Show the settings, status and regional votes of a monitor
     Show(Named),
-    /// Edit a monitor
+    /// Edit one or more monitors
     ///
     /// Settings that you do not specify are unchanged, and an empty string ('') clears a setting. A
     /// list flag replaces the whole list, and each removed entry is printed. To change single
     /// entries, prefix any list flag with add- or remove-, as in --add-label or --remove-contains.
+    ///
+    /// With several names, only --every, --down-after, --severity and --notify are accepted, and
+    /// either all monitors change or none do.
     #[command(after_help = "Examples:\n  \
         vigilmon monitor edit api --every 1m --timeout 5s\n  \
         vigilmon monitor edit api --quorum all --failures 3\n  \
         vigilmon monitor edit api --add-label owner=ops --remove-header X-Trace\n  \
+        vigilmon monitor edit api web db --down-after 5m\n  \
         vigilmon monitor edit api --rename public-api")]
     Edit(EditArgs),
     /// Pause the checks of monitors
@@ -147,6 +152,9 @@ pub(crate) struct AddArgs {
 pub(crate) struct EditArgs {
     /// Monitor name or ID
     name: String,
+    /// More monitors to change in the same way
+    #[arg(value_name = "NAME")]
+    others: Vec<String>,
     /// New name for the monitor
     #[arg(long, value_name = "NAME", value_parser = non_empty)]
     rename: Option<String>,
@@ -194,7 +202,7 @@ impl MonitorCommand {
         match self {
             Self::Add(_) | Self::List(_) | Self::Pause(_) | Self::Resume(_) => None,
             Self::Show(Named { name }) | Self::Remove(Named { name }) => Some(name),
-            Self::Edit(args) => Some(&args.name),
+            Self::Edit(args) => args.others.is_empty().then_some(args.name.as_str()),
             Self::Check(args) => args.target.as_deref(),
             Self::Results(args) => Some(&args.name),
         }
@@ -287,6 +295,9 @@ async fn execute(command: &MonitorCommand, client: &Client, format: Format) -> R
                 format,
             );
             Ok(exit::DONE)
+        }
+        MonitorCommand::Edit(args) if !args.others.is_empty() => {
+            Box::pin(bulk::edit(args, client, format)).await
         }
         MonitorCommand::Edit(args) => {
             let edited = Box::pin(edit(args, client, format)).await;

@@ -31,7 +31,7 @@ impl Notes {
 
 impl<M: FromFlags> ParsedFlags<M> {
     /// The message and update mask that apply these flags to `stored`.
-    pub(super) fn update_for(&self, stored: &M) -> Result<(M, Vec<String>), Failure> {
+    pub(crate) fn update_for(&self, stored: &M) -> Result<(M, Vec<String>), Failure> {
         let (mut message, mut mask) = (
             self.message.clone(),
             unsupported_paths(stored, &self.message),
@@ -83,6 +83,14 @@ impl<M: FromFlags> Flags<M> {
         }
         let hint = format!("run `vigilmon {command} edit --help` to list the flags");
         Err(Failure::usage("no changes specified", hint))
+    }
+
+    /// The specified flags, as typed, other than those with these IDs.
+    pub(crate) fn specified_except(&self, ids: &[&str]) -> Vec<String> {
+        let others = super::flags::<M>().filter(|(_, flag)| !ids.contains(&flag.id()));
+        others
+            .filter_map(|(_, flag)| self.specified_as(flag))
+            .collect()
     }
 
     /// Applies `parsed` to the object that `get` returns, and retries after a concurrent edit.

@@ -10,7 +10,7 @@ use super::{Flags, FromFlags, flags, kinds};
 
 impl<M: FromFlags> Flags<M> {
     /// One line for each entry or setting of `before` that `after` lacks, followed by hints.
-    pub(super) fn removed(&self, before: &M, after: &M) -> Vec<String> {
+    pub(crate) fn removed(&self, before: &M, after: &M) -> Vec<String> {
         let (mut lines, mut hints) = (Vec::new(), Vec::new());
         let type_of = |message: &M| kinds::<M>().find(|kind| (kind.case.is)(message));
         let (old_type, new_type) = (type_of(before), type_of(after));

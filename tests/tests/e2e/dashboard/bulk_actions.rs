@@ -252,12 +252,12 @@ fn the_title_favicon_and_wall_show_what_is_down() {
 
     visitor
         .get("/agents")
-        .shows("<title>(1) ")
-        .shows("/assets/down.svg?count=1");
+        .shows("<title>(2) ")
+        .shows("/assets/down.svg?count=2");
     visitor.get("/assets/down.svg?count=1").shows(">1</text>");
     assert_eq!(
         visitor.get("/live/counts").header("x-vigilmon-down"),
-        Some("1")
+        Some("2")
     );
     let wall = visitor.get("/wall").shows("503").shows("backup");
     assert!(wall.body.find("billing").unwrap() < wall.body.find("shop").unwrap());
@@ -276,4 +276,115 @@ fn the_title_favicon_and_wall_show_what_is_down() {
     visitor
         .get("/wall?status=%FF&page=-1&group=&label==")
         .expect(200);
+}
+
+#[test]
+fn the_overview_reflects_heartbeats_severity_and_the_scope_of_silences() {
+    let (up, broken) = (Up::start(&Options::new()), Target::start());
+    let (cli, visitor) = (up.cli(), Visitor::operator(&up));
+    let ping = cli.ok(&["heartbeat", "add", "DB backup", "--every", "25h"]);
+    broken.behave(Behaviour::status(503));
+    for (name, severity, headline) in [
+        ("shop", "critical", "The monitor is down"),
+        ("blog", "info", "All monitors are down"),
+    ] {
+        add(&cli, name, &broken, &["--severity", severity]);
+        wait::until_true(headline, WAIT_TIMEOUT, || {
+            visitor.get("/").body.contains(headline)
+        });
+    }
+    let body = visitor
+        .get("/")
+        .shows(r#">blog</a> <span class="tag severity">info<"#)
+        .body;
+    assert!(body.find(">shop</a>").unwrap() < body.find(">blog</a>").unwrap());
+    assert_eq!(body.matches("tag severity").count(), 1);
+    let found = visitor.get("/?q=backup").shows(">DB backup</a>");
+    assert!(!found.body.contains("No match"));
+    background::get(&format!("{}/fail", ping.trim())).unwrap();
+    wait::until_true("the headline has the heartbeat", WAIT_TIMEOUT, || {
+        visitor
+            .get("/")
+            .body
+            .contains("<title>(3) 2 monitors and 1 heartbeat are down")
+    });
+
+    let incidents = cli.rows(&["incident", "list", "--monitor", "shop"]);
+    let incident = format!("/incidents/{}", incidents[0]["id"].as_str().unwrap());
+    for name in ["phone", "chat"] {
+        cli.ok(&["channel", "add", name, "--webhook", &broken.url()]);
+    }
+    for (flag, value, rows, has_button) in [
+        ("--channel", "phone", 0, true),
+        ("--severity", "warning,info", 1, true),
+        ("--channel", "chat", 2, false),
+    ] {
+        cli.ok(&["silence", "add", flag, value, "--for", "1h"]);
+        let overview = visitor.get("/").shows("Silenced until").body;
+        assert_eq!(overview.matches(">silenced<").count(), rows, "{value}");
+        let page = visitor.get(&incident).body;
+        assert_eq!(page.contains(r#"id="silence""#), has_button, "{value}");
+    }
+}
+
+#[test]
+fn a_bulk_edit_changes_all_monitors_or_none() {
+    let (up, target) = (Up::start(&Options::new()), Target::start());
+    let (cli, editor) = (up.cli(), Visitor::operator(&up));
+    cli.ok(&["channel", "add", "chat", "--webhook", &target.url()]);
+    let api = add(
+        &cli,
+        "api",
+        &target,
+        &["--every", "30s", "--header", "Authorization: Bearer s3cret"],
+    );
+    let flags = [
+        "--every",
+        "30s",
+        "--timeout",
+        "8s",
+        "--depends-on",
+        "api",
+        "--notify",
+        "chat",
+    ];
+    let web = add(&cli, "web", &target, &flags);
+    cli.ok(&["monitor", "pause", "web"]);
+    let export = || cli.ok(&["export", "--show-secrets"]);
+    let before = export();
+    let edit = |ids: &[&str], fields: &[(&str, &str)]| {
+        submit(&editor, "edit", ids, &[&[("sure", "yes")], fields].concat())
+    };
+    let both = [api.as_str(), web.as_str()];
+
+    // Only the explicit timeout exceeds the new interval.
+    edit(&both, &[("every", "5"), ("down_after", "soon")])
+        .expect(422)
+        .shows("(web)")
+        .shows("not a valid duration");
+    edit(&both, &[("every", "5s")]).expect(422).shows("(web)");
+    edit(&both, &[])
+        .expect(422)
+        .shows("No setting is filled in");
+    edit(&[&api, "gone"], &[("severity", "info")]).expect(422);
+    for (arguments, error) in [
+        (["web", "--every", "5s"], "(web)"),
+        (["gone", "--every", "1m"], "gone"),
+        (["web", "--notify", "nobody"], "nobody"),
+        (["web", "--timeout", "1s"], "--timeout cannot be used"),
+        (["web", "--rename", "new"], "--rename cannot be used"),
+    ] {
+        let done = cli.run(&[&["monitor", "edit", "api"], &arguments[..]].concat());
+        assert!(done.err.contains(error), "{}", done.err);
+    }
+    assert_eq!(export(), before);
+
+    edit(&both, &[("severity", "info"), ("down_after", "5m")]).expect(303);
+    assert_eq!(export().matches("down_after: 5m").count(), 2);
+    assert_eq!(export().matches("severity: info").count(), 2);
+    let undo = ["--severity", "critical", "--down-after", ""];
+    let saved = cli.rows(&[&["monitor", "edit", "api", "web", "api"], &undo[..]].concat());
+    assert_eq!(saved.len(), 2);
+    assert_eq!(export(), before);
+    assert_eq!(field(&cli, "web", "status"), "paused");
 }

@@ -1,7 +1,8 @@
 //! Bulk actions on the monitors that are selected on the overview.
 //!
-//! Each monitor is changed by its own API call, so it gets its own audit entry and can fail on its
-//! own. Pause and resume take effect immediately. The other actions first show a form.
+//! An edit changes all monitors or none. Otherwise each monitor is changed by its own API call, and
+//! can fail on its own. Pause and resume take effect immediately. The other actions first show a
+//! form.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -28,6 +29,7 @@ use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unknown};
 
 mod labels;
 mod outcome;
+mod settings;
 
 use labels::LabelEdit;
 pub(crate) use outcome::Notice;
@@ -40,6 +42,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(7);
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Action {
+    Edit,
     Pause,
     Resume,
     Silence,
@@ -50,6 +53,7 @@ enum Action {
 impl Action {
     fn parse(text: &str) -> Option<Self> {
         let all = [
+            Self::Edit,
             Self::Pause,
             Self::Resume,
             Self::Silence,
@@ -61,6 +65,7 @@ impl Action {
 
     const fn as_str(self) -> &'static str {
         match self {
+            Self::Edit => "edit",
             Self::Pause => "pause",
             Self::Resume => "resume",
             Self::Silence => "silence",
@@ -71,6 +76,7 @@ impl Action {
 
     const fn imperative(self) -> &'static str {
         match self {
+            Self::Edit => "Edit",
             Self::Pause => "Pause",
             Self::Resume => "Resume",
             Self::Silence => "Silence",
@@ -80,7 +86,10 @@ impl Action {
     }
 
     const fn has_form(self) -> bool {
-        matches!(self, Self::Silence | Self::Label | Self::Delete)
+        matches!(
+            self,
+            Self::Edit | Self::Silence | Self::Label | Self::Delete
+        )
     }
 }
 
@@ -137,6 +146,7 @@ impl Batch {
             return Ok(());
         };
         let change = match self.action {
+            Action::Edit => return self.edit(ctx, values).await,
             Action::Silence => return self.silence(ctx, values).await,
             Action::Pause => Change::Pause,
             Action::Resume => Change::Resume,
@@ -168,6 +178,19 @@ impl Batch {
                 }
             }
         }
+        Ok(())
+    }
+
+    /// Changes nothing if a selected monitor no longer exists. The form then offers the others.
+    async fn edit(&mut self, ctx: &Editor, values: &FormValues) -> api::Result<()> {
+        if !self.failures.is_empty() {
+            return Err(ApiError::Rejected {
+                message: "a selected monitor does not exist".to_owned(),
+                hint: "submit the form again to edit the others".to_owned(),
+            });
+        }
+        self.outcome = Box::pin(settings::apply(ctx, values, &self.pending)).await?;
+        self.pending.clear();
         Ok(())
     }
 
@@ -247,6 +270,7 @@ struct BulkPage {
     notice: Option<Notice>,
     /// What deleting the monitors does to routes, silences and status pages.
     consequences: Vec<String>,
+    edit_form: Option<settings::Form>,
 }
 
 impl BulkPage {
@@ -273,12 +297,16 @@ impl BulkPage {
                 let notes = updates.notes.into_iter();
                 notes.chain(updates.warnings.into_values()).collect()
             }
-            Action::Pause | Action::Resume | Action::Silence | Action::Label => Vec::new(),
+            Action::Edit | Action::Pause | Action::Resume | Action::Silence | Action::Label => {
+                Vec::new()
+            }
         };
         Self {
             frame: Frame::new(pages, ctx, "overview", &title),
             query: OverviewQuery::parse(values.one("view")),
             notice: batch.outcome.notice(batch.action),
+            edit_form: (batch.action == Action::Edit)
+                .then(|| settings::Form::new(ctx, &batch.pending, &values)),
             batch,
             values,
             problems,
@@ -289,6 +317,7 @@ impl BulkPage {
     /// The fields of the form, besides the selection.
     fn fields(&self) -> &'static [&'static str] {
         match self.batch.action {
+            Action::Edit => settings::FIELDS,
             Action::Silence => &["for", "reason"],
             Action::Label => &["labels"],
             Action::Pause | Action::Resume | Action::Delete => &[],

@@ -39,6 +39,7 @@ impl Outcome {
 
     pub(super) fn notice(&self, action: Action) -> Option<Notice> {
         let verb = match action {
+            Action::Edit => "Edited",
             Action::Pause => "Paused",
             Action::Resume => "Resumed",
             Action::Silence => "Silenced",
