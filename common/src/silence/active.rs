@@ -18,6 +18,15 @@ pub fn active(routing: &Routing, now: Time) -> Vec<(&Silence, Time)> {
     active
 }
 
+/// Whether these silences together leave no channel of the project to notify.
+#[doc(hidden)]
+#[must_use]
+pub fn cover_all_channels(silences: &[&Silence], routing: &Routing) -> bool {
+    let is_held = |channel| silences.iter().any(|it| it.channels.contains(channel));
+    silences.iter().any(|it| it.channels.is_empty())
+        || (!routing.channels.is_empty() && routing.channels.keys().all(is_held))
+}
+
 impl Silence {
     /// The notifications that it holds, such as `warning notifications for db to pager`.
     #[must_use]

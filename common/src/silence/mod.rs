@@ -19,6 +19,8 @@ mod edit;
 mod schedule;
 
 pub use active::active;
+#[doc(hidden)]
+pub use active::cover_all_channels;
 pub use declared::pair_with_stored;
 pub use draft::SilenceDraft;
 #[doc(hidden)]

@@ -1,5 +1,5 @@
 // @ts-check
-// The title and favicon of the browser tab, which show how many monitors are down.
+// The title and favicon of the browser tab, which show how many monitors and heartbeats are down.
 
 const icon = /** @type {HTMLLinkElement} */ (document.querySelector("link[rel=icon]"));
 // Embedded, because it is needed when the coordinator cannot be reached.
@@ -19,7 +19,7 @@ function render() {
   if (icon.href !== url) icon.href = url;
 }
 
-/** @param {number | null} count The number of monitors that are down, or null if it is unknown. */
+/** @param {number | null} count The number that are down, or null if it is unknown. */
 export function showDown(count) {
   down = count;
   render();

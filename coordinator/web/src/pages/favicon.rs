@@ -1,4 +1,4 @@
-//! The favicon that shows how many monitors are down.
+//! The favicon that shows how many monitors and heartbeats are down.
 
 use axum::extract::RawQuery;
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE};

@@ -6,13 +6,11 @@ use std::sync::Arc;
 
 use askama::Template;
 use axum::extract::State;
-use vigilmon_api::api;
 use vigilmon_api::api::{Resources, UptimeLately, Viewer};
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatStatus, StatusSummary, View};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::plural::counted;
 
-use super::incidents::acknowledged;
 use super::{Frame, PageResult, Pages, RenderMode};
 use crate::pages::alerts::silences::Silences;
 use crate::pages::components::format::HtmlTime;
@@ -27,9 +25,6 @@ static LIST: ListConfig = ListConfig {
     path: "/heartbeats",
     statuses: &STATUSES,
 };
-
-/// The most heartbeats that the overview lists. Its summary counts all of them.
-const OVERDUE_MAX: usize = 5;
 
 /// How many heartbeats there are of each status, in the order of [`HeartbeatStatus::ALL`].
 pub(super) type Counts = [usize; STATUSES.len()];
@@ -63,40 +58,8 @@ pub(super) fn summary(counts: &Counts) -> Option<Summary> {
     })
 }
 
-/// A heartbeat that is down or late, on the overview.
-pub(super) struct Overdue {
-    pub(super) id: MonitorId,
-    pub(super) name: String,
-    pub(super) status: &'static str,
-    pub(super) why: Option<StatusReason>,
-    pub(super) is_acknowledged: bool,
-}
-
-/// The worst of the `count` heartbeats that are down or late.
-pub(super) async fn overdue(ctx: &Viewer, count: usize) -> api::Result<Vec<Overdue>> {
-    if count == 0 {
-        return Ok(Vec::new());
-    }
-    let filter = Filter::of(&LIST, &Params::parse(""));
-    let mut ids = select(&ctx.resources(), &ctx.heartbeat_statuses().read(), &filter).ids;
-    ids.truncate(count.min(OVERDUE_MAX));
-    let views = ctx.heartbeat_views(Some(ids.clone())).await?;
-    let acknowledged = acknowledged(ctx);
-    let directory = ctx.resources();
-    let row = |id: MonitorId| {
-        let view = views.get(&id)?;
-        Some(Overdue {
-            id,
-            name: directory.watched_name(id)?.to_string(),
-            status: view.status.as_str(),
-            why: StatusReason::of(view),
-            is_acknowledged: view.incident.is_some_and(|id| acknowledged.contains(&id)),
-        })
-    };
-    Ok(ids.into_iter().filter_map(row).collect())
-}
-
-fn rank(status: HeartbeatStatus) -> usize {
+/// The index of a status in [`Counts`].
+pub(super) fn rank(status: HeartbeatStatus) -> usize {
     match status {
         HeartbeatStatus::Down => 0,
         HeartbeatStatus::Late => 1,

@@ -25,7 +25,7 @@ use super::incidents::{has_quorum, span, what};
 use super::{
     Frame, PageResult, Pages, RenderMode, error_page, heartbeats, see_other, unknown, unprocessable,
 };
-use crate::pages::alerts::silences::silence_for_an_hour;
+use crate::pages::alerts::silences::{is_silenced, silence_for_an_hour};
 use crate::pages::components::dependencies::RelatedOutages;
 use crate::pages::components::failure::LatestFailure;
 use crate::pages::components::format::{HtmlTime, event_label, format_duration, vote};
@@ -115,6 +115,8 @@ struct IncidentPage {
     acknowledged_by: String,
     /// The silences that hold the incident's notifications, and when each ends.
     silences: Vec<(String, HtmlTime)>,
+    /// Whether the silences hold its notifications on every channel.
+    is_silenced: bool,
     affected: Vec<String>,
     annotations: Annotations,
     outages: RelatedOutages,
@@ -237,6 +239,7 @@ fn build_page(
         up_in_between: incident.up_duration().map(format_duration),
         resolution: incident.resolution.map_or("", resolution_label),
         silences: silences(incident, routing, now),
+        is_silenced: is_silenced(incident, routing, now),
         acknowledged_by: incident.acknowledged_by.clone().unwrap_or_default(),
         affected,
         outages,

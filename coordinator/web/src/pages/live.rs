@@ -17,6 +17,7 @@ use serde::Deserialize;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use vigilmon_api::api::{StreamPermit, Viewer};
 use vigilmon_common::decide::Status;
+use vigilmon_common::heartbeat::HeartbeatStatus;
 use vigilmon_common::project::Project;
 
 use super::{Pages, heartbeats, plain_error};
@@ -45,7 +46,13 @@ pub(super) fn mark(pages: &Pages, ctx: &Viewer) -> String {
     format!("{}-{number}", pages.boot_id)
 }
 
-/// The numbers that a page shows outside its main part: monitors that are down, and heartbeats that
+/// The number of monitors and heartbeats that are down.
+pub(super) fn down_count(ctx: &Viewer) -> usize {
+    let monitors = ctx.statuses().count(Status::Down);
+    monitors + ctx.heartbeat_statuses().count(HeartbeatStatus::Down)
+}
+
+/// The numbers that a page shows outside its main part: the [`down_count`], and the heartbeats that
 /// are down or late.
 pub(super) fn count_headers(
     down: usize,
@@ -60,8 +67,7 @@ pub(super) fn count_headers(
 
 /// Responds with only the [`count_headers`].
 pub(super) async fn counts(ctx: Viewer) -> Response {
-    let down = ctx.statuses().count(Status::Down);
-    count_headers(down, &heartbeats::counts(&ctx)).into_response()
+    count_headers(down_count(&ctx), &heartbeats::counts(&ctx)).into_response()
 }
 
 struct StreamState {

@@ -30,7 +30,6 @@ use vigilmon_api::api::access::ack::AckAccess;
 use vigilmon_api::api::access::oidc::OidcAccess;
 use vigilmon_api::api::access::session::SessionAccess;
 use vigilmon_api::api::{ApiError, Gateway, RequiredRole, Viewer};
-use vigilmon_common::decide::Status;
 use vigilmon_common::project::Project;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_runtime::random;
@@ -216,7 +215,7 @@ struct Frame {
     open: usize,
     /// The number of heartbeats in each status.
     heartbeats: heartbeats::Counts,
-    /// The number of monitors that are down, for the title and the favicon.
+    /// The number of monitors and heartbeats that are down, for the title and the favicon.
     down: usize,
     /// The change marker at the time of rendering.
     mark: String,
@@ -244,7 +243,7 @@ impl Frame {
             projects: switcher::ProjectList::for_menu(ctx),
             open: ctx.incidents(true).len(),
             heartbeats,
-            down: ctx.statuses().count(Status::Down),
+            down: live::down_count(ctx),
             mark,
         }
     }

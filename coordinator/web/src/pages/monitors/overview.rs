@@ -4,8 +4,10 @@ use askama::Template;
 use axum::extract::State;
 use vigilmon_api::api::Viewer;
 use vigilmon_common::decide::{Status, StatusSummary};
+use vigilmon_common::plural::counted;
 
 use self::controls::Controls;
+use self::heartbeat_rows::HeartbeatRows;
 pub(crate) use self::query::{OverviewQuery, label};
 use self::rows::Section;
 use super::bulk::Notice;
@@ -16,11 +18,12 @@ use crate::pages::components::list::{ListControls, count_phrase};
 use crate::pages::components::params::Params;
 use crate::pages::components::system_incidents::SystemIncidents;
 use crate::pages::components::uptime;
-use crate::pages::heartbeats::{Overdue, Summary};
+use crate::pages::heartbeats::Summary;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, heartbeats};
 
 mod causes;
 mod controls;
+mod heartbeat_rows;
 mod order;
 mod query;
 pub(crate) mod rows;
@@ -55,7 +58,7 @@ struct OverviewPage {
     verdict: (&'static str, String),
     /// `None` if there are no heartbeats.
     heartbeats: Option<Summary>,
-    overdue: Vec<Overdue>,
+    heartbeat_rows: HeartbeatRows,
     query: OverviewQuery,
     wall_link: String,
     list_controls: ListControls,
@@ -80,31 +83,27 @@ pub(crate) async fn page(
     let selection = selection::select(&ctx, &query);
     let sections = rows::sections(&ctx, &query, &selection).await?;
     let first_steps = FirstSteps::of(&ctx).await;
-    let overdue = heartbeats::overdue(&ctx, frame.down_or_late()).await?;
+    let has_monitors = selection.selected.counts.iter().any(|count| *count > 0);
+    let heartbeat_rows = HeartbeatRows::load(&ctx, &query, &frame.heartbeats, has_monitors).await?;
     let failing = failing_label(&ctx.resources());
     let controls = Controls::new(&ctx.resources(), &query);
     let mut list_controls = ListControls::new(&query.list_filter(), &selection.selected);
     list_controls.pager.unit = query.group.is_some().then_some("groups");
-    let subject = match query.is_filtered() {
-        true => "matching monitor",
-        false => "monitor",
-    };
+    let (counts, matching) = (
+        &selection.selected.counts,
+        if query.is_filtered() { "matching " } else { "" },
+    );
+    let headline =
+        heartbeat_verdict(counts, &heartbeat_rows.counts, matching).unwrap_or_else(|| {
+            let noun = format!("{matching}monitor");
+            verdict(counts, list_controls.unfiltered_count, &noun, failing)
+        });
     let page = OverviewPage {
         silences: Silences::active(&ctx, None),
         system: SystemIncidents::open(&ctx),
-        verdict: if list_controls.unfiltered_count == 0 && frame.down_or_late() > 0 {
-            let total = frame.heartbeats.iter().sum();
-            heartbeats::verdict(&frame.heartbeats, total, "heartbeat")
-        } else {
-            verdict(
-                &selection.selected.counts,
-                list_controls.unfiltered_count,
-                subject,
-                failing,
-            )
-        },
+        verdict: headline,
         heartbeats: heartbeats::summary(&frame.heartbeats),
-        overdue,
+        heartbeat_rows,
         list_controls,
         controls,
         period: uptime::PERIOD_LABELS[query.period],
@@ -117,6 +116,26 @@ pub(crate) async fn page(
         frame,
     };
     Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
+}
+
+/// The page heading, if heartbeats have the worst state. States are ranked as on the wall display.
+fn heartbeat_verdict(
+    monitors: &[usize],
+    counts: &heartbeats::Counts,
+    matching: &str,
+) -> Option<(&'static str, String)> {
+    let ([down, failing, ..], [missed, late, ..]) = (monitors, counts) else {
+        return None;
+    };
+    if *down > 0 && *missed > 0 {
+        let (down, missed) = (counted(*down, "monitor"), counted(*missed, "heartbeat"));
+        return Some(("down", format!("{down} and {missed} are down")));
+    }
+    let total: usize = counts.iter().sum();
+    let is_worst = *missed > 0
+        || (*late > 0 && down + failing == 0)
+        || (total > 0 && monitors.iter().all(|count| *count == 0));
+    is_worst.then(|| heartbeats::verdict(counts, total, &format!("{matching}heartbeat")))
 }
 
 /// The page heading: the worst state, and how many monitors have it.
@@ -146,6 +165,28 @@ pub(crate) fn verdict(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn heartbeats_take_the_headline_when_their_state_is_the_worst() {
+        let (up, down, failing) = ([0, 0, 0, 0, 9, 0], [2, 0, 0, 0, 9, 0], [0, 1, 0, 0, 9, 0]);
+        for (monitors, heartbeats, expected) in [
+            (up, [1, 0, 0, 2, 0], Some("1 of 3 heartbeats is down")),
+            (failing, [1, 0, 0, 0, 0], Some("The heartbeat is down")),
+            (
+                down,
+                [1, 0, 0, 0, 0],
+                Some("2 monitors and 1 heartbeat are down"),
+            ),
+            (up, [0, 1, 0, 0, 0], Some("The heartbeat is late")),
+            ([0; 6], [0, 0, 0, 1, 0], Some("The heartbeat is up")),
+            (failing, [0, 1, 0, 0, 0], None),
+            (up, [0, 0, 1, 1, 1], None),
+            ([0; 6], [0; 5], None),
+        ] {
+            let headline = heartbeat_verdict(&monitors, &heartbeats, "").map(|it| it.1);
+            assert_eq!(headline.as_deref(), expected);
+        }
+    }
 
     #[test]
     fn the_headline_reports_the_worst_status() {

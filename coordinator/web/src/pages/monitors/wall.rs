@@ -163,6 +163,7 @@ fn entries<'a>(
             name: monitor.spec.name.as_str(),
             is_heartbeat: false,
             state: MONITOR_STATES[rank(summary)],
+            severity: monitor.spec.severity,
             since: summary.since,
             group: group(&monitor.spec.labels),
         })
@@ -181,6 +182,7 @@ fn entries<'a>(
             name: heartbeat.spec.name.as_str(),
             is_heartbeat: true,
             state: heartbeat_state(summary.status),
+            severity: heartbeat.spec.severity,
             since: summary.since,
             group: group(&heartbeat.spec.labels),
         })

@@ -7,9 +7,10 @@ use vigilmon_api::api::{Resources, Viewer};
 use vigilmon_common::certificate;
 use vigilmon_common::decide::{Status, View};
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::monitor::{Monitor, display_target};
+use vigilmon_common::monitor::{Monitor, Severity, display_target};
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::matching::concerns;
+use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::plural::counted;
 use vigilmon_common::silence::{self, Silence};
 use vigilmon_common::time::Time;
@@ -77,6 +78,8 @@ pub(super) struct Row {
     pub(super) status: &'static str,
     /// Down in some regions only.
     pub(super) failing: bool,
+    /// Set if it is down, unless the severity is critical.
+    pub(super) severity: Option<&'static str>,
     pub(super) is_acknowledged: bool,
     pub(super) since: HtmlTime,
     pub(super) bar: HistoryBar,
@@ -191,6 +194,7 @@ fn rows(
             target,
             status: view.status.as_str(),
             failing: failing_since(view).is_some(),
+            severity: severity_tag(spec.severity, view.status == Status::Down),
             is_acknowledged: view.incident.is_some_and(|id| acknowledged.contains(&id)),
             since: HtmlTime::ongoing(failing_since(view).unwrap_or(view.since)),
             bar: bars.take(id),
@@ -201,7 +205,7 @@ fn rows(
             dependency,
             is_nested: false,
             votes: Votes::new(view, &name, title_max),
-            silence: silence_tag(monitor, &silences),
+            silence: silence_tag(monitor, &silences, &routing),
             expiry: expiry.filter(|tag| tag.is_urgent || query.sort.key == SortKey::Certificate),
         };
         Some((id, row))
@@ -222,13 +226,30 @@ fn dependency_tag(id: MonitorId, causes: &Causes, directory: &Resources) -> Opti
     ))
 }
 
-fn silence_tag(monitor: &Monitor, active: &[(&Silence, Time)]) -> Option<&'static str> {
+/// Critical is the default, so only the other severities are marked.
+pub(super) fn severity_tag(severity: Severity, is_down: bool) -> Option<&'static str> {
+    (is_down && severity != Severity::Critical).then_some(severity.as_str())
+}
+
+/// `None` while an outage would still notify a channel. The banner lists the narrower silences.
+fn silence_tag(
+    monitor: &Monitor,
+    active: &[(&Silence, Time)],
+    routing: &Routing,
+) -> Option<&'static str> {
     let spec = &monitor.spec;
-    let mut silences = active.iter().map(|(silence, _)| *silence);
-    let found = silences.find(|one| concerns(one, &spec.name, &spec.labels, spec.severity))?;
-    Some(match found.maintenance {
-        Some(_) => "maintenance",
-        None => "silenced",
+    let mut matching: Vec<&Silence> = active.iter().map(|(silence, _)| *silence).collect();
+    matching.retain(|one| {
+        (one.severity.is_empty() || one.severity.contains(&spec.severity))
+            && concerns(one, &spec.name, &spec.labels, spec.severity)
+    });
+    if !silence::cover_all_channels(&matching, routing) {
+        return None;
+    }
+    matching.retain(|one| one.maintenance.is_some());
+    Some(match silence::cover_all_channels(&matching, routing) {
+        true => "maintenance",
+        false => "silenced",
     })
 }
 

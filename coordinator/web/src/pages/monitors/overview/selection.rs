@@ -9,6 +9,7 @@ use std::time::Duration;
 use vigilmon_api::api::{CatalogEntry, Viewer, alphabetical};
 use vigilmon_common::decide::{Readings, StatusSummary};
 use vigilmon_common::id::MonitorId;
+use vigilmon_common::monitor::Severity;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{LATELY, Percent};
 
@@ -43,8 +44,8 @@ pub(super) struct SelectedGroup {
 /// A monitor's sort value. Smaller values need more attention.
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
 enum Value {
-    /// The rank, and the time of the last change unless the monitor is up or paused.
-    State(usize, Reverse<Option<Time>>),
+    /// The rank, the severity, and the time of the last change unless the monitor is up or paused.
+    State(usize, Reverse<Severity>, Reverse<Option<Time>>),
     Uptime(Percent),
     ResponseTime(Reverse<Duration>),
     Expiry(Time),
@@ -137,7 +138,8 @@ fn set_sort_values(ctx: &Viewer, query: &OverviewQuery, entries: &mut [Entry<'_>
             for entry in entries {
                 let rank = rank(&entry.summary);
                 let since = (rank < HEALTHY).then_some(entry.summary.since);
-                entry.value = Some(Value::State(rank, Reverse(since)));
+                let severity = entry.listed.monitor.spec.severity;
+                entry.value = Some(Value::State(rank, Reverse(severity), Reverse(since)));
             }
         }
         SortKey::Uptime => {
@@ -158,8 +160,9 @@ fn set_sort_values(ctx: &Viewer, query: &OverviewQuery, entries: &mut [Entry<'_>
 }
 
 /// Sorts failing dependents below their root cause, if it is listed in the same group. Those beyond
-/// [`NESTED_MAX`] come last in their state.
+/// [`NESTED_MAX`] come last in their state and severity.
 fn nest(entries: &mut [Entry<'_>], causes: &Causes, group_key: Option<&str>) {
+    inherit_severity(entries, causes);
     let mut roots = HashMap::new();
     for entry in entries.iter() {
         if causes.affected.contains_key(&entry.listed.id) {
@@ -179,12 +182,31 @@ fn nest(entries: &mut [Entry<'_>], causes: &Causes, group_key: Option<&str>) {
             continue;
         }
         *count += 1;
+        let severity = Reverse(entry.listed.monitor.spec.severity);
         entry.value = match *count <= NESTED_MAX {
             true => *value,
-            false => Some(Value::State(rank(&entry.summary), Reverse(None))),
+            false => Some(Value::State(rank(&entry.summary), severity, Reverse(None))),
         };
         entry.nested = Some(entry.position);
         entry.position = *position;
+    }
+}
+
+/// Sorts a root cause by the highest severity among its failing dependents, which follow it.
+fn inherit_severity(entries: &mut [Entry<'_>], causes: &Causes) {
+    let mut highest: HashMap<MonitorId, Severity> = HashMap::new();
+    for entry in entries.iter() {
+        if let Some(root) = causes.by_dependent.get(&entry.listed.id) {
+            let severity = highest.entry(*root).or_insert(Severity::Info);
+            *severity = (*severity).max(entry.listed.monitor.spec.severity);
+        }
+    }
+    for entry in entries {
+        if let Some(Value::State(0, Reverse(own), _)) = &mut entry.value
+            && let Some(inherited) = highest.get(&entry.listed.id)
+        {
+            *own = (*own).max(*inherited);
+        }
     }
 }
 
@@ -288,6 +310,11 @@ mod tests {
         let mut entries = Vec::new();
         for (position, listed) in catalog.iter().enumerate() {
             let since = listed.created_at;
+            // The root cause sorts with its critical dependents.
+            let severity = match position {
+                12 => Severity::Info,
+                _ => Severity::Critical,
+            };
             entries.push(Entry {
                 listed,
                 position,
@@ -297,7 +324,7 @@ mod tests {
                     since,
                     failing: true,
                 },
-                value: Some(Value::State(0, Reverse(Some(since)))),
+                value: Some(Value::State(0, Reverse(severity), Reverse(Some(since)))),
             });
         }
         let root = catalog[12].id;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use vigilmon_api::api::alphabetical;
 use vigilmon_common::id::MonitorId;
+use vigilmon_common::monitor::Severity;
 use vigilmon_common::time::Time;
 
 /// The most problems that get a card.
@@ -55,6 +56,7 @@ pub(super) struct Entry<'a> {
     pub(super) name: &'a str,
     pub(super) is_heartbeat: bool,
     pub(super) state: State,
+    pub(super) severity: Severity,
     pub(super) since: Time,
     /// The value of the label to group by.
     pub(super) group: Option<&'a str>,
@@ -80,11 +82,11 @@ impl Tile {
     }
 }
 
-/// Returns the problems that get a card, worst and newest first, and all other entries.
+/// Returns the problems that get a card, by state, severity and age, and all other entries.
 pub(super) fn split<'a>(entries: &[Entry<'a>]) -> (Vec<Entry<'a>>, Vec<Entry<'a>>) {
     let (mut cards, mut others): (Vec<Entry>, Vec<Entry>) =
         entries.iter().partition(|it| it.state.is_problem());
-    cards.sort_unstable_by_key(|it| (it.state, Reverse(it.since), it.name));
+    cards.sort_unstable_by_key(|it| (it.state, Reverse((it.severity, it.since)), it.name));
     others.extend(cards.drain(CARDS_MAX.min(cards.len())..));
     (cards, others)
 }
@@ -208,6 +210,7 @@ mod tests {
             name: "api",
             is_heartbeat: false,
             state,
+            severity: Severity::Info,
             since: Time::EPOCH,
             group,
         }
@@ -231,6 +234,19 @@ mod tests {
             texts(&tiles(others, &cards)),
             ["8: more down", "3: degraded", "10000: up"]
         );
+    }
+
+    #[test]
+    fn newer_minor_outages_do_not_displace_a_critical_one() {
+        let mut entries = vec![entry(State::Down, None); 20];
+        entries
+            .iter_mut()
+            .for_each(|it| it.since = Time::from_secs(60));
+        entries.push(Entry {
+            severity: Severity::Critical,
+            ..entry(State::Down, None)
+        });
+        assert_eq!(split(&entries).0[0].severity, Severity::Critical);
     }
 
     #[test]
