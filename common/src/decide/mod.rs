@@ -49,6 +49,7 @@ mod handover;
 mod inconclusive;
 mod interface;
 mod issues;
+mod last_pass;
 mod manual;
 mod outvoted;
 mod pending;

@@ -114,7 +114,7 @@ impl MonitorState {
         self.down_polled_at = now;
         self.refuted_since = None;
         let generation = self.durable.incidents.next_generation();
-        let incident = Incident {
+        let mut incident = Incident {
             named: self.regions_of(deciding),
             ..Incident::new(
                 identity::incident_id(self.rules.epoch, self.facts.id(), generation),
@@ -126,6 +126,7 @@ impl MonitorState {
                 now,
             )
         };
+        incident.latest.last_passes = self.last_passes(&incident.named);
         self.count_change(now);
         let opened = self.durable.incidents.begin(incident, Some(evidence), now);
         self.transition(opened, effects);

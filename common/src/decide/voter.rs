@@ -88,6 +88,10 @@ pub(super) struct Voter {
     pub(super) superseded: bool,
     /// Whether the agent has rejected the assignment.
     pub(super) rejects: bool,
+    /// The trace of the last passed check, once the streak no longer has it.
+    pub(super) former_pass: Option<Arc<CheckTrace>>,
+    /// Above 0 if the address has recently changed between passed checks.
+    pub(super) passes_until_stable: u16,
 }
 
 impl Voter {
@@ -113,6 +117,8 @@ impl Voter {
             replaces: None,
             superseded: false,
             rejects: false,
+            former_pass: None,
+            passes_until_stable: 0,
         }
     }
 
@@ -208,24 +214,25 @@ impl Voter {
             && !self.degraded
             && !self.degraded_change_pending
             && self.inconclusive.is_none();
-        match &mut self.streak {
-            Some(streak)
-                if is_steady
-                    && streak.kind == OutcomeKind::Up
-                    && started > streak.started
-                    && now < streak.started + window =>
-            {
-                streak.started = started;
-                streak.took = Some(result.took);
-                // An equal trace may be shared with other voters.
-                if streak.trace != result.trace {
-                    streak.trace.clone_from(&result.trace);
-                }
-                streak.run_length = streak.run_length.saturating_add(1);
-                true
-            }
-            Some(_) | None => false,
+        let continues = self.streak.as_ref().is_some_and(|streak| {
+            streak.kind == OutcomeKind::Up
+                && started > streak.started
+                && now < streak.started + window
+        });
+        if !is_steady || !continues {
+            return false;
         }
+        self.note_passed_trace(result.trace.as_deref());
+        if let Some(streak) = &mut self.streak {
+            streak.started = started;
+            streak.took = Some(result.took);
+            // An equal trace may be shared with other voters.
+            if streak.trace != result.trace {
+                streak.trace.clone_from(&result.trace);
+            }
+            streak.run_length = streak.run_length.saturating_add(1);
+        }
+        true
     }
 
     /// Records a live conclusive result, which must be newer than the previous one.
@@ -242,6 +249,10 @@ impl Voter {
             Some(t) => (1, started, Some(t.started)),
             None => (1, started, None),
         };
+        match down {
+            true => self.retain_passed_trace(),
+            false => self.note_passed_trace(result.trace.as_deref()),
+        }
         let from_observation = || Some(Arc::new(CheckTrace::from(result.observation.as_deref()?)));
         self.streak = Some(Streak {
             started,
@@ -303,6 +314,7 @@ impl Voter {
             };
             self.down_since = streak.run_started;
         }
+        self.retain_passed_trace();
         self.streak = Some(streak);
     }
 
@@ -345,6 +357,8 @@ impl Voter {
             replaces: _,
             superseded: _,
             rejects: _,
+            former_pass: _,
+            passes_until_stable: _,
         } = self;
         let times = [down_since].into_iter().chain(lost).chain(turned_down);
         for at in times.chain(inconclusive.iter_mut().flat_map(|it| it.times())) {

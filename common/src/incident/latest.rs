@@ -6,6 +6,7 @@
 use vigilmon_model::monitor::Severity;
 use vigilmon_model::outcome::Reason;
 
+use super::context::LastPass;
 use super::{Evidence, Incident, MonitorFacts, Snapshot, Subject};
 
 /// What was observed after the incident opened.
@@ -20,6 +21,9 @@ pub struct Latest {
     /// The votes for [`Incident::comparison`], if they changed after the last change of scope. They
     /// are kept when the incident is resolved.
     pub snapshot: Option<Snapshot>,
+    /// The last passed checks of the regions that opened the incident. They never change.
+    #[doc(hidden)]
+    pub last_passes: Vec<LastPass>,
 }
 
 impl Incident {

@@ -29,6 +29,8 @@ use vigilmon_model::trace::CheckTrace;
 use crate::heartbeat::HeartbeatFacts;
 
 pub mod comparison;
+#[doc(hidden)]
+pub mod context;
 mod dependencies;
 mod filter;
 mod latest;

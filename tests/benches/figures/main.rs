@@ -14,6 +14,7 @@ mod dependencies;
 mod discover;
 mod failover;
 mod heartbeats;
+mod incident_page;
 mod incidents;
 mod installation;
 mod metrics;
@@ -51,6 +52,7 @@ const DEFAULT: &[Benchmark] = &[
     ("small", small::print),
     ("cores", cores::print),
     ("incidents", incidents::print),
+    ("incident-page", incident_page::print),
     ("heartbeats", heartbeats::print),
     ("alerts", alerts::print),
     ("results", results::print),

@@ -33,6 +33,7 @@ mod flapping;
 mod handover;
 mod inconclusive;
 mod invariants;
+mod last_pass;
 mod manual;
 mod opening;
 mod pairs;

@@ -26,6 +26,7 @@ mod admin;
 mod caller;
 mod demo;
 mod editor;
+mod incident_context;
 mod resources;
 mod viewer;
 

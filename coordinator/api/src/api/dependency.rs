@@ -1,6 +1,6 @@
 //! The dependencies of monitors and heartbeats, as responses and pages show them.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use vigilmon_common::decide::Status;
@@ -84,10 +84,7 @@ pub fn affected(ctx: &Viewer, incident: &Incident) -> Vec<MonitorId> {
     let is_outage = incident.is_open() && incident.scope == Scope::Global;
     let id = subject(incident).filter(|_| is_outage);
     let mut dependents = id.map(|id| graph(ctx).dependents(id)).unwrap_or_default();
-    if !dependents.is_empty() {
-        let open = open_incidents(ctx);
-        dependents.retain(|id| open.contains_key(id));
-    }
+    dependents.retain(|id| ctx.open_incident_of(*id).is_some());
     dependents
 }
 
@@ -217,13 +214,12 @@ pub(super) fn open_outages(ctx: &Viewer, id: MonitorId) -> Vec<(MonitorId, Arc<I
     if ancestors.is_empty() {
         return Vec::new();
     }
-    let mut open = open_incidents(ctx);
-    open.retain(|_, incident| incident.scope == Scope::Global);
     let caused = graph.root_causes(ancestors.iter().copied(), &|id| is_down(ctx, id));
     ancestors.sort_by_key(|id| caused.contains_key(id));
     let outages = ancestors
         .into_iter()
-        .filter_map(|id| open.remove_entry(&id));
+        .filter_map(|id| Some((id, ctx.open_incident_of(id)?)))
+        .filter(|(_, incident)| incident.scope == Scope::Global);
     outages.take(OUTAGES_MAX).collect()
 }
 
@@ -242,11 +238,6 @@ fn to_wire(outage: &Incident) -> v1::AncestorIncident {
 
 fn graph(ctx: &Viewer) -> Arc<Graph> {
     Arc::clone(ctx.directory().dependencies())
-}
-
-pub(super) fn open_incidents(ctx: &Viewer) -> HashMap<MonitorId, Arc<Incident>> {
-    let open = ctx.incidents(true).into_iter();
-    open.filter_map(|one| Some((subject(&one)?, one))).collect()
 }
 
 fn subject(incident: &Incident) -> Option<MonitorId> {

@@ -17,7 +17,7 @@ use vigilmon_common::notify::unheard::Watched;
 use vigilmon_common::time::Time;
 
 use super::Viewer;
-use super::dependency::{open_incidents, open_outages};
+use super::dependency::open_outages;
 
 /// The arguments of [`hold::reason`] for one monitor or heartbeat.
 pub(super) struct Holds {
@@ -37,7 +37,7 @@ impl Holds {
             .as_deref()
             .map(Watched::from)
             .or(heartbeat.as_deref().map(Watched::from))?;
-        let open = open_incidents(ctx).remove(&watched.id);
+        let open = ctx.open_incident_of(watched.id);
         let dependencies = match &open {
             Some(incident) => incident.scheduled.dependencies.clone(),
             None => Dependencies {

@@ -12,7 +12,7 @@ use vigilmon_proto::convert::incident::{Detail, incident_to_wire};
 use vigilmon_proto::convert::time;
 use vigilmon_proto::v1;
 
-use super::{Editor, Object, Result, Viewer, dependency, error, page};
+use super::{Editor, Object, Result, Viewer, dependency, error, incident_context, page};
 
 /// The maximum length of a note or comment, in characters.
 pub const NOTE_MAX: usize = 2000;
@@ -159,7 +159,9 @@ pub(crate) async fn explain(
     request: v1::ExplainIncidentRequest,
 ) -> Result<v1::ExplainIncidentResponse> {
     let incident = find(ctx, &request.r#ref).await?;
+    let context = incident_context::of(ctx, &incident).await;
     Ok(v1::ExplainIncidentResponse {
+        context: incident_context::to_wire(context),
         incident: Some(with_dependencies(ctx, &incident, Detail::Evidence).await?),
     })
 }

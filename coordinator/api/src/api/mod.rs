@@ -41,6 +41,7 @@ mod hasher;
 pub mod heartbeat;
 mod holds;
 pub mod incident;
+pub mod incident_context;
 mod mailing;
 pub mod member;
 mod method;

@@ -99,7 +99,7 @@ pub async fn update(ctx: &Editor, request: v1::UpdateMonitorRequest) -> Result<v
         Ok(draft)
     };
     let edit = has_edit.then_some(edit);
-    let open = dependency::open_incidents(ctx).remove(&stored.id);
+    let open = ctx.open_incident_of(stored.id);
     let monitor = ctx.change_monitor(&id, version, edit, paused).await?;
     let mut response = after_change(ctx, Some(&stored), &monitor).await;
     if open.is_some_and(|it| dependency::is_detached(ctx, stored.id, &it)) {

@@ -13,6 +13,7 @@ use crate::output::{self, Format};
 use crate::{format, pages};
 
 mod comparison;
+mod context;
 mod facts;
 mod filter;
 mod list;
@@ -121,8 +122,8 @@ pub(crate) async fn run(
                 let request = v1::ExplainIncidentRequest { project, r#ref };
                 client.incidents().explain(request).await
             };
-            let incident = by_id_or_name(id, client, explain).await?.incident;
-            return Ok(print(&incident.unwrap_or_default(), format, why::lines));
+            let response = by_id_or_name(id, client, explain).await?;
+            return Ok(why::print(response, format));
         }
         IncidentCommand::Ack(args) => {
             let acknowledge = async |r#ref| {

@@ -43,6 +43,7 @@ mod administration;
 mod agent_sessions;
 mod configuration;
 mod heartbeats;
+mod incident_context;
 mod incident_history;
 mod mailings;
 mod members;

@@ -5,8 +5,10 @@ use std::collections::{BTreeMap, HashMap};
 use std::ops::Bound;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use vigilmon_common::id::IncidentId;
+use vigilmon_common::id::{IncidentId, MonitorId};
 use vigilmon_common::incident::Incident;
+use vigilmon_common::incident::context::{CONCURRENT_WINDOW, Concurrent, Onset, monitor_of};
+use vigilmon_common::time::Time;
 
 use super::IncidentPlace;
 
@@ -19,6 +21,8 @@ struct Tables {
     by_id: HashMap<IncidentId, Arc<Incident>>,
     all: BTreeMap<IncidentPlace, Arc<Incident>>,
     open: BTreeMap<IncidentPlace, Arc<Incident>>,
+    by_monitor: HashMap<MonitorId, BTreeMap<IncidentPlace, Arc<Incident>>>,
+    by_start: BTreeMap<(Time, IncidentId), Onset>,
     /// How many resolved incidents were added since archiving last began.
     newly_resolved: usize,
 }
@@ -29,6 +33,15 @@ impl Tables {
             let place = IncidentPlace::of(&former);
             self.all.remove(&place);
             self.open.remove(&place);
+            self.by_start.remove(&(former.started_at, id));
+            if let Some(monitor) = monitor_of(&former)
+                && let Some(own) = self.by_monitor.get_mut(&monitor)
+            {
+                own.remove(&place);
+                if own.is_empty() {
+                    self.by_monitor.remove(&monitor);
+                }
+            }
         }
     }
 }
@@ -57,6 +70,23 @@ impl SharedIncidents {
         self.read().open.values().rev().cloned().collect()
     }
 
+    pub(crate) fn open_count(&self) -> usize {
+        self.read().open.len()
+    }
+
+    /// The incidents that began together with this one.
+    pub(crate) fn concurrent(&self, incident: &Incident) -> Option<Concurrent> {
+        let start = incident.started_at;
+        let first = (start - CONCURRENT_WINDOW, IncidentId::from_bytes([0; 16]));
+        let last = (
+            start + CONCURRENT_WINDOW,
+            IncidentId::from_bytes([u8::MAX; 16]),
+        );
+        let tables = self.read();
+        let onsets = tables.by_start.range(first..=last).map(|(_, it)| it);
+        Concurrent::select(incident, onsets, |id| tables.by_id.get(&id).cloned())
+    }
+
     pub(crate) fn newly_resolved(&self) -> usize {
         self.read().newly_resolved
     }
@@ -74,17 +104,25 @@ impl SharedIncidents {
     /// Up to `limit` matching incidents that are older than `place`, newest first.
     pub(crate) fn find(
         &self,
+        monitor: Option<MonitorId>,
         place: Option<IncidentPlace>,
         only_open: bool,
         matches: impl Fn(&Incident) -> bool,
         limit: usize,
     ) -> Vec<Arc<Incident>> {
         let tables = self.read();
-        let table = if only_open { &tables.open } else { &tables.all };
+        let table = match monitor {
+            Some(monitor) => tables.by_monitor.get(&monitor),
+            None if only_open => Some(&tables.open),
+            None => Some(&tables.all),
+        };
+        let Some(table) = table else {
+            return Vec::new();
+        };
         let end = place.map_or(Bound::Unbounded, Bound::Excluded);
         let older = table.range((Bound::Unbounded, end)).rev().map(|(_, it)| it);
         older
-            .filter(|it| matches(it))
+            .filter(|it| (!only_open || it.is_open()) && matches(it))
             .take(limit)
             .cloned()
             .collect()
@@ -99,6 +137,13 @@ impl SharedIncidents {
             tables.open.insert(place, Arc::clone(&incident));
         } else {
             tables.newly_resolved += 1;
+        }
+        if let Some((monitor, onset)) = monitor_of(&incident).zip(Onset::of(&incident)) {
+            let own = tables.by_monitor.entry(monitor).or_default();
+            own.insert(place, Arc::clone(&incident));
+            tables
+                .by_start
+                .insert((incident.started_at, incident.id), onset);
         }
         tables.all.insert(place, Arc::clone(&incident));
         tables.by_id.insert(incident.id, incident);

@@ -6,6 +6,7 @@ use std::time::Duration;
 use vigilmon_common::annotations::Annotations;
 use vigilmon_common::heartbeat::{Cron, HeartbeatFacts, Schedule};
 use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId};
+use vigilmon_common::incident::context::LastPass;
 use vigilmon_common::incident::{
     AgentEvidence, Evidence, Incident, Latest, MonitorFacts, NotifiedChannel, RegionEvidence,
     Scheduled, ScheduledKind, ScheduledRow, Snapshot, Subject, SystemFacts, Transition, UpSpans,
@@ -51,6 +52,12 @@ impl Stored for Incident {
             job_failure: self.latest.job_failure.as_ref().map(reason_message),
             latest_evidence: self.latest.evidence.as_ref().map(evidence_message),
             snapshot: self.latest.snapshot.as_ref().map(snapshot_message),
+            last_passes: self
+                .latest
+                .last_passes
+                .iter()
+                .map(last_pass_message)
+                .collect(),
             scheduled: self.scheduled.rows.iter().map(scheduled_message).collect(),
             reroutes: match self.scheduled.is_missing {
                 true => 0,
@@ -97,6 +104,11 @@ impl Stored for Incident {
                 job_failure: m.job_failure.map(reason).transpose()?,
                 evidence: m.latest_evidence.map(evidence).transpose()?,
                 snapshot: m.snapshot.map(snapshot).transpose()?,
+                last_passes: m
+                    .last_passes
+                    .into_iter()
+                    .map(last_pass)
+                    .collect::<Result<_, _>>()?,
             }),
             scheduled: Box::new(Scheduled {
                 rows: m
@@ -236,6 +248,20 @@ fn snapshot(m: pb::Snapshot) -> Result<Snapshot, Invalid> {
     Ok(Snapshot {
         at: time(m.at_ms),
         regions: regions.collect::<Result<_, _>>()?,
+    })
+}
+
+fn last_pass_message(pass: &LastPass) -> pb::LastPass {
+    pb::LastPass {
+        region: pass.region.to_string(),
+        trace: Some((&pass.trace).into()),
+    }
+}
+
+fn last_pass(m: pb::LastPass) -> Result<LastPass, Invalid> {
+    Ok(LastPass {
+        region: region(&m.region)?,
+        trace: required(m.trace, "trace")?.into(),
     })
 }
 

@@ -187,6 +187,13 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
         latest: Box::new(Latest {
             reason: Some(reason()),
             job_failure: Some(reason()),
+            last_passes: vec![vigilmon_common::incident::context::LastPass {
+                region: Region::parse("eu-west").unwrap(),
+                trace: vigilmon_common::trace::CheckTrace {
+                    address: Some(([192, 0, 2, 7], 443).into()),
+                    ..Default::default()
+                },
+            }],
             evidence: transition.evidence.clone(),
             snapshot: transition.evidence.as_ref().map(|evidence| {
                 vigilmon_common::incident::Snapshot {

@@ -45,6 +45,7 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| vec![
         "css/wall.css",
         "css/annotations.css",
         "css/history.css",
+        "css/incident_context.css",
         "css/comparison.css",
         "css/monitor.css",
         "css/policy_preview.css",

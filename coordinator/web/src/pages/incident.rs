@@ -29,6 +29,7 @@ use crate::pages::alerts::silences::{is_silenced, silence_for_an_hour};
 use crate::pages::components::dependencies::RelatedOutages;
 use crate::pages::components::failure::LatestFailure;
 use crate::pages::components::format::{HtmlTime, event_label, format_duration, vote};
+use crate::pages::components::incident_context::ContextView;
 use crate::pages::components::schedule;
 use crate::pages::monitors::monitor;
 
@@ -120,6 +121,7 @@ struct IncidentPage {
     affected: Vec<String>,
     annotations: Annotations,
     outages: RelatedOutages,
+    context: Option<ContextView>,
     comparison: Option<ComparisonTable>,
     steps: Vec<TimelineEntry>,
     deliveries: Vec<Delivery>,
@@ -136,6 +138,7 @@ pub(super) async fn page(
     let deliveries = deliveries(&ctx, &incident).await?;
     let outages = RelatedOutages::of(&ctx, &incident).await?;
     let failure = latest_failure(&ctx, &incident).await;
+    let context = ContextView::of(&ctx, &incident).await;
     let now = ctx.now();
     let mut page = build_page(
         frame,
@@ -147,6 +150,7 @@ pub(super) async fn page(
         now,
     );
     page.failure = failure;
+    page.context = context;
     page.is_archived = api::incident::is_archived(&ctx, &incident);
     page.is_excluded = ctx.is_excluded(&incident);
     Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
@@ -228,6 +232,7 @@ fn build_page(
         has_quorum: has_quorum(incident),
         reason: incident.current_reason().to_string(),
         failure: None,
+        context: None,
         post_path: subject_id(incident).and_then(|id| post_path(id, directory)),
         regions: regions.collect::<Vec<_>>().join(", "),
         started: HtmlTime::at(incident.started_at),

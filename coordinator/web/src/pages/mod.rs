@@ -241,7 +241,7 @@ impl Frame {
             has_account: ctx.email().is_some(),
             offers_setup: ctx.has_role(RequiredRole::Operator) && !pages.accounts.has_accounts(),
             projects: switcher::ProjectList::for_menu(ctx),
-            open: ctx.incidents(true).len(),
+            open: ctx.open_incident_count(),
             heartbeats,
             down: live::down_count(ctx),
             mark,

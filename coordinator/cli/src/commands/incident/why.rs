@@ -1,14 +1,29 @@
-//! `vigilmon incident why`: the evidence of each decision, which never changes, and the related
-//! outages of ancestors and dependents.
+//! `vigilmon incident why`: the evidence of each decision, which never changes, what led to the
+//! incident, and the related outages of ancestors and dependents.
 
 use serde_json::{Value, json};
 use vigilmon_proto::v1;
 
-use super::{annotations, comparison, facts, headline, kind, scope};
+use super::{annotations, comparison, context, facts, headline, kind, scope};
 use crate::commands::dependencies;
+use crate::failure::exit;
 use crate::format;
+use crate::output::{self, Format};
 
-pub(super) fn lines(incident: &v1::Incident) -> Vec<String> {
+pub(super) fn print(response: v1::ExplainIncidentResponse, format: Format) -> u8 {
+    let (incident, led_to) = (response.incident.unwrap_or_default(), response.context);
+    match format {
+        Format::Json | Format::Yaml => {
+            let mut value = super::to_json(&incident);
+            value["context"] = led_to.as_ref().map(context::to_json).into();
+            output::data(format, &value);
+        }
+        Format::Table => output::lines(&lines(&incident, led_to.as_ref())),
+    }
+    exit::DONE
+}
+
+fn lines(incident: &v1::Incident, led_to: Option<&v1::IncidentContext>) -> Vec<String> {
     let mut lines = vec![headline(incident)];
     let reason = format::reason_text(incident.reason.as_ref());
     lines.extend(format::wrapped("  ", &reason));
@@ -19,6 +34,10 @@ pub(super) fn lines(incident: &v1::Incident) -> Vec<String> {
             lines.extend(format::wrapped("  ", &facts.summary));
         }
         lines.extend(facts.affected.iter().map(|name| format!("    {name}")));
+    }
+    if let Some(led_to) = led_to {
+        lines.push(String::new());
+        lines.extend(context::lines(led_to));
     }
     if let Some(compared) = &incident.comparison {
         lines.push(String::new());

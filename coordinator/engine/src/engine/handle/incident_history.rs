@@ -199,10 +199,10 @@ impl Handle {
             place.is_none_or(|place| IncidentPlace::of(one) < place) && filter.matches(one)
         };
         let only_open = !filter.accepts(IncidentStatus::Resolved);
-        let mut found = self
-            .project
-            .incidents
-            .find(place, only_open, matches, limit);
+        let mut found =
+            self.project
+                .incidents
+                .find(filter.monitor, place, only_open, matches, limit);
         // The history contains only resolved incidents.
         if !only_open {
             // Nothing that is older than a full page can be on it.

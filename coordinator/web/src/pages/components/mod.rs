@@ -5,6 +5,7 @@ pub(crate) mod dependencies;
 pub(crate) mod failure;
 pub(crate) mod format;
 pub(crate) mod history_bar;
+pub(crate) mod incident_context;
 pub(crate) mod list;
 pub(crate) mod local_times;
 pub(crate) mod maintenance;

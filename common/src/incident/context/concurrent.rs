@@ -1,0 +1,195 @@
+//! Selects the incidents that began together with another one.
+
+use std::borrow::Borrow;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::time::Duration;
+
+use vigilmon_model::id::{IncidentId, MonitorId};
+use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::time::Time;
+
+use super::{facts, reason_key};
+use crate::incident::{Incident, MonitorFacts};
+
+/// The largest difference between the starts of incidents that began together.
+pub const CONCURRENT_WINDOW: Duration = Duration::from_mins(2);
+const LISTED_MAX: usize = 5;
+
+/// How an incident began. It has no pointers, so that a page can rank the thousands of incidents of
+/// a large outage without reading them.
+#[derive(Clone, Copy, Debug)]
+pub struct Onset {
+    incident: IncidentId,
+    monitor: MonitorId,
+    started_at: Time,
+    host_hash: Option<u64>,
+    reason: (ReasonCode, Option<u16>),
+}
+
+/// What two incidents have in common besides their start, the closest relation first.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub enum Relation {
+    /// Their targets are on one host.
+    SameHost,
+    /// They opened with the same reason code and HTTP status.
+    SameReason,
+    /// Nothing.
+    SameTime,
+}
+
+/// The incidents of other monitors and heartbeats that began within [`CONCURRENT_WINDOW`].
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Concurrent {
+    /// The most closely related ones.
+    pub listed: Vec<ConcurrentIncident>,
+    /// The number of the others.
+    pub more: usize,
+}
+
+/// An entry of [`Concurrent`].
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct ConcurrentIncident {
+    /// The incident's ID.
+    pub id: IncidentId,
+    /// The name of its monitor or heartbeat.
+    pub name: String,
+    /// What it has in common with the explained incident.
+    pub relation: Relation,
+}
+
+impl Onset {
+    /// `None` for a system incident.
+    #[must_use]
+    pub fn of(incident: &Incident) -> Option<Self> {
+        let facts = facts(incident)?;
+        let hash = |host: &str| {
+            let mut hasher = DefaultHasher::new();
+            host.hash(&mut hasher);
+            hasher.finish()
+        };
+        Some(Self {
+            incident: incident.id,
+            monitor: facts.id,
+            started_at: incident.started_at,
+            host_hash: host(facts).map(hash),
+            reason: reason_key(&incident.reason),
+        })
+    }
+
+    fn relation(&self, other: &Self) -> Relation {
+        if self.host_hash.is_some() && self.host_hash == other.host_hash {
+            Relation::SameHost
+        } else if self.reason == other.reason {
+            Relation::SameReason
+        } else {
+            Relation::SameTime
+        }
+    }
+}
+
+impl Relation {
+    /// The name used in all interfaces.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::SameHost => "same_host",
+            Self::SameReason => "same_reason",
+            Self::SameTime => "same_time",
+        }
+    }
+}
+
+impl Concurrent {
+    /// Ranks `candidates` by relation, and then by the distance of their start. `lookup` is called only
+    /// for those that are listed.
+    #[must_use]
+    pub fn select<'a, I: Borrow<Incident>>(
+        incident: &Incident,
+        candidates: impl IntoIterator<Item = &'a Onset>,
+        lookup: impl Fn(IncidentId) -> Option<I>,
+    ) -> Option<Self> {
+        let own = Onset::of(incident)?;
+        let window = own.started_at - CONCURRENT_WINDOW..=own.started_at + CONCURRENT_WINDOW;
+        let mut closest: Vec<(Relation, u64, IncidentId)> = Vec::with_capacity(LISTED_MAX + 1);
+        let mut total = 0_usize;
+        for other in candidates {
+            if other.monitor == own.monitor || !window.contains(&other.started_at) {
+                continue;
+            }
+            total += 1;
+            let distance = own
+                .started_at
+                .as_millis()
+                .abs_diff(other.started_at.as_millis());
+            let rank = (own.relation(other), distance, other.incident);
+            if closest.get(LISTED_MAX - 1).is_none_or(|last| rank < *last) {
+                let at = closest.partition_point(|it| *it < rank);
+                closest.insert(at, rank);
+                closest.truncate(LISTED_MAX);
+            }
+        }
+        let more = total - closest.len();
+        let listed = closest.into_iter().filter_map(|(relation, _, id)| {
+            let found = lookup(id)?;
+            let found: &Incident = found.borrow();
+            let name = facts(found)?.name.clone();
+            Some(ConcurrentIncident { id, name, relation })
+        });
+        let mut listed: Vec<ConcurrentIncident> = listed.collect();
+        listed.sort_by(|a, b| (a.relation, &a.name).cmp(&(b.relation, &b.name)));
+        (!listed.is_empty()).then_some(Self { listed, more })
+    }
+
+    /// The fact as consecutive pieces of text. Each name comes with the ID of its incident.
+    #[must_use]
+    pub fn parts(&self) -> Vec<(String, Option<IncidentId>)> {
+        let plain = |text: &str| (text.to_owned(), None);
+        let mut parts = Vec::new();
+        for group in self.listed.chunk_by(|a, b| a.relation == b.relation) {
+            for (index, one) in group.iter().enumerate() {
+                let separator = match index {
+                    0 if parts.is_empty() => "Began with ",
+                    0 => "; also with ",
+                    _ if index + 1 == group.len() => " and ",
+                    _ => ", ",
+                };
+                parts.extend([plain(separator), (one.name.clone(), Some(one.id))]);
+            }
+            match group[0].relation {
+                Relation::SameHost => parts.push(plain(", on the same host")),
+                Relation::SameReason => parts.push(plain(", for the same reason")),
+                Relation::SameTime => {}
+            }
+        }
+        if self.more > 0 {
+            parts.push((format!("; and {} more", self.more), None));
+        }
+        parts
+    }
+
+    /// The fact as one line.
+    #[must_use]
+    pub fn summary(&self) -> String {
+        let quote = |(text, id): (String, Option<IncidentId>)| match id {
+            Some(_) => format!("`{text}`"),
+            None => text,
+        };
+        self.parts().into_iter().map(quote).collect()
+    }
+}
+
+/// The host of a target that is a URL, `HOST:PORT` or a host. The targets of the excluded types are
+/// not servers.
+fn host(facts: &MonitorFacts) -> Option<&str> {
+    if matches!(facts.kind.as_str(), "dns" | "domain" | "script") {
+        return None;
+    }
+    let target = facts.target.as_str();
+    let rest = target.split_once("://").map_or(target, |(_, rest)| rest);
+    let host = match rest.strip_prefix('[') {
+        Some(ipv6) => ipv6.split(']').next(),
+        None if rest.parse::<std::net::Ipv6Addr>().is_ok() => Some(rest),
+        None => rest.split([':', '/', '?', '#', ' ']).next(),
+    };
+    host.filter(|host| !host.is_empty())
+}
