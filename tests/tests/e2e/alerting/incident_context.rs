@@ -11,6 +11,13 @@ use vigilmon_tests::wait;
 
 use crate::fixture::WAIT_TIMEOUT;
 
+/// The output of `incident why` without the section that is computed when it is read.
+pub(crate) fn without_context(why: &str) -> String {
+    let sections = why.split("\n\n");
+    let stored = sections.filter(|it| !it.starts_with("What led to it\n"));
+    stored.collect::<Vec<_>>().join("\n\n")
+}
+
 fn json(cli: &Cli, line: &str) -> Value {
     cli.json(&words(line))
 }

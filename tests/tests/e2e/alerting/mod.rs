@@ -12,7 +12,7 @@ mod dependency_holds;
 mod depends_on;
 mod down_after;
 mod hosted_channels;
-mod incident_context;
+pub(crate) mod incident_context;
 mod mail;
 mod maintenance;
 mod manual_actions;

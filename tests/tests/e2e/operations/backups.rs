@@ -14,6 +14,7 @@ use vigilmon_tests::{programs, wait};
 
 use crate::alerting::annotations;
 use crate::alerting::comparison::{compared_incident, fail_in_two_regions};
+use crate::alerting::incident_context::without_context;
 use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
 
 /// The names in a list.
@@ -49,7 +50,7 @@ fn a_restored_coordinator_resumes_from_the_backed_up_state() {
     other.behave(Behaviour::healthy());
     fixture.wait_for("incident.resolved", "other");
     let why_args = ["incident", "why", past["id"].as_str().unwrap()];
-    let explanation = fixture.cli.ok(&why_args);
+    let explanation = without_context(&fixture.cli.ok(&why_args));
     for part in ["Region comparison", "Description", "Runbook"] {
         assert!(explanation.contains(part), "{explanation}");
     }
@@ -97,7 +98,7 @@ fn a_restored_coordinator_resumes_from_the_backed_up_state() {
         ["other", "site", "witness"]
     );
     assert_eq!(names(&cli.rows(&["route", "list"])), ["all"]);
-    assert_eq!(cli.ok(&why_args), explanation);
+    assert_eq!(without_context(&cli.ok(&why_args)), explanation);
     assert!(!audit.is_empty() && cli.rows(&["audit"]).ends_with(&audit));
     let restored = cli.json(&["monitor", "show", "other"]);
     for field in ["description", "runbook_url"] {

@@ -17,6 +17,7 @@ use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{background, programs};
 
 use crate::agents::join_tokens::{connected, start_named};
+use crate::alerting::incident_context::without_context;
 
 /// Fields that change by themselves while the coordinator runs.
 const LIVE: &[&str] = &[
@@ -125,7 +126,8 @@ fn open_and_verify(format: u32) -> Up {
         // The stored evidence is unchanged. Releases before 0.2.0 printed its labels in lower case.
         let why = why.as_str().unwrap().replace("  rule  ", "  Rule  ");
         let why = why.replace("  otherwise  ", "  Otherwise  ");
-        assert_eq!(cli.ok(&["incident", "why", incident]), why);
+        let printed = cli.ok(&["incident", "why", incident]);
+        assert_eq!(without_context(&printed), why);
     }
     let ping = recorded["ping"].as_str().unwrap();
     let (_, path) = ping.split_once("/ping/").unwrap();
