@@ -41,7 +41,7 @@ fn sentence(
         clauses.push(format!(
             "no routes exist yet, so {} is notified of every outage, unless the monitor has its \
              own --notify list",
-            shell_word(&channel.name)
+            channel.name
         ));
     }
     if !route_names.is_empty() {
@@ -65,8 +65,9 @@ fn sentence(
         };
         clauses.push(format!(
             "no route uses {0}, so it receives no {other}notifications until you add it to a route \
-             (`vigilmon route add NAME --to {0}`) or a monitor (`--notify {0}`)",
-            channel.name
+             (`vigilmon route add NAME --to {1}`) or a monitor (`--notify {1}`)",
+            channel.name,
+            shell_word(&channel.name)
         ));
     }
     clauses.join("; ")
