@@ -67,7 +67,9 @@ let checked = null;
 async function submitChecked(form, submit) {
   if (isChecking) return;
   isChecking = true;
-  const ok = await canSubmit(form.matches("[data-kept]") ? form.action : location.href, PART);
+  // `data-check` is for a page whose own URL redirects, which would look like an ended session.
+  const url = form.dataset.check ?? (form.matches("[data-kept]") ? form.action : location.href);
+  const ok = await canSubmit(url, PART);
   isChecking = false;
   if (!ok) return;
   checked = form;

@@ -104,6 +104,12 @@ fn the_alert_delay_of_eleven_monitors_changes_in_one_action() {
     browser.press("#bulk [value=edit]");
     wait_for_text(&browser, "h1", "Edit 11 monitors");
     assert_responsive_and_accessible(&browser, "the bulk edit form");
+    // A rejected form can be corrected and submitted again.
+    fill(&browser, &[("down_after", "soon")]);
+    browser.press(".bulk button.main");
+    wait_for_text(&browser, ".bulk .problem", "Nothing was changed.");
+    let errors = browser.errors();
+    assert!(errors.iter().all(|it| it.contains("422")), "{errors:?}");
     fill(&browser, &[("down_after", "5m")]);
     browser.press(".bulk button.main");
     wait_for_text(&browser, "#bulk-result", "Edited 11 monitors.");
