@@ -214,3 +214,6 @@ document.addEventListener("keydown", (event) => {
   event.preventDefault();
   select(bar, Math.max(0, Math.min(index, last)));
 });
+
+// Makes TypeScript treat this file as a module, as the browser does.
+export {};
