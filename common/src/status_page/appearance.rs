@@ -9,8 +9,6 @@ use vigilmon_model::problem::InvalidWord;
 
 /// Largest logo, in bytes.
 pub const LOGO_MAX: usize = 100_000;
-/// The minimum contrast ratio of text (WCAG 2, level AA).
-const CONTRAST_MIN: f64 = 4.5;
 const PNG: &[u8] = b"\x89PNG\r\n\x1a\n";
 
 /// A logo. It is only ever displayed as an image, so its scripts do not run.
@@ -85,7 +83,7 @@ impl Logo {
     }
 }
 
-/// A background color with enough contrast for white text.
+/// The background color of the header.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Accent([u8; 3]);
 
@@ -94,7 +92,7 @@ pub enum InvalidAccent {
     /// Not a hexadecimal color.
     #[error("`{0}` is not a valid color; use '#RRGGBB', such as '#1f5f8b'")]
     Format(String),
-    /// Too light for white text. Contains a darker shade to suggest.
+    /// Never returned, because every color is accepted.
     #[error("the color has too little contrast with white text; use a darker one, such as '{0}'")]
     Light(Accent),
 }
@@ -103,7 +101,7 @@ impl Accent {
     /// Parses `#RRGGBB` or `#RGB`. The `#` is optional.
     ///
     /// # Errors
-    /// The color is malformed or too light.
+    /// The color is malformed.
     pub fn parse(text: &str) -> Result<Self, InvalidAccent> {
         let text = text.trim();
         let digits = text.strip_prefix('#').unwrap_or(text);
@@ -111,20 +109,24 @@ impl Accent {
             .chars()
             .map(|c| u8::try_from(c.to_digit(16)?).ok())
             .collect();
-        let color = match digits.as_deref() {
-            Some(&[r, g, b]) => Self([r * 17, g * 17, b * 17]),
-            Some(&[r, s, g, h, b, c]) => Self([r * 16 + s, g * 16 + h, b * 16 + c]),
-            _ => return Err(InvalidAccent::Format(text.chars().take(20).collect())),
-        };
-        match color.is_dark() {
-            true => Ok(color),
-            false => Err(InvalidAccent::Light(color.darkened())),
+        match digits.as_deref() {
+            Some(&[r, g, b]) => Ok(Self([r * 17, g * 17, b * 17])),
+            Some(&[r, s, g, h, b, c]) => Ok(Self([r * 16 + s, g * 16 + h, b * 16 + c])),
+            _ => Err(InvalidAccent::Format(text.chars().take(20).collect())),
         }
     }
 
-    fn is_dark(self) -> bool {
-        // White has luminance 1.
-        1.05 / (self.luminance() + 0.05) >= CONTRAST_MIN
+    /// `#000000` or `#ffffff`, whichever contrasts more with this color. The WCAG 2 contrast ratio is
+    /// always at least 4.58.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn text_color(self) -> &'static str {
+        // Black has luminance 0, and white 1.
+        let own = self.luminance() + 0.05;
+        match own / 0.05 > 1.05 / own {
+            true => "#000000",
+            false => "#ffffff",
+        }
     }
 
     fn luminance(self) -> f64 {
@@ -134,16 +136,6 @@ impl Accent {
         };
         let [r, g, b] = self.0.map(linear);
         0.2126 * r + 0.7152 * g + 0.0722 * b
-    }
-
-    /// The lightest shade with enough contrast, in steps of 1%.
-    fn darkened(self) -> Self {
-        let shade = |percent: u16| {
-            let part = |part: u8| u8::try_from(u16::from(part) * percent / 100).unwrap_or(part);
-            Self(self.0.map(part))
-        };
-        let mut shades = (0..100).rev().map(shade);
-        shades.find(|shade| shade.is_dark()).unwrap_or(Self([0; 3]))
     }
 }
 
