@@ -17,6 +17,8 @@ pub mod maintenance;
 pub mod notify;
 mod operations;
 pub mod references;
+#[doc(hidden)]
+pub mod report;
 pub mod silence;
 pub mod simulation;
 pub mod status_page;
