@@ -18,6 +18,8 @@ mod draft;
 mod image;
 mod links;
 pub mod mailing;
+#[doc(hidden)]
+pub mod notice;
 mod password;
 mod post;
 mod status;

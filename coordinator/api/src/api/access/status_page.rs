@@ -8,6 +8,7 @@ use vigilmon_common::account::Email;
 use vigilmon_common::id::StatusPageId;
 use vigilmon_common::maintenance::PublicWindow;
 use vigilmon_common::status_page::EntryStatus;
+use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::subscriber::{LinkPurpose, LinkToken, SubscriberState};
 use vigilmon_common::uptime::Daily;
 use vigilmon_engine::engine::{CommandError, Handle, Key};
@@ -54,6 +55,13 @@ impl StatusPageAccess {
         let engine = self.engine().in_owner_of(&Key::StatusPage(id));
         let directory = engine.directory().read();
         directory.status_pages().contains_key(&id)
+    }
+
+    /// The page's website, and the titles of its posts.
+    pub fn details(&self, public: &PublicPage) -> Arc<PageDetails> {
+        let engine = self.project_of(public);
+        let directory = engine.directory().read();
+        directory.page_details(public.page.id)
     }
 
     /// A counter that is incremented whenever the page may have changed.

@@ -13,6 +13,7 @@ use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route};
 use vigilmon_common::references::{Edit, Updates};
 use vigilmon_common::session::assignment::Reject;
+use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::{AgentView, Catalog, Directory, PublicPage, RegionCount};
 use vigilmon_store::RegionRecord;
@@ -47,6 +48,7 @@ impl Resources<'_> {
         pub fn users_of_channel(id: ChannelId) -> Vec<String>;
         pub fn routes() -> &BTreeMap<RouteId, Route>;
         pub fn status_pages() -> &BTreeMap<StatusPageId, Arc<PublicPage>>;
+        pub fn page_details(id: StatusPageId) -> Arc<PageDetails>;
         pub fn regions() -> &BTreeMap<Region, RegionRecord>;
         pub fn usable_region_ids() -> Vec<Region>;
         pub fn shared_region_ids() -> Vec<Region>;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use vigilmon_common::id::{MonitorId, StatusPageId};
 use vigilmon_common::name::Name;
+use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::{Post, StatusPage};
 use vigilmon_common::time::Time;
 use vigilmon_store::State;
@@ -22,6 +23,7 @@ pub struct PublicPage {
 #[derive(Debug, Default)]
 pub(super) struct StatusPages {
     pages: BTreeMap<StatusPageId, Arc<PublicPage>>,
+    details: HashMap<StatusPageId, Arc<PageDetails>>,
     /// Pages with a custom domain. Consulted on every request.
     by_host: HashMap<String, StatusPageId>,
 }
@@ -104,6 +106,19 @@ impl Directory {
         &self.status_pages.pages
     }
 
+    /// The website of a page, and the titles of its posts.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn page_details(&self, id: StatusPageId) -> Arc<PageDetails> {
+        let details = self.status_pages.details.get(&id);
+        details.cloned().unwrap_or_default()
+    }
+
+    /// After the start, also put the page under the same lock, because caches compare its address.
+    pub(crate) fn put_page_details(&mut self, id: StatusPageId, details: PageDetails) {
+        self.status_pages.details.insert(id, Arc::new(details));
+    }
+
     /// Inserts or replaces a page, keeping its posts.
     pub(crate) fn put_status_page(&mut self, page: StatusPage) {
         let former = self.status_pages.pages.get(&page.id);
@@ -137,6 +152,7 @@ impl Directory {
     pub(crate) fn remove_status_page(&mut self, id: StatusPageId) {
         self.remove_page_keys(id, &[]);
         self.status_pages.pages.remove(&id);
+        self.status_pages.details.remove(&id);
         self.subscribers.remove(&id);
         self.status_pages
             .by_host

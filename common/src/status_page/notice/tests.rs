@@ -1,0 +1,123 @@
+//! Tests of titled notices.
+
+use vigilmon_model::time::Time;
+
+use super::PostStatus::{Identified, Investigating, Resolved};
+use super::*;
+
+#[derive(Default)]
+struct Page {
+    details: PageDetails,
+    posts: Vec<Post>,
+    posted: u64,
+}
+
+impl Page {
+    fn post(&mut self, status: PostStatus, text: &str) -> Result<Vec<u64>, String> {
+        let mut problems = Problems::none();
+        let title = title(text, &mut problems);
+        let title = problems.or(title).map_err(|all| all.to_string())?;
+        let post = Post {
+            number: self.posted + 1,
+            at: Time::EPOCH,
+            status,
+            text: "Text".to_owned(),
+        };
+        let removed = self.details.publish(&mut self.posts, post, title);
+        self.posted += u64::from(removed.is_ok());
+        removed.map_err(|all| all.to_string())
+    }
+
+    fn with(posts: &[(PostStatus, &str)]) -> Self {
+        let mut page = Self::default();
+        for (status, title) in posts {
+            page.post(*status, title).unwrap();
+        }
+        page
+    }
+
+    fn notices(&self) -> Vec<String> {
+        let describe = |it: &Notice<'_>| {
+            let posts: Vec<u64> = it.posts.iter().map(|post| post.number).collect();
+            let state = if it.is_open() { "open" } else { "resolved" };
+            format!(
+                "{} {} {posts:?} {state}",
+                it.number,
+                it.title.unwrap_or("-")
+            )
+        };
+        let notices = self.details.notices(&self.posts);
+        notices.iter().map(describe).collect()
+    }
+}
+
+#[test]
+fn posts_with_one_title_form_a_notice_until_it_is_resolved() {
+    let page = Page::with(&[
+        (Investigating, "Café Straße"),
+        (Investigating, "Search"),
+        (Identified, " "),
+        (Resolved, " CAFE\u{301}\u{a0} STRASSE\n"),
+        (Resolved, ""),
+        (Investigating, "café straße"),
+    ]);
+    let expected = [
+        "6 café straße [6] open",
+        "3 - [3, 5] resolved",
+        "1 Café Straße [1, 4] resolved",
+        "2 Search [2] open",
+    ];
+    assert_eq!(page.notices(), expected);
+    assert_eq!(page.details.title(4), Some("Café Straße"));
+    assert_eq!(page.details.warning(&page.posts, 5), None);
+}
+
+#[test]
+fn a_resolution_that_matches_no_open_notice_is_rejected_or_warned_about() {
+    let mut page = Page::with(&[(Resolved, "Past"), (Investigating, "Orders")]);
+    let error = page.post(Resolved, "Ordrs").unwrap_err();
+    assert!(error.contains("open notices: `Orders`"), "{error}");
+    page.post(Resolved, "").unwrap();
+    let warning = page.details.warning(&page.posts, 3).unwrap();
+    assert!(warning.ends_with("still open: `Orders`"), "{warning}");
+    assert!(page.details.has_open_notice(&page.posts));
+}
+
+#[test]
+fn titles_and_open_notices_are_limited() {
+    let mut page = Page::default();
+    for title in ["a\nb", "a\u{2028}b", "a\u{1b}", &"é".repeat(TITLE_MAX + 1)] {
+        let error = page.post(Investigating, title).unwrap_err();
+        assert!(error.contains("on a single line"), "{error}");
+    }
+    for n in 0..OPEN_TITLES_MAX {
+        page.post(Investigating, &n.to_string()).unwrap();
+    }
+    assert!(page.post(Investigating, "More").is_err());
+    page.post(Identified, "0").unwrap();
+    page.post(Investigating, "").unwrap();
+}
+
+#[test]
+fn the_post_limit_keeps_open_notices_and_their_links() {
+    let mut page = Page::with(&[(Investigating, "Old"), (Identified, "Old")]);
+    for _ in 0..POSTS_MAX {
+        page.post(Investigating, "Short").unwrap();
+        page.post(Resolved, "Short").unwrap();
+    }
+    assert_eq!(page.posts.len(), POSTS_MAX);
+    assert_eq!(page.details.posts.len(), POSTS_MAX);
+    let open = page.details.open_notices(&page.posts);
+    assert_eq!(open, [page.details.notice(&page.posts, 1).unwrap()]);
+    assert_eq!(page.notices().last().unwrap(), "1 Old [2] open");
+}
+
+#[test]
+fn deleting_a_resolution_never_leaves_two_open_notices_with_one_title() {
+    let mut page = Page::with(&[(Investigating, "A"), (Resolved, "A"), (Identified, "a")]);
+    assert!(page.details.remove(&mut page.posts, 2));
+    assert!(!page.details.remove(&mut page.posts, 2));
+    assert_eq!(page.notices(), ["1 A [1, 3] open"]);
+    let notice = page.details.notice(&page.posts, 3).unwrap();
+    assert_eq!(notice.url("https://a.test/"), "https://a.test/notices/1");
+}
