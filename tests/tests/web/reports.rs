@@ -43,8 +43,9 @@ fn an_outage_is_found_in_the_report_and_silenced() {
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
 
-    browser.open(&up.url("/reports/uptime"));
+    browser.open(&up.url("/reports/uptime?q=nightly"));
     wait_for_text(&browser, ".report .affected", name);
+    wait_for_text(&browser, ".report-outages", "Ongoing");
     assert_responsive_and_accessible(&browser, "the report");
     browser.press(".report td a");
     wait_for_text(&browser, ".incidents", name);

@@ -22,6 +22,7 @@ use std::time::Duration;
 use vigilmon_model::id::{IncidentId, MonitorId};
 use vigilmon_model::time::Time;
 
+mod counted;
 mod figures;
 mod log;
 mod outage;
@@ -32,6 +33,8 @@ pub mod retention;
 mod spans;
 mod timeline;
 
+#[doc(hidden)]
+pub use counted::{CountedOutage, CountedOutages};
 pub use figures::{Daily, Outage, OutagePeriod, Percent, Uptime};
 pub use log::{Judged, UptimeLog, next_mark, until_next_mark};
 pub use outage::outages;

@@ -8,7 +8,8 @@ use vigilmon_model::id::{IncidentId, MonitorId};
 use vigilmon_model::time::Time;
 
 use super::{
-    DAY, Daily, Judged, Mark, Outage, OutagePeriod, Span, Spans, Timeline, Uptime, UptimeLog,
+    CountedOutage, DAY, Daily, Judged, Mark, Outage, OutagePeriod, Span, Spans, Timeline, Uptime,
+    UptimeLog,
 };
 
 /// A new monitor gets its first status only after it is stored. If it cannot be evaluated within this
@@ -53,6 +54,39 @@ impl<'a> UptimeAt<'a> {
     ) -> [Uptime; N] {
         let view = self.monitor_view(id, created, evaluation);
         spans.map(|span| view.measure(span))
+    }
+
+    /// The outages that [`Self::of`] counts in a span, oldest first. They add up to its downtime.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn counted_outages(
+        &self,
+        id: MonitorId,
+        created: Time,
+        evaluation: Judged,
+        span: Span,
+    ) -> Vec<CountedOutage> {
+        let view = self.monitor_view(id, created, evaluation);
+        let span = view.clip_to_lifetime(span);
+        let mut down: HashMap<IncidentId, Duration> = HashMap::new();
+        // Time in which two incidents overlap counts once, for the earlier one.
+        let mut counted = Spans::default();
+        for (incident, period) in view.spans().filter(|(_, it)| overlaps(*it, span)) {
+            let period = period.clipped(span);
+            let ran = counted.gaps(period).flat_map(|it| self.ran.within(it));
+            let observed = ran.map(|it| it.length() - view.unevaluated.covered(it));
+            *down.entry(incident).or_default() += observed.sum::<Duration>();
+            counted.add(period);
+        }
+        let outages = view.outages(span).into_iter().rev();
+        outages
+            .map(|outage| CountedOutage {
+                from: outage.from,
+                monitor: id,
+                to: outage.to,
+                down: down.get(&outage.incident).copied().unwrap_or_default(),
+            })
+            .collect()
     }
 
     /// Like [`Self::of`], for each of the last `days` days up to today.

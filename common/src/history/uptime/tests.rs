@@ -509,6 +509,9 @@ proptest! {
             let reported = (uptime.observed, uptime.down);
             let real = (secs(observed.count() as u64), secs(down.count() as u64));
             prop_assert_eq!(reported, real, "{}..{}", from, now);
+            let listed = log.counted_outages(ID, world.at(0), world.evaluation_state(), span);
+            let listed = (listed.len(), listed.iter().map(|one| one.down).sum::<Duration>());
+            prop_assert_eq!(listed, (uptime.outages, uptime.down), "{}..{}", from, now);
             let covered = world.windows.covered.range(from..).count();
             prop_assert_eq!(uptime.maintenance, secs(covered as u64), "{}..{}", from, now);
         }

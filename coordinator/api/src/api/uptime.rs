@@ -1,6 +1,6 @@
 //! Uptime reports.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use vigilmon_common::id::MonitorId;
@@ -9,7 +9,7 @@ use vigilmon_common::notify::unheard;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::report::Month;
-use vigilmon_common::uptime::{Span, Uptime};
+use vigilmon_common::uptime::{CountedOutages, Span, Uptime};
 use vigilmon_engine::engine::Watched;
 use vigilmon_proto::convert::time;
 use vigilmon_proto::convert::uptime::uptime_to_wire;
@@ -31,9 +31,16 @@ pub(crate) async fn get(
         request.until.as_ref(),
         SPAN_DEFAULT,
     )?;
-    let selected = match request.refs.is_empty() {
-        true => ctx.watched_after(page.after(), page.limit()),
-        false => named(ctx, &request.refs)?,
+    let selected = match (request.refs.is_empty(), request.labels.is_empty()) {
+        (true, true) => ctx.watched_after(page.after(), page.limit()),
+        (false, true) => named(ctx, &request.refs)?,
+        (true, false) => ctx.watched_with_labels(&BTreeMap::from_iter(request.labels.clone())),
+        (false, false) => {
+            let mut found = named(ctx, &request.refs)?;
+            let labeled = ctx.directory().labeled(&request.labels);
+            found.retain(|one| labeled.ids.contains(&one.id));
+            found
+        }
     };
     let found = page.of(&selected, |one| one.name.as_str());
     let is_continued = !request.page_token.is_empty();
@@ -56,6 +63,14 @@ pub struct ReportRow {
     pub uptime: Uptime,
 }
 
+/// A monthly report.
+#[derive(Default)]
+pub struct Report {
+    pub rows: Vec<ReportRow>,
+    /// Empty unless requested.
+    pub outages: CountedOutages,
+}
+
 /// The uptime of all matching monitors and heartbeats in a month, sorted by name like [`get`].
 /// `span` is the month in the time zone of the report.
 pub async fn report(
@@ -63,7 +78,8 @@ pub async fn report(
     month: Month,
     span: Span,
     matches: impl Fn(&unheard::Watched<'_>) -> bool,
-) -> Result<Vec<ReportRow>> {
+    lists_outages: bool,
+) -> Result<Report> {
     if span.from > ctx.now() {
         let message = format!("{month} is in the future");
         return Err(error::invalid_field(
@@ -93,7 +109,10 @@ pub async fn report(
         }
     }
     watched.sort_by(|a, b| a.name.as_str().cmp(b.name.as_str()));
-    let uptimes = ctx.uptime(&watched, span).await?;
+    let (uptimes, outages) = match lists_outages {
+        true => ctx.uptime_with_outages(&watched, span).await?,
+        false => (ctx.uptime(&watched, span).await?, CountedOutages::default()),
+    };
     let rows = watched
         .into_iter()
         .zip(uptimes)
@@ -104,7 +123,10 @@ pub async fn report(
             created_at: one.created_at,
             uptime,
         });
-    Ok(rows.collect())
+    Ok(Report {
+        rows: rows.collect(),
+        outages,
+    })
 }
 
 /// The period of a report. It ends now at the latest, and lasts `default` if it has no start time.

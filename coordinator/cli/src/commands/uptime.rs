@@ -14,7 +14,7 @@ use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::moment::Moment;
 use crate::output::{self, Format, Output};
-use crate::{format, local_zone, pages};
+use crate::{flags, format, local_zone, pages};
 
 /// Report the uptime of monitors and heartbeats
 ///
@@ -26,11 +26,14 @@ use crate::{format, local_zone, pages};
     vigilmon uptime\n  \
     vigilmon uptime api shop --since 7d\n  \
     vigilmon uptime --since '2026-11-01 08:00' --tz Europe/Berlin\n  \
-    vigilmon uptime --month 2026-11 -o csv")]
+    vigilmon uptime --month 2026-11 --label customer=acme -o csv")]
 pub(crate) struct UptimeArgs {
     /// Monitors and heartbeats to report on [default: all]
     #[arg(value_name = "NAME")]
     names: Vec<String>,
+    /// Filter by label. Repeat to require several labels
+    #[arg(long, value_name = "K=V")]
+    label: Vec<String>,
     /// Start of the period: a date, such as 2026-11-01 or '2026-11-01 08:00', or a duration before
     /// now, such as 7d [default: 30 days before --until]
     #[arg(long, value_name = "DATE", value_parser = Moment::parse)]
@@ -76,7 +79,11 @@ pub(crate) async fn run(args: &UptimeArgs, client: &Client, output: Output) -> R
         until: until.map(timestamp),
         page_size: pages::LARGEST,
         page_token: String::new(),
+        labels: flags::labels(&args.label)?,
     };
+    if !base_request.labels.is_empty() {
+        require_label_filter(client).await?;
+    }
     let all = pages::all(async |page_token| {
         let request = v1::GetUptimeRequest {
             page_token,
@@ -105,6 +112,26 @@ pub(crate) async fn run(args: &UptimeArgs, client: &Client, output: Output) -> R
         );
     }
     Ok(exit::DONE)
+}
+
+/// An older coordinator ignores the filter, and would put other customers' monitors in the report.
+/// It is recognized by returning a match for an empty label key, which nothing can have.
+async fn require_label_filter(client: &Client) -> Result<(), Failure> {
+    let request = v1::GetUptimeRequest {
+        project: client.project.clone(),
+        labels: [(String::new(), String::new())].into(),
+        page_size: 1,
+        ..Default::default()
+    };
+    let page = client.results().get_uptime(request).await?.into_inner();
+    if page.uptimes.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::new(
+        exit::FAILED,
+        "--label: the coordinator is too old to filter uptime by label",
+        "upgrade the coordinator, or specify names instead",
+    ))
 }
 
 /// Converts the requested times, which the coordinator's errors quote in UTC, to `zone`.

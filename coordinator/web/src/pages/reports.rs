@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use jiff::tz::TimeZone;
 use vigilmon_api::api;
 use vigilmon_api::api::Viewer;
-use vigilmon_api::api::uptime::{ReportRow, report};
+use vigilmon_api::api::uptime::{Report, ReportRow, report};
 use vigilmon_common::name::has_labels;
 use vigilmon_common::notify::unheard::Watched;
 use vigilmon_common::plural::counted;
@@ -20,6 +20,7 @@ use vigilmon_common::uptime::report::{Month, RETENTION, Totals, worst_first};
 use vigilmon_common::uptime::{DAY, IN_MEMORY, MARK_EVERY, Percent, Span};
 use vigilmon_proto::convert::uptime::{uptime_to_wire, uptimes_to_csv};
 
+use self::outages::OutageTable;
 use super::{Frame, PageResult, Pages, RenderMode, see_other, unprocessable};
 use crate::pages::components::format::{HtmlTime, format_duration};
 use crate::pages::components::list::{LONG_PAGE, Pager, Window, contains};
@@ -28,6 +29,8 @@ use crate::pages::components::uptime::maintenance;
 use crate::pages::forms::filter_form::{
     FilterErrors, date_at, parse_labels, time_zone, time_zone_name,
 };
+
+mod outages;
 
 const PATH: &str = "/reports/uptime";
 /// With more monitors and heartbeats, live updates recalculate the report at most once a minute.
@@ -143,11 +146,11 @@ impl View {
         !self.label.is_empty() || !self.search.is_empty()
     }
 
-    async fn rows(&self, ctx: &Viewer) -> api::Result<Vec<ReportRow>> {
+    async fn report(&self, ctx: &Viewer, lists_outages: bool) -> api::Result<Report> {
         let matches = |one: &Watched<'_>| {
             has_labels(one.labels, &self.labels) && contains(one.name.as_str(), &self.search)
         };
-        report(ctx, self.month, self.span, matches).await
+        report(ctx, self.month, self.span, matches, lists_outages).await
     }
 }
 
@@ -274,6 +277,7 @@ struct ReportPage {
     empty: Option<Empty>,
     summary: Summary,
     rows: Vec<Row>,
+    outages: OutageTable,
     pager: Pager,
 }
 
@@ -294,17 +298,23 @@ pub(super) async fn page(
         month_at(now, &view.zone),
         month_at(now - RETENTION, &view.zone),
     );
-    let frame = Frame::new(
+    let mut frame = Frame::new(
         &pages,
         &ctx,
         "reports",
         &format!("Uptime in {}", month.name()),
     );
-    let (existing, labels) = {
+    let (existing, mut labels) = {
         let directory = ctx.resources();
         let existing = directory.monitor_count() + directory.heartbeat_count();
         (existing, directory.suggested_labels().to_vec())
     };
+    if view.is_filtered() {
+        // It is shown to one customer, and browsers print the title with its count.
+        frame.down = 0;
+        frame.heartbeats.fill(0);
+        labels.clear();
+    }
     let is_valid = view.errors.0.is_empty();
     let is_costly = is_valid && (existing > LIVE_MAX || view.span.from < now - IN_MEMORY);
     let version = is_costly.then(|| {
@@ -318,10 +328,12 @@ pub(super) async fn page(
         return Ok(response);
     }
 
-    let mut rows = match is_valid && (oldest..=current).contains(&month) {
-        true => view.rows(&ctx).await?,
-        false => Vec::new(),
+    let found = match is_valid && (oldest..=current).contains(&month) {
+        true => view.report(&ctx, view.is_filtered()).await?,
+        false => Report::default(),
     };
+    let outages = OutageTable::of(&found, view.span, &view.zone);
+    let mut rows = found.rows;
     rows.sort_by_cached_key(|row| worst_first(&row.uptime));
     let empty = if month > current {
         Some(Empty::Future)
@@ -355,6 +367,7 @@ pub(super) async fn page(
             .iter()
             .map(|row| Row::of(row, &view))
             .collect(),
+        outages,
         pager,
         view,
     };
@@ -368,7 +381,7 @@ pub(super) async fn csv(ctx: Viewer, params: Params) -> PageResult {
     if !view.errors.0.is_empty() {
         return Ok(unprocessable(&view.errors.messages().join(" ")));
     }
-    let rows = view.rows(&ctx).await?;
+    let rows = view.report(&ctx, false).await?.rows;
     let to_wire = |row: &ReportRow| uptime_to_wire(row.id, row.name.as_str(), &row.uptime);
     let uptimes: Vec<_> = rows.iter().map(to_wire).collect();
     let headers = [

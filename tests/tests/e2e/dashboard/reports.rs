@@ -184,6 +184,28 @@ fn the_uptime_report_ranks_outages_first_and_explains_months_without_data() {
         let page = report(format!("{month}&{filter}")).shows(">idle<");
         assert!(!page.body.contains(">nightly<"), "{filter}");
     }
+    assert!(!page.body.contains("class=\"counted\""));
+    let own = report(format!("{month}&label=team=db"));
+    let outages = between(&own, "<tr class=\"counted\">", "</tr>");
+    let start = incident["started_at"].as_str().unwrap()[..19].replace('T', " ");
+    assert_eq!(outages.len(), 1, "{outages:?}");
+    for part in [">nightly ", "Ongoing", start.as_str()] {
+        assert!(outages[0].contains(part), "{outages:?}");
+    }
+    let other = report(format!("{month}&label=team=web"));
+    for foreign in ["nightly", "team=db", "<title>(", "class=\"counted\""] {
+        assert!(!other.body.contains(foreign), "{foreign}: {}", other.body);
+    }
+    for (arguments, expected) in [
+        ("--label team=db", "nightly"),
+        ("idle nightly --label team=web", "idle"),
+        ("--label team=db --label tier=1", ""),
+    ] {
+        let rows = cli.rows(&words(&format!("uptime {arguments}")));
+        let names: Vec<_> = rows.iter().map(|it| it["name"].as_str().unwrap()).collect();
+        assert_eq!(names.join(","), expected, "{arguments}");
+    }
+    assert_eq!(cli.run(&words("uptime --label team")).code, 2);
     let earlier = month.previous().previous().previous().previous();
     report(earlier.to_string()).shows("were added later");
     report("2001-01".to_owned()).shows("kept for 400 days");

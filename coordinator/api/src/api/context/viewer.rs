@@ -22,7 +22,7 @@ use vigilmon_common::response_times::{Points, SteppedSpan};
 use vigilmon_common::simulation::Report;
 use vigilmon_common::status_page::EntryStatus;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{Span, Uptime};
+use vigilmon_common::uptime::{CountedOutages, Span, Uptime};
 use vigilmon_engine::engine::{
     CommandError, CompactConfiguration, Directory, HeartbeatStatuses, IncidentPlace, MailingStatus,
     MonitorHistory, MonitorReadings, MonitorStatuses, PublicPage, SimulationPermit, StreamPermit,
@@ -100,6 +100,7 @@ impl Viewer {
         pub fn changes() -> watch::Receiver<u64>;
         pub(in crate::api) fn incident(id: IncidentId) -> Result<Arc<Incident>, CommandError>;
         pub(in crate::api) fn watched(reference: &str) -> Option<Watched>;
+        pub(in crate::api) fn watched_with_labels(labels: &BTreeMap<String, String>) -> Vec<Watched>;
         pub(in crate::api) fn watched_after(name: &str, limit: usize) -> Vec<Watched>;
         pub(in crate::api) fn compact_configuration() -> CompactConfiguration;
         pub(in crate::api) fn epoch() -> Epoch;
@@ -123,6 +124,7 @@ impl Viewer {
         pub(in crate::api) async fn incident_ever(id: IncidentId) -> Result<Arc<Incident>, CommandError>;
         pub(in crate::api) async fn incidents_beginning(prefix: &str) -> Result<Vec<IncidentId>, CommandError>;
         pub(in crate::api) async fn uptime(of: &[Watched], span: Span) -> Result<Vec<Uptime>, CommandError>;
+        pub(in crate::api) async fn uptime_with_outages(of: &[Watched], span: Span) -> Result<(Vec<Uptime>, CountedOutages), CommandError>;
         pub(in crate::api) async fn uptime_page(of: &[Watched], span: Span, is_continued: bool) -> Result<Vec<Uptime>, CommandError>;
         pub(in crate::api) async fn admit_simulation() -> Result<SimulationPermit, Throttled>;
         pub(in crate::api) async fn simulate_policy(

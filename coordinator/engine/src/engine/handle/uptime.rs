@@ -1,13 +1,15 @@
 //! Handle methods that compute the uptime of monitors and heartbeats.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::name::Name;
+use vigilmon_common::name::{Name, has_labels};
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{IN_MEMORY, Judged, LATELY, Mark, Span, Uptime, UptimeAt, outages};
+use vigilmon_common::uptime::{
+    CountedOutages, IN_MEMORY, Judged, LATELY, Mark, Span, Uptime, UptimeAt, outages,
+};
 
 use super::Handle;
 use crate::engine::command::CommandError;
@@ -60,6 +62,22 @@ impl Handle {
         let heartbeats = directory.heartbeats_after(name).take(limit);
         let heartbeats = heartbeats.map(|one| (one.id, &one.spec.name, one.created_at));
         monitors.chain(heartbeats).map(Watched::of).collect()
+    }
+
+    /// The monitors and heartbeats that have all of `labels`, sorted by name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn watched_with_labels(&self, labels: &BTreeMap<String, String>) -> Vec<Watched> {
+        let directory = self.directory.read();
+        let monitors = directory.monitors_after("");
+        let monitors = monitors.filter(|one| has_labels(&one.spec.labels, labels));
+        let monitors = monitors.map(|one| (one.id, &one.spec.name, one.created_at));
+        let heartbeats = directory.heartbeats_after("");
+        let heartbeats = heartbeats.filter(|one| has_labels(&one.spec.labels, labels));
+        let heartbeats = heartbeats.map(|one| (one.id, &one.spec.name, one.created_at));
+        let mut all: Vec<Watched> = monitors.chain(heartbeats).map(Watched::of).collect();
+        all.sort_by(|a, b| a.name.as_str().cmp(b.name.as_str()));
+        all
     }
 
     /// The recent uptime of these monitors and heartbeats. It is computed from memory, which is
@@ -128,6 +146,31 @@ impl Handle {
         span: Span,
         is_continued: bool,
     ) -> Result<Vec<Uptime>, CommandError> {
+        self.measure_uptime(targets, span, is_continued, None).await
+    }
+
+    /// Like [`Self::uptime`], and also returns the outages that the figures count.
+    #[doc(hidden)]
+    pub async fn uptime_with_outages(
+        &self,
+        targets: &[Watched],
+        span: Span,
+    ) -> Result<(Vec<Uptime>, CountedOutages), CommandError> {
+        let mut outages = CountedOutages::default();
+        let uptimes = self
+            .measure_uptime(targets, span, false, Some(&mut outages))
+            .await?;
+        Ok((uptimes, outages))
+    }
+
+    /// The figures and `outages` come from one read of the log, so they always agree.
+    async fn measure_uptime(
+        &self,
+        targets: &[Watched],
+        span: Span,
+        is_continued: bool,
+        mut outages: Option<&mut CountedOutages>,
+    ) -> Result<Vec<Uptime>, CommandError> {
         let now = self.context.clock.now();
         let ids: Vec<MonitorId> = targets.iter().map(|one| one.id).collect();
         let mut older = Vec::new();
@@ -147,6 +190,9 @@ impl Handle {
                     .excluding(maintenance);
                 let uptime = |(one, evaluable): (&Watched, Judged)| {
                     let [uptime] = log.of(one.id, one.created_at, evaluable, [span]);
+                    if let Some(all) = outages.as_mut().filter(|_| uptime.outages > 0) {
+                        all.extend(log.counted_outages(one.id, one.created_at, evaluable, span));
+                    }
                     uptime
                 };
                 targets.iter().zip(evaluable).map(uptime).collect()

@@ -232,6 +232,7 @@ fn every_collection_can_be_managed() {
     rest.get(&format!("/config/preview-removal/{id}")).data(200);
 
     assert_eq!(count("/uptime?refs=job&refs=second"), 2);
+    assert_eq!(count("/uptime?labels=customer=nobody"), 0);
     for path in [
         "/audit",
         "/coordinators",
