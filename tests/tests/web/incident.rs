@@ -62,4 +62,16 @@ fn an_outage_caused_by_an_edit_is_explained_annotated_and_excluded_from_uptime()
     browser.press("#include button");
     wait_for_text(&browser, "#incident", "Exclude from uptime");
     assert_counted(true);
+
+    let incident = browser.eval("location.href");
+    let is_shaded = || {
+        browser.open(&up.url("/monitors/shop?span=24h"));
+        browser.eval("document.querySelector('.plot .outage[d^=M]') !== null") == true
+    };
+    assert!(is_shaded());
+    browser.open(incident.as_str().unwrap());
+    browser.press("#exclude summary");
+    browser.press("#exclude button");
+    wait_for_text(&browser, "#incident", "counts as maintenance");
+    assert!(!is_shaded());
 }

@@ -131,6 +131,12 @@ impl Charts {
         }
     }
 
+    /// Drops a monitor's charts after a change to its past.
+    pub(crate) fn forget(&self, monitor: MonitorId) {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        all.retain(|(id, _), _| *id != monitor);
+    }
+
     /// Renders a monitor's response times for the requested period, or returns them from the cache.
     pub(crate) async fn of(
         &self,
@@ -151,9 +157,10 @@ impl Charts {
             return Ok(cached);
         }
         let points = ctx.response_times(monitor, span).await?;
-        let incidents = ctx
+        let mut incidents = ctx
             .incidents_behind(Some(monitor.id), None, false, incidents)
             .await?;
+        incidents.retain(|incident| !ctx.is_excluded(incident));
         let with_results = points.keys().map(|(region, _)| region);
         let regions: BTreeSet<&Region> = with_results.chain(&monitor.spec.regions).collect();
         let directory = ctx.resources();
