@@ -61,6 +61,20 @@ impl Failure {
         self
     }
 
+    /// Appends another failure. A hint that they share is printed once.
+    pub(crate) fn and(mut self, next: Self) -> Self {
+        self.remedies.resize(self.messages.len(), String::new());
+        if self.hint != next.hint
+            && let Some(last) = self.remedies.last_mut().filter(|it| it.is_empty())
+        {
+            *last = self.hint;
+        }
+        self.messages.extend(next.messages);
+        self.remedies.extend(next.remedies);
+        self.hint = next.hint;
+        self
+    }
+
     pub(crate) fn unreachable(endpoint: &str, why: &str, start_hint: &str) -> Self {
         let hint = if why.contains("certificate") {
             "specify the coordinator's CA certificate (DATA/ca.pem) with --ca".to_owned()

@@ -201,14 +201,20 @@ async fn explain_not_found(failure: Failure, name: &str, client: &Client) -> Fai
 
 /// Fetches all of the heartbeats first, so that a mistyped name changes nothing.
 async fn find_all(args: &Names, client: &Client) -> Result<Vec<v1::Heartbeat>, Failure> {
-    let mut all = Vec::new();
+    let (mut all, mut missing) = (Vec::new(), Vec::new());
     for name in &args.names {
         match client.heartbeat(name).await {
             Ok(found) => all.push(found),
-            Err(failure) => return Err(explain_not_found(failure, name, client).await),
+            Err(failure) if failure.code == exit::NOT_FOUND => {
+                missing.push(explain_not_found(failure, name, client).await);
+            }
+            Err(failure) => return Err(failure),
         }
     }
-    Ok(all)
+    missing
+        .into_iter()
+        .reduce(Failure::and)
+        .map_or(Ok(all), Err)
 }
 
 async fn pause(args: &Names, client: &Client, format: Format) -> Result<u8, Failure> {
