@@ -369,7 +369,12 @@ fn a_bulk_edit_changes_all_monitors_or_none() {
     edit(&[&api, "gone"], &[("severity", "info")]).expect(422);
     for (arguments, error) in [
         (["web", "--every", "5s"], "(web)"),
+        (
+            ["web", "--every", "5s"],
+            "--every: the current timeout of 8s",
+        ),
         (["gone", "--every", "1m"], "gone"),
+        (["gone", "lost", "--every=1m"], "lost"),
         (["web", "--notify", "nobody"], "nobody"),
         (["web", "--timeout", "1s"], "--timeout cannot be used"),
         (["web", "--rename", "new"], "--rename cannot be used"),

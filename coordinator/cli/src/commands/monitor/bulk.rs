@@ -137,7 +137,16 @@ async fn validate(monitors: &[v1::Monitor], client: &Client) -> Result<(), Failu
     let names: Vec<&str> = monitors.iter().map(|it| it.name.as_str()).collect();
     let mut errors = FlagErrors::default();
     for it in bulk::merge_problems(&problems, &names).as_slice() {
-        errors.record::<()>(Err(Failure::of_field(&it.field, &it.message, &it.remedy)));
+        let failure = match it.field.as_str() {
+            // A stored timeout can only become invalid through the new interval.
+            "timeout" => Failure::of_field(
+                "every",
+                &format!("the current timeout of {}", it.message),
+                "use a longer interval, or first shorten the timeout of each affected monitor",
+            ),
+            field => Failure::of_field(field, &it.message, &it.remedy),
+        };
+        errors.record::<()>(Err(failure));
     }
     errors.or(()).map_err(|failure| Failure {
         hint: "no monitor was changed".to_owned(),
