@@ -96,9 +96,13 @@ pub(super) fn read(text: &str, header: &Header, list: &mut List) -> Result<(), S
     let records = records(&text[start..], header);
     let mut cells = Cells::default();
     for (column, index) in positions.iter().filter(|(it, _)| it.is_duration()) {
-        let unit = unit(*column, &header.titles[*index], *index, &records, list)?;
+        let unit = unit(*column, &header.titles[*index], *index, &records, list);
         cells.units.insert(*column, unit);
     }
+    let interval_title = positions
+        .get(&Column::Interval)
+        .map(|it| header.titles[*it].as_str());
+    let unitless_title = interval_title.filter(|it| matches!(Column::titled(it), Some((_, None))));
     let mut filled = BTreeSet::new();
     for (line, record) in &records {
         let values = match record {
@@ -121,7 +125,15 @@ pub(super) fn read(text: &str, header: &Header, list: &mut List) -> Result<(), S
         };
         cells.values = positions.iter().filter_map(cell).collect();
         let name = cells.get(Column::Name).unwrap_or_default();
-        list.add(*line, name, Entry::read(&cells))?;
+        let interval = cells.get(Column::Interval).and_then(super::entry::number);
+        let entry = match interval.filter(|it| is_ambiguous(*it)).zip(unitless_title) {
+            Some((number, title)) => Err(format!(
+                "the interval `{number}` can be seconds or minutes; write `{number}s` or \
+                 `{number}m`, or rename the column to `{title} (s)` or `{title} (min)`"
+            )),
+            None => Entry::read(&cells),
+        };
+        list.add(*line, name, entry)?;
     }
     for index in filled {
         let message = match header.titles[index].as_str() {
@@ -137,33 +149,34 @@ pub(super) fn read(text: &str, header: &Header, list: &mut List) -> Result<(), S
     Ok(())
 }
 
+fn is_ambiguous(interval: f64) -> bool {
+    interval > 0.0 && interval < SECONDS_MIN
+}
+
 /// The milliseconds that a number without a unit stands for in a duration column.
-fn unit(
-    column: Column,
-    title: &str,
-    index: usize,
-    records: &[Record],
-    list: &mut List,
-) -> Result<u32, String> {
+fn unit(column: Column, title: &str, index: usize, records: &[Record], list: &mut List) -> u32 {
     if let Some((_, Some(unit))) = Column::titled(title) {
-        return Ok(unit);
+        return unit;
     }
     let numbers = records.iter().filter_map(|(line, record)| {
         let number = super::entry::number(record.as_ref().ok()?.get(index)?)?;
         (number > 0.0).then_some((line, number))
     });
-    let (mut first, mut are_thousands) = (None, true);
+    let (mut first, mut are_thousands, mut may_be_minutes) = (None, true, false);
     for (line, number) in numbers {
-        if column == Column::Interval && number < SECONDS_MIN {
-            return Err(format!(
-                "the interval `{number}` on line {line} can be seconds or minutes; rename the \
-                 column to `{title} (s)` or `{title} (min)`"
-            ));
+        if column == Column::Interval && is_ambiguous(number) {
+            may_be_minutes = true;
+            continue;
         }
         first = first.or(Some((line, number)));
         are_thousands &= number % 1_000.0 == 0.0;
     }
     match first {
+        Some((line, number)) if may_be_minutes => list.warnings.push(format!(
+            "numbers in the column `{title}` are read as seconds, such as `{number}` on line \
+             {line}, but others look like minutes; rename the column to `{title} (s)` or \
+             `{title} (min)`"
+        )),
         Some((line, number)) if are_thousands => {
             let seconds = format!("{number}s");
             let span = duration::parse(&seconds).map_or(seconds.clone(), duration::format);
@@ -180,7 +193,7 @@ fn unit(
         )),
         None => {}
     }
-    Ok(1_000)
+    1_000
 }
 
 fn reader(text: &str, delimiter: char) -> csv::Reader<&[u8]> {

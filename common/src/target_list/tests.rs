@@ -94,3 +94,15 @@ fn only_text_after_a_url_can_be_an_unescaped_space() {
         assert!(reason.contains(advice), "{line}: {reason}");
     }
 }
+
+#[test]
+fn an_ambiguous_interval_affects_only_its_row() {
+    let rows = "http://a/,5\nhttp://b/,60\nhttp://c/,5m\n";
+    let list = parse(&format!("url,interval\n{rows}")).unwrap();
+    let reason = list.rows[0].entry.as_ref().unwrap_err();
+    assert!(reason.contains("write `5s` or `5m`"), "{reason}");
+    assert!(list.rows[1].entry.is_ok() && list.rows[2].entry.is_ok());
+    assert!(list.warnings[0].contains("`60` on line 3"), "{list:?}");
+    let list = parse(&format!("url,interval (min)\n{rows}")).unwrap();
+    assert!(list.rows.iter().all(|row| row.entry.is_ok()), "{list:?}");
+}
