@@ -58,6 +58,11 @@ fn the_dashboard_and_the_cli_filter_incidents_alike() {
     });
     let mailer = cli.rows(&words("incident list --monitor mailer"));
     cli.ok(&["incident", "ack", ids(&mailer)[0]]);
+    let comment = format!("/incidents/{}/comment", ids(&mailer)[0]);
+    let blank = visitor.post(&comment, &[("note", " \n")]).expect(303);
+    visitor
+        .get(blank.header("location").unwrap())
+        .shows("The comment is blank");
     cli.ok(&words("heartbeat edit backup --label tier=1"));
 
     for (query, flags, count) in [
