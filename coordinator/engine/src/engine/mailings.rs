@@ -11,6 +11,7 @@ use vigilmon_common::id::{ProjectId, StatusPageId};
 use vigilmon_common::status_page::mailing::{
     Confirmations, Job, Mailings, Next, Outcome, Progress,
 };
+use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::subscriber::{Subscriber, SubscriberChange, Subscribers};
 use vigilmon_common::time::Time;
 use vigilmon_store::{Change, State};
@@ -20,6 +21,7 @@ use super::PublicPage;
 /// An email that is about to be sent. It already counts toward the project's quota.
 pub(crate) struct SubscriberEmail {
     pub(crate) page: Arc<PublicPage>,
+    pub(crate) details: Arc<PageDetails>,
     pub(crate) subscriber: Subscriber,
     /// `None` for a confirmation email.
     pub(crate) job: Option<Job>,

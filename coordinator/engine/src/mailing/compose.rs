@@ -4,7 +4,7 @@ use askama::Template;
 use lettre::Address;
 use lettre::message::{Mailbox, MultiPart};
 use vigilmon_common::identity;
-use vigilmon_common::status_page::{Text, parts};
+use vigilmon_common::status_page::{Accent, Text, parts};
 
 use super::content::Content;
 use crate::engine::SubscriberEmail;
@@ -20,6 +20,8 @@ struct Layout<'a> {
     lang: &'static str,
     title: &'a str,
     accent: String,
+    /// The color of text on the accent color.
+    accent_text: &'static str,
     content: &'a Content,
     page_url: &'a str,
     unsubscribe: &'a str,
@@ -42,6 +44,7 @@ pub(super) fn message(
         accent: page
             .accent
             .map_or_else(|| ACCENT_DEFAULT.to_owned(), |accent| accent.to_string()),
+        accent_text: page.accent.map_or("#ffffff", Accent::text_color),
         content: &content,
         page_url: &page.url(public_url),
         unsubscribe: &Texts::of(page.language).unsubscribe_button,

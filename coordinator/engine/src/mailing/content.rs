@@ -2,12 +2,12 @@
 
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::status_page::mailing::{Announcement, Event, Outage, WindowChange};
-use vigilmon_common::status_page::{Post, StatusPage};
+use vigilmon_common::status_page::{PostStatus, StatusPage};
 
 use crate::engine::SubscriberEmail;
 use crate::texts::{Texts, utc};
 
-/// The maximum length of a subject after the page's title, in characters.
+/// The maximum length of a heading with its detail in a subject, in characters.
 const SUMMARY_MAX: usize = 100;
 
 pub(super) struct Content {
@@ -27,6 +27,8 @@ struct Update {
     /// Follows the heading in the subject.
     detail: Option<String>,
     paragraphs: Vec<String>,
+    /// The URL of its notice, if that has a title.
+    notice_url: Option<String>,
 }
 
 impl Content {
@@ -45,42 +47,65 @@ impl Content {
                 footer: texts.email_confirm_footer.clone(),
             };
         };
+        let page_url = page.url(public_url);
         let update = match &job.event {
-            Event::Post(number) => {
-                let post = email.page.posts.iter().find(|it| it.number == *number);
-                post.map(|it| of_post(it, texts)).unwrap_or_default()
-            }
+            Event::Post(number) => of_post(*number, email, &page_url, texts).unwrap_or_default(),
             Event::OutagesStarted(outages) => of_outages(outages, false, page, texts),
             Event::OutagesEnded(outages) => of_outages(outages, true, page, texts),
             Event::Maintenance(change, window) => of_maintenance(*change, window, page, texts),
         };
-        let mut summary = match &update.detail {
-            Some(detail) => format!("{}{}{detail}", update.heading, texts.colon),
+        let summary = match &update.detail {
+            Some(detail) => shortened(format!("{}{}{detail}", update.heading, texts.colon)),
             None => update.heading.clone(),
         };
-        if let Some((end, _)) = summary.char_indices().nth(SUMMARY_MAX) {
-            summary.replace_range(end.., "…");
-        }
+        let (action, action_url) = match update.notice_url {
+            Some(url) => (&texts.email_view_notice, url),
+            None => (&texts.email_view_page, page_url),
+        };
         Self {
             subject: format!("[{}] {summary}", page.title),
             heading: update.heading,
             paragraphs: update.paragraphs,
-            action: &texts.email_view_page,
-            action_url: page.url(public_url),
+            action,
+            action_url,
             footer: titled(&texts.email_footer),
         }
     }
 }
 
-fn of_post(post: &Post, texts: &Texts) -> Update {
-    Update {
-        heading: texts.post(post.status).to_owned(),
-        detail: post.text.lines().next().map(str::to_owned),
-        paragraphs: vec![
-            post.text.clone(),
-            texts.email_posted.replace("{time}", &utc(post.at)),
-        ],
+fn shortened(mut summary: String) -> String {
+    if let Some((end, _)) = summary.char_indices().nth(SUMMARY_MAX) {
+        summary.replace_range(end.., "…");
     }
+    summary
+}
+
+fn of_post(number: u64, email: &SubscriberEmail, page_url: &str, texts: &Texts) -> Option<Update> {
+    let (posts, details) = (&email.page.posts, &email.details);
+    let post = posts.iter().find(|it| it.number == number)?;
+    let notice = details.notice(posts, number)?;
+    let mut paragraphs = vec![
+        post.text.clone(),
+        texts.email_posted.replace("{time}", &utc(post.at)),
+    ];
+    if post.status == PostStatus::Resolved && details.has_open_notice(posts) {
+        paragraphs.push(texts.email_others_open.clone());
+    }
+    let status = texts.post(post.status);
+    Some(match notice.title {
+        Some(title) => Update {
+            heading: format!("{status}{}{title}", texts.colon),
+            detail: None,
+            paragraphs,
+            notice_url: Some(notice.url(page_url)),
+        },
+        None => Update {
+            heading: status.to_owned(),
+            detail: post.text.lines().next().map(str::to_owned),
+            paragraphs,
+            notice_url: None,
+        },
+    })
 }
 
 fn of_outages(outages: &[Outage], have_ended: bool, page: &StatusPage, texts: &Texts) -> Update {
@@ -138,6 +163,7 @@ fn of_maintenance(
         heading: heading.clone(),
         detail: announcement.text.lines().next().map(str::to_owned),
         paragraphs,
+        notice_url: None,
     }
 }
 

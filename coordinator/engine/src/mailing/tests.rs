@@ -3,10 +3,12 @@ use std::time::Duration;
 
 use vigilmon_common::id::StatusPageId;
 use vigilmon_common::status_page::mailing::{Event, Job};
+use vigilmon_common::status_page::notice::PostDetails;
 use vigilmon_common::status_page::subscriber::{Subscriber, SubscriberState};
-use vigilmon_common::status_page::{Language, Post, PostStatus, Slug, StatusPage};
+use vigilmon_common::status_page::{Accent, Language, Post, PostStatus, Slug, StatusPage};
 use vigilmon_common::time::Time;
 
+use super::content::Content;
 use super::{compose, redact};
 use crate::engine::{PublicPage, SubscriberEmail};
 
@@ -39,6 +41,7 @@ fn post_email(title: &str, text: &str) -> SubscriberEmail {
             page,
             posts: vec![post],
         }),
+        details: Arc::default(),
         subscriber: Subscriber {
             number: 1,
             email: "user@example.com".parse().unwrap(),
@@ -55,6 +58,16 @@ fn post_email(title: &str, text: &str) -> SubscriberEmail {
         reserved_at: Time::EPOCH,
         is_trusted: false,
     }
+}
+
+fn set_title(email: &mut SubscriberEmail, number: u64, title: &str) {
+    let details = PostDetails {
+        notice: number,
+        title: Some(title.to_owned()),
+    };
+    Arc::make_mut(&mut email.details)
+        .posts
+        .insert(number, details);
 }
 
 fn wire_format(email: &SubscriberEmail, public_url: &str) -> String {
@@ -76,8 +89,56 @@ fn the_sender_is_named_after_the_page() {
 fn a_french_subject_has_a_no_break_space_before_the_colon() {
     let mut email = post_email("Acme", "Fixed");
     Arc::get_mut(&mut email.page).unwrap().page.language = Language::French;
-    let subject = super::content::Content::of(&email, "https://example.com").subject;
+    let subject = Content::of(&email, "https://example.com").subject;
     assert!(subject.ends_with("\u{a0}: Fixed"), "{subject}");
+}
+
+#[test]
+fn a_titled_post_has_its_whole_title_in_the_subject_and_links_to_its_notice() {
+    let mut email = post_email("Acme", "Fixed");
+    let title = "x".repeat(100);
+    set_title(&mut email, 1, &title);
+    let content = Content::of(&email, "https://example.com");
+    assert_eq!(content.subject, format!("[Acme] Resolved: {title}"));
+    assert_eq!(content.heading, format!("Resolved: {title}"));
+    assert_eq!(
+        content.action_url,
+        "https://example.com/status/acme/notices/1"
+    );
+
+    Arc::get_mut(&mut email.page).unwrap().page.host = Some("status.example.com".to_owned());
+    let url = Content::of(&email, "https://example.com").action_url;
+    assert_eq!(url, "https://status.example.com/notices/1");
+}
+
+#[test]
+fn a_resolution_mentions_that_other_notices_are_open() {
+    let mut email = post_email("Acme", "Fixed");
+    let mentions_others =
+        |it: &SubscriberEmail| wire_format(it, "https://example.com").contains("still open");
+    assert!(!mentions_others(&email));
+    Arc::get_mut(&mut email.page).unwrap().posts.push(Post {
+        number: 2,
+        at: Time::EPOCH,
+        status: PostStatus::Identified,
+        text: "Slow".to_owned(),
+    });
+    set_title(&mut email, 2, "Search");
+    assert!(mentions_others(&email));
+    email.job.as_mut().unwrap().event = Event::Post(2);
+    assert!(!mentions_others(&email));
+}
+
+#[test]
+fn text_on_the_accent_color_is_black_or_white() {
+    for (accent, expected) in [("#ff6600", "#000000"), ("#1f5f8b", "#ffffff")] {
+        let mut email = post_email("Acme", "Fixed");
+        Arc::get_mut(&mut email.page).unwrap().page.accent = Accent::parse(accent).ok();
+        let message = wire_format(&email, "https://example.com");
+        let colored = message.lines().filter(|line| line.contains(accent));
+        let legible = colored.filter(|line| line.contains(&format!(";color:{expected}")));
+        assert_eq!(legible.count(), 2, "{message}");
+    }
 }
 
 #[test]
@@ -95,15 +156,19 @@ fn a_long_unsubscribe_url_is_neither_folded_nor_encoded() {
 
 #[test]
 fn a_title_or_a_post_cannot_inject_headers_or_html() {
-    let email = post_email("<i>\r\nBcc: a@b.c", "=?utf-8?q?x?= <script>\nCc: d@e.f");
-    let message = wire_format(&email, "https://example.com");
-    let (headers, body) = message.split_once("\r\n\r\n").unwrap();
-    for injected in ["\nBcc:", "\nCc:", "=?utf-8?q?x"] {
-        assert!(!headers.contains(injected), "{headers}");
+    let untitled = post_email("<i>\r\nBcc: a@b.c", "=?utf-8?q?x?= <script>\nCc: d@e.f");
+    let mut titled = post_email("Acme", "Fixed");
+    set_title(&mut titled, 1, "=?utf-8?q?x?= <script>\nCc: d@e.f");
+    for email in [untitled, titled] {
+        let message = wire_format(&email, "https://example.com");
+        let (headers, body) = message.split_once("\r\n\r\n").unwrap();
+        for injected in ["\nBcc:", "\nCc:", "=?utf-8?q?x"] {
+            assert!(!headers.contains(injected), "{headers}");
+        }
+        let (_, html) = body.split_once("text/html").unwrap();
+        assert!(html.contains("script"), "{html}");
+        assert!(!html.contains("<script") && !html.contains("<i>"), "{html}");
     }
-    let (_, html) = body.split_once("text/html").unwrap();
-    assert!(html.contains("script"), "{html}");
-    assert!(!html.contains("<script") && !html.contains("<i>"), "{html}");
 }
 
 #[test]

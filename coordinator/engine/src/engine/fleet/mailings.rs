@@ -114,6 +114,7 @@ impl ProjectFleet<'_> {
             shared.lock().remove(&id);
             return Ok(None);
         };
+        let details = self.directory.read().page_details(id);
         let selected = {
             let directory = self.directory.read();
             let subscribers = directory.subscribers(id);
@@ -139,6 +140,7 @@ impl ProjectFleet<'_> {
         }
         Ok(Some(SubscriberEmail {
             page,
+            details,
             subscriber,
             job,
             reserved_at: now,
