@@ -15,6 +15,7 @@ mod http_verdicts;
 mod incident;
 mod manual;
 mod monitor_page;
+mod notices;
 mod overview;
 mod reports;
 mod sign_up;

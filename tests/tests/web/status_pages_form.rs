@@ -106,7 +106,7 @@ fn a_new_user_creates_a_page_and_sees_its_url() {
 
     wait_for_heading(&browser, "Acme");
     assert_eq!(browser.text("#page-url"), up.url("/status/acme"));
-    let opens = browser.eval("document.querySelector('.ping-url a.main').href");
+    let opens = browser.eval("document.querySelector('.ping-url a.button').href");
     assert_eq!(opens, json!(up.url("/status/acme")));
     assert!(browser.text(".published").contains("Public API"));
     browser.press(".copied .copy");
@@ -147,6 +147,7 @@ fn errors_appear_at_their_fields_and_the_input_is_kept() {
         ("name", "My Acme"),
         ("monitors", "demo-api\nnothing"),
         ("accent", "#ffd400"),
+        ("website", "ftp://example.com"),
         ("host", "127.0.0.1"),
     ] {
         write(&browser, field, text);
@@ -169,11 +170,11 @@ fn errors_appear_at_their_fields_and_the_input_is_kept() {
     for (field, expected) in [
         ("name", "such as my-acme"),
         ("monitors", "monitor or heartbeat nothing does not exist"),
-        ("accent", "too little contrast"),
+        ("website", "http"),
         ("host", "cannot be used as a custom domain"),
     ] {
         let error = browser.text(&format!("#{field}-wrong"));
-        assert!(error.contains(expected), "{field}: {error}");
+        assert!(error.to_lowercase().contains(expected), "{field}: {error}");
     }
     assert_eq!(value(&browser, "monitors"), "demo-api\nnothing");
     assert!(browser.eval(logo).as_u64() > Some(133_000));
@@ -181,7 +182,7 @@ fn errors_appear_at_their_fields_and_the_input_is_kept() {
     for (field, text) in [
         ("name", "acme"),
         ("monitors", "demo-api"),
-        ("accent", "#1f5f8b"),
+        ("website", "https://example.com/"),
         ("host", "status.example.com"),
     ] {
         write(&browser, field, text);

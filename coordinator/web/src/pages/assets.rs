@@ -51,6 +51,7 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| vec![
         "css/policy_preview.css",
         "css/reports.css",
         "css/silences.css",
+        "css/status_pages.css",
         "css/wide.css",
     ]),
     asset!(CSS, "reference.css"),

@@ -32,6 +32,7 @@ use crate::pages::components::format::{HtmlTime, event_label, format_duration, v
 use crate::pages::components::incident_context::ContextView;
 use crate::pages::components::schedule;
 use crate::pages::monitors::monitor;
+use crate::pages::status_pages::posts::{PostLink, post_links};
 
 mod comparison;
 
@@ -104,8 +105,8 @@ struct IncidentPage {
     has_quorum: bool,
     reason: String,
     failure: Option<LatestFailure>,
-    /// The path of the form that posts an update, if the project has a status page.
-    post_path: Option<String>,
+    /// Where an update can be posted.
+    post_links: Vec<PostLink>,
     regions: String,
     started: HtmlTime,
     ended: Option<HtmlTime>,
@@ -173,16 +174,6 @@ async fn latest_failure(ctx: &Viewer, incident: &Incident) -> Option<LatestFailu
     LatestFailure::of(&monitor, results.await.ok()?.iter())
 }
 
-/// The posts of the only status page that shows the monitor, or else the list of status pages.
-fn post_path(id: MonitorId, directory: &Resources) -> Option<String> {
-    let all = directory.status_pages();
-    let mut showing = all.values().filter(|it| it.page.watched().contains(&id));
-    match (showing.next(), showing.next()) {
-        (Some(only), None) => Some(format!("/publish/pages/{}#posts", only.page.id)),
-        _ => (!all.is_empty()).then(|| "/publish/pages".to_owned()),
-    }
-}
-
 const fn resolution_label(resolution: Resolution) -> &'static str {
     match resolution {
         Resolution::Recovered => "recovered",
@@ -233,7 +224,7 @@ fn build_page(
         reason: incident.current_reason().to_string(),
         failure: None,
         context: None,
-        post_path: subject_id(incident).and_then(|id| post_path(id, directory)),
+        post_links: subject_id(incident).map_or_else(Vec::new, |id| post_links(id, directory)),
         regions: regions.collect::<Vec<_>>().join(", "),
         started: HtmlTime::at(incident.started_at),
         ended: incident.ended_at.map(HtmlTime::at),

@@ -102,11 +102,13 @@ pub const PROJECT_PAGES: &[Page] = pages! {
     Get       "/new/status-page" status_pages::form::new;
     LargePost "/new/status-page" status_pages::form::add;
     Get       "/publish/pages/{reference}" status_pages::one::page;
-    LargePost "/publish/pages/{reference}" status_pages::one::post;
+    LargePost "/publish/pages/{reference}" status_pages::posts::add;
     Get       "/publish/pages/{reference}/edit" status_pages::form::edit;
     LargePost "/publish/pages/{reference}/edit" status_pages::form::save;
     Post      "/publish/pages/{reference}/remove" status_pages::one::remove;
-    Post      "/publish/pages/{reference}/posts/{number}/remove" status_pages::one::delete_post;
+    Get       "/publish/pages/{reference}/posts/{number}/edit" status_pages::posts::edit;
+    LargePost "/publish/pages/{reference}/posts/{number}/edit" status_pages::posts::save;
+    Post      "/publish/pages/{reference}/posts/{number}/remove" status_pages::posts::remove;
     Get       "/publish/pages/{reference}/subscribers" status_pages::subscribers::page;
     Post      "/publish/pages/{reference}/subscribers/remove" status_pages::subscribers::remove;
 

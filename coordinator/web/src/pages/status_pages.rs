@@ -9,12 +9,13 @@ use axum::extract::State;
 use axum::response::Response;
 use vigilmon_api::api::{PublicPage, Viewer};
 use vigilmon_common::plural::counted;
-use vigilmon_common::status_page::{EntryStatus, PublicStatus, open_notice};
+use vigilmon_common::status_page::{EntryStatus, PublicStatus};
 
 use super::{Frame, Pages, RenderMode};
 
 pub(super) mod form;
 pub(super) mod one;
+pub(super) mod posts;
 pub(super) mod subscribers;
 
 const LIST: &str = "/publish/pages";
@@ -26,7 +27,6 @@ struct Row {
     /// The public URL.
     url: String,
     status: &'static str,
-    has_open_notice: bool,
     is_private: bool,
     /// A summary such as `12 entries, 1 down`.
     entries: String,
@@ -38,13 +38,13 @@ impl Row {
         let all = Vec::from_iter(ctx.entry_statuses(&page.watched()).into_iter().flatten());
         let statuses: Vec<_> = all.iter().map(|one| one.standing.status).collect();
         let measured: Vec<_> = all.iter().filter_map(EntryStatus::measured).collect();
-        let has_open_notice = open_notice(&one.posts).is_some();
+        let details = ctx.resources().page_details(page.id);
+        let has_open_notice = details.has_open_notice(&one.posts);
         Self {
             path: path(page.id),
             title: page.title.clone(),
             url: page.url(ctx.public_url()),
             status: PublicStatus::of_all(&measured, has_open_notice).as_str(),
-            has_open_notice,
             is_private: page.password.is_some(),
             entries: entries(&statuses),
         }

@@ -48,7 +48,10 @@ static LAYOUT: Layout = Layout {
                 field_layout("accent", "Accent color")
                     .placeholder("#1f5f8b")
                     .colour()
-                    .hint("Background color of the header. The title is white."),
+                    .hint("Background color of the header. The title is black or white, whichever contrasts more."),
+                field_layout("website", "Website")
+                    .placeholder("https://example.com")
+                    .hint("The logo and title link to this URL."),
                 field_layout("language", "Language")
                     .option_labels(&[
                         ("en", "English"),

@@ -3,22 +3,17 @@
 use askama::Template;
 use axum::Form;
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
-use axum::response::IntoResponse;
-use serde::Deserialize;
 use url::Url;
 use vigilmon_api::api;
 use vigilmon_api::api::{Editor, PublicPage, Viewer};
-use vigilmon_common::problem::Problems;
 use vigilmon_common::status_page::{
-    EntryStatus, Inactivity, PageEntry, Post, PostStatus, StatusPage, Text, open_notice, parts,
+    EntryStatus, Inactivity, PageEntry, PostStatus, StatusPage, Text,
 };
-use vigilmon_proto::v1;
 
-use super::{LIST, Row, path};
+use super::posts::{EditForm, NoticeRow, PostForm};
+use super::{LIST, Row};
 use crate::pages::components::format::HtmlTime;
-use crate::pages::forms::fields::format_problem;
-use crate::pages::forms::form_page::field_problems;
+use crate::pages::components::params::Params;
 use crate::pages::incident::subject_path;
 use crate::pages::monitors::monitor::actions::ConfirmationForm;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unconfirmed};
@@ -42,47 +37,6 @@ struct Snippet {
     text: String,
 }
 
-struct PostRow {
-    number: u64,
-    at: HtmlTime,
-    status: &'static str,
-    text: String,
-}
-
-impl PostRow {
-    fn of(post: &Post) -> Self {
-        Self {
-            number: post.number,
-            at: HtmlTime::at(post.at),
-            status: post.status.as_str(),
-            text: post.text.clone(),
-        }
-    }
-
-    fn parts(&self) -> Vec<Text<'_>> {
-        parts(&self.text)
-    }
-}
-
-/// The input and errors of the form for a new post.
-#[derive(Default, Deserialize)]
-pub(crate) struct PostForm {
-    #[serde(default)]
-    status: String,
-    #[serde(default)]
-    text: String,
-    #[serde(skip)]
-    problems: Problems,
-}
-
-impl PostForm {
-    fn field_error(&self, field: &str) -> String {
-        let all = self.problems.as_slice().iter();
-        let own = all.filter(|one| one.field == field).map(format_problem);
-        own.collect::<Vec<_>>().join("\n")
-    }
-}
-
 #[derive(Template)]
 #[template(path = "pages/status_page.html", blocks = ["main"])]
 struct DetailPage {
@@ -91,41 +45,60 @@ struct DetailPage {
     snippets: Vec<Snippet>,
     entries: Vec<Entry>,
     post_form: PostForm,
-    /// Newest first.
-    posts: Vec<PostRow>,
+    edit_form: EditForm,
+    open: Vec<NoticeRow>,
+    past: Vec<NoticeRow>,
 }
 
-/// The detail page of a status page, by name or ID.
+/// The detail page of a status page, by name or ID. The query prefills the form for a new post.
 pub(crate) async fn page(
     State(pages): State<Pages>,
     ctx: Viewer,
     render_mode: RenderMode,
     Path(reference): Path<String>,
+    params: Params,
 ) -> PageResult {
-    let frame = Frame::new(&pages, &ctx, "status-pages", "Status page");
-    let one = ctx.status_page(&reference)?;
-    let page = DetailPage::of(frame, &ctx, &one, PostForm::default());
-    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
+    let form = PostForm {
+        title: params.one("title").to_owned(),
+        status: params.one("status").to_owned(),
+        ..PostForm::default()
+    };
+    respond(
+        &pages,
+        &ctx,
+        &render_mode,
+        &reference,
+        form,
+        EditForm::default(),
+    )
 }
 
-impl DetailPage {
-    fn of(frame: Frame, ctx: &Viewer, one: &PublicPage, mut post_form: PostForm) -> Self {
-        if post_form.status.is_empty() {
-            // Default to the status of the open notice, or start a new notice.
-            let last = open_notice(&one.posts).and_then(<[Post]>::last);
-            let status = last.map_or(PostStatus::Investigating, |post| post.status);
-            status.as_str().clone_into(&mut post_form.status);
-        }
-        let row = Row::of(ctx, one);
-        Self {
-            frame,
-            snippets: snippets(&row.url, &one.page),
-            row,
-            entries: entries(ctx, one),
-            post_form,
-            posts: one.posts.iter().rev().map(PostRow::of).collect(),
-        }
-    }
+pub(super) fn respond(
+    pages: &Pages,
+    ctx: &Viewer,
+    render_mode: &RenderMode,
+    reference: &str,
+    mut post_form: PostForm,
+    edit_form: EditForm,
+) -> PageResult {
+    let frame = Frame::new(pages, ctx, "status-pages", "Status page");
+    let one = ctx.status_page(reference)?;
+    let details = ctx.resources().page_details(one.page.id);
+    let row = Row::of(ctx, &one);
+    let notices = NoticeRow::all(&one, &details, &row.url).into_iter();
+    let (open, past): (Vec<_>, Vec<_>) = notices.partition(|it| it.is_open);
+    post_form.preselect_status(&open);
+    let page = DetailPage {
+        frame,
+        snippets: snippets(&row.url, &one.page),
+        row,
+        entries: entries(ctx, &one),
+        post_form,
+        edit_form,
+        open,
+        past,
+    };
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
 fn snippets(url: &str, page: &StatusPage) -> Vec<Snippet> {
@@ -193,63 +166,6 @@ fn entries(ctx: &Viewer, one: &PublicPage) -> Vec<Entry> {
         })
     };
     entries.iter().zip(statuses).filter_map(entry).collect()
-}
-
-pub(crate) async fn post(
-    State(pages): State<Pages>,
-    ctx: Editor,
-    render_mode: RenderMode,
-    Path(reference): Path<String>,
-    Form(post_form): Form<PostForm>,
-) -> PageResult {
-    let one = ctx.status_page(&reference)?;
-    let mut known = PostStatus::ALL.into_iter();
-    let status = known.find(|status| status.as_str() == post_form.status);
-    let posted = match status {
-        Some(status) => {
-            let post = v1::StatusPagePost {
-                status: v1::PostStatus::from(status).into(),
-                text: post_form.text.clone(),
-                ..Default::default()
-            };
-            let request = request!(CreatePostRequest {
-                r#ref: one.page.id.to_string(),
-                post: Some(post)
-            });
-            api::status_page::create_post(&ctx, request).await
-        }
-        None => {
-            let mut problems = Problems::none();
-            let message = format!("unknown post status `{}`", post_form.status);
-            problems.add("status", message, "select one of the listed statuses");
-            Err(problems.into())
-        }
-    };
-    let problems = match posted {
-        Ok(_) => return Ok(see_other(&format!("{}#posts", path(one.page.id)))),
-        Err(error) => field_problems(error)?,
-    };
-    let frame = Frame::new(&pages, &ctx, "status-pages", "Status page");
-    let post_form = PostForm {
-        problems,
-        ..post_form
-    };
-    let page = DetailPage::of(frame, &ctx, &one, post_form);
-    let page = render_mode.respond(&page.frame, &page, &page.as_main());
-    Ok((StatusCode::UNPROCESSABLE_ENTITY, page).into_response())
-}
-
-pub(crate) async fn delete_post(
-    ctx: Editor,
-    Path((reference, number)): Path<(String, u64)>,
-) -> PageResult {
-    let posts = format!("{LIST}/{reference}#posts");
-    let request = request!(DeletePostRequest {
-        r#ref: reference,
-        number
-    });
-    api::status_page::delete_post(&ctx, request).await?;
-    Ok(see_other(&posts))
 }
 
 pub(crate) async fn remove(

@@ -1,0 +1,283 @@
+//! The notices on the detail page of a status page, and the forms that add, edit and delete posts.
+
+use axum::Form;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::response::IntoResponse;
+use serde::Deserialize;
+use vigilmon_api::api;
+use vigilmon_api::api::{Editor, PublicPage, Resources};
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::status_page::notice::{Notice, PageDetails};
+use vigilmon_common::status_page::{Post, PostStatus, Text, parts};
+use vigilmon_proto::v1;
+
+use super::one::respond;
+use super::{LIST, path};
+use crate::pages::components::format::HtmlTime;
+use crate::pages::components::params::link;
+use crate::pages::forms::fields::format_problem;
+use crate::pages::forms::form_page::field_problems;
+use crate::pages::{PageResult, Pages, RenderMode, see_other};
+
+pub(super) struct NoticeRow {
+    pub(super) number: u64,
+    /// Empty if it has none.
+    pub(super) title: String,
+    /// The public URL.
+    pub(super) url: String,
+    pub(super) is_open: bool,
+    /// Set if it is the newest post, and a resolution that resolved nothing.
+    pub(super) warning: Option<String>,
+    pub(super) update_path: String,
+    pub(super) resolve_path: String,
+    /// Newest first.
+    pub(super) posts: Vec<PostRow>,
+}
+
+impl NoticeRow {
+    /// The notices of a page whose public URL is `url`, the most recently updated first.
+    pub(super) fn all(one: &PublicPage, details: &PageDetails, url: &str) -> Vec<Self> {
+        let page = path(one.page.id);
+        let row = |notice: &Notice<'_>| {
+            let (title, latest) = (notice.title.unwrap_or_default(), notice.latest());
+            let newest = Some(latest.number).filter(|number| *number == one.page.posted);
+            Self {
+                number: notice.number,
+                title: title.to_owned(),
+                url: notice.url(url),
+                is_open: notice.is_open(),
+                warning: newest.and_then(|number| details.warning(&one.posts, number)),
+                update_path: form_path(&page, title, latest.status.as_str()),
+                resolve_path: form_path(&page, title, PostStatus::Resolved.as_str()),
+                posts: notice
+                    .posts
+                    .iter()
+                    .copied()
+                    .rev()
+                    .map(PostRow::of)
+                    .collect(),
+            }
+        };
+        details.notices(&one.posts).iter().map(row).collect()
+    }
+
+    pub(super) fn heading(&self) -> &str {
+        match self.title.as_str() {
+            "" => "Untitled notice",
+            title => title,
+        }
+    }
+}
+
+pub(super) struct PostRow {
+    pub(super) number: u64,
+    pub(super) at: HtmlTime,
+    pub(super) status: &'static str,
+    text: String,
+}
+
+impl PostRow {
+    fn of(post: &Post) -> Self {
+        Self {
+            number: post.number,
+            at: HtmlTime::at(post.at),
+            status: post.status.as_str(),
+            text: post.text.clone(),
+        }
+    }
+
+    pub(super) fn parts(&self) -> Vec<Text<'_>> {
+        parts(&self.text)
+    }
+}
+
+/// The input and errors of the form for a new post.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct PostForm {
+    pub(super) title: String,
+    pub(super) status: String,
+    pub(super) text: String,
+    #[serde(skip)]
+    pub(super) problems: Problems,
+}
+
+impl PostForm {
+    /// Selects the status of the open notice with the form's title, unless the form has one.
+    pub(super) fn preselect_status(&mut self, open: &[NoticeRow]) {
+        if PostStatus::ALL.iter().all(|it| it.as_str() != self.status) {
+            let notice = open.iter().find(|it| it.title == self.title);
+            let latest = notice.and_then(|it| it.posts.first());
+            let status = latest.map_or(PostStatus::Investigating.as_str(), |it| it.status);
+            status.clone_into(&mut self.status);
+        }
+    }
+
+    pub(super) fn field_error(&self, field: &str) -> String {
+        let all = self.problems.as_slice().iter();
+        let own = all.filter(|one| one.field == field).map(format_problem);
+        own.collect::<Vec<_>>().join("\n")
+    }
+}
+
+/// The input and error of the form that corrects a post.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct EditForm {
+    /// The post's number, or 0 if none is being edited.
+    #[serde(skip)]
+    pub(super) number: u64,
+    pub(super) text: String,
+    #[serde(skip)]
+    pub(super) error: String,
+}
+
+/// A link from an incident to the form for a new post.
+pub(crate) struct PostLink {
+    /// The title of the status page.
+    pub(crate) page: String,
+    pub(crate) path: String,
+}
+
+/// A link for each status page that shows the monitor or heartbeat, with its public name as the
+/// post's title. If none shows it, the link leads to the only page or to the list.
+pub(crate) fn post_links(id: MonitorId, directory: &Resources) -> Vec<PostLink> {
+    let all = directory.status_pages();
+    let showing = all.values().filter_map(|one| {
+        let entry = one.page.entries.iter().find(|it| it.watched == id)?;
+        Some(PostLink {
+            page: one.page.title.clone(),
+            path: form_path(&path(one.page.id), &one.page.label(entry), ""),
+        })
+    });
+    let mut links: Vec<_> = showing.collect();
+    links.sort_by(|a, b| a.page.cmp(&b.page));
+    if let Some(first) = all.values().next().filter(|_| links.is_empty()) {
+        links.push(PostLink {
+            page: String::new(),
+            path: match all.len() {
+                1 => form_path(&path(first.page.id), "", ""),
+                _ => LIST.to_owned(),
+            },
+        });
+    }
+    links
+}
+
+/// The path of a page's prefilled form for a new post.
+fn form_path(page: &str, title: &str, status: &str) -> String {
+    link(page, &[("title", title), ("status", status)]) + "#new-post"
+}
+
+pub(crate) async fn add(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    Path(reference): Path<String>,
+    Form(mut form): Form<PostForm>,
+) -> PageResult {
+    let one = ctx.status_page(&reference)?;
+    let mut known = PostStatus::ALL.into_iter();
+    let status = known.find(|status| status.as_str() == form.status);
+    // The API reports an unknown status together with the other problems.
+    let post = v1::StatusPagePost {
+        status: status.map_or(0, |status| v1::PostStatus::from(status).into()),
+        title: form.title.clone(),
+        text: form.text.clone(),
+        ..Default::default()
+    };
+    let request = request!(CreatePostRequest {
+        r#ref: one.page.id.to_string(),
+        post: Some(post)
+    });
+    form.problems = match api::status_page::create_post(&ctx, request).await {
+        Ok(post) => return Ok(see_other(&post_path(&one, post.number))),
+        Err(error) => field_problems(error)?,
+    };
+    let page = respond(
+        &pages,
+        &ctx,
+        &render_mode,
+        &reference,
+        form,
+        EditForm::default(),
+    )?;
+    Ok((StatusCode::UNPROCESSABLE_ENTITY, page).into_response())
+}
+
+/// The detail page with the form that corrects a post, unless the post was deleted.
+pub(crate) async fn edit(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    Path((reference, number)): Path<(String, u64)>,
+) -> PageResult {
+    let one = ctx.status_page(&reference)?;
+    let post = one.posts.iter().find(|post| post.number == number);
+    let form = post.map_or_else(EditForm::default, |post| EditForm {
+        number,
+        text: post.text.clone(),
+        error: String::new(),
+    });
+    respond(
+        &pages,
+        &ctx,
+        &render_mode,
+        &reference,
+        PostForm::default(),
+        form,
+    )
+}
+
+pub(crate) async fn save(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    Path((reference, number)): Path<(String, u64)>,
+    Form(EditForm { text, .. }): Form<EditForm>,
+) -> PageResult {
+    let one = ctx.status_page(&reference)?;
+    let request = request!(UpdatePostRequest {
+        r#ref: one.page.id.to_string(),
+        number,
+        text: text.clone()
+    });
+    let problems = match api::status_page::update_post(&ctx, request).await {
+        Ok(_) => return Ok(see_other(&post_path(&one, number))),
+        Err(error) => field_problems(error)?,
+    };
+    let errors: Vec<_> = problems.as_slice().iter().map(format_problem).collect();
+    let form = EditForm {
+        number,
+        text,
+        error: errors.join("\n"),
+    };
+    let page = respond(
+        &pages,
+        &ctx,
+        &render_mode,
+        &reference,
+        PostForm::default(),
+        form,
+    )?;
+    Ok((StatusCode::UNPROCESSABLE_ENTITY, page).into_response())
+}
+
+pub(crate) async fn remove(
+    ctx: Editor,
+    Path((reference, number)): Path<(String, u64)>,
+) -> PageResult {
+    let posts = format!("{LIST}/{reference}#posts");
+    let request = request!(DeletePostRequest {
+        r#ref: reference,
+        number
+    });
+    api::status_page::delete_post(&ctx, request).await?;
+    Ok(see_other(&posts))
+}
+
+fn post_path(one: &PublicPage, number: u64) -> String {
+    format!("{}#post-{number}", path(one.page.id))
+}

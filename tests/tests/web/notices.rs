@@ -1,0 +1,132 @@
+//! Titled notices, from the dashboard to the public page and a subscriber's inbox.
+
+use reqwest::Method;
+use serde_json::json;
+use vigilmon_tests::browser::Browser;
+use vigilmon_tests::command_line::{json, ok};
+use vigilmon_tests::mail::{Mail, MailServer};
+use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::{background, wait};
+
+use crate::dashboard::{
+    WAIT_TIMEOUT, assert_responsive_and_accessible, sign_in, wait_for, wait_for_text,
+};
+use crate::heartbeats::fill;
+
+const ORDERS: &str = "Orders & <b>carts</b>";
+
+fn submit(url: &str, form: &str) {
+    let kind = "application/x-www-form-urlencoded";
+    let response = background::send(Method::POST, url, kind, form.as_bytes()).unwrap();
+    assert!(response.status < 400, "{url}: {}", response.status);
+}
+
+/// Waits for an email. The one with the index 0 is the confirmation.
+fn received(smtp: &MailServer, index: usize) -> Mail {
+    wait::until("the email arrives", WAIT_TIMEOUT, || {
+        smtp.messages().into_iter().nth(index)
+    })
+}
+
+fn first_link(mail: &Mail) -> String {
+    let mut lines = mail.text.as_deref().unwrap().lines();
+    let link = lines.find(|line| line.starts_with("http"));
+    link.unwrap().to_owned()
+}
+
+fn wait_for_value(browser: &Browser, selector: &str, value: &str) {
+    let value = json!(value);
+    let condition = format!("document.querySelector('{selector}')?.value === {value}");
+    wait_for(browser, &condition);
+}
+
+fn post(browser: &Browser, number: u64, text: &str) {
+    fill(browser, &[("text", text)]);
+    browser.press("#post button.main");
+    wait_for(browser, &format!("location.hash === '#post-{number}'"));
+    wait_for_text(browser, &format!("#post-{number}"), text);
+}
+
+#[test]
+fn two_notices_are_resolved_and_corrected_separately() {
+    let smtp = MailServer::start();
+    let up = Up::start(&Options::coordinator().smtp(&smtp));
+    let cli = up.cli();
+    let heartbeat = json(&cli, "heartbeat add internal-job --every 25h");
+    ok(
+        &cli,
+        "status-page add acme --title Acme --monitors internal-job=Search \
+         --subscriptions on --notify-after 1h",
+    );
+    submit(&up.url("/status/acme/subscribe"), "email=user@example.com");
+    submit(&first_link(&received(&smtp, 0)), "");
+
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+    browser.open(&up.url("/publish/pages/acme"));
+    fill(&browser, &[("notice-title", ORDERS)]);
+    post(&browser, 1, "Payments are failing.");
+
+    // An incident proposes the public name of its entry.
+    background::get(&format!("{}/fail", heartbeat["ping_url"].as_str().unwrap())).unwrap();
+    let incident = wait::until("an incident is open", WAIT_TIMEOUT, || {
+        let incidents = cli.rows(&["incident", "list"]);
+        Some(incidents.first()?["id"].as_str()?.to_owned())
+    });
+    browser.open(&up.url(&format!("/incidents/{incident}")));
+    browser.press("#post-update");
+    wait_for_value(&browser, "#notice-title", "Search");
+    post(&browser, 2, "Results are slwo.");
+    let offered = "[...document.getElementById('notice-title').list.options].map(it => it.value)";
+    assert_eq!(browser.eval(offered), json!(["Search", ORDERS]));
+
+    browser.press("#notice-1 .resolve");
+    wait_for_value(&browser, "#notice-title", ORDERS);
+    wait_for_value(&browser, "#post input:checked", "resolved");
+    post(&browser, 3, "Payments work again.");
+    assert_eq!(browser.text("#past-notices h3"), ORDERS);
+    assert_eq!(browser.text("#open-notices h3"), "Search");
+    let resolution = received(&smtp, 3);
+
+    browser.press("#post-2 a[href$='/edit']");
+    wait_for_value(&browser, "#edited-text", "Results are slwo.");
+    let long = "a".repeat(4_001);
+    fill(&browser, &[("edited-text", &long)]);
+    browser.press("#edit-post button");
+    wait_for_text(&browser, "#edited-text-wrong", "4001 characters");
+    wait_for_value(&browser, "#edited-text", &long);
+    assert_responsive_and_accessible(&browser, "the form that edits a post");
+    fill(&browser, &[("edited-text", "Results are slow.")]);
+    browser.press("#edit-post button");
+    wait_for_text(&browser, "#post-2 .told", "Results are slow.");
+
+    browser.open(&up.url("/status/acme"));
+    wait_for_text(&browser, "main", "Results are slow.");
+    let page = browser.text("main");
+    let (current, past) = page.split_once("Past notices").unwrap();
+    assert!(current.contains("Results are slow."), "{page}");
+    assert!(past.contains(ORDERS) && !current.contains(ORDERS), "{page}");
+    browser.open(&first_link(&resolution));
+    wait_for_text(&browser, "main", "Payments work again.");
+    assert!(!browser.text("main").contains("Results are"));
+
+    // Emails are sent in order, so one for the edit would arrive before this one.
+    ok(
+        &cli,
+        "status-page post acme --title Search --status resolved --text Fixed",
+    );
+    let last = received(&smtp, 4);
+    let subjects = smtp.messages().into_iter().skip(1).map(|it| it.subject);
+    assert_eq!(
+        subjects.collect::<Vec<_>>(),
+        [
+            format!("[Acme] Investigating: {ORDERS}"),
+            "[Acme] Investigating: Search".to_owned(),
+            format!("[Acme] Resolved: {ORDERS}"),
+            "[Acme] Resolved: Search".to_owned(),
+        ]
+    );
+    assert!(resolution.text.unwrap().contains("still open"));
+    assert!(!resolution.html.unwrap().contains("<b>"));
+    assert!(!last.text.unwrap().contains("still open"));
+}
