@@ -101,14 +101,12 @@ fn two_notices_are_resolved_and_corrected_separately() {
     wait_for_text(&browser, "#post-2 .told", "Results are slow.");
 
     browser.open(&up.url("/status/acme"));
-    wait_for_text(&browser, "main", "Results are slow.");
-    let page = browser.text("main");
-    let (current, past) = page.split_once("Past notices").unwrap();
-    assert!(current.contains("Results are slow."), "{page}");
-    assert!(past.contains(ORDERS) && !current.contains(ORDERS), "{page}");
+    wait_for_text(&browser, "#current #notice-2", "Results are slow.");
+    assert!(!browser.text("#current").contains(ORDERS));
+    assert_eq!(browser.text("#past #notice-1 h3").trim(), ORDERS);
     browser.open(&first_link(&resolution));
-    wait_for_text(&browser, "main", "Payments work again.");
-    assert!(!browser.text("main").contains("Results are"));
+    assert_eq!(browser.text("h1").trim(), ORDERS);
+    assert!(browser.text("#notice-1").contains("Payments work again."));
 
     // Emails are sent in order, so one for the edit would arrive before this one.
     ok(
