@@ -58,6 +58,11 @@ texts! {
     uptime_in,
     pub no_data,
     bar,
+    pub day_up,
+    day_down,
+    pub day_unknown,
+    day_missing,
+    pub notice,
     pub subscribe_heading,
     pub subscribe_text,
     pub subscribe_label,
@@ -303,10 +308,19 @@ impl Texts {
         if totals.maintenance.is_zero() {
             return uptime;
         }
-        let total = self
-            .maintenance_total
-            .replace("{span}", &self.span(totals.maintenance));
-        format!("{uptime} · {total}")
+        format!("{uptime} · {}", self.maintenance_total(totals.maintenance))
+    }
+
+    pub fn maintenance_total(&self, length: Duration) -> String {
+        self.maintenance_total.replace("{span}", &self.span(length))
+    }
+
+    pub fn day_down(&self, length: Duration) -> String {
+        self.day_down.replace("{span}", &self.span(length))
+    }
+
+    pub fn day_missing(&self, length: Duration) -> String {
+        self.day_missing.replace("{span}", &self.span(length))
     }
 
     /// `99.95% uptime`, with the observed time if much of `days` is neither observed nor maintenance.

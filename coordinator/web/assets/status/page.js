@@ -1,6 +1,6 @@
-// Keeps an open status page up to date, and shows a banner while it cannot. The functions of morph.js are
-// prepended to this script.
-/* global morphChildren */
+// Keeps an open status page up to date, and shows a banner while it cannot. The functions of morph.js and
+// days.js are prepended to this script.
+/* global morphChildren, prepareBars, drawTooltip */
 
 const root = document.getElementById("page");
 const POLL_EVERY = 30000;
@@ -10,6 +10,8 @@ const REQUEST_TIMEOUT = 8000;
 const REFRESH_EVERY = 60000;
 // The coordinator renders a page at least once a minute. An older one is a proxy's fallback copy.
 const AGE_MAX = 150000;
+// The states in which a group is failing, mildest first.
+const FAILING = ["degraded", "partial", "down"];
 
 // Converts the server's UTC times to local time.
 function localize() {
@@ -32,6 +34,8 @@ let announced = root.dataset.mark;
 function showStale(isStale) {
   document.getElementById("stale").hidden = !isStale;
   document.body.classList.toggle("stale", isStale);
+  // This follows every update, which may have changed or moved the selected day.
+  drawTooltip();
   clearTimeout(retry);
   retry = isStale ? setTimeout(() => refresh(announced), RETRY_EVERY) : 0;
 }
@@ -55,7 +59,16 @@ async function load(url) {
 async function relocate() {
   const page = root.dataset.permalink && (await load(root.dataset.permalink));
   if (!page) return location.reload();
-  location.replace(page.getElementById("page").dataset.slug);
+  location.replace(page.getElementById("page").dataset.url);
+}
+
+// A group stays as the visitor left it, unless it gets worse.
+function openFailingGroups(now) {
+  const severity = (group) => FAILING.indexOf(group.dataset.status);
+  for (const group of now.querySelectorAll(".group")) {
+    const shown = document.getElementById(group.id);
+    if (shown && severity(group) > severity(shown)) shown.open = true;
+  }
 }
 
 function show(page) {
@@ -66,6 +79,8 @@ function show(page) {
   document.querySelector("link[rel=icon]").href = page.querySelector("link[rel=icon]").href;
   const now = page.getElementById("page");
   Object.assign(root.dataset, now.dataset);
+  prepareBars(now);
+  openFailingGroups(now);
   morphChildren(root, now);
   localize();
 }
@@ -116,5 +131,6 @@ addEventListener("pagehide", hush);
 addEventListener("pageshow", listen);
 addEventListener("offline", () => refresh());
 setInterval(() => stream && refresh(announced), REFRESH_EVERY);
+prepareBars(root);
 localize();
 listen();

@@ -6,6 +6,7 @@
 //! rendered page also expires at that time.
 
 use std::collections::HashMap;
+use std::collections::hash_map::Entry;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
@@ -50,6 +51,8 @@ pub(super) struct Rendered {
     seen: AtomicU64,
     /// One for `/status/SLUG` and one for the custom domain.
     html: [OnceLock<Option<Document>>; 2],
+    /// By mount and number. The limit on posts bounds it.
+    notices: Mutex<HashMap<(usize, u64), Arc<Document>>>,
     summary: OnceLock<Option<Document>>,
     feed: OnceLock<Option<Document>>,
 }
@@ -117,6 +120,7 @@ impl PublicPages {
             at: now,
             seen: AtomicU64::new(change),
             html: [OnceLock::new(), OnceLock::new()],
+            notices: Mutex::default(),
             summary: OnceLock::new(),
             feed: OnceLock::new(),
         });
@@ -128,12 +132,27 @@ impl PublicPages {
 
 impl Rendered {
     pub(super) fn html(&self, place: Mount) -> Option<&Document> {
-        let below = match place {
-            Mount::Path => format!("{}/", self.one.page.slug),
-            Mount::CustomDomain => String::new(),
-        };
-        let render = || page::page(&self.one, &self.view, &below, &self.mark);
+        let render = || page::page(&self.one, &self.view, place, &self.mark, None);
         self.html[place as usize].get_or_init(render).as_ref()
+    }
+
+    /// The page of the notice that has this number, or a post with it.
+    pub(super) fn notice(&self, place: Mount, number: u64) -> Option<Arc<Document>> {
+        let key = (place as usize, number);
+        let mut all = self.notices.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(document) = all.get(&key) {
+            return Some(Arc::clone(document));
+        }
+        let notice = self.view.details.notice(&self.one.posts, number)?;
+        let document = match all.entry((place as usize, notice.number)) {
+            Entry::Occupied(rendered) => Arc::clone(rendered.get()),
+            Entry::Vacant(free) => {
+                let html = page::page(&self.one, &self.view, place, &self.mark, Some(&notice))?;
+                Arc::clone(free.insert(Arc::new(html)))
+            }
+        };
+        all.insert(key, Arc::clone(&document));
+        Some(document)
     }
 
     pub(super) fn summary(&self) -> Option<&Document> {

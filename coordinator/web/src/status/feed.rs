@@ -11,6 +11,7 @@ use vigilmon_api::token;
 use vigilmon_common::id::StatusPageId;
 use vigilmon_common::maintenance::PublicWindow;
 use vigilmon_common::status_page::Post;
+use vigilmon_common::status_page::notice::Notice;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{OutagePeriod, Percent, Span};
 
@@ -39,6 +40,8 @@ struct Item {
     id: String,
     title: String,
     text: String,
+    /// The URL of a post's notice. Other updates link to the page.
+    link: Option<String>,
 }
 
 /// Posts, the start and end of each outage, and the announcement and end of each maintenance window,
@@ -46,10 +49,14 @@ struct Item {
 pub(super) fn feed(public: &PublicPage, view: &View, url: &str) -> Option<Document> {
     let page = &public.page;
     let texts = Texts::of(page.language);
-    let posts = public
-        .posts
-        .iter()
-        .map(|post| of_post(post, texts, page.id));
+    let mut posts = Vec::new();
+    for notice in view.details.notices(&public.posts) {
+        for post in &notice.posts {
+            posts.push((post.number, of_post(post, &notice, url, texts, page.id)));
+        }
+    }
+    posts.sort_by_key(|(number, _)| *number);
+    let posts = posts.into_iter().map(|(_, item)| item);
     // A monitor that is listed twice would otherwise produce duplicate IDs.
     let mut seen = HashSet::new();
     let outages = view
@@ -105,6 +112,7 @@ fn of_windows(view: &View, texts: &Texts, page: StatusPageId) -> Vec<Item> {
         id: id(page, &window_update(window, event)),
         title,
         text,
+        link: None,
     };
     // A window that ended while the view was built is in both lists.
     let listed = view.windows.iter();
@@ -128,8 +136,9 @@ fn join_url(url: &str, path: &str) -> String {
     format!("{}/{path}", url.trim_end_matches('/'))
 }
 
-fn of_post(post: &Post, texts: &Texts, page: StatusPageId) -> Item {
-    let mut first = post.text.lines().next().unwrap_or_default().to_owned();
+fn of_post(post: &Post, notice: &Notice<'_>, url: &str, texts: &Texts, page: StatusPageId) -> Item {
+    let first = notice.title.or_else(|| post.text.lines().next());
+    let mut first = first.unwrap_or_default().to_owned();
     if let Some((end, _)) = first.char_indices().nth(TITLE_MAX) {
         first.replace_range(end.., "…");
     }
@@ -138,6 +147,7 @@ fn of_post(post: &Post, texts: &Texts, page: StatusPageId) -> Item {
         id: id(page, &format!("post {}", post.number)),
         title: format!("{}{}{first}", texts.post(post.status), texts.colon),
         text: post.text.clone(),
+        link: Some(notice.url(url)),
     }
 }
 
@@ -156,6 +166,7 @@ fn of_entry(entry: &Entry, texts: &Texts, page: StatusPageId) -> Vec<Item> {
             ),
             title,
             text,
+            link: None,
         };
         let from = period.from;
         items.push(item(
@@ -217,6 +228,7 @@ struct EntryJson<'a> {
 struct PostJson<'a> {
     at: Time,
     status: &'static str,
+    title: Option<&'a str>,
     text: &'a str,
 }
 
@@ -234,11 +246,17 @@ pub(super) fn summary(public: &PublicPage, view: &View) -> Option<Document> {
         text: texts.announcement(window),
         affected: &window.affected,
     });
+    let posts = public.posts.iter().rev().map(|post| PostJson {
+        at: post.at,
+        status: post.status.as_str(),
+        title: view.details.title(post.number),
+        text: &post.text,
+    });
     let summary = Summary {
         title: &public.page.title,
         status: view.status.as_str(),
         entries: view.entries.iter().map(EntryJson::from).collect(),
-        posts: public.posts.iter().rev().map(PostJson::from).collect(),
+        posts: posts.collect(),
         maintenance: windows.collect(),
     };
     let text = serde_json::to_string(&summary).ok()?;
@@ -255,16 +273,6 @@ impl<'a> From<&'a Entry> for EntryJson<'a> {
             since: entry.status.standing.since,
             uptime_percent: whole.uptime().map(Percent::as_f64),
             coverage_percent: whole.coverage().map(Percent::as_f64),
-        }
-    }
-}
-
-impl<'a> From<&'a Post> for PostJson<'a> {
-    fn from(post: &'a Post) -> Self {
-        Self {
-            at: post.at,
-            status: post.status.as_str(),
-            text: &post.text,
         }
     }
 }

@@ -4,6 +4,7 @@
 //! | Path                             | Content                                             |
 //! |----------------------------------|-----------------------------------------------------|
 //! | `/status/SLUG`                   | The page                                            |
+//! | `…/notices/NUMBER`               | One notice                                          |
 //! | `…/summary.json`, `…/feed.atom`  | Machine-readable versions                           |
 //! | `…/badge/PUBLIC NAME.svg`        | An entry's status, or its uptime with `?uptime=30d` |
 //! | `…/logo`                         | The logo                                            |
@@ -46,12 +47,15 @@ use crate::hosts::{Hosts, Peer, host_of, request_host};
 use crate::response::alive;
 
 mod badge;
+mod bar;
 mod cache;
 mod cors;
 mod document;
 mod feed;
+mod group;
 pub mod live;
 mod maintenance;
+mod notice;
 mod page;
 mod password;
 mod simple_page;
@@ -164,16 +168,21 @@ impl PublicPages {
     }
 
     /// Handles every request for a page or for a path below it.
-    async fn respond(&self, visit: Visit, request: Request) -> Response {
+    async fn respond(&self, mut visit: Visit, request: Request) -> Response {
+        if visit.path == "subscribe" || LinkPurpose::split_path(&visit.path).is_some() {
+            let details = self.0.access.details(&visit.public);
+            visit.website = details.website().map(str::to_owned);
+        }
         // The links in emails and the password form are served without the password.
         if let Some(link) = LinkPurpose::split_path(&visit.path) {
             return subscribe::link(&self.0.access, &visit, request.method(), link).await;
         }
         let is_private = visit.is_private();
         let is_post = request.method() == Method::POST;
-        let mut response = match visit.path.as_str() {
-            "" if is_private && is_post => self.0.gate.sign_in(&visit, request).await,
-            _ => self.respond_protected(visit, request).await,
+        let is_html = visit.path.is_empty() || notice::number(&visit.path).is_some();
+        let mut response = match is_private && is_post && is_html {
+            true => self.0.gate.sign_in(&visit, request).await,
+            false => self.respond_protected(visit, request).await,
         };
         if is_private {
             let private = HeaderValue::from_static("private");
@@ -215,6 +224,10 @@ impl PublicPages {
             "feed.atom" => send(now().feed(&self.0.public_url)),
             "logo" => logo(public),
             "live" => return live::stream(self, public, request.uri()),
+            _ if notice::number(path).is_some() => {
+                let found = notice::number(path).and_then(|it| now().notice(visit.mount, it));
+                send(found.as_deref())
+            }
             _ => {
                 let group = parameter(request.uri(), "group");
                 let badge = path.strip_prefix("badge/");

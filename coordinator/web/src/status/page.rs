@@ -4,7 +4,6 @@
 use std::sync::LazyLock;
 
 use askama::Template;
-use askama::filters::HtmlSafe;
 use axum::http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
 };
@@ -14,34 +13,41 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use sha2::{Digest, Sha256};
 use vigilmon_api::api::access::status_page::PublicPage;
-use vigilmon_api::texts::{Texts, minute, utc};
-use vigilmon_common::status_page::{
-    Post, PublicStatus, StatusPage, Text, notices, open_notice, parts,
-};
-use vigilmon_common::uptime::{Outage, Uptime};
+use vigilmon_api::texts::{Texts, utc};
+use vigilmon_common::status_page::notice::Notice;
+use vigilmon_common::status_page::{PostStatus, PublicStatus, StatusPage};
 
+use super::bar::date;
 use super::document::{CACHING, Document};
+use super::group::{Group, groups};
 use super::maintenance::{Announcement, announcements};
-use super::view::{DAYS, Entry, View};
+use super::notice::{self, NoticeView};
+use super::view::{Entry, View};
+use super::visit::Mount;
 
-/// The maximum number of outages listed per entry. The bar shows all of them.
-const OUTAGES_MAX: usize = 5;
 /// The maximum number of entries named below the headline.
 const NAMED_MAX: usize = 8;
-/// The maximum number of resolved notices. Older ones appear only in the feed.
+/// The maximum number of resolved notices. Older ones keep their own page, and appear in the feed.
 const PAST_MAX: usize = 10;
-/// The width of one day in the bar, including the gap. It must match the stylesheet.
-const DAY_WIDTH: usize = 8;
-const SPACE: usize = 2;
-const HEIGHT: f64 = 34.0;
-/// The minimum height of an outage, so that short ones are visible.
-const OUTAGE_MIN: f64 = 3.0;
 
-const STYLE: &str = include_str!("../../assets/status/page.css");
+static STYLE: LazyLock<String> =
+    LazyLock::new(|| compact(include_str!("../../assets/status/page.css")));
 static SCRIPT: LazyLock<String> = LazyLock::new(|| {
     let morph = include_str!("../../assets/morph.js").replace("export ", "");
-    format!("{morph}\n{}", include_str!("../../assets/status/page.js"))
+    let days = include_str!("../../assets/status/days.js");
+    let page = include_str!("../../assets/status/page.js");
+    compact(&[morph.as_str(), days, page].join("\n"))
 });
+
+/// Removes indentation and the lines that are comments, because every visit transfers the source.
+fn compact(source: &str) -> String {
+    let is_comment = |line: &str| {
+        let continues_block = line.starts_with("* ") && !line.starts_with("* {");
+        continues_block || ["//", "/*", "*/"].iter().any(|it| line.starts_with(it))
+    };
+    let lines = source.lines().map(str::trim);
+    Vec::from_iter(lines.filter(|line| !line.is_empty() && !is_comment(line))).join("\n")
+}
 
 #[derive(Template)]
 #[template(path = "status/page.html")]
@@ -49,8 +55,12 @@ struct Page<'a> {
     lang: &'static str,
     texts: &'static Texts,
     title: &'a str,
-    slug: &'a str,
+    /// The page's own URL, relative to any URL that serves it.
+    url: String,
     headline: &'a str,
+    /// The text of a link preview, which only a public page has.
+    description: String,
+    is_public: bool,
     status: &'static str,
     /// The names of the affected entries.
     affected_text: String,
@@ -62,54 +72,23 @@ struct Page<'a> {
     script: &'static str,
     /// The relative URL of the page by its ID, which survives a rename. Empty on a custom domain.
     permalink: String,
-    /// A digest of the logo, so that an open page loads a new one.
-    logo_version: Option<String>,
+    /// Its URL contains a digest, so that an open page loads a new logo.
+    logo: Option<String>,
+    website: Option<&'a str>,
     has_accent: bool,
     subscriptions: bool,
-    notice: Option<Vec<PostView<'a>>>,
+    /// On the page of one notice, it replaces the banner and the lists.
+    notice: Option<NoticeView<'a>>,
+    /// The link from there to the status page.
+    back: String,
+    open: Vec<NoticeView<'a>>,
     announcements: Vec<Announcement<'a>>,
     groups: Vec<Group<'a>>,
-    past: Vec<Vec<PostView<'a>>>,
-    width: usize,
-    bar: String,
-    days_ago: String,
+    past: Vec<NoticeView<'a>>,
+    today: String,
     now: String,
     now_text: String,
 }
-
-struct Group<'a> {
-    name: &'a str,
-    entries: Vec<EntryView<'a>>,
-}
-
-struct EntryView<'a> {
-    name: &'a str,
-    status: &'static str,
-    status_text: &'a str,
-    uptime: String,
-    bar: Bar,
-    heading: String,
-    outages: Vec<OutageView>,
-    more: String,
-}
-
-struct OutageView {
-    from: String,
-    from_text: String,
-    length: String,
-}
-
-#[derive(Template)]
-#[template(path = "status/post.html")]
-struct PostView<'a> {
-    status: &'static str,
-    at: String,
-    at_text: String,
-    parts: Vec<Text<'a>>,
-}
-
-/// The template escapes user input.
-impl HtmlSafe for PostView<'_> {}
 
 #[derive(Template)]
 #[template(path = "status/not_found.html")]
@@ -120,63 +99,87 @@ struct NotFound<'a> {
     back: Option<&'a str>,
 }
 
-/// The SVG paths of an entry's uptime bar. Adjacent days of the same type share a shape.
-#[derive(Debug, Default, Eq, PartialEq)]
-struct Bar {
-    /// Days with data.
-    known: String,
-    /// Days without data.
-    unknown: String,
-    /// The unobserved share of each day with data.
-    gaps: String,
-    /// The share of maintenance.
-    maintenance: String,
-    /// The share of downtime.
-    down: String,
-}
-
-pub(super) fn page(public: &PublicPage, view: &View, below: &str, mark: &str) -> Option<Document> {
+/// The status page, or the page of the notice `only`.
+pub(super) fn page(
+    public: &PublicPage,
+    view: &View,
+    mount: Mount,
+    mark: &str,
+    only: Option<&Notice<'_>>,
+) -> Option<Document> {
     let page = &public.page;
     let texts = Texts::of(page.language);
-    let open = open_notice(&public.posts);
-    let latest_status = open.and_then(<[Post]>::last).map(|post| post.status);
-    let resolved = notices(&public.posts)
-        .into_iter()
-        .skip(usize::from(open.is_some()));
+    let path = only.map_or_else(String::new, |it| notice::path(it.number));
+    let back = mount.page_link(&page.slug, &path);
+    let below = match (mount, only) {
+        (Mount::CustomDomain, None) => String::new(),
+        _ => format!("{}/", back.trim_end_matches('/')),
+    };
+    let (url, permalink) = match only {
+        Some(_) => (
+            format!("{below}{path}"),
+            format!("../../{}/{path}", page.id),
+        ),
+        None => (back.clone(), page.id.to_string()),
+    };
+    let notices = view.details.notices(&public.posts);
+    // With several open notices, the headline is that of the least advanced one.
+    let is_current = |status: &PostStatus| {
+        let mut open = notices.iter().filter(|it| it.is_open());
+        open.any(|it| it.latest().status == *status)
+    };
+    let state = texts.headline(view.measured, PostStatus::ALL.into_iter().find(is_current));
+    let listed = |is_open: bool, limit: usize| {
+        let matching = notices.iter().filter(|it| it.is_open() == is_open);
+        let views = matching.take(limit).map(|it| {
+            let link = format!("{below}{}", notice::path(it.number));
+            NoticeView::of(it, Some(link), texts)
+        });
+        Vec::from_iter(views)
+    };
+    let notice = only.map(|it| NoticeView::of(it, None, texts));
+    let affected_text = affected_text(view);
     let style = style(page);
     let text = Page {
         lang: page.language.as_str(),
         texts,
         title: &page.title,
-        slug: page.slug.as_str(),
-        headline: texts.headline(view.measured, latest_status),
+        url,
+        headline: notice.as_ref().map_or(state, |it| it.heading),
+        description: match only {
+            Some(it) => texts.post(it.latest().status).to_owned(),
+            None if affected_text.is_empty() => state.to_owned(),
+            None => format!("{state}{}{affected_text}", texts.colon),
+        },
+        is_public: page.password.is_none(),
         status: view.status.as_str(),
-        affected_text: affected_text(view),
+        affected_text,
         icon: icon(view.status),
-        below,
+        below: &below,
         mark,
         style: &style,
         script: &SCRIPT,
-        permalink: match below {
-            "" => String::new(),
-            _ => page.id.to_string(),
+        permalink: match mount {
+            Mount::Path => permalink,
+            Mount::CustomDomain => String::new(),
         },
-        logo_version: page
+        logo: page
             .logo
             .as_ref()
-            .map(|logo| URL_SAFE.encode(&Sha256::digest(&logo.bytes)[..6])),
+            .map(|logo| format!("{below}logo?v={}", short_digest(&logo.bytes))),
+        website: view.details.website(),
         has_accent: page.accent.is_some(),
         subscriptions: page.subscriptions,
-        notice: open.map(|notice| notice_view(notice, texts)),
+        notice,
+        back,
+        open: listed(true, usize::MAX),
         announcements: announcements(view, texts),
-        groups: groups(view, texts),
-        past: resolved
-            .take(PAST_MAX)
-            .map(|notice| notice_view(notice, texts))
-            .collect(),
-        width: DAYS as usize * DAY_WIDTH - SPACE,
-        bar: texts.bar(DAYS),
-        days_ago: texts.days_ago(DAYS),
+        groups: match only {
+            Some(_) => Vec::new(),
+            None => groups(view, texts),
+        },
+        past: listed(false, PAST_MAX),
+        today: date(view.now),
         now: view.now.to_rfc3339(),
         now_text: utc(view.now),
     };
@@ -203,10 +206,10 @@ pub(super) fn not_found(of: Option<(&StatusPage, &str)>) -> Response {
     let page = NotFound {
         lang: language.as_str(),
         texts: Texts::of(language),
-        style: STYLE,
+        style: STYLE.as_str(),
         back: of.map(|(_, back)| back),
     };
-    let style = hash(STYLE);
+    let style = hash(&STYLE);
     let policy = format!("default-src 'none'; style-src {style}; img-src data:");
     let policy = [(CONTENT_SECURITY_POLICY, policy)];
     let caching = [(CACHE_CONTROL, CACHING)];
@@ -235,10 +238,16 @@ fn affected_text(view: &View) -> String {
 }
 
 pub(super) fn style(page: &StatusPage) -> String {
-    let accent = page
-        .accent
-        .map(|accent| format!(":root{{--accent:{accent}}}"));
-    format!("{STYLE}{}", accent.unwrap_or_default())
+    let accent = page.accent.map(|accent| {
+        let text = accent.text_color();
+        format!(":root{{--accent:{accent};--on-accent:{text}}}")
+    });
+    format!("{}{}", *STYLE, accent.unwrap_or_default())
+}
+
+/// Eight characters that are valid in a URL and in an element's ID.
+pub(super) fn short_digest(bytes: &[u8]) -> String {
+    URL_SAFE.encode(&Sha256::digest(bytes)[..6])
 }
 
 pub(super) fn hash(text: &str) -> String {
@@ -262,168 +271,5 @@ pub(super) const fn colour(status: PublicStatus) -> &'static str {
         PublicStatus::Maintenance => "#2f5d8a",
         PublicStatus::Degraded => "#85600f",
         PublicStatus::Partial | PublicStatus::Down => "#b0332b",
-    }
-}
-
-fn notice_view<'a>(notice: &'a [Post], texts: &'static Texts) -> Vec<PostView<'a>> {
-    let newest_first = notice.iter().rev();
-    newest_first.map(|post| post_view(post, texts)).collect()
-}
-
-fn post_view<'a>(post: &'a Post, texts: &'static Texts) -> PostView<'a> {
-    PostView {
-        status: texts.post(post.status),
-        at: post.at.to_rfc3339(),
-        at_text: utc(post.at),
-        parts: parts(&post.text),
-    }
-}
-
-/// Groups the entries, in the order of each group's first appearance.
-fn groups<'a>(view: &'a View, texts: &'static Texts) -> Vec<Group<'a>> {
-    let mut groups: Vec<Group<'a>> = Vec::new();
-    for entry in &view.entries {
-        let shown = entry_view(entry, texts);
-        match groups.iter_mut().find(|group| group.name == entry.group) {
-            Some(group) => group.entries.push(shown),
-            None => groups.push(Group {
-                name: &entry.group,
-                entries: vec![shown],
-            }),
-        }
-    }
-    groups
-}
-
-fn entry_view<'a>(entry: &'a Entry, texts: &'static Texts) -> EntryView<'a> {
-    let outages = &entry.daily.outages;
-    let more = outages.len().saturating_sub(OUTAGES_MAX);
-    EntryView {
-        name: &entry.name,
-        status: entry.status.standing.status.as_str(),
-        status_text: texts.entry_status(&entry.status),
-        uptime: texts.uptime(&entry.daily.whole, DAYS),
-        bar: Bar::of(&entry.daily.days),
-        heading: texts.outages(outages.len()),
-        outages: outages
-            .iter()
-            .take(OUTAGES_MAX)
-            .map(|outage| outage_view(outage, texts))
-            .collect(),
-        more: match more {
-            0 => String::new(),
-            more => texts.more(more),
-        },
-    }
-}
-
-fn outage_view(outage: &Outage, texts: &Texts) -> OutageView {
-    let length = texts.span(outage.down);
-    OutageView {
-        from: minute(outage.from),
-        from_text: utc(outage.from),
-        length: match outage.to {
-            Some(_) => length,
-            None => format!("{length}, {}", texts.not_over),
-        },
-    }
-}
-
-impl Bar {
-    fn of(days: &[Uptime]) -> Self {
-        let mut bar = Self::default();
-        let mut runs: Vec<(bool, usize, usize)> = Vec::new();
-        for (index, day) in days.iter().enumerate() {
-            let known = day.observed + day.maintenance;
-            let is_known = !known.is_zero();
-            match runs.last_mut() {
-                Some((known, _, to)) if *known == is_known => *to = index,
-                _ => runs.push((is_known, index, index)),
-            }
-            if !is_known {
-                continue;
-            }
-            let span = day.span.length().as_secs_f64();
-            let x = index * DAY_WIDTH;
-            let width = DAY_WIDTH - SPACE;
-            let gap = (HEIGHT * (1.0 - known.as_secs_f64() / span)).round();
-            if gap > 0.0 {
-                bar.gaps
-                    .push_str(&format!("M{x} 0h{width}v{gap}h-{width}z"));
-            }
-            // Downtime is at the bottom, and maintenance directly above it.
-            let mut bottom = HEIGHT;
-            for (length, path) in [
-                (day.down, &mut bar.down),
-                (day.maintenance, &mut bar.maintenance),
-            ] {
-                if !length.is_zero() {
-                    let height = (HEIGHT * length.as_secs_f64() / span).round();
-                    let height = height.max(OUTAGE_MIN).min(bottom);
-                    path.push_str(&format!("M{x} {bottom}v-{height}h{width}v{height}z"));
-                    bottom -= height;
-                }
-            }
-        }
-        for (is_known, from, to) in runs {
-            let length = (to - from + 1) * DAY_WIDTH - SPACE;
-            let line = format!("M{} {}h{length}", from * DAY_WIDTH, HEIGHT / 2.0);
-            match is_known {
-                true => bar.known.push_str(&line),
-                false => bar.unknown.push_str(&line),
-            }
-        }
-        bar
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use vigilmon_common::time::Time;
-
-    use std::time::Duration;
-
-    use vigilmon_common::uptime::{DAY, Span};
-
-    use super::*;
-
-    fn day(observed: Duration, down: Duration) -> Uptime {
-        Uptime {
-            span: Span {
-                from: Time::EPOCH,
-                to: Time::EPOCH + DAY,
-            },
-            observed,
-            down,
-            maintenance: Duration::ZERO,
-            outages: usize::from(!down.is_zero()),
-        }
-    }
-
-    #[test]
-    fn a_day_is_red_in_proportion_to_its_downtime() {
-        let minutes = Duration::from_mins;
-        let days = [
-            day(Duration::ZERO, Duration::ZERO),
-            day(Duration::ZERO, Duration::ZERO),
-            day(DAY, Duration::ZERO),
-            day(DAY, minutes(2)),
-            day(DAY, DAY / 2),
-            day(DAY / 2, Duration::ZERO),
-            Uptime {
-                maintenance: DAY,
-                ..day(Duration::ZERO, Duration::ZERO)
-            },
-        ];
-        assert_eq!(
-            Bar::of(&days),
-            Bar {
-                unknown: "M0 17h14".to_owned(),
-                known: "M16 17h38".to_owned(),
-                gaps: "M40 0h6v17h-6z".to_owned(),
-                maintenance: "M48 34v-34h6v34z".to_owned(),
-                down: "M24 34v-3h6v3zM32 34v-17h6v17z".to_owned(),
-            }
-        );
     }
 }

@@ -15,9 +15,9 @@ use vigilmon_api::api::access::page_password::{Denial, PagePasswordAccess, SESSI
 use vigilmon_api::texts::Texts;
 use vigilmon_common::public_url::BasePath;
 
-use super::PATH_PREFIX;
 use super::simple_page::{Field, SimpleForm, SimplePage, form_value};
 use super::visit::{Mount, Visit};
+use super::{PATH_PREFIX, notice};
 use crate::pages::auth::cookie;
 
 const FIELD: &str = "password";
@@ -57,7 +57,8 @@ impl PasswordGate {
         };
         Some(match wants_challenge(visit, headers) {
             true => challenge(visit, denial),
-            false => form(visit, denial),
+            // The credentials may be those of a reverse proxy, and the visitor has typed nothing.
+            false => form(visit, denial, None),
         })
     }
 
@@ -68,12 +69,12 @@ impl PasswordGate {
         };
         let password = form_value(request, FIELD).await;
         let Some(password) = password.filter(|password| !password.is_empty()) else {
-            return form(visit, Some(Denial::WrongPassword));
+            return rejected_form(visit, Denial::WrongPassword);
         };
         let page = &visit.public.page;
         let session = match self.access.sign_in(page, visit.client, &password).await {
             Ok(session) => session,
-            Err(denial) => return form(visit, Some(denial)),
+            Err(denial) => return rejected_form(visit, denial),
         };
         // The request may have used the page's ID or omitted the path prefix. The redirect leads to
         // the path for which the cookie is valid.
@@ -87,7 +88,11 @@ impl PasswordGate {
             cookie_name(visit),
             SESSION_LIFETIME.as_secs()
         );
-        let headers = [(SET_COOKIE, cookie), (LOCATION, path)];
+        let location = match notice::number(&visit.path) {
+            Some(number) => format!("{}/{}", path.trim_end_matches('/'), notice::path(number)),
+            None => path,
+        };
+        let headers = [(SET_COOKIE, cookie), (LOCATION, location)];
         (StatusCode::SEE_OTHER, headers).into_response()
     }
 
@@ -149,14 +154,22 @@ fn challenge(visit: &Visit, denial: Option<Denial>) -> Response {
     (status, challenge, retry_after, text).into_response()
 }
 
-fn form(visit: &Visit, denial: Option<Denial>) -> Response {
+fn rejected_form(visit: &Visit, denial: Denial) -> Response {
     let texts = Texts::of(visit.public.page.language);
-    let error = denial.map(|denial| match denial {
+    let error = match denial {
         Denial::WrongPassword => texts.password_wrong.as_str(),
         Denial::Throttled(_) => texts.password_throttled.as_str(),
         Denial::Busy => texts.password_busy.as_str(),
-    });
-    let action = visit.page_link();
+    };
+    form(visit, Some(denial), Some(error))
+}
+
+fn form(visit: &Visit, denial: Option<Denial>, error: Option<&str>) -> Response {
+    let texts = Texts::of(visit.public.page.language);
+    let action = match notice::number(&visit.path) {
+        Some(number) => visit.link(&notice::path(number)),
+        None => visit.page_link(),
+    };
     let page = SimplePage {
         heading: &texts.private_heading,
         text: &texts.private_text,

@@ -53,6 +53,7 @@ struct Layout<'a> {
     /// Absent until the visitor of a private page has entered the password.
     title: Option<&'a str>,
     logo: Option<String>,
+    website: Option<&'a str>,
     has_accent: bool,
     page_link: String,
     content: &'a SimplePage<'a>,
@@ -68,6 +69,7 @@ impl SimplePage<'_> {
             style: &style,
             title: (!visit.is_locked).then_some(page.title.as_str()),
             logo: page.logo.as_ref().map(|_| visit.link("logo")),
+            website: visit.website.as_deref(),
             has_accent: page.accent.is_some(),
             page_link: visit.page_link(),
             content: self,

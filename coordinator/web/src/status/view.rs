@@ -1,9 +1,12 @@
 //! The language-independent data that a status page shows.
 
+use std::sync::Arc;
+
 use vigilmon_api::api::access::status_page::{PublicPage, StatusPageAccess};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::maintenance::PublicWindow;
-use vigilmon_common::status_page::{EntryStatus, PublicStatus, open_notice};
+use vigilmon_common::status_page::notice::PageDetails;
+use vigilmon_common::status_page::{EntryStatus, PublicStatus};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{DAY, Daily};
 
@@ -14,6 +17,7 @@ const COMPLETED_DAYS: u32 = 30;
 
 pub(super) struct View {
     pub(super) now: Time,
+    pub(super) details: Arc<PageDetails>,
     /// The combined status of the active entries, if there are any.
     pub(super) measured: Option<PublicStatus>,
     /// The overall status, which also reflects an open notice.
@@ -56,10 +60,12 @@ impl View {
         });
         let entries: Vec<Entry> = entries.collect();
         let all = Vec::from_iter(entries.iter().filter_map(|one| one.status.measured()));
+        let details = access.details(one);
         Self {
             now: access.clock().now(),
             measured: (!all.is_empty()).then(|| PublicStatus::of_all(&all, false)),
-            status: PublicStatus::of_all(&all, open_notice(&one.posts).is_some()),
+            status: PublicStatus::of_all(&all, details.has_open_notice(&one.posts)),
+            details,
             entries,
             windows,
             completed_windows: access.completed_windows(one, DAY * COMPLETED_DAYS),

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use vigilmon_api::api::access::status_page::PublicPage;
+use vigilmon_common::status_page::Slug;
 
 /// Where a page is served.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -12,6 +13,18 @@ pub(super) enum Mount {
     Path,
     /// At `/` of its custom domain.
     CustomDomain,
+}
+
+impl Mount {
+    /// The URL of a page, relative to that of `path` below it.
+    pub(super) fn page_link(self, slug: &Slug, path: &str) -> String {
+        let up = "../".repeat(path.matches('/').count());
+        match self {
+            Self::Path if path.is_empty() => slug.to_string(),
+            Self::Path => format!("{up}../{slug}"),
+            Self::CustomDomain => format!("{up}./"),
+        }
+    }
 }
 
 pub(super) struct Visit {
@@ -23,6 +36,8 @@ pub(super) struct Visit {
     pub(super) client: IpAddr,
     /// Whether the page is private and the request has not passed the password check.
     pub(super) is_locked: bool,
+    /// The target of the header's link. It is only looked up for the pages about subscriptions.
+    pub(super) website: Option<String>,
 }
 
 impl Visit {
@@ -33,6 +48,7 @@ impl Visit {
             mount,
             path: path.to_owned(),
             client,
+            website: None,
         }
     }
 
@@ -42,13 +58,7 @@ impl Visit {
 
     /// The URL of the page, relative to the requested one.
     pub(super) fn page_link(&self) -> String {
-        let up = "../".repeat(self.path.matches('/').count());
-        let slug = &self.public.page.slug;
-        match self.mount {
-            Mount::Path if self.path.is_empty() => slug.to_string(),
-            Mount::Path => format!("{up}../{slug}"),
-            Mount::CustomDomain => format!("{up}./"),
-        }
+        self.mount.page_link(&self.public.page.slug, &self.path)
     }
 
     /// The URL of a path below the page, relative to the requested one.

@@ -11,7 +11,7 @@
 <title>{{ item.title }}</title>
 <published>{{ item.at.to_rfc3339() }}</published>
 <updated>{{ item.at.to_rfc3339() }}</updated>
-<link href="{{ url }}"/>
+<link href="{% if let Some(link) = item.link %}{{ link }}{% else %}{{ url }}{% endif %}"/>
 <content type="text">{{ item.text }}</content>
 </entry>
 {% endfor %}</feed>

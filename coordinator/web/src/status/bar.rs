@@ -1,0 +1,201 @@
+//! The daily uptime bar of an entry. Days that were simply up add no markup of their own.
+
+use std::time::Duration;
+
+use askama::Template;
+use askama::filters::HtmlSafe;
+use vigilmon_api::texts::{Texts, utc};
+use vigilmon_common::time::Time;
+use vigilmon_common::uptime::Uptime;
+
+/// The width of one day, including the gap. These sizes must match `page.css` and `days.js`.
+const DAY_WIDTH: usize = 8;
+const SPACE: usize = 2;
+const HEIGHT: f64 = 36.0;
+/// The height of a day without downtime. The others are taller, so that they stand out without color.
+const DAY_HEIGHT: f64 = 25.0;
+/// The minimum height of maintenance, so that short windows are visible.
+const MAINTENANCE_MIN: f64 = 6.0;
+/// Less downtime in a day has a milder color.
+const BRIEF_MAX: Duration = Duration::from_mins(15);
+
+/// The SVG paths of a bar. Adjacent days of the same type share a shape.
+#[derive(Debug, Default, Eq, PartialEq, Template)]
+#[template(path = "status/bar.html")]
+pub(super) struct Bar {
+    width: usize,
+    /// Days with data.
+    known: String,
+    /// Days without data.
+    unknown: String,
+    /// The unobserved share of each day with data.
+    gaps: String,
+    /// The share of maintenance.
+    maintenance: String,
+    /// Days with less downtime than [`BRIEF_MAX`].
+    brief: String,
+    /// Days with more.
+    down: String,
+    notes: Vec<Note>,
+}
+
+/// The template escapes all text.
+impl HtmlSafe for Bar {}
+
+/// The tooltip of a day, or of adjacent days without data.
+#[derive(Debug, Eq, PartialEq)]
+struct Note {
+    x: usize,
+    width: usize,
+    is_down: bool,
+    /// The date, followed by one line per fact.
+    text: String,
+}
+
+impl Bar {
+    pub(super) fn of(days: &[Uptime], now: Time, texts: &Texts) -> Self {
+        let width = |days: usize| (days * DAY_WIDTH).saturating_sub(SPACE);
+        let has_data = |day: &Uptime| !(day.observed + day.maintenance).is_zero();
+        let mut bar = Self {
+            width: width(days.len()),
+            ..Self::default()
+        };
+        let mut x = 0;
+        for run in days.chunk_by(|a, b| has_data(a) == has_data(b)) {
+            let line = format!("M{x} {}h{}", HEIGHT - DAY_HEIGHT / 2.0, width(run.len()));
+            if run.iter().any(has_data) {
+                bar.known.push_str(&line);
+                for (index, day) in run.iter().enumerate() {
+                    bar.add_day(x + index * DAY_WIDTH, day, now, texts);
+                }
+            } else {
+                bar.unknown.push_str(&line);
+                let ends = run.first().into_iter().chain(run[1..].last());
+                let dates: Vec<String> = ends.map(|day| date(day.span.from)).collect();
+                bar.notes.push(Note {
+                    x,
+                    width: run.len() * DAY_WIDTH,
+                    is_down: false,
+                    text: format!("{}\n{}", dates.join(" – "), texts.day_unknown),
+                });
+            }
+            x += run.len() * DAY_WIDTH;
+        }
+        bar
+    }
+
+    fn add_day(&mut self, x: usize, day: &Uptime, now: Time, texts: &Texts) {
+        let known = day.observed + day.maintenance;
+        // The rest of today is not missing data.
+        let elapsed = day.span.to.min(now).since(day.span.from).max(known);
+        let missing = elapsed.saturating_sub(known);
+        let height = |part: Duration| (DAY_HEIGHT * part.div_duration_f64(elapsed)).round();
+        let block = |top: f64, height: f64| {
+            let width = DAY_WIDTH - SPACE;
+            format!("M{x} {top}h{width}v{height}h-{width}z")
+        };
+        let is_down = !day.down.is_zero();
+        let (has_gap, has_maintenance) = (height(missing) > 0.0, !day.maintenance.is_zero());
+        if !(is_down || has_gap || has_maintenance) {
+            return;
+        }
+        let mut lines = vec![date(day.span.from)];
+        if is_down {
+            let path = match day.down < BRIEF_MAX {
+                true => &mut self.brief,
+                false => &mut self.down,
+            };
+            path.push_str(&block(0.0, HEIGHT));
+            lines.push(texts.day_down(day.down));
+        } else if !day.observed.is_zero() {
+            lines.push(texts.day_up.clone());
+        }
+        if has_maintenance {
+            let height = height(day.maintenance).max(MAINTENANCE_MIN);
+            self.maintenance.push_str(&block(HEIGHT - height, height));
+            lines.push(texts.maintenance_total(day.maintenance));
+        }
+        if has_gap {
+            let gap = block(HEIGHT - DAY_HEIGHT, height(missing));
+            self.gaps.push_str(&gap);
+            lines.push(texts.day_missing(missing));
+        }
+        self.notes.push(Note {
+            x,
+            width: DAY_WIDTH,
+            is_down,
+            text: lines.join("\n"),
+        });
+    }
+}
+
+/// The UTC date, such as `2026-01-31`.
+pub(super) fn date(time: Time) -> String {
+    utc(time).chars().take(10).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use vigilmon_common::status_page::Language;
+    use vigilmon_common::uptime::{DAY, Span};
+
+    use super::*;
+
+    #[test]
+    fn only_days_that_were_not_simply_up_have_a_shape_and_a_note() {
+        let (zero, minutes) = (Duration::ZERO, Duration::from_mins);
+        let days = [
+            (zero, zero, zero),
+            (zero, zero, zero),
+            (DAY, zero, zero),
+            (DAY, minutes(2), zero),
+            (DAY, DAY / 2, zero),
+            (DAY * 4 / 5, zero, zero),
+            (zero, zero, DAY),
+            // Today, so far.
+            (DAY / 4, zero, zero),
+        ];
+        let days = days.into_iter().zip(0_u32..);
+        let days = days.map(|((observed, down, maintenance), index)| Uptime {
+            span: Span {
+                from: Time::EPOCH + DAY * index,
+                to: Time::EPOCH + DAY * (index + 1),
+            },
+            observed,
+            down,
+            maintenance,
+            outages: usize::from(!down.is_zero()),
+        });
+        let now = Time::EPOCH + DAY * 7 + DAY / 4;
+        let note = |x, width, is_down, text: &str| Note {
+            x,
+            width,
+            is_down,
+            text: text.to_owned(),
+        };
+        assert_eq!(
+            Bar::of(&Vec::from_iter(days), now, Texts::of(Language::English)),
+            Bar {
+                width: 62,
+                unknown: "M0 23.5h14".to_owned(),
+                known: "M16 23.5h46".to_owned(),
+                gaps: "M40 11h6v5h-6z".to_owned(),
+                maintenance: "M48 11h6v25h-6z".to_owned(),
+                brief: "M24 0h6v36h-6z".to_owned(),
+                down: "M32 0h6v36h-6z".to_owned(),
+                notes: vec![
+                    note(0, 16, false, "1970-01-01 – 1970-01-02\nNo data"),
+                    note(24, 8, true, "1970-01-04\nDown for 2 min"),
+                    note(32, 8, true, "1970-01-05\nDown for 12 h"),
+                    note(
+                        40,
+                        8,
+                        false,
+                        "1970-01-06\nNo downtime\nNo data for 4 h 48 min"
+                    ),
+                    note(48, 8, false, "1970-01-07\n1 d of maintenance"),
+                ],
+            }
+        );
+    }
+}

@@ -1,0 +1,68 @@
+//! A notice as a timeline of its posts, and the path of its own page.
+
+use askama::Template;
+use askama::filters::HtmlSafe;
+use vigilmon_api::texts::{Texts, utc};
+use vigilmon_common::status_page::notice::Notice;
+use vigilmon_common::status_page::{PublicStatus, Text, parts};
+
+const PATH_PREFIX: &str = "notices/";
+
+#[derive(Template)]
+#[template(path = "status/notice.html")]
+pub(super) struct NoticeView<'a> {
+    number: u64,
+    pub(super) heading: &'a str,
+    state: &'static str,
+    /// Absent on the notice's own page.
+    link: Option<String>,
+    /// Newest first.
+    posts: Vec<PostView<'a>>,
+}
+
+/// The template escapes user input.
+impl HtmlSafe for NoticeView<'_> {}
+
+#[derive(Template)]
+#[template(path = "status/post.html")]
+struct PostView<'a> {
+    status: &'static str,
+    at: String,
+    at_text: String,
+    parts: Vec<Text<'a>>,
+}
+
+/// The template escapes user input.
+impl HtmlSafe for PostView<'_> {}
+
+impl<'a> NoticeView<'a> {
+    pub(super) fn of(notice: &Notice<'a>, link: Option<String>, texts: &'static Texts) -> Self {
+        let posts = notice.posts.iter().rev().map(|&post| PostView {
+            status: texts.post(post.status),
+            at: post.at.to_rfc3339(),
+            at_text: utc(post.at),
+            parts: parts(&post.text),
+        });
+        let state = match notice.is_open() {
+            true => PublicStatus::Degraded,
+            false => PublicStatus::Up,
+        };
+        Self {
+            number: notice.number,
+            heading: notice.title.unwrap_or(texts.notice.as_str()),
+            state: state.as_str(),
+            link,
+            posts: posts.collect(),
+        }
+    }
+}
+
+/// The path of a notice, relative to its status page.
+pub(super) fn path(number: u64) -> String {
+    format!("{PATH_PREFIX}{number}")
+}
+
+/// The inverse of [`path`].
+pub(super) fn number(path: &str) -> Option<u64> {
+    path.strip_prefix(PATH_PREFIX)?.parse().ok()
+}
