@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use url::Url;
+use vigilmon_model::annotations::check_link;
 use vigilmon_model::id::{MonitorId, ProjectId, StatusPageId};
 use vigilmon_model::name::{Name, composed};
 use vigilmon_model::problem::{Problem, Problems};
@@ -47,6 +48,9 @@ pub struct StatusPageDraft {
     /// How long an outage must last before subscribers are notified.
     pub notify_after: Option<Duration>,
     pub password: Option<PasswordHash>,
+    /// The URL that the logo and title link to. `None` keeps the stored one, and an empty string
+    /// removes it.
+    pub website: Option<String>,
 }
 
 /// The parts of an entry, `[GROUP/]NAME[=PUBLIC NAME]`.
@@ -103,6 +107,10 @@ impl StatusPageDraft {
         let language = non_empty(&self.language).map(str::parse::<Language>);
         let language = ok_or_record("language", language, "", &mut problems);
         let host = self.host(public_url.as_ref(), &mut problems);
+        if let Some(website) = self.website.as_deref().and_then(non_empty) {
+            let example = "use a URL such as https://www.example.com";
+            check_link("website", website, example, &mut problems);
+        }
         let notify_after = self.notify_after.unwrap_or(NOTIFY_AFTER_DEFAULT);
         if notify_after > NOTIFY_AFTER_MAX {
             let message = format!("{} is too long", duration::format(notify_after));
@@ -132,6 +140,15 @@ impl StatusPageDraft {
             version: 0,
             project: ProjectId::DEFAULT,
         })
+    }
+
+    /// The website to save in place of `stored`, or `None` if it does not change. Valid only if
+    /// [`Self::check`] passed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn changed_website(&self, stored: &str) -> Option<String> {
+        let website = self.website.as_deref()?.trim();
+        (website != stored).then(|| website.to_owned())
     }
 
     fn slug(&self, public_url: Option<&Url>, problems: &mut Problems) -> Option<Slug> {

@@ -29,6 +29,8 @@ pub use appearance::{Accent, LOGO_MAX, Language, Logo, LogoKind};
 pub use draft::{ENTRIES_MAX, EntryParts, Known, StatusPageDraft, host_taken};
 pub use links::{Text, parts};
 pub use password::{Digest, PasswordHash, VerifiedReaders, parse_password};
+#[doc(hidden)]
+pub use post::post_text;
 pub(crate) use post::public_text;
 pub use post::{POSTS_MAX, Post, PostStatus, TEXT_MAX, notices, open_notice, text};
 #[doc(hidden)]

@@ -1,9 +1,10 @@
 //! Posts: the updates that an operator publishes on a status page.
 //!
-//! Consecutive posts up to a `resolved` one form a notice. While a notice is open, the page is
-//! never shown as operational.
+//! The released functions here group posts as if none had a title. [`super::notice`] has the rules
+//! that pages follow.
 
 use vigilmon_model::name::composed;
+use vigilmon_model::problem::Problems;
 use vigilmon_model::time::Time;
 
 /// The number of posts kept per page. Older ones are deleted.
@@ -80,6 +81,15 @@ fn is_end(post: &Post) -> bool {
 /// The text is empty, too long or contains a control character.
 pub fn text(input: &str) -> Result<String, String> {
     public_text(input, TEXT_MAX)
+}
+
+/// Like [`text`], but adds an invalid text to `problems` and returns an empty one.
+#[doc(hidden)]
+pub fn post_text(input: &str, problems: &mut Problems) -> String {
+    text(input).unwrap_or_else(|cause| {
+        problems.add("text", cause, "enter a message of at most 4,000 characters");
+        String::new()
+    })
 }
 
 /// Like [`text`], with a limit of `max` characters.

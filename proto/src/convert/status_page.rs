@@ -12,10 +12,11 @@ use super::{duration, timestamp};
 use crate::v1;
 
 impl v1::StatusPage {
-    /// Replaces unset subscription settings with their defaults, because an unset one keeps the stored
-    /// value. For callers that specify the complete settings.
+    /// Replaces an unset website and unset subscription settings with their defaults, because an unset
+    /// one keeps the stored value. For callers that specify the complete settings.
     #[must_use]
     pub fn with_explicit_subscriptions(mut self) -> Self {
+        self.website.get_or_insert_default();
         self.subscriptions.get_or_insert_default();
         self.notify_after
             .get_or_insert(duration(NOTIFY_AFTER_DEFAULT));
@@ -43,6 +44,7 @@ pub fn updated(
         "password",
         "subscriptions",
         "notify_after",
+        "website",
     ];
     let mut merged = super::mask::merge_flat(
         ("vigilmon.v1.StatusPage", FIELDS),
@@ -83,11 +85,12 @@ pub fn draft_from_wire(wire: v1::StatusPage, problems: &mut Problems) -> StatusP
         subscriptions: wire.subscriptions.unwrap_or_default(),
         notify_after: optional_span("notify_after", wire.notify_after.as_ref(), problems),
         password: None,
+        website: wire.website,
     }
 }
 
 /// A page for a response, with the current names of its monitors and heartbeats. The caller fills
-/// in the URL and posts.
+/// in the URL, website and posts.
 #[must_use]
 pub fn status_page_to_wire(
     page: &StatusPage,
@@ -120,6 +123,7 @@ pub fn status_page_to_wire(
         url: String::new(),
         posts: Vec::new(),
         mailings: None,
+        website: None,
     }
 }
 
@@ -135,6 +139,7 @@ fn entry_text(entry: &PageEntry, name: &Name) -> String {
     text
 }
 
+/// A post without the fields that describe its notice.
 #[must_use]
 pub fn post_to_wire(post: &Post) -> v1::StatusPagePost {
     v1::StatusPagePost {
@@ -142,6 +147,7 @@ pub fn post_to_wire(post: &Post) -> v1::StatusPagePost {
         create_time: Some(timestamp(post.at)),
         status: v1::PostStatus::from(post.status).into(),
         text: post.text.clone(),
+        ..Default::default()
     }
 }
 

@@ -27,6 +27,8 @@ pub static STATUS_PAGE: Table<v1::StatusPage> = Table {
             .flag("--logo <FILE>"),
         key("accent", Text(page!(accent)), "Header color as '#RRGGBB', dark enough for white text")
             .flag("--accent <#RRGGBB>"),
+        key("website", Text(page!(website)), "HTTP or HTTPS URL that the logo and title link to")
+            .flag("--website <URL>"),
         key("language", Word(&LANGUAGES, page!(language)), "Language of the built-in text: en, de, fr, es or zh")
             .default(|_| "en")
             .flag("--language <CODE>"),

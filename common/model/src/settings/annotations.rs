@@ -105,8 +105,20 @@ fn check_description(text: &str, problems: &mut Problems) -> Option<String> {
 }
 
 fn check_runbook_url(text: &str, problems: &mut Problems) -> Option<String> {
-    const FIELD: &str = "runbook_url";
-    if report_length(FIELD, text, RUNBOOK_URL_MAX, problems) {
+    let example = "use a URL such as https://wiki.example.com/runbooks/api";
+    check_link("runbook_url", text, example, problems)
+}
+
+/// Validates a URL that is shown to others as a link. `example` is the remedy for text that is not a
+/// URL. An invalid value is added to `problems`.
+#[doc(hidden)]
+pub fn check_link(
+    field: &str,
+    text: &str,
+    example: &str,
+    problems: &mut Problems,
+) -> Option<String> {
+    if report_length(field, text, RUNBOOK_URL_MAX, problems) {
         return None;
     }
     // `Url` also accepts `https:host` and `https:///host`, which other parsers read differently.
@@ -115,13 +127,10 @@ fn check_runbook_url(text: &str, problems: &mut Problems) -> Option<String> {
             && !rest.starts_with(['/', '\\'])
     });
     let (fault, remedy) = match Url::parse(text).ok().filter(|_| is_absolute) {
-        None => (
-            "is not an absolute HTTP or HTTPS URL",
-            "use a URL such as https://wiki.example.com/runbooks/api",
-        ),
+        None => ("is not an absolute HTTP or HTTPS URL", example),
         Some(url) if !url.username().is_empty() || url.password().is_some() => (
             "contains credentials",
-            "remove the user name and password, because notifications include this URL",
+            "remove the user name and password, because others can read this URL",
         ),
         Some(_) if text.contains(|c: char| c.is_whitespace() || c.is_control()) => (
             "contains whitespace or a control character",
@@ -134,7 +143,7 @@ fn check_runbook_url(text: &str, problems: &mut Problems) -> Option<String> {
         true => format!("the value {fault}"),
         false => format!("`{}` {fault}", cut(text)),
     };
-    problems.add(FIELD, message, remedy);
+    problems.add(field, message, remedy);
     None
 }
 

@@ -1,14 +1,17 @@
 //! The API methods for status pages and their posts.
 
 use vigilmon_common::problem::Problems;
-use vigilmon_common::status_page::{self, Known, PostStatus, StatusPage, StatusPageDraft};
+use vigilmon_common::status_page::notice::{self, Notice};
+use vigilmon_common::status_page::{self, Known, Post, PostStatus, StatusPage, StatusPageDraft};
 use vigilmon_proto::convert::status_page::{
     post_status, post_to_wire, status_page_to_wire, updated,
 };
 use vigilmon_proto::v1;
 
 use super::status_page_draft::SubmittedPage;
-use super::{ApiError, Editor, Object, Result, Viewer, error, etag, mailing, names, page, trust};
+use super::{
+    ApiError, Editor, Object, PublicPage, Result, Viewer, error, etag, mailing, names, page, trust,
+};
 
 /// The maximum number of attempts of an update without an etag that conflicts with concurrent
 /// edits.
@@ -35,7 +38,7 @@ pub(crate) async fn list(
 pub(crate) async fn get(ctx: &Viewer, request: v1::GetStatusPageRequest) -> Result<v1::StatusPage> {
     let stored = ctx.status_page(&request.r#ref)?;
     Ok(v1::StatusPage {
-        posts: stored.posts.iter().rev().map(post_to_wire).collect(),
+        posts: posts_to_wire(ctx, &stored),
         mailings: mailing::queue(ctx, stored.page.id),
         ..to_wire(ctx, &stored.page)
     })
@@ -92,15 +95,26 @@ pub async fn create_post(
     ctx: &Editor,
     request: v1::CreatePostRequest,
 ) -> Result<v1::StatusPagePost> {
-    let (status, text) = new_post(request.post)?;
-    Ok(post_to_wire(&ctx.post(&request.r#ref, status, text).await?))
+    let (status, post) = new_post(request.post)?;
+    let reference = &request.r#ref;
+    let post = ctx
+        .post_titled(reference, status, post.title, post.text)
+        .await?;
+    let warning = ctx.status_page(reference).ok().and_then(|public| {
+        let details = ctx.directory().page_details(public.page.id);
+        details.warning(&public.posts, post.number)
+    });
+    Ok(v1::StatusPagePost {
+        warning: warning.unwrap_or_default(),
+        ..saved_post(ctx, reference, &post)
+    })
 }
 
 pub(crate) async fn validate_post(_: &Editor, request: v1::CreatePostRequest) -> Result<()> {
     new_post(request.post).map(drop)
 }
 
-fn new_post(post: Option<v1::StatusPagePost>) -> Result<(PostStatus, String)> {
+fn new_post(post: Option<v1::StatusPagePost>) -> Result<(PostStatus, v1::StatusPagePost)> {
     let post = error::required(post, "post")?;
     let mut problems = Problems::none();
     let status = post_status(post.status);
@@ -108,10 +122,55 @@ fn new_post(post: Option<v1::StatusPagePost>) -> Result<(PostStatus, String)> {
         let remedy = "use investigating, identified, monitoring or resolved";
         problems.add("status", "is missing or invalid", remedy);
     }
-    let text = status_page::text(&post.text).map_err(|cause| {
-        problems.add("text", cause, "enter a message of at most 4,000 characters")
+    status_page::post_text(&post.text, &mut problems);
+    notice::title(&post.title, &mut problems);
+    match status {
+        Some(status) if problems.is_empty() => Ok((status, post)),
+        _ => Err(problems.into()),
+    }
+}
+
+pub async fn update_post(
+    ctx: &Editor,
+    request: v1::UpdatePostRequest,
+) -> Result<v1::StatusPagePost> {
+    let post = ctx
+        .update_post(&request.r#ref, request.number, request.text)
+        .await?;
+    Ok(saved_post(ctx, &request.r#ref, &post))
+}
+
+/// A post with the fields of its notice, unless it was deleted in the meantime.
+fn saved_post(ctx: &Viewer, reference: &str, post: &Post) -> v1::StatusPagePost {
+    let in_notice = ctx.status_page(reference).ok().and_then(|public| {
+        let details = ctx.directory().page_details(public.page.id);
+        let notice = details.notice(&public.posts, post.number)?;
+        let page_url = public.page.url(ctx.public_url());
+        Some(notice_post(&notice, post, &page_url))
     });
-    status.zip(text.ok()).ok_or_else(|| problems.into())
+    in_notice.unwrap_or_else(|| post_to_wire(post))
+}
+
+/// The posts of a page, newest first.
+fn posts_to_wire(ctx: &Viewer, public: &PublicPage) -> Vec<v1::StatusPagePost> {
+    let details = ctx.directory().page_details(public.page.id);
+    let page_url = public.page.url(ctx.public_url());
+    let mut posts = Vec::new();
+    for notice in details.notices(&public.posts) {
+        let of_notice = notice.posts.iter();
+        posts.extend(of_notice.map(|post| notice_post(&notice, post, &page_url)));
+    }
+    posts.sort_by_key(|post| std::cmp::Reverse(post.number));
+    posts
+}
+
+fn notice_post(notice: &Notice<'_>, post: &Post, page_url: &str) -> v1::StatusPagePost {
+    v1::StatusPagePost {
+        title: notice.title.unwrap_or_default().to_owned(),
+        url: notice.url(page_url),
+        notice_open: notice.is_open(),
+        ..post_to_wire(post)
+    }
 }
 
 pub async fn delete_post(
@@ -126,6 +185,7 @@ pub fn to_wire(ctx: &Viewer, page: &StatusPage) -> v1::StatusPage {
     let directory = ctx.directory();
     v1::StatusPage {
         url: page.url(ctx.public_url()),
+        website: Some(directory.page_details(page.id).website.clone()),
         ..status_page_to_wire(page, ctx.project(), &|id| directory.watched_name(id))
     }
 }

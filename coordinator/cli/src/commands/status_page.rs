@@ -37,7 +37,11 @@ pub(crate) enum StatusPageCommand {
     Edit(EditArgs),
     /// Remove a status page with its posts and subscribers
     Remove(Named),
-    /// Post a notice or an update on a status page, or remove a post
+    /// Post a notice or an update on a status page, or edit or remove a post
+    #[command(after_help = "Examples:\n  \
+        vigilmon status-page post acme --title 'Slow orders' \\\n    \
+        --status investigating --text 'Orders take several minutes.'\n  \
+        vigilmon status-page post acme --edit 1 --text 'Orders take a minute.'")]
     Post(post::PostArgs),
     /// List the email subscribers of a status page, or remove one
     #[command(after_help = "Examples:\n  \

@@ -208,10 +208,12 @@ async fn a_client_that_does_not_know_the_newer_settings_keeps_them() {
             page.password,
             page.subscriptions,
             page.notify_after.map(|it| it.seconds),
+            page.website,
         )
     };
     let private = v1::StatusPage {
         password: Some("canary".to_owned()),
+        website: Some(" https://example.com ".to_owned()),
         subscriptions: Some(true),
         notify_after: Some(prost_types::Duration::default()),
         ..page("acme", &["api"])
@@ -222,12 +224,18 @@ async fn a_client_that_does_not_know_the_newer_settings_keeps_them() {
         .unwrap();
 
     let replaced = pages.update_status_page(update_request(page("", &["shop"]), &[]));
-    let kept = (Some("…".to_owned()), Some(true), Some(0));
+    let website = Some("https://example.com".to_owned());
+    let kept = (Some("…".to_owned()), Some(true), Some(0), website);
     assert_eq!(settings(replaced.await.unwrap().into_inner()), kept);
 
-    let mask = ["password", "subscriptions", "notify_after"];
+    let mask = ["password", "subscriptions", "notify_after", "website"];
     let reset = pages.update_status_page(update_request(page("", &[]), &mask));
-    let defaults = (Some(String::new()), Some(false), Some(300));
+    let defaults = (
+        Some(String::new()),
+        Some(false),
+        Some(300),
+        Some(String::new()),
+    );
     assert_eq!(settings(reset.await.unwrap().into_inner()), defaults);
     fixture.stop().await;
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use vigilmon_common::id::{MonitorId, StatusPageId};
+use vigilmon_common::status_page::notice::{PageDetails, PostDetails};
 use vigilmon_common::status_page::{
     Accent, Logo, NOTIFY_AFTER_DEFAULT, PageEntry, PasswordHash, Post, PostStatus, Slug, StatusPage,
 };
@@ -81,6 +82,37 @@ impl Stored for StatusPage {
                 .map_or(NOTIFY_AFTER_DEFAULT, Duration::from_millis),
             password: m.password_hash.map(PasswordHash::new),
         })
+    }
+}
+
+impl Stored for (StatusPageId, PageDetails) {
+    type Message = pb::PageDetails;
+    const NAME: &'static str = "status page details";
+
+    fn to_message(&self) -> pb::PageDetails {
+        let (page, details) = self;
+        let post = |(number, post): (&u64, &PostDetails)| pb::PostDetails {
+            number: *number,
+            notice: post.notice,
+            title: post.title.clone(),
+        };
+        pb::PageDetails {
+            page: raw(page.as_bytes()),
+            website: details.website.clone(),
+            posts: details.posts.iter().map(post).collect(),
+        }
+    }
+
+    fn from_message(m: pb::PageDetails) -> Result<Self, Invalid> {
+        let post = |m: pb::PostDetails| {
+            let (notice, title) = (m.notice, m.title);
+            (m.number, PostDetails { notice, title })
+        };
+        let details = PageDetails {
+            website: m.website,
+            posts: m.posts.into_iter().map(post).collect(),
+        };
+        Ok((id(&m.page, StatusPageId::from_bytes)?, details))
     }
 }
 

@@ -99,6 +99,7 @@ fn a_page_is_created_edited_and_removed_with_flags() {
         "accent": "#1f5f8b",
         "language": "de",
         "host": null,
+        "website": null,
         "password_protected": false,
         "subscriptions": false,
         "notify_after_seconds": 300,
@@ -223,6 +224,98 @@ fn posts_are_read_from_arguments_files_and_standard_input() {
 }
 
 #[test]
+fn titled_notices_and_the_website_survive_edits_and_a_restart() {
+    let (mut up, cli, _site) = start();
+    let run = |cli: &Cli, line: &str| {
+        let words: Vec<&str> = line.split(' ').collect();
+        cli.run(&[&["status-page"][..], &words[..]].concat())
+    };
+    for (line, code, message) in [
+        (
+            "add acme --title Acme --monitors api --website javascript:x",
+            1,
+            "--website: ",
+        ),
+        (
+            "add acme --title Acme --monitors api --website https://u:p@a.test",
+            1,
+            "credentials",
+        ),
+        (
+            "add acme --title Acme --monitors api --website https://a.test",
+            0,
+            "",
+        ),
+        (
+            "post acme --title Orders --status identified --text Down",
+            0,
+            "--title=Orders",
+        ),
+        (
+            "post acme --title Search --status identified --text Slwo",
+            0,
+            "",
+        ),
+        (
+            "post acme --title Ordrs --status resolved --text Up",
+            1,
+            "`Search`, `Orders`",
+        ),
+        (
+            "post acme --title ORDERS --status resolved --text Up",
+            0,
+            "",
+        ),
+        (
+            "post acme --status resolved --text Up",
+            0,
+            "still open: `Search`",
+        ),
+        ("post acme --edit 2 --text Slow", 0, ""),
+        ("post acme --edit 9 --text Slow", 3, "`9`"),
+        ("post acme --remove 1", 0, ""),
+        ("edit acme --title Shop", 0, ""),
+    ] {
+        let output = run(&cli, line);
+        assert_eq!(output.code, code, "{line}: {output:#?}");
+        assert!(output.err.contains(message), "{line}: {output:#?}");
+    }
+    assert_eq!(portable_fields(&cli, "acme")["website"], "https://a.test");
+    let apply = |cli: &Cli, up: &Up, keys: &str| {
+        let file = format!("status_pages: [{{name: acme, title: Shop, monitors: [api]{keys}}}]");
+        fs::write(up.folder().join("page.yaml"), file).unwrap();
+        cli.ok(&["apply", "-f", "page.yaml"])
+    };
+    let applied = apply(&cli, &up, ", website: 'https://b.test'");
+    assert!(applied.contains("website https://a.test"), "{applied}");
+
+    up.start_again(&Options::new().args(&["--regions", "us-east"]));
+    let cli = up.cli();
+    let page = portable_fields(&cli, "acme");
+    assert_eq!(page["website"], "https://b.test");
+    let summary = |post: &Value| {
+        let (_, path) = post["url"].as_str().unwrap().split_once("/acme/").unwrap();
+        json!([post["title"], post["text"], post["notice_open"], path])
+    };
+    let posts: Vec<_> = page["posts"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(summary)
+        .collect();
+    let expected = [
+        json!([null, "Up", false, "notices/4"]),
+        json!(["Orders", "Up", false, "notices/1"]),
+        json!(["Search", "Slow", true, "notices/2"]),
+    ];
+    assert_eq!(posts, expected);
+    let shown = run(&cli, "show acme").out;
+    assert!(shown.contains("  Open notices  Search\n"), "{shown}");
+    apply(&cli, &up, "");
+    assert_eq!(portable_fields(&cli, "acme")["website"], Value::Null);
+}
+
+#[test]
 fn a_page_in_a_file_is_applied_exported_and_the_same_on_another_coordinator() {
     let (up, cli, _site) = start();
     fs::create_dir(up.folder().join("conf")).unwrap();
@@ -236,6 +329,7 @@ fn a_page_in_a_file_is_applied_exported_and_the_same_on_another_coordinator() {
     accent: \"#1f5f8b\"
     language: fr
     host: status.example.com
+    website: https://example.com/about
 ";
     write(
         &page
@@ -304,6 +398,8 @@ fn a_backup_restores_pages_with_their_posts() {
             "status-page",
             "post",
             "acme",
+            "--title",
+            "Orders",
             "--status",
             status,
             "--text",
@@ -322,6 +418,11 @@ fn a_backup_restores_pages_with_their_posts() {
     let mut after = restored.cli().json(&["status-page", "show", "acme"]);
     assert_eq!(after["url"], restored.url("/status/acme"));
     after["url"] = before["url"].clone();
+    for index in 0..2 {
+        let url = &mut after["posts"][index]["url"];
+        assert_eq!(*url, restored.url("/status/acme/notices/1"));
+        *url = before["posts"][index]["url"].clone();
+    }
     assert_eq!(after, before);
     let post = [
         "status-page",

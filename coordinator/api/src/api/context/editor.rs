@@ -99,6 +99,7 @@ impl Editor {
         ) -> Channel;
         remove_channel(reference: &str) -> ();
         test_channel(reference: &str) -> String;
+        test_report(reference: &str) -> String;
         resend_delivery(reference: &str, record: DeliveryRecord) -> u64;
 
         save_route(draft: RouteDraft, replaces: Option<(RouteId, Option<u64>)>) -> Route;
@@ -109,7 +110,8 @@ impl Editor {
 
         save_status_page(draft: StatusPageDraft, replaces: Option<(StatusPageId, Option<u64>)>) -> StatusPage;
         remove_status_page(reference: &str, etag: Option<u64>) -> ();
-        post(reference: &str, status: PostStatus, text: String) -> Post;
+        post_titled(reference: &str, status: PostStatus, title: String, text: String) -> Post;
+        update_post(reference: &str, number: u64, text: String) -> Post;
         remove_post(reference: &str, number: u64) -> ();
         remove_subscriber(reference: &str, email: Email) -> ();
 

@@ -1,4 +1,4 @@
-//! `vigilmon status-page post`: adds and removes posts.
+//! `vigilmon status-page post`: adds, edits and removes posts.
 
 use std::io::Read;
 
@@ -12,6 +12,7 @@ use vigilmon_proto::v1;
 use crate::client::Client;
 use crate::commands::{done, shell_word};
 use crate::failure::{Failure, exit};
+use crate::flags::non_empty;
 use crate::output::{self, Format};
 use crate::{context, format};
 
@@ -24,11 +25,14 @@ pub(crate) struct PostArgs {
     /// Status page name or ID
     #[arg(value_name = "SLUG")]
     name: String,
+    /// Title of the notice. Posts with the same title form one notice until it is resolved
+    #[arg(long, value_name = "TEXT", value_parser = non_empty)]
+    title: Option<String>,
     /// Status of the notice: investigating, identified, monitoring or resolved
     #[arg(
         long,
         value_name = "STATUS",
-        required_unless_present = "remove",
+        required_unless_present_any = ["edit", "remove"],
         ignore_case = true,
         hide_possible_values = true,
         value_parser = PossibleValuesParser::new(PostStatus::ALL.map(PostStatus::as_str))
@@ -43,16 +47,20 @@ pub(crate) struct PostArgs {
         allow_hyphen_values = true
     )]
     text: Option<String>,
+    /// Replace the text of the post with this number, without emailing subscribers
+    #[arg(long, value_name = "NUMBER", conflicts_with_all = ["title", "status"])]
+    edit: Option<u64>,
     /// Remove the post with this number, as listed by `status-page show`
-    #[arg(long, value_name = "NUMBER", conflicts_with_all = ["status", "text"])]
+    #[arg(long, value_name = "NUMBER", conflicts_with_all = ["title", "status", "text", "edit"])]
     remove: Option<u64>,
 }
 
 /// Returns the exit code.
 pub(super) async fn run(args: &PostArgs, client: &Client, format: Format) -> Result<u8, Failure> {
-    match args.remove {
-        Some(number) => remove(args, number, client, format).await,
-        None => post(args, client, format).await,
+    match (args.remove, args.edit) {
+        (Some(number), _) => remove(args, number, client, format).await,
+        (None, Some(number)) => edit(args, number, client, format).await,
+        (None, None) => post(args, client, format).await,
     }
 }
 
@@ -66,6 +74,7 @@ async fn post(args: &PostArgs, client: &Client, format: Format) -> Result<u8, Fa
         post: Some(v1::StatusPagePost {
             status: status.map_or(0, |status| v1::PostStatus::from(status).into()),
             text: read(args.text.as_deref().unwrap_or_default())?,
+            title: args.title.clone().unwrap_or_default(),
             ..Default::default()
         }),
     };
@@ -74,14 +83,42 @@ async fn post(args: &PostArgs, client: &Client, format: Format) -> Result<u8, Fa
     let (number, word) = (created.number, status_word(&created));
     let text = format!("post {number} on {}: {word}", args.name);
     let code = done(format, &text, &to_json(&created));
+    if !created.warning.is_empty() {
+        output::note(&format!("warning: {}", created.warning));
+    }
+    // An older coordinator ignores the field.
+    if args.title.is_some() && created.title.is_empty() {
+        output::note("warning: the post has no title; upgrade the coordinator to use --title");
+    }
     if format == Format::Table && status != Some(PostStatus::Resolved) {
         let name = shell_word(&args.name);
+        let title = match created.title.as_str() {
+            "" => String::new(),
+            title => format!(" --title={}", shell_word(title)),
+        };
         output::note(&format!(
             "hint: the page does not show as operational until you run \
-             `vigilmon status-page post {name} --status resolved --text TEXT`"
+             `vigilmon status-page post {name}{title} --status resolved --text TEXT`"
         ));
     }
     Ok(code)
+}
+
+async fn edit(
+    args: &PostArgs,
+    number: u64,
+    client: &Client,
+    format: Format,
+) -> Result<u8, Failure> {
+    let request = v1::UpdatePostRequest {
+        project: client.project.clone(),
+        r#ref: args.name.clone(),
+        number,
+        text: read(args.text.as_deref().unwrap_or_default())?,
+    };
+    let saved = client.status_pages().update_post(request).await?;
+    let text = format!("saved post {number} on {}", args.name);
+    Ok(done(format, &text, &to_json(saved.get_ref())))
 }
 
 async fn remove(
@@ -133,6 +170,9 @@ pub(super) fn lines(post: &v1::StatusPagePost) -> Vec<String> {
         post.number,
         status_word(post)
     )];
+    if !post.title.is_empty() {
+        lines.extend(format::wrapped("         Title: ", &post.title));
+    }
     let text = post
         .text
         .lines()
@@ -146,7 +186,10 @@ pub(super) fn to_json(post: &v1::StatusPagePost) -> Value {
         "number": post.number,
         "at": format::time_json(post.create_time.as_ref()),
         "status": status_word(post),
+        "title": format::text(&post.title),
         "text": post.text,
+        "url": post.url,
+        "notice_open": post.notice_open,
     })
 }
 

@@ -1,5 +1,7 @@
 //! Formats status pages as text and JSON.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, json};
 use vigilmon_common::plural::counted;
 use vigilmon_common::status_page::{EntryParts, Logo, LogoKind};
@@ -54,6 +56,9 @@ pub(super) fn lines(page: &v1::StatusPage) -> Vec<String> {
     if !page.accent.is_empty() {
         add_field("Accent color", &page.accent);
     }
+    if !page.website().is_empty() {
+        add_field("Website", page.website());
+    }
     add_field("Language", &setting(page, "language"));
     if !page.host.is_empty() {
         add_field("Custom domain", &page.host);
@@ -64,6 +69,18 @@ pub(super) fn lines(page: &v1::StatusPage) -> Vec<String> {
     );
     if page.subscriptions() {
         add_field("Notify after", &setting(page, "notify_after"));
+    }
+    let mut listed = BTreeSet::new();
+    for post in page.posts.iter().filter(|post| post.notice_open) {
+        let label = if listed.is_empty() {
+            "Open notices"
+        } else {
+            ""
+        };
+        if listed.insert(&post.title) {
+            let title = Some(post.title.as_str()).filter(|title| !title.is_empty());
+            add_field(label, title.unwrap_or("(no title)"));
+        }
     }
     lines.extend(page.mailings.iter().flat_map(mailings::lines));
     if page.posts.is_empty() {
@@ -94,6 +111,7 @@ pub(super) fn to_json(page: &v1::StatusPage) -> Value {
             "bytes": logo.bytes.len(),
         })),
         "accent": format::text(&page.accent),
+        "website": format::text(page.website()),
         "language": setting(page, "language"),
         "host": format::text(&page.host),
         "password_protected": !page.password().is_empty(),

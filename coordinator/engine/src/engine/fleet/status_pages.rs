@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use vigilmon_common::id::StatusPageId;
 use vigilmon_common::problem::Problems;
+use vigilmon_common::status_page::notice::{self, PageDetails};
 use vigilmon_common::status_page::{
-    self, Known, POSTS_MAX, Post, PostStatus, StatusPage, StatusPageDraft, host_taken,
+    self, Known, Post, PostStatus, StatusPage, StatusPageDraft, host_taken,
 };
 use vigilmon_runtime::random;
 use vigilmon_store::Change;
@@ -13,6 +14,7 @@ use vigilmon_store::Change;
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, check_etag, not_found};
+use crate::engine::configuration::CompactPlan;
 use crate::engine::directory::PublicPage;
 
 impl ProjectFleet<'_> {
@@ -66,14 +68,38 @@ impl ProjectFleet<'_> {
             (page, action)
         };
         self.context.projects.check_unique(&page)?;
-        let changes = vec![
+        let mut changes = vec![
             Change::PutStatusPage(Box::new(page.clone())),
             self.page_audit_entry(by, action, &page),
         ];
+        let mut details = self.page_details(page.id);
+        if let Some(website) = draft.changed_website(&details.website) {
+            details.website = website;
+            changes.push(Change::PutPageDetails(page.id, Box::new(details.clone())));
+        }
         self.commit(changes).await?;
-        self.directory.write().put_status_page(page.clone());
+        {
+            let mut directory = self.directory.write();
+            directory.put_page_details(page.id, details);
+            directory.put_status_page(page.clone());
+        }
         self.changed();
         Ok(page)
+    }
+
+    /// Adds the current post numbers and titles to a plan. Its etag does not cover them, because
+    /// posts are not configuration.
+    pub(super) fn keep_posts(&self, plan: &mut CompactPlan) {
+        let directory = self.directory.read();
+        let saved = plan.status_pages.iter_mut().map(|save| &mut save.now);
+        for page in saved.chain(&mut plan.references.status_pages) {
+            let stored = directory.status_pages().get(&page.id);
+            page.posted = stored.map_or(0, |one| one.page.posted);
+        }
+        for (id, save) in &mut plan.page_details {
+            let stored = directory.page_details(*id);
+            save.now.posts.clone_from(&stored.posts);
+        }
     }
 
     /// Removes a page with its posts and subscribers.
@@ -99,23 +125,19 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
-    /// Publishes a post, and deletes the oldest posts beyond the limit.
+    /// Publishes a post, and deletes old posts beyond the limit. An empty title means none.
     pub(crate) async fn post(
         &mut self,
         by: &Actor,
         reference: &str,
         status: PostStatus,
+        title: &str,
         text: &str,
     ) -> Result<Post, Failure> {
-        let text = status_page::text(text).map_err(|message| {
-            let mut problems = Problems::none();
-            problems.add(
-                "text",
-                message,
-                "enter a message of at most 4,000 characters",
-            );
-            problems
-        })?;
+        let mut problems = Problems::none();
+        let text = status_page::post_text(text, &mut problems);
+        let title = notice::title(title, &mut problems);
+        let text = problems.or(text)?;
         let mut public = PublicPage::clone(&*self.find_status_page(reference)?);
         public.page.posted += 1;
         let post = Post {
@@ -124,14 +146,38 @@ impl ProjectFleet<'_> {
             status,
             text,
         };
-        public.posts.push(post.clone());
         let id = public.page.id;
-        let old = public.posts.len().saturating_sub(POSTS_MAX);
-        let old = public.posts.drain(..old);
-        let mut changes: Vec<Change> = old.map(|old| Change::RemovePost(id, old.number)).collect();
+        let mut details = self.page_details(id);
+        let old = details.publish(&mut public.posts, post.clone(), title)?;
+        let old = old.into_iter();
+        let mut changes: Vec<Change> = old.map(|old| Change::RemovePost(id, old)).collect();
         changes.push(Change::PutPost(id, Box::new(post.clone())));
         changes.push(Change::PutStatusPage(Box::new(public.page.clone())));
         changes.push(self.page_audit_entry(by, "status_page.post", &public.page));
+        self.commit_posts(changes, public, details).await?;
+        Ok(post)
+    }
+
+    /// Replaces the text of a post. Mailings announce only new numbers, so no email is queued.
+    pub(crate) async fn update_post(
+        &mut self,
+        by: &Actor,
+        reference: &str,
+        number: u64,
+        text: &str,
+    ) -> Result<Post, Failure> {
+        let mut problems = Problems::none();
+        let text = status_page::post_text(text, &mut problems);
+        let text = problems.or(text)?;
+        let mut public = PublicPage::clone(&*self.find_status_page(reference)?);
+        let post = public.posts.iter_mut().find(|post| post.number == number);
+        let post = post.ok_or_else(|| not_found(Object::Post, &number.to_string()))?;
+        post.text = text;
+        let post = post.clone();
+        let changes = vec![
+            Change::PutPost(public.page.id, Box::new(post.clone())),
+            self.page_audit_entry(by, "status_page.update_post", &public.page),
+        ];
         self.commit(changes).await?;
         self.directory.write().put_public_page(public);
         self.changed();
@@ -145,19 +191,38 @@ impl ProjectFleet<'_> {
         number: u64,
     ) -> Result<(), Failure> {
         let mut public = PublicPage::clone(&*self.find_status_page(reference)?);
-        let before = public.posts.len();
-        public.posts.retain(|post| post.number != number);
-        if public.posts.len() == before {
+        let mut details = self.page_details(public.page.id);
+        if !details.remove(&mut public.posts, number) {
             return Err(not_found(Object::Post, &number.to_string()).into());
         }
         let changes = vec![
             Change::RemovePost(public.page.id, number),
             self.page_audit_entry(by, "status_page.remove_post", &public.page),
         ];
+        self.commit_posts(changes, public, details).await
+    }
+
+    /// Commits `changes` of a page's posts together with their titles.
+    async fn commit_posts(
+        &mut self,
+        mut changes: Vec<Change>,
+        public: PublicPage,
+        details: PageDetails,
+    ) -> Result<(), Failure> {
+        let id = public.page.id;
+        changes.push(Change::PutPageDetails(id, Box::new(details.clone())));
         self.commit(changes).await?;
-        self.directory.write().put_public_page(public);
+        {
+            let mut directory = self.directory.write();
+            directory.put_page_details(id, details);
+            directory.put_public_page(public);
+        }
         self.changed();
         Ok(())
+    }
+
+    fn page_details(&self, id: StatusPageId) -> PageDetails {
+        PageDetails::clone(&self.directory.read().page_details(id))
     }
 
     pub(super) fn page_audit_entry(&self, by: &Actor, action: &str, page: &StatusPage) -> Change {

@@ -92,12 +92,28 @@ fleet_commands! {
     pub fn remove_status_page(by: Actor, reference: &str, etag: Option<u64>) -> ()
         = remove_status_page(&by, &reference, etag), cloning reference;
 
-    /// Publishes a post on a status page.
+    /// Publishes a post without a title on a status page.
     ///
     /// # Errors
     /// The page does not exist, or the text is invalid.
     pub fn post(by: Actor, reference: &str, status: PostStatus, text: String) -> Post
-        = post(&by, &reference, status, &text), cloning reference;
+        = post(&by, &reference, status, "", &text), cloning reference;
+
+    /// Publishes a post in the notice with this title. An empty title means none.
+    ///
+    /// # Errors
+    /// The page does not exist, or the title or text is rejected.
+    #[doc(hidden)]
+    pub fn post_titled(by: Actor, reference: &str, status: PostStatus, title: String, text: String) -> Post
+        = post(&by, &reference, status, &title, &text), cloning reference;
+
+    /// Replaces the text of a post.
+    ///
+    /// # Errors
+    /// There is no such page or post, or the text is invalid.
+    #[doc(hidden)]
+    pub fn update_post(by: Actor, reference: &str, number: u64, text: String) -> Post
+        = update_post(&by, &reference, number, &text), cloning reference;
 
     /// Deletes a post.
     ///

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use vigilmon_common::id::StatusPageId;
+use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::{Known, StatusPage, StatusPageDraft, host_taken};
 
 use super::{Planner, Save, Watched};
@@ -56,7 +57,19 @@ impl Planner<'_> {
                 self.add_nested_problems(&format!("status_pages[{index}]"), taken.into());
             }
             let former = self.input.current.status_pages.get(&page.id).cloned();
-            if former.as_ref() == Some(&page) {
+            let stored = self.input.current.websites.get(&page.id);
+            let stored = stored.map_or("", String::as_str);
+            if let Some(website) = desired[index].changed_website(stored) {
+                let with = |website: String| PageDetails {
+                    website,
+                    ..PageDetails::default()
+                };
+                let save = Save {
+                    former: former.as_ref().map(|_| with(stored.to_owned())),
+                    now: with(website),
+                };
+                self.out.page_details.insert(page.id, save);
+            } else if former.as_ref() == Some(&page) {
                 self.out.unchanged += 1;
                 continue;
             }
