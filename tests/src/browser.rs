@@ -128,6 +128,40 @@ impl Browser {
         self.command("actions", &json!({ "actions": [keyboard] }));
     }
 
+    /// Moves the mouse to the center of the first matching element.
+    #[track_caller]
+    pub fn hover(&self, selector: &str) {
+        self.point("mouse", selector, 0, &[]);
+    }
+
+    /// Taps `offset` pixels to the right of the center of the first matching element.
+    #[track_caller]
+    pub fn tap(&self, selector: &str, offset: i64) {
+        self.point("touch", selector, offset, &["pointerDown", "pointerUp"]);
+    }
+
+    #[track_caller]
+    fn point(&self, kind: &str, selector: &str, offset: i64, then: &[&str]) {
+        let at = self.eval(&format!(
+            "(box => [box.x + box.width / 2 + {offset}, box.y + box.height / 2].map(Math.round))\
+             (document.querySelector({}).getBoundingClientRect())",
+            json!(selector)
+        ));
+        let mut actions = vec![json!({ "type": "pointerMove", "x": at[0], "y": at[1] })];
+        actions.extend(then.iter().map(|it| json!({ "type": it, "button": 0 })));
+        let pointer = json!({
+            "type": "pointer", "id": kind, "parameters": { "pointerType": kind }, "actions": actions,
+        });
+        self.command("actions", &json!({ "actions": [pointer] }));
+    }
+
+    /// Disables the scripts of the pages that are opened afterward. [`Self::eval`] still works.
+    #[track_caller]
+    pub fn disable_page_scripts(&self) {
+        let disabled = json!({ "value": true });
+        self.devtools("Emulation.setScriptExecutionDisabled", &disabled);
+    }
+
     /// Emulates a screen of this width, with a light or dark color scheme.
     #[track_caller]
     pub fn show_as(&self, width: u32, dark: bool) {

@@ -13,7 +13,8 @@ const PAGE: &str = "status_pages:
   - name: acme
     title: Acme
     language: LANGUAGE
-    accent: '#1f5f8b'
+    accent: '#ff6600'
+    website: https://www.example.com/
     monitors: ['Core/demo-api=Public API', 'Core/demo-shop=Shop', 'Jobs/demo-job=Nightly import']
 ";
 
@@ -52,7 +53,7 @@ fn visitors_see_an_outage_and_the_recovery_without_a_reload() {
     wait::until_true(
         "the page shows the outage count",
         LIVE_UPDATE_TIMEOUT,
-        || browser.text("details").contains("Outages: 1"),
+        || browser.text("main").contains("Outages: 1"),
     );
     up.cli().ok(&["demo", "fix"]);
     wait::until_true("the open page shows the recovery", WAIT_TIMEOUT, || {
@@ -64,6 +65,88 @@ fn visitors_see_an_outage_and_the_recovery_without_a_reload() {
         "the page was not reloaded"
     );
     assert_eq!(browser.errors(), [""; 0]);
+}
+
+#[test]
+fn visitors_collapse_groups_and_read_a_day_by_mouse_touch_and_keyboard() {
+    let up = Up::start(&Options::coordinator());
+    let cli = up.cli();
+    let ping_urls = ["api", "job"].map(|name| {
+        let added = cli.json(&["heartbeat", "add", name, "--every", "25h"]);
+        added["ping_url"].as_str().unwrap().to_owned()
+    });
+    for url in &ping_urls {
+        get(url).unwrap();
+    }
+    // One more entry than a page shows expanded.
+    let mut entries = vec!["Core/api".to_owned()];
+    entries.extend((0..20).map(|number| format!("Jobs/job=Job {number}")));
+    let add = ["status-page", "add", "acme", "--title", "Acme"];
+    cli.ok(&[&add[..], &["--monitors", &entries.join(",")]].concat());
+    let browser = Browser::start();
+    browser.show_as(390, false);
+    browser.open(&up.url("/status/acme"));
+    let open = "[...document.querySelectorAll('.group')].map(one => one.open).join()";
+    wait_for(
+        &browser,
+        "document.querySelectorAll('.group[data-status=up]').length == 2",
+    );
+    // The first response may have preceded the pings.
+    browser.open(&up.url("/status/acme?healthy"));
+    assert_eq!(browser.eval(open), "false,false");
+
+    get(&format!("{}/fail", ping_urls[0])).unwrap();
+    wait_for(&browser, &format!("{open} == 'true,false'"));
+    // A new outage may have no length yet. The next change shows it.
+    let post = |text: &str| {
+        let post = ["status-page", "post", "acme", "--status", "identified"];
+        cli.ok(&[&post[..], &["--text", text]].concat());
+        wait::until_true("the page shows the post", WAIT_TIMEOUT, || {
+            browser.text("#current").contains(text)
+        });
+    };
+    post("First");
+    let tooltip =
+        || browser.eval("document.querySelector('#tooltip:not([hidden])')?.textContent ?? ''");
+    let shows = |text: &str| tooltip().as_str().unwrap().contains(text);
+    browser.hover("[data-down]");
+    assert!(shows("(UTC)\nDown for "), "{}", tooltip());
+    browser.hover("h1");
+    assert_eq!(tooltip(), "");
+    browser.tap("[data-down]", -7);
+    assert!(shows("Down for "), "a tap nearby: {}", tooltip());
+
+    let (tab, escape, end, home) = ("\u{e004}", "\u{e00c}", "\u{e010}", "\u{e011}");
+    let right = "\u{e014}";
+    browser.eval("document.querySelector('.group summary').focus()");
+    browser.type_keys(&format!("{escape}{tab}"));
+    assert!(shows("Down for "), "{}", tooltip());
+    browser.type_keys(&format!("{home}{right}"));
+    post("Second");
+    assert!(shows("No data"), "{}", tooltip());
+    assert_eq!(browser.eval("document.activeElement.ariaValueNow"), "1");
+    browser.type_keys(end);
+    let announced = browser.eval("document.activeElement.ariaValueText");
+    assert!(announced.as_str().unwrap().contains("(UTC), "));
+    assert_eq!(browser.accessibility_findings(), [""; 0]);
+    browser.type_keys(escape);
+    assert_eq!(tooltip(), "");
+
+    browser.press(".group summary");
+    browser.press(".group + .group summary");
+    post("Third");
+    assert_eq!(browser.eval(open), "false,true");
+    browser.press("#current h3 a");
+    wait_for(&browser, "document.title == 'Notice · Acme'");
+    assert_eq!(browser.accessibility_findings(), [""; 0]);
+
+    browser.disable_page_scripts();
+    browser.open(&up.url("/status/acme?plain"));
+    assert_eq!(browser.eval("document.querySelector('.bar').role"), "img");
+    let native = browser.eval("document.querySelector('[data-down] title').textContent");
+    assert!(native.as_str().unwrap().contains("Down for "));
+    browser.press(".group + .group summary");
+    assert_eq!(browser.eval(open), "true,true");
 }
 
 #[test]

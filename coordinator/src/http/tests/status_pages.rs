@@ -540,3 +540,59 @@ async fn other_origins_can_read_responses_and_errors() {
     assert_eq!(missing.header("access-control-allow-origin"), Some("*"));
     fixture.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_notice_has_its_own_page_even_if_it_is_no_longer_listed() {
+    let fixture = Fixture::start().await;
+    fixture.heartbeat("import").await;
+    page(&fixture, &["import".to_owned()], "Acme").await;
+    let post = async |status: PostStatus, title: &str| {
+        let (actor, title, text) = (Actor::coordinator(), title.to_owned(), "Tpyo".to_owned());
+        let posted = fixture
+            .engine
+            .post_titled(actor, "acme", status, title, text);
+        posted.await.unwrap();
+    };
+    post(PostStatus::Investigating, "Orders <i>").await;
+    post(PostStatus::Resolved, "Orders <i>").await;
+    for _ in 0..10 {
+        post(PostStatus::Resolved, "").await;
+    }
+    post(PostStatus::Investigating, "Search").await;
+    post(PostStatus::Monitoring, "Mail").await;
+
+    let body = fixture.get("x", "/status/acme").await.body;
+    let preview = r#""og:title" content="We are investigating a problem · Acme""#;
+    assert!(body.contains(preview) && !body.contains("Orders"), "{body}");
+    assert!(body.contains(r#"href="acme/notices/13""#), "{body}");
+    for (host, path, back) in [
+        ("x", "/status/acme/notices/1", "../../acme"),
+        ("x", "/status/acme/notices/2", "../../acme"),
+        (HOST, "/notices/1", ".././"),
+    ] {
+        let body = fixture.get(host, path).await.body;
+        assert!(body.contains("Orders &#60;i&#62;"), "{body}");
+        assert!(!body.contains("<i>") && !body.contains("Search"), "{body}");
+        assert!(body.contains(&format!("href=\"{back}\"")), "{body}");
+    }
+    for number in ["0", "15", "x", "1/", "99999999999999999999"] {
+        let path = format!("/status/acme/notices/{number}");
+        assert_eq!(fixture.get("x", &path).await.status, 404, "{number}");
+    }
+    let summary = fixture.get("x", "/status/acme/summary.json").await.body;
+    assert!(summary.contains(r#""title":"Mail""#) && summary.contains(r#""title":null"#));
+
+    let feed = feed_entries(&fixture, "acme", 14).await;
+    assert_eq!(feed[0][1], "Monitoring: Mail");
+    let path = "/status/acme/notices/14";
+    let before = fixture.get("x", path).await;
+    let (actor, text) = (Actor::coordinator(), "Corrected".to_owned());
+    let edited = fixture.engine.update_post(actor, "acme", 14, text);
+    edited.await.unwrap();
+    let after = fixture.get("x", path).await;
+    assert!(after.body.contains("Corrected"));
+    assert_ne!(after.header("etag"), before.header("etag"));
+    let [id, _, text] = feed_entries(&fixture, "acme", 14).await.remove(0);
+    assert_eq!((&id, text.as_str()), (&feed[0][0], "Corrected"));
+    fixture.stop().await;
+}

@@ -6,7 +6,9 @@ use futures_util::future::join_all;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use vigilmon_common::sign_in::throttle::FAILURES_MAX;
-use vigilmon_common::status_page::{Language, PasswordHash, StatusPage, StatusPageDraft};
+use vigilmon_common::status_page::{
+    Language, PasswordHash, PostStatus, StatusPage, StatusPageDraft,
+};
 use vigilmon_common::uptime::DAY;
 use vigilmon_engine::engine::Actor;
 use vigilmon_engine::texts::Texts;
@@ -124,7 +126,10 @@ async fn every_route_requires_the_password_and_reveals_nothing() {
         ("x", "/", forwarded.as_str()),
     ];
     for (host, page, headers) in routes {
-        for path in PATHS.into_iter().chain(["/live", "/subscribe"]) {
+        for path in PATHS
+            .into_iter()
+            .chain(["/live", "/subscribe", "/notices/1"])
+        {
             for method in ["GET", "HEAD", "POST", "OPTIONS"] {
                 let target = format!("{method} {page}{path}").replace("//", "/");
                 let response = send(&fixture, host, &target, headers, "").await;
@@ -375,6 +380,49 @@ async fn a_live_stream_ends_when_the_password_is_changed_removed_or_set() {
         save(&fixture, draft("acme", after)).await;
         let ended = tokio::time::timeout(TEST_TIMEOUT, stream.read_to_string(&mut response));
         ended.await.expect("the stream ends").unwrap();
+    }
+    fixture.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_credentials_of_a_proxy_cause_no_error_on_the_form() {
+    let fixture = start().await;
+    // The last ones are throttled.
+    for user in 0..FAILURES_MAX + 2 {
+        let form = get(&fixture, "acme", &basic("staff", &user.to_string())).await;
+        assert!(form.body.contains("<form") && !form.body.contains("id=\"error\""));
+    }
+    fixture.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_form_leads_to_the_requested_notice_and_hides_the_website() {
+    let fixture = start().await;
+    let linked = StatusPageDraft {
+        website: Some("https://www.example.com/shop".to_owned()),
+        ..draft("acme", Some(PASSWORD))
+    };
+    save(&fixture, linked).await;
+    let (actor, text) = (Actor::coordinator(), "Slow".to_owned());
+    let posted = fixture
+        .engine
+        .post(actor, "acme", PostStatus::Identified, text);
+    posted.await.unwrap();
+    for (host, path, action) in [
+        ("x", "/status/acme/notices/1", "../../acme/notices/1"),
+        (DOMAIN, "/notices/1", ".././notices/1"),
+    ] {
+        let target = format!("GET {path}");
+        let form = send(&fixture, host, &target, "", "").await.body;
+        assert!(form.contains(&format!("action=\"{action}\"")), "{form}");
+        assert!(!form.contains("www.example.com") && !form.contains("Slow"));
+        let signed_in = send(&fixture, host, &format!("POST {path}"), "", FORM).await;
+        assert_eq!(signed_in.header("location"), Some(path));
+        let body = send(&fixture, host, &target, &cookie(&signed_in), "")
+            .await
+            .body;
+        assert!(body.contains("href=\"https://www.example.com/shop\""));
+        assert!(body.contains("Slow") && !body.contains("\"og:"));
     }
     fixture.stop().await;
 }

@@ -1,7 +1,6 @@
 // Shows the date and downtime of a day in an uptime bar, by mouse, touch and keyboard.
 //
 // A bar has a `rect` with a `title` for each day that was not simply up. The title's first line is the date.
-/* exported prepareBars, drawTooltip */
 
 const DAYS = 90;
 // In the units of the bar's viewBox.
@@ -45,7 +44,7 @@ function setSliderValue(bar) {
 }
 
 // Turns the bars into sliders. New markup is prepared before it is merged, so that a bar keeps the focus.
-function prepareBars(page) {
+export function prepareBars(page) {
   for (const bar of page.querySelectorAll(".bar")) {
     bar.tabIndex = 0;
     bar.setAttribute("role", "slider");
@@ -56,7 +55,7 @@ function prepareBars(page) {
   }
 }
 
-function drawTooltip() {
+export function drawTooltip() {
   const bar = tooltipEntry && document.getElementById(tooltipEntry)?.querySelector(".bar");
   tooltip.hidden = cursor.hidden = !bar || Boolean(bar.closest("details:not([open])"));
   if (tooltip.hidden) return;

@@ -33,10 +33,10 @@ const PAST_MAX: usize = 10;
 static STYLE: LazyLock<String> =
     LazyLock::new(|| compact(include_str!("../../assets/status/page.css")));
 static SCRIPT: LazyLock<String> = LazyLock::new(|| {
-    let morph = include_str!("../../assets/morph.js").replace("export ", "");
+    let morph = include_str!("../../assets/morph.js");
     let days = include_str!("../../assets/status/days.js");
     let page = include_str!("../../assets/status/page.js");
-    compact(&[morph.as_str(), days, page].join("\n"))
+    compact(&[morph, days, page].join("\n").replace("export ", ""))
 });
 
 /// Removes indentation and the lines that are comments, because every visit transfers the source.

@@ -88,7 +88,7 @@ fn a_failure_during_a_window_is_maintenance_until_the_window_ends() {
     fixture.fail(0);
     let summary = fixture.wait_for_status("maintenance");
     assert_eq!(summary["entries"][0]["status"], "maintenance");
-    assert!(fixture.get("").contains("</i>Maintenance in progress</h1>"));
+    assert!(fixture.get("").contains("<h1>Maintenance in progress</h1>"));
     assert!(fixture.get("/badge/Billing.svg").contains("Maintenance"));
     for path in ["", "/feed.atom", "/summary.json"] {
         let body = fixture.get(path);
