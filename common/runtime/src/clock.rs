@@ -40,7 +40,8 @@ impl Clock for SystemClock {
     fn now(&self) -> Time {
         let since = SystemTime::now()
             .duration_since(UNIX_EPOCH)
-            .unwrap_or_default();
+            .unwrap_or_default()
+            .saturating_sub(crate::fault::clock_behind());
         Time::from_millis(i64::try_from(since.as_millis()).unwrap_or(i64::MAX))
     }
 

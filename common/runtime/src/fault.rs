@@ -5,8 +5,21 @@
 //! costs one memory read.
 
 use std::sync::OnceLock;
+use std::time::Duration;
 
 static HOOK: OnceLock<fn(&str)> = OnceLock::new();
+static CLOCK_BEHIND: OnceLock<Duration> = OnceLock::new();
+
+/// Sets the wall clock of this process back, so that a test can cross a calendar boundary. Only the
+/// first call has an effect.
+#[doc(hidden)]
+pub fn set_clock_behind(by: Duration) {
+    let _ = CLOCK_BEHIND.set(by);
+}
+
+pub(crate) fn clock_behind() -> Duration {
+    CLOCK_BEHIND.get().copied().unwrap_or_default()
+}
 
 /// Sets the hook that [`point`] calls with its name. Only the first call has an effect.
 pub fn install(hook: fn(&str)) {

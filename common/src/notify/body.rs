@@ -17,6 +17,7 @@ use vigilmon_model::time::Time;
 use crate::incident::{
     Evidence, Incident, MonitorFacts, Subject, Transition, TransitionKind, VoteState,
 };
+use crate::report::Summary;
 use crate::warning::{Warning, WarningAbout};
 
 mod heartbeat;
@@ -60,6 +61,10 @@ pub struct Data {
     /// Present only in `monitor.*` events, whose `incident` is `null`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<WarningPart>,
+    /// Present only in `report.uptime`.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub report: Option<Box<Summary>>,
 }
 
 /// An incident within an event.
@@ -410,6 +415,7 @@ fn data(incident: &Incident, transition: &Transition, public_url: &str) -> Data 
         step: None,
         system,
         warning: None,
+        report: None,
     }
 }
 

@@ -23,6 +23,8 @@
 //!   or withdraws it. A newer step for the same incident and channel supersedes it.
 //! - In an alert storm, channels that people read get pending entries as one digest ([`pace`]). The
 //!   entries share an attempt and its outcome, but are settled individually.
+//! - Uptime reports have separate queues, and yield to the alerts of their channel. A failed report
+//!   affects the channel's health only when it is given up.
 //! - A `channel test` is attempted once, and its failure affects nothing else.
 //!
 //! After a crash, the entries are reloaded from the store. An attempt whose outcome was not saved
@@ -167,7 +169,7 @@ impl Delivery {
         self.report_failing(&mut cx);
         self.forget_old(&mut cx);
         let (attempts, digests) = self.start_attempts(&mut cx);
-        self.queues.remove_idle_recipients();
+        self.queues.remove_idle();
         Effects {
             attempts,
             digests,
@@ -406,13 +408,15 @@ impl Delivery {
         self.settle(id, RowState::Sent(cx.now), cx);
         self.supersede_copy(&entry, cx);
         // Keep `held_until`: this attempt may have started before the service requested a pause.
-        let queue = self.queues.queue(&to);
-        if to.recipient.is_none() && queue.reported_failing != Some(false) {
-            queue.reported_failing = Some(false);
-            cx.reports.push(Report::Working { channel });
-        }
-        if queue.failing_since.take().is_some() {
+        if self.queues.queue(&to).failing_since.take().is_some() {
             self.expedite_retries(&to, cx.now);
+        }
+        // A delivered report does not prove that failing alerts have recovered.
+        let whole = self.queues.queue(&Destination::whole(channel));
+        let is_working = to.recipient.is_none() && whole.failing_since.is_none();
+        if is_working && whole.reported_failing != Some(false) {
+            whole.reported_failing = Some(false);
+            cx.reports.push(Report::Working { channel });
         }
     }
 
@@ -502,6 +506,10 @@ impl Delivery {
         self.copy(id, cx);
         self.settle(id, RowState::Dead(reason), cx);
         if to.recipient.is_none() {
+            let error = self.queues.queue(&to).last_error.clone();
+            self.queues
+                .queue(&Destination::whole(to.channel))
+                .last_error = error;
             self.report(to.channel, cx);
         }
     }

@@ -20,6 +20,8 @@ use crate::notify::zone::Zone;
 
 mod digest;
 mod heartbeat;
+#[doc(hidden)]
+pub mod report;
 mod warning;
 
 use heartbeat::of_heartbeat;
@@ -88,6 +90,9 @@ impl Message {
         names: &BTreeMap<Region, String>,
         copy_of: Option<&str>,
     ) -> Self {
+        if let Some(summary) = &body.data.report {
+            return report::of_report(summary);
+        }
         let body = &with_local_texts(body, zone);
         let data = &body.data;
         let mut message = match (&data.warning, &data.incident, &data.transition) {

@@ -25,6 +25,8 @@ use escape::Syntax;
 /// Maximum sizes of a template and of its output, in bytes.
 const SOURCE_MAX: usize = 16 * 1024;
 const BODY_MAX: usize = 64 * 1024;
+/// A report lists up to 200 monitors, which alone can exceed [`BODY_MAX`].
+const REPORT_BODY_MAX: usize = 4 * BODY_MAX;
 /// The instruction limit for one rendering. A typical template uses about 100.
 const FUEL: u64 = 20_000;
 const HEADERS_MAX: usize = 32;
@@ -49,9 +51,6 @@ pub struct TemplateError(String);
 impl From<minijinja::Error> for TemplateError {
     fn from(error: minijinja::Error) -> Self {
         let what = match (error.kind(), error.detail()) {
-            (ErrorKind::WriteFailure, _) => {
-                return Self(format!("the output is larger than {BODY_MAX} bytes"));
-            }
             (ErrorKind::OutOfFuel, _) => format!("rendering takes more than {FUEL} steps"),
             (ErrorKind::SyntaxError | ErrorKind::UnknownFilter, Some(detail)) => detail.to_owned(),
             (kind, _) => kind.to_string(),
@@ -83,12 +82,22 @@ pub fn render_as(
     body: &Body,
     message: &Message,
 ) -> Result<Option<String>, TemplateError> {
-    let mut buffer = vec![0; BODY_MAX];
+    let limit = match body.data.report {
+        Some(_) => REPORT_BODY_MAX,
+        None => BODY_MAX,
+    };
+    let mut buffer = vec![0; limit];
     let mut room = buffer.as_mut_slice();
     environment(Syntax::of(content_type), source)
         .template_from_str(source)?
-        .render_captured_to(Serde(values(body, message)), &mut room)?;
-    let written = BODY_MAX - room.len();
+        .render_captured_to(Serde(values(body, message)), &mut room)
+        .map_err(|error| {
+            if error.kind() == ErrorKind::WriteFailure {
+                return TemplateError(format!("the output is larger than {limit} bytes"));
+            }
+            TemplateError::from(error)
+        })?;
+    let written = limit - room.len();
     let text = String::from_utf8_lossy(&buffer[..written]);
     Ok((!text.trim().is_empty()).then(|| text.into_owned()))
 }

@@ -2,9 +2,14 @@
 //!
 //! The engine computes the figures, and [`crate::notify`] renders and delivers the result.
 
+mod entry;
 mod schedule;
 mod settings;
+mod summary;
 
+pub use entry::outbox_entry;
 pub use jiff::civil::Date;
 pub use schedule::{Period, Schedule, Step};
 pub use settings::*;
+pub(crate) use summary::sample;
+pub use summary::{Counts, Covered, EVENT, MonitorFigures, Summary, dashboard_link};

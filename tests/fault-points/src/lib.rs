@@ -1,11 +1,13 @@
 //! Kills the process at a named point of [`vigilmon_runtime::fault`], without any cleanup.
 //!
 //! `VIGILMON_FAULT` has the form `NAME[:N][@FILE]`. `:N` skips the first N hits. With `@FILE`, hits
-//! count only once that file exists.
+//! count only once that file exists. `VIGILMON_FAULT_CLOCK_BEHIND` sets the wall clock back by that many
+//! seconds.
 
 use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
 use vigilmon_runtime::fault;
 
@@ -19,6 +21,10 @@ static TRIGGER: OnceLock<Trigger> = OnceLock::new();
 
 /// Reads `VIGILMON_FAULT` and installs the hook. Call this first in `main`.
 pub fn install() {
+    if let Ok(seconds) = std::env::var("VIGILMON_FAULT_CLOCK_BEHIND") {
+        let seconds = seconds.parse().expect("the offset is a number");
+        fault::set_clock_behind(Duration::from_secs(seconds));
+    }
     let Ok(text) = std::env::var("VIGILMON_FAULT") else {
         return;
     };

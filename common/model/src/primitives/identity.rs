@@ -280,6 +280,8 @@ pub enum RowSubject {
     Warning(WarningId),
     /// A `channel test`, identified by a nonce.
     Test(String),
+    /// A scheduled uptime report, identified by its period.
+    Report(String),
 }
 
 /// Why an outbox entry is sent.
@@ -318,6 +320,7 @@ pub fn notification_key(
             .text("warning")
             .bytes(id.as_bytes()),
         RowSubject::Test(text) => Hash::of("notification").text("test").text(text),
+        RowSubject::Report(text) => Hash::of("notification").text("report").text(text),
     };
     let hash = hash.number(u64::from(seq)).bytes(channel.as_bytes());
     let hash = match purpose {

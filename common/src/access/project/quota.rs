@@ -278,10 +278,24 @@ impl Project {
         count: EmailCount,
         now: Time,
     ) -> Result<EmailCount, QuotaExceeded> {
+        self.reserve_bulk_emails(count, 1, now)
+    }
+
+    /// Like [`Self::reserve_emails`], for emails that are not alerts.
+    ///
+    /// # Errors
+    /// They would use the last fifth of the daily limit.
+    #[doc(hidden)]
+    pub fn reserve_bulk_emails(
+        &self,
+        count: EmailCount,
+        emails: u32,
+        now: Time,
+    ) -> Result<EmailCount, QuotaExceeded> {
         let sent = count.today(now);
-        let is_used_up = |limit: &u32| sent >= limit - limit / 5;
+        let is_used_up = |limit: &u32| sent.saturating_add(emails) > limit - limit / 5;
         let Some(limit) = self.limits().mails.filter(is_used_up) else {
-            return self.reserve_emails(count, 1, now);
+            return self.reserve_emails(count, emails, now);
         };
         Err(QuotaExceeded {
             message: format!(

@@ -50,7 +50,8 @@ impl Delivery {
     }
 
     fn is_paced(&self, entry: &OutboxEntry) -> bool {
-        self.takes_digests.contains(&entry.channel) && !matches!(entry.subject, RowSubject::Test(_))
+        self.takes_digests.contains(&entry.channel)
+            && !matches!(entry.subject, RowSubject::Test(_) | RowSubject::Report(_))
     }
 
     /// Collects the entries that share an attempt with `first`.

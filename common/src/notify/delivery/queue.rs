@@ -43,6 +43,8 @@ struct Slots {
     default: usize,
     others: usize,
     by_project: BTreeMap<ProjectId, usize>,
+    /// Reports are sent one at a time, and do not count toward the other limits.
+    has_report: bool,
 }
 
 impl Slots {
@@ -60,6 +62,8 @@ impl Slots {
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) struct Destination {
     pub(super) channel: ChannelId,
+    /// Reports have separate queues, so that their failures and pauses do not affect alerts.
+    pub(super) is_for_reports: bool,
     pub(super) recipient: Option<String>,
 }
 
@@ -67,6 +71,7 @@ impl Destination {
     pub(super) const fn whole(channel: ChannelId) -> Self {
         Self {
             channel,
+            is_for_reports: false,
             recipient: None,
         }
     }
@@ -74,8 +79,18 @@ impl Destination {
     pub(super) fn of(entry: &OutboxEntry) -> Self {
         Self {
             channel: entry.channel,
+            is_for_reports: matches!(entry.subject, RowSubject::Report(_)),
             recipient: entry.recipients.only.clone(),
         }
+    }
+
+    const fn is_whole(&self) -> bool {
+        !self.is_for_reports && self.recipient.is_none()
+    }
+
+    /// Whether its attempts count in [`Queues::recipient_attempts`].
+    const fn is_alert_recipient(&self) -> bool {
+        !self.is_for_reports && self.recipient.is_some()
     }
 }
 
@@ -170,9 +185,9 @@ impl Queues {
         self.queues.entry(to.clone()).or_default()
     }
 
-    /// The queues of whole channels, excluding per-recipient queues.
+    /// The queues of whole channels, excluding those of single recipients and reports.
     pub(super) fn channels(&self) -> impl Iterator<Item = (ChannelId, &ChannelQueue)> {
-        let whole = self.queues.iter().filter(|(to, _)| to.recipient.is_none());
+        let whole = self.queues.iter().filter(|(to, _)| to.is_whole());
         whole.map(|(to, queue)| (to.channel, queue))
     }
 
@@ -194,10 +209,10 @@ impl Queues {
             .collect()
     }
 
-    pub(super) fn remove_idle_recipients(&mut self) {
+    pub(super) fn remove_idle(&mut self) {
         let idle = |queue: &ChannelQueue| queue.pending == 0 && queue.in_flight == 0;
         self.queues
-            .retain(|to, queue| to.recipient.is_none() || !idle(queue));
+            .retain(|to, queue| to.is_whole() || !idle(queue));
     }
 
     /// Shifts all timestamps after a wall clock jump.
@@ -282,7 +297,7 @@ impl Queues {
         let key = key(entry);
         let queue = self.queue(&key.1);
         queue.in_flight = queue.in_flight.saturating_sub(1);
-        if key.1.recipient.is_some()
+        if key.1.is_alert_recipient()
             && let Some(in_flight) = self.recipient_attempts.get_mut(&entry.channel)
         {
             *in_flight = in_flight.saturating_sub(1);
@@ -378,10 +393,10 @@ impl Queues {
         subject_of: impl Fn(u64) -> Option<RowSubject>,
     ) -> Option<u64> {
         let starts = self.with_room().filter_map(|(to, queue)| {
-            let start = queue.next_start().filter(|start| *start <= now)?;
+            let start = self.start_of(to, queue).filter(|start| *start <= now)?;
             Some((start, to))
         });
-        let (_, to) = starts.min_by_key(|(start, _)| *start)?;
+        let (_, to) = starts.min_by_key(|(start, to)| (to.is_for_reports, *start))?;
         let to = to.clone();
         let queue = self.queue(&to);
         let (_, id) = queue.pop_next(now)?;
@@ -389,7 +404,7 @@ impl Queues {
         if let Some(interval) = queue.min_interval {
             queue.held_until = Some(now + interval);
         }
-        if to.recipient.is_some() {
+        if to.is_alert_recipient() {
             *self.recipient_attempts.entry(to.channel).or_default() += 1;
         }
         if let Some(subject) = subject_of(id)
@@ -403,14 +418,29 @@ impl Queues {
 
     /// When the next attempt may start, unless another finishes first.
     pub(super) fn next_start(&self) -> Option<Time> {
-        let starts = self.with_room().filter_map(|(_, queue)| queue.next_start());
+        let starts = self
+            .with_room()
+            .filter_map(|(to, queue)| self.start_of(to, queue));
         starts.min()
+    }
+
+    /// A report also waits for the attempts and pauses of its channel's alerts.
+    fn start_of(&self, to: &Destination, queue: &ChannelQueue) -> Option<Time> {
+        let start = queue.next_start()?;
+        if !to.is_for_reports {
+            return Some(start);
+        }
+        let alerts = self.queues.get(&Destination::whole(to.channel))?;
+        (alerts.in_flight == 0).then(|| start.max(alerts.held_until.unwrap_or(start)))
     }
 
     /// The non-empty queues that are below all concurrency limits.
     fn with_room(&self) -> impl Iterator<Item = (&Destination, &ChannelQueue)> {
         let slots = self.slots();
         self.queues.iter().filter(move |(to, queue)| {
+            if to.is_for_reports {
+                return !slots.has_report;
+            }
             if queue.pending == 0 || !slots.has_room(self.projects.get(&to.channel), self.limits) {
                 return false;
             }
@@ -424,6 +454,7 @@ impl Queues {
         let mut slots = Slots::default();
         for (to, queue) in self.queues.iter().filter(|(_, queue)| queue.in_flight > 0) {
             match self.projects.get(&to.channel) {
+                _ if to.is_for_reports => slots.has_report = true,
                 Some(project) => {
                     slots.others += queue.in_flight;
                     *slots.by_project.entry(*project).or_default() += queue.in_flight;
@@ -442,7 +473,9 @@ impl Queues {
         let queue = self.queues.entry(key.1.clone()).or_default();
         let due = match key.0 {
             RowSubject::Test(_) => &mut queue.tests,
-            RowSubject::Incident(_) | RowSubject::Warning(_) => &mut queue.due,
+            RowSubject::Incident(_) | RowSubject::Warning(_) | RowSubject::Report(_) => {
+                &mut queue.due
+            }
         };
         if let Some(armed) = line.armed.take() {
             due.remove(&armed);

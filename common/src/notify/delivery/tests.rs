@@ -11,6 +11,7 @@ mod random;
 mod rate_limits;
 mod recipients;
 mod rejections;
+mod reports;
 mod steps;
 mod storms;
 mod successors;

@@ -466,3 +466,24 @@ fn the_longest_annotations_displace_neither_the_facts_nor_the_links() {
         }
     }
 }
+
+#[test]
+fn every_service_that_accepts_reports_shows_the_figures_and_no_link() {
+    let monitors = [("legacy", 0, 0), ("mail", 30, 0), ("shop", 30, 15_300)];
+    let body = crate::report::sample(Some(99.9), &monitors).into_body(START);
+    let body = Body::from_json(&body.to_json()).unwrap();
+    let message = Message::render(&body, &BTreeMap::new(), None);
+    assert!(!message.is_critical_alert());
+    for service in SERVICES {
+        if ["pagerduty", "jira", "twilio"].contains(&service.name) {
+            continue;
+        }
+        let sent = requests(service.name, &message, body.clone());
+        assert_eq!(sent.len(), 1, "{service:?}");
+        let text = &sent[0].body;
+        for part in ["REPORT", "shop", "15m", "mail", "legacy"] {
+            assert!(text.contains(part), "{service:?} lacks {part}: {text}");
+        }
+        assert!(!text.contains("View report"), "{service:?}: {text}");
+    }
+}

@@ -92,6 +92,8 @@ pub(super) fn optional_fields() -> Vec<Body> {
             heartbeat.time_zone = Some("UTC".into());
         }
     }
+    // Reports are not in `all`, so that a template of a channel without one need not handle them.
+    bodies.push(crate::report::sample(Some(99.9), &[("api", 30, 3_600)]).into_body(AT));
     bodies
 }
 

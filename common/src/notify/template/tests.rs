@@ -213,3 +213,20 @@ fn fields_of_only_some_events_and_any_label_are_accepted() {
     let local = "{% if link %}{% set x = {'a': 1} %}{% endif %}{{ x.a }}";
     assert_eq!(rejection(local, None), None);
 }
+
+#[test]
+fn a_template_can_use_or_ignore_the_largest_report() {
+    let name = "n".repeat(63);
+    let report = crate::report::sample(Some(100.0), &[(name.as_str(), 29, 61); 300]);
+    let body = report.into_body(vigilmon_model::time::Time::EPOCH);
+    let message = Message::render(&body, &BTreeMap::new(), None);
+    for (source, expected) in [
+        ("{{ data }}", "down_seconds"),
+        ("{{ data.report.counts.below_target }}", "300"),
+        ("[{{ title }},{{ data.monitor.name }}]", "2026-11\",null]"),
+    ] {
+        assert_eq!(rejection(source, None), None);
+        let text = render(source, &body, &message).unwrap().unwrap();
+        assert!(text.contains(expected), "{text}");
+    }
+}

@@ -20,6 +20,7 @@ pub(super) const PHRASES: &[(&str, &str)] = &[
     ("`vigilmon agent token add --join`", "`POST /api/v1/agent-tokens`"),
     ("`vigilmon apply`", "`POST /api/v1/config/apply`"),
     ("`vigilmon channel add`", "`POST /api/v1/channels`"),
+    ("`vigilmon channel edit --report`", "`report` in `PATCH /api/v1/channels/{ref}`"),
     ("run `vigilmon channel test`", "use `POST /api/v1/channels/{ref}/test`"),
     ("`vigilmon heartbeat add`", "`POST /api/v1/heartbeats`"),
     ("run `vigilmon heartbeat key --rotate`", "use `POST /api/v1/ping-key/rotate`"),

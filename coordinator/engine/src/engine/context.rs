@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use arc_swap::ArcSwapOption;
 use async_trait::async_trait;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::decide::{Constants, Durable, MonitorState, Outvoted};
 use vigilmon_common::id::{ChannelId, Epoch, IncidentId};
@@ -107,6 +107,8 @@ pub(crate) struct EngineContext {
     /// The stored server settings, as last committed.
     pub(crate) settings: watch::Sender<Arc<StoredSettings>>,
     pub(crate) events: Events,
+    /// Signaled periodically while any channel has a report.
+    pub(crate) has_reports: Arc<Notify>,
 }
 
 impl EngineContext {

@@ -34,6 +34,7 @@ mod owner;
 mod pending_commit;
 mod projects;
 mod replay;
+mod reports;
 mod reroutes;
 pub mod start;
 mod statuses;

@@ -92,6 +92,18 @@ impl Channels for Handle {
         })
     }
 
+    async fn reserve_report_emails(&self, channel: &Channel, emails: u32) -> Result<Time, Failure> {
+        let project = self.in_project_of(channel.project);
+        // Retried, because the limit resets before the entry expires.
+        let reserved = project.reserve_bulk_emails(emails).await;
+        reserved.map_err(|error| Failure::transient(error.to_string()))
+    }
+
+    fn is_report_only(&self, channel: &Channel) -> bool {
+        let project = self.context.projects.get(channel.project);
+        project.routing().report_only.contains(&channel.id)
+    }
+
     async fn refund_emails(&self, channel: &Channel, emails: u32, reserved_at: Time) {
         let project = self.in_project_of(channel.project);
         Handle::refund_emails(&project, emails, reserved_at).await;
@@ -181,7 +193,7 @@ impl Channels for Handle {
         let project = self.context.projects.owner(&Key::Channel(entry.channel));
         let incident = match &entry.subject {
             RowSubject::Incident(id) => project.incidents.get(*id),
-            RowSubject::Warning(_) | RowSubject::Test(_) => None,
+            RowSubject::Warning(_) | RowSubject::Test(_) | RowSubject::Report(_) => None,
         };
         let entry = Box::new(entry);
         // Sending fails only while the engine is stopping. The step is due again after a restart.

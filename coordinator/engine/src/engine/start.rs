@@ -37,6 +37,7 @@ use super::mailings::SharedMailings;
 use super::owner::{AgentStatusChange, MAILBOX, Owner, ShardMessage};
 use super::projects::Projects;
 use super::replay::replay;
+use super::reports;
 use super::reroutes::StoredOutbox;
 use super::uptime::{self, SharedUptime};
 use crate::metrics::Metrics;
@@ -114,6 +115,7 @@ async fn start_tasks(
     Loaded {
         mut state,
         monitors,
+        reports,
     }: Loaded,
     options: Options,
     constants: Constants,
@@ -128,7 +130,7 @@ async fn start_tasks(
     }
     #[expect(clippy::disallowed_methods, reason = "the task is awaited below")]
     let uptime = tokio::spawn(SharedUptime::load(options.stores.clone(), now));
-    let projects = Projects::load(&state, monitors, &options.public_url, now);
+    let projects = Projects::load(&state, monitors, reports, &options.public_url, now);
     let uptime = uptime.await??;
     state.incidents.values().for_each(|it| uptime.incident(it));
     let context = build_context(&options, constants, built_in, &state, projects, uptime);
@@ -190,7 +192,7 @@ async fn start_tasks(
         "engine started"
     );
     let project = Arc::clone(context.projects.default_project());
-    Ok(Handle {
+    let engine = Handle {
         context,
         directory: project.directory.clone(),
         project,
@@ -199,7 +201,13 @@ async fn start_tasks(
         fleet: fleet_sender,
         pending_checks: PendingChecks::default(),
         tasks: tasks.clone(),
-    })
+    };
+    tasks.spawn(
+        "uptime reports",
+        Policy::Critical,
+        reports::run(engine.clone(), tasks.stop_token()),
+    );
+    Ok(engine)
 }
 
 fn build_context(
@@ -234,6 +242,7 @@ fn build_context(
         ancestors: Ancestors::load(state.incidents.values()),
         uptime,
         older_marks: Default::default(),
+        has_reports: Arc::default(),
         probe_addresses: Arc::new(options.probe_addresses.clone().into()),
         settings: watch::Sender::new(Arc::new(state.settings.clone())),
     }

@@ -24,6 +24,7 @@ mod dependencies;
 mod maintenance;
 mod open_incidents;
 mod recent_history;
+mod reports;
 mod simulation;
 mod subscribers;
 mod uptime;

@@ -20,6 +20,8 @@ use vigilmon_common::time::Time;
 
 use crate::smtp::{self, Replies, Session, Sessions, Smtp, address};
 
+mod report;
+
 pub(super) struct Mailer {
     sessions: Sessions,
     from: Mailbox,
@@ -86,7 +88,11 @@ impl Mailer {
                 None => "every recipient was rejected or has a separate delivery".to_owned(),
             });
         }
-        let mut session = match self.sessions.open().await {
+        let opened = match entry.subject {
+            RowSubject::Report(_) => Box::pin(self.sessions.open_bulk()).await,
+            _ => self.sessions.open().await,
+        };
+        let mut session = match opened {
             Ok(session) => session,
             Err(failure) => return Attempted::failed(failure),
         };
@@ -180,25 +186,34 @@ impl Mailer {
             _ if entries.len() > 1 => mail,
             RowSubject::Incident(id) => mail.references(format!("<incident-{id}@{domain}>")),
             RowSubject::Warning(id) => mail.references(format!("<warning-{id}@{domain}>")),
-            RowSubject::Test(_) => mail,
+            RowSubject::Test(_) | RowSubject::Report(_) => mail,
         };
         for address in to {
             mail = mail.to(Mailbox::new(None, address.clone()));
         }
-        let facts = message.facts_and_labels();
-        let page = MailPage {
-            title: &message.title,
-            color: message.marker.hex(),
-            facts: &facts,
-            link: message.link.as_deref(),
-            link_to: message.link_to,
-            runbook_url: message.runbook_url.as_deref(),
-            ack_link: message.ack_link.as_deref(),
+        let parts = match report::of(entry) {
+            Some(summary) => report::parts(message, &summary),
+            None => parts(message),
         };
-        let html = page.render().map_err(|error| error.to_string())?;
-        mail.multipart(MultiPart::alternative_plain_html(message.to_text(), html))
+        let (text, html) = parts.map_err(|error| error.to_string())?;
+        mail.multipart(MultiPart::alternative_plain_html(text, html))
             .map_err(|error| error.to_string())
     }
+}
+
+/// The text and HTML parts of a notification.
+fn parts(message: &Message) -> askama::Result<(String, String)> {
+    let facts = message.facts_and_labels();
+    let page = MailPage {
+        title: &message.title,
+        color: message.marker.hex(),
+        facts: &facts,
+        link: message.link.as_deref(),
+        link_to: message.link_to,
+        runbook_url: message.runbook_url.as_deref(),
+        ack_link: message.ack_link.as_deref(),
+    };
+    Ok((message.to_text(), page.render()?))
 }
 
 impl Outcome {

@@ -6,6 +6,7 @@
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::notify::delivery::{Attempted, DeliveryOutcome, FailureKind};
 use vigilmon_common::notify::row::RowSubject;
+use vigilmon_common::report;
 use vigilmon_common::time::Time;
 
 use super::attempt::{Attempt, Senders};
@@ -33,12 +34,20 @@ pub(super) async fn within_email_limit(
         return send.await;
     }
     let count = |emails: usize| u32::try_from(emails).unwrap_or(u32::MAX);
-    let reserved_at = match channels.reserve_emails(channel, count(recipients)).await {
+    let is_report = entry.event == report::EVENT;
+    let reserved = match is_report {
+        true => channels.reserve_report_emails(channel, count(recipients)),
+        false => channels.reserve_emails(channel, count(recipients)),
+    };
+    let reserved_at = match reserved.await {
         Ok(at) => at,
         Err(failure) => {
             // A test reports the error to its caller, and a limit of 0 disables email.
             let is_test = matches!(entry.subject, RowSubject::Test(_));
-            if failure.kind == FailureKind::Permanent && !is_test && limit != Some(0) {
+            // The notice quotes the project's name and plan, which are not for customers.
+            let is_internal = !is_report && !channels.is_report_only(channel);
+            if failure.kind == FailureKind::Permanent && !is_test && is_internal && limit != Some(0)
+            {
                 Box::pin(senders.send_limit_notice(channel, attempt, to, &failure.text, now)).await;
             }
             return Attempted::failed(failure);

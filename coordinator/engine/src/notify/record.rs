@@ -7,6 +7,7 @@ use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::delivery::{Change, DeliveryOutcome, Refusal};
 use vigilmon_common::notify::message::Message;
 use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
+use vigilmon_common::report;
 use vigilmon_common::time::Time;
 use vigilmon_store::{DeliveryRecord, DeliveryResult, KeptMessage, RefusalRecord};
 
@@ -16,6 +17,8 @@ use super::worker::Finished;
 const SUBJECT_MAX: usize = 200;
 /// The maximum size of a stored body, in bytes. A typical one has about 1,000.
 const BODY_MAX: usize = 16 * 1024;
+/// The same for a report, which lists up to 200 monitors.
+const REPORT_BODY_MAX: usize = 256 * 1024;
 
 /// The records for a commit: the finished attempt, and entries that reached a final state without
 /// one.
@@ -49,7 +52,7 @@ pub(super) fn records(
             channel: entry.channel,
             incident: match &entry.subject {
                 RowSubject::Incident(incident) => Some(*incident),
-                RowSubject::Warning(_) | RowSubject::Test(_) => None,
+                RowSubject::Warning(_) | RowSubject::Test(_) | RowSubject::Report(_) => None,
             },
             event: entry.event.clone(),
             attempt: if was_tried { entry.attempts } else { 0 },
@@ -99,7 +102,11 @@ pub(super) fn subject(entry: &OutboxEntry) -> String {
 
 fn message_for_resend(entry: &OutboxEntry) -> Option<KeptMessage> {
     let has_message = entry.state != RowState::Pending && !entry.body.is_empty();
-    (has_message && entry.body.len() <= BODY_MAX).then(|| KeptMessage {
+    let limit = match entry.event.as_str() {
+        report::EVENT => REPORT_BODY_MAX,
+        _ => BODY_MAX,
+    };
+    (has_message && entry.body.len() <= limit).then(|| KeptMessage {
         seq: entry.seq,
         copy_of: match entry.purpose {
             Purpose::Fallback(of) => Some(of),

@@ -72,6 +72,19 @@ pub trait Channels: Send + Sync {
         Ok(Time::EPOCH)
     }
 
+    /// Like [`Self::reserve_emails`], without the share that is reserved for alerts.
+    #[doc(hidden)]
+    async fn reserve_report_emails(&self, channel: &Channel, emails: u32) -> Result<Time, Failure> {
+        self.reserve_emails(channel, emails).await
+    }
+
+    /// Whether the channel's report has `only`. Its recipients must learn nothing about the rest of
+    /// the project.
+    #[doc(hidden)]
+    fn is_report_only(&self, _channel: &Channel) -> bool {
+        false
+    }
+
     /// Returns emails that were reserved but not sent to the quota.
     async fn refund_emails(&self, _channel: &Channel, _emails: u32, _reserved_at: Time) {}
 
@@ -481,7 +494,7 @@ async fn attempt(shared: &Shared, entries: &[OutboxEntry]) -> Finished {
                 entries,
                 untrusted: shared.channels.untrusted(&channel),
                 copy_of: fallback_origins(&*shared.channels, entries),
-                down_now: is_digest
+                down_now: (is_digest && !shared.channels.is_report_only(&channel))
                     .then(|| shared.channels.down_in_project_of(&channel))
                     .flatten(),
             };

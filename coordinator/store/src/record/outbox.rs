@@ -15,6 +15,7 @@ impl Stored for OutboxEntry {
             RowSubject::Incident(id) => Subject::Incident(raw(id.as_bytes())),
             RowSubject::Warning(id) => Subject::Warning(raw(id.as_bytes())),
             RowSubject::Test(text) => Subject::Test(text.clone()),
+            RowSubject::Report(text) => Subject::Report(text.clone()),
         };
         let settled = match &self.state {
             RowState::Pending => None,
@@ -64,6 +65,7 @@ impl Stored for OutboxEntry {
             Subject::Incident(bytes) => RowSubject::Incident(id(&bytes, IncidentId::from_bytes)?),
             Subject::Warning(bytes) => RowSubject::Warning(id(&bytes, WarningId::from_bytes)?),
             Subject::Test(text) => RowSubject::Test(text),
+            Subject::Report(text) => RowSubject::Report(text),
         };
         let state = match m.settled {
             None => RowState::Pending,

@@ -153,6 +153,8 @@ fn subscriber_emails_leave_a_fifth_of_the_limit_for_alerts() {
             count = next;
         }
         assert_eq!(count.sent, allowed);
+        let report = |emails| project.reserve_bulk_emails(EmailCount::default(), emails, now);
+        assert!(report(allowed).is_ok() && report(allowed + 1).is_err());
         assert!(project.reserve_emails(count, limit - allowed, now).is_ok());
         let next_day = project.reserve_subscriber_email(count, now + Duration::from_secs(1));
         assert_eq!(next_day.is_ok(), limit > 0);

@@ -55,6 +55,7 @@ mod quota;
 mod recipients;
 mod references;
 mod regions;
+mod reports;
 mod resend;
 mod resolved_incidents;
 mod routes;
@@ -202,7 +203,10 @@ impl Fleet {
                         agents::log_rejection(self.own_downtime(known).await)?;
                     }
                 }
-                _ = tick.tick() => self.tick().await?,
+                _ = tick.tick() => {
+                    self.tick().await?;
+                    self.wake_reports();
+                }
                 _ = prune.tick() => {
                     agents::log_rejection(self.in_default().prune_accounts().await)?;
                     agents::log_rejection(self.prune_subscribers().await)?;

@@ -49,6 +49,17 @@ impl ProjectFleet<'_> {
         Ok(now)
     }
 
+    /// Like [`Self::reserve_emails`], without the share that is reserved for alerts.
+    pub(crate) async fn reserve_bulk_emails(&mut self, emails: u32) -> Result<Time, Failure> {
+        let (count, now) = (self.directory.read().emails(), self.context.clock.now());
+        let reserved = self
+            .project
+            .settings()
+            .reserve_bulk_emails(count, emails, now)?;
+        self.save_email_count(reserved).await?;
+        Ok(now)
+    }
+
     pub(crate) async fn refund_emails(&mut self, emails: u32, at: Time) -> Result<(), Failure> {
         let count = self.directory.read().emails();
         self.save_email_count(count.refunded(emails, at)).await

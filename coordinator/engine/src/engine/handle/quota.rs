@@ -64,4 +64,7 @@ fleet_commands! {
     /// # Errors
     /// They would exceed the project's daily limit.
     pub fn reserve_emails(emails: u32) -> Time = reserve_emails(emails);
+
+    /// Like [`Self::reserve_emails`], without the share that is reserved for alerts.
+    pub(crate) fn reserve_bulk_emails(emails: u32) -> Time = reserve_bulk_emails(emails);
 }

@@ -21,6 +21,7 @@ mod connecting;
 mod copying;
 mod database_faults;
 mod forwarding;
+mod reports;
 mod storage_alerts;
 mod take_over;
 
