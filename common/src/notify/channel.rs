@@ -16,6 +16,7 @@ use crate::notify::body::Body;
 use crate::notify::delivery::RateLimit;
 use crate::notify::service::Service;
 use crate::notify::zone::Zone;
+use crate::report::ReportUpdate;
 
 /// The maximum number of incidents that a warning lists by name.
 const LISTED_MAX: usize = 5;
@@ -47,6 +48,8 @@ pub struct ChannelOptions {
     pub fallback: Option<String>,
     /// The time zone of notifications.
     pub time_zone: Option<Zone>,
+    #[doc(hidden)]
+    pub report: ReportUpdate,
 }
 
 impl From<Option<String>> for ChannelOptions {
@@ -54,6 +57,7 @@ impl From<Option<String>> for ChannelOptions {
         Self {
             fallback,
             time_zone: None,
+            report: ReportUpdate::Keep,
         }
     }
 }

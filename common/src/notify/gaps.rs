@@ -59,8 +59,7 @@ impl Gaps {
             }
         }
         let unused = routing
-            .channels
-            .values()
+            .default_channels()
             .filter(|it| it.disabled.is_none() && !used.contains(&it.id));
         gaps.channels = unused.map(|it| it.name.clone()).collect();
         gaps

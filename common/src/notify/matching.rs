@@ -278,10 +278,8 @@ pub fn picks<'a>(
     });
     let mut picks: Vec<_> = by_route.collect();
     let everybody = || {
-        routing
-            .channels
-            .keys()
-            .map(|c| (*c, SelectionRule::Default))
+        let all = routing.default_channels();
+        all.map(|it| (it.id, SelectionRule::Default))
     };
     match case.about {
         About::System => {

@@ -1,6 +1,6 @@
 //! The part of a project's configuration that notifications depend on.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use vigilmon_model::id::{ChannelId, Epoch, RouteId};
 use vigilmon_model::name::Region;
@@ -24,9 +24,43 @@ pub struct Routing {
     pub public_url: String,
     /// The store epoch, which is part of every idempotency key.
     pub epoch: Epoch,
+    /// The channels whose report has `only`.
+    #[doc(hidden)]
+    pub report_only: BTreeSet<ChannelId>,
 }
 
 impl Routing {
+    /// The channels that a rule for all channels selects. Use this wherever no route or list names
+    /// the recipients, because the others must not receive alerts about arbitrary monitors.
+    #[doc(hidden)]
+    pub fn default_channels(&self) -> impl DoubleEndedIterator<Item = &Channel> {
+        let all = self.channels.values();
+        all.filter(|it| self.is_default_channel(it))
+    }
+
+    /// The [default channels](Self::default_channels), and the others that a route lists.
+    #[doc(hidden)]
+    pub fn alert_channels(&self) -> impl DoubleEndedIterator<Item = &Channel> {
+        let all = self.channels.values();
+        all.filter(|it| self.is_default_channel(it) || self.is_in_route(it.id))
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_alert_channels(&self) -> bool {
+        self.alert_channels().next().is_some()
+    }
+
+    fn is_default_channel(&self, channel: &Channel) -> bool {
+        !self.report_only.contains(&channel.id)
+    }
+
+    fn is_in_route(&self, channel: ChannelId) -> bool {
+        self.routes.values().any(|route| {
+            route.to.contains(&channel) || route.then.iter().any(|it| it.to.contains(&channel))
+        })
+    }
+
     /// A channel's fallback channel, if it exists.
     pub(super) fn fallback(&self, channel: ChannelId) -> Option<ChannelId> {
         let fallback = self.channels.get(&channel)?.fallback?;
@@ -64,5 +98,42 @@ impl Routing {
         set.filter(|(region, _)| named(region))
             .map(|(region, name)| (region.clone(), name.clone()))
             .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vigilmon_model::monitor::Severity;
+    use vigilmon_model::name::Name;
+
+    use super::*;
+    use crate::incident::Scope;
+    use crate::notify::matching::{About, Case, picks};
+    use crate::notify::plan::outage_channels;
+    use crate::notify::testkit::{channel_id, routing};
+
+    #[test]
+    fn a_report_only_channel_is_selected_only_by_name() {
+        let (name, labels) = (Name::parse("api").unwrap(), BTreeMap::new());
+        let outage = Case::outage(&name, &labels, Severity::Critical);
+        let system = Case {
+            scope: Scope::System,
+            about: About::System,
+            ..outage
+        };
+        let (ops, customer) = (channel_id(1), channel_id(2));
+        let mut routing = routing(&[1, 2], Vec::new());
+        routing.report_only.insert(customer);
+        let picked = |case: &Case<'_>, notify: &[ChannelId]| -> Vec<ChannelId> {
+            let picks = picks(case, notify, &routing).into_iter();
+            picks.map(|(channel, _)| channel).collect()
+        };
+        assert_eq!(picked(&outage, &[]), [ops]);
+        assert_eq!(picked(&system, &[]), [ops]);
+        assert_eq!(picked(&outage, &[customer]), [customer]);
+
+        routing.channels.remove(&ops);
+        assert!(outage_channels(&outage, &[], &routing).is_empty());
+        assert!(!routing.has_alert_channels());
     }
 }

@@ -3,7 +3,7 @@
 //! - A recipient of an outage without a quorum that is silenced is notified when the silence ends.
 //! - An incident that has reached no channel follows the configuration until it reaches one.
 //! - A channel that is failing or disabled does not count, unless its fallback channel works. If no
-//!   recipient remains, every channel is notified.
+//!   recipient remains, all default channels are notified.
 //!
 //! Each channel is added once, through a held entry that the incident's owner evaluates. An
 //! acknowledgment therefore cancels it.
@@ -45,7 +45,7 @@ pub fn recipients(
     {
         return selected.into_iter().collect();
     }
-    let all = routing.channels.keys().copied();
+    let all = routing.default_channels().map(|it| it.id);
     all.filter(|it| !routing.is_own_failure(incident, *it))
         .collect()
 }

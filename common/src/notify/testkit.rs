@@ -88,6 +88,7 @@ pub(super) fn routing(channels: &[u8], routes: Vec<Route>) -> Routing {
         region_names: BTreeMap::new(),
         public_url: "http://127.0.0.1:8440".to_owned(),
         epoch: vigilmon_model::id::Epoch::default(),
+        ..Routing::default()
     }
 }
 

@@ -119,12 +119,12 @@ pub fn silenced<'a, 'b>(
     before: (impl IntoIterator<Item = Watched<'a>>, &Routing),
     after: (impl IntoIterator<Item = Watched<'b>>, &Routing),
 ) -> Unrouted {
-    if before.1.channels.is_empty() && after.1.channels.is_empty() {
+    if !before.1.has_alert_channels() && !after.1.has_alert_channels() {
         return Unrouted::default();
     }
-    let known: BTreeSet<MonitorId> = match before.1.channels.is_empty() {
-        true => BTreeSet::new(),
-        false => find_unrouted(before.0, before.1).into_keys().collect(),
+    let known: BTreeSet<MonitorId> = match before.1.has_alert_channels() {
+        false => BTreeSet::new(),
+        true => find_unrouted(before.0, before.1).into_keys().collect(),
     };
     let mut found = find_unrouted(after.0, after.1);
     found.retain(|id, _| !known.contains(id));
@@ -134,10 +134,10 @@ pub fn silenced<'a, 'b>(
 fn of<'a>(found: impl Iterator<Item = Watched<'a>>, routing: &Routing) -> Unrouted {
     let mut found: Vec<Watched<'a>> = found.collect();
     found.sort_by_key(|monitor| monitor.name);
-    let mut channels = routing.channels.values();
+    let mut channels = routing.alert_channels();
     let remedy = match found.first() {
         None => String::new(),
-        Some(_) if routing.channels.is_empty() => ADD_CHANNEL.to_owned(),
+        Some(_) if !routing.has_alert_channels() => ADD_CHANNEL.to_owned(),
         Some(_) if channels.all(|channel| channel.disabled.is_some()) => ALL_DISABLED.to_owned(),
         Some(first) => format!("{ADD_ROUTE}{}", assign_channel_command(first)),
     };

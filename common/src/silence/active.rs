@@ -24,7 +24,7 @@ pub fn active(routing: &Routing, now: Time) -> Vec<(&Silence, Time)> {
 pub fn cover_all_channels(silences: &[&Silence], routing: &Routing) -> bool {
     let is_held = |channel| silences.iter().any(|it| it.channels.contains(channel));
     silences.iter().any(|it| it.channels.is_empty())
-        || (!routing.channels.is_empty() && routing.channels.keys().all(is_held))
+        || (routing.has_alert_channels() && routing.alert_channels().map(|it| &it.id).all(is_held))
 }
 
 impl Silence {

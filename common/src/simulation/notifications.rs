@@ -26,6 +26,7 @@ impl Recipients {
         let routing = Routing {
             channels: routing.channels.clone(),
             routes: routing.routes.clone(),
+            report_only: routing.report_only.clone(),
             ..Routing::default()
         };
         let has_channel = |scope, severity| {

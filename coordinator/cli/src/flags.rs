@@ -17,8 +17,8 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_pars
 use vigilmon_common::{duration, scalar};
 use vigilmon_proto::keys::text::{self as value, Unreadable};
 use vigilmon_proto::keys::{
-    CHANNEL, Case, Field, Flag, HEARTBEAT, Key, MATCH, MONITOR, ROUTE, STATUS_PAGE, Syntax, Table,
-    ValueType, Words,
+    CHANNEL, Case, Field, Flag, HEARTBEAT, Key, MATCH, MONITOR, REPORT, ROUTE, STATUS_PAGE, Syntax,
+    Table, ValueType, Words,
 };
 use vigilmon_proto::{convert, v1};
 
@@ -66,7 +66,7 @@ impl FromFlags for v1::HeartbeatSpec {
 }
 
 impl FromFlags for v1::Channel {
-    const TABLES: &'static [&'static Table<Self>] = &[&CHANNEL];
+    const TABLES: &'static [&'static Table<Self>] = &[&CHANNEL, &REPORT];
     const WITHIN: &'static str = "";
 }
 

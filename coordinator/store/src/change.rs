@@ -17,6 +17,7 @@ use vigilmon_common::notify::channel::{Channel, Route};
 use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::project::Project;
 use vigilmon_common::project::quota::EmailCount;
+use vigilmon_common::report::ChannelReport;
 use vigilmon_common::server_settings::StoredSettings;
 use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::mailing::{Mailings, Progress};
@@ -57,7 +58,12 @@ pub enum Change {
     /// Removes an outbox entry that has a final outcome.
     RemoveRow(RowId),
     PutChannel(Box<Channel>),
+    /// Removes a channel and its report.
     RemoveChannel(ChannelId),
+    #[doc(hidden)]
+    PutReport(ChannelId, Box<ChannelReport>),
+    #[doc(hidden)]
+    RemoveReport(ChannelId),
     PutRoute(Box<Route>),
     RemoveRoute(RouteId),
     PutSilence(Box<Silence>),

@@ -3,14 +3,17 @@
 //! Decoding the monitors takes most of the time of a large start, so it uses several threads. Each
 //! monitor is compacted immediately, because the full ones would take five times the memory.
 
+use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::thread;
 
+use vigilmon_common::id::ChannelId;
 use vigilmon_common::monitor::CompactMonitor;
+use vigilmon_common::report::ChannelReport;
 
-use super::record::state::{is_monitor, read, read_monitor, without_shard};
+use super::record::state::{is_monitor, read, read_monitor, read_reports, without_shard};
 use super::{Entry, Seal, State, StoreError};
 
 const THREADS_MAX: usize = 8;
@@ -24,6 +27,8 @@ pub struct Loaded {
     pub state: State,
     /// Ordered by ID.
     pub monitors: Vec<Arc<CompactMonitor>>,
+    /// These are not in `state`, which is released and cannot gain a field.
+    pub reports: BTreeMap<ChannelId, ChannelReport>,
 }
 
 impl Loaded {
@@ -37,6 +42,7 @@ impl Loaded {
         entries.sort_by(|a, b| without_shard(&a.0).cmp(without_shard(&b.0)));
         let (encoded, others): (Vec<_>, Vec<_>) =
             entries.into_iter().partition(|(key, _)| is_monitor(key));
+        let reports = read_reports(&others)?;
         let decode = |entries: &[Entry]| -> Result<Vec<_>, StoreError> {
             let monitors = entries.iter().map(|(_, value)| read_monitor(value, seal));
             monitors
@@ -53,7 +59,11 @@ impl Loaded {
             for part in decoding {
                 monitors.extend(part.join().unwrap_or_else(|it| resume_unwind(it))?);
             }
-            Ok(state?.map(|state| Self { state, monitors }))
+            Ok(state?.map(|state| Self {
+                state,
+                monitors,
+                reports,
+            }))
         })
     }
 
@@ -70,7 +80,11 @@ impl From<State> for Loaded {
     fn from(mut state: State) -> Self {
         let monitors = std::mem::take(&mut state.monitors).into_values();
         let monitors = monitors.map(|it| CompactMonitor::shared(&it)).collect();
-        Self { state, monitors }
+        Self {
+            state,
+            monitors,
+            reports: BTreeMap::new(),
+        }
     }
 }
 

@@ -240,6 +240,13 @@ impl<'a> Validator<'a> {
             (_, Value::Null) if key.name == "accent" => Some(
                 "is empty: `#` starts a comment in YAML; quote the value as '#RRGGBB'".to_owned(),
             ),
+            // An empty filter, as a template may produce, would report on every customer's monitors.
+            (ValueType::Labels(_), _) if path == "report.labels" && is_empty_collection(node) => {
+                Some(
+                    "is empty; specify a label, or remove the key to report on all monitors"
+                        .to_owned(),
+                )
+            }
             (_, Value::Null) if key.required => Some("is empty; specify a value".to_owned()),
             (_, Value::Null) => Some("is empty; specify a value or remove the key".to_owned()),
             (value, Value::List(items)) if value.is_pairs() || value.is_list() => {
@@ -261,6 +268,14 @@ impl<'a> Validator<'a> {
         if let Some(wrong) = wrong {
             self.report(node.location, path, wrong);
         }
+    }
+}
+
+fn is_empty_collection(node: &Node) -> bool {
+    match &node.value {
+        Value::Map(entries) => entries.is_empty(),
+        Value::List(items) => items.iter().all(|item| is_empty_collection(item)),
+        Value::Null | Value::Scalar { .. } => false,
     }
 }
 

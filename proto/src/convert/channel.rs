@@ -7,6 +7,8 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, StoredValue}
 use vigilmon_common::notify::discord::DISCORD;
 use vigilmon_common::notify::service::{Service, URL};
 use vigilmon_common::notify::slack::SLACK;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::report::{Frequency, ReportDraft, ReportSettings, ReportUpdate};
 
 use super::spec::MASK;
 use super::{duration, timestamp};
@@ -34,6 +36,69 @@ pub fn channel_to_wire(
         target: channel.kind.target(),
         disabled: channel.disabled.clone().unwrap_or_default(),
         create_time: Some(timestamp(channel.created_at)),
+        report: None,
+        warnings: Vec::new(),
+    }
+}
+
+/// The settings of a report, without its next time.
+#[doc(hidden)]
+#[must_use]
+pub fn report_to_wire(settings: &ReportSettings) -> v1::ChannelReport {
+    let every = match settings.every {
+        Frequency::Daily => v1::ReportFrequency::Daily,
+        Frequency::Weekly => v1::ReportFrequency::Weekly,
+        Frequency::Monthly => v1::ReportFrequency::Monthly,
+    };
+    let target = settings.target.map(|it| it.as_f64().to_string());
+    v1::ChannelReport {
+        every: every.into(),
+        at: settings.at_text(),
+        labels: settings.labels.clone().into_iter().collect(),
+        target: target.unwrap_or_default(),
+        only: settings.only,
+        next_time: None,
+    }
+}
+
+/// Validates the report of a request. An absent or invalid one keeps the stored report.
+#[doc(hidden)]
+pub fn report_from_wire(wire: Option<v1::ChannelReport>, problems: &mut Problems) -> ReportUpdate {
+    let Some(wire) = wire else {
+        return ReportUpdate::Keep;
+    };
+    let every = match wire.every() {
+        v1::ReportFrequency::Off => return ReportUpdate::Remove,
+        v1::ReportFrequency::Unspecified => None,
+        v1::ReportFrequency::Daily => Some(Frequency::Daily),
+        v1::ReportFrequency::Weekly => Some(Frequency::Weekly),
+        v1::ReportFrequency::Monthly => Some(Frequency::Monthly),
+    };
+    let draft = ReportDraft {
+        every,
+        at: wire.at,
+        labels: wire.labels.into_iter().collect(),
+        target: wire.target,
+        only: wire.only,
+    };
+    match draft.check() {
+        Ok(settings) => ReportUpdate::Set(settings),
+        Err(found) => {
+            problems.extend(found);
+            ReportUpdate::Keep
+        }
+    }
+}
+
+impl v1::ChannelReport {
+    /// The value that removes a report.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn off() -> Self {
+        Self {
+            every: v1::ReportFrequency::Off.into(),
+            ..Self::default()
+        }
     }
 }
 

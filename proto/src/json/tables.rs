@@ -166,7 +166,8 @@ impl Field {
     /// to `spec` and to the `oneof` members below it, but not to a resource's own `oneof`.
     pub(super) fn maskable(&self) -> Option<Message> {
         let is_variant = self.oneof.is_some() && self.parent.field("etag").is_none();
-        self.message().filter(|_| self.name == "spec" || is_variant)
+        self.message()
+            .filter(|_| matches!(self.name, "spec" | "report") || is_variant)
     }
 }
 

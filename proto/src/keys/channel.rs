@@ -6,8 +6,10 @@ use vigilmon_common::with_services;
 use crate::v1;
 use crate::v1::channel::Kind as ChannelKind;
 
-use super::ValueType::{Kind, Name, Names, RequestHeaders, Secret, SecretBody, Text, TimeZone};
-use super::{Case, Field, Key, OneOf, Table, key, name};
+use super::ValueType::{
+    Kind, Labels, Map, Name, Names, RequestHeaders, Secret, SecretBody, Text, TimeZone, Truth, Word,
+};
+use super::{Case, Field, Key, OneOf, Table, Words, key, name};
 
 macro_rules! kind {
     ($kind:ident) => {
@@ -15,6 +17,16 @@ macro_rules! kind {
     };
     ($kind:ident, $part:literal, $name:ident) => {
         field!(v1::Channel, kind: ChannelKind::$kind, $part, $name)
+    };
+}
+
+macro_rules! report {
+    ($name:ident) => {
+        Field::<v1::Channel, _> {
+            path: concat!("report.", stringify!($name)),
+            get: |channel| channel.report.as_ref().map(|it| &it.$name),
+            set: |channel, value| channel.report.get_or_insert_default().$name = value,
+        }
     };
 }
 
@@ -61,6 +73,7 @@ macro_rules! channel_table {
                 key("tz", TimeZone(field!(v1::Channel, time_zone)), "IANA time zone of the times in notifications, such as Europe/Berlin")
                     .default(|_| "UTC")
                     .flag("--tz <ZONE>"),
+                key("report", Map(&REPORT), "Scheduled uptime report"),
             ],
             one_of: Some(OneOf::kind({
                 static TYPES: &[&str] =
@@ -116,6 +129,39 @@ pub static EMAIL: Table<v1::Channel> = Table {
             .flag("--email <ADDR[,ADDR]>"),
     ],
     one_of: None,
+};
+
+#[doc(hidden)]
+#[rustfmt::skip] // one or two lines per key
+pub static REPORT: Table<v1::Channel> = Table {
+    what: "a report",
+    keys: &[
+        key("every", Word(&FREQUENCIES, report!(every)), "Report period: daily, weekly, monthly or off").required()
+            .default(|_| "off")
+            .flag("--report <PERIOD>").heading("Uptime report"),
+        key("at", Text(report!(at)), "Time of the report, in the channel's time zone")
+            .default(|_| "08:00")
+            .flag("--report-at <HH:MM>").heading("Uptime report"),
+        key("labels", Labels(report!(labels)), "Labels that reported monitors must have")
+            .flag("--report-label <K=V>").heading("Uptime report"),
+        key("target", Text(report!(target)), "Uptime target, such as 99.9")
+            .flag("--report-target <PERCENT>").allow_hyphen().heading("Uptime report"),
+        key("only", Truth(report!(only)), "Send no alerts, unless a route or monitor lists the channel")
+            .flag("--report-only <BOOL>").heading("Uptime report"),
+    ],
+    one_of: None,
+};
+
+static FREQUENCIES: Words = Words {
+    noun: "report period",
+    all: &[
+        ("off", v1::ReportFrequency::Off as i32),
+        ("daily", v1::ReportFrequency::Daily as i32),
+        ("weekly", v1::ReportFrequency::Weekly as i32),
+        ("monthly", v1::ReportFrequency::Monthly as i32),
+    ],
+    unlisted: &[],
+    remedy: Some("use daily, weekly, monthly or off"),
 };
 
 static INBOX: Table<v1::Channel> = Table {

@@ -7,8 +7,11 @@ use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::problem::Problems;
+use vigilmon_common::report::{ReportSettings, Schedule, check_channel_type, exposure_warning};
+use vigilmon_common::time::Time;
 use vigilmon_engine::channels::{name, show_once};
-use vigilmon_proto::convert::channel::channel_to_wire;
+use vigilmon_proto::convert::channel::{channel_to_wire, report_from_wire, report_to_wire};
+use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
 use super::warnings::unrouted_since;
@@ -43,7 +46,10 @@ pub async fn create(ctx: &Editor, request: v1::CreateChannelRequest) -> Result<v
     let valid = validate(ctx, request.channel, &[], None).await?;
     let (name, kind) = error::required(valid.name.zip(valid.kind), "channel")?;
     let channel = ctx.create_channel(name, kind, valid.options).await?;
-    Ok(show_once(to_wire(ctx, &channel), valid.generated_secret))
+    Ok(show_once(
+        saved_to_wire(ctx, &channel, None),
+        valid.generated_secret,
+    ))
 }
 
 pub async fn validate_create(ctx: &Editor, request: v1::CreateChannelRequest) -> Result<()> {
@@ -54,16 +60,20 @@ pub async fn update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<v
     let version = request.channel.as_ref().and_then(|it| etag(&it.etag));
     let stored = find(ctx, &request.r#ref)?;
     let mask = request.update_mask.unwrap_or_default().paths;
+    let former_report = report(ctx, stored.id);
+    // A merged report must not undo a concurrent change, which could clear `only`.
+    let is_merged = mask.iter().any(|path| path.starts_with("report."));
+    let version = version.or(is_merged.then_some(stored.version));
     let valid = validate(ctx, request.channel, &mask, Some(&stored)).await?;
     let id = stored.id.to_string();
     let channel = ctx
         .update_channel(&id, valid.name, valid.kind, valid.options, version)
         .await?;
-    // The response has no field for warnings.
     if let Some(reason) = stranded_alerts_warning(ctx, &stored, &channel) {
         tracing::warn!(channel = %channel.name, reason, "channel change leaves alerts open");
     }
-    Ok(show_once(to_wire(ctx, &channel), valid.generated_secret))
+    let wire = saved_to_wire(ctx, &channel, former_report.as_ref());
+    Ok(show_once(wire, valid.generated_secret))
 }
 
 pub async fn validate_update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<()> {
@@ -92,7 +102,38 @@ pub async fn delete(
 
 fn to_wire(ctx: &Viewer, channel: &Channel) -> v1::Channel {
     let channel = ctx.effective_channel(channel.clone());
-    channel_to_wire(&channel, ctx.project(), &|id| ctx.channel_name(id))
+    let report = report(ctx, channel.id).map(|settings| v1::ChannelReport {
+        next_time: Some(timestamp(next_report(ctx, &channel, &settings))),
+        ..report_to_wire(&settings)
+    });
+    v1::Channel {
+        report,
+        ..channel_to_wire(&channel, ctx.project(), &|id| ctx.channel_name(id))
+    }
+}
+
+fn saved_to_wire(ctx: &Viewer, channel: &Channel, former: Option<&ReportSettings>) -> v1::Channel {
+    let warning = exposure_warning(&channel.name, former, report(ctx, channel.id).as_ref());
+    v1::Channel {
+        warnings: warning.into_iter().collect(),
+        ..to_wire(ctx, channel)
+    }
+}
+
+/// The settings of a channel's report, if it has one.
+#[must_use]
+pub fn report(ctx: &Viewer, channel: ChannelId) -> Option<ReportSettings> {
+    let directory = ctx.directory();
+    directory
+        .reports()
+        .get(&channel)
+        .map(|it| it.settings.clone())
+}
+
+/// When the channel's next report is due.
+#[must_use]
+pub fn next_report(ctx: &Viewer, channel: &Channel, settings: &ReportSettings) -> Time {
+    Schedule::new(settings, &channel.time_zone).next_due(ctx.now())
 }
 
 /// Finds a channel by ID or name.
@@ -135,13 +176,36 @@ async fn validate(
     let name = sets("name", !input.name.is_empty()).then(|| name(&input.name, &mut problems));
     let time_zone = sets("time_zone", !input.time_zone.is_empty())
         .then(|| Zone::parse(&input.time_zone, &mut problems));
-    let sealed = if sets("kind", input.kind.is_some()) {
+    let stored_report = stored.and_then(|it| report(ctx, it.id));
+    let requested = masked_report(input.report, mask, stored_report.as_ref());
+    if stored_report.is_none() && requested.as_ref().is_some_and(has_unused_settings) {
+        let message = "is off, so the other report settings would have no effect";
+        problems.add(
+            "report.every",
+            message,
+            "use daily, weekly or monthly, or remove them",
+        );
+    }
+    let wants_report = match &requested {
+        Some(it) => it.every() != v1::ReportFrequency::Off,
+        None => stored_report.is_some(),
+    };
+    let report = report_from_wire(requested, &mut problems);
+    let sets_kind = sets("kind", input.kind.is_some());
+    let sealed = if sets_kind {
         trust::check_recipients(ctx, input.kind.as_ref(), &mut problems);
         let (checker, kept) = (ctx.channel_checker(), stored.map(|it| it.kind.clone()));
         checker.seal_async(input.kind, kept, &mut problems).await?
     } else {
         None
     };
+    let kind = sealed.as_ref().map(|(kind, _)| kind);
+    let kept = stored.filter(|_| !sets_kind).map(|it| &it.kind);
+    if let Some(kind) = kind.or(kept).filter(|_| wants_report)
+        && let Err(found) = check_channel_type(kind)
+    {
+        problems.extend(found);
+    }
     // An empty fallback clears the stored one, so it does not apply to a new channel.
     let has_fallback = !input.fallback.is_empty();
     let sets_fallback = sets("fallback", has_fallback) && (has_fallback || stored.is_some());
@@ -156,9 +220,45 @@ async fn validate(
         options: ChannelOptions {
             fallback,
             time_zone,
+            report,
         },
         generated_secret: generated_secret.flatten(),
     })
+}
+
+/// The report that a request asks for, or `None` to keep the stored one.
+fn masked_report(
+    input: Option<v1::ChannelReport>,
+    mask: &[String],
+    stored: Option<&ReportSettings>,
+) -> Option<v1::ChannelReport> {
+    if mask.is_empty() {
+        return input;
+    }
+    if mask.iter().any(|path| path == "report") {
+        return Some(input.unwrap_or_else(v1::ChannelReport::off));
+    }
+    let input = input.unwrap_or_default();
+    let mut merged = None;
+    for field in mask.iter().filter_map(|path| path.strip_prefix("report.")) {
+        let report = merged.get_or_insert_with(|| stored.map(report_to_wire).unwrap_or_default());
+        match field {
+            "every" => report.every = input.every,
+            "at" => report.at.clone_from(&input.at),
+            "labels" => report.labels.clone_from(&input.labels),
+            "target" => report.target.clone_from(&input.target),
+            "only" => report.only = input.only,
+            // `mask_field` rejects the others.
+            _ => {}
+        }
+    }
+    merged
+}
+
+/// Whether a report is off but has settings. The user may rely on `only`.
+fn has_unused_settings(report: &v1::ChannelReport) -> bool {
+    report.every() == v1::ReportFrequency::Off
+        && (report.only || !report.labels.is_empty() || !report.target.is_empty())
 }
 
 /// Like [`validate`], including the checks that it leaves to the engine.
@@ -193,13 +293,20 @@ fn check_fallback(ctx: &Viewer, stored: Option<&Channel>, fallback: Option<&str>
 /// The field that a path of an update mask selects. The name of any type selects `kind`.
 fn mask_field(path: &str) -> Result<&str> {
     let kinds = ChannelKind::choices();
-    if ["name", "fallback", "time_zone"].contains(&path) {
+    let is_in_report = matches!(
+        path.strip_prefix("report."),
+        Some("every" | "at" | "labels" | "target" | "only")
+    );
+    if is_in_report || ["name", "fallback", "time_zone", "report"].contains(&path) {
         return Ok(path);
     }
     if kinds.contains(&path) || ["service", "inbox"].contains(&path) {
         return Ok("kind");
     }
-    let remedy = format!("use name, time_zone, {} or fallback", kinds.join(", "));
+    let remedy = format!(
+        "use name, time_zone, report, {} or fallback",
+        kinds.join(", ")
+    );
     Err(error::invalid_field(
         "update_mask",
         "contains an unknown field",

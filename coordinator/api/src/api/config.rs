@@ -20,6 +20,7 @@ use vigilmon_engine::engine::{
     CompactConfiguration, CompactPlan, DesiredConfiguration, DesiredMonitors, MonitorOutline,
     WantedChannel, WantedRegion,
 };
+use vigilmon_proto::convert::channel::report_from_wire;
 use vigilmon_proto::convert::monitor::draft_over;
 use vigilmon_proto::convert::route::{self, unheard_to_wire};
 use vigilmon_proto::convert::spec::moved_secrets;
@@ -337,8 +338,14 @@ impl Converter<'_> {
             prune: prune.map(|prune| prune.labels.into_iter().collect()),
             ..DesiredConfiguration::default()
         };
-        for (index, channel) in wire.channels.into_iter().enumerate() {
-            let channel = self.channel(&format!("channels[{index}]"), channel);
+        for (index, mut channel) in wire.channels.into_iter().enumerate() {
+            let (path, mut nested) = (format!("channels[{index}]"), Problems::none());
+            let report = report_from_wire(channel.report.take(), &mut nested);
+            let channel = self.channel(&path, channel);
+            self.problems.extend_below(&path, nested);
+            desired
+                .reports
+                .extend(Name::parse(&channel.name).ok().map(|name| (name, report)));
             desired.channels.push(channel);
         }
         for (index, route) in wire.routes.into_iter().enumerate() {

@@ -90,7 +90,11 @@ pub async fn test_within(
 ) -> Result<v1::TestChannelResponse> {
     let channel = channel::find(ctx, &request.r#ref)?;
     ctx.admit_on_demand()?;
-    let key = ctx.test_channel(&channel.id.to_string()).await?;
+    let id = channel.id.to_string();
+    let key = match request.report {
+        true => ctx.test_report(&id).await?,
+        false => ctx.test_channel(&id).await?,
+    };
     let first = first_attempt(ctx, &channel, timeout, |one| one.key == key).await?;
     Ok(v1::TestChannelResponse {
         delivered: first.delivered,

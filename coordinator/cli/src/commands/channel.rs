@@ -6,6 +6,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use vigilmon_common::notify::channel::ChannelKind;
 use vigilmon_proto::convert::spec::MASK;
+use vigilmon_proto::keys::REPORT;
 use vigilmon_proto::v1;
 
 use super::done;
@@ -18,6 +19,7 @@ use crate::{format, pages};
 
 mod deliveries;
 mod edit;
+mod report;
 mod usage;
 
 #[derive(Debug, Subcommand)]
@@ -44,7 +46,7 @@ pub(crate) enum ChannelCommand {
     /// Show the details of a channel
     Show(Named),
     /// Send a test notification and report the result
-    Test(Named),
+    Test(TestArgs),
     /// List pending notifications and delivery attempts, or resend a notification
     Deliveries(deliveries::DeliveriesArgs),
     /// Remove a channel
@@ -55,6 +57,15 @@ pub(crate) enum ChannelCommand {
 pub(crate) struct Named {
     /// Channel name or ID
     name: String,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct TestArgs {
+    /// Channel name or ID
+    name: String,
+    /// Send the latest uptime report instead
+    #[arg(long)]
+    report: bool,
 }
 
 #[derive(Args, Debug)]
@@ -112,7 +123,7 @@ pub(crate) async fn run(
             }
             Ok(exit::DONE)
         }
-        ChannelCommand::Test(Named { name }) => test(name, client, format).await,
+        ChannelCommand::Test(args) => test(args, client, format).await,
         ChannelCommand::Deliveries(args) => deliveries::run(args, client, format).await,
         ChannelCommand::Remove(Named { name }) => {
             let channel = get(client, name).await?;
@@ -153,10 +164,16 @@ async fn get(client: &Client, name: &str) -> Result<v1::Channel, Failure> {
     Ok(client.channels().get_channel(request).await?.into_inner())
 }
 
-async fn test(name: &str, client: &Client, format: Format) -> Result<u8, Failure> {
+async fn test(args: &TestArgs, client: &Client, format: Format) -> Result<u8, Failure> {
+    let name = args.name.as_str();
+    let what = match args.report {
+        true => "report",
+        false => "test notification",
+    };
     let request = v1::TestChannelRequest {
         project: client.project.clone(),
         r#ref: name.to_owned(),
+        report: args.report,
     };
     let response = client.channels().test(request).await?.into_inner();
     if !response.delivered {
@@ -170,13 +187,13 @@ async fn test(name: &str, client: &Client, format: Format) -> Result<u8, Failure
                  `vigilmon channel edit`",
             ),
         };
-        let message = format!("the test notification to {name} failed: {cause}");
+        let message = format!("the {what} to {name} failed: {cause}");
         return Err(Failure::new(exit::FAILED, message, hint));
     }
     let value = json!({ "delivered": true, "detail": response.detail, "key": response.key });
     Ok(done(
         format,
-        &format!("test notification delivered: {}", response.detail),
+        &format!("{what} delivered: {}", response.detail),
         &value,
     ))
 }
@@ -184,13 +201,14 @@ async fn test(name: &str, client: &Client, format: Format) -> Result<u8, Failure
 async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Failure> {
     // The first release accepted `--secret` for every channel type, although only webhooks use it.
     // clap requires `--webhook` only if no other type is specified.
-    let parsed = match args.flags.has("webhook") {
+    let mut parsed = match args.flags.has("webhook") {
         true => args.flags.read(Default::default(), EmptyText::Kept),
         false => args
             .flags
             .without("secret")
             .read(Default::default(), EmptyText::Kept),
     };
+    args.flags.reject_empty(&REPORT, &mut parsed.errors);
     let channel = v1::Channel {
         name: args.name.clone(),
         ..parsed.errors.or(parsed.message)?
@@ -228,6 +246,9 @@ fn print_saved(verb: &str, channel: &v1::Channel, generated_secret: &str, format
     done(format, &text, &value);
     if !generated_secret.is_empty() && format == Format::Table {
         output::lines(&[format!("secret (shown only once): {generated_secret}")]);
+    }
+    for warning in &channel.warnings {
+        output::note(&format!("warning: {warning}"));
     }
 }
 
@@ -267,7 +288,10 @@ fn settings(channel: &v1::Channel) -> BTreeMap<&String, &String> {
 
 fn state(channel: &v1::Channel) -> String {
     match channel.disabled.as_str() {
-        "" => "enabled".to_owned(),
+        "" => match &channel.report {
+            Some(it) => format!("enabled, {}", report::brief(it)),
+            None => "enabled".to_owned(),
+        },
         reason => format!("disabled: {reason}"),
     }
 }
@@ -303,6 +327,7 @@ fn lines(channel: &v1::Channel, usage: &str) -> Vec<String> {
     if !channel.time_zone.is_empty() {
         lines.push(format::field("Time zone", &channel.time_zone));
     }
+    lines.extend(channel.report.iter().flat_map(report::lines));
     let words = usage.split_whitespace().map(str::to_owned);
     lines.extend(format::filled("Routing", words, " "));
     lines
@@ -317,6 +342,7 @@ fn to_json(channel: &v1::Channel) -> Value {
         "settings": settings(channel),
         "fallback": format::text(&channel.fallback),
         "time_zone": format::text(&channel.time_zone),
+        "report": channel.report.as_ref().map(report::to_json),
         "disabled": format::text(&channel.disabled),
         "created_at": format::time_json(channel.create_time.as_ref()),
         "etag": channel.etag,

@@ -50,7 +50,9 @@ impl Messages {
             self.wire.regions.push(v1::Region { id, ..region });
         }
         for node in items(root.get("channels")) {
-            let (name, channel) = self.object("channels", node, &CHANNEL, problems);
+            let (name, mut channel) = self.object("channels", node, &CHANNEL, problems);
+            // An unset field would keep the stored report.
+            channel.report.get_or_insert_with(v1::ChannelReport::off);
             self.wire.channels.push(v1::Channel { name, ..channel });
         }
         for node in items(root.get("routes")) {

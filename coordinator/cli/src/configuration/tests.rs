@@ -486,7 +486,10 @@ fn every_flag_has_its_key() {
     ];
     for (path, keys) in objects {
         for flag in at(path).get_arguments().filter_map(clap::Arg::get_long) {
-            let name = flag.replace('-', "_");
+            let name = match flag.strip_prefix("report-") {
+                Some("label") => "labels".to_owned(),
+                key => key.unwrap_or(flag).replace('-', "_"),
+            };
             let global = command
                 .get_arguments()
                 .any(|arg| arg.get_long() == Some(flag));

@@ -21,6 +21,7 @@ use vigilmon_common::outcome::{Reason, ReasonCode};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::references::{self, Edit, Referrers, Updates};
+use vigilmon_common::report::{ChannelReport, ReportSettings};
 use vigilmon_common::session::admission::Takeovers;
 use vigilmon_common::session::assignment::Reject;
 use vigilmon_common::session::messages::Health;
@@ -113,6 +114,7 @@ pub struct Directory {
     heartbeats: heartbeats::Heartbeats,
     dependencies: Arc<Graph>,
     channels: BTreeMap<ChannelId, Channel>,
+    reports: BTreeMap<ChannelId, ChannelReport>,
     routes: BTreeMap<RouteId, Route>,
     /// Oldest first.
     silences: Vec<Silence>,
@@ -324,6 +326,25 @@ impl Directory {
     pub(crate) fn remove_channel(&mut self, id: ChannelId) {
         self.entries.remove(&Key::Channel(id));
         self.channels.remove(&id);
+        self.reports.remove(&id);
+    }
+
+    /// The scheduled reports, by channel.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn reports(&self) -> &BTreeMap<ChannelId, ChannelReport> {
+        &self.reports
+    }
+
+    pub(crate) fn report_settings(&self) -> impl Iterator<Item = (&ChannelId, &ReportSettings)> {
+        self.reports.iter().map(|(id, it)| (id, &it.settings))
+    }
+
+    pub(crate) fn set_report(&mut self, channel: ChannelId, report: Option<ChannelReport>) {
+        match report {
+            Some(report) => self.reports.insert(channel, report),
+            None => self.reports.remove(&channel),
+        };
     }
 
     /// A route by id or name.

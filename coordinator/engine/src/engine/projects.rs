@@ -10,13 +10,14 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use arc_swap::ArcSwap;
 use tokio::sync::{Mutex, Semaphore, watch};
 use vigilmon_common::heartbeat::ping_token_taken;
-use vigilmon_common::id::{Epoch, ProjectId};
+use vigilmon_common::id::{ChannelId, Epoch, ProjectId};
 use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::project::Project;
+use vigilmon_common::report::{ChannelReport, only_channels};
 use vigilmon_common::status_page::StatusPage;
 use vigilmon_common::time::Time;
 use vigilmon_store::State;
@@ -98,11 +99,17 @@ impl Projects {
     pub(crate) fn load(
         state: &State,
         monitors: Vec<Arc<CompactMonitor>>,
+        mut reports: BTreeMap<ChannelId, ChannelReport>,
         public_url: &str,
         now: Time,
     ) -> Self {
         let index = Index::default();
         let mut directories = Directory::load_all(state, monitors.into_iter(), &index, now);
+        for channel in state.channels.values() {
+            if let Some(directory) = directories.get_mut(&channel.project) {
+                directory.set_report(channel.id, reports.remove(&channel.id));
+            }
+        }
         let mut load = |settings: Project| {
             let directory = directories.remove(&settings.id).unwrap_or_default();
             new_state(settings, directory, public_url, state.epoch)
@@ -370,6 +377,7 @@ fn routing(directory: &Directory, public_url: String, epoch: Epoch) -> Routing {
         .collect();
     Routing {
         channels: directory.channels().clone(),
+        report_only: only_channels(directory.report_settings()),
         routes: directory.routes().clone(),
         silences: directory.silences().to_vec(),
         region_names,

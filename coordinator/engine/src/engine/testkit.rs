@@ -21,8 +21,8 @@ use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::Clock;
 use vigilmon_runtime::supervisor::Supervisor;
 use vigilmon_store::{
-    Change, CommitNo, DataDir, Entry, Health, PendingRecord, Plain, State, StateStore, StoreError,
-    Stores, backup, memory, open, token,
+    Change, CommitNo, DataDir, Entry, Health, Loaded, PendingRecord, Plain, State, StateStore,
+    StoreError, Stores, backup, memory, open, token,
 };
 
 use crate::engine::fleet::Failure;
@@ -160,6 +160,10 @@ impl CrashableStore {
 impl StateStore for CrashableStore {
     async fn load(&self) -> Result<State, StoreError> {
         self.inner.load().await
+    }
+
+    async fn load_compact(&self) -> Result<Loaded, StoreError> {
+        self.inner.load_compact().await
     }
 
     async fn export(&self) -> Result<Vec<Entry>, StoreError> {

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
-use vigilmon_common::id::{Epoch, ProjectId};
+use vigilmon_common::id::{ChannelId, Epoch, ProjectId};
 use vigilmon_common::maintenance::LogChange;
+use vigilmon_common::report::ChannelReport;
 
 use crate::record::state::{Writes, first_write};
 use crate::{
-    Change, CommitNo, Entry, Health, HistoryRecord, PendingId, PendingRecord, Plain, State,
+    Change, CommitNo, Entry, Health, HistoryRecord, Loaded, PendingId, PendingRecord, Plain, State,
     StateStore, StoreError,
 };
 
@@ -21,6 +22,7 @@ pub struct MemoryState {
 
 struct Inner {
     state: State,
+    reports: BTreeMap<ChannelId, ChannelReport>,
     pending: BTreeMap<PendingId, HistoryRecord>,
 }
 
@@ -30,6 +32,7 @@ impl MemoryState {
         Self {
             inner: Mutex::new(Inner {
                 state: State::new(epoch),
+                reports: BTreeMap::new(),
                 pending: BTreeMap::new(),
             }),
             health: Health::default(),
@@ -50,11 +53,20 @@ impl StateStore for MemoryState {
         Ok(state)
     }
 
+    async fn load_compact(&self) -> Result<Loaded, StoreError> {
+        let mut loaded = Loaded::from(self.load().await?);
+        loaded.reports.clone_from(&self.inner().reports);
+        Ok(loaded)
+    }
+
     async fn export(&self) -> Result<Vec<Entry>, StoreError> {
         self.health.check()?;
         let state = self.inner().state.clone();
         let (epoch, commit) = (state.epoch, state.commit);
-        let writes = Writes::new(puts(state), &Plain).numbered(commit);
+        let mut changes = puts(state);
+        let reports = self.inner().reports.clone().into_iter();
+        changes.extend(reports.map(|(id, it)| Change::PutReport(id, Box::new(it))));
+        let writes = Writes::new(changes, &Plain).numbered(commit);
         let all = std::iter::once(first_write(epoch)).chain(writes);
         Ok(all.filter_map(|(key, value)| Some((key, value?))).collect())
     }
@@ -210,7 +222,12 @@ impl Inner {
             Change::PutRow(entry) => drop(state.rows.insert(entry.id, *entry)),
             Change::RemoveRow(id) => drop(state.rows.remove(&id)),
             Change::PutChannel(channel) => drop(state.channels.insert(channel.id, *channel)),
-            Change::RemoveChannel(id) => drop(state.channels.remove(&id)),
+            Change::RemoveChannel(id) => {
+                state.channels.remove(&id);
+                self.reports.remove(&id);
+            }
+            Change::PutReport(id, report) => drop(self.reports.insert(id, *report)),
+            Change::RemoveReport(id) => drop(self.reports.remove(&id)),
             Change::PutRoute(route) => drop(state.routes.insert(route.id, *route)),
             Change::PutSilence(s) => drop(state.silences.insert(s.id, *s)),
             Change::RemoveSilence(id) => drop(state.silences.remove(&id)),

@@ -26,6 +26,7 @@ mod outbox;
 mod packs;
 pub(super) mod pings;
 mod project;
+mod report;
 pub(super) mod results;
 mod settings;
 mod silence;

@@ -9,18 +9,19 @@ use std::time::Duration;
 
 use vigilmon_common::account::{AccountChange, Email};
 use vigilmon_common::fleet::system;
-use vigilmon_common::id::{Epoch, IncidentId, MonitorId, ProjectId, StatusPageId};
+use vigilmon_common::id::{ChannelId, Epoch, IncidentId, MonitorId, ProjectId, StatusPageId};
 use vigilmon_common::identity::{self, MONITOR_SHARDS};
 use vigilmon_common::maintenance::{LogChange, Record};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::project::quota::EmailCount;
+use vigilmon_common::report::ChannelReport;
 use vigilmon_common::status_page::subscriber::SubscriberChange;
 use vigilmon_common::time::Time;
 
 use super::{
     Invalid, Seal, Stored, decode, encode, frame, heartbeat, id, mailing, monitor, packs, pb, raw,
-    status_page, time, unframe,
+    report, status_page, time, unframe,
 };
 use crate::change::missing_incident_error;
 use crate::{
@@ -68,10 +69,11 @@ enum Table {
     SubscriberLedger = 26,
     Mailings = 27,
     MailingProgress = 28,
+    Report = 29,
 }
 
 impl Table {
-    const ALL: [Self; 29] = [
+    const ALL: [Self; 30] = [
         Self::Mark,
         Self::Monitor,
         Self::Durable,
@@ -101,6 +103,7 @@ impl Table {
         Self::SubscriberLedger,
         Self::Mailings,
         Self::MailingProgress,
+        Self::Report,
     ];
 }
 
@@ -246,7 +249,12 @@ impl Writes {
             Change::PutRow(entry) => self.put(fleet(Row, &entry.id.to_be_bytes()), &*entry),
             Change::RemoveRow(id) => self.remove(fleet(Row, &id.to_be_bytes())),
             Change::PutChannel(c) => self.put(fleet(Channel, c.id.as_bytes()), &*c),
-            Change::RemoveChannel(id) => self.remove(fleet(Channel, id.as_bytes())),
+            Change::RemoveChannel(id) => {
+                self.remove(fleet(Channel, id.as_bytes()));
+                self.remove(fleet(Table::Report, id.as_bytes()));
+            }
+            Change::PutReport(id, it) => self.put(fleet(Table::Report, id.as_bytes()), &*it),
+            Change::RemoveReport(id) => self.remove(fleet(Table::Report, id.as_bytes())),
             Change::PutRoute(r) => self.put(fleet(Route, r.id.as_bytes()), &*r),
             Change::RemoveRoute(id) => self.remove(fleet(Route, id.as_bytes())),
             Change::PutSilence(s) => self.put(fleet(Silence, s.id.as_bytes()), &*s),
@@ -568,6 +576,19 @@ pub(crate) fn read<K: AsRef<[u8]>, V: AsRef<[u8]>>(
     Ok(has_epoch.then_some(state))
 }
 
+/// Decodes the reports of channels among a tree's entries.
+pub(crate) fn read_reports(
+    entries: &[Entry],
+) -> Result<BTreeMap<ChannelId, ChannelReport>, StoreError> {
+    let prefix = fleet(Table::Report, &[]);
+    let reports = entries
+        .iter()
+        .filter_map(|(key, value)| Some(report::read(key.strip_prefix(prefix.as_slice())?, value)));
+    reports
+        .map(|it| it.map_err(|e| unreadable("report", &e)))
+        .collect()
+}
+
 /// The IDs of the open incidents of monitors and heartbeats.
 #[derive(Default)]
 struct OpenIncidents {
@@ -635,6 +656,8 @@ fn load_entry(
         Table::Incident => put!(incidents, id),
         Table::Row => put!(rows, id),
         Table::Channel => put!(channels, id),
+        // Only validated here, because `State` has no field for it. See `read_reports`.
+        Table::Report => drop(report::read(key, value).map_err(|e| unreadable("report", &e))?),
         Table::Route => put!(routes, id),
         Table::Silence => put!(silences, id),
         Table::Maintenance => insert(&mut state.maintenance, read_record(value)?, Record::key),

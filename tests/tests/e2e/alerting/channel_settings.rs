@@ -67,6 +67,76 @@ fn the_time_zone_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restar
 }
 
 #[test]
+fn the_report_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restart() {
+    let (mut up, receiver) = (Up::start(&Options::new()), Receiver::start());
+    let (cli, url) = (up.cli(), receiver.url("acme"));
+    let run = |line: &str| cli.run(&line.split(' ').collect::<Vec<_>>());
+    let add = format!("channel add acme --webhook {url} --secret {SECRET} --report Monthly");
+    let rejected = run(&format!("{add} --report-at 25:00 --report-target NaN")).err;
+    assert!(
+        rejected.contains("`25:00`") && rejected.contains("`NaN`"),
+        "{rejected}"
+    );
+    let exposed = "can receive alerts about other monitors";
+    let added = run(&format!(
+        "{add} --report-at 7:30 --report-label customer=acme"
+    ));
+    assert!(added.err.contains(exposed), "{}", added.err);
+    let edited = run("channel edit acme --report-only --report-target 99.9%");
+    assert!(
+        edited.code == 0 && !edited.err.contains(exposed),
+        "{}",
+        edited.err
+    );
+    let paging = run("channel edit acme --pagerduty 0123456789abcdef0123456789abcdef").err;
+    assert!(paging.contains("cannot receive reports"), "{paging}");
+    assert_eq!(run("channel edit acme --tz Asia/Tokyo").code, 0);
+
+    up.stop();
+    up.start_again(&Options::new());
+    let stored = || cli.json(&["channel", "show", "acme"])["report"].clone();
+    let report = stored();
+    assert_eq!([&report["every"], &report["at"]], ["monthly", "07:30"]);
+    assert_eq!(report["labels"]["customer"], "acme");
+    assert_eq!(report["target_percent"], 99.9);
+    assert_eq!(report["only"], true);
+    assert!(
+        run("doctor")
+            .out
+            .contains("all channels are limited to reports")
+    );
+
+    let (editor, form) = (
+        DashboardSession::sign_in(&up, "editor"),
+        "/alerts/channels/acme/edit",
+    );
+    let save = |at| editor.submit_form(form, &editor.get(form), &[("report.at", at)]);
+    assert!(save("noon").body.contains("is not a valid time"));
+    assert_eq!(save("9:15").status, 303);
+    assert_eq!(stored()["at"], "09:15");
+    assert_eq!(stored()["only"], true);
+
+    let file = up.folder().join("all.yaml");
+    let apply = |text: &str| {
+        std::fs::write(&file, text).unwrap();
+        let done = cli.run(&["apply", "-f", file.to_str().unwrap()]);
+        done.out + &done.err
+    };
+    assert!(apply(&cli.ok(&["export"])).contains("no changes"));
+    let plain = "channels:\n- name: acme\n  webhook: {url: keep}\n";
+    let rejected = apply(&format!(
+        "{plain}  report: {{every: daily, labels: {{}}}}\n"
+    ));
+    assert!(rejected.contains("report.labels: is empty"), "{rejected}");
+    let removed = apply(plain);
+    assert!(
+        removed.contains("report.every") && removed.contains("limited"),
+        "{removed}"
+    );
+    assert_eq!(stored(), Value::Null);
+}
+
+#[test]
 fn a_template_is_escaped_for_the_content_type_of_its_channel() {
     let (up, receiver) = (Up::start(&Options::new()), Receiver::start());
     let (cli, url) = (up.cli(), receiver.url("sms"));

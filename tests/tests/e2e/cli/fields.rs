@@ -390,7 +390,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
         "heartbeat remove job",
         "status-page remove acme",
         "route remove web",
-        "channel edit spare --tz Asia/Tokyo",
+        "channel edit spare --tz Asia/Tokyo --report daily --report-target 99.9",
         "channel remove spare",
         "region remove sa-east",
     ] {

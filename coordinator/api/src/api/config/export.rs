@@ -18,7 +18,7 @@ use vigilmon_common::references::existing;
 use vigilmon_common::silence::Silence;
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::CompactConfiguration;
-use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire};
+use vigilmon_proto::convert::channel::{channel_to_wire, report_to_wire, route_to_wire};
 use vigilmon_proto::convert::heartbeat::heartbeat_to_wire;
 use vigilmon_proto::convert::monitor::monitor_to_wire;
 use vigilmon_proto::convert::silence::definition_to_wire;
@@ -80,6 +80,7 @@ impl Export<'_> {
         channels.sort_by(|a, b| a.name.cmp(&b.name));
         for channel in channels {
             let mut wire = channel_to_wire(channel, self.project, &|id| self.channel_name(id));
+            wire.report = self.current.reports.get(&channel.id).map(report_to_wire);
             if let (Some(key), Some(kind)) = (self.key, &mut wire.kind) {
                 reveal(kind, channel, key)?;
             }

@@ -10,6 +10,7 @@ use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, Route};
+use vigilmon_common::report::{ReportSettings, exposure_warning};
 use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::{Logo, StatusPage};
 use vigilmon_common::{dependency, duration, heartbeat, monitor};
@@ -18,6 +19,8 @@ use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire, service_f
 use vigilmon_proto::convert::status_page::status_page_to_wire;
 use vigilmon_proto::v1;
 use vigilmon_store::{RegionRecord, token};
+
+use crate::api::warnings::add_warning;
 
 /// The maximum length of an old or new value, in characters.
 const TEXT_MAX: usize = 200;
@@ -31,6 +34,8 @@ const TOKEN_WARNING: &str = "the new ping token invalidates the current ping URL
 /// Describes the changes of a plan, with IDs resolved to names.
 pub(super) struct ChangeList {
     channels: BTreeMap<ChannelId, Name>,
+    /// The reports before the plan.
+    reports: BTreeMap<ChannelId, ReportSettings>,
     watched: HashMap<MonitorId, Name>,
     remaining_bytes: usize,
 }
@@ -42,6 +47,7 @@ impl ChangeList {
         let all = current.channels.values().chain(saved);
         Self {
             channels: all.map(|c| (c.id, c.name.clone())).collect(),
+            reports: current.reports.clone(),
             watched: current
                 .watched_names()
                 .into_iter()
@@ -64,6 +70,14 @@ impl ChangeList {
         }
         for save in &plan.channels {
             let mut changes = self.changes(save, Self::channel);
+            let before = self.reports.get(&save.now.id).cloned();
+            let update = plan.reports.get(&save.now.id).cloned().unwrap_or_default();
+            let after = update.over(before.as_ref());
+            let report = Save {
+                former: save.former.as_ref().map(|_| before.as_ref()),
+                now: after,
+            };
+            changes.extend(self.changes(&report, |_, it| report_fields(*it)));
             let changes_secret = save.former.as_ref().is_some_and(|former| {
                 changes.is_empty() || former.kind.secrets() != save.now.kind.secrets()
             });
@@ -77,8 +91,12 @@ impl ChangeList {
             let warning = save.former.as_ref().and_then(|former| {
                 former.stranded_alerts_warning(&save.now.kind, open.iter().map(Arc::as_ref))
             });
+            let mut advice = warning.unwrap_or_default();
+            if let Some(warning) = exposure_warning(&save.now.name, before.as_ref(), after) {
+                add_warning(&mut advice, &warning);
+            }
             steps.push(v1::ConfigStep {
-                advice: warning.unwrap_or_default(),
+                advice,
                 ..step(Object::Channel, &save.now.name, save, changes)
             });
         }
@@ -300,6 +318,29 @@ impl ChangeList {
             ),
         ]
     }
+}
+
+fn report_fields(report: Option<&ReportSettings>) -> Vec<Field> {
+    let text = |of: fn(&ReportSettings) -> String| report.map(of).unwrap_or_default();
+    let labels = text(|it| {
+        let pairs = it
+            .labels
+            .iter()
+            .map(|(key, value)| format!("{key}={value}"));
+        pairs.collect::<Vec<_>>().join(",")
+    });
+    let target = text(|it| {
+        it.target
+            .map(|target| target.to_string())
+            .unwrap_or_default()
+    });
+    vec![
+        Field::new("report.every", report.map_or("off", |it| it.every.as_str())),
+        Field::new("report.at", text(ReportSettings::at_text)),
+        Field::new("report.labels", labels),
+        Field::new("report.target", target),
+        Field::new("report.only", report.is_some_and(|it| it.only).to_string()),
+    ]
 }
 
 fn step<T>(

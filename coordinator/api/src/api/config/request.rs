@@ -68,6 +68,9 @@ impl Submitted {
             let spec = heartbeat.spec.take();
             heartbeat.spec = spec.map(v1::HeartbeatSpec::with_explicit_annotations);
         }
+        for channel in &mut self.others.channels {
+            channel.report.get_or_insert_with(v1::ChannelReport::off);
+        }
         for window in &mut self.others.maintenance {
             window.announce.get_or_insert_default();
         }

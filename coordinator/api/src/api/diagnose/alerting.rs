@@ -27,10 +27,13 @@ pub(super) fn channels(
     outbox: &[OutboxEntry],
 ) -> Vec<Finding> {
     let all = &routing.channels;
-    let missing = all.is_empty().then(|| {
+    let missing = (!routing.has_alert_channels()).then(|| {
         let remedy = "add one with `vigilmon channel add`";
-        let text = "there are no channels, so no notifications are sent".to_owned();
-        finding("channels", FindingLevel::Warn, text, remedy)
+        let text = match all.is_empty() {
+            true => "there are no channels, so no notifications are sent",
+            false => "all channels are limited to reports, so none receives system incidents",
+        };
+        finding("channels", FindingLevel::Warn, text.to_owned(), remedy)
     });
     let blocked = blocked.iter().map(|channel| {
         let level = match channel.cause {

@@ -52,7 +52,9 @@ pub(super) async fn run(args: &EditArgs, client: &Client, format: Format) -> Res
     let get = async || Ok((get(client, &before.id).await?, Vec::new()));
     let update = async |(stored, _): WithWarnings, changes: v1::Channel, paths: Vec<String>| {
         let mut mask = vec!["name".to_owned()];
-        let is_common = |path: &&String| ["fallback", "time_zone"].contains(&path.as_str());
+        let is_common = |path: &&String| {
+            path.starts_with("report.") || ["fallback", "time_zone"].contains(&path.as_str())
+        };
         mask.extend(paths.iter().filter(is_common).cloned());
         let kind = changes
             .kind

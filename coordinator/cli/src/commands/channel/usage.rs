@@ -37,7 +37,8 @@ fn sentence(
         .map(|one| one.name.as_str())
         .collect();
     let mut clauses = Vec::new();
-    if routes.is_empty() {
+    let is_report_only = channel.report.as_ref().is_some_and(|it| it.only);
+    if routes.is_empty() && !is_report_only {
         clauses.push(format!(
             "no routes exist yet, so {} is notified of every outage, unless the monitor has its \
              own --notify list",
@@ -57,7 +58,10 @@ fn sentence(
     if !fallback_for.is_empty() {
         clauses.push(format!("fallback for {}", fallback_for.join(", ")));
     }
-    if !routes.is_empty() && route_names.is_empty() && monitor_names.is_empty() {
+    if is_report_only && clauses.is_empty() {
+        clauses.push(format!("{} receives only reports", channel.name));
+    }
+    if !is_report_only && !routes.is_empty() && route_names.is_empty() && monitor_names.is_empty() {
         let other = if fallback_for.is_empty() {
             ""
         } else {

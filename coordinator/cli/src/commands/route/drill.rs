@@ -34,6 +34,7 @@ pub(super) async fn run(monitor: &str, client: &Client, format: Format) -> Resul
         let request = v1::TestChannelRequest {
             project: client.project.clone(),
             r#ref: channel.clone(),
+            report: false,
         };
         match client
             .channels()

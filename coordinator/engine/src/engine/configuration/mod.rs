@@ -19,6 +19,7 @@ use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::{self, Unrouted, Watched};
 use vigilmon_common::notify::zone::Zone;
+use vigilmon_common::report::{ReportSettings, ReportUpdate, only_channels};
 use vigilmon_common::silence::{Silence, SilenceDraft};
 use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
 use vigilmon_store::RegionRecord;
@@ -44,6 +45,8 @@ pub struct ConfigurationOf<M> {
     /// Heartbeats share one namespace with monitors.
     pub heartbeats: BTreeMap<Name, Arc<Heartbeat>>,
     pub channels: BTreeMap<ChannelId, Channel>,
+    #[doc(hidden)]
+    pub reports: BTreeMap<ChannelId, ReportSettings>,
     pub routes: BTreeMap<RouteId, Route>,
     /// Silences and maintenance windows, including those that have ended. Oldest first.
     pub silences: Vec<Silence>,
@@ -62,6 +65,7 @@ impl Default for CompactConfiguration {
             monitors: BTreeMap::new(),
             heartbeats: BTreeMap::new(),
             channels: BTreeMap::new(),
+            reports: BTreeMap::new(),
             routes: BTreeMap::new(),
             silences: Vec::new(),
             status_pages: BTreeMap::new(),
@@ -107,6 +111,12 @@ impl CompactConfiguration {
         }
         for save in &plan.channels {
             after.channels.insert(save.now.id, save.now.clone());
+        }
+        for (id, update) in &plan.reports {
+            match update.over(self.reports.get(id)) {
+                Some(settings) => after.reports.insert(*id, settings.clone()),
+                None => after.reports.remove(id),
+            };
         }
         for save in &plan.routes {
             after.routes.insert(save.now.id, save.now.clone());
@@ -183,6 +193,7 @@ impl CompactConfiguration {
     fn routing(&self) -> Routing {
         Routing {
             channels: self.channels.clone(),
+            report_only: only_channels(&self.reports),
             routes: self.routes.clone(),
             ..Routing::default()
         }
@@ -195,6 +206,9 @@ impl CompactConfiguration {
 pub struct DesiredConfiguration {
     pub regions: Vec<WantedRegion>,
     pub channels: Vec<WantedChannel>,
+    /// The reports of `channels`, by name. The other channels keep theirs.
+    #[doc(hidden)]
+    pub reports: BTreeMap<Name, ReportUpdate>,
     pub routes: Vec<RouteDraft>,
     /// Monitors. One without `depends_on` keeps its stored parents.
     pub monitors: Vec<MonitorDraft>,
@@ -282,6 +296,10 @@ impl Directory {
                 .map(|h| (h.spec.name.clone(), Arc::clone(h)))
                 .collect(),
             channels: self.channels().clone(),
+            reports: self
+                .report_settings()
+                .map(|(id, it)| (*id, it.clone()))
+                .collect(),
             routes: self.routes().clone(),
             silences: self.silences().to_vec(),
             status_pages: self

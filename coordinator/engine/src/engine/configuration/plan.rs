@@ -16,6 +16,7 @@ use vigilmon_common::notify::route::{RouteDraft, RouteNames};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Project;
 use vigilmon_common::references::{Edit, Referrers, Updates, existing};
+use vigilmon_common::report::{ReportUpdate, check_channel_type};
 use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::StatusPage;
 use vigilmon_common::time::Time;
@@ -56,6 +57,9 @@ pub struct PlanOf<M> {
     pub etag: String,
     pub regions: Vec<Save<RegionRecord>>,
     pub channels: Vec<Save<Channel>>,
+    /// The reports that change. Their channels are in `channels`.
+    #[doc(hidden)]
+    pub reports: BTreeMap<ChannelId, ReportUpdate>,
     pub routes: Vec<Save<Route>>,
     pub monitors: Vec<Save<Arc<M>>>,
     /// Monitors to remove.
@@ -84,6 +88,7 @@ impl Default for CompactPlan {
             etag: String::new(),
             regions: Vec::new(),
             channels: Vec::new(),
+            reports: BTreeMap::new(),
             routes: Vec::new(),
             monitors: Vec::new(),
             gone: Vec::new(),
@@ -168,7 +173,7 @@ pub(crate) fn plan(
         problems: earlier,
     };
     let regions = planner.regions(&desired.regions);
-    let channels = planner.channels(&desired.channels);
+    let channels = planner.channels(&desired.channels, &desired.reports);
     let watched = planner.watched(desired, &regions, &channels);
     planner.ping_tokens(desired, &watched);
     planner.dependencies(desired, &watched);
@@ -275,7 +280,11 @@ impl Planner<'_> {
         known.into_iter().collect()
     }
 
-    fn channels(&mut self, desired: &[WantedChannel]) -> Channels {
+    fn channels(
+        &mut self,
+        desired: &[WantedChannel],
+        reports: &BTreeMap<Name, ReportUpdate>,
+    ) -> Channels {
         let existing = &self.input.current.channels;
         let mut channels = Channels {
             names: existing.values().map(|c| (c.name.clone(), c.id)).collect(),
@@ -307,6 +316,11 @@ impl Planner<'_> {
                 version: former.map_or(1, |f| f.version),
                 project: self.input.current.project,
             };
+            self.channel_report(
+                &path,
+                &channel,
+                reports.get(&name).cloned().unwrap_or_default(),
+            );
             channels.names.insert(name, id);
             channels.all.insert(id, channel);
             drafts.push((index, id));
@@ -316,6 +330,20 @@ impl Planner<'_> {
             self.save_channel(channels.all.get_mut(&id));
         }
         channels
+    }
+
+    fn channel_report(&mut self, path: &str, channel: &Channel, update: ReportUpdate) {
+        let input = self.input;
+        let former = input.current.reports.get(&channel.id);
+        let report = update.over(former);
+        if report.is_some()
+            && let Err(nested) = check_channel_type(&channel.kind)
+        {
+            self.problems.extend_below(path, nested);
+        }
+        if report != former {
+            self.out.reports.insert(channel.id, update);
+        }
     }
 
     /// Resolves fallbacks once all names are known, and validates the chains once all are set.
@@ -352,7 +380,7 @@ impl Planner<'_> {
     fn save_channel(&mut self, channel: Option<&mut Channel>) {
         let Some(channel) = channel else { return };
         let former = self.input.current.channels.get(&channel.id).cloned();
-        if former.as_ref() == Some(channel) {
+        if former.as_ref() == Some(channel) && !self.out.reports.contains_key(&channel.id) {
             self.out.unchanged += 1;
             return;
         }

@@ -4,13 +4,15 @@ use std::sync::Arc;
 
 use tokio::sync::oneshot;
 use vigilmon_common::heartbeat::Heartbeat;
-use vigilmon_common::id::MonitorId;
+use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Limits;
+use vigilmon_common::report::ChannelReport;
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
 
+use super::channels::report_change;
 use super::references::reference_changes;
 use super::{Changes, Failure, ProjectFleet};
 use crate::engine::audit;
@@ -18,6 +20,9 @@ use crate::engine::command::{Actor, CommandError, Object};
 use crate::engine::configuration::{CompactPlan, Save};
 use crate::engine::heartbeats::HeartbeatMessage;
 use crate::engine::owner::ShardMessage;
+
+/// The new report of each channel whose report changes.
+type Reports = Vec<(ChannelId, Option<ChannelReport>)>;
 
 impl ProjectFleet<'_> {
     /// Drafts are not validated again, because a matching etag shows that the plan is still
@@ -71,13 +76,17 @@ impl ProjectFleet<'_> {
         let saved = plan.monitors.iter().map(|save| &save.now);
         let mut reassigned = self.assignments.reassign(saved, &to_remove, now);
         let spans = std::mem::take(&mut reassigned.changes);
-        let changes = plan_changes(by, &plan, began).chain(spans);
+        let reports = self.planned_reports(&plan, now);
+        let report_changes = reports.clone().into_iter();
+        let changes = plan_changes(by, &plan, began)
+            .chain(report_changes.map(|(id, it)| report_change(id, it)))
+            .chain(spans);
         self.commit_iter(Box::new(changes)).await?;
         for save in &plan.heartbeats {
             let saved = HeartbeatMessage::Saved(Arc::clone(&save.now));
             self.send_to_heartbeat_owner(saved).await;
         }
-        self.apply_to_directory(&plan);
+        self.apply_to_directory(&plan, reports);
         if plan.silences.iter().any(|save| save.former.is_some()) {
             // An edit can release held notifications.
             self.context.notifier.silence_ended();
@@ -135,13 +144,25 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
-    fn apply_to_directory(&self, plan: &CompactPlan) {
+    fn planned_reports(&self, plan: &CompactPlan, now: Time) -> Reports {
+        let channels = plan.channels.iter().map(|save| &save.now);
+        let reports = channels.filter_map(|channel| {
+            let update = plan.reports.get(&channel.id)?;
+            Some((channel.id, self.report_after(channel, update, now)))
+        });
+        reports.collect()
+    }
+
+    fn apply_to_directory(&self, plan: &CompactPlan, reports: Reports) {
         let mut directory = self.directory.write();
         for save in &plan.regions {
             directory.put_region(save.now.clone());
         }
         for save in &plan.channels {
             directory.put_channel(save.now.clone());
+        }
+        for (channel, report) in reports {
+            directory.set_report(channel, report);
         }
         for save in &plan.routes {
             directory.put_route(save.now.clone());

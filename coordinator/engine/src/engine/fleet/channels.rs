@@ -9,6 +9,7 @@ use vigilmon_common::notify::plan::test_row;
 use vigilmon_common::notify::row::{OutboxEntry, Purpose, Recipients, RowSubject};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::references::Edit;
+use vigilmon_common::report::{ChannelReport, ReportUpdate, check_channel_type};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 use vigilmon_store::{Change, DeliveryRecord};
@@ -40,6 +41,13 @@ fn resend_entry(record: DeliveryRecord, id: u64, now: Time) -> Option<OutboxEntr
     })
 }
 
+pub(super) fn report_change(channel: ChannelId, report: Option<ChannelReport>) -> Change {
+    match report {
+        Some(report) => Change::PutReport(channel, Box::new(report)),
+        None => Change::RemoveReport(channel),
+    }
+}
+
 impl ProjectFleet<'_> {
     pub(crate) async fn create_channel(
         &mut self,
@@ -67,7 +75,8 @@ impl ProjectFleet<'_> {
             version: 1,
             project: self.project.id,
         };
-        self.save_channel(by, "channel.create", channel).await
+        self.save_channel(by, "channel.create", channel, &options.report)
+            .await
     }
 
     pub(crate) async fn update_channel(
@@ -101,7 +110,9 @@ impl ProjectFleet<'_> {
         }
         channel.disabled = None;
         channel.version += 1;
-        let saved = self.save_channel(by, "channel.update", channel).await?;
+        let saved = self
+            .save_channel(by, "channel.update", channel, &options.report)
+            .await?;
         if saved.name != former {
             self.resolve_channel_failing(&former, self.context.clock.now())
                 .await?;
@@ -210,8 +221,13 @@ impl ProjectFleet<'_> {
         tracing::warn!(channel = %channel.name, reason = why, "channel disabled");
         channel.disabled = Some(why);
         channel.version += 1;
-        self.save_channel(&Actor::coordinator(), "channel.disable", channel)
-            .await?;
+        self.save_channel(
+            &Actor::coordinator(),
+            "channel.disable",
+            channel,
+            &ReportUpdate::Keep,
+        )
+        .await?;
         Ok(())
     }
 
@@ -220,19 +236,48 @@ impl ProjectFleet<'_> {
         by: &Actor,
         action: &str,
         channel: Channel,
+        report: &ReportUpdate,
     ) -> Result<Channel, Failure> {
         let now = self.context.clock.now();
+        let report = self.report_after(&channel, report, now);
+        if report.is_some() {
+            check_channel_type(&channel.kind)?;
+        }
         let object = format!("channel {}", channel.id);
         let kind = channel.kind.as_str();
         let changes = vec![
             Change::PutChannel(Box::new(channel.clone())),
+            report_change(channel.id, report.clone()),
             audit::entry(by, action, &object, channel.name.as_str(), kind, now),
         ];
         self.commit(changes).await?;
-        self.directory.write().put_channel(channel.clone());
+        {
+            let mut directory = self.directory.write();
+            directory.put_channel(channel.clone());
+            directory.set_report(channel.id, report);
+        }
         self.publish_directory();
         self.context.notifier.channel_changed(&channel);
         Ok(channel)
+    }
+
+    /// The channel's report after an update. Only the owner knows the current reported date, which
+    /// changes without an etag.
+    pub(super) fn report_after(
+        &self,
+        channel: &Channel,
+        update: &ReportUpdate,
+        now: Time,
+    ) -> Option<ChannelReport> {
+        let directory = self.directory.read();
+        let former = directory.reports().get(&channel.id);
+        let settings = update.over(former.map(|it| &it.settings))?.clone();
+        Some(ChannelReport::saved(
+            settings,
+            former,
+            &channel.time_zone,
+            now,
+        ))
     }
 
     fn find_channel(&self, reference: &str) -> Result<Channel, CommandError> {

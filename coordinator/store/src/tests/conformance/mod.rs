@@ -4,6 +4,7 @@ mod history;
 mod mailings;
 mod marks;
 mod pings;
+mod reports;
 mod state;
 mod summaries;
 

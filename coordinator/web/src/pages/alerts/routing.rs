@@ -112,7 +112,7 @@ pub(crate) async fn page(
             .into_iter()
             .map(|route| row(route, &routing, &directory))
             .collect(),
-        has_channels: !routing.channels.is_empty(),
+        has_channels: routing.has_alert_channels(),
         unrouted: unrouted_names(&directory, &routing),
         of,
         offered: watched_names(&directory).take(SUGGESTIONS_MAX).collect(),

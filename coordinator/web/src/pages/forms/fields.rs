@@ -334,6 +334,9 @@ impl<M: Default + 'static> Form<M> {
         ) {
             for key in table.keys.iter().filter(|key| key.presentation.in_forms) {
                 match &key.value {
+                    ValueType::Map(inner) if table.api_path(key.name).is_some() => {
+                        collect_leaves(inner, kind, &format!("{prefix}{}.", key.name), leaves);
+                    }
                     // This nesting exists only in files, so error paths omit it.
                     ValueType::Map(inner) => collect_leaves(inner, kind, prefix, leaves),
                     ValueType::Kind(inner, _) if key.name == kind => {

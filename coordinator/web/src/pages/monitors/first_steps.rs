@@ -28,6 +28,7 @@ impl FirstSteps {
     /// `None` if the project has monitors and the user needs no checklist.
     pub(crate) async fn of(ctx: &Viewer) -> Option<Self> {
         let (may_act, now) = (ctx.has_role(RequiredRole::Editor), ctx.now());
+        let routing = ctx.routing();
         let (has_monitor, channels) = {
             let resources = ctx.resources();
             let has_monitor = resources.monitors().next().is_some();
@@ -36,7 +37,7 @@ impl FirstSteps {
             if has_monitor && (!may_act || is_established(created, now)) {
                 return None;
             }
-            let newest = resources.channels().values().rev().take(CHANNELS_MAX);
+            let newest = routing.alert_channels().rev().take(CHANNELS_MAX);
             (has_monitor, newest.cloned().collect::<Vec<_>>())
         };
         let has_delivery = has_delivery(ctx, &channels).await;

@@ -8,14 +8,14 @@ use askama::Template;
 use axum::extract::{Path, State};
 use axum::response::Response;
 use vigilmon_api::api;
-use vigilmon_api::api::Editor;
 use vigilmon_api::api::channel::{create, update, validate_create, validate_update};
+use vigilmon_api::api::{Editor, Viewer};
 use vigilmon_common::notify::SERVICES;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::service::{Category, Service, URL};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::target_list::Names;
-use vigilmon_proto::convert::channel::channel_to_wire;
+use vigilmon_proto::convert::channel::{channel_to_wire, report_to_wire};
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::CHANNEL;
 use vigilmon_proto::v1;
@@ -54,6 +54,23 @@ const TIME_ZONE: FieldLayout = field_layout("tz", "Time zone")
     .short()
     .hint("Used for the times in notifications.");
 
+const REPORT: &[FieldLayout] = &[
+    field_layout("report.every", "Period")
+        .hint("Each report covers the previous day, week or month."),
+    field_layout("report.at", "Time")
+        .short()
+        .hint("In the channel's time zone."),
+    field_layout("report.target", "Uptime target")
+        .short()
+        .placeholder("99.9")
+        .hint("In percent. The report lists the monitors below it."),
+    field_layout("report.labels", "Labels")
+        .placeholder("customer=acme")
+        .hint("One key=value pair per line. Leave empty to report on all monitors."),
+    field_layout("report.only", "Reports only")
+        .hint("Use this for customers. The channel receives no alerts, unless a route or monitor lists it."),
+];
+
 const ADVANCED: &[FieldLayout] = &[
     field_layout("webhook.secret", "Signing secret")
         .placeholder("whsec_…")
@@ -84,7 +101,12 @@ static LAYOUT: LazyLock<Layout> = LazyLock::new(|| {
     }
     main.push(TIME_ZONE);
     advanced.extend(ADVANCED);
-    let groups = [("", main), ("Advanced", advanced)].map(|(title, field_layouts)| Group {
+    let groups = [
+        ("", main),
+        ("Uptime report", REPORT.to_vec()),
+        ("Advanced", advanced),
+    ]
+    .map(|(title, field_layouts)| Group {
         title,
         fields: field_layouts.leak(),
     });
@@ -108,7 +130,7 @@ struct SavedWithWarningPage {
     frame: Frame,
     path: String,
     name: String,
-    warning: String,
+    warnings: Vec<String>,
 }
 
 /// The types that can be created, by category and starting with email. Only the demo has an inbox.
@@ -212,14 +234,14 @@ fn channel_form<'a>(
         nav_item: "alerts",
         list: Link::to(LIST, "Channels"),
         can_test: false,
-        load: |ctx, id| Ok(stored(&api::channel::find(ctx, id)?)),
+        load: |ctx, id| Ok(stored(ctx, &api::channel::find(ctx, id)?)),
         form: Form {
             table: &CHANNEL,
             kind,
             layout: &LAYOUT,
         },
         mode: match edited {
-            Some(channel) => FormMode::Edited(stored(channel)),
+            Some(channel) => FormMode::Edited(stored(ctx, channel)),
             None => FormMode::New {
                 heading: "New channel",
                 form: new(kind),
@@ -230,12 +252,17 @@ fn channel_form<'a>(
     }
 }
 
-fn stored(channel: &Channel) -> Stored<v1::Channel> {
+fn stored(ctx: &Viewer, channel: &Channel) -> Stored<v1::Channel> {
     Stored {
         id: channel.id.to_string(),
         name: channel.name.to_string(),
         // Secrets are masked, and the fallback is an ID.
-        message: channel_to_wire(channel, "", &|_| None),
+        message: v1::Channel {
+            report: api::channel::report(ctx, channel.id)
+                .as_ref()
+                .map(report_to_wire),
+            ..channel_to_wire(channel, "", &|_| None)
+        },
         version: channel.version,
         page: path(channel.id),
         form: format!("{}/edit", path(channel.id)),
@@ -274,9 +301,10 @@ async fn handle_submit(
     let (ctx, named) = (form_request.ctx, Some(named));
     let saved = if let Some(r#ref) = form_request.edited_id() {
         // Without a mask, empty fields would keep their values. `service` selects the settings of any type.
-        let paths = ["name", "service", "fallback", "time_zone"]
-            .map(str::to_owned)
-            .into();
+        let paths = ["name", "service", "fallback", "time_zone"];
+        let mut paths = Vec::from(paths.map(str::to_owned));
+        // A form from before an upgrade has no report fields, and must not clear `only`.
+        paths.extend(channel.report.is_some().then(|| "report".to_owned()));
         let update_mask = Some(prost_types::FieldMask { paths });
         let request = request!(UpdateChannelRequest {
             r#ref,
@@ -346,15 +374,16 @@ fn after_save(
         let current = api::channel::find(form_request.ctx, &saved.id).ok()?;
         api::channel::stranded_alerts_warning(form_request.ctx, former, &current)
     });
-    let Some(warning) = warning else {
+    let warnings: Vec<String> = warning.into_iter().chain(saved.warnings).collect();
+    if warnings.is_empty() {
         return see_other(&path);
-    };
+    }
     let frame = frame("Channel saved");
     let page = SavedWithWarningPage {
         frame,
         path,
         name,
-        warning,
+        warnings,
     };
     form_request
         .render_mode

@@ -8,6 +8,7 @@ use axum::extract::{Path, State};
 use vigilmon_api::api;
 use vigilmon_api::api::{DeliveryPlace, DeliveryRecord, Editor, Viewer, Waiting};
 use vigilmon_common::notify::channel::{Channel, ChannelKind, StoredValue};
+use vigilmon_common::report::ReportSettings;
 
 use super::{LIST, Row, path};
 use crate::pages::components::format::HtmlTime;
@@ -30,6 +31,29 @@ struct Delivery {
     details: Vec<String>,
 }
 
+struct Report {
+    schedule: String,
+    next: HtmlTime,
+    /// The label filter. Empty if the report covers all monitors.
+    labels: String,
+}
+
+impl Report {
+    fn of(ctx: &Viewer, channel: &Channel, settings: &ReportSettings) -> Self {
+        let mut schedule = format!("{} at {}", settings.every.as_str(), settings.at_text());
+        if let Some(target) = settings.target {
+            schedule += &format!(", target {target}");
+        }
+        let labels = settings.labels.iter();
+        let labels: Vec<_> = labels.map(|(key, it)| format!("{key}={it}")).collect();
+        Self {
+            schedule,
+            next: HtmlTime::at(api::channel::next_report(ctx, channel, settings)),
+            labels: labels.join(", "),
+        }
+    }
+}
+
 #[derive(Template)]
 #[template(path = "pages/alerts/channel.html", blocks = ["main"])]
 struct ChannelPage {
@@ -37,6 +61,8 @@ struct ChannelPage {
     row: Row,
     settings: Vec<(&'static str, String)>,
     time_zone: String,
+    report: Option<Report>,
+    is_report_only: bool,
     /// The objects that refer to the channel, and the number of unlisted ones.
     users: (Vec<String>, usize),
     /// Without routes, every channel receives every notification.
@@ -55,6 +81,9 @@ pub(crate) async fn page(
     let channel = ctx.effective_channel(api::channel::find(&ctx, &reference)?);
     let deliveries = deliveries(&ctx, &channel).await?;
     let incidents = SystemIncidents::open(&ctx);
+    let report = api::channel::report(&ctx, channel.id);
+    let is_report_only = report.as_ref().is_some_and(|it| it.only);
+    let report = report.map(|it| Report::of(&ctx, &channel, &it));
     let directory = ctx.resources();
     let users = directory.users_of_channel(channel.id).into_iter();
     let mut users: Vec<String> = users.map(|user| user.replace('`', "")).collect();
@@ -65,6 +94,8 @@ pub(crate) async fn page(
         row: Row::of(&channel, &directory, &incidents),
         settings: plain_settings(&channel.kind),
         time_zone: channel.time_zone.name().unwrap_or("UTC").to_owned(),
+        report,
+        is_report_only,
         users: (users, more),
         has_no_routes: directory.routes().is_empty(),
         deliveries,
@@ -139,7 +170,7 @@ fn what(subject: &str, event: &str) -> String {
     }
 }
 
-/// Tests or removes a channel.
+/// Tests a channel, sends its latest report, or removes it.
 pub(crate) async fn act(
     ctx: Editor,
     Path((reference, action)): Path<(String, String)>,
@@ -148,10 +179,15 @@ pub(crate) async fn act(
     let id = api::channel::find(&ctx, &reference)?.id;
     let r#ref = id.to_string();
     Ok(match action.as_str() {
-        "test" => {
+        "test" | "report" => {
+            let report = action == "report";
             // The channel's page shows the result, or that the test is still pending.
-            api::delivery::test_within(&ctx, request!(TestChannelRequest { r#ref }), TEST_WAIT)
-                .await?;
+            api::delivery::test_within(
+                &ctx,
+                request!(TestChannelRequest { r#ref, report }),
+                TEST_WAIT,
+            )
+            .await?;
             see_other(&path(id))
         }
         "remove" if !confirmation.is_confirmed() => unconfirmed("channel"),
