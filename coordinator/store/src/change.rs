@@ -21,6 +21,7 @@ use vigilmon_common::report::ChannelReport;
 use vigilmon_common::server_settings::StoredSettings;
 use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::mailing::{Mailings, Progress};
+use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::subscriber::{SubscriberChange, Subscribers};
 use vigilmon_common::status_page::{Post, StatusPage};
 use vigilmon_common::time::Time;
@@ -71,8 +72,10 @@ pub enum Change {
     /// A record of the maintenance log was saved or deleted.
     Maintenance(LogChange),
     PutStatusPage(Box<StatusPage>),
-    /// Removes a status page. Each of its posts needs a [`Change::RemovePost`].
+    /// Removes a status page and its details. Each of its posts needs a [`Change::RemovePost`].
     RemoveStatusPage(StatusPageId),
+    #[doc(hidden)]
+    PutPageDetails(StatusPageId, Box<PageDetails>),
     PutPost(StatusPageId, Box<Post>),
     /// Removes a post by its number.
     RemovePost(StatusPageId, u64),

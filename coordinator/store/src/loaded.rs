@@ -9,11 +9,14 @@ use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::thread;
 
-use vigilmon_common::id::ChannelId;
+use vigilmon_common::id::{ChannelId, StatusPageId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::report::ChannelReport;
+use vigilmon_common::status_page::notice::PageDetails;
 
-use super::record::state::{is_monitor, read, read_monitor, read_reports, without_shard};
+use super::record::state::{
+    is_monitor, read, read_monitor, read_page_details, read_reports, without_shard,
+};
 use super::{Entry, Seal, State, StoreError};
 
 const THREADS_MAX: usize = 8;
@@ -29,6 +32,8 @@ pub struct Loaded {
     pub monitors: Vec<Arc<CompactMonitor>>,
     /// These are not in `state`, which is released and cannot gain a field.
     pub reports: BTreeMap<ChannelId, ChannelReport>,
+    /// Not in `state` for the same reason.
+    pub page_details: BTreeMap<StatusPageId, PageDetails>,
 }
 
 impl Loaded {
@@ -43,6 +48,7 @@ impl Loaded {
         let (encoded, others): (Vec<_>, Vec<_>) =
             entries.into_iter().partition(|(key, _)| is_monitor(key));
         let reports = read_reports(&others)?;
+        let page_details = read_page_details(&others)?;
         let decode = |entries: &[Entry]| -> Result<Vec<_>, StoreError> {
             let monitors = entries.iter().map(|(_, value)| read_monitor(value, seal));
             monitors
@@ -63,6 +69,7 @@ impl Loaded {
                 state,
                 monitors,
                 reports,
+                page_details,
             }))
         })
     }
@@ -84,6 +91,7 @@ impl From<State> for Loaded {
             state,
             monitors,
             reports: BTreeMap::new(),
+            page_details: BTreeMap::new(),
         }
     }
 }

@@ -39,6 +39,7 @@ methods! {
     "StatusPageService/UpdateStatusPage" Editor status_page::update, status_page::validate_update;
     "StatusPageService/DeleteStatusPage" Editor status_page::delete;
     "StatusPageService/CreatePost" Editor status_page::create_post, status_page::validate_post;
+    "StatusPageService/UpdatePost" Editor status_page::update_post;
     "StatusPageService/DeletePost" Editor status_page::delete_post;
     "StatusPageService/ListSubscribers" Editor subscriber::list;
     "StatusPageService/DeleteSubscriber" Editor subscriber::delete;

@@ -166,6 +166,7 @@ pub(super) static ROUTES: &[Route] = {
     route(Patch,  "/status-pages/{ref}", "StatusPageService/UpdateStatusPage", "updateStatusPage"),
     route(Delete, "/status-pages/{ref}", "StatusPageService/DeleteStatusPage", "deleteStatusPage"),
     route(Post,   "/status-pages/{ref}/posts", "StatusPageService/CreatePost", "createPost"),
+    route(Patch,  "/status-pages/{ref}/posts/{number}", "StatusPageService/UpdatePost", "updatePost"),
     route(Delete, "/status-pages/{ref}/posts/{number}", "StatusPageService/DeletePost", "deletePost"),
     route(Get,    "/status-pages/{ref}/subscribers", "StatusPageService/ListSubscribers", "listSubscribers"),
     route(Delete, "/status-pages/{ref}/subscribers/{email}", "StatusPageService/DeleteSubscriber", "deleteSubscriber"),

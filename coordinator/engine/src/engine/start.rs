@@ -116,6 +116,7 @@ async fn start_tasks(
         mut state,
         monitors,
         reports,
+        page_details,
     }: Loaded,
     options: Options,
     constants: Constants,
@@ -131,6 +132,10 @@ async fn start_tasks(
     #[expect(clippy::disallowed_methods, reason = "the task is awaited below")]
     let uptime = tokio::spawn(SharedUptime::load(options.stores.clone(), now));
     let projects = Projects::load(&state, monitors, reports, &options.public_url, now);
+    for (id, details) in page_details {
+        let project = projects.owner(&super::Key::StatusPage(id));
+        project.directory.write().put_page_details(id, details);
+    }
     let uptime = uptime.await??;
     state.incidents.values().for_each(|it| uptime.incident(it));
     let context = build_context(&options, constants, built_in, &state, projects, uptime);

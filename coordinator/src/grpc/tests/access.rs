@@ -144,7 +144,7 @@ const EDITOR_RPCS: &str = "
     RouteService/CreateRoute RouteService/UpdateRoute RouteService/DeleteRoute
     SilenceService/CreateSilence SilenceService/UpdateSilence SilenceService/DeleteSilence
     StatusPageService/CreateStatusPage StatusPageService/UpdateStatusPage StatusPageService/DeleteStatusPage
-    StatusPageService/CreatePost StatusPageService/DeletePost
+    StatusPageService/CreatePost StatusPageService/UpdatePost StatusPageService/DeletePost
     StatusPageService/ListSubscribers StatusPageService/DeleteSubscriber";
 const ADMIN_RPCS: &str = "
     AdminService/Backup AdminService/Diagnose AuditService/ListAuditEntries

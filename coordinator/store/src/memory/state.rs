@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
-use vigilmon_common::id::{ChannelId, Epoch, ProjectId};
+use vigilmon_common::id::{ChannelId, Epoch, ProjectId, StatusPageId};
 use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::report::ChannelReport;
+use vigilmon_common::status_page::notice::PageDetails;
 
 use crate::record::state::{Writes, first_write};
 use crate::{
@@ -23,6 +24,7 @@ pub struct MemoryState {
 struct Inner {
     state: State,
     reports: BTreeMap<ChannelId, ChannelReport>,
+    page_details: BTreeMap<StatusPageId, PageDetails>,
     pending: BTreeMap<PendingId, HistoryRecord>,
 }
 
@@ -33,6 +35,7 @@ impl MemoryState {
             inner: Mutex::new(Inner {
                 state: State::new(epoch),
                 reports: BTreeMap::new(),
+                page_details: BTreeMap::new(),
                 pending: BTreeMap::new(),
             }),
             health: Health::default(),
@@ -56,6 +59,7 @@ impl StateStore for MemoryState {
     async fn load_compact(&self) -> Result<Loaded, StoreError> {
         let mut loaded = Loaded::from(self.load().await?);
         loaded.reports.clone_from(&self.inner().reports);
+        loaded.page_details.clone_from(&self.inner().page_details);
         Ok(loaded)
     }
 
@@ -66,6 +70,8 @@ impl StateStore for MemoryState {
         let mut changes = puts(state);
         let reports = self.inner().reports.clone().into_iter();
         changes.extend(reports.map(|(id, it)| Change::PutReport(id, Box::new(it))));
+        let details = self.inner().page_details.clone().into_iter();
+        changes.extend(details.map(|(id, it)| Change::PutPageDetails(id, Box::new(it))));
         let writes = Writes::new(changes, &Plain).numbered(commit);
         let all = std::iter::once(first_write(epoch)).chain(writes);
         Ok(all.filter_map(|(key, value)| Some((key, value?))).collect())
@@ -235,7 +241,11 @@ impl Inner {
             Change::Maintenance(LogChange::Remove(key)) => drop(state.maintenance.remove(&key)),
             Change::RemoveRoute(id) => drop(state.routes.remove(&id)),
             Change::PutStatusPage(page) => drop(state.status_pages.insert(page.id, *page)),
-            Change::RemoveStatusPage(id) => drop(state.status_pages.remove(&id)),
+            Change::RemoveStatusPage(id) => {
+                state.status_pages.remove(&id);
+                self.page_details.remove(&id);
+            }
+            Change::PutPageDetails(id, it) => drop(self.page_details.insert(id, *it)),
             Change::PutPost(page, post) => drop(state.posts.insert((page, post.number), *post)),
             Change::RemovePost(page, number) => drop(state.posts.remove(&(page, number))),
             Change::Subscriber(page, change) => state.change_subscribers(page, change),

@@ -16,6 +16,7 @@ use vigilmon_common::monitor::Monitor;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::report::ChannelReport;
+use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::subscriber::SubscriberChange;
 use vigilmon_common::time::Time;
 
@@ -69,11 +70,12 @@ enum Table {
     SubscriberLedger = 26,
     Mailings = 27,
     MailingProgress = 28,
+    PageDetails = 31,
     Report = 29,
 }
 
 impl Table {
-    const ALL: [Self; 30] = [
+    const ALL: [Self; 31] = [
         Self::Mark,
         Self::Monitor,
         Self::Durable,
@@ -103,6 +105,7 @@ impl Table {
         Self::SubscriberLedger,
         Self::Mailings,
         Self::MailingProgress,
+        Self::PageDetails,
         Self::Report,
     ];
 }
@@ -269,7 +272,13 @@ impl Writes {
                 self.remove(fleet(Table::Maintenance, &super::maintenance::key(key)));
             }
             Change::PutStatusPage(p) => self.put(fleet(StatusPage, p.id.as_bytes()), &*p),
-            Change::RemoveStatusPage(id) => self.remove(fleet(StatusPage, id.as_bytes())),
+            Change::RemoveStatusPage(id) => {
+                self.remove(fleet(StatusPage, id.as_bytes()));
+                self.remove(fleet(Table::PageDetails, id.as_bytes()));
+            }
+            Change::PutPageDetails(id, it) => {
+                self.put(fleet(Table::PageDetails, id.as_bytes()), &(id, *it));
+            }
             Change::PutPost(page, post) => {
                 let value = frame(&status_page::post_message(page, &post));
                 let key = numbered_key(Table::Post, page, post.number);
@@ -589,6 +598,17 @@ pub(crate) fn read_reports(
         .collect()
 }
 
+/// Decodes the details of status pages among a tree's entries.
+pub(crate) fn read_page_details(
+    entries: &[Entry],
+) -> Result<BTreeMap<StatusPageId, PageDetails>, StoreError> {
+    let prefix = fleet(Table::PageDetails, &[]);
+    let details = entries.iter().filter(|(key, _)| key.starts_with(&prefix));
+    details
+        .map(|(_, value)| read_record::<(StatusPageId, PageDetails)>(value))
+        .collect()
+}
+
 /// The IDs of the open incidents of monitors and heartbeats.
 #[derive(Default)]
 struct OpenIncidents {
@@ -662,6 +682,8 @@ fn load_entry(
         Table::Silence => put!(silences, id),
         Table::Maintenance => insert(&mut state.maintenance, read_record(value)?, Record::key),
         Table::StatusPage => put!(status_pages, id),
+        // Only validated here. See `read_page_details`.
+        Table::PageDetails => drop(read_record::<(StatusPageId, PageDetails)>(value)?),
         Table::Post => {
             let (page, post) = status_page::post(value).map_err(|e| unreadable("post", &e))?;
             state.posts.insert((page, post.number), post);

@@ -131,7 +131,8 @@ impl Export<'_> {
                 ));
                 continue;
             }
-            let wire = status_page_to_wire(page, self.project, &|id| watched.get(&id).cloned());
+            let mut wire = status_page_to_wire(page, self.project, &|id| watched.get(&id).cloned());
+            wire.website = self.current.websites.get(&page.id).cloned();
             parts.part_for(&wire).status_pages.push(wire);
         }
     }

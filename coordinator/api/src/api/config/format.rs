@@ -154,7 +154,12 @@ impl ChangeList {
             .map(|removed| &removed.spec.name);
         steps.extend(removed.map(|name| removal(Object::Heartbeat, name)));
         for save in &plan.status_pages {
-            let changes = self.changes(save, Self::status_page);
+            let mut changes = self.changes(save, Self::status_page);
+            if let Some(details) = plan.page_details.get(&save.now.id) {
+                changes.extend(self.changes(details, |_, it| {
+                    vec![Field::new("website", it.website.clone())]
+                }));
+            }
             steps.push(step(Object::StatusPage, &save.now.slug, save, changes));
         }
         for save in &plan.silences {

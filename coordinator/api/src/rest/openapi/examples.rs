@@ -30,6 +30,7 @@ pub(super) fn body(operation_id: &str) -> Option<Value> {
         "createStatusPage" => json!({"name": "public", "title": "Shop", "monitors": ["shop"]}),
         "updateStatusPage" => json!({"title": "Shop status"}),
         "createPost" => json!({"status": "investigating", "text": "Checkout is slow."}),
+        "updatePost" => json!({"text": "Checkout takes up to a minute."}),
         "createProject" => json!({"name": "acme", "plan": "free"}),
         "updateProject" => json!({"plan": "paid", "max_monitors": 250}),
         "createRegion" => json!({"id": "sa-east", "display_name": "South America"}),

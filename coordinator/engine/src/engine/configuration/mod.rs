@@ -51,6 +51,9 @@ pub struct ConfigurationOf<M> {
     /// Silences and maintenance windows, including those that have ended. Oldest first.
     pub silences: Vec<Silence>,
     pub status_pages: BTreeMap<StatusPageId, StatusPage>,
+    /// The website of each status page. An empty or missing one means none.
+    #[doc(hidden)]
+    pub websites: BTreeMap<StatusPageId, String>,
     /// The project's own regions.
     pub regions: BTreeMap<Region, RegionRecord>,
     /// The regions of `default` that this project can use.
@@ -69,6 +72,7 @@ impl Default for CompactConfiguration {
             routes: BTreeMap::new(),
             silences: Vec::new(),
             status_pages: BTreeMap::new(),
+            websites: BTreeMap::new(),
             regions: BTreeMap::new(),
             shared_regions: Vec::new(),
             project: ProjectId::DEFAULT,
@@ -123,6 +127,9 @@ impl CompactConfiguration {
         }
         for save in &plan.status_pages {
             after.status_pages.insert(save.now.id, save.now.clone());
+        }
+        for (id, save) in &plan.page_details {
+            after.websites.insert(*id, save.now.website.clone());
         }
         let is_replaced = |id| {
             plan.evicted_silences.contains(&id)
@@ -306,6 +313,11 @@ impl Directory {
                 .status_pages()
                 .values()
                 .map(|one| (one.page.id, one.page.clone()))
+                .collect(),
+            websites: self
+                .status_pages()
+                .keys()
+                .map(|id| (*id, self.page_details(*id).website.clone()))
                 .collect(),
             regions: self.regions().clone(),
             shared_regions: self.shared_region_ids(),

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use vigilmon_common::heartbeat::{Heartbeat, PingToken};
-use vigilmon_common::id::{ChannelId, MonitorId, RouteId, SilenceId};
+use vigilmon_common::id::{ChannelId, MonitorId, RouteId, SilenceId, StatusPageId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::{Name, Region, composed};
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, check_fallback};
@@ -19,6 +19,7 @@ use vigilmon_common::references::{Edit, Referrers, Updates, existing};
 use vigilmon_common::report::{ReportUpdate, check_channel_type};
 use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::StatusPage;
+use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 use vigilmon_store::RegionRecord;
@@ -68,6 +69,9 @@ pub struct PlanOf<M> {
     /// Heartbeats to remove.
     pub gone_heartbeats: Vec<Arc<Heartbeat>>,
     pub status_pages: Vec<Save<StatusPage>>,
+    /// Those of `status_pages` whose website changes. The posts are added when the plan is applied.
+    #[doc(hidden)]
+    pub page_details: BTreeMap<StatusPageId, Save<PageDetails>>,
     /// Silences and maintenance windows to save.
     pub silences: Vec<Save<Silence>>,
     /// Records of past silences to delete, to stay within the limit.
@@ -95,6 +99,7 @@ impl Default for CompactPlan {
             heartbeats: Vec::new(),
             gone_heartbeats: Vec::new(),
             status_pages: Vec::new(),
+            page_details: BTreeMap::new(),
             silences: Vec::new(),
             evicted_silences: Vec::new(),
             notes: Vec::new(),

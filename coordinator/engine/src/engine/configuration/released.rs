@@ -98,6 +98,7 @@ impl<M> ConfigurationOf<M> {
             silences: self.silences,
             status_pages: self.status_pages,
             regions: self.regions,
+            websites: self.websites,
             shared_regions: self.shared_regions,
             project: self.project,
         }
@@ -122,6 +123,7 @@ impl<M> PlanOf<M> {
             gone_heartbeats: self.gone_heartbeats,
             status_pages: self.status_pages,
             silences: self.silences,
+            page_details: self.page_details,
             evicted_silences: self.evicted_silences,
             notes: self.notes,
             references: self.references,

@@ -64,6 +64,7 @@ impl ProjectFleet<'_> {
         {
             save.now.created_by.clone_from(&by.name);
         }
+        self.keep_posts(&mut plan);
         let began = self.context.clock.now();
         if self.project.settings().limits() != Limits::default() {
             self.check_quotas(&plan_changes(by, &plan, began).collect::<Vec<_>>())?;
@@ -170,6 +171,9 @@ impl ProjectFleet<'_> {
         for save in &plan.status_pages {
             directory.put_status_page(save.now.clone());
         }
+        for (id, save) in &plan.page_details {
+            directory.put_page_details(*id, save.now.clone());
+        }
         for to_remove in &plan.gone {
             directory.remove_monitor(to_remove.id);
         }
@@ -252,7 +256,12 @@ pub(crate) fn plan_changes<'a>(by: &'a Actor, plan: &'a CompactPlan, now: Time) 
         each(&plan.status_pages, move |save| {
             let (id, name) = (save.now.id.to_string(), save.now.slug.as_str());
             let change = Change::PutStatusPage(Box::new(save.now.clone()));
-            audited(change, "status_page", &[action(save)], id, name)
+            let mut changes = audited(change, "status_page", &[action(save)], id, name);
+            if let Some(details) = plan.page_details.get(&save.now.id) {
+                let details = Box::new(details.now.clone());
+                changes.push(Change::PutPageDetails(save.now.id, details));
+            }
+            changes
         }),
         each(&plan.silences, move |save| {
             let (id, name) = (save.now.id.to_string(), save.now.name());

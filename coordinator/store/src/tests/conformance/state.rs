@@ -6,6 +6,7 @@ use vigilmon_common::heartbeat;
 use vigilmon_common::id::{Epoch, ProjectId, StatusPageId};
 use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::project::quota::EmailCount;
+use vigilmon_common::status_page::notice::{PageDetails, PostDetails};
 use vigilmon_common::status_page::subscriber::Subscribers;
 
 use super::super::bed::Fixture;
@@ -45,6 +46,11 @@ async fn a_new_store_is_empty_and_has_its_epoch(fixture: &mut Fixture) {
 async fn records_persist_until_removed(fixture: &mut Fixture) {
     let incident = samples::incident(1, 10);
     let [revision, identity] = samples::maintenance_records();
+    let (notice, title) = (1, Some("Orders".to_owned()));
+    let details = PageDetails {
+        website: "https://example.com".to_owned(),
+        posts: [(2, PostDetails { notice, title })].into(),
+    };
     let puts = vec![
         Change::PutMonitor(Box::new(samples::monitor(1))),
         Change::PutMonitor(Box::new(samples::monitor(2))),
@@ -60,6 +66,7 @@ async fn records_persist_until_removed(fixture: &mut Fixture) {
         Change::Maintenance(LogChange::Put(revision.clone())),
         Change::Maintenance(LogChange::Put(identity.clone())),
         Change::PutStatusPage(Box::new(samples::status_page(1))),
+        Change::PutPageDetails(samples::status_page(1).id, Box::new(details.clone())),
         Change::PutPost(samples::status_page(1).id, Box::new(samples::post(1))),
         Change::PutPost(samples::status_page(1).id, Box::new(samples::post(2))),
         Change::PutRegion(samples::region_record(1)),
@@ -88,6 +95,8 @@ async fn records_persist_until_removed(fixture: &mut Fixture) {
     assert!(state.maintenance.values().eq([&revision, &identity]));
     let page = samples::status_page(1);
     assert_eq!(state.status_pages[&page.id], page);
+    let loaded = fixture.stores.state.load_compact().await.unwrap();
+    assert_eq!(loaded.page_details[&page.id], details);
     assert_eq!(state.posts[&(page.id, 2)], samples::post(2));
     assert_eq!(
         state.regions[&samples::region(1)],
@@ -123,6 +132,8 @@ async fn records_persist_until_removed(fixture: &mut Fixture) {
     assert!(state.durables.is_empty() && state.incidents.is_empty() && state.rows.is_empty());
     assert!(state.channels.is_empty() && state.routes.is_empty() && state.regions.is_empty());
     assert!(state.silences.is_empty() && state.status_pages.is_empty());
+    let loaded = fixture.stores.state.load_compact().await.unwrap();
+    assert!(loaded.page_details.is_empty());
     assert!(state.maintenance.values().eq([&identity]));
     assert_eq!(
         state.posts.len(),
