@@ -26,6 +26,9 @@ fn resend_entry(record: DeliveryRecord, id: u64, now: Time) -> Option<OutboxEntr
     let subject = match record.incident {
         Some(incident) => RowSubject::Incident(incident),
         None if is_test => RowSubject::Test(record.key.clone()),
+        None if record.event == vigilmon_common::report::EVENT => {
+            RowSubject::Report(record.key.clone())
+        }
         None => RowSubject::Warning(resent_warning_id(&record.key)),
     };
     Some(OutboxEntry {
