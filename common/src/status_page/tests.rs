@@ -128,7 +128,7 @@ fn all_validation_errors_are_reported_together() {
         slug: "Acme & Co".to_owned(),
         title: " ".to_owned(),
         logo: "data:image/png;base64,AAAA".to_owned(),
-        accent: "#ffd400".to_owned(),
+        accent: "gold".to_owned(),
         language: "nl".to_owned(),
         host: "https://mon.example.com".to_owned(),
         monitors: vec!["db".to_owned()],
@@ -139,7 +139,7 @@ fn all_validation_errors_are_reported_together() {
         "such as acme-co",
         "title: is required",
         "not a PNG or SVG",
-        "too little contrast",
+        "not a valid color",
         "invalid value `nl` (expected en, de",
         "contains more than a hostname",
         "`db`",
@@ -194,7 +194,7 @@ fn a_page_has_the_status_of_its_worst_entry() {
 }
 
 #[test]
-fn an_accent_color_must_contrast_with_white_text() {
+fn any_accent_color_is_accepted_with_black_or_white_text() {
     let read = |text: &str| Accent::parse(text).map(|accent| accent.to_string());
     assert_eq!(read("#1F5F8B").unwrap(), "#1f5f8b");
     assert_eq!(read(" 036 ").unwrap(), "#003366");
@@ -204,9 +204,21 @@ fn an_accent_color_must_contrast_with_white_text() {
             .to_string()
             .contains("not a valid color")
     );
-    let error = read("#ffd400").unwrap_err().to_string();
-    let shade = error.split('\'').nth(1).unwrap();
-    assert_eq!(read(shade).as_deref(), Ok(shade), "{error}");
+    for (accent, text) in [
+        ("#ff6600", "#000000"),
+        ("#1db954", "#000000"),
+        ("#fff", "#000000"),
+        ("#767676", "#000000"),
+        ("#747474", "#ffffff"),
+        ("#00f", "#ffffff"),
+        ("#000", "#ffffff"),
+    ] {
+        assert_eq!(
+            Accent::parse(accent).unwrap().text_color(),
+            text,
+            "{accent}"
+        );
+    }
 }
 
 #[test]

@@ -25,7 +25,7 @@ pub static STATUS_PAGE: Table<v1::StatusPage> = Table {
                 put a backslash before a comma that is part of an entry"),
         key("logo", Image(page!(logo)), "Logo next to the title: an SVG or PNG file of at most 100 kB")
             .flag("--logo <FILE>"),
-        key("accent", Text(page!(accent)), "Header color as '#RRGGBB', dark enough for white text")
+        key("accent", Text(page!(accent)), "Header color as '#RRGGBB'")
             .flag("--accent <#RRGGBB>"),
         key("website", Text(page!(website)), "HTTP or HTTPS URL that the logo and title link to")
             .flag("--website <URL>"),

@@ -248,7 +248,7 @@ async fn all_problems_of_a_page_are_reported_together() {
     let invalid = v1::StatusPage {
         title: String::new(),
         logo: "https://example.com/logo.png".to_owned(),
-        accent: "#ffd400".to_owned(),
+        accent: "gold".to_owned(),
         host: "127.0.0.1".to_owned(),
         ..page("Acme Inc.", &["api", "ghost", "shop=api"])
     };
