@@ -130,6 +130,8 @@ texts! {
     pub email_confirm_text,
     pub email_confirm_footer,
     pub email_view_page,
+    pub email_view_notice,
+    pub email_others_open,
     pub email_footer,
     pub email_posted,
     pub email_outages_started,
