@@ -30,6 +30,7 @@ use crate::pages::components::dependencies::RelatedOutages;
 use crate::pages::components::failure::LatestFailure;
 use crate::pages::components::format::{HtmlTime, event_label, format_duration, vote};
 use crate::pages::components::incident_context::ContextView;
+use crate::pages::components::params::Params;
 use crate::pages::components::schedule;
 use crate::pages::monitors::monitor;
 use crate::pages::status_pages::posts::{PostLink, post_links};
@@ -99,6 +100,8 @@ struct IncidentPage {
     severity: &'static str,
     is_open: bool,
     is_archived: bool,
+    /// Whether a blank comment was just rejected.
+    is_comment_blank: bool,
     /// Whether the incident is excluded from uptime.
     is_excluded: bool,
     /// Whether several regions voted.
@@ -133,6 +136,7 @@ pub(super) async fn page(
     ctx: Viewer,
     render_mode: RenderMode,
     Path(id): Path<String>,
+    params: Params,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "incidents", "Incident");
     let incident = api::incident::find(&ctx, &id).await?;
@@ -152,6 +156,7 @@ pub(super) async fn page(
     );
     page.failure = failure;
     page.context = context;
+    page.is_comment_blank = params.one("comment") == "blank";
     page.is_archived = api::incident::is_archived(&ctx, &incident);
     page.is_excluded = ctx.is_excluded(&incident);
     Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
@@ -219,6 +224,7 @@ fn build_page(
         severity: incident.severity.as_str(),
         is_open: incident.is_open(),
         is_archived: false,
+        is_comment_blank: false,
         is_excluded: false,
         has_quorum: has_quorum(incident),
         reason: incident.current_reason().to_string(),
@@ -414,6 +420,7 @@ pub(super) struct ActionForm {
 
 /// Acknowledges, comments on, silences or resolves an incident, or changes its exclusion from uptime.
 pub(super) async fn act(
+    State(pages): State<Pages>,
     ctx: Editor,
     Path((id, action)): Path<(String, String)>,
     Form(form): Form<ActionForm>,
@@ -437,7 +444,12 @@ pub(super) async fn act(
         }
         "exclude" | "include" => {
             let undo = action == "include";
-            api::incident::exclude(&ctx, request!(ExcludeIncidentRequest { r#ref, undo })).await
+            let request = request!(ExcludeIncidentRequest { r#ref, undo });
+            let done = api::incident::exclude(&ctx, request).await;
+            if let Some(id) = subject_id(&incident) {
+                pages.charts.forget(id);
+            }
+            done
         }
         "silence" => {
             let name = subject_id(&incident).and_then(|id| ctx.resources().watched_name(id));
@@ -451,7 +463,9 @@ pub(super) async fn act(
     };
     Ok(match done {
         Ok(incident) => see_other(&format!("/incidents/{}", incident.id)),
-        Err(ApiError::Invalid(_)) if is_empty => unprocessable("The comment is empty."),
+        Err(ApiError::Invalid(_)) if is_empty => {
+            see_other(&format!("/incidents/{}?comment=blank", incident.id))
+        }
         Err(ApiError::Invalid(_)) => {
             let limit = api::incident::NOTE_MAX;
             unprocessable(&format!("The comment is longer than {limit} characters."))
