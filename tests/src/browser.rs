@@ -15,7 +15,7 @@ use crate::{ports, programs, wait};
 
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
-const ARGUMENTS: [&str; 10] = [
+const ARGUMENTS: [&str; 11] = [
     "--host-resolver-rules=MAP *.lan 127.0.0.1",
     "--no-proxy-server",
     "--headless",
@@ -26,11 +26,32 @@ const ARGUMENTS: [&str; 10] = [
     "--disable-background-networking",
     "--disable-component-update",
     "--disable-sync",
+    // No page lives long enough to repay V8's optimizing compilers.
+    "--js-flags=--max-opt=1",
 ];
 
-/// Returns axe-core's findings, one string each.
-const AXE_RUN: &str =
-    "return axe.run().then(({ violations }) => violations.map(({ id, help, nodes }) =>
+/// These cost CPU time and do not affect pages: Chromium's own interface and services, and the
+/// processes and frames that it prepares for navigations. It ignores unknown names.
+const DISABLED_FEATURES: [&str; 13] = [
+    "AutofillServerCommunication",
+    "InitialWebUI",
+    "MediaRouter",
+    "OptimizationHints",
+    "PaintHolding",
+    "PreloadTopChromeWebUI",
+    "RenderDocument",
+    "SpareRendererForSitePerProcess",
+    "Translate",
+    "WebUIOmniboxAimPopup",
+    "WebUIOmniboxFullPopup",
+    "WebUIOmniboxPopup",
+    "WebUIReloadButton",
+];
+
+/// Returns axe-core's findings, one string each. All rules run: `resultTypes` only omits the
+/// descriptions of the elements that pass.
+const AXE_RUN: &str = "return axe.run({ resultTypes: ['violations'] })
+    .then(({ violations }) => violations.map(({ id, help, nodes }) =>
     `${id}: ${help}: ${nodes.map(node => node.html.slice(0, 200)).join(' | ')}`))";
 
 /// A browser with its own profile.
@@ -196,10 +217,16 @@ impl Browser {
     #[track_caller]
     #[must_use]
     pub fn accessibility_findings(&self) -> Vec<String> {
-        let axe = programs::python_file("axe_core_python/axe.min.js");
-        let axe = std::fs::read_to_string(axe).expect("axe.min.js is readable");
-        let script = format!("{axe};\n{AXE_RUN}");
-        let found = self.command("execute/sync", &json!({ "script": script, "args": [] }));
+        // Compiling axe-core is expensive, so a document keeps it. Each script is complete, in case the
+        // document is replaced between them.
+        let run =
+            |script: String| self.command("execute/sync", &json!({ "script": script, "args": [] }));
+        let mut found = run(format!("if (!window.axe?.run) return null;\n{AXE_RUN}"));
+        if found.is_null() {
+            let axe = programs::python_file("axe_core_python/axe.min.js");
+            let axe = std::fs::read_to_string(axe).expect("axe.min.js is readable");
+            found = run(format!("{axe};\n{AXE_RUN}"));
+        }
         let found = found.as_array().expect("the script returns an array");
         found.iter().map(ToString::to_string).collect()
     }
@@ -227,8 +254,15 @@ impl Drop for Browser {
 fn capabilities(profile: &Path) -> Value {
     let mut arguments: Vec<String> = ARGUMENTS.iter().map(ToString::to_string).collect();
     arguments.push(format!("--user-data-dir={}", profile.display()));
+    arguments.push(format!(
+        "--disable-features={}",
+        DISABLED_FEATURES.join(",")
+    ));
+    // Start with an empty page instead of the New Tab page.
+    let preferences =
+        json!({ "session.restore_on_startup": 4, "session.startup_urls": ["data:,"] });
     json!({ "capabilities": { "alwaysMatch": {
-        "goog:chromeOptions": { "args": arguments },
+        "goog:chromeOptions": { "args": arguments, "prefs": preferences },
         "goog:loggingPrefs": { "browser": "ALL" },
     }}})
 }
