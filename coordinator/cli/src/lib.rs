@@ -75,10 +75,10 @@ pub(crate) struct ArgumentsOf<C: clap::Subcommand> {
 
 pub(crate) type Arguments = ArgumentsOf<commands::Command>;
 
-/// Parses the command line. `up` keeps running, so it avoids loading the code of all other commands.
+/// Parses the command line, if possible without building the parsers of all other commands.
 fn matches() -> Result<clap::ArgMatches, clap::Error> {
-    if std::env::args_os().nth(1).is_some_and(|it| it == "up")
-        && let Ok(matches) = environment::matches::<ArgumentsOf<commands::OnlyUp>>()
+    if commands::Invoked::has_parser()
+        && let Ok(matches) = environment::matches::<ArgumentsOf<commands::Invoked>>()
     {
         return Ok(matches);
     }

@@ -21,6 +21,7 @@ mod doctor;
 mod heartbeat;
 mod import;
 mod incident;
+mod invoked;
 mod manual;
 mod member;
 mod monitor;
@@ -41,6 +42,7 @@ mod user;
 mod watch;
 
 pub(crate) use configuration::print_steps;
+pub(crate) use invoked::Invoked;
 pub(crate) use project::current as current_project;
 pub(crate) use up::daemons::version;
 
@@ -128,11 +130,6 @@ pub(crate) enum Command {
     /// Break and fix the demo site of `up --demo`
     #[command(subcommand)]
     Demo(demo::DemoCommand),
-}
-
-#[derive(Debug, Subcommand)]
-pub(crate) enum OnlyUp {
-    Up(Box<up::UpArgs>),
 }
 
 /// Runs the command and returns the exit code.
