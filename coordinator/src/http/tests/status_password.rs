@@ -385,13 +385,19 @@ async fn a_live_stream_ends_when_the_password_is_changed_removed_or_set() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_credentials_of_a_proxy_cause_no_error_on_the_form() {
+async fn the_credentials_of_a_proxy_neither_cause_an_error_nor_throttle_the_form() {
     let fixture = start().await;
     // The last ones are throttled.
     for user in 0..FAILURES_MAX + 2 {
         let form = get(&fixture, "acme", &basic("staff", &user.to_string())).await;
         assert!(form.body.contains("<form") && !form.body.contains("id=\"error\""));
     }
+    let proxied = basic("staff", "0");
+    let signed_in = send(&fixture, "x", "POST /status/acme", &proxied, FORM).await;
+    assert_eq!(signed_in.status, 303);
+    // Guessing through the page's own URL stays limited.
+    let guess = get(&fixture, "acme", &basic("guesser", PASSWORD)).await;
+    assert_eq!(guess.status, 429);
     fixture.stop().await;
 }
 

@@ -46,16 +46,16 @@ impl PasswordGate {
         if cookie::values(headers, cookie_name(visit)).any(is_valid) {
             return None;
         }
+        let is_prompted = wants_challenge(visit, headers);
         let denial = match basic_credentials(headers) {
             Some((user, password)) => {
-                let verdict = self
-                    .access
-                    .check_basic(page, visit.client, &user, &password);
+                let (access, client) = (&self.access, visit.client);
+                let verdict = access.check_basic(page, client, &user, &password, is_prompted);
                 Some(verdict.await.err()?)
             }
             None => None,
         };
-        Some(match wants_challenge(visit, headers) {
+        Some(match is_prompted {
             true => challenge(visit, denial),
             // The credentials may be those of a reverse proxy, and the visitor has typed nothing.
             false => form(visit, denial, None),

@@ -76,12 +76,16 @@ impl PagePasswordAccess {
 
     /// Verifies HTTP Basic credentials. Readers repeat them automatically, so a password is hashed only
     /// the first time, and a wrong one counts as one guess.
+    ///
+    /// Credentials that the page did not prompt for are usually those of a reverse proxy. They are
+    /// throttled separately, so that the proxy's users do not lock each other out of the form.
     pub async fn check_basic(
         &self,
         page: &StatusPage,
         client: IpAddr,
         user: &str,
         password: &str,
+        is_prompted: bool,
     ) -> Result<(), Denial> {
         let client = client_key(page, client);
         let reader = digest(&self.key, "reader", &format!("{client}\0{user}"));
@@ -98,12 +102,16 @@ impl PagePasswordAccess {
         if let Some(result) = known() {
             return result;
         }
-        let turn = self.wait_for_turn(&client).await?;
+        let throttle_key = match is_prompted {
+            true => client,
+            false => format!("{client}\0unprompted"),
+        };
+        let turn = self.wait_for_turn(&throttle_key).await?;
         // A concurrent request of the same reader may have been verified in the meantime.
         if let Some(result) = known() {
             return result;
         }
-        let verified = self.verify(turn, page, &client, password).await;
+        let verified = self.verify(turn, page, &throttle_key, password).await;
         if verified == Err(Denial::WrongPassword) {
             let mut rejected = lock(&self.rejected);
             if rejected.len() >= REJECTED_MAX {
