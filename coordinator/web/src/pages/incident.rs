@@ -6,6 +6,7 @@ use askama::Template;
 use axum::Form;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
+use axum::response::IntoResponse;
 use serde::Deserialize;
 use vigilmon_api::api;
 use vigilmon_api::api::{ApiError, Editor, Resources, Viewer};
@@ -30,7 +31,6 @@ use crate::pages::components::dependencies::RelatedOutages;
 use crate::pages::components::failure::LatestFailure;
 use crate::pages::components::format::{HtmlTime, event_label, format_duration, vote};
 use crate::pages::components::incident_context::ContextView;
-use crate::pages::components::params::Params;
 use crate::pages::components::schedule;
 use crate::pages::monitors::monitor;
 use crate::pages::status_pages::posts::{PostLink, post_links};
@@ -85,6 +85,23 @@ struct Delivery {
     detail: String,
 }
 
+/// A comment that is shown in its form again.
+struct RejectedComment {
+    text: String,
+    error: String,
+}
+
+impl RejectedComment {
+    fn new(text: String) -> Self {
+        let limit = api::incident::NOTE_MAX;
+        let error = match text.chars().count() {
+            0 => "The comment is blank. Enter some text.".to_owned(),
+            count => format!("The comment has {count} characters. Use at most {limit}."),
+        };
+        Self { text, error }
+    }
+}
+
 #[derive(Template)]
 #[template(path = "pages/incident.html", blocks = ["main"])]
 struct IncidentPage {
@@ -100,8 +117,7 @@ struct IncidentPage {
     severity: &'static str,
     is_open: bool,
     is_archived: bool,
-    /// Whether a blank comment was just rejected.
-    is_comment_blank: bool,
+    rejected_comment: Option<RejectedComment>,
     /// Whether the incident is excluded from uptime.
     is_excluded: bool,
     /// Whether several regions voted.
@@ -136,18 +152,27 @@ pub(super) async fn page(
     ctx: Viewer,
     render_mode: RenderMode,
     Path(id): Path<String>,
-    params: Params,
 ) -> PageResult {
-    let frame = Frame::new(&pages, &ctx, "incidents", "Incident");
     let incident = api::incident::find(&ctx, &id).await?;
-    let deliveries = deliveries(&ctx, &incident).await?;
-    let outages = RelatedOutages::of(&ctx, &incident).await?;
-    let failure = latest_failure(&ctx, &incident).await;
-    let context = ContextView::of(&ctx, &incident).await;
+    respond(&pages, &ctx, &render_mode, &incident, None).await
+}
+
+async fn respond(
+    pages: &Pages,
+    ctx: &Viewer,
+    render_mode: &RenderMode,
+    incident: &Incident,
+    rejected_comment: Option<RejectedComment>,
+) -> PageResult {
+    let frame = Frame::new(pages, ctx, "incidents", "Incident");
+    let deliveries = deliveries(ctx, incident).await?;
+    let outages = RelatedOutages::of(ctx, incident).await?;
+    let failure = latest_failure(ctx, incident).await;
+    let context = ContextView::of(ctx, incident).await;
     let now = ctx.now();
     let mut page = build_page(
         frame,
-        &incident,
+        incident,
         deliveries,
         outages,
         &ctx.resources(),
@@ -156,9 +181,9 @@ pub(super) async fn page(
     );
     page.failure = failure;
     page.context = context;
-    page.is_comment_blank = params.one("comment") == "blank";
-    page.is_archived = api::incident::is_archived(&ctx, &incident);
-    page.is_excluded = ctx.is_excluded(&incident);
+    page.rejected_comment = rejected_comment;
+    page.is_archived = api::incident::is_archived(ctx, incident);
+    page.is_excluded = ctx.is_excluded(incident);
     Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
 
@@ -224,7 +249,7 @@ fn build_page(
         severity: incident.severity.as_str(),
         is_open: incident.is_open(),
         is_archived: false,
-        is_comment_blank: false,
+        rejected_comment: None,
         is_excluded: false,
         has_quorum: has_quorum(incident),
         reason: incident.current_reason().to_string(),
@@ -422,20 +447,23 @@ pub(super) struct ActionForm {
 pub(super) async fn act(
     State(pages): State<Pages>,
     ctx: Editor,
+    render_mode: RenderMode,
     Path((id, action)): Path<(String, String)>,
     Form(form): Form<ActionForm>,
 ) -> PageResult {
-    let note = form.note.trim().to_owned();
-    let is_empty = note.is_empty();
+    // Browsers send each line break as two characters.
+    let note = form.note.trim().replace("\r\n", "\n");
     let incident = api::incident::find(&ctx, &id).await?;
     let r#ref = incident.id.to_string();
     let done = match action.as_str() {
         "acknowledge" => {
+            let note = note.clone();
             let request = request!(AcknowledgeIncidentRequest { r#ref, note });
             api::incident::acknowledge(&ctx, request).await
         }
         "comment" => {
-            let request = request!(CommentIncidentRequest { r#ref, text: note });
+            let text = note.clone();
+            let request = request!(CommentIncidentRequest { r#ref, text });
             api::incident::comment(&ctx, request).await
         }
         "resolve" => {
@@ -463,12 +491,10 @@ pub(super) async fn act(
     };
     Ok(match done {
         Ok(incident) => see_other(&format!("/incidents/{}", incident.id)),
-        Err(ApiError::Invalid(_)) if is_empty => {
-            see_other(&format!("/incidents/{}?comment=blank", incident.id))
-        }
-        Err(ApiError::Invalid(_)) => {
-            let limit = api::incident::NOTE_MAX;
-            unprocessable(&format!("The comment is longer than {limit} characters."))
+        Err(ApiError::Invalid(_)) if matches!(action.as_str(), "comment" | "acknowledge") => {
+            let comment = Some(RejectedComment::new(note));
+            let page = respond(&pages, &ctx, &render_mode, &incident, comment).await?;
+            (StatusCode::UNPROCESSABLE_ENTITY, page).into_response()
         }
         // The API's hint refers to a command-line flag.
         Err(ApiError::Rejected { message, hint }) if action == "resolve" && !hint.is_empty() => {

@@ -59,10 +59,13 @@ fn the_dashboard_and_the_cli_filter_incidents_alike() {
     let mailer = cli.rows(&words("incident list --monitor mailer"));
     cli.ok(&["incident", "ack", ids(&mailer)[0]]);
     let comment = format!("/incidents/{}/comment", ids(&mailer)[0]);
-    let blank = visitor.post(&comment, &[("note", " \n")]).expect(303);
-    visitor
-        .get(blank.header("location").unwrap())
-        .shows("The comment is blank");
+    let blank = visitor.post(&comment, &[("note", " \n")]).expect(422);
+    blank.shows("The comment is blank");
+    let longest = "a\r\n".repeat(999) + "bc";
+    visitor.post(&comment, &[("note", &longest)]).expect(303);
+    let overlong = "x".repeat(2001);
+    let rejected = visitor.post(&comment, &[("note", &overlong)]).expect(422);
+    rejected.shows("has 2001 characters").shows(&overlong);
     cli.ok(&words("heartbeat edit backup --label tier=1"));
 
     for (query, flags, count) in [
