@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::incident::Scope;
 use vigilmon_store::{
-    Change, CommitNo, Entry, Health, PendingRecord, State, StateStore, StoreError,
+    Change, CommitNo, Entry, Health, Loaded, PendingRecord, State, StateStore, StoreError,
 };
 
 use crate::faults::KillPoint;
@@ -103,6 +103,17 @@ impl StateStore for WatchedState {
             state.rows.clear();
         }
         Ok(state)
+    }
+
+    /// Forwards the records that `State` lacks, and keeps the defects of [`Self::load`].
+    async fn load_compact(&self) -> Result<Loaded, StoreError> {
+        let stored = self.disk.load_compact().await?;
+        let defective = Loaded::from(self.load().await?);
+        Ok(Loaded {
+            state: defective.state,
+            monitors: defective.monitors,
+            ..stored
+        })
     }
 
     async fn export(&self) -> Result<Vec<Entry>, StoreError> {

@@ -99,7 +99,8 @@ pub trait StateStore: Send + Sync {
     /// The store failed, or holds a record that this version cannot read.
     async fn load(&self) -> Result<State, StoreError>;
 
-    /// Like [`Self::load`], with compact monitors.
+    /// Like [`Self::load`], with compact monitors and the records that [`State`] lacks. The default
+    /// omits those records, so a store that wraps another must forward this method.
     #[doc(hidden)]
     async fn load_compact(&self) -> Result<Loaded, StoreError> {
         Ok(self.load().await?.into())
