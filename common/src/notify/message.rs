@@ -64,13 +64,28 @@ pub struct Message {
 /// A labeled detail of a notification.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Fact {
+    /// Empty if the label is not constant. `value` is then the whole `label: value` line.
     pub label: &'static str,
     pub value: String,
 }
 
+impl Fact {
+    /// The label and the value to display.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn parts(&self) -> (&str, &str) {
+        let value = self.value.as_str();
+        match self.label {
+            "" => value.split_once(": ").unwrap_or(("Details", value)),
+            label => (label, value),
+        }
+    }
+}
+
 impl fmt::Display for Fact {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.label, self.value)
+        let (label, value) = self.parts();
+        write!(f, "{label}: {value}")
     }
 }
 

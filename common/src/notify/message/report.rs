@@ -36,7 +36,7 @@ pub(super) fn of_report(report: &Summary) -> Message {
         (total, outages) => format!("{total}, with {}", counted(outages, "outage")),
     };
     message.add_fact("Monitors", monitors);
-    if let Some(share) = partial_coverage(report.coverage_percent) {
+    if let Some(share) = partial_coverage(report.uptime_percent, report.coverage_percent) {
         message.add_fact("Observed", format!("{share} of the time"));
     }
     let counts = report.counts;
@@ -46,8 +46,7 @@ pub(super) fn of_report(report: &Summary) -> Message {
         Some(target) if counts.below_target > 0 => {
             let below = with_downtime.filter(|it| report.below_target.contains(&it.name));
             let below = list(below.map(with_figures), counts.below_target);
-            message.add_fact("Target", format!("{target}%"));
-            message.add_fact("Below target", below);
+            message.add_fact("", format!("Below {target}%: {below}"));
         }
         Some(target) if report.uptime_percent.is_some() => {
             message.add_fact("Target", format!("{target}%, met"));
@@ -73,7 +72,8 @@ pub fn rows(report: &Summary) -> Vec<Row> {
             (!down.is_zero()).then(|| format!("{} down", span(down))),
             (monitor.outages > 0).then(|| counted(monitor.outages, "outage")),
             (!maintenance.is_zero()).then(|| format!("{} maintenance", span(maintenance))),
-            partial_coverage(monitor.coverage_percent).map(|it| format!("{it} observed")),
+            partial_coverage(monitor.uptime_percent, monitor.coverage_percent)
+                .map(|it| format!("{it} observed")),
         ];
         Row {
             name: monitor.name.clone(),
@@ -120,8 +120,9 @@ fn uptime(monitor: &MonitorFigures) -> String {
     figure.unwrap_or_else(|| "not observed".to_owned())
 }
 
-fn partial_coverage(coverage: Option<f64>) -> Option<String> {
-    coverage.filter(|it| 0.0 < *it && *it < 100.0).map(percent)
+/// The observed share behind an uptime figure, unless it is 100%. It may be rounded down to zero.
+fn partial_coverage(uptime: Option<f64>, coverage: Option<f64>) -> Option<String> {
+    uptime.and(coverage).filter(|it| *it < 100.0).map(percent)
 }
 
 fn with_figures(monitor: &MonitorFigures) -> String {
@@ -151,8 +152,7 @@ mod tests {
             "REPORT: 99.70% uptime in 2026-11\n\n\
              Monitors: 3, with 1 outage\n\
              Observed: 66.66% of the time\n\
-             Target: 99.9%\n\
-             Below target: shop 99.40% (4h 15m down)\n\
+             Below 99.9%: shop 99.40% (4h 15m down)\n\
              Down now: mail\n\
              Not observed: legacy\n\n\
              Uptime by monitor (UTC):\n\
@@ -160,6 +160,14 @@ mod tests {
              - mail: 100%\n\
              - legacy: not observed\n"
         );
+    }
+
+    #[test]
+    fn a_figure_from_a_few_seconds_shows_its_observed_share() {
+        let mut report = sample(None, &[("a", 30, 0)]);
+        report.coverage_percent = Some(0.0);
+        let text = of_report(&report).to_text();
+        assert!(text.contains("Observed: 0.00% of the time"), "{text}");
     }
 
     #[test]

@@ -121,7 +121,10 @@ pub fn payload(message: &Message) -> String {
         value if value.is_empty() => "–".to_owned(),
         value => value,
     };
-    let to_field = |fact: &Fact| field(fact.label, &fact.value);
+    let to_field = |fact: &Fact| {
+        let (label, value) = fact.parts();
+        field(label, value)
+    };
     let facts = chat::fit_facts(message, None, room, value, |fact| to_field(fact).size());
     let facts = facts.iter().take(FIELDS_MAX - links.len());
     let mut fields: Vec<Field> = facts.map(to_field).collect();

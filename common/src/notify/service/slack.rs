@@ -148,7 +148,8 @@ fn sections(message: &Message) -> Vec<Section> {
             sections.push(Section::Plain(fact.to_string()));
             continue;
         }
-        let line = format!("*{}:* {}", fact.label, fact.value);
+        let (label, value) = fact.parts();
+        let line = format!("*{label}:* {value}");
         match sections.last_mut() {
             Some(Section::Mrkdwn(last)) if chat::size(last) + 1 + chat::size(&line) <= TEXT_MAX => {
                 last.push('\n');
