@@ -13,6 +13,7 @@ use vigilmon_model::time::Time;
 
 use super::{Date, Schedule};
 use crate::notify::channel::ChannelKind;
+use crate::notify::service::Service;
 use crate::notify::service::twilio::TWILIO;
 use crate::notify::zone::Zone;
 
@@ -226,6 +227,12 @@ pub fn only_channels<'a>(
     only.map(|(id, _)| *id).collect()
 }
 
+/// Whether a service can receive reports. Those that open alerts or send text messages cannot.
+#[must_use]
+pub fn accepts_reports(service: &Service) -> bool {
+    service.opens_alert.is_none() && service.name != TWILIO.name
+}
+
 /// Checks that a channel type can receive reports.
 ///
 /// # Errors
@@ -233,7 +240,7 @@ pub fn only_channels<'a>(
 pub fn check_channel_type(kind: &ChannelKind) -> Result<(), Problems> {
     let mut problems = Problems::none();
     if let ChannelKind::Post { service, .. } = kind
-        && (service.opens_alert.is_some() || service.name == TWILIO.name)
+        && !accepts_reports(service)
     {
         problems.add(
             "report.every",

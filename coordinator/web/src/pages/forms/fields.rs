@@ -12,9 +12,11 @@ use vigilmon_api::api::Resources;
 use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::heartbeat::Spelling;
 use vigilmon_common::monitor::ServerUrl;
+use vigilmon_common::notify::service::Service;
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::project::Project;
 use vigilmon_common::redact::{is_secret_header, url_like};
+use vigilmon_common::report::accepts_reports;
 use vigilmon_common::status_page::{EntryParts, LOGO_MAX};
 use vigilmon_common::{dependency, duration, scalar};
 use vigilmon_proto::convert::spec::MASK;
@@ -334,6 +336,9 @@ impl<M: Default + 'static> Form<M> {
         ) {
             for key in table.keys.iter().filter(|key| key.presentation.in_forms) {
                 match &key.value {
+                    ValueType::Map(_)
+                        if key.name == "report"
+                            && Service::named(kind).is_some_and(|it| !accepts_reports(it)) => {}
                     ValueType::Map(inner) if table.api_path(key.name).is_some() => {
                         collect_leaves(inner, kind, &format!("{prefix}{}.", key.name), leaves);
                     }

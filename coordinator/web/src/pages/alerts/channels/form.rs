@@ -122,6 +122,7 @@ struct GeneratedSecretPage {
     path: String,
     name: String,
     secret: String,
+    warnings: Vec<String>,
 }
 
 #[derive(Template)]
@@ -365,6 +366,7 @@ fn after_save(
             path,
             name,
             secret,
+            warnings: saved.warnings,
         };
         return form_request
             .render_mode
