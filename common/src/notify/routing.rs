@@ -51,6 +51,17 @@ impl Routing {
         self.alert_channels().next().is_some()
     }
 
+    /// Whether channels exist, but all are limited to reports and no route sends them system
+    /// incidents.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn omits_system_incidents(&self) -> bool {
+        let mut events = self.routes.values().flat_map(|route| &route.events);
+        !self.channels.is_empty()
+            && self.default_channels().next().is_none()
+            && !events.any(|it| it == super::channel::event::SYSTEM)
+    }
+
     fn is_default_channel(&self, channel: &Channel) -> bool {
         !self.report_only.contains(&channel.id)
     }
@@ -134,6 +145,6 @@ mod tests {
 
         routing.channels.remove(&ops);
         assert!(outage_channels(&outage, &[], &routing).is_empty());
-        assert!(!routing.has_alert_channels());
+        assert!(!routing.has_alert_channels() && routing.omits_system_incidents());
     }
 }

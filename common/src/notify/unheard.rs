@@ -119,12 +119,12 @@ pub fn silenced<'a, 'b>(
     before: (impl IntoIterator<Item = Watched<'a>>, &Routing),
     after: (impl IntoIterator<Item = Watched<'b>>, &Routing),
 ) -> Unrouted {
-    if !before.1.has_alert_channels() && !after.1.has_alert_channels() {
+    if before.1.channels.is_empty() && after.1.channels.is_empty() {
         return Unrouted::default();
     }
-    let known: BTreeSet<MonitorId> = match before.1.has_alert_channels() {
-        false => BTreeSet::new(),
-        true => find_unrouted(before.0, before.1).into_keys().collect(),
+    let known: BTreeSet<MonitorId> = match before.1.channels.is_empty() {
+        true => BTreeSet::new(),
+        false => find_unrouted(before.0, before.1).into_keys().collect(),
     };
     let mut found = find_unrouted(after.0, after.1);
     found.retain(|id, _| !known.contains(id));
@@ -137,7 +137,10 @@ fn of<'a>(found: impl Iterator<Item = Watched<'a>>, routing: &Routing) -> Unrout
     let mut channels = routing.alert_channels();
     let remedy = match found.first() {
         None => String::new(),
-        Some(_) if !routing.has_alert_channels() => ADD_CHANNEL.to_owned(),
+        Some(_) if routing.channels.is_empty() => ADD_CHANNEL.to_owned(),
+        Some(_) if !routing.has_alert_channels() => {
+            format!("all channels are limited to reports; {ADD_CHANNEL}")
+        }
         Some(_) if channels.all(|channel| channel.disabled.is_some()) => ALL_DISABLED.to_owned(),
         Some(first) => format!("{ADD_ROUTE}{}", assign_channel_command(first)),
     };
@@ -364,6 +367,21 @@ mod tests {
             (names(&reported), &*reported.remedy),
             (vec!["m-1"], ADD_CHANNEL)
         );
+    }
+
+    #[test]
+    fn a_report_only_channel_counts_only_for_monitors_that_list_it() {
+        let mut routing = routing(&[1], Vec::new());
+        routing.report_only.insert(channel_id(1));
+        let (mut listing, plain) = (one(1, "web"), one(1, "web"));
+        listing.notify = vec![channel_id(1)];
+        assert!(!lacks_route(&listing, &routing));
+        let reported = silenced(
+            ([listing.watched()], &routing),
+            ([plain.watched()], &routing),
+        );
+        assert_eq!(names(&reported), ["m-1"]);
+        assert!(reported.remedy.contains("limited to reports"));
     }
 
     #[test]

@@ -14,7 +14,7 @@ use vigilmon_proto::convert::channel::{channel_to_wire, report_from_wire, report
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
-use super::warnings::unrouted_since;
+use super::warnings::{unrouted_since, unrouted_warning};
 use super::{Editor, Object, Result, Viewer, error, etag, names, page, trust};
 
 /// Whether an SMTP server is configured, without which no email channel can be saved.
@@ -66,13 +66,19 @@ pub async fn update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<v
     let version = version.or(is_merged.then_some(stored.version));
     let valid = validate(ctx, request.channel, &mask, Some(&stored)).await?;
     let id = stored.id.to_string();
+    let after_update = valid.options.report.over(former_report.as_ref());
+    let is_report_only = after_update.is_some_and(|it| it.only);
+    let before = is_report_only.then(|| Box::new(ctx.compact_configuration()));
     let channel = ctx
         .update_channel(&id, valid.name, valid.kind, valid.options, version)
         .await?;
     if let Some(reason) = stranded_alerts_warning(ctx, &stored, &channel) {
         tracing::warn!(channel = %channel.name, reason, "channel change leaves alerts open");
     }
-    let wire = saved_to_wire(ctx, &channel, former_report.as_ref());
+    let mut wire = saved_to_wire(ctx, &channel, former_report.as_ref());
+    if let Some(before) = before {
+        wire.warnings.extend(unrouted_warning(ctx, &before));
+    }
     Ok(show_once(wire, valid.generated_secret))
 }
 

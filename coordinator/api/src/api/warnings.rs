@@ -1,5 +1,7 @@
 //! Warnings in the response to a change.
 
+use vigilmon_common::fleet::coverage::abbreviated;
+use vigilmon_common::name::Name;
 use vigilmon_common::notify::unheard::{Watched, silenced};
 use vigilmon_engine::engine::CompactConfiguration;
 use vigilmon_proto::convert::route::unheard_to_wire;
@@ -10,6 +12,14 @@ use super::Viewer;
 /// The monitors and heartbeats that were routed to a channel in `before`, and no longer are.
 pub(super) fn unrouted_since(ctx: &Viewer, before: &CompactConfiguration) -> Option<v1::Unheard> {
     unheard_to_wire(&before.silenced_by(&ctx.compact_configuration()))
+}
+
+/// Like [`unrouted_since`], for a response that has only text warnings.
+pub(super) fn unrouted_warning(ctx: &Viewer, before: &CompactConfiguration) -> Option<String> {
+    let unrouted = before.silenced_by(&ctx.compact_configuration());
+    let names = abbreviated(unrouted.names.iter().map(Name::as_str));
+    (!names.is_empty())
+        .then(|| format!("no channel is notified about {names}; {}", unrouted.remedy))
 }
 
 /// The channels and warnings that lose their notifications in a change of the routes.

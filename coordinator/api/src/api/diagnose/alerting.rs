@@ -27,7 +27,7 @@ pub(super) fn channels(
     outbox: &[OutboxEntry],
 ) -> Vec<Finding> {
     let all = &routing.channels;
-    let missing = (!routing.has_alert_channels()).then(|| {
+    let missing = (all.is_empty() || routing.omits_system_incidents()).then(|| {
         let remedy = "add one with `vigilmon channel add`";
         let text = match all.is_empty() {
             true => "there are no channels, so no notifications are sent",

@@ -50,6 +50,7 @@ impl Row {
 #[template(path = "pages/alerts/channels.html", blocks = ["main"])]
 struct ChannelsPage {
     gaps: Vec<String>,
+    omits_system_incidents: bool,
     frame: Frame,
     silences: Silences,
     rows: Vec<Row>,
@@ -76,6 +77,7 @@ pub(crate) async fn page(
     let gaps = super::routing::gaps(&ctx);
     let page = ChannelsPage {
         gaps,
+        omits_system_incidents: routing.omits_system_incidents(),
         frame,
         silences,
         rows,

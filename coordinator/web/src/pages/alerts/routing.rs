@@ -226,7 +226,7 @@ fn recipient_row(recipient: &SelectedChannel, routing: &Routing) -> RecipientRow
         By::Route(id) => format!("route {}", route(id)),
         By::Step(id, number) => format!("route {}, escalation step {number}", route(id)),
         By::Notify => "listed under Notify channels".to_owned(),
-        By::Default => "no routes exist, so every channel is notified".to_owned(),
+        By::Default => "no routes exist, so default routing applies".to_owned(),
     });
     let mut reason = by.collect::<Vec<_>>().join(", ");
     if !recipient.events.is_empty() {
