@@ -1,8 +1,9 @@
 //! Settings that change how a channel's notifications are written and sent.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use vigilmon_tests::authority::Authority;
 use vigilmon_tests::receiver::{Receiver, SECRET};
+use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::tls_server::TlsServer;
 use vigilmon_tests::up::{Options, Up};
@@ -82,7 +83,11 @@ fn the_report_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restart()
         "{add} --report-at 7:30 --report-label customer=acme"
     ));
     assert!(added.err.contains(exposed), "{}", added.err);
+    assert_eq!(run("heartbeat add job --every 1h").code, 0);
     let edited = run("channel edit acme --report-only --report-target 99.9%");
+    let unrouted = "no channel is notified about job";
+    assert!(edited.err.contains(unrouted), "{}", edited.err);
+    assert_eq!(run("heartbeat remove job").code, 0);
     assert!(
         edited.code == 0 && !edited.err.contains(exposed),
         "{}",
@@ -115,6 +120,31 @@ fn the_report_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restart()
     assert_eq!(save("9:15").status, 303);
     assert_eq!(stored()["at"], "09:15");
     assert_eq!(stored()["only"], true);
+    let list = editor.get("/alerts/channels").body;
+    assert!(list.contains("All channels are limited to reports"));
+    let pager_form = editor.get("/new/channel/pagerduty").body;
+    assert!(pager_form.contains("pagerduty.") && !pager_form.contains("report.every"));
+
+    let rest = Rest::admin(&up);
+    for body in [
+        json!({ "report": { "at": "6:00" } }),
+        json!({ "time_zone": "UTC" }),
+    ] {
+        rest.patch("/channels/acme", &body).data(200);
+        let report = stored();
+        assert_eq!([&report["every"], &report["at"]], ["monthly", "06:00"]);
+        assert_eq!(report["labels"]["customer"], "acme");
+        assert_eq!(report["only"], true);
+    }
+
+    let page = editor.get("/alerts/channels/acme").body;
+    assert!(page.contains("/report\"><button type=\"submit\">Send latest report"));
+    let sent = editor.post::<&str, &str>("/alerts/channels/acme/report", &[]);
+    assert_eq!(sent.status, 303);
+    wait::until_true("the report is delivered", WAIT_TIMEOUT, || {
+        let messages = receiver.messages("acme");
+        messages.iter().any(|it| it.kind() == "report.uptime")
+    });
 
     let file = up.folder().join("all.yaml");
     let apply = |text: &str| {
