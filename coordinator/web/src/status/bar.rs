@@ -71,7 +71,7 @@ impl Bar {
             } else {
                 bar.unknown.push_str(&line);
                 let ends = run.first().into_iter().chain(run[1..].last());
-                let dates: Vec<String> = ends.map(|day| date(day.span.from)).collect();
+                let dates: Vec<String> = ends.map(date_of).collect();
                 bar.notes.push(Note {
                     x,
                     width: run.len() * DAY_WIDTH,
@@ -99,7 +99,7 @@ impl Bar {
         if !(is_down || has_gap || has_maintenance) {
             return;
         }
-        let mut lines = vec![date(day.span.from)];
+        let mut lines = vec![date_of(day)];
         if is_down {
             let path = match day.down < BRIEF_MAX {
                 true => &mut self.brief,
@@ -129,6 +129,11 @@ impl Bar {
     }
 }
 
+/// The span of a day before the monitor's creation is empty, and lies at the end of the day.
+fn date_of(day: &Uptime) -> String {
+    date(day.span.from.min(day.span.to.moved(-1)))
+}
+
 /// The UTC date, such as `2026-01-31`.
 pub(super) fn date(time: Time) -> String {
     utc(time).chars().take(10).collect()
@@ -140,6 +145,19 @@ mod tests {
     use vigilmon_common::uptime::{DAY, Span};
 
     use super::*;
+
+    #[test]
+    fn a_day_before_the_creation_keeps_its_date() {
+        let end = Time::EPOCH + DAY;
+        let day = Uptime {
+            span: Span { from: end, to: end },
+            observed: Duration::ZERO,
+            down: Duration::ZERO,
+            maintenance: Duration::ZERO,
+            outages: 0,
+        };
+        assert_eq!(date_of(&day), "1970-01-01");
+    }
 
     #[test]
     fn only_days_that_were_not_simply_up_have_a_shape_and_a_note() {
