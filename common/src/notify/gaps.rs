@@ -14,7 +14,7 @@ use crate::notify::unheard::Watched;
 /// The channels and warnings that default routing would cover, but the current routes do not.
 #[derive(Debug, Default)]
 pub struct Gaps {
-    /// The enabled channels that no route, `notify` list or fallback uses.
+    /// The enabled channels that no route, `notify` list, fallback or report uses.
     channels: BTreeSet<Name>,
     /// The monitors whose `degraded` warnings reach no channel.
     slow: BTreeSet<Name>,
@@ -44,6 +44,7 @@ impl Gaps {
                     .chain(route.then.iter().flat_map(|step| &step.to)),
             );
         }
+        used.extend(&routing.with_report);
         used.extend(heartbeats.flat_map(|it| &it.spec.notify));
         for (monitor, has_degraded_warnings) in monitors {
             used.extend(monitor.notify);

@@ -27,6 +27,9 @@ pub struct Routing {
     /// The channels whose report has `only`.
     #[doc(hidden)]
     pub report_only: BTreeSet<ChannelId>,
+    /// The channels that have a report.
+    #[doc(hidden)]
+    pub with_report: BTreeSet<ChannelId>,
 }
 
 impl Routing {

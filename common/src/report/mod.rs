@@ -6,6 +6,7 @@ mod entry;
 mod schedule;
 mod settings;
 mod summary;
+mod warnings;
 
 pub use entry::outbox_entry;
 pub use jiff::civil::Date;
@@ -13,3 +14,4 @@ pub use schedule::{Period, Schedule, Step};
 pub use settings::*;
 pub(crate) use summary::sample;
 pub use summary::{Counts, Covered, EVENT, MonitorFigures, Summary, dashboard_link};
+pub use warnings::save_warnings;

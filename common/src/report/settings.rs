@@ -7,7 +7,6 @@ use std::time::Duration;
 use jiff::civil;
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::monitor::draft::common::labels;
-use vigilmon_model::name::Name;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::time::Time;
 
@@ -135,7 +134,8 @@ impl ReportDraft {
         let mut found = Problems::none();
         if self.every.is_none() {
             let remedy = "use daily, weekly or monthly";
-            found.add("every", "is required for a report", remedy);
+            let message = "is missing, so the other report settings would have no effect";
+            found.add("every", message, remedy);
         }
         let at = match self.at.trim() {
             "" => Some(AT_DEFAULT),
@@ -249,27 +249,6 @@ pub fn check_channel_type(kind: &ChannelKind) -> Result<(), Problems> {
         );
     }
     problems.or(())
-}
-
-/// A warning if a save lets a customer's channel receive alerts about other customers' monitors.
-#[must_use]
-pub fn exposure_warning(
-    channel: &Name,
-    before: Option<&ReportSettings>,
-    after: Option<&ReportSettings>,
-) -> Option<String> {
-    let cause = match after {
-        Some(after) if after.only => return None,
-        _ if before.is_some_and(|it| it.only) => "is no longer limited to reports",
-        Some(after) if !after.labels.is_empty() => {
-            "has report labels but is not limited to reports"
-        }
-        Some(_) | None => return None,
-    };
-    Some(format!(
-        "channel {channel} {cause}, so it can receive alerts about other monitors; to prevent \
-         that, enable the report's `only` setting"
-    ))
 }
 
 /// Parses `08:00`, `8:00` or `08:00:00`.

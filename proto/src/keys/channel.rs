@@ -146,7 +146,7 @@ pub static REPORT: Table<v1::Channel> = Table {
             .flag("--report-label <K=V>").heading("Uptime report"),
         key("target", Text(report!(target)), "Uptime target, such as 99.9")
             .flag("--report-target <PERCENT>").allow_hyphen().heading("Uptime report"),
-        key("only", Truth(report!(only)), "Send no alerts, unless a route or monitor lists the channel")
+        key("only", Truth(report!(only)), "Send no alerts, except as a fallback or if a route or monitor lists the channel")
             .flag("--report-only <BOOL>").heading("Uptime report"),
     ],
     one_of: None,

@@ -81,22 +81,3 @@ fn paging_services_cannot_receive_reports() {
     rejected.sort_unstable();
     assert_eq!(rejected, ["jira", "pagerduty", "twilio"]);
 }
-
-#[test]
-fn labels_without_only_and_clearing_only_cause_a_warning() {
-    let plain = ReportSettings::new(Frequency::Daily);
-    let labeled = ReportSettings {
-        labels: [("customer".to_owned(), "acme".to_owned())].into(),
-        ..plain.clone()
-    };
-    let only = ReportSettings {
-        only: true,
-        ..labeled.clone()
-    };
-    let name = Name::parse("acme").unwrap();
-    let warns = |before, after| exposure_warning(&name, before, after).is_some();
-    assert!(warns(None, Some(&labeled)));
-    assert!(warns(Some(&only), Some(&plain)) && warns(Some(&only), None));
-    assert!(!warns(None, Some(&plain)) && !warns(Some(&labeled), None));
-    assert!(!warns(Some(&only), Some(&only)));
-}

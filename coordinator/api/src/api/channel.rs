@@ -7,7 +7,7 @@ use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::problem::Problems;
-use vigilmon_common::report::{ReportSettings, Schedule, check_channel_type, exposure_warning};
+use vigilmon_common::report::{ReportSettings, Schedule, check_channel_type};
 use vigilmon_common::time::Time;
 use vigilmon_engine::channels::{name, show_once};
 use vigilmon_proto::convert::channel::{channel_to_wire, report_from_wire, report_to_wire};
@@ -119,9 +119,11 @@ fn to_wire(ctx: &Viewer, channel: &Channel) -> v1::Channel {
 }
 
 fn saved_to_wire(ctx: &Viewer, channel: &Channel, former: Option<&ReportSettings>) -> v1::Channel {
-    let warning = exposure_warning(&channel.name, former, report(ctx, channel.id).as_ref());
+    let warnings = ctx
+        .compact_configuration()
+        .report_warnings(channel.id, former);
     v1::Channel {
-        warnings: warning.into_iter().collect(),
+        warnings,
         ..to_wire(ctx, channel)
     }
 }
@@ -184,13 +186,8 @@ async fn validate(
         .then(|| Zone::parse(&input.time_zone, &mut problems));
     let stored_report = stored.and_then(|it| report(ctx, it.id));
     let requested = masked_report(input.report, mask, stored_report.as_ref());
-    if stored_report.is_none() && requested.as_ref().is_some_and(has_unused_settings) {
-        let message = "is off, so the other report settings would have no effect";
-        problems.add(
-            "report.every",
-            message,
-            "use daily, weekly or monthly, or remove them",
-        );
+    if stored_report.is_none() {
+        reject_unused_settings(requested.as_ref(), &mut problems);
     }
     let wants_report = match &requested {
         Some(it) => it.every() != v1::ReportFrequency::Off,
@@ -261,10 +258,16 @@ fn masked_report(
     merged
 }
 
-/// Whether a report is off but has settings. The user may rely on `only`.
-fn has_unused_settings(report: &v1::ChannelReport) -> bool {
-    report.every() == v1::ReportFrequency::Off
-        && (report.only || !report.labels.is_empty() || !report.target.is_empty())
+/// Rejects a report that is off but has settings. The user may rely on `only`.
+pub(super) fn reject_unused_settings(report: Option<&v1::ChannelReport>, problems: &mut Problems) {
+    let off = report.filter(|it| it.every() == v1::ReportFrequency::Off);
+    if off.is_some_and(|it| it.only || !it.labels.is_empty() || !it.target.is_empty()) {
+        problems.add(
+            "report.every",
+            "is off, so the other report settings would have no effect",
+            "use daily, weekly or monthly, or remove them",
+        );
+    }
 }
 
 /// Like [`validate`], including the checks that it leaves to the engine.

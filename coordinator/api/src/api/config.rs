@@ -223,6 +223,18 @@ fn plan_steps(
             add_warning(&mut step.advice, warning);
         }
     }
+    if !plan.channels.is_empty() {
+        let after = current.with(plan);
+        let channel_steps = steps
+            .iter_mut()
+            .filter(|it| it.object == Object::Channel.as_str());
+        for (step, save) in channel_steps.zip(&plan.channels) {
+            let id = save.now.id;
+            for warning in after.report_warnings(id, current.reports.get(&id)) {
+                add_warning(&mut step.advice, &warning);
+            }
+        }
+    }
     if let Some(step) = steps
         .iter_mut()
         .find(|it| it.object == Object::Route.as_str())
@@ -340,6 +352,7 @@ impl Converter<'_> {
         };
         for (index, mut channel) in wire.channels.into_iter().enumerate() {
             let (path, mut nested) = (format!("channels[{index}]"), Problems::none());
+            super::channel::reject_unused_settings(channel.report.as_ref(), &mut nested);
             let report = report_from_wire(channel.report.take(), &mut nested);
             let channel = self.channel(&path, channel);
             self.problems.extend_below(&path, nested);

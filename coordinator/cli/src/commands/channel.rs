@@ -104,10 +104,7 @@ pub(crate) async fn run(
                 Format::Json | Format::Yaml => {
                     output::data(format, &all.iter().map(to_json).collect::<Value>())
                 }
-                Format::Table => output::table(
-                    ["NAME…", "TYPE", "TARGET…", "FALLBACK…", "STATE…"],
-                    all.iter().map(row).collect(),
-                ),
+                Format::Table => print_table(&all),
             }
             Ok(exit::DONE)
         }
@@ -247,6 +244,9 @@ fn print_saved(verb: &str, channel: &v1::Channel, generated_secret: &str, format
     if !generated_secret.is_empty() && format == Format::Table {
         output::lines(&[format!("secret (shown only once): {generated_secret}")]);
     }
+    if let Some(it) = channel.report.as_ref().filter(|_| format == Format::Table) {
+        output::lines(&[report::schedule(it, &channel.time_zone)]);
+    }
     for warning in &channel.warnings {
         output::note(&format!("warning: {warning}"));
     }
@@ -293,6 +293,20 @@ fn state(channel: &v1::Channel) -> String {
             None => "enabled".to_owned(),
         },
         reason => format!("disabled: {reason}"),
+    }
+}
+
+/// Never shortens the state of a channel with a report.
+fn print_table(all: &[v1::Channel]) {
+    let header = |state| ["NAME…", "TYPE", "TARGET…", "FALLBACK…", state];
+    let rows = all.iter().map(row).collect();
+    if all.iter().all(|it| it.report.is_none()) {
+        output::table(header("STATE…"), rows);
+    } else if all.iter().all(|it| it.disabled.is_empty()) {
+        output::table(header("STATE"), rows);
+    } else {
+        // The reason for disabling a channel can be wider than the terminal.
+        output::wrapped_table(header("STATE…"), rows);
     }
 }
 

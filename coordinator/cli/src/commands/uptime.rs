@@ -98,6 +98,10 @@ pub(crate) async fn run(args: &UptimeArgs, client: &Client, output: Output) -> R
     let assumes_utc = args.tz.is_none() && period.into_iter().any(lacks_offset);
     match output.format() {
         None => output::bytes(uptimes_to_csv(&all).as_bytes()),
+        Some(Format::Table) if all.is_empty() && !args.label.is_empty() => {
+            let labels = args.label.join(",");
+            output::note(&format!("no monitor or heartbeat matches {labels}"));
+        }
         // The table uses the same zone as the dates in the arguments.
         Some(Format::Table) if args.tz.is_some() || assumes_utc => {
             let zone_name = local_zone::name_of(&zone).unwrap_or(local_zone::LOCAL);

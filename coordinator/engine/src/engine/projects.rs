@@ -378,6 +378,7 @@ fn routing(directory: &Directory, public_url: String, epoch: Epoch) -> Routing {
     Routing {
         channels: directory.channels().clone(),
         report_only: only_channels(directory.report_settings()),
+        with_report: directory.reports().keys().copied().collect(),
         routes: directory.routes().clone(),
         silences: directory.silences().to_vec(),
         region_names,

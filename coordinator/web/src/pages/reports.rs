@@ -22,7 +22,7 @@ use vigilmon_proto::convert::uptime::{uptime_to_wire, uptimes_to_csv};
 
 use self::outages::OutageTable;
 use super::{Frame, PageResult, Pages, RenderMode, see_other, unprocessable};
-use crate::pages::components::format::{HtmlTime, format_duration};
+use crate::pages::components::format::format_duration;
 use crate::pages::components::list::{LONG_PAGE, Pager, Window, contains};
 use crate::pages::components::params::{Params, link};
 use crate::pages::components::uptime::maintenance;
@@ -39,6 +39,14 @@ const LIVE_MAX: usize = 500;
 fn month_at(time: Time, zone: &TimeZone) -> Month {
     let since_epoch = date_at(time, zone).duration_since(jiff::civil::date(1970, 1, 1));
     Month::containing(Time::from_secs(since_epoch.as_secs()))
+}
+
+/// Plain text, because a script would convert a `time` element to the browser's zone.
+fn minute_in(time: Time, zone: &TimeZone) -> String {
+    let time = jiff::Timestamp::from_millisecond(time.as_millis()).unwrap_or_default();
+    zone.to_datetime(time)
+        .strftime("%Y-%m-%d %H:%M")
+        .to_string()
 }
 
 /// From the first midnight of the month in `zone` to that of the next month.
@@ -271,7 +279,7 @@ struct ReportPage {
     csv: String,
     incidents: String,
     /// The time of the figures, if the month has not ended.
-    as_of: Option<HtmlTime>,
+    as_of: Option<String>,
     retention_days: u64,
     is_partly_expired: bool,
     empty: Option<Empty>,
@@ -357,7 +365,7 @@ pub(super) async fn page(
         next: (month < current).then(|| adjacent(month.next().max(oldest))),
         csv: view.link("/reports/uptime.csv", month, ""),
         incidents: view.incidents(("label", view.label.as_str())),
-        as_of: (month == current).then(|| HtmlTime::at(now)),
+        as_of: (month == current).then(|| minute_in(now, &view.zone)),
         retention_days: RETENTION.as_secs() / DAY.as_secs(),
         is_partly_expired: month == oldest,
         empty,
@@ -413,5 +421,11 @@ mod tests {
             assert_eq!(month_at(span.to.moved(-1), &zone), november, "{tz}");
             assert_eq!(month_at(span.to, &zone), november.next(), "{tz}");
         }
+    }
+
+    #[test]
+    fn the_as_of_time_is_in_the_zone_of_the_report() {
+        let time = minute_in(Time::EPOCH, &time_zone("Asia/Tokyo"));
+        assert_eq!(time, "1970-01-01 09:00");
     }
 }

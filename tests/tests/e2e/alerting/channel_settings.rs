@@ -83,6 +83,10 @@ fn the_report_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restart()
         "{add} --report-at 7:30 --report-label customer=acme"
     ));
     assert!(added.err.contains(exposed), "{}", added.err);
+    let unmatched = "no monitor or heartbeat matches customer=acme";
+    assert!(added.err.contains(unmatched), "{}", added.err);
+    assert!(added.out.contains("report: monthly at 07:30 UTC, next 2"));
+    assert!(run("uptime --label customer=acme").err.contains(unmatched));
     assert_eq!(run("heartbeat add job --every 1h").code, 0);
     let edited = run("channel edit acme --report-only --report-target 99.9%");
     let unrouted = "no channel is notified about job";
@@ -117,7 +121,7 @@ fn the_report_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restart()
     );
     let save = |at| editor.submit_form(form, &editor.get(form), &[("report.at", at)]);
     assert!(save("noon").body.contains("is not a valid time"));
-    assert_eq!(save("9:15").status, 303);
+    assert!(save("9:15").body.contains("so the report will be empty"));
     assert_eq!(stored()["at"], "09:15");
     assert_eq!(stored()["only"], true);
     let list = editor.get("/alerts/channels").body;
@@ -158,12 +162,53 @@ fn the_report_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restart()
         "{plain}  report: {{every: daily, labels: {{}}}}\n"
     ));
     assert!(rejected.contains("report.labels: is empty"), "{rejected}");
+    let rejected = apply(&format!("{plain}  report: {{every: off, only: true}}\n"));
+    assert!(rejected.contains("would have no effect"), "{rejected}");
+
+    let ops = format!("channel add ops --webhook {url}");
+    let rejected = run(&format!("{ops} --report-target 99.9")).err;
+    assert!(rejected.contains("--report: is missing"), "{rejected}");
+    assert_eq!(run(&ops).code, 0);
+    let offers_acme = || {
+        editor
+            .get("/alerts/channels/ops/edit")
+            .body
+            .contains(">acme</option>")
+    };
+    assert!(!offers_acme());
+    let warned = run("channel edit ops --fallback acme").err;
+    assert!(warned.contains("the fallback acme is limited"), "{warned}");
+    assert!(offers_acme());
+    let warned = apply(&format!(
+        "{plain}  report: {{every: monthly, only: true}}\n"
+    ));
+    for expected in ["as the fallback of ops", "covers every monitor"] {
+        assert!(warned.contains(expected), "{warned}");
+    }
+    assert!(
+        run("channel list")
+            .out
+            .contains("enabled, monthly report only")
+    );
+
     let removed = apply(plain);
+    assert!(removed.contains("delete the channel"), "{removed}");
     assert!(
         removed.contains("report.every") && removed.contains("limited"),
         "{removed}"
     );
     assert_eq!(stored(), Value::Null);
+
+    assert_eq!(
+        run(&format!("channel add daily --webhook {url} --report daily")).code,
+        0
+    );
+    assert_eq!(run(&format!("channel add idle --webhook {url}")).code, 0);
+    let warned = run("route add all --to ops").err;
+    assert!(
+        warned.contains("no route sends alerts to idle;"),
+        "{warned}"
+    );
 }
 
 #[test]

@@ -10,7 +10,7 @@ use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, Route};
-use vigilmon_common::report::{ReportSettings, exposure_warning};
+use vigilmon_common::report::ReportSettings;
 use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::{Logo, StatusPage};
 use vigilmon_common::{dependency, duration, heartbeat, monitor};
@@ -19,8 +19,6 @@ use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire, service_f
 use vigilmon_proto::convert::status_page::status_page_to_wire;
 use vigilmon_proto::v1;
 use vigilmon_store::{RegionRecord, token};
-
-use crate::api::warnings::add_warning;
 
 /// The maximum length of an old or new value, in characters.
 const TEXT_MAX: usize = 200;
@@ -91,12 +89,8 @@ impl ChangeList {
             let warning = save.former.as_ref().and_then(|former| {
                 former.stranded_alerts_warning(&save.now.kind, open.iter().map(Arc::as_ref))
             });
-            let mut advice = warning.unwrap_or_default();
-            if let Some(warning) = exposure_warning(&save.now.name, before.as_ref(), after) {
-                add_warning(&mut advice, &warning);
-            }
             steps.push(v1::ConfigStep {
-                advice,
+                advice: warning.unwrap_or_default(),
                 ..step(Object::Channel, &save.now.name, save, changes)
             });
         }

@@ -83,6 +83,12 @@ impl Resources<'_> {
         defaults
     }
 
+    /// Whether the channel's report has `only`.
+    pub fn is_report_only(&self, channel: ChannelId) -> bool {
+        let report = self.0.reports().get(&channel);
+        report.is_some_and(|it| it.settings.only)
+    }
+
     pub fn has_ping_key(&self) -> bool {
         self.0.ping_key().is_some()
     }

@@ -13,6 +13,17 @@ pub(super) fn brief(report: &v1::ChannelReport) -> String {
     format!("{} report{only}", every(report))
 }
 
+/// Confirms the schedule of a saved report. `zone` is the channel's time zone.
+pub(super) fn schedule(report: &v1::ChannelReport, zone: &str) -> String {
+    let zone = if zone.is_empty() { "UTC" } else { zone };
+    let next = format::zoned_text(report.next_time.as_ref());
+    format!(
+        "report: {} at {} {zone}, next {next}",
+        every(report),
+        report.at
+    )
+}
+
 pub(super) fn lines(report: &v1::ChannelReport) -> Vec<String> {
     let mut parts = vec![format!("{} at {}", every(report), report.at)];
     let labels = labels(report).into_iter();

@@ -19,7 +19,7 @@ use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::{self, Unrouted, Watched};
 use vigilmon_common::notify::zone::Zone;
-use vigilmon_common::report::{ReportSettings, ReportUpdate, only_channels};
+use vigilmon_common::report::{ReportSettings, ReportUpdate, only_channels, save_warnings};
 use vigilmon_common::silence::{Silence, SilenceDraft};
 use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
 use vigilmon_store::RegionRecord;
@@ -190,6 +190,18 @@ impl CompactConfiguration {
         Gaps::find(monitors, heartbeats, &self.routing())
     }
 
+    /// The warnings about reports after saving `channel`, whose report was `former`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn report_warnings(
+        &self,
+        channel: ChannelId,
+        former: Option<&ReportSettings>,
+    ) -> Vec<String> {
+        let labels = self.watched().map(|it| it.labels);
+        save_warnings(channel, former, &self.channels, &self.reports, labels)
+    }
+
     fn watched(&self) -> impl Iterator<Item = Watched<'_>> {
         let monitors = self.monitors.values().map(|one| Watched::from(&**one));
         let heartbeats = self.heartbeats.values().map(|one| Watched::from(&**one));
@@ -201,6 +213,7 @@ impl CompactConfiguration {
         Routing {
             channels: self.channels.clone(),
             report_only: only_channels(&self.reports),
+            with_report: self.reports.keys().copied().collect(),
             routes: self.routes.clone(),
             ..Routing::default()
         }

@@ -66,6 +66,8 @@ pub(crate) struct FormOptions {
     notify_hint: String,
     /// Pairs of ID and name.
     channels: Vec<(String, String)>,
+    /// The IDs of the channels that are limited to reports, which are not offered as a fallback.
+    report_only: Vec<String>,
     regions: Vec<(String, String)>,
     /// Names of monitors and heartbeats, for forms that offer them.
     watched: Vec<String>,
@@ -264,7 +266,10 @@ impl FormOptions {
     pub(crate) fn of(directory: &Resources) -> Self {
         let channels = directory.channel_names().into_iter();
         let regions = directory.usable_region_ids().into_iter();
+        let ids = directory.channels().keys();
+        let report_only = ids.filter(|id| directory.is_report_only(**id));
         Self {
+            report_only: report_only.map(ToString::to_string).collect(),
             channels: channels
                 .map(|(name, id)| (id.to_string(), name.to_string()))
                 .collect(),
@@ -643,6 +648,7 @@ impl<M: Default + 'static> Form<M> {
                 };
                 let mut all = offered(leaf.key, field_layout, lists);
                 if value_source == Values::Channels {
+                    all.retain(|(id, _)| id == chosen || !lists.report_only.contains(id));
                     all.insert(0, (String::new(), "none".to_owned()));
                 }
                 Input::Select(choices(all, &[chosen.to_owned()]))

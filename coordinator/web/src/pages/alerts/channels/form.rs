@@ -68,7 +68,7 @@ const REPORT: &[FieldLayout] = &[
         .placeholder("customer=acme")
         .hint("One key=value pair per line. Leave empty to report on all monitors."),
     field_layout("report.only", "Reports only")
-        .hint("Use this for customers. The channel receives no alerts, unless a route or monitor lists it."),
+        .hint("Use this for customers. The channel receives no alerts, unless a route or monitor lists it, or it is a fallback."),
 ];
 
 const ADVANCED: &[FieldLayout] = &[

@@ -1,0 +1,146 @@
+//! Warnings about a saved channel whose recipients would get other monitors than intended.
+//!
+//! They omit the channel's name, because a plan prints it before each warning.
+
+use std::collections::BTreeMap;
+
+use vigilmon_model::id::ChannelId;
+
+use super::ReportSettings;
+use crate::fleet::coverage::abbreviated;
+use crate::notify::channel::Channel;
+
+/// The warnings for saving the channel `id`, whose report was `former`. The other arguments describe
+/// the project after the change. `watched` has the labels of each monitor and heartbeat.
+pub fn save_warnings<'a>(
+    id: ChannelId,
+    former: Option<&ReportSettings>,
+    channels: &BTreeMap<ChannelId, Channel>,
+    reports: &BTreeMap<ChannelId, ReportSettings>,
+    watched: impl Iterator<Item = &'a BTreeMap<String, String>>,
+) -> Vec<String> {
+    let report = reports.get(&id);
+    let is_report_only = |id: &ChannelId| reports.get(id).is_some_and(|it| it.only);
+    let mut warnings = Vec::from_iter(exposure(former, report).map(str::to_owned));
+    let fallback = channels.get(&id).and_then(|it| it.fallback);
+    let fallback = fallback.filter(is_report_only);
+    if let Some(fallback) = fallback.and_then(|it| channels.get(&it)) {
+        warnings.push(format!(
+            "the fallback {} is limited to reports, but will receive the alerts that this channel \
+             cannot deliver; choose another fallback",
+            fallback.name
+        ));
+    }
+    let senders = channels.values().filter(|it| it.fallback == Some(id));
+    let senders = abbreviated(senders.map(|it| it.name.as_str()));
+    if is_report_only(&id) && !senders.is_empty() {
+        warnings.push(format!(
+            "this channel is limited to reports, but will receive alerts as the fallback of \
+             {senders}; choose another fallback there"
+        ));
+    }
+    warnings.extend(report.and_then(|it| unmatched(it, watched)));
+    warnings
+}
+
+/// A warning if a change of the report lets a customer see other customers' monitors.
+fn exposure(
+    before: Option<&ReportSettings>,
+    after: Option<&ReportSettings>,
+) -> Option<&'static str> {
+    let was_only = before.is_some_and(|it| it.only);
+    match after {
+        None => was_only.then_some(
+            "without its report, this channel is no longer limited to reports and can receive \
+             alerts about other monitors; to prevent that, delete the channel",
+        ),
+        Some(after) if after.only => {
+            let former = &before?.labels;
+            let is_wider = after.labels.len() < former.len();
+            is_wider.then_some(match after.labels.is_empty() {
+                true => {
+                    "the report no longer has labels, so it covers every monitor and heartbeat; \
+                     to prevent that, add a report label"
+                }
+                false => {
+                    "the report has fewer labels, so it can cover more monitors and heartbeats; \
+                     check the remaining labels"
+                }
+            })
+        }
+        Some(_) if was_only => Some(
+            "this channel is no longer limited to reports, so it can receive alerts about other \
+             monitors; to prevent that, enable the report's `only` setting",
+        ),
+        Some(after) => (!after.labels.is_empty()).then_some(
+            "this channel has report labels but is not limited to reports, so it can receive \
+             alerts about other monitors; to prevent that, enable the report's `only` setting",
+        ),
+    }
+}
+
+fn unmatched<'a>(
+    report: &ReportSettings,
+    mut watched: impl Iterator<Item = &'a BTreeMap<String, String>>,
+) -> Option<String> {
+    let wanted = &report.labels;
+    if wanted.is_empty()
+        || watched.any(|labels| wanted.iter().all(|(key, it)| labels.get(key) == Some(it)))
+    {
+        return None;
+    }
+    let pairs = wanted.iter().map(|(key, value)| format!("{key}={value}"));
+    Some(format!(
+        "no monitor or heartbeat matches {}, so the report will be empty; check the report labels",
+        pairs.collect::<Vec<_>>().join(",")
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::report::Frequency;
+
+    fn report(only: bool, keys: &[&str]) -> ReportSettings {
+        let labels = keys.iter().map(|key| ((*key).to_owned(), "x".to_owned()));
+        ReportSettings {
+            only,
+            labels: labels.collect(),
+            ..ReportSettings::new(Frequency::Daily)
+        }
+    }
+
+    #[test]
+    fn each_change_that_exposes_other_monitors_has_its_remedy() {
+        let (plain, labeled) = (report(false, &[]), report(false, &["a"]));
+        let (all, only) = (report(true, &[]), report(true, &["a"]));
+        let narrow = report(true, &["a", "b"]);
+        for (before, after, expected) in [
+            (None, Some(&labeled), "`only` setting"),
+            (Some(&only), Some(&plain), "`only` setting"),
+            (Some(&only), None, "delete the channel"),
+            (Some(&only), Some(&all), "add a report label"),
+            (Some(&narrow), Some(&only), "check the remaining labels"),
+        ] {
+            let warning = exposure(before, after).unwrap();
+            assert!(warning.ends_with(expected), "{warning}");
+        }
+        for (before, after) in [
+            (None, Some(&plain)),
+            (None, Some(&all)),
+            (Some(&labeled), None),
+            (Some(&only), Some(&only)),
+            (Some(&only), Some(&narrow)),
+        ] {
+            assert_eq!(exposure(before, after), None);
+        }
+    }
+
+    #[test]
+    fn one_monitor_must_have_all_labels() {
+        let watched = [report(true, &["a"]).labels, report(true, &["b"]).labels];
+        let warns = |keys: &[&str]| unmatched(&report(true, keys), watched.iter()).is_some();
+        assert!(warns(&["typo"]) && warns(&["a", "b"]));
+        assert!(!warns(&["b"]) && !warns(&[]));
+    }
+}
