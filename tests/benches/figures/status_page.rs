@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use vigilmon_tests::programs::Build;
 use vigilmon_tests::up::{Options, Up};
 
 use crate::wrk::Load;
@@ -9,17 +10,14 @@ use crate::wrk::Load;
 const ENTRIES: usize = 50;
 const CONNECTIONS: u32 = 64;
 const SPAN: Duration = Duration::from_secs(5);
+const BASELINE_ROUNDS: usize = 5;
+const BASELINE_SPAN: Duration = Duration::from_secs(2);
+const PAGE: &str = "/status/acme";
 
 pub(crate) fn print() {
-    let mut up = Up::start(&Options::coordinator());
-    let name = |number| format!("A service with a usual name {number}");
-    let names: Vec<String> = (0..ENTRIES).map(name).collect();
-    for name in &names {
-        up.cli().ok(&["heartbeat", "add", name, "--every", "25h"]);
-    }
-    publish(&up, &names);
+    let mut up = start(Build::Current);
     let live = Load::run(&mut up, &["/health/live".to_owned()], CONNECTIONS, SPAN);
-    let page = Load::run(&mut up, &["/status/acme".to_owned()], CONNECTIONS, SPAN);
+    let page = Load::run(&mut up, &[PAGE.to_owned()], CONNECTIONS, SPAN);
     println!("\nstatus page with {ENTRIES} entries, {CONNECTIONS} connections:");
     println!(
         "  requests per CPU-second {:.2} of /health/live   (target >= 0.5; {:.0} / {:.0}; p99 {:.1?})",
@@ -29,6 +27,38 @@ pub(crate) fn print() {
         page.p99,
     );
     assert_eq!((live.lost, page.lost), (0, 0), "no request is lost");
+    if let Some(build) = Build::baseline() {
+        compare([up, start(build)]);
+    }
+}
+
+/// Loads the current build and the baseline in turn, so that both run at the same machine speed.
+fn compare(mut coordinators: [Up; 2]) {
+    let mut ratios = [(); BASELINE_ROUNDS].map(|()| {
+        let [current, baseline] = coordinators.each_mut().map(|up| {
+            let load = Load::run(up, &[PAGE.to_owned()], CONNECTIONS, BASELINE_SPAN);
+            assert_eq!(load.lost, 0, "no request is lost");
+            load.per_cpu()
+        });
+        current / baseline
+    });
+    ratios.sort_by(f64::total_cmp);
+    println!(
+        "  requests per CPU-second {:.2} of {}   (median of {ratios:.2?})",
+        ratios[BASELINE_ROUNDS / 2],
+        Build::Baseline,
+    );
+}
+
+fn start(build: Build) -> Up {
+    let up = Up::start(&Options::coordinator().build(build));
+    let name = |number| format!("A service with a usual name {number}");
+    let names: Vec<String> = (0..ENTRIES).map(name).collect();
+    for name in &names {
+        up.cli().ok(&["heartbeat", "add", name, "--every", "25h"]);
+    }
+    publish(&up, &names);
+    up
 }
 
 /// Creates a status page with these monitors and heartbeats.
