@@ -7,7 +7,8 @@ use crate::v1;
 use crate::v1::channel::Kind as ChannelKind;
 
 use super::ValueType::{
-    Kind, Labels, Map, Name, Names, RequestHeaders, Secret, SecretBody, Text, TimeZone, Truth, Word,
+    Duration, Kind, Labels, Map, Name, Names, RequestHeaders, Secret, SecretBody, Text, Texts,
+    TimeZone, Truth, Word,
 };
 use super::{Case, Field, Key, OneOf, Table, Words, key, name};
 
@@ -66,18 +67,19 @@ macro_rules! channel_table {
                 $(service_key!(services::$module::$service),)+
                 key("webhook", Kind(&WEBHOOK, kind!(Webhook)), "An HTTP endpoint that receives signed Standard Webhooks requests"),
                 key("email", Kind(&EMAIL, kind!(Email)), "Email through the coordinator's SMTP server"),
+                key("rotation", Kind(&ROTATION, kind!(Rotation)), "An on-call rotation, which notifies the channels that are on call"),
                 key("inbox", Kind(&INBOX, kind!(Inbox)), "The inbox of the demo; an existing one is kept, but none can be created"),
                 key("fallback", Text(field!(v1::Channel, fallback)),
                     "Channel that receives a copy of the notifications that this channel cannot deliver")
                     .flag("--fallback <CHANNEL>"),
-                key("tz", TimeZone(field!(v1::Channel, time_zone)), "IANA time zone of the times in notifications, such as Europe/Berlin")
+                key("tz", TimeZone(field!(v1::Channel, time_zone)), "IANA time zone of notifications and shifts, such as Europe/Berlin")
                     .default(|_| "UTC")
                     .flag("--tz <ZONE>"),
                 key("report", Map(&REPORT), "Scheduled uptime report"),
             ],
             one_of: Some(OneOf::kind({
                 static TYPES: &[&str] =
-                    &["slack", "discord", $(services::$module::$service.name,)+ "webhook", "email", "inbox"];
+                    &["slack", "discord", $(services::$module::$service.name,)+ "webhook", "email", "rotation", "inbox"];
                 TYPES
             })),
         }
@@ -127,6 +129,28 @@ pub static EMAIL: Table<v1::Channel> = Table {
     keys: &[
         key("to", Names(kind!(Email, "email", to)), "Recipient email addresses").required()
             .flag("--email <ADDR[,ADDR]>"),
+    ],
+    one_of: None,
+};
+
+#[doc(hidden)]
+#[rustfmt::skip] // one or two lines per key
+pub static ROTATION: Table<v1::Channel> = Table {
+    what: "a rotation",
+    keys: &[
+        key("members", Names(kind!(Rotation, "rotation", members)), "Channels in shift order; A+B is one member with two channels")
+            .required()
+            .flag("--rotation <A+B,C>"),
+        key("start", Text(kind!(Rotation, "rotation", start)), "Start of the first shift, as YYYY-MM-DD HH:MM; required for several members")
+            .flag("--start <TIME>"),
+        key("shift", Duration(kind!(Rotation, "rotation", shift)), "Length of a shift: 1h to 366d")
+            .default(|_| "7d")
+            .flag("--shift <DURATION>"),
+        key("hours", Texts(kind!(Rotation, "rotation", hours)), "When members are on call, such as mon-fri 09:00-17:00")
+            .default_text("always")
+            .flag("--hours <HOURS>"),
+        key("otherwise", Text(kind!(Rotation, "rotation", otherwise)), "Channel or rotation that is on call outside those hours")
+            .flag("--otherwise <CHANNEL>"),
     ],
     one_of: None,
 };
