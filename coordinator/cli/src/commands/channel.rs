@@ -20,6 +20,7 @@ use crate::{format, pages};
 mod deliveries;
 mod edit;
 mod report;
+pub(super) mod rotation;
 mod usage;
 
 #[derive(Debug, Subcommand)]
@@ -29,7 +30,8 @@ pub(crate) enum ChannelCommand {
         vigilmon channel add on-call --email ops@example.com,lead@example.com\n  \
         vigilmon channel add team --slack env:SLACK_WEBHOOK_URL\n  \
         vigilmon channel add pager --webhook https://pager.example.com/vigilmon \\\n    \
-        --fallback on-call")]
+        --fallback on-call\n  \
+        vigilmon channel add primary --rotation a,b --start '2027-01-04 09:00'")]
     Add(AddArgs),
     /// Change a channel, and enable it if it was disabled
     #[command(
@@ -153,7 +155,7 @@ fn with_token_hint(mut failure: Failure) -> Failure {
     failure
 }
 
-async fn get(client: &Client, name: &str) -> Result<v1::Channel, Failure> {
+pub(super) async fn get(client: &Client, name: &str) -> Result<v1::Channel, Failure> {
     let request = v1::GetChannelRequest {
         project: client.project.clone(),
         r#ref: name.to_owned(),
@@ -210,6 +212,9 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         name: args.name.clone(),
         ..parsed.errors.or(parsed.message)?
     };
+    if rotation::of(&channel).is_some() {
+        rotation::require_support(client).await?;
+    }
     let request = v1::CreateChannelRequest {
         project: client.project.clone(),
         channel: Some(channel),
@@ -247,12 +252,15 @@ fn print_saved(verb: &str, channel: &v1::Channel, generated_secret: &str, format
     if let Some(it) = channel.report.as_ref().filter(|_| format == Format::Table) {
         output::lines(&[report::schedule(it, &channel.time_zone)]);
     }
+    if let Some(text) = rotation::on_call_text(channel).filter(|_| format == Format::Table) {
+        output::sentence(&format!("on call: {text}"));
+    }
     for warning in &channel.warnings {
         output::note(&format!("warning: {warning}"));
     }
 }
 
-async fn all(client: &Client) -> Result<Vec<v1::Channel>, Failure> {
+pub(super) async fn all(client: &Client) -> Result<Vec<v1::Channel>, Failure> {
     pages::all(async |page_token| {
         let request = v1::ListChannelsRequest {
             project: client.project.clone(),
@@ -273,6 +281,7 @@ fn kind(channel: &v1::Channel) -> &str {
         Some(v1::channel::Kind::Discord(_)) => "discord",
         Some(v1::channel::Kind::Email(_)) => "email",
         Some(v1::channel::Kind::Inbox(_)) => "inbox",
+        Some(v1::channel::Kind::Rotation(_)) => "rotation",
         None => "unknown",
     }
 }
@@ -327,9 +336,15 @@ fn lines(channel: &v1::Channel, usage: &str) -> Vec<String> {
     let mut lines = vec![
         format!("{} ({})", channel.name, channel.id),
         format::field("Type", kind(channel)),
-        format::field("Target", &channel.target),
-        format::field("State", &state(channel)),
     ];
+    match rotation::of(channel) {
+        Some(it) => lines.extend(rotation::lines(it)),
+        None => lines.push(format::field("Target", &channel.target)),
+    }
+    if let Some(text) = rotation::on_call_text(channel) {
+        lines.extend(format::wrapped_field("On call", &text));
+    }
+    lines.push(format::field("State", &state(channel)));
     let settings = settings(channel);
     if !settings.is_empty() {
         let pairs = settings.iter().map(|(key, value)| format!("{key}={value}"));
@@ -357,6 +372,8 @@ fn to_json(channel: &v1::Channel) -> Value {
         "fallback": format::text(&channel.fallback),
         "time_zone": format::text(&channel.time_zone),
         "report": channel.report.as_ref().map(report::to_json),
+        "rotation": rotation::of(channel).map(rotation::to_json),
+        "on_call": channel.on_call.as_ref().map(rotation::on_call_json),
         "disabled": format::text(&channel.disabled),
         "created_at": format::time_json(channel.create_time.as_ref()),
         "etag": channel.etag,

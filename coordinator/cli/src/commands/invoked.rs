@@ -7,7 +7,7 @@ use clap::{ArgMatches, Args, FromArgMatches, Subcommand};
 
 use super::{
     Command, agent, channel, configuration, coordinator, heartbeat, incident, member, monitor,
-    project, region, route, silence, status_page, token, up, uptime,
+    on_call, project, region, route, silence, status_page, token, up, uptime,
 };
 
 type Augment = fn(clap::Command) -> clap::Command;
@@ -20,6 +20,7 @@ const PARSERS: &[(&str, Augment)] = &[
     ("uptime", uptime::UptimeArgs::augment_args),
     ("channel", group::<channel::ChannelCommand>),
     ("route", group::<route::RouteCommand>),
+    ("on-call", group::<on_call::OnCallCommand>),
     ("silence", group::<silence::SilenceCommand>),
     ("maintenance", group::<silence::MaintenanceCommand>),
     ("status-page", group::<status_page::StatusPageCommand>),

@@ -25,6 +25,7 @@ mod invoked;
 mod manual;
 mod member;
 mod monitor;
+mod on_call;
 mod policy;
 mod project;
 mod region;
@@ -68,6 +69,9 @@ pub(crate) enum Command {
     /// Manage notification routing and escalation
     #[command(subcommand)]
     Route(route::RouteCommand),
+    /// Show and override who is on call
+    #[command(subcommand)]
+    OnCall(on_call::OnCallCommand),
     /// Manage silences and quiet hours
     #[command(subcommand)]
     Silence(silence::SilenceCommand),
@@ -195,6 +199,7 @@ pub(crate) fn run(
             Command::Policy(command) => policy::run(command, &client, format).await,
             Command::Channel(command) => channel::run(command, &client, format).await,
             Command::Route(command) => route::run(command, &client, format).await,
+            Command::OnCall(command) => on_call::run(command, &client, format).await,
             Command::StatusPage(command) => status_page::run(command, &client, format).await,
             Command::Agent(command) => agent::run(command, &client, format).await,
             Command::Coordinator(command) => coordinator::run(command, &client, format).await,

@@ -89,7 +89,7 @@ pub(super) fn effective<M: FromFlags>(key: &Key<M>, message: &M) -> Vec<String> 
     let entries = stored(key, message);
     // A default such as `all` or `all except system` does not spell out its entries.
     let default = key.documented_default();
-    match default.filter(|text| *text != "all" && !text.contains(' ')) {
+    match default.filter(|text| !["all", "always"].contains(text) && !text.contains(' ')) {
         Some(default) if entries.is_empty() => default.split(',').map(str::to_owned).collect(),
         _ => entries,
     }

@@ -8,7 +8,7 @@ pub(super) const GROUPS: [(&str, &str); 4] = [
     ),
     (
         "Alerting and reports",
-        "route maintenance silence uptime watch policy",
+        "route on-call maintenance silence uptime watch policy",
     ),
     (
         "Configuration and discovery",
@@ -35,7 +35,7 @@ pub(super) const COMMON_OPTIONS: &[(&str, &str)] = &[
         "source all namespace defaults dry-run api-url",
     ),
     ("discover docker", "source all defaults dry-run api-url"),
-    ("channel add", "email slack discord ntfy webhook tz"),
+    ("channel add", "email slack discord ntfy webhook rotation tz"),
     ("channel edit", "rename email slack webhook fallback tz"),
     ("route add", "to severity label monitor then"),
     ("route edit", "rename to severity label then remind"),
@@ -67,6 +67,7 @@ pub(super) const SAMPLE_ARGUMENTS: &[(&str, &str)] = &[
     ("member", "ana@example.com"),
     ("member set", "ana@example.com --role editor"),
     ("monitor", "api"),
+    ("on-call", "primary"),
     ("project", "acme"),
     ("region", "eu-west"),
     ("region replace", "eu-west eu-central"),

@@ -6,7 +6,7 @@ use std::sync::OnceLock;
 use vigilmon_common::project::{DEFAULT_PROJECT, ProjectName};
 
 /// The commands that act on a project.
-const COMMANDS: [&str; 18] = [
+const COMMANDS: [&str; 19] = [
     "agent",
     "apply",
     "audit",
@@ -18,6 +18,7 @@ const COMMANDS: [&str; 18] = [
     "maintenance",
     "member",
     "monitor",
+    "on-call",
     "region",
     "route",
     "silence",

@@ -10,7 +10,7 @@ use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::channel::Kind;
 
-use super::{get, kind, print_saved, type_flags};
+use super::{get, kind, print_saved, rotation, type_flags};
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::flags::{Edited, EmptyText, Flags, non_empty, of_kind};
@@ -49,6 +49,9 @@ pub(super) async fn run(args: &EditArgs, client: &Client, format: Format) -> Res
         Some(_) | None => v1::Channel::default(),
     };
     let parsed = args.flags.read(channel, EmptyText::Clears);
+    if rotation::of(&parsed.message).is_some() && rotation::of(&before).is_none() {
+        rotation::require_support(client).await?;
+    }
     let get = async || Ok((get(client, &before.id).await?, Vec::new()));
     let update = async |(stored, _): WithWarnings, changes: v1::Channel, paths: Vec<String>| {
         let mut mask = vec!["name".to_owned()];
@@ -124,6 +127,19 @@ fn merge(stored: Option<Kind>, changes: Kind, paths: &[String]) -> Kind {
                 }
             }
             Kind::Webhook(stored)
+        }
+        (Some(Kind::Rotation(mut stored)), Kind::Rotation(changes)) => {
+            for path in paths {
+                match path.as_str() {
+                    "rotation.members" => stored.members.clone_from(&changes.members),
+                    "rotation.start" => stored.start.clone_from(&changes.start),
+                    "rotation.shift" => stored.shift = changes.shift,
+                    "rotation.hours" => stored.hours.clone_from(&changes.hours),
+                    "rotation.otherwise" => stored.otherwise.clone_from(&changes.otherwise),
+                    _ => {}
+                }
+            }
+            Kind::Rotation(stored)
         }
         // The other types have a single setting.
         (_, changes) => changes,

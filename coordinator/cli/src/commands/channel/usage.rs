@@ -1,8 +1,9 @@
-//! Describes which routes, escalation steps, monitors and fallbacks use a channel.
+//! Describes which routes, escalation steps, monitors, rotations and fallbacks use a channel.
 
 use vigilmon_common::shell::shell_word;
 use vigilmon_proto::v1;
 
+use super::rotation;
 use crate::client::Client;
 use crate::failure::Failure;
 use crate::format;
@@ -36,13 +37,27 @@ fn sentence(
         .filter(|one| is_it(&one.fallback))
         .map(|one| one.name.as_str())
         .collect();
+    let rotation_names: Vec<&str> = channels
+        .iter()
+        .filter(|one| {
+            rotation::of(one).is_some_and(|it| {
+                let members = it.members.iter().flat_map(|member| member.split('+'));
+                let mut used = members.chain([it.otherwise.as_str()]);
+                used.any(|name| name == channel.name)
+            })
+        })
+        .map(|one| one.name.as_str())
+        .collect();
     let mut clauses = Vec::new();
     let is_report_only = channel.report.as_ref().is_some_and(|it| it.only);
-    if routes.is_empty() && !is_report_only {
+    if routes.is_empty() && !is_report_only && rotation_names.is_empty() {
+        let recipient = match rotation::of(channel) {
+            Some(_) => "whoever is on call",
+            None => channel.name.as_str(),
+        };
         clauses.push(format!(
-            "no routes exist yet, so {} is notified of every outage, unless the monitor has its \
-             own --notify list",
-            channel.name
+            "no routes exist yet, so {recipient} is notified of every outage, unless the monitor \
+             has its own --notify list"
         ));
     }
     if !route_names.is_empty() {
@@ -55,13 +70,18 @@ fn sentence(
             monitor_names.len(),
         ));
     }
+    if !rotation_names.is_empty() {
+        let names = rotation_names.join(", ");
+        clauses.push(used_by("rotation", &names, rotation_names.len()));
+    }
     if !fallback_for.is_empty() {
         clauses.push(format!("fallback for {}", fallback_for.join(", ")));
     }
     if is_report_only && clauses.is_empty() {
         clauses.push(format!("{} receives only reports", channel.name));
     }
-    if !is_report_only && !routes.is_empty() && route_names.is_empty() && monitor_names.is_empty() {
+    let is_unused = route_names.is_empty() && monitor_names.is_empty() && rotation_names.is_empty();
+    if !is_report_only && !routes.is_empty() && is_unused {
         let other = if fallback_for.is_empty() {
             ""
         } else {
@@ -153,6 +173,25 @@ mod tests {
             ),
             "{clauses}"
         );
+    }
+
+    #[test]
+    fn a_channel_of_a_rotation_needs_no_route() {
+        let rotation = v1::RotationChannel {
+            members: vec!["phone+ops".to_owned()],
+            otherwise: "night".to_owned(),
+            ..Default::default()
+        };
+        let all = [v1::Channel {
+            kind: Some(v1::channel::Kind::Rotation(rotation)),
+            ..channel("primary", "")
+        }];
+        for routes in [vec![], vec![route("day", "primary", "boss")]] {
+            for name in ["ops", "night"] {
+                let clauses = sentence(&channel(name, ""), &routes, &[], &all);
+                assert_eq!(clauses, "used by rotation primary");
+            }
+        }
     }
 
     #[test]
