@@ -19,6 +19,8 @@ mod operations;
 pub mod references;
 #[doc(hidden)]
 pub mod report;
+#[doc(hidden)]
+pub mod rotation;
 pub mod silence;
 pub mod simulation;
 pub mod status_page;

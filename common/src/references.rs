@@ -7,6 +7,7 @@
 //! | Dependent to parent | ID | Unaffected | Dropped |
 //! | Silence to channel | ID | Unaffected | Dropped; the silence ends with its last channel |
 //! | Route, step, `notify` or fallback to channel | ID | Unaffected | Rejected ([`channel_users`]) |
+//! | Rotation or unexpired override to channel | ID | Unaffected | Rejected |
 //!
 //! An empty matcher matches everything, so a removal never empties one. The last names stay, and
 //! match nothing until a monitor or heartbeat has one of them again.
@@ -26,6 +27,7 @@ use vigilmon_model::time::Time;
 use crate::heartbeat::Heartbeat;
 use crate::notify::channel::{Channel, Route};
 use crate::notify::route::RouteNames;
+use crate::rotation::Overrides;
 use crate::silence::Silence;
 use crate::status_page::StatusPage;
 
@@ -176,13 +178,38 @@ pub fn describe_channel_users<'a>(
 ) -> Vec<String> {
     let routes = routes.filter(|r| r.to.contains(&id) || r.then.iter().any(|s| s.to.contains(&id)));
     let heartbeats = heartbeats.filter(|h| h.spec.notify.contains(&id));
-    let fallbacks = channels.filter(|c| c.fallback == Some(id));
+    let channels = channels.filter_map(|c| match c.kind.rotation() {
+        Some(rotation) => rotation
+            .refers_to(id)
+            .then(|| format!("rotation `{}`", c.name)),
+        None => (c.fallback == Some(id)).then(|| format!("channel `{}`", c.name)),
+    });
     routes
         .map(|r| format!("route `{}`", r.name))
         .chain(monitors.map(|name| format!("monitor `{name}`")))
         .chain(heartbeats.map(|h| format!("heartbeat `{}`", h.spec.name)))
-        .chain(fallbacks.map(|c| format!("channel `{}`", c.name)))
+        .chain(channels)
         .collect()
+}
+
+/// Describes the unexpired overrides that deliver to a channel. They also prevent its removal.
+#[doc(hidden)]
+#[must_use]
+pub fn override_users(
+    id: ChannelId,
+    channels: &BTreeMap<ChannelId, Channel>,
+    overrides: &BTreeMap<ChannelId, Overrides>,
+    now: Time,
+) -> Vec<String> {
+    let mut users = Vec::new();
+    for (rotation, overrides) in overrides {
+        let Some(rotation) = channels.get(rotation).filter(|c| c.kind.is_rotation()) else {
+            continue;
+        };
+        let uses = overrides.unexpired(now).filter(|it| it.to.contains(&id));
+        users.extend(uses.map(|it| format!("override {} of rotation `{}`", it.id, rotation.name)));
+    }
+    users
 }
 
 /// Also resolves the names that a stored route already has, so that the route can be edited after

@@ -17,6 +17,7 @@ use crate::notify::delivery::RateLimit;
 use crate::notify::service::Service;
 use crate::notify::zone::Zone;
 use crate::report::ReportUpdate;
+use crate::rotation::{self, Rotation};
 
 /// The maximum number of incidents that a warning lists by name.
 const LISTED_MAX: usize = 5;
@@ -156,9 +157,26 @@ pub enum ChannelKind {
     Email { to: Vec<String> },
     /// The demo inbox, which the coordinator keeps and shows on `/demo`.
     Inbox,
+    /// Resolves to the channels that are on call, and receives nothing itself.
+    Rotation(Box<Rotation>),
 }
 
 impl ChannelKind {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn rotation(&self) -> Option<&Rotation> {
+        match self {
+            Self::Rotation(rotation) => Some(rotation),
+            Self::Webhook { .. } | Self::Post { .. } | Self::Email { .. } | Self::Inbox => None,
+        }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_rotation(&self) -> bool {
+        matches!(self, Self::Rotation(_))
+    }
+
     /// The name used in all interfaces.
     #[must_use]
     pub const fn as_str(&self) -> &'static str {
@@ -167,6 +185,7 @@ impl ChannelKind {
             Self::Post { service, .. } => service.name,
             Self::Email { .. } => "email",
             Self::Inbox => "inbox",
+            Self::Rotation(_) => rotation::TYPE,
         }
     }
 
@@ -177,6 +196,7 @@ impl ChannelKind {
             Self::Webhook { shown, .. } | Self::Post { shown, .. } => shown.clone(),
             Self::Email { to } => to.join(", "),
             Self::Inbox => "the demo inbox".to_owned(),
+            Self::Rotation(rotation) => counted(rotation.members.len(), "member"),
         }
     }
 
@@ -192,7 +212,7 @@ impl ChannelKind {
                 ..
             } => ([url, secret].into_iter().chain(template).collect(), headers),
             Self::Post { settings, .. } => (Vec::new(), settings),
-            Self::Email { .. } | Self::Inbox => return Vec::new(),
+            Self::Email { .. } | Self::Inbox | Self::Rotation(_) => return Vec::new(),
         };
         secrets.extend(values.values().filter_map(|value| match value {
             StoredValue::Secret(sealed) => Some(sealed),
@@ -207,7 +227,7 @@ impl ChannelKind {
         match self {
             Self::Post { service, .. } => service.opens_alert.is_none(),
             Self::Email { .. } => true,
-            Self::Webhook { .. } | Self::Inbox => false,
+            Self::Webhook { .. } | Self::Inbox | Self::Rotation(_) => false,
         }
     }
 
@@ -230,7 +250,7 @@ impl ChannelKind {
     pub const fn rate_limit(&self) -> Option<RateLimit> {
         match self {
             Self::Post { service, .. } => service.rate_limit,
-            Self::Email { .. } | Self::Webhook { .. } | Self::Inbox => None,
+            Self::Email { .. } | Self::Webhook { .. } | Self::Inbox | Self::Rotation(_) => None,
         }
     }
 
@@ -239,7 +259,7 @@ impl ChannelKind {
     pub const fn min_interval(&self) -> Option<Duration> {
         match self {
             Self::Post { service, .. } => service.min_interval,
-            Self::Email { .. } | Self::Webhook { .. } | Self::Inbox => None,
+            Self::Email { .. } | Self::Webhook { .. } | Self::Inbox | Self::Rotation(_) => None,
         }
     }
 
@@ -337,7 +357,7 @@ pub mod event {
 /// other would have no independent fallback.
 ///
 /// # Errors
-/// `fallback` does not exist, or its fallback chain leads back to `channel`.
+/// `fallback` does not exist or is a rotation, or its fallback chain leads back to `channel`.
 pub fn check_fallback(
     channel: ChannelId,
     fallback: ChannelId,
@@ -346,6 +366,10 @@ pub fn check_fallback(
     let mut problems = Problems::none();
     if !channels.contains_key(&fallback) && fallback != channel {
         problems.add_dangling("fallback", format!("no channel has the ID {fallback}"), "");
+    }
+    if let Some(rotation) = channels.get(&fallback).filter(|it| it.kind.is_rotation()) {
+        let message = format!("`{}` is a rotation", rotation.name);
+        problems.add("fallback", message, "choose a channel of another type");
     }
     let mut at = Some(fallback);
     // The iteration limit ends the search in a cycle that does not include `channel`.

@@ -236,7 +236,7 @@ pub fn accepts_reports(service: &Service) -> bool {
 /// Checks that a channel type can receive reports.
 ///
 /// # Errors
-/// It opens alerts or sends text messages.
+/// It opens alerts, sends text messages or is a rotation.
 pub fn check_channel_type(kind: &ChannelKind) -> Result<(), Problems> {
     let mut problems = Problems::none();
     if let ChannelKind::Post { service, .. } = kind
@@ -248,6 +248,7 @@ pub fn check_channel_type(kind: &ChannelKind) -> Result<(), Problems> {
             "set it to off, or use an email, chat or webhook channel",
         );
     }
+    problems.extend(crate::rotation::check_options(false, kind.is_rotation()));
     problems.or(())
 }
 

@@ -1,0 +1,327 @@
+//! Computes who is on duty. In order of precedence, that is:
+//!
+//! 1. The newest override that covers the time.
+//! 2. Outside `hours`, `otherwise`.
+//! 3. The member whose turn it is.
+
+use std::collections::BTreeMap;
+
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::problem::Problems;
+use vigilmon_model::time::Time;
+
+use super::clock::{self, Clock, DAY_MILLIS, EARLIEST, LATEST};
+use super::members::same_channels;
+use super::{CHAIN_MAX, Overrides, PERIOD_MAX, Rotation, SHIFT_MAX, SHIFT_MIN, member_text};
+use crate::notify::channel::Channel;
+
+/// The most boundaries that the search for the end of a shift passes. It exceeds the number that
+/// 100 overrides cause. Only a rotation whose `hours` change nothing has more.
+const BOUNDARIES_MAX: usize = 256;
+
+/// Who is on duty at one time.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct Duty {
+    /// Ordinary channels. Empty only if the requested channel does not exist.
+    pub channels: Vec<ChannelId>,
+    /// When the shift ends, or `None` if it never does. See [`Calendar::on_duty`].
+    pub next: Option<Time>,
+    /// The override that applies, if it belongs to the requested rotation.
+    pub override_id: Option<u64>,
+}
+
+/// A period in which the same channels are on duty.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Shift {
+    pub starts_at: Time,
+    /// Exclusive.
+    pub ends_at: Time,
+    pub channels: Vec<ChannelId>,
+    /// The override that applies, if it belongs to the requested rotation.
+    pub override_id: Option<u64>,
+}
+
+/// The schedules of a project's rotations.
+#[derive(Clone, Copy, Debug)]
+pub struct Calendar<'a> {
+    channels: &'a BTreeMap<ChannelId, Channel>,
+    overrides: &'a BTreeMap<ChannelId, Overrides>,
+}
+
+/// A rotation in a chain of `otherwise`.
+struct Link<'a> {
+    rotation: &'a Rotation,
+    overrides: Option<&'a Overrides>,
+    clock: Clock,
+}
+
+impl<'a> Calendar<'a> {
+    #[must_use]
+    pub const fn new(
+        channels: &'a BTreeMap<ChannelId, Channel>,
+        overrides: &'a BTreeMap<ChannelId, Overrides>,
+    ) -> Self {
+        Self {
+            channels,
+            overrides,
+        }
+    }
+
+    /// Who is on duty, including disabled channels. An ordinary channel resolves to itself.
+    ///
+    /// `next` is the end of the shift. It is earlier, but still after `at`, if the same channels
+    /// stay on duty across hundreds of boundaries of `hours`.
+    #[must_use]
+    pub fn on_duty(&self, rotation: ChannelId, at: Time) -> Duty {
+        let chain = self.chain(rotation);
+        let mut duty = self.segment(rotation, &chain, at);
+        for _ in 0..BOUNDARIES_MAX {
+            let Some(next) = duty.next else { break };
+            let later = self.segment(rotation, &chain, next);
+            if !later.continues(&duty.channels, duty.override_id) {
+                break;
+            }
+            duty.next = later.next;
+        }
+        duty
+    }
+
+    /// Who is notified. If all channels on duty are disabled, this adds those of the next member
+    /// who has an enabled channel, and `next` is the first time at which that member can change.
+    ///
+    /// The search starts at the member whose turn it is, in the rotation that supplied the channels
+    /// on duty. It continues in the rotations that lead there, and then in those that follow.
+    #[must_use]
+    pub fn recipients(&self, rotation: ChannelId, at: Time) -> Duty {
+        let mut duty = self.on_duty(rotation, at);
+        if self.has_enabled(&duty.channels) {
+            return duty;
+        }
+        let (chain, at) = (self.chain(rotation), at.clamp(EARLIEST, LATEST));
+        let mut candidates: Vec<&[ChannelId]> = Vec::new();
+        let mut is_passed = true;
+        for link in &chain {
+            let (turn, turn_ends) = link.turn(at);
+            let (is_within, hours_change) = link.within_hours(at);
+            let (replacement, override_changes) = self.replacement(link, at);
+            let changes = [duty.next, turn_ends, hours_change, override_changes];
+            duty.next = earliest(changes).filter(|_| at < LATEST);
+            let (before, after) = link.rotation.members.split_at(turn);
+            let members = after.iter().chain(before).map(Vec::as_slice);
+            let position = if is_passed { 0 } else { candidates.len() };
+            candidates.splice(position..position, members);
+            is_passed &= !is_within && replacement.is_none();
+        }
+        let last = chain.last().map(|link| link.rotation.otherwise.as_slice());
+        candidates.extend(last.filter(|it| it.iter().all(|id| self.is_ordinary(*id))));
+        if let Some(member) = candidates.into_iter().find(|it| self.has_enabled(it)) {
+            for id in member {
+                if !duty.channels.contains(id) {
+                    duty.channels.push(*id);
+                }
+            }
+        }
+        duty
+    }
+
+    /// The shifts, clipped to the period and with equal neighbors merged. The period is cut to
+    /// [`PERIOD_MAX`].
+    #[must_use]
+    pub fn shifts(&self, rotation: ChannelId, from: Time, until: Time) -> Vec<Shift> {
+        let (chain, until) = (self.chain(rotation), until.min(from + PERIOD_MAX));
+        let mut shifts: Vec<Shift> = Vec::new();
+        let mut at = from;
+        while at < until {
+            let duty = self.segment(rotation, &chain, at);
+            let ends_at = duty.next.map_or(until, |next| next.min(until));
+            match shifts.last_mut() {
+                Some(last) if duty.continues(&last.channels, last.override_id) => {
+                    last.ends_at = ends_at;
+                }
+                _ => shifts.push(Shift {
+                    starts_at: at,
+                    ends_at,
+                    channels: duty.channels,
+                    override_id: duty.override_id,
+                }),
+            }
+            at = ends_at;
+        }
+        shifts
+    }
+
+    /// The rotation and those that its `otherwise` leads to.
+    fn chain(&self, rotation: ChannelId) -> Vec<Link<'a>> {
+        let (channels, overrides) = (self.channels, self.overrides);
+        let link = |id: ChannelId| {
+            let channel = channels.get(&id)?;
+            Some(Link {
+                rotation: channel.kind.rotation()?,
+                overrides: overrides.get(&id),
+                clock: Clock::new(&channel.time_zone),
+            })
+        };
+        let chain = std::iter::successors(link(rotation), |it| link(it.rotation.otherwise?));
+        chain.take(CHAIN_MAX).collect()
+    }
+
+    /// Who is on duty, with `next` as the first boundary, at which nothing may change.
+    fn segment(&self, rotation: ChannelId, chain: &[Link<'a>], at: Time) -> Duty {
+        let at = at.clamp(EARLIEST, LATEST);
+        let mut duty = Duty::default();
+        if self.is_ordinary(rotation) {
+            duty.channels.push(rotation);
+        }
+        for (depth, link) in chain.iter().enumerate() {
+            let (replacement, override_changes) = self.replacement(link, at);
+            duty.next = earliest([duty.next, override_changes]);
+            if let Some((id, channels)) = replacement {
+                duty.channels = channels;
+                duty.override_id = (depth == 0).then_some(id);
+                break;
+            }
+            let (is_within, hours_change) = link.within_hours(at);
+            duty.next = earliest([duty.next, hours_change]);
+            if !is_within && depth + 1 < chain.len() {
+                continue;
+            }
+            // If stored data has no usable `otherwise`, the members stay on duty.
+            let otherwise = link.rotation.otherwise;
+            if let Some(id) = otherwise.filter(|id| !is_within && self.is_ordinary(*id)) {
+                duty.channels.push(id);
+            } else {
+                let (turn, turn_ends) = link.turn(at);
+                duty.channels = link.rotation.members.get(turn).cloned().unwrap_or_default();
+                duty.next = earliest([duty.next, turn_ends]);
+            }
+            break;
+        }
+        duty.next = duty.next.filter(|_| at < LATEST);
+        duty
+    }
+
+    /// The override that applies at `at`, and the first time at which another one can.
+    fn replacement(&self, link: &Link<'_>, at: Time) -> (Option<Replacement>, Option<Time>) {
+        let mut next = None;
+        let list = link.overrides.map_or(&[][..], |it| it.list.as_slice());
+        for one in list.iter().rev().filter(|it| it.until > at) {
+            if one.from > at {
+                next = earliest([next, Some(one.from)]);
+                continue;
+            }
+            // The channels of an expired override can be removed, and the clock can then step back.
+            let channels = one.to.iter().copied().filter(|id| self.is_ordinary(*id));
+            let channels: Vec<ChannelId> = channels.collect();
+            if !channels.is_empty() {
+                return (Some((one.id, channels)), earliest([next, Some(one.until)]));
+            }
+        }
+        (None, next)
+    }
+
+    fn is_ordinary(&self, id: ChannelId) -> bool {
+        let channel = self.channels.get(&id);
+        channel.is_some_and(|it| !it.kind.is_rotation())
+    }
+
+    fn has_enabled(&self, member: &[ChannelId]) -> bool {
+        let mut channels = member.iter().filter_map(|id| self.channels.get(id));
+        channels.any(|it| it.disabled.is_none())
+    }
+}
+
+/// The ID and the channels of an override.
+type Replacement = (u64, Vec<ChannelId>);
+
+impl Duty {
+    fn continues(&self, channels: &[ChannelId], override_id: Option<u64>) -> bool {
+        self.override_id == override_id && same_channels(&self.channels, channels)
+    }
+}
+
+impl Link<'_> {
+    /// Whether `at` is within the hours, and the first time at which that can change.
+    fn within_hours(&self, at: Time) -> (bool, Option<Time>) {
+        let hours = self.rotation.hours.iter();
+        let periods = hours.filter_map(|it| it.period_after(at, &self.clock));
+        let (current, later): (Vec<_>, Vec<_>) = periods.partition(|it| it.start <= at);
+        match current.iter().map(|it| it.end).max() {
+            Some(end) => (true, Some(end)),
+            None => (later.is_empty(), later.iter().map(|it| it.start).min()),
+        }
+    }
+
+    /// The index of the member whose turn it is, and the end of the turn.
+    ///
+    /// The current turn is the last one that has started. A start in a skipped hour moves forward,
+    /// so it can coincide with or follow the start of a later turn, which then replaces it.
+    fn turn(&self, at: Time) -> (usize, Option<Time>) {
+        let count = i64::try_from(self.rotation.members.len()).unwrap_or(i64::MAX);
+        let Some(start) = self.rotation.start.filter(|_| count > 1) else {
+            return (0, None);
+        };
+        let shift = self.rotation.shift.clamp(SHIFT_MIN, SHIFT_MAX);
+        let shift = i64::try_from(shift.as_millis()).unwrap_or(DAY_MILLIS);
+        let start = clock::wall(start);
+        let starts_at = |turn: i64| self.clock.instant(start + turn * shift);
+        // In a repeated hour, the clock has already shown a later time than it does now.
+        let yesterday = Time::from_millis(at.as_millis() - DAY_MILLIS);
+        let latest_shown = self
+            .clock
+            .wall(at)
+            .max(self.clock.wall(yesterday) + DAY_MILLIS);
+        let mut turn = (latest_shown - start).div_euclid(shift);
+        while starts_at(turn) > at {
+            turn -= 1;
+        }
+        let mut ends_at = starts_at(turn + 1);
+        let mut later = turn + 2;
+        while start + later * shift < self.clock.wall(ends_at) {
+            ends_at = ends_at.min(starts_at(later));
+            later += 1;
+        }
+        let index = usize::try_from(turn.rem_euclid(count)).unwrap_or_default();
+        // Callers advance to the end, so it must be later even in a zone with unforeseen rules.
+        let ends_at = ends_at.max(Time::from_millis(at.as_millis() + 1));
+        (index, Some(ends_at))
+    }
+}
+
+fn earliest<const N: usize>(times: [Option<Time>; N]) -> Option<Time> {
+    times.into_iter().flatten().min()
+}
+
+/// Validates the period of a query for shifts.
+///
+/// # Errors
+/// It is empty, or longer than [`PERIOD_MAX`]. The field is `until`.
+pub fn check_period(from: Time, until: Time) -> Result<(), Problems> {
+    let mut problems = Problems::none();
+    if until <= from {
+        problems.add("until", "is not after the start", "specify a later end");
+    } else if until > from + PERIOD_MAX {
+        let remedy = "request at most 366d at a time";
+        problems.add("until", "the period is longer than 366 days", remedy);
+    }
+    problems.or(())
+}
+
+/// Returns a warning if an edit changes who is on call now in a rotation, or in a channel that
+/// becomes or stops being one. It omits the rotation's name, which a plan prints before it.
+#[must_use]
+pub fn handoff_warning(
+    id: ChannelId,
+    before: &Calendar<'_>,
+    after: &Calendar<'_>,
+    now: Time,
+) -> Option<String> {
+    let [old, new] = [before.on_duty(id, now), after.on_duty(id, now)].map(|it| it.channels);
+    if old.is_empty() || new.is_empty() || same_channels(&old, &new) {
+        return None;
+    }
+    Some(format!(
+        "this changes who is on call now from {} to {}",
+        member_text(&old, before.channels),
+        member_text(&new, after.channels)
+    ))
+}
