@@ -45,6 +45,8 @@ pub use dependencies::{Confirmation, Dependencies, Hold, HoldPhase};
 pub use filter::IncidentFilter;
 pub use latest::Latest;
 pub use log::{ActionKind, IncidentLog, IncidentLogOf, Refusal};
+#[doc(hidden)]
+pub use scheduled::Handoffs;
 pub use scheduled::{Scheduled, ScheduledKind, ScheduledRow};
 pub use snapshot::Snapshot;
 pub use up_spans::UpSpans;

@@ -3,6 +3,8 @@
 //! The incident's owner cannot read the outbox. [`crate::notify::reroute`] uses this record to add
 //! only the notifications that are missing after a configuration change.
 
+use std::collections::BTreeSet;
+
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::time::Time;
 
@@ -20,6 +22,19 @@ pub struct Scheduled {
     pub is_missing: bool,
     /// The ancestors that hold its notifications.
     pub dependencies: Dependencies,
+    #[doc(hidden)]
+    pub handoffs: Handoffs,
+}
+
+/// What [`crate::notify::handoff`] needs to know about earlier shifts. Empty without rotations.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct Handoffs {
+    /// The rotations that an escalation step has notified.
+    pub escalated: BTreeSet<ChannelId>,
+    /// The notified channels that are no longer selected.
+    pub relieved: BTreeSet<ChannelId>,
+    /// The channels that are on duty again and await their reminder.
+    pub returning: BTreeSet<ChannelId>,
 }
 
 /// A waiting outbox entry.

@@ -145,6 +145,15 @@ pub fn evaluate<'a>(
     let mut result = update(incident, &covering, observed.verified_at, constants, now);
     let holds = &mut result.dependencies.holds;
     holds.retain(|hold| unrelated.iter().all(|it| it.ancestor != hold.ancestor));
+    // After the recovery, a hold keeps its channels. It must still follow a handoff.
+    for hold in holds.iter_mut().filter(|it| it.is_active()) {
+        let ancestor = covering.iter().find(|it| it.id == hold.ancestor);
+        if let Some(outage) = ancestor.and_then(|it| it.outage.as_ref()) {
+            let channels = outage.channels.iter();
+            hold.channels
+                .extend(channels.filter(|it| routing.is_on_duty(**it)));
+        }
+    }
     holds.extend(unrelated);
     result
 }

@@ -73,6 +73,8 @@ pub enum By {
     Notify,
     /// Default routing, which applies without routes and `notify`.
     Default,
+    /// The preceding rules select the channel because it is on duty in this rotation.
+    Rotation(ChannelId),
 }
 
 /// A route that does not match.
@@ -133,11 +135,14 @@ pub fn explain_warnings(monitor: &Monitor, routing: &Routing) -> Vec<Explanation
             ..Case::outage(&spec.name, &spec.labels, spec.severity.lower())
         };
         let mut explanation = of_case(&case, &spec.notify, routing);
-        for notified in immediate_channels(warnings::outage_routes(&case, spec, routing), routing) {
+        for mut notified in
+            immediate_channels(warnings::outage_routes(&case, spec, routing), routing)
+        {
             explanation
                 .passed
                 .retain(|it| !notified.by.contains(&By::Route(it.route)));
-            if !spec.notify.contains(&notified.channel) {
+            if !routing.expand(&spec.notify).contains(&notified.channel) {
+                add_rotations(&mut notified, &[], routing);
                 explanation.heard.push(SelectedChannel {
                     events: Vec::new(),
                     ..notified
@@ -172,6 +177,9 @@ fn of_case(case: &Case<'_>, notify: &[ChannelId], routing: &Routing) -> Explanat
     if case.warning.is_none() {
         notified.extend(escalation_channels(case, &notified, routing));
     }
+    for selected in &mut notified {
+        add_rotations(selected, notify, routing);
+    }
     let mut routes: Vec<&Route> = routing.routes.values().collect();
     routes.sort_by(|a, b| a.name.cmp(&b.name));
     let unmatched = routes.into_iter().filter_map(|route| {
@@ -191,6 +199,26 @@ fn of_case(case: &Case<'_>, notify: &[ChannelId], routing: &Routing) -> Explanat
         passed: unmatched.collect(),
         heard: notified,
     }
+}
+
+/// Adds the rotations through which its rules select a channel.
+fn add_rotations(selected: &mut SelectedChannel, notify: &[ChannelId], routing: &Routing) {
+    if !routing.is_on_duty(selected.channel) {
+        return;
+    }
+    let listed = |by: &By| match *by {
+        By::Route(id) => Some(routing.routes.get(&id)?.to.clone()),
+        By::Step(id, number) => {
+            let step = routing.routes.get(&id)?.then.get(number.checked_sub(1)?)?;
+            Some(step.to.clone())
+        }
+        By::Notify => Some(notify.to_vec()),
+        By::Default => Some(routing.rotations().map(|(id, _)| id).collect()),
+        By::Rotation(_) => None,
+    };
+    let listed: Vec<ChannelId> = selected.by.iter().filter_map(listed).flatten().collect();
+    let rotations = BTreeSet::from_iter(routing.rotations_with(&listed, selected.channel));
+    selected.by.extend(rotations.into_iter().map(By::Rotation));
 }
 
 fn immediate_channels(

@@ -14,7 +14,7 @@ use crate::notify::unheard::Watched;
 /// The channels and warnings that default routing would cover, but the current routes do not.
 #[derive(Debug, Default)]
 pub struct Gaps {
-    /// The enabled channels that no route, `notify` list, fallback or report uses.
+    /// The enabled channels that no route, `notify` list, fallback, rotation or report uses.
     channels: BTreeSet<Name>,
     /// The monitors whose `degraded` warnings reach no channel.
     slow: BTreeSet<Name>,
@@ -45,6 +45,11 @@ impl Gaps {
             );
         }
         used.extend(&routing.with_report);
+        for (id, rotation) in routing.rotations() {
+            used.extend(rotation.members.iter().flatten());
+            used.extend(rotation.otherwise);
+            used.extend(routing.expand(&[id]));
+        }
         used.extend(heartbeats.flat_map(|it| &it.spec.notify));
         for (monitor, has_degraded_warnings) in monitors {
             used.extend(monitor.notify);
@@ -59,8 +64,12 @@ impl Gaps {
                 gaps.slow.insert(monitor.name.clone());
             }
         }
+        let rotations = routing
+            .rotations()
+            .filter_map(|(id, _)| routing.channels.get(&id));
         let unused = routing
             .default_channels()
+            .chain(rotations)
             .filter(|it| it.disabled.is_none() && !used.contains(&it.id));
         gaps.channels = unused.map(|it| it.name.clone()).collect();
         gaps

@@ -10,6 +10,7 @@
 //!   notified.
 //! - A monitor's `notify` adds channels for global events. If it is empty and the project has no
 //!   routes, every channel receives them.
+//! - A rotation stands for its channels that are on duty.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -255,11 +256,8 @@ pub(super) fn reminds_after(
     channel: ChannelId,
     routing: &Routing,
 ) -> Option<Duration> {
-    let has_channel = |route: &&Route| {
-        route.to.contains(&channel) || route.then.iter().any(|step| step.to.contains(&channel))
-    };
     matching_routes(case, routing)
-        .filter(has_channel)
+        .filter(|route| route.remind.is_some() && routing.selects(route, channel))
         .filter_map(|route| route.remind)
         .min()
 }
@@ -273,8 +271,8 @@ pub fn picks<'a>(
     routing: &'a Routing,
 ) -> Vec<(ChannelId, SelectionRule<'a>)> {
     let by_route = matching_routes(case, routing).flat_map(|route| {
-        let to = route.to.iter();
-        to.map(move |channel| (*channel, SelectionRule::Route(route)))
+        let to = routing.expand(&route.to).into_iter();
+        to.map(move |channel| (channel, SelectionRule::Route(route)))
     });
     let mut picks: Vec<_> = by_route.collect();
     let everybody = || {
@@ -291,7 +289,10 @@ pub fn picks<'a>(
         About::Monitor { .. } if routing.routes.is_empty() && notify.is_empty() => {
             picks.extend(everybody());
         }
-        About::Monitor { .. } => picks.extend(notify.iter().map(|c| (*c, SelectionRule::Notify))),
+        About::Monitor { .. } => {
+            let own = routing.expand(notify).into_iter();
+            picks.extend(own.map(|channel| (channel, SelectionRule::Notify)));
+        }
     }
     picks
 }
@@ -308,14 +309,15 @@ pub fn steps<'a>(
     let routes: Vec<&Route> = matching_routes(case, routing)
         .filter(|route| asks_for(&route.events, opening_event))
         .collect();
-    routes.into_iter().flat_map(|route| {
+    routes.into_iter().flat_map(move |route| {
         route
             .then
             .iter()
             .enumerate()
             .flat_map(move |(index, step)| {
-                step.to.iter().map(move |channel| StepPick {
-                    channel: *channel,
+                let to = routing.expand(&step.to).into_iter();
+                to.map(move |channel| StepPick {
+                    channel,
                     after: step.after,
                     number: index + 1,
                     route,

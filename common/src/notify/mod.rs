@@ -17,10 +17,14 @@ pub mod explain;
 #[doc(hidden)]
 pub mod gaps;
 #[doc(hidden)]
+pub mod handoff;
+#[doc(hidden)]
 pub mod hold;
 pub mod marker;
 pub mod matching;
 pub mod message;
+#[doc(hidden)]
+pub mod on_call;
 #[doc(hidden)]
 pub mod outage_escalation;
 pub mod plan;
@@ -28,6 +32,8 @@ pub mod reminders;
 pub mod reroute;
 #[doc(hidden)]
 pub mod resend;
+#[doc(hidden)]
+pub mod rotation_gaps;
 pub mod route;
 pub mod routing;
 pub mod row;

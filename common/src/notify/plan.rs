@@ -12,7 +12,7 @@
 //! - Without routes and `notify`, every channel receives all global incidents. Regional incidents
 //!   require a route with that scope.
 //! - System incidents use the routes that list `system`, or else every channel. A channel is never
-//!   notified of its own failure.
+//!   notified of its own failure. All other members of its rotations are.
 //! - A channel receives each transition once, however many routes select it.
 //! - A transition that sets the scope also schedules escalation [`steps`] and [`reminders`]. These
 //!   wait in the outbox, like entries on [`hold`].
@@ -24,6 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use vigilmon_model::id::{ChannelId, Epoch};
 use vigilmon_model::identity::notification_key;
+use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::time::Time;
 
 use crate::fleet::unjudged::outages;
@@ -63,7 +64,7 @@ pub fn plan(
     let mut messages: Vec<(ChannelId, &'static str)> = Vec::new();
     let is_system = matches!(incident.subject, Subject::System(_));
     for notified in &mut incident.told {
-        let known = routing.channels.contains_key(&notified.channel);
+        let known = routing.is_recipient(notified.channel);
         let Some(event) = event_for(kind, notified, is_system).filter(|_| known) else {
             continue;
         };
@@ -129,6 +130,7 @@ pub fn plan(
     // A scope change or the resolution cancels the waiting entries.
     if kind.sets_scope() || !incident.is_open() {
         incident.scheduled.rows.clear();
+        incident.scheduled.handoffs.returning.clear();
     }
     reroute::record(incident, &entries);
     entries
@@ -303,7 +305,13 @@ pub(super) fn selected_channels(
             .or_insert_with(|| events.to_vec());
     }
     if is_system {
-        picked.extend(notify.iter().map(|channel| (*channel, Vec::new())));
+        let mut others = routing.expand(notify);
+        if routing.has_rotations() && incident.reason.code == ReasonCode::ChannelFailing {
+            let mut all = routing.channels.keys().copied();
+            let failing = all.find(|it| routing.is_own_failure(incident, *it));
+            others.extend(failing.into_iter().flat_map(|it| routing.peers(it)));
+        }
+        picked.extend(others.into_iter().map(|channel| (channel, Vec::new())));
     }
     picked.retain(|channel, _| !routing.is_own_failure(incident, *channel));
     picked

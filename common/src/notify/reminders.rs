@@ -3,6 +3,7 @@
 //! Each notified channel has one waiting reminder, and sending it schedules the next. The interval
 //! doubles each time, up to a day, and a scope change resets it. Reminders are not copied to
 //! fallback channels. The only system incidents with reminders are outages without a quorum.
+//! A member who [returns to duty](super::handoff) is reminded of any incident.
 
 use std::time::Duration;
 
@@ -52,6 +53,40 @@ pub(super) fn plan(
 ) -> Option<OutboxEntry> {
     let event = event(incident)?;
     let first = reminds_after(&Case::of(incident), channel, routing)?;
+    let delay = first.saturating_mul(2_u32.saturating_pow(n - 1));
+    let due = (n, delay.min(APART_MAX));
+    new_entry(due, event, channel, incident, routing, now, ids)
+}
+
+/// The reminder for a channel that is on duty again. It is due now, and restarts the intervals.
+pub(super) fn on_return(
+    channel: ChannelId,
+    incident: &Incident,
+    routing: &Routing,
+    now: Time,
+    ids: &mut dyn FnMut() -> u64,
+) -> Option<OutboxEntry> {
+    let event = event(incident).unwrap_or(SYSTEM_EVENT);
+    new_entry(
+        (1, Duration::ZERO),
+        event,
+        channel,
+        incident,
+        routing,
+        now,
+        ids,
+    )
+}
+
+fn new_entry(
+    (n, delay): (u32, Duration),
+    event: &str,
+    channel: ChannelId,
+    incident: &Incident,
+    routing: &Routing,
+    now: Time,
+    ids: &mut dyn FnMut() -> u64,
+) -> Option<OutboxEntry> {
     let (subject, seq) = (
         RowSubject::Incident(incident.id),
         incident.last_scoped()?.seq,
@@ -63,10 +98,7 @@ pub(super) fn plan(
     (incident.status == IncidentStatus::Open).then(|| OutboxEntry {
         purpose,
         event: event.to_owned(),
-        next_at: now
-            + first
-                .saturating_mul(2_u32.saturating_pow(n - 1))
-                .min(APART_MAX),
+        next_at: now + delay,
         ..OutboxEntry::new(ids(), key, (subject, seq), channel, now)
     })
 }
@@ -97,8 +129,15 @@ pub(super) fn fire(
         );
     };
     let case = Case::of(incident);
-    if reminds_after(&case, entry.channel, routing).is_none() {
-        return withdraw(entry, "no matching route has reminders enabled");
+    let handoffs = &incident.scheduled.handoffs;
+    let is_returning =
+        handoffs.returning.contains(&entry.channel) && routing.is_on_duty(entry.channel);
+    if !is_returning && reminds_after(&case, entry.channel, routing).is_none() {
+        let reason = match routing.on_call.is_off_duty(entry.channel) {
+            true => "the channel is no longer on call",
+            false => "no matching route has reminders enabled",
+        };
+        return withdraw(entry, reason);
     }
     match hold::while_failing(incident, (entry.channel, Kind::FollowUp), routing, now) {
         Some(reason) => reason.hold(entry, now),

@@ -6,7 +6,8 @@
 //! - A channel that now matches and was not notified receives `incident.opened`, unless a silence
 //!   or a dependency holds it. This also applies to an acknowledged incident.
 //! - Default routing adds channels only if none was notified. Otherwise, replacing the last route
-//!   would send every open incident to every channel.
+//!   would send every open incident to every channel. Channels on duty are always added.
+//! - A change of duty in a rotation is such an edit. See [`handoff`].
 //! - Missing escalation steps and reminders are scheduled, and those that are now due earlier are
 //!   replaced. Steps count from the start of the incident, so an overdue step fires immediately.
 //!
@@ -14,6 +15,7 @@
 //! cancels nothing: a waiting entry is evaluated again when it is due, and a notified channel
 //! always receives the resolution. System incidents follow [`crate::notify::system`] instead.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use vigilmon_model::id::ChannelId;
@@ -31,7 +33,7 @@ use crate::notify::matching::{Case, SelectionRule, asks_for, picks};
 use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 use crate::notify::silenced::release;
-use crate::notify::{hold, plan, reminders, steps};
+use crate::notify::{handoff, hold, plan, reminders, steps};
 
 const OPENED: &str = "incident.opened";
 /// A waiting entry is replaced only by one that is due at least this much earlier.
@@ -39,6 +41,8 @@ const REPLACE_MARGIN: Duration = Duration::from_secs(1);
 
 /// Returns the outbox entries that an open incident lacks under this configuration, and records
 /// them in the incident. Commit both together. `notify` is the monitor's own channel list.
+///
+/// With rotations, `incident.scheduled.handoffs` can change even if no entry is returned.
 pub fn reroute(
     incident: &mut Incident,
     notify: &[ChannelId],
@@ -54,6 +58,12 @@ pub fn reroute(
     incident.scheduled.reroutes = reroutes.wrapping_add(1);
     let mut entries = openings(incident, seq, notify, routing, now, ids);
     record(incident, &entries);
+    if routing.has_rotations() {
+        let picked = plan::selected_channels(incident, notify, routing).into_keys();
+        let escalated = handoff::escalated(incident, routing).into_keys();
+        let selected: BTreeSet<ChannelId> = picked.chain(escalated).collect();
+        entries.extend(handoff::returns(incident, &selected, routing, now, ids));
+    }
     if incident.status == IncidentStatus::Open {
         let mut later = missing_steps(incident, seq, routing, now);
         later.extend(missing_reminders(incident, routing, now));
@@ -189,13 +199,18 @@ fn openings(
     now: Time,
     ids: &mut dyn FnMut() -> u64,
 ) -> Vec<OutboxEntry> {
-    if is_default_routed(incident, notify, routing) && !is_unreported(incident) {
+    let only_on_duty = is_default_routed(incident, notify, routing) && !is_unreported(incident);
+    if only_on_duty && !routing.has_rotations() {
         return Vec::new();
     }
     let mut picked = plan::selected_channels(incident, notify, routing);
     picked.retain(|channel, events| {
         asks_for(events, event::OPENED) && routing.channels.contains_key(channel)
     });
+    for (channel, events) in handoff::escalated(incident, routing) {
+        picked.entry(channel).or_insert(events);
+    }
+    picked.retain(|channel, _| !only_on_duty || routing.is_on_duty(*channel));
     let mut entries = Vec::new();
     for (&channel, events) in &picked {
         if steps::is_notified(incident, channel) || is_held(incident, channel) {
@@ -245,7 +260,12 @@ fn is_unreported(incident: &Incident) -> bool {
             .any(|it| steps::is_notified(incident, it.channel))
 }
 
-fn missing_steps(incident: &Incident, seq: u32, routing: &Routing, now: Time) -> Vec<OutboxEntry> {
+pub(super) fn missing_steps(
+    incident: &Incident,
+    seq: u32,
+    routing: &Routing,
+    now: Time,
+) -> Vec<OutboxEntry> {
     let mut entries = Vec::new();
     for (channel, merged) in steps::remaining(incident, routing) {
         let Some(due) = steps::due_at(incident, &merged.first, routing, now) else {
@@ -262,7 +282,11 @@ fn missing_steps(incident: &Incident, seq: u32, routing: &Routing, now: Time) ->
     entries
 }
 
-fn missing_reminders(incident: &Incident, routing: &Routing, now: Time) -> Vec<OutboxEntry> {
+pub(super) fn missing_reminders(
+    incident: &Incident,
+    routing: &Routing,
+    now: Time,
+) -> Vec<OutboxEntry> {
     let notified = incident.told.iter().filter(|it| it.opened);
     let planned = notified.filter_map(|it| {
         let waiting = incident.scheduled.find(it.channel, true);

@@ -36,6 +36,9 @@ pub fn row(
     if !is_undelivered(incident, channel) || routing.channels.get(&channel)?.disabled.is_some() {
         return None;
     }
+    if routing.is_rotation(channel) {
+        return None;
+    }
     let entry = system::held_opening(incident, channel, routing, now, ids)?;
     // The body differs from that of the abandoned entry, so the key must too. Other openings count
     // up from zero.

@@ -8,7 +8,8 @@ use vigilmon_model::outcome::ReasonCode;
 
 use crate::incident::{Incident, Subject};
 use crate::notify::body::Body;
-use crate::notify::channel::{Channel, Route};
+use crate::notify::channel::{Channel, ChannelKind, Route};
+use crate::notify::on_call::OnCall;
 use crate::silence::Silence;
 
 /// A snapshot of a project's notification configuration.
@@ -30,22 +31,26 @@ pub struct Routing {
     /// The channels that have a report.
     #[doc(hidden)]
     pub with_report: BTreeSet<ChannelId>,
+    /// Who is on duty, as of the last [`Self::set_on_call`].
+    #[doc(hidden)]
+    pub on_call: OnCall,
 }
 
 impl Routing {
     /// The channels that a rule for all channels selects. Use this wherever no route or list names
     /// the recipients, because the others must not receive alerts about arbitrary monitors.
+    /// Rotations and their members who are off duty are omitted.
     #[doc(hidden)]
     pub fn default_channels(&self) -> impl DoubleEndedIterator<Item = &Channel> {
         let all = self.channels.values();
-        all.filter(|it| self.is_default_channel(it))
+        all.filter(|it| self.receives_any_alert(it) && !self.on_call.is_off_duty(it.id))
     }
 
-    /// The [default channels](Self::default_channels), and the others that a route lists.
+    /// The [default channels](Self::default_channels) of any shift, and the others that a route selects.
     #[doc(hidden)]
     pub fn alert_channels(&self) -> impl DoubleEndedIterator<Item = &Channel> {
         let all = self.channels.values();
-        all.filter(|it| self.is_default_channel(it) || self.is_in_route(it.id))
+        all.filter(|it| self.receives_any_alert(it) || self.is_in_route(it.id))
     }
 
     #[doc(hidden)]
@@ -65,20 +70,24 @@ impl Routing {
             && !events.any(|it| it == super::channel::event::SYSTEM)
     }
 
-    fn is_default_channel(&self, channel: &Channel) -> bool {
-        !self.report_only.contains(&channel.id)
+    fn receives_any_alert(&self, channel: &Channel) -> bool {
+        !matches!(channel.kind, ChannelKind::Rotation(_)) && !self.report_only.contains(&channel.id)
     }
 
     fn is_in_route(&self, channel: ChannelId) -> bool {
-        self.routes.values().any(|route| {
-            route.to.contains(&channel) || route.then.iter().any(|it| it.to.contains(&channel))
-        })
+        self.is_recipient(channel) && self.routes.values().any(|it| self.selects(it, channel))
+    }
+
+    /// Whether a route notifies or escalates to a channel.
+    pub(super) fn selects(&self, route: &Route, channel: ChannelId) -> bool {
+        let has_channel = |listed: &[ChannelId]| self.expand(listed).contains(&channel);
+        has_channel(&route.to) || route.then.iter().any(|step| has_channel(&step.to))
     }
 
     /// A channel's fallback channel, if it exists.
     pub(super) fn fallback(&self, channel: ChannelId) -> Option<ChannelId> {
         let fallback = self.channels.get(&channel)?.fallback?;
-        self.channels.contains_key(&fallback).then_some(fallback)
+        self.is_recipient(fallback).then_some(fallback)
     }
 
     /// Whether the incident reports the failure of this channel.

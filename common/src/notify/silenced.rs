@@ -26,6 +26,9 @@ use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, Purpose, RowState};
 use crate::notify::{hold, plan, reminders, reroute, resend, steps};
 
+/// The suppression reason for a waiting entry whose channel was edited.
+pub(super) const NOW_A_ROTATION: &str = "the channel was changed to a rotation";
+
 /// Postpones an entry. The due time always changes, because that is how the outbox distinguishes
 /// the owner's decision from an unchanged entry.
 pub(super) fn postpone(entry: OutboxEntry, due: Time) -> OutboxEntry {
@@ -106,6 +109,7 @@ pub fn decide(
             let reason = "it was rescheduled after a configuration change";
             return vec![steps::withdraw(entry, reason)];
         }
+        _ if routing.is_rotation(entry.channel) => (steps::withdraw(entry, NOW_A_ROTATION), 1),
         _ if is_repetition && !is_undelivered => (
             steps::withdraw(entry, "the channel was already notified of the incident"),
             1,
@@ -120,6 +124,9 @@ pub fn decide(
         }
     };
     let is_sent = entry.state == RowState::Pending && !entry.is_waiting();
+    if is_sent && matches!(entry.purpose, Purpose::Reminder(_)) {
+        incident.scheduled.handoffs.returning.remove(&entry.channel);
+    }
     if is_sent && is_repetition {
         incident
             .scheduled

@@ -33,13 +33,13 @@ use crate::incident::{
 use crate::notify::body::{Body, Seconds, StepPart};
 use crate::notify::channel::{Step, event};
 use crate::notify::dependencies::{self, Kind};
-use crate::notify::hold;
 use crate::notify::matching::{
     About, Case, StepPick, asks_for, extended_events, joined, silenced, steps,
 };
 use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
 use crate::notify::silenced::{postpone, release};
+use crate::notify::{handoff, hold};
 
 /// The maximum number of steps per route.
 pub const STEPS_MAX: usize = 10;
@@ -214,6 +214,7 @@ pub fn fire(
         return withdraw(entry, NO_ROUTE);
     };
     mark_notified(incident, entry.channel, merged.events);
+    handoff::record_step(incident, entry.channel, routing, now);
     entry.fallback = fallback(incident, entry.channel, routing, now);
     release(entry, &body, routing, now)
 }

@@ -71,9 +71,8 @@ pub fn add_missing(
     now: Time,
     ids: &mut dyn FnMut() -> u64,
 ) -> Vec<OutboxEntry> {
-    let is_missing = |channel: &&ChannelId| {
-        routing.channels.contains_key(channel) && !has_entry(incident, **channel)
-    };
+    let is_missing =
+        |channel: &&ChannelId| routing.is_recipient(**channel) && !has_entry(incident, **channel);
     let missing = recipients.iter().filter(is_missing);
     let entries: Vec<OutboxEntry> = missing
         .filter_map(|channel| held_opening(incident, *channel, routing, now, ids))
@@ -107,7 +106,9 @@ fn has_entry(incident: &Incident, channel: ChannelId) -> bool {
 fn is_reachable(channel: ChannelId, failing: &BTreeSet<ChannelId>, routing: &Routing) -> bool {
     let works = |id: ChannelId| {
         let channel = routing.channels.get(&id);
-        channel.is_some_and(|it| it.disabled.is_none()) && !failing.contains(&id)
+        channel.is_some_and(|it| it.disabled.is_none())
+            && !routing.is_rotation(id)
+            && !failing.contains(&id)
     };
     works(channel) || routing.fallback(channel).is_some_and(works)
 }

@@ -24,7 +24,7 @@ use crate::notify::hold::Reason;
 use crate::notify::matching::{About, Case, SelectionRule, asks_for, picks, silenced};
 use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
-use crate::notify::silenced::{postpone, release, withdraw};
+use crate::notify::silenced::{NOW_A_ROTATION, postpone, release, withdraw};
 use crate::warning::{Warning, WarningAbout};
 
 /// Creates the outbox entries for a warning. `notify` is the monitor's own list, and `ids`
@@ -42,7 +42,7 @@ pub fn plan(
     if !is_end {
         channels.extend(selected_channels(warning, notify, routing));
     }
-    channels.retain(|channel| routing.channels.contains_key(channel));
+    channels.retain(|channel| routing.is_recipient(*channel));
     let body = Body::of_warning(warning, &routing.public_url);
     let json = body.to_json();
     let subject = RowSubject::Warning(warning.id);
@@ -121,6 +121,9 @@ pub fn fire(
     else {
         return withdraw(entry, "the stored warning cannot be read");
     };
+    if routing.is_rotation(entry.channel) {
+        return withdraw(entry, NOW_A_ROTATION);
+    }
     // The monitor may have been edited during the silence. The target stays the one that was checked.
     if let Some(part) = &mut body.data.monitor {
         part.name = monitor.name.to_string();

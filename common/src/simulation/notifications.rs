@@ -27,6 +27,7 @@ impl Recipients {
             channels: routing.channels.clone(),
             routes: routing.routes.clone(),
             report_only: routing.report_only.clone(),
+            on_call: routing.on_call.clone(),
             ..Routing::default()
         };
         let has_channel = |scope, severity| {

@@ -73,6 +73,7 @@ fn picked_by(by: By, routing: &Routing) -> v1::PickedBy {
         }),
         By::Notify => Picker::Notify(()),
         By::Default => Picker::DefaultRule(()),
+        By::Rotation(rotation) => Picker::Rotation(channel_name(rotation, routing)),
     };
     v1::PickedBy { picker: Some(rule) }
 }

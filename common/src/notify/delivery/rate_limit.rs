@@ -78,6 +78,6 @@ pub(super) fn connection_limit(kind: &ChannelKind) -> Option<usize> {
             let service = SERVICES.into_iter().find(|it| is_there(it.address))?;
             service.connection_limit
         }
-        ChannelKind::Email { .. } | ChannelKind::Inbox => None,
+        ChannelKind::Email { .. } | ChannelKind::Inbox | ChannelKind::Rotation(_) => None,
     }
 }

@@ -9,7 +9,7 @@ use crate::incident::{Incident, Resolution, ScheduledKind, Scope};
 use crate::notify::channel::event;
 use crate::notify::matching::{Case, SelectionRule, asks_for, picks};
 use crate::notify::routing::Routing;
-use crate::notify::steps;
+use crate::notify::{handoff, steps};
 
 /// The global incident of an ancestor, as far as it affects the dependents.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -28,6 +28,17 @@ impl Outage {
     /// Silences and acknowledgments have no effect. Otherwise they would release the alerts of all dependents.
     #[must_use]
     pub fn of(incident: &Incident, routing: &Routing, _now: Time) -> Option<Self> {
+        Self::with_notify(incident, &[], routing)
+    }
+
+    /// Like [`Self::of`], for an ancestor whose own channel list can contain rotations.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_notify(
+        incident: &Incident,
+        notify: &[ChannelId],
+        routing: &Routing,
+    ) -> Option<Self> {
         if incident.scope != Scope::Global {
             return None;
         }
@@ -47,7 +58,10 @@ impl Outage {
         let notified = incident.told.iter().filter(|it| it.opened);
         let mut channels: BTreeSet<_> = notified.map(|it| it.channel).collect();
         if recovered_at.is_none() {
-            channels.extend(upcoming(incident, routing));
+            channels.extend(upcoming(incident, notify, routing));
+        } else if !channels.is_empty() {
+            // A handoff does not end the grace period of the dependents.
+            channels.extend(on_duty(incident, notify, routing));
         }
         let undelivered = &incident.scheduled.dependencies.undelivered;
         channels.retain(|channel| !undelivered.contains(channel));
@@ -70,11 +84,16 @@ impl Outage {
     }
 }
 
-/// The channels whose opening notification is held, or has yet to be added for a new route.
+/// The channels whose opening notification is held, or has yet to be added for a new route or
+/// after a handoff.
 ///
 /// The owners of an ancestor and of its dependents run concurrently. Without these channels, the
 /// dependents could be notified first when a silence ends or a common ancestor recovers.
-fn upcoming(incident: &Incident, routing: &Routing) -> impl Iterator<Item = ChannelId> {
+fn upcoming(
+    incident: &Incident,
+    notify: &[ChannelId],
+    routing: &Routing,
+) -> impl Iterator<Item = ChannelId> {
     let entries = incident.scheduled.rows.iter();
     let held = entries.filter(|entry| entry.kind == ScheduledKind::Held);
     let routed = picks(&Case::of(incident), &[], routing).into_iter();
@@ -82,6 +101,7 @@ fn upcoming(incident: &Incident, routing: &Routing) -> impl Iterator<Item = Chan
         matches!(by, SelectionRule::Route(_)) && asks_for(by.events(), event::OPENED)
     });
     let mut channels: BTreeSet<ChannelId> = routed.map(|(channel, _)| channel).collect();
+    channels.extend(on_duty(incident, notify, routing));
     for entry in held {
         // ID 0 means that there is no outbox entry.
         if entry.id != 0 {
@@ -92,4 +112,19 @@ fn upcoming(incident: &Incident, routing: &Routing) -> impl Iterator<Item = Chan
     }
     channels.retain(|channel| !steps::is_notified(incident, *channel));
     channels.into_iter()
+}
+
+/// The channels on duty that the incident selects by any rule.
+fn on_duty(incident: &Incident, notify: &[ChannelId], routing: &Routing) -> Vec<ChannelId> {
+    if !routing.has_rotations() {
+        return Vec::new();
+    }
+    let mut picked = picks(&Case::of(incident), notify, routing);
+    picked.retain(|(to, by)| routing.is_on_duty(*to) && asks_for(by.events(), event::OPENED));
+    let escalated = handoff::escalated(incident, routing).into_keys();
+    picked
+        .into_iter()
+        .map(|(to, _)| to)
+        .chain(escalated)
+        .collect()
 }

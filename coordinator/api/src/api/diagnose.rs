@@ -48,6 +48,8 @@ pub async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseR
         directory.monitor_count()
     };
     findings.extend(alerting::alarms(&configuration));
+    let overrides = ctx.directory().overrides().clone();
+    findings.extend(alerting::rotations(&routing, &overrides, now));
     findings.extend(alerting::silences(&routing, &ctx.directory(), now));
     findings.extend(host::mail(surroundings).await);
     findings.extend(mailings::stalled(ctx));

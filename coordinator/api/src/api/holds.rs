@@ -97,7 +97,12 @@ fn expected_hold(
     incident: &Incident,
 ) -> Option<Hold> {
     let (routing, now) = (ctx.routing(), ctx.now());
-    let mut outage = Outage::of(incident, &routing, now)
+    let reference = ancestor.to_string();
+    let notify = match ctx.monitor(&reference) {
+        Ok(monitor) => monitor.spec.notify.clone(),
+        Err(_) => ctx.heartbeat(&reference).ok()?.spec.notify.clone(),
+    };
+    let mut outage = Outage::with_notify(incident, &notify, &routing)
         .filter(|it| it.is_ongoing() && !is_unrelated(incident, now, &routing, now))?;
     let dependent = Dependent {
         case: Case::outage(dependent.name, dependent.labels, dependent.severity),

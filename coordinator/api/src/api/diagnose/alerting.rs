@@ -4,10 +4,13 @@ use std::collections::BTreeMap;
 
 use url::{Host, Url};
 use vigilmon_common::fleet::coverage::abbreviated;
+use vigilmon_common::id::ChannelId;
 use vigilmon_common::name::Name;
+use vigilmon_common::notify::rotation_gaps;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{OutboxEntry, RowState};
 use vigilmon_common::plural::counted;
+use vigilmon_common::rotation::Overrides;
 use vigilmon_common::shell::shell_word;
 use vigilmon_common::silence;
 use vigilmon_common::time::Time;
@@ -162,6 +165,18 @@ pub(super) fn routes(directory: &Directory) -> Vec<Finding> {
             let remedy = "specify other monitors with `vigilmon route edit`, or remove the route";
             finding("routes", FindingLevel::Warn, text, remedy)
         });
+    found.take(FINDINGS_MAX).collect()
+}
+
+/// Upcoming shifts in which a rotation would notify nobody, or nobody new.
+pub(super) fn rotations(
+    routing: &Routing,
+    overrides: &BTreeMap<ChannelId, Overrides>,
+    now: Time,
+) -> Vec<Finding> {
+    let problems = rotation_gaps::problems(routing, overrides, now).into_iter();
+    let found =
+        problems.map(|(text, remedy)| finding("rotations", FindingLevel::Warn, text, remedy));
     found.take(FINDINGS_MAX).collect()
 }
 

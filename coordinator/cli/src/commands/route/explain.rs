@@ -102,6 +102,7 @@ fn picker(by: &v1::PickedBy) -> Option<String> {
         Picker::Step(step) => format!("route {}, step {}", step.route, step.number),
         Picker::Notify(()) => "the monitor's notify setting".to_owned(),
         Picker::DefaultRule(()) => "default: all channels (no routes or notify setting)".to_owned(),
+        Picker::Rotation(rotation) => format!("on call for {rotation}"),
     };
     Some(text)
 }
@@ -112,6 +113,7 @@ fn to_json(response: &v1::ExplainResponse) -> Value {
         Some(Picker::Step(step)) => json!({ "route": step.route, "step": step.number }),
         Some(Picker::Notify(())) => json!({ "notify": true }),
         Some(Picker::DefaultRule(())) => json!({ "default": true }),
+        Some(Picker::Rotation(rotation)) => json!({ "rotation": rotation }),
         None => Value::Null,
     };
     let notified = |notified: &v1::HeardBy| {

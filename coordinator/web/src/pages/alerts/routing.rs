@@ -227,6 +227,7 @@ fn recipient_row(recipient: &SelectedChannel, routing: &Routing) -> RecipientRow
         By::Step(id, number) => format!("route {}, escalation step {number}", route(id)),
         By::Notify => "listed under Notify channels".to_owned(),
         By::Default => "no routes exist, so default routing applies".to_owned(),
+        By::Rotation(id) => format!("on call for {}", channel(*id, routing)),
     });
     let mut reason = by.collect::<Vec<_>>().join(", ");
     if !recipient.events.is_empty() {

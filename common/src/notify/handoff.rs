@@ -1,0 +1,167 @@
+//! Hands open incidents over to the channels that come on duty.
+//!
+//! - The incoming member receives the opening once, even after an acknowledgment. This includes a
+//!   rotation in an escalation step, once that step has fired.
+//! - The outgoing member gets no more reminders, but receives updates and the resolution.
+//! - A returning member gets one reminder of an unacknowledged incident, even without `remind`.
+//!
+//! Everything compares the incident with who is on duty now, so a missed boundary loses nothing.
+//! [`reroute::reroute`] applies these rules to monitors and heartbeats, and [`system`] to the rest.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::monitor::MonitorSpec;
+use vigilmon_model::time::Time;
+
+use crate::incident::{Incident, IncidentStatus};
+use crate::notify::body::Body;
+use crate::notify::matching::{Case, StepPick, joined, steps as matching_steps};
+use crate::notify::routing::Routing;
+use crate::notify::row::OutboxEntry;
+use crate::notify::silenced::release;
+use crate::notify::system::held_opening;
+use crate::notify::{outage_escalation, reminders, reroute, steps};
+
+/// Returns the outbox entries that the channels on duty lack for an open system incident. Commit
+/// them with the incident, whose `scheduled.handoffs` can also change without any.
+///
+/// `recipients` and `monitors` are as in [`super::system::recipients`]. For an outage without a
+/// quorum, `routing` comes from [`outage_escalation::routing`].
+pub fn system(
+    incident: &mut Incident,
+    recipients: &[ChannelId],
+    monitors: Option<&[&MonitorSpec]>,
+    routing: &Routing,
+    now: Time,
+    ids: &mut dyn FnMut() -> u64,
+) -> Vec<OutboxEntry> {
+    let applies = incident.is_open() && routing.has_rotations();
+    let Some(seq) = incident.last_scoped().filter(|_| applies).map(|it| it.seq) else {
+        return Vec::new();
+    };
+    let reroutes = incident.scheduled.reroutes;
+    incident.scheduled.reroutes = reroutes.wrapping_add(1);
+    let mut selected: BTreeSet<ChannelId> = recipients.iter().copied().collect();
+    selected.extend(escalated(incident, routing).into_keys());
+    let mut entries = Vec::new();
+    for &channel in selected.iter().filter(|it| routing.is_on_duty(**it)) {
+        if steps::is_notified(incident, channel) || reroute::is_held(incident, channel) {
+            continue;
+        }
+        let Some(entry) = held_opening(incident, channel, routing, now, ids) else {
+            continue;
+        };
+        if incident.status == IncidentStatus::Open {
+            entries.push(entry);
+            continue;
+        }
+        // The acknowledgment would cancel a held entry, so this one is released immediately.
+        let is_silenced = monitors
+            .is_some_and(|all| outage_escalation::postponed(&entry, all, routing, now).is_some());
+        let body = Body::of_current_state(&entry.event, incident, &routing.public_url, now);
+        if let Some(body) = body.filter(|_| !is_silenced) {
+            steps::mark_notified(incident, channel, Vec::new());
+            let fallback = steps::fallback(incident, channel, routing, now);
+            entries.push(OutboxEntry {
+                fallback: fallback.filter(|to| !selected.contains(to)),
+                ..release(entry, &body, routing, now)
+            });
+        }
+    }
+    reroute::record(incident, &entries);
+    entries.extend(returns(incident, &selected, routing, now, ids));
+    if incident.status == IncidentStatus::Open {
+        let mut later = reroute::missing_steps(incident, seq, routing, now);
+        later.extend(reroute::missing_reminders(incident, routing, now));
+        later.retain(|entry| routing.is_on_duty(entry.channel));
+        for entry in &mut later {
+            entry.id = ids();
+        }
+        reroute::record(incident, &later);
+        entries.extend(later);
+    }
+    if entries.is_empty() {
+        incident.scheduled.reroutes = reroutes;
+    }
+    entries
+}
+
+/// Records the rotations that a step to this channel notifies. A later step can have the same
+/// member, but has not fired.
+pub(super) fn record_step(
+    incident: &mut Incident,
+    channel: ChannelId,
+    routing: &Routing,
+    now: Time,
+) {
+    if !routing.is_on_duty(channel) {
+        return;
+    }
+    let fired: Vec<ChannelId> = matching_steps(&Case::of(incident), routing)
+        .filter(|step| step.channel == channel)
+        .filter(|step| steps::due_at(incident, step, routing, now).is_some_and(|due| due <= now))
+        .flat_map(|step| rotations_of(&step, routing))
+        .collect();
+    incident.scheduled.handoffs.escalated.extend(fired);
+}
+
+/// The channels on duty in the rotations that a step has notified, with their event filters.
+pub(super) fn escalated(
+    incident: &Incident,
+    routing: &Routing,
+) -> BTreeMap<ChannelId, Vec<String>> {
+    let (fired, mut channels) = (&incident.scheduled.handoffs.escalated, BTreeMap::new());
+    if fired.is_empty() {
+        return channels;
+    }
+    for step in matching_steps(&Case::of(incident), routing) {
+        let has_fired = rotations_of(&step, routing)
+            .iter()
+            .any(|it| fired.contains(it));
+        if has_fired && !routing.is_own_failure(incident, step.channel) {
+            let events = &step.route.events;
+            channels
+                .entry(step.channel)
+                .and_modify(|known: &mut Vec<String>| *known = joined(known, events))
+                .or_insert_with(|| events.clone());
+        }
+    }
+    channels
+}
+
+/// The rotations through which a step selects its channel.
+pub(super) fn rotations_of(step: &StepPick<'_>, routing: &Routing) -> Vec<ChannelId> {
+    let listed = step.route.then.get(step.number.saturating_sub(1));
+    listed.map_or_else(Vec::new, |it| routing.rotations_with(&it.to, step.channel))
+}
+
+/// Records which notified channels have left or rejoined the `selected` ones, and returns a
+/// reminder that is due now for each one that is on duty again.
+pub(super) fn returns(
+    incident: &mut Incident,
+    selected: &BTreeSet<ChannelId>,
+    routing: &Routing,
+    now: Time,
+    ids: &mut dyn FnMut() -> u64,
+) -> Vec<OutboxEntry> {
+    if !selected.iter().any(|it| routing.is_on_duty(*it)) {
+        return Vec::new();
+    }
+    let notified = incident.told.iter().filter(|it| it.opened);
+    let notified: BTreeSet<ChannelId> = notified.map(|it| it.channel).collect();
+    let handoffs = &mut incident.scheduled.handoffs;
+    let mut back = std::mem::replace(&mut handoffs.relieved, &notified - selected);
+    handoffs.returning.retain(|it| selected.contains(it));
+    back.retain(|it| {
+        selected.contains(it) && routing.is_on_duty(*it) && !reroute::is_held(incident, *it)
+    });
+    let entries: Vec<OutboxEntry> = back
+        .into_iter()
+        .filter_map(|channel| reminders::on_return(channel, incident, routing, now, ids))
+        .collect();
+    let returning = &mut incident.scheduled.handoffs.returning;
+    returning.extend(entries.iter().map(|entry| entry.channel));
+    reroute::record(incident, &entries);
+    entries
+}
