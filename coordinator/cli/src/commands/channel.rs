@@ -85,7 +85,9 @@ pub(crate) struct AddArgs {
 
 /// The IDs of the flags that select a channel type.
 fn type_flags() -> impl Iterator<Item = String> {
-    let names = ChannelKind::choices().into_iter();
+    let names = ChannelKind::choices()
+        .into_iter()
+        .chain([vigilmon_common::rotation::TYPE]);
     names.map(|name| name.replace('_', "-"))
 }
 

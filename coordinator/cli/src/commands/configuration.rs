@@ -11,6 +11,7 @@ use vigilmon_common::plural::counted;
 use vigilmon_proto::limits::CONFIGURATION_MAX;
 use vigilmon_proto::v1;
 
+use super::channel::rotation;
 use super::unrouted;
 use crate::client::Client;
 use crate::configuration::{self, ParsedFiles, Problems};
@@ -305,6 +306,10 @@ async fn planned(
         let limit_mib = CONFIGURATION_MAX / 1024 / 1024;
         let hint = format!("keep it below {limit_mib} MiB, or apply it in several parts");
         return Err(Failure::new(exit::FAILED, message, hint));
+    }
+    let channels = &read.desired.channels;
+    if channels.iter().any(|it| rotation::of(it).is_some()) {
+        rotation::require_support(client).await?;
     }
     let request = v1::PlanRequest {
         project: client.project.clone(),
