@@ -20,10 +20,11 @@ use vigilmon_store::{AgentTokenRecord, Change, RegionRecord, Stores, memory};
 
 use crate::mutants::{Defect, Mutant};
 use crate::outbox;
+use crate::rotation::{self, Selector};
 use crate::simulation::{CoordinatorClock, Sim};
 use crate::store::WatchedState;
 use crate::world::{
-    BEGIN, ESCALATE_AFTER, HOOK, JOB_EVERY, JOB_GRACE, MAIL, PAGER, RECEIVERS, World, secs,
+    BEGIN, CHANNELS, ESCALATE_AFTER, HOOK, JOB_EVERY, JOB_GRACE, MAIL, PAGER, World, secs,
 };
 
 pub(crate) struct Coordinator {
@@ -149,6 +150,9 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
         };
         let mut spec = draft.check(&Default::default()).unwrap();
         spec.depends_on = world.parent_ids(world.node(id));
+        if world.selects_rotation_by(Selector::Notify) {
+            spec.notify = vec![rotation::ID];
+        }
         let token = PingToken {
             digest: [job as u8; 32],
             sealed: Vec::new(),
@@ -158,11 +162,18 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
             id, spec, token, BEGIN,
         ))));
     }
-    for (receiver, name) in RECEIVERS.into_iter().enumerate() {
+    let inboxes = world
+        .receivers()
+        .map(|it| (channel(it), CHANNELS[it], ChannelKind::Inbox));
+    let rotations = world.rotation.map(|plan| {
+        let kind = ChannelKind::Rotation(Box::new(plan.rotation()));
+        (rotation::ID, rotation::NAME, kind)
+    });
+    for (id, name, kind) in inboxes.chain(rotations) {
         changes.push(Change::PutChannel(Box::new(Channel {
-            id: channel(receiver),
+            id,
             name: Name::parse(name).unwrap(),
-            kind: ChannelKind::Inbox,
+            kind,
             fallback: None,
             time_zone: Default::default(),
             disabled: None,
@@ -171,7 +182,11 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
             project: Default::default(),
         })));
     }
-    let all = Route {
+    let recipient = |role| match world.is_member(role) {
+        true => rotation::ID,
+        false => channel(role),
+    };
+    let mut all = Route {
         id: RouteId::from_bytes([1; 16]),
         name: Name::parse("all").unwrap(),
         severity: Vec::new(),
@@ -179,7 +194,7 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
         monitors: Vec::new(),
         events: Vec::new(),
         scopes: vec![Scope::Global, Scope::Regional],
-        to: vec![channel(HOOK)],
+        to: vec![recipient(HOOK)],
         then: Vec::new(),
         remind: None,
         created_at: BEGIN,
@@ -198,11 +213,16 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
         to: vec![channel(MAIL)],
         then: vec![Step {
             after: ESCALATE_AFTER,
-            to: vec![channel(PAGER)],
+            to: vec![recipient(PAGER)],
         }],
         ..all.clone()
     };
-    changes.extend([all, on_call].map(Box::new).map(Change::PutRoute));
+    if world.selects_rotation_by(Selector::Notify) {
+        all.scopes = vec![Scope::Regional];
+    }
+    if !world.selects_rotation_by(Selector::Default) {
+        changes.extend([all, on_call].map(Box::new).map(Change::PutRoute));
+    }
     let stores = memory::stores(Epoch::from_bytes([1; 16]));
     stores.state.commit(changes).await.unwrap();
     stores

@@ -13,6 +13,7 @@ use crate::faults::{Fault, KillPoint, Kind};
 use crate::mutants::Defect;
 use crate::oracle::watch_deadlines;
 use crate::rng::Rng;
+use crate::rotation::{self, Selector};
 use crate::simulation::Sim;
 use crate::world::{JOB_EVERY, secs};
 use crate::{agent, maintenance};
@@ -67,9 +68,11 @@ pub(crate) async fn operate(sim: Arc<Sim>, fault: Fault) -> Option<()> {
     let engine = || Some(sim.coordinator()?.engine.clone());
     match fault.kind {
         Kind::ClockSet { seconds } => {
+            sim.record().update_duty(&sim);
             sim.clock_ahead.fetch_add(seconds * 1000, Ordering::Relaxed);
             sim.trace(format_args!("the clock is moved by {seconds} s"));
             sim.record().clock_set_at = Some(sim.now());
+            sim.record().update_duty(&sim);
             sim.record().clock_was_set_back |= seconds < 0;
             if seconds > 0 {
                 sim.record().clock_set_forward_at = Some(sim.now());
@@ -93,6 +96,9 @@ pub(crate) async fn operate(sim: Arc<Sim>, fault: Fault) -> Option<()> {
             let parents = parents.map(|&parent| sim.world.name(parent));
             let parents = parents.filter(|name| engine.watched(name).is_some() && rng.percent(70));
             draft.depends_on = Some(parents.collect());
+            if sim.world.selects_rotation_by(Selector::Notify) {
+                draft.notify = Some(vec![rotation::NAME.to_owned()]);
+            }
             engine
                 .update_monitor(operator(), &format!("m{monitor}"), None, |_| Ok(draft))
                 .await
@@ -122,6 +128,7 @@ pub(crate) async fn operate(sim: Arc<Sim>, fault: Fault) -> Option<()> {
         }
         Kind::AgentAdded { agent } => agent::supervise(sim.clone(), agent).await,
         Kind::Maintenance { .. } => maintenance::operate(&sim, fault).await?,
+        Kind::Override { .. } => rotation::operate(&sim, fault).await?,
         Kind::Acknowledge => {
             for incident in engine()?.incidents(true) {
                 engine()?

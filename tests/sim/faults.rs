@@ -112,6 +112,12 @@ pub(crate) enum Kind {
         down: Duration,
         up: Duration,
     },
+    /// An operator overrides the rotation, and removes the override at the end of the fault, unless that has no duration.
+    Override {
+        member: usize,
+        starts_in: Duration,
+        lasts: Duration,
+    },
 }
 
 /// A selection of agents, by number or by region.

@@ -13,6 +13,7 @@ mod oracle;
 mod outbox;
 mod recovery;
 mod rng;
+mod rotation;
 mod session;
 mod simulation;
 mod store;
@@ -89,6 +90,10 @@ const SITUATIONS: &[&str] = &[
     "flapping monitors",
     "global incidents",
     "graceful shutdowns",
+    "handoffs by a clock step",
+    "handoffs during an incident",
+    "handoffs during downtime",
+    "incidents handed over",
     "kills at the commit of an incident",
     "outages excluded from uptime",
     "outages suppressed by a window",
@@ -105,6 +110,8 @@ const SITUATIONS: &[&str] = &[
     "outages timed with dependencies",
     "outages without a quorum",
     "overdue monitors with a verdict",
+    "overrides",
+    "overrides removed",
     "quarantines",
     "receivers that an ancestor does not cover",
     "refuted incidents",
@@ -115,6 +122,7 @@ const SITUATIONS: &[&str] = &[
     "rollouts",
     "short outages ignored",
     "suspensions",
+    "system incidents handed over",
     "unobserved ends",
     "widenings",
     "windows ended early",

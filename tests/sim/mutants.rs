@@ -42,6 +42,7 @@ pub(crate) enum Defect {
     TenChecksPerHost,
     RejectsIgnored,
     BuiltInRegionsUnknown,
+    HandoffsMissed,
 }
 
 use Defect::*;
@@ -109,4 +110,5 @@ pub(crate) const MUTANTS: &[(&str, Mutant, &str, u64)] = &[
     ("recoveries always restart `down_after`", Number(|it| it.down_after_factor = 1000), "a crash loop opens", 405),
     ("a crash loop opens an incident early", Number(|it| it.down_after_factor = 1), "three times `down_after`", 405),
     ("each built-in region votes", Part(BuiltInRegionsUnknown), "built-in regions do not", 480),
+    ("a shift never ends", Part(HandoffsMissed), "reaches the incoming member", 1200),
 ];

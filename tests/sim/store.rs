@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::incident::Scope;
+use vigilmon_common::notify::channel::ChannelKind;
 use vigilmon_store::{
     Change, CommitNo, Entry, Health, Loaded, PendingRecord, State, StateStore, StoreError,
 };
@@ -91,6 +92,13 @@ impl StateStore for WatchedState {
         if self.sim.has(Defect::DependenciesNotStored) {
             for monitor in state.monitors.values_mut() {
                 monitor.spec.depends_on.clear();
+            }
+        }
+        for channel in state.channels.values_mut() {
+            if let ChannelKind::Rotation(rotation) = &mut channel.kind
+                && self.sim.has(Defect::HandoffsMissed)
+            {
+                rotation.shift *= 1000;
             }
         }
         if self.sim.has(Defect::WindowsNotStored) {

@@ -8,6 +8,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use vigilmon_common::id::MonitorId;
+use vigilmon_common::incident::Scope;
 use vigilmon_common::monitor::{HttpDraft, Known, Monitor, MonitorDraft, MonitorSpec};
 use vigilmon_common::name::Region;
 use vigilmon_common::time::Time;
@@ -15,12 +16,15 @@ use vigilmon_common::time::Time;
 use crate::faults::{self, Fault};
 use crate::graph::Graph;
 use crate::rng::Rng;
+use crate::rotation::{self, Plan, Selector};
 
 /// The correct wall clock time at the start.
 pub(crate) const BEGIN: Time = Time::from_secs(1_800_000_000);
 /// A webhook that receives everything, email with digests, and a pager for unacknowledged
 /// incidents.
 pub(crate) const RECEIVERS: [&str; 3] = ["hook", "mail", "pager"];
+/// The same, followed by the further members of a [`rotation`].
+pub(crate) const CHANNELS: [&str; 5] = ["hook", "mail", "pager", "second", "third"];
 pub(crate) const HOOK: usize = 0;
 pub(crate) const MAIL: usize = 1;
 pub(crate) const PAGER: usize = 2;
@@ -59,6 +63,7 @@ pub(crate) struct World {
     pub(crate) graph: Graph,
     /// The nodes that notify only the webhook.
     pub(crate) hook_only: BTreeSet<usize>,
+    pub(crate) rotation: Option<Plan>,
     pub(crate) owners: usize,
     pub(crate) flap_hold: Duration,
     /// The duration of the fault phase.
@@ -75,6 +80,11 @@ impl World {
 
     pub(crate) fn has_windows(seed: u64) -> bool {
         matches!(seed % 1000, 390..400 | 610..630 | 900..)
+    }
+
+    /// No regression seed or mutant of another feature is among these seeds.
+    fn has_rotation(seed: u64) -> bool {
+        seed % 2000 >= 1200 && matches!(seed % 9, 6 | 7) && !Self::has_suspension(seed)
     }
 
     pub(crate) fn has_down_after(seed: u64) -> bool {
@@ -165,6 +175,7 @@ impl World {
                 .collect(),
             graph: Graph::default(),
             hook_only: BTreeSet::new(),
+            rotation: None,
             owners: rng.pick(&[1, 1, 2]),
             flap_hold: secs(rng.pick(&[0, 90, 90, 180, 180, 1200])),
             fault_phase: secs(rng.pick(&[420, 600, 900, 1800])),
@@ -207,6 +218,9 @@ impl World {
                 world.agents.extend([region; REPLACEMENTS_MAX]);
             }
             world.spare_agents = first..world.agents.len();
+        }
+        if Self::has_rotation(seed) {
+            rotation::add(&mut world);
         }
         world
     }
@@ -252,7 +266,36 @@ impl World {
 
     /// Whether a route leads from a node to a receiver, immediately or by escalation.
     pub(crate) fn is_routed(&self, node: usize, receiver: usize) -> bool {
-        receiver == HOOK || !self.hook_only.contains(&node)
+        self.role(receiver) == HOOK || !self.hook_only.contains(&node)
+    }
+
+    pub(crate) fn receivers(&self) -> Range<usize> {
+        0..self.rotation.map_or(RECEIVERS.len(), |_| CHANNELS.len())
+    }
+
+    pub(crate) fn is_member(&self, receiver: usize) -> bool {
+        self.rotation
+            .is_some_and(|it| it.members.contains(&receiver))
+    }
+
+    /// The one of [`RECEIVERS`] whose routes apply to a receiver.
+    pub(crate) fn role(&self, receiver: usize) -> usize {
+        let rotation = self.rotation.filter(|_| self.is_member(receiver));
+        rotation.map_or(receiver, |it| it.role())
+    }
+
+    /// The receivers that take turns in a role.
+    pub(crate) fn in_role(&self, role: usize) -> impl Iterator<Item = usize> {
+        self.receivers().filter(move |&it| self.role(it) == role)
+    }
+
+    pub(crate) fn selects_rotation_by(&self, selector: Selector) -> bool {
+        self.rotation.is_some_and(|it| it.selector == selector)
+    }
+
+    /// Whether notifications of this scope select any channel. Default routing ignores regional incidents.
+    pub(crate) fn routes_scope(&self, scope: Scope) -> bool {
+        scope != Scope::Regional || !self.selects_rotation_by(Selector::Default)
     }
 
     /// Random settings for a monitor. Only `path` changes the check hash, and the failure and
@@ -376,6 +419,9 @@ impl fmt::Display for World {
         }
         for &node in &self.hook_only {
             writeln!(f, "  {} notifies only the hook", self.name(node))?;
+        }
+        if let Some(plan) = &self.rotation {
+            writeln!(f, "  rotation {plan:?}")?;
         }
         writeln!(f, "  faults during {:?}:", self.fault_phase)?;
         self.faults

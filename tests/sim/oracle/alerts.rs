@@ -14,7 +14,7 @@ use super::deadlines::{Deadline, Delay};
 use super::{LAG, Record};
 use crate::coordinator::receiver;
 use crate::simulation::Sim;
-use crate::world::{HOOK, RECEIVERS};
+use crate::world::{CHANNELS, HOOK};
 
 /// The notifications of one incident. The arrays have an entry for each receiver.
 #[derive(Default)]
@@ -24,9 +24,9 @@ pub(super) struct Alert {
     /// When it opened or last changed its scope.
     pub(super) scoped_at: Duration,
     /// When the opening entered the outbox.
-    pub(super) notified_at: [Option<Duration>; RECEIVERS.len()],
-    has_resolution: [bool; RECEIVERS.len()],
-    pub(super) deadlines: [Deadline; RECEIVERS.len()],
+    pub(super) notified_at: [Option<Duration>; CHANNELS.len()],
+    has_resolution: [bool; CHANNELS.len()],
+    pub(super) deadlines: [Deadline; CHANNELS.len()],
     graces: Vec<Grace>,
 }
 
@@ -42,7 +42,19 @@ struct Grace {
 }
 
 impl Record {
-    pub(crate) fn notified_at(&self, incident: IncidentId, receiver: usize) -> Option<Duration> {
+    /// When the first receiver in a role was notified.
+    pub(crate) fn notified_at(&self, incident: IncidentId, role: usize) -> Option<Duration> {
+        let receivers = (0..self.roles.len()).filter(|&it| self.roles[it] == role);
+        receivers
+            .filter_map(|it| self.receiver_notified_at(incident, it))
+            .min()
+    }
+
+    pub(super) fn receiver_notified_at(
+        &self,
+        incident: IncidentId,
+        receiver: usize,
+    ) -> Option<Duration> {
         self.alerts.get(&incident)?.notified_at[receiver]
     }
 
@@ -72,7 +84,7 @@ impl Record {
             let Some(id) = self.open_incident(node).map(|it| it.id) else {
                 continue;
             };
-            for receiver in 0..RECEIVERS.len() {
+            for receiver in sim.world.receivers() {
                 if self.must_hold(sim, ancestor, (node, self.alerts[&id].opened_at), receiver) {
                     let related_until = self.related_until(ancestor);
                     self.alerts.get_mut(&id).unwrap().graces.push(Grace {
@@ -104,7 +116,12 @@ impl Record {
             return;
         };
         let to = receiver(entry.channel);
-        let about = format!("{} to {}", sim.world.name(alert.node), RECEIVERS[to]);
+        let about = format!(
+            "{} to {}{}",
+            sim.world.name(alert.node),
+            CHANNELS[to],
+            self.describe_duty(sim, id)
+        );
         let is_opening = entry.event == "incident.opened";
         sim.require(
             is_opening == alert.notified_at[to].is_none(),
@@ -138,10 +155,21 @@ impl Record {
     }
 
     fn check_opening(&self, sim: &Sim, alert: &Alert, to: usize, about: &str) {
+        let role = sim.world.role(to);
+        let is_first = sim
+            .world
+            .in_role(role)
+            .all(|it| alert.notified_at[it].is_none());
         for ancestor in self.graph.ancestors(alert.node) {
             sim.require(
                 !self.must_hold(sim, ancestor, (alert.node, alert.opened_at), to),
                 "a receiver of an ancestor's outage is not notified of its dependents",
+                format_args!("{about}, during {}", sim.world.name(ancestor)),
+            );
+            let holds = |it| self.must_hold(sim, ancestor, (alert.node, alert.opened_at), it);
+            sim.require(
+                !(is_first && role == HOOK && sim.world.in_role(role).any(holds)),
+                "a handoff releases no dependent",
                 format_args!("{about}, during {}", sim.world.name(ancestor)),
             );
             if self.must_hold(sim, ancestor, (alert.node, alert.opened_at), HOOK) {

@@ -109,7 +109,7 @@ impl Record {
         };
         let has_propagated = |at: Duration| at + PROPAGATION <= sim.now();
         let relapses = state.outages.iter().filter(|&&at| at >= opened_at);
-        self.notified_at(incident, receiver)
+        self.receiver_notified_at(incident, receiver)
             .is_some_and(has_propagated)
             && state.outages.last().copied().is_some_and(has_propagated)
             && has_propagated(self.graph_changed_at)

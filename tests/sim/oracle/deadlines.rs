@@ -11,9 +11,10 @@ use vigilmon_common::monitor::MonitorSpec;
 
 use super::Record;
 use super::ancestors::{GRACE, WARM_UP};
+use super::duty::HANDOFF;
 use crate::outbox::SLEEP_MAX;
 use crate::simulation::Sim;
-use crate::world::{ESCALATE_AFTER, JOB_EVERY, JOB_GRACE, PAGER, RECEIVERS, World, secs};
+use crate::world::{CHANNELS, ESCALATE_AFTER, JOB_EVERY, JOB_GRACE, PAGER, World, secs};
 
 const POLL_INTERVAL: Duration = secs(1);
 /// One poll of this oracle, one periodic evaluation in the engine, and one postponement of two seconds.
@@ -36,6 +37,7 @@ pub(super) enum Delay {
     Ancestor,
     Window,
     Disruption,
+    Handoff,
 }
 
 impl Delay {
@@ -45,6 +47,7 @@ impl Delay {
             Self::Ancestor => "an outage that outlasts its ancestor's is notified in time",
             Self::Window => "an outage that outlasts its window is notified in time",
             Self::Disruption => "a restart, an edit or a clock change only delays a notification",
+            Self::Handoff => "an open incident reaches the incoming member in time",
         }
     }
 }
@@ -63,7 +66,7 @@ fn check_bounds(world: &World, node: usize) -> (Duration, Duration) {
     };
     match world.graph.ancestors(node).into_iter().map(bound).max() {
         Some(slowest) => (slowest.min(CONFIRMATION_MAX), bound(node)),
-        None if world.has_holds() => (Duration::ZERO, bound(node)),
+        None if world.has_holds() || world.rotation.is_some() => (Duration::ZERO, bound(node)),
         None => (Duration::ZERO, Duration::ZERO),
     }
 }
@@ -78,15 +81,23 @@ pub(crate) async fn watch_deadlines(sim: Arc<Sim>) {
 
 impl Record {
     pub(super) fn check_deadlines(&mut self, sim: &Sim) {
+        let world = &sim.world;
+        // Without holds, only a handoff separates an opening from its transition.
+        let receivers = world.receivers().filter(|&it| {
+            self.holder(sim, world.role(it)) == it && (world.has_holds() || world.is_member(it))
+        });
+        let receivers: Vec<usize> = receivers.collect();
         for node in 0..self.nodes.len() {
-            for receiver in (0..RECEIVERS.len()).filter(|&it| sim.world.is_routed(node, it)) {
+            for &receiver in receivers.iter().filter(|&&it| world.is_routed(node, it)) {
                 let Some(incident) = self.open_incident(node) else {
                     break;
                 };
                 let id = incident.id;
                 // Escalation counts from stored timestamps, which a clock change invalidates.
-                if self.notified_at(id, receiver).is_some()
-                    || (receiver == PAGER && self.clock_set_at.is_some())
+                if self.receiver_notified_at(id, receiver).is_some()
+                    || (world.role(receiver) == PAGER
+                        && self.clock_set_at.is_some()
+                        && !self.inherits(sim, incident, receiver))
                 {
                     continue;
                 }
@@ -95,18 +106,19 @@ impl Record {
                 if latest.at > deadline.at {
                     *deadline = latest;
                 }
-                sim.require(
-                    sim.now() <= deadline.at,
-                    deadline.cause.invariant(),
-                    format_args!("{} to {}", sim.world.name(node), RECEIVERS[receiver]),
-                );
+                let Deadline { at, cause } = *deadline;
+                if sim.now() > at {
+                    let (name, duty) = (world.name(node), self.describe_duty(sim, id));
+                    let about = format!("{name} to {}{duty}", CHANNELS[receiver]);
+                    sim.require(false, cause.invariant(), about);
+                }
             }
         }
     }
 
     /// The latest deadline that the current state justifies.
     fn deadline(&self, sim: &Sim, node: usize, incident: &Incident, receiver: usize) -> Deadline {
-        use Delay::{Ancestor, Confirmation, Disruption, Window};
+        use Delay::{Ancestor, Confirmation, Disruption, Handoff, Window};
         let now = sim.now();
         let (confirmation, recheck) = check_bounds(&sim.world, node);
         let checks = confirmation.max(recheck);
@@ -118,7 +130,10 @@ impl Record {
             && self.votes(sim, node).may_refute();
         let is_suspended = is_refuted
             || incident.up_since().is_some()
-            || incident.status == IncidentStatus::Acknowledged;
+            || !sim.world.routes_scope(incident.scope)
+            || (incident.status == IncidentStatus::Acknowledged
+                && !self.inherits(sim, incident, receiver));
+        let on_duty_since = sim.world.is_member(receiver).then_some(self.duty.since);
         let mut ancestors = self.graph.ancestors(node).into_iter();
         let is_held = ancestors.any(|it| self.may_hold(sim, it, receiver, grace));
         let is_silenced = self.is_silenced(node, receiver, sim.wall());
@@ -137,9 +152,10 @@ impl Record {
             (edited_at, WARM_UP, Disruption),
             (Some(self.graph_changed_at), confirmation, Disruption),
             (self.clock_set_at, SLEEP_MAX, Disruption),
+            (on_duty_since, HANDOFF + checks, Handoff),
         ];
         let mut slack = SLACK;
-        if receiver == PAGER {
+        if sim.world.role(receiver) == PAGER {
             slack += ESCALATE_AFTER;
         }
         if self.clock_was_set_back {

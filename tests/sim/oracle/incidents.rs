@@ -14,7 +14,7 @@ use vigilmon_common::uptime::outages;
 use vigilmon_store::Change;
 
 use super::{LAG, Record, required};
-use crate::coordinator::channel;
+use crate::coordinator::receiver;
 use crate::faults::Kind;
 use crate::simulation::Sim;
 use crate::world::{HOOK, secs};
@@ -38,12 +38,8 @@ impl Record {
         self.uptime_changed_at = sim.now();
         for transition in new_transitions {
             self.messages.transition(incident.id, transition.kind);
-            let key = (
-                &RowSubject::Incident(incident.id),
-                transition.seq,
-                channel(HOOK),
-            );
-            let has_entry = commit.iter().any(|change| matches!(change, Change::PutRow(entry) if (&entry.subject, entry.seq, entry.channel) == key));
+            let key = (&RowSubject::Incident(incident.id), transition.seq, HOOK);
+            let has_entry = commit.iter().any(|change| matches!(change, Change::PutRow(entry) if (&entry.subject, entry.seq, sim.world.role(receiver(entry.channel))) == key));
             if transition.kind == Opened && self.is_silenced_outage(sim, incident) {
                 self.silenced_outages.insert(incident.id);
             }
@@ -57,10 +53,17 @@ impl Record {
                 && incident.scope != Scope::System
                 && !transition.kind.sets_scope()
                 && self.notified_at(incident.id, HOOK).is_none();
+            let is_unrouted = !sim.world.routes_scope(transition.scope)
+                && self.notified_at(incident.id, HOOK).is_none();
             sim.require(
-                has_entry || needs_no_notification || is_held,
+                has_entry || needs_no_notification || is_held || is_unrouted,
                 "a transition and its notifications are committed atomically",
-                incident.id,
+                format_args!(
+                    "{} of {}{}",
+                    transition.kind,
+                    incident.id,
+                    self.describe_duty(sim, incident.id)
+                ),
             );
         }
         match &incident.subject {
@@ -104,9 +107,14 @@ impl Record {
 
     fn is_silenced_outage(&self, sim: &Sim, incident: &Incident) -> bool {
         monitors_of(incident).is_some_and(|names| {
-            (0..self.monitors.len())
-                .filter(|&node| names.contains(&sim.world.name(node)))
-                .all(|node| self.is_silenced(node, HOOK, incident.decided_at))
+            let is_silenced = |to: usize| {
+                (0..self.monitors.len())
+                    .filter(|&node| names.contains(&sim.world.name(node)))
+                    .all(|node| self.is_silenced(node, to, incident.decided_at))
+            };
+            sim.world
+                .in_role(HOOK)
+                .any(|it| self.may_be_on_duty(sim, it) && is_silenced(it))
         })
     }
 

@@ -12,7 +12,7 @@ use crate::coordinator::receiver;
 use crate::faults::Receiver;
 use crate::outbox::RETRY_AFTER;
 use crate::simulation::Sim;
-use crate::world::{HOOK, MAIL, RECEIVERS, secs};
+use crate::world::{CHANNELS, HOOK, MAIL, secs};
 
 #[derive(Default)]
 pub(crate) struct Messages {
@@ -65,10 +65,11 @@ impl Messages {
         );
     }
 
-    pub(super) fn is_hook_notified(&self, incident: IncidentId) -> bool {
+    pub(super) fn is_hook_notified(&self, incident: IncidentId, roles: &[usize]) -> bool {
         let mut waiting = self.stored.values().filter(|it| it.received_at.is_none());
         !waiting.any(|it| {
-            receiver(it.row.channel) == HOOK && it.row.subject == RowSubject::Incident(incident)
+            roles[receiver(it.row.channel)] == HOOK
+                && it.row.subject == RowSubject::Incident(incident)
         })
     }
 
@@ -95,8 +96,13 @@ impl Messages {
         );
         if let (Purpose::Step, RowSubject::Incident(incident)) = (entry.purpose, &entry.subject) {
             sim.count("escalations");
+            // A handoff passes on a step that has already notified another member.
+            let is_to_member = |row: &OutboxEntry| sim.world.is_member(receiver(row.channel));
+            let mut earlier = self.stored.values().map(|it| &it.row);
+            let is_handoff = is_to_member(entry)
+                && earlier.any(|it| it.subject == entry.subject && is_to_member(it));
             sim.require(
-                !self.acknowledged.contains(incident),
+                is_handoff || !self.acknowledged.contains(incident),
                 "nothing escalates after an acknowledgement",
                 incident,
             );
@@ -134,14 +140,14 @@ impl Messages {
             .limited_at
             .get(&to)
             .is_some_and(|&at| at + secs(1) < now && now < at + RETRY_AFTER);
-        sim.require(!is_early, "Retry-After is respected", RECEIVERS[to]);
+        sim.require(!is_early, "Retry-After is respected", CHANNELS[to]);
         if fault == Some(Receiver::LimitsRate) {
             self.limited_at.insert(to, now);
         }
         for entry in entries {
             sim.trace(format_args!(
                 "{} is sent {} {} {fault:?}",
-                RECEIVERS[to], entry.event, entry.key
+                CHANNELS[to], entry.event, entry.key
             ));
             if matches!(fault, None | Some(Receiver::AcceptsThenResets)) {
                 self.received(sim, entry, fault.is_some());

@@ -8,6 +8,7 @@ mod agents;
 mod alerts;
 mod ancestors;
 mod deadlines;
+mod duty;
 mod incidents;
 mod maintenance;
 mod messages;
@@ -60,6 +61,9 @@ pub(crate) struct Record {
     /// Outages without a quorum that opened while the webhook was silenced for their monitors.
     silenced_outages: BTreeSet<IncidentId>,
     backstop: silence::Backstop,
+    duty: duty::Duty,
+    /// The role of each receiver. See [`World::role`].
+    roles: Vec<usize>,
     nodes: Vec<ancestors::Node>,
     /// The committed dependencies.
     pub(crate) graph: Graph,
@@ -151,6 +155,7 @@ impl Record {
             regions: vec![RegionRecord::default(); world.regions.len()],
             jobs: vec![JobRecord::default(); world.jobs.len()],
             nodes: vec![ancestors::Node::default(); world.nodes()],
+            roles: world.receivers().map(|it| world.role(it)).collect(),
             graph: world.graph.clone(),
             backstop: silence::Backstop::new(world),
             ..Self::default()
@@ -161,7 +166,8 @@ impl Record {
     pub(crate) fn is_hook_notified(&self, monitor: usize) -> bool {
         let open = self.monitors[monitor].open.as_ref();
         open.is_some_and(|open| {
-            self.notified_at(open.id, HOOK).is_some() && self.messages.is_hook_notified(open.id)
+            self.notified_at(open.id, HOOK).is_some()
+                && self.messages.is_hook_notified(open.id, &self.roles)
         })
     }
 
@@ -184,6 +190,7 @@ impl Record {
     }
 
     pub(crate) fn committed(&mut self, sim: &Sim, changes: &[Change]) {
+        self.update_duty(sim);
         // One commit may end an incident and open the next.
         let mut in_order: Vec<&Change> = changes.iter().collect();
         in_order.sort_by_key(|change| match change {
@@ -194,7 +201,7 @@ impl Record {
             )),
             _ => None,
         });
-        let mut queued = Vec::new();
+        let mut rows = Vec::new();
         for change in in_order {
             match change {
                 Change::PutMonitor(saved) => {
@@ -238,19 +245,25 @@ impl Record {
                     self.agents[number].revoked_at.get_or_insert(sim.now());
                 }
                 Change::PutIncident(incident) => self.incident_committed(sim, incident, changes),
-                Change::PutRow(row) => queued.extend(self.messages.stored(sim, row).then_some(row)),
+                Change::PutOverrides(_, saved) => self.overrides_saved(sim, &saved.list),
+                Change::RemoveOverrides(_) => self.overrides_saved(sim, &[]),
+                Change::PutRow(row) => rows.push((row, self.messages.stored(sim, row))),
                 _ => {}
             }
         }
         self.update_ancestors(sim);
-        for row in queued {
-            self.queued(sim, row);
-            self.record_notification(sim, row);
+        for (row, is_queued) in rows {
+            self.member_entry_stored(sim, row, is_queued);
+            if is_queued {
+                self.queued(sim, row);
+                self.record_notification(sim, row);
+            }
         }
         for change in changes {
             if let Change::PutIncident(incident) = change
                 && !incident.is_open()
             {
+                self.check_members_resolved(sim, incident.id);
                 self.check_resolution(sim, incident.id);
             }
         }
@@ -258,8 +271,10 @@ impl Record {
     }
 
     fn check_timeliness(&mut self, sim: &Sim) {
+        self.update_duty(sim);
         self.check_silence(sim);
-        if sim.world.has_holds() {
+        self.check_system_handoffs(sim);
+        if sim.world.has_holds() || sim.world.rotation.is_some() {
             self.check_deadlines(sim);
         }
     }

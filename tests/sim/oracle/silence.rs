@@ -276,7 +276,9 @@ impl Record {
         };
         let (world, incident) = (&sim.world, &self.incidents[&id]);
         match &incident.subject {
-            Subject::Monitor(facts) if !facts.is_heartbeat() && receiver(entry.channel) == HOOK => {
+            Subject::Monitor(facts)
+                if !facts.is_heartbeat() && world.role(receiver(entry.channel)) == HOOK =>
+            {
                 let mut transitions = incident.transitions.iter();
                 if transitions.any(|it| it.seq == entry.seq && it.by.is_none()) {
                     let is_failure = incident.scope == Scope::Global
@@ -316,11 +318,18 @@ impl Record {
         let is_held = || {
             let mut ancestors = self.graph.ancestors(monitor).into_iter();
             self.notified_at(open.id, HOOK).is_none()
-                || ancestors.any(|it| self.may_hold(sim, it, HOOK, GRACE))
+                || ancestors.any(|it| self.may_hold(sim, it, self.holder(sim, HOOK), GRACE))
         };
         open.status == IncidentStatus::Acknowledged
             || (open.up_since().is_none()
                 && (self.backstop.waits[monitor].alert == Some(open.id) || is_held()))
+    }
+
+    /// Whether an active monitor has gone without a passed check for its detection time.
+    pub(super) fn is_past_limit(&self, sim: &Sim, monitor: usize) -> bool {
+        let wait = &self.backstop.waits[monitor];
+        self.monitors[monitor].is_active
+            && sim.now() >= wait.passed_at.max(wait.restarted_at) + wait.limit
     }
 
     /// Whether a notified outage without a quorum lists the monitor.
@@ -381,7 +390,7 @@ impl Record {
             let is_reported = self.has_alerted(sim, monitor)
                 || self.is_in_outage_report(monitor)
                 || self.is_in_unjudged_report(monitor);
-            let is_silenced = self.is_silenced(monitor, HOOK, sim.wall());
+            let is_silenced = self.is_silenced(monitor, self.holder(sim, HOOK), sim.wall());
             let next_group = self.backstop.next_group();
             let wait = &mut self.backstop.waits[monitor];
             if is_silenced {
