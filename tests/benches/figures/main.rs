@@ -24,6 +24,7 @@ mod postgres;
 mod projects;
 mod rest;
 mod results;
+mod rotations;
 mod scale;
 mod sign_in;
 mod simulate;
@@ -61,6 +62,7 @@ const DEFAULT: &[Benchmark] = &[
     ("status", status_page::print),
     ("storms", storms::print),
     ("dependencies", dependencies::print),
+    ("rotations", rotations::print),
     ("simulate", simulate::print),
     ("rest", rest::print),
     ("postgres", postgres::print),
