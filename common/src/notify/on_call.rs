@@ -10,7 +10,6 @@ use std::iter;
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::time::Time;
 
-use crate::notify::channel::ChannelKind;
 use crate::notify::routing::Routing;
 use crate::rotation::{Calendar, Overrides, Rotation};
 
@@ -41,20 +40,13 @@ impl Routing {
         overrides: &BTreeMap<ChannelId, Overrides>,
         now: Time,
     ) -> Option<Time> {
-        let no_overrides = BTreeMap::new();
         let calendar = Calendar::new(&self.channels, overrides);
-        let regular = Calendar::new(&self.channels, &no_overrides);
         let (mut on_call, mut next) = (OnCall::default(), None::<Time>);
         for (id, _) in self.rotations() {
-            let duty = calendar.on_duty(id, now);
+            let duty = calendar.recipients(id, now);
             next = next.into_iter().chain(duty.next).min();
             let mut channels = duty.channels;
             channels.retain(|it| self.is_recipient(*it));
-            if !self.has_enabled(&channels) {
-                let regular = regular.on_duty(id, now);
-                next = next.into_iter().chain(regular.next).min();
-                channels.extend(self.substitute(id, &regular.channels));
-            }
             on_call.on_duty.extend(&channels);
             on_call.off_duty.extend(self.members(id));
             on_call.by_rotation.insert(id, distinct(channels));
@@ -112,8 +104,8 @@ impl Routing {
     }
 
     pub(super) fn rotations(&self) -> impl Iterator<Item = (ChannelId, &Rotation)> {
-        let ids = self.channels.keys();
-        ids.filter_map(|id| Some((*id, self.rotation(*id)?)))
+        let all = self.channels.values();
+        all.filter_map(|it| Some((it.id, it.kind.rotation()?)))
     }
 
     pub(super) fn is_rotation(&self, channel: ChannelId) -> bool {
@@ -124,7 +116,7 @@ impl Routing {
     /// rotation.
     pub(super) fn is_recipient(&self, channel: ChannelId) -> bool {
         let channel = self.channels.get(&channel);
-        channel.is_some_and(|it| !matches!(it.kind, ChannelKind::Rotation(_)))
+        channel.is_some_and(|it| !it.kind.is_rotation())
     }
 
     /// Every ordinary channel that a rotation's schedule can put on duty.
@@ -147,46 +139,12 @@ impl Routing {
     }
 
     fn rotation(&self, channel: ChannelId) -> Option<&Rotation> {
-        match &self.channels.get(&channel)?.kind {
-            ChannelKind::Rotation(rotation) => Some(&**rotation),
-            ChannelKind::Webhook { .. }
-            | ChannelKind::Post { .. }
-            | ChannelKind::Email { .. }
-            | ChannelKind::Inbox => None,
-        }
+        self.channels.get(&channel)?.kind.rotation()
     }
 
     /// A rotation, followed by those that it reaches through `otherwise`.
     fn chain(&self, rotation: ChannelId) -> impl Iterator<Item = &Rotation> {
         iter::successors(self.rotation(rotation), |it| self.rotation(it.otherwise?)).take(CHAIN_MAX)
-    }
-
-    fn has_enabled(&self, channels: &[ChannelId]) -> bool {
-        let mut channels = channels.iter().filter_map(|id| self.channels.get(id));
-        channels.any(|it| it.disabled.is_none())
-    }
-
-    /// The first member with an enabled channel, starting with the one who is `scheduled`.
-    fn substitute(&self, rotation: ChannelId, scheduled: &[ChannelId]) -> Vec<ChannelId> {
-        let mut candidates: Vec<&[ChannelId]> = vec![scheduled];
-        let mut others: Vec<&[ChannelId]> = Vec::new();
-        let is_scheduled = |member: &Vec<ChannelId>| {
-            member.len() == scheduled.len() && member.iter().all(|it| scheduled.contains(it))
-        };
-        for link in self.chain(rotation) {
-            let members = link.members.iter().map(Vec::as_slice);
-            match link.members.iter().position(is_scheduled) {
-                Some(at) => candidates.extend(members.cycle().skip(at).take(link.members.len())),
-                None => others.extend(members),
-            }
-            others.push(link.otherwise.as_slice());
-        }
-        let ordinary = |member: &[ChannelId]| -> Vec<ChannelId> {
-            let channels = member.iter().copied();
-            channels.filter(|it| self.is_recipient(*it)).collect()
-        };
-        let mut all = candidates.into_iter().chain(others).map(ordinary);
-        all.find(|it| self.has_enabled(it)).unwrap_or_default()
     }
 }
 

@@ -8,7 +8,7 @@ use vigilmon_model::outcome::ReasonCode;
 
 use crate::incident::{Incident, Subject};
 use crate::notify::body::Body;
-use crate::notify::channel::{Channel, ChannelKind, Route};
+use crate::notify::channel::{Channel, Route};
 use crate::notify::on_call::OnCall;
 use crate::silence::Silence;
 
@@ -71,7 +71,7 @@ impl Routing {
     }
 
     fn receives_any_alert(&self, channel: &Channel) -> bool {
-        !matches!(channel.kind, ChannelKind::Rotation(_)) && !self.report_only.contains(&channel.id)
+        !channel.kind.is_rotation() && !self.report_only.contains(&channel.id)
     }
 
     fn is_in_route(&self, channel: ChannelId) -> bool {

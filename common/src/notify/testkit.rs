@@ -19,6 +19,7 @@ use crate::notify::channel::{Channel, ChannelKind, Route, Step};
 use crate::notify::message::{Fact, Marker, Message};
 use crate::notify::routing::Routing;
 use crate::notify::service::Service;
+use crate::rotation::{Override, Overrides, Rotation, parse_time};
 
 pub(super) const START: Time = Time::from_millis(1_772_359_323_004);
 
@@ -90,6 +91,36 @@ pub(super) fn routing(channels: &[u8], routes: Vec<Route>) -> Routing {
         epoch: vigilmon_model::id::Epoch::default(),
         ..Routing::default()
     }
+}
+
+/// Adds a rotation with hourly shifts. The first member's turn begins at [`START`].
+pub(super) fn add_rotation(routing: &mut Routing, n: u8, members: &[u8]) {
+    let rotation = Rotation {
+        members: members.iter().map(|it| vec![channel_id(*it)]).collect(),
+        start: Some(parse_time("2026-03-01 10:02:03").unwrap()),
+        shift: Duration::from_hours(1),
+        hours: Vec::new(),
+        otherwise: None,
+    };
+    let kind = ChannelKind::Rotation(Box::new(rotation));
+    routing
+        .channels
+        .insert(channel_id(n), Channel { kind, ..channel(n) });
+    routing.set_on_call(&BTreeMap::new(), START);
+}
+
+/// The overrides of one rotation, each a channel, its first minute and its length in minutes.
+pub(super) fn overrides(n: u8, list: &[(u8, u32, u32)]) -> BTreeMap<ChannelId, Overrides> {
+    let at = |minute: u32| START + Duration::from_mins(minute.into());
+    let one = |(id, &(to, from, span)): (u64, &(u8, u32, u32))| Override {
+        id,
+        to: vec![channel_id(to)],
+        from: at(from),
+        until: at(from + span),
+    };
+    let list: Vec<Override> = (1..).zip(list).map(one).collect();
+    let issued = list.last().map_or(0, |it| it.id);
+    BTreeMap::from([(channel_id(n), Overrides { issued, list })])
 }
 
 pub(super) fn evidence(vote_states: &[(&str, VoteState)]) -> Evidence {

@@ -1,6 +1,6 @@
 //! Configuration changes during an open incident, and the notifications that follow.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use vigilmon_model::monitor::Severity;
@@ -11,9 +11,14 @@ use crate::incident::TransitionKind::{self, Acknowledged, Opened, Resolved};
 use crate::notify::channel::Route;
 use crate::notify::row::RowState;
 use crate::notify::silenced::decide;
-use crate::notify::testkit::{START, channel_id, incident, route, routing, step, then};
+use crate::notify::testkit::{
+    START, add_rotation, channel_id, incident, overrides, route, routing, step, then,
+};
+use crate::rotation::Overrides;
 use crate::silence::Silence;
 use crate::silence::tests::silence_from_flags;
+
+mod handoffs;
 
 const MINUTE: Duration = Duration::from_mins(1);
 
@@ -100,6 +105,21 @@ impl Outage {
             let (now, ids) = (entry.next_at, &mut counter(&mut self.last_id));
             let entries = decide(entry, &mut self.incident, &[], &self.routing, now, ids);
             self.entries.extend(entries);
+        }
+    }
+
+    /// Like [`Self::until`], but applies each change of duty.
+    fn follow(&mut self, overrides: &BTreeMap<ChannelId, Overrides>, minute: u32) {
+        let first = u32::try_from(self.now.since(START).as_secs() / 60).unwrap() + 1;
+        for minute in first..=minute {
+            self.until(minute);
+            let before = self.routing.on_call.clone();
+            self.routing.set_on_call(overrides, self.now);
+            if before != self.routing.on_call {
+                self.reroute();
+                assert_eq!(self.reroute(), 0);
+                self.until(minute);
+            }
         }
     }
 
@@ -308,11 +328,18 @@ proptest! {
             (1..4_u8, 1..4_u8, 1..900_u64, prop::option::of(1..9_u32), prop::option::of(1..9_u32)),
             1..8,
         ),
+        covers in prop::option::of(prop::collection::vec((1..4_u8, 0..24_u32, 1..9_u32), 0..4)),
     ) {
         let mut outage = Outage::open(vec![route(1, &[1])]);
+        let has_rotation = covers.is_some();
+        let covers = overrides(9, &covers.unwrap_or_default());
+        if has_rotation {
+            add_rotation(&mut outage.routing, 9, &[1, 2]);
+            outage.save(route(2, &[9]));
+        }
         let mut matching = [1, 1];
         for (minute, (to, next, after, remind, silence)) in (1..).zip(edits) {
-            outage.until(minute * 3);
+            outage.follow(&covers, minute * 3);
             if let Some(minutes) = silence {
                 outage.silence(minutes).channels.extend((minutes % 2 == 0).then(|| channel_id(to)));
             }
@@ -321,14 +348,16 @@ proptest! {
             prop_assert_eq!(outage.reroute(), 0);
             matching = [to, next];
         }
+        outage.follow(&covers, 100);
         outage.until(120);
         outage.transition(Resolved);
+        prop_assert!(outage.entries.iter().all(|entry| entry.channel != channel_id(9)));
         let keys: BTreeSet<_> = outage.entries.iter().map(|entry| &entry.key).collect();
         prop_assert_eq!(keys.len(), outage.entries.len());
         for channel in 1..4 {
             let mut events: Vec<_> = outage.sent(channel).iter().map(|(event, _)| *event).collect();
             events.retain(|event| *event != "reminder");
-            if matching.contains(&channel) || !events.is_empty() {
+            if matching.contains(&channel) || (has_rotation && channel == 2) || !events.is_empty() {
                 prop_assert_eq!(events, ["opened", "resolved"]);
             }
         }

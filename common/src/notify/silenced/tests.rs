@@ -15,7 +15,8 @@ use crate::notify::channel::Route;
 use crate::notify::delivery::{Delivery, Input, Limits};
 use crate::notify::message::Message;
 use crate::notify::testkit::{
-    START, channel_id, incident, route, routing, step, system_incident, then,
+    START, add_rotation, channel_id, incident, overrides, route, routing, step, system_incident,
+    then,
 };
 use crate::silence::Silence;
 use crate::silence::tests::silence_from_flags;
@@ -299,8 +300,15 @@ proptest! {
         silences in prop::collection::vec((0..10_u32, 1..6_u32, prop::option::of(1..3_u8)), 0..4),
         between in prop::collection::vec(prop::sample::select(vec![Commented, Narrowed, Widened, Acknowledged]), 0..9),
         ends in any::<bool>(),
+        through_rotations in any::<bool>(),
     ) {
-        let mut outage = Outage::new(reminding(2, then(route(1, &[1]), &[(120, &[2])])));
+        let (first, second) = if through_rotations { (8, 9) } else { (1, 2) };
+        let mut outage = Outage::new(reminding(2, then(route(1, &[first]), &[(120, &[second])])));
+        if through_rotations {
+            add_rotation(&mut outage.routing, 8, &[1, 2]);
+            add_rotation(&mut outage.routing, 9, &[1]);
+            outage.routing.set_on_call(&overrides(9, &[(2, 0, 99)]), START);
+        }
         for (from, span, channel) in &silences {
             outage.silence(*from, from + span).channels.extend(channel.map(channel_id));
         }

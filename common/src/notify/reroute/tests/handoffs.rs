@@ -1,0 +1,242 @@
+//! Rotations 8 and 9 have hourly shifts. Channels 1 to 3 are their members.
+
+use vigilmon_model::outcome::ReasonCode;
+
+use super::*;
+use crate::notify::dependencies::{self, Ancestor, Observed};
+use crate::notify::explain::{By, explain_incident};
+use crate::notify::testkit::{channel, system_incident};
+use crate::notify::{rotation_gaps, system};
+
+const NONE: &BTreeMap<ChannelId, Overrides> = &BTreeMap::new();
+
+/// An incident without a transition, in a project where rotation 9 has members 1 and 2.
+fn rotating(routes: Vec<Route>) -> Outage {
+    let mut outage = Outage::new(routes);
+    add_rotation(&mut outage.routing, 9, &[1, 2]);
+    outage
+}
+
+fn disable(outage: &mut Outage, n: u8) {
+    let channel = outage.routing.channels.get_mut(&channel_id(n)).unwrap();
+    channel.disabled = Some("HTTP 410".to_owned());
+    outage.routing.set_on_call(NONE, outage.now);
+}
+
+#[test]
+fn a_handoff_notifies_the_incoming_member_once_and_both_receive_the_resolution() {
+    for routes in [vec![route(1, &[9])], Vec::new()] {
+        for is_acknowledged in [false, true] {
+            let mut outage = rotating(routes.clone());
+            outage.transition(Opened);
+            if is_acknowledged {
+                outage.transition(Acknowledged);
+            }
+            outage.follow(NONE, 90);
+            outage.transition(Resolved);
+            assert_eq!(outage.sent(2), [("opened", 60), ("resolved", 90)]);
+            assert_eq!(outage.sent(1).last(), Some(&("resolved", 90)));
+            assert_eq!(outage.sent(9), []);
+        }
+    }
+}
+
+#[test]
+fn a_boundary_during_downtime_is_applied_at_the_start() {
+    let mut outage = rotating(vec![route(1, &[9])]);
+    outage.transition(Opened);
+    outage.until(75);
+    outage.routing.set_on_call(NONE, outage.now);
+    assert_eq!([outage.reroute(), outage.reroute()], [1, 0]);
+    assert_eq!(outage.sent(2), [("opened", 75)]);
+}
+
+#[test]
+fn reminders_follow_the_member_on_duty() {
+    let mut outage = rotating(vec![reminding(25, route(1, &[9]))]);
+    outage.transition(Opened);
+    outage.follow(NONE, 175);
+    let returned = [
+        ("opened", 0),
+        ("reminder", 25),
+        ("reminder", 120),
+        ("reminder", 170),
+    ];
+    assert_eq!(outage.sent(1), returned);
+    assert_eq!(outage.sent(2), [("opened", 60), ("reminder", 85)]);
+}
+
+#[test]
+fn a_returning_member_gets_one_reminder_unless_the_incident_is_acknowledged() {
+    let mut outage = rotating(vec![route(1, &[9])]);
+    outage.transition(Opened);
+    outage.follow(NONE, 170);
+    outage.transition(Acknowledged);
+    outage.follow(NONE, 300);
+    assert_eq!(
+        outage.sent(1),
+        [("opened", 0), ("reminder", 120), ("updated", 170)]
+    );
+    assert_eq!(outage.sent(2), [("opened", 60), ("updated", 170)]);
+}
+
+#[test]
+fn an_acknowledged_incident_is_handed_over_in_a_step_only_if_the_step_has_fired() {
+    for (acknowledged_at, expected) in [(2, &[][..]), (9, &[("opened", 60)])] {
+        let mut outage = rotating(vec![then(route(1, &[3]), &[(300, &[9])])]);
+        outage.transition(Opened);
+        outage.follow(NONE, acknowledged_at);
+        outage.transition(Acknowledged);
+        outage.follow(NONE, 90);
+        assert_eq!(outage.sent(2), expected);
+    }
+}
+
+#[test]
+fn a_step_and_a_held_alert_reach_whoever_is_on_duty_when_they_are_due() {
+    let mut stepping = rotating(vec![then(route(1, &[3]), &[(70 * 60, &[9])])]);
+    let mut held = rotating(vec![route(1, &[9])]);
+    held.silence(70);
+    for outage in [&mut stepping, &mut held] {
+        outage.transition(Opened);
+        outage.follow(NONE, 90);
+        assert_eq!(outage.sent(1), []);
+        assert_eq!(outage.sent(2), [("opened", 70)]);
+    }
+}
+
+#[test]
+fn a_member_of_two_rotations_is_notified_once_and_explained_with_both() {
+    let mut outage = rotating(vec![route(1, &[8, 9])]);
+    add_rotation(&mut outage.routing, 8, &[1, 3]);
+    outage.transition(Opened);
+    assert_eq!(outage.entries.len(), 1);
+    let explanation = explain_incident(&outage.incident, &[], &outage.routing);
+    let rotations = [8, 9].map(|n| By::Rotation(channel_id(n)));
+    assert_eq!(explanation.heard[0].by[1..], rotations);
+}
+
+#[test]
+fn a_member_that_cannot_be_notified_is_covered_by_another() {
+    let mut disabled = rotating(vec![route(1, &[9])]);
+    disable(&mut disabled, 1);
+    let mut report_only = rotating(Vec::new());
+    report_only.routing.report_only = [1, 3].map(channel_id).into();
+    report_only.routing.set_on_call(NONE, START);
+    for outage in [&mut disabled, &mut report_only] {
+        outage.transition(Opened);
+        assert_eq!(outage.sent(2), [("opened", 0)]);
+    }
+}
+
+#[test]
+fn the_failure_of_a_member_goes_to_the_other_members() {
+    let mut outage = rotating(Vec::new());
+    outage.incident = system_incident(ReasonCode::ChannelFailing, "channel-1");
+    outage.transition(Opened);
+    assert_eq!(outage.sent(1), []);
+    assert_eq!(outage.sent(2), [("system.opened", 0)]);
+}
+
+#[test]
+fn a_notified_channel_that_becomes_a_rotation_gets_no_more_entries() {
+    let mut outage = Outage::open(vec![reminding(5, route(1, &[1]))]);
+    add_rotation(&mut outage.routing, 1, &[2]);
+    outage.reroute();
+    outage.until(6);
+    outage.transition(Resolved);
+    assert_eq!(outage.sent(1), [("opened", 0)]);
+    assert_eq!(outage.sent(2).first(), Some(&("opened", 0)));
+}
+
+#[test]
+fn a_system_incident_is_handed_over_to_the_incoming_member_only() {
+    for is_acknowledged in [false, true] {
+        let mut outage = rotating(Vec::new());
+        let late = outage.routing.channels.remove(&channel_id(3)).unwrap();
+        outage.incident = system_incident(ReasonCode::RegionLost, "us-east");
+        outage.transition(Opened);
+        if is_acknowledged {
+            outage.transition(Acknowledged);
+        }
+        outage.routing.channels.insert(late.id, late);
+        outage.until(60);
+        outage.routing.set_on_call(NONE, outage.now);
+        for expected in [1, 0] {
+            let (incident, routing) = (&mut outage.incident, &outage.routing);
+            let to = system::recipients(incident, None, &BTreeSet::new(), routing);
+            let ids = &mut counter(&mut outage.last_id);
+            let entries = handoff::system(incident, &to, None, routing, outage.now, ids);
+            assert_eq!(entries.len(), expected);
+            outage.entries.extend(entries);
+        }
+        outage.until(61);
+        assert_eq!(outage.sent(2), [("system.opened", 60)]);
+    }
+}
+
+#[test]
+fn a_handoff_releases_no_dependent_during_the_outage_or_its_grace_period() {
+    let mut router = rotating(Vec::new());
+    router.transition(Opened);
+    let spare = channel(4);
+    router.routing.channels.insert(spare.id, spare);
+    let mut dependent = rotating(Vec::new());
+    step(&mut dependent.incident, Opened);
+    for (minute, member) in [(0, 1), (60, 2), (61, 2), (120, 4)] {
+        if minute == 61 {
+            router.transition(Resolved);
+        }
+        let now = START + MINUTE * minute;
+        router
+            .routing
+            .set_on_call(&overrides(9, &[(4, 120, 9)]), now);
+        let ancestor = Ancestor {
+            id: vigilmon_model::id::MonitorId::from_bytes([9; 16]),
+            name: "router".to_owned(),
+            outage: dependencies::Outage::with_notify(
+                &router.incident,
+                &[channel_id(9)],
+                &router.routing,
+            ),
+            verified_at: Some(Time::FAR_FUTURE),
+        };
+        // The dependent has not been checked again, so its hold remains.
+        let observed = Observed {
+            passed_at: None,
+            verified_at: Some(START),
+        };
+        let ancestors = [(&ancestor, Some(&router.incident))].into_iter();
+        let (incident, constants) = (&mut dependent.incident, Default::default());
+        let update = dependencies::evaluate(
+            incident,
+            observed,
+            ancestors,
+            &router.routing,
+            &constants,
+            now,
+        );
+        incident.scheduled.dependencies = update.dependencies;
+        let holder = dependencies::holder(incident, channel_id(member), Kind::Opening);
+        assert!(
+            holder.is_some_and(|it| !it.is_confirming),
+            "minute {minute}"
+        );
+    }
+}
+
+#[test]
+fn upcoming_gaps_are_reported_before_the_shift() {
+    let mut outage = rotating(vec![then(route(1, &[9]), &[(300, &[3])])]);
+    assert!(rotation_gaps::problems(&outage.routing, NONE, START).is_empty());
+    disable(&mut outage, 2);
+    outage.silence(30).channels.push(channel_id(1));
+    let found = rotation_gaps::problems(&outage.routing, &overrides(9, &[(3, 200, 5)]), START);
+    let found: Vec<&str> = found.iter().map(|(text, _)| text.as_str()).collect();
+    let expected = [
+        "silence 07070707 holds alerts to channel-1, on call for channel-9 now",
+        "channel-2 is disabled, but is on call for channel-9 from 2026-03-01 11:02 UTC",
+        "step 1 of route route-1 notifies no additional channel from 2026-03-01 13:22 UTC",
+    ];
+    assert_eq!(found, expected);
+}
