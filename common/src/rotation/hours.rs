@@ -86,7 +86,9 @@ impl Hours {
 
 impl fmt::Display for Hours {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let days: Vec<usize> = (0..7).filter(|day| (self.days >> day) & 1 == 1).collect();
+        let days: Vec<usize> = (0..7_usize)
+            .filter(|day| (self.days >> day) & 1 == 1)
+            .collect();
         let name = |day: usize| &DAYS[day][..3];
         // Every day prints as `mon-sun`, because YAML and shells would interpret `*`.
         let runs = days.chunk_by(|day, next| day + 1 == *next);

@@ -37,7 +37,7 @@ fn shifts_agree_with_zoneinfo_across_both_clock_changes() {
     let cli = up.cli();
     for name in MEMBERS.split(',').chain(["night"]) {
         let url = format!("http://127.0.0.1:9/{name}");
-        cli.json(&["channel", "add", name, "--ntfy", url.as_str()]);
+        let _ = cli.json(&["channel", "add", name, "--ntfy", url.as_str()]);
     }
     for (index, (zone, start, day)) in CLOCK_CHANGES.into_iter().enumerate() {
         let (_, time) = start.split_once(' ').unwrap();
@@ -53,7 +53,7 @@ fn shifts_agree_with_zoneinfo_across_both_clock_changes() {
             if !hours.is_empty() {
                 add.extend(["--hours", hours, "--otherwise", "night"]);
             }
-            cli.json(&add);
+            let _ = cli.json(&add);
             let (from, span) = (format!("{day} 12:00"), format!("{DAYS}d"));
             let (from, span) = (from.as_str(), span.as_str());
             let shifts = cli.json(&["on-call", "show", name, "--at", from, "--for", span]);
