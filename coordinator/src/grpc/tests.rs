@@ -11,6 +11,7 @@ mod metrics;
 mod monitors;
 mod paging;
 mod regions;
+mod rotations;
 mod status_pages;
 mod unjudged;
 mod uptime;

@@ -9,9 +9,10 @@ use vigilmon_common::notify::service::{Service, URL};
 use vigilmon_common::notify::slack::SLACK;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::report::{Frequency, ReportDraft, ReportSettings, ReportUpdate};
+use vigilmon_common::rotation::{RotationDraft, format_time};
 
 use super::spec::MASK;
-use super::{duration, timestamp};
+use super::{duration, span, timestamp};
 use crate::v1;
 use crate::v1::channel::Kind;
 
@@ -22,22 +23,44 @@ pub fn channel_to_wire(
     project: &str,
     channel_name: &dyn Fn(ChannelId) -> Option<Name>,
 ) -> v1::Channel {
+    let kind = kind_to_wire(&channel.kind, channel_name);
+    let target = match &kind {
+        Kind::Rotation(rotation) => rotation.members.join(", "),
+        _ => channel.kind.target(),
+    };
     v1::Channel {
         id: channel.id.to_string(),
         name: channel.name.to_string(),
         project: project.to_owned(),
         etag: channel.version.to_string(),
-        kind: Some(kind_to_wire(&channel.kind)),
+        kind: Some(kind),
         fallback: channel
             .fallback
             .map(|id| name_of(id, channel_name))
             .unwrap_or_default(),
         time_zone: channel.time_zone.name().unwrap_or_default().to_owned(),
-        target: channel.kind.target(),
+        target,
         disabled: channel.disabled.clone().unwrap_or_default(),
         create_time: Some(timestamp(channel.created_at)),
         report: None,
         warnings: Vec::new(),
+        on_call: None,
+    }
+}
+
+/// The unvalidated settings of a rotation.
+#[doc(hidden)]
+pub fn rotation_from_wire(wire: &v1::RotationChannel, problems: &mut Problems) -> RotationDraft {
+    let shift = wire.shift.as_ref().and_then(span);
+    if wire.shift.is_some() && shift.is_none() {
+        problems.add("rotation.shift", "must be positive", "use 1h to 366d");
+    }
+    RotationDraft {
+        members: wire.members.clone(),
+        start: wire.start.clone(),
+        shift,
+        hours: wire.hours.clone(),
+        otherwise: wire.otherwise.clone(),
     }
 }
 
@@ -102,7 +125,7 @@ impl v1::ChannelReport {
     }
 }
 
-fn kind_to_wire(kind: &ChannelKind) -> Kind {
+fn kind_to_wire(kind: &ChannelKind, channel_name: &dyn Fn(ChannelId) -> Option<Name>) -> Kind {
     let masked = || MASK.to_owned();
     match kind {
         ChannelKind::Webhook {
@@ -132,6 +155,16 @@ fn kind_to_wire(kind: &ChannelKind) -> Kind {
         }),
         ChannelKind::Email { to } => Kind::Email(v1::EmailChannel { to: to.clone() }),
         ChannelKind::Inbox => Kind::Inbox(v1::InboxChannel {}),
+        ChannelKind::Rotation(rotation) => {
+            let joined = |ids: &[ChannelId]| names_of(ids, channel_name).join("+");
+            Kind::Rotation(v1::RotationChannel {
+                members: rotation.members.iter().map(|it| joined(it)).collect(),
+                start: rotation.start.map(format_time).unwrap_or_default(),
+                shift: Some(duration(rotation.shift)),
+                hours: rotation.hours.iter().map(ToString::to_string).collect(),
+                otherwise: joined(rotation.otherwise.as_slice()),
+            })
+        }
     }
 }
 
@@ -171,7 +204,11 @@ pub fn post_from_wire(kind: &Kind) -> Option<(&'static Service, &str)> {
     match kind {
         Kind::Slack(slack) => Some((&SLACK, &slack.url)),
         Kind::Discord(discord) => Some((&DISCORD, &discord.url)),
-        Kind::Webhook(_) | Kind::Email(_) | Kind::Service(_) | Kind::Inbox(_) => None,
+        Kind::Webhook(_)
+        | Kind::Email(_)
+        | Kind::Service(_)
+        | Kind::Inbox(_)
+        | Kind::Rotation(_) => None,
     }
 }
 

@@ -117,6 +117,14 @@ def create_objects(api: Api) -> None:
     finished = sandbox.until("a delivery ends", lambda: [it for it in api.call("listDeliveries") if it["can_resend"]])
     objects["channels"]["delivery"] = finished[0]["id"]
 
+    member = objects["channels"]
+    rotation = api.call("createChannel", {"name": "primary", "rotation": {"members": [member["ref"]]}})
+    objects["channels"] = {"ref": rotation["id"]}
+    objects["channels"]["id"] = api.call("createOverride")["id"]
+    for name in ["listShifts", "listOverrides", "getChannel", "deleteOverride", "deleteChannel"]:
+        api.call(name)
+    objects["channels"] = member
+
 
 def call_remaining_operations(api: Api) -> None:
     api.call("watchEvents", cursor="oldest")

@@ -8,6 +8,7 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::report::{ReportSettings, Schedule, check_channel_type};
+use vigilmon_common::rotation::{TYPE as ROTATION, check_options};
 use vigilmon_common::time::Time;
 use vigilmon_engine::channels::{name, show_once};
 use vigilmon_proto::convert::channel::{channel_to_wire, report_from_wire, report_to_wire};
@@ -15,7 +16,7 @@ use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
 use super::warnings::{unrouted_since, unrouted_warning};
-use super::{Editor, Object, Result, Viewer, error, etag, names, page, trust};
+use super::{Editor, Object, Result, Viewer, error, etag, names, page, rotation, trust};
 
 /// Whether an SMTP server is configured, without which no email channel can be saved.
 #[must_use]
@@ -68,7 +69,9 @@ pub async fn update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<v
     let id = stored.id.to_string();
     let after_update = valid.options.report.over(former_report.as_ref());
     let is_report_only = after_update.is_some_and(|it| it.only);
-    let before = is_report_only.then(|| Box::new(ctx.compact_configuration()));
+    let becomes_rotation = valid.kind.as_ref().is_some_and(ChannelKind::is_rotation);
+    let has_shifts = stored.kind.is_rotation() || becomes_rotation;
+    let before = (is_report_only || has_shifts).then(|| Box::new(ctx.compact_configuration()));
     let channel = ctx
         .update_channel(&id, valid.name, valid.kind, valid.options, version)
         .await?;
@@ -77,6 +80,8 @@ pub async fn update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<v
     }
     let mut wire = saved_to_wire(ctx, &channel, former_report.as_ref());
     if let Some(before) = before {
+        wire.warnings
+            .extend(rotation::handoff_since(ctx, &before, channel.id));
         wire.warnings.extend(unrouted_warning(ctx, &before));
     }
     Ok(show_once(wire, valid.generated_secret))
@@ -114,6 +119,7 @@ fn to_wire(ctx: &Viewer, channel: &Channel) -> v1::Channel {
     });
     v1::Channel {
         report,
+        on_call: rotation::on_call(ctx, &channel),
         ..channel_to_wire(&channel, ctx.project(), &|id| ctx.channel_name(id))
     }
 }
@@ -195,7 +201,13 @@ async fn validate(
     };
     let report = report_from_wire(requested, &mut problems);
     let sets_kind = sets("kind", input.kind.is_some());
-    let sealed = if sets_kind {
+    let is_rotation = match sets_kind {
+        true => matches!(input.kind, Some(v1::channel::Kind::Rotation(_))),
+        false => stored.is_some_and(|it| it.kind.is_rotation()),
+    };
+    let sealed = if sets_kind && let Some(v1::channel::Kind::Rotation(settings)) = &input.kind {
+        rotation::check_settings(ctx, settings, stored, &mut problems).map(|kind| (kind, None))
+    } else if sets_kind {
         trust::check_recipients(ctx, input.kind.as_ref(), &mut problems);
         let (checker, kept) = (ctx.channel_checker(), stored.map(|it| it.kind.clone()));
         checker.seal_async(input.kind, kept, &mut problems).await?
@@ -204,7 +216,7 @@ async fn validate(
     };
     let kind = sealed.as_ref().map(|(kind, _)| kind);
     let kept = stored.filter(|_| !sets_kind).map(|it| &it.kind);
-    if let Some(kind) = kind.or(kept).filter(|_| wants_report)
+    if let Some(kind) = kind.or(kept).filter(|_| wants_report && !is_rotation)
         && let Err(found) = check_channel_type(kind)
     {
         problems.extend(found);
@@ -213,6 +225,11 @@ async fn validate(
     let has_fallback = !input.fallback.is_empty();
     let sets_fallback = sets("fallback", has_fallback) && (has_fallback || stored.is_some());
     let fallback = sets_fallback.then_some(input.fallback);
+    if is_rotation {
+        let keeps_fallback = !sets_fallback && stored.is_some_and(|it| it.fallback.is_some());
+        let gets_fallback = sets_fallback && has_fallback;
+        problems.extend(check_options(keeps_fallback || gets_fallback, wants_report));
+    }
     if !problems.is_empty() {
         error::combine_problems(problems, check_fallback(ctx, stored, fallback.as_deref()))?;
     }
@@ -301,7 +318,7 @@ fn check_fallback(ctx: &Viewer, stored: Option<&Channel>, fallback: Option<&str>
 
 /// The field that a path of an update mask selects. The name of any type selects `kind`.
 fn mask_field(path: &str) -> Result<&str> {
-    let kinds = ChannelKind::choices();
+    let kinds = [ChannelKind::choices(), vec![ROTATION]].concat();
     let is_in_report = matches!(
         path.strip_prefix("report."),
         Some("every" | "at" | "labels" | "target" | "only")

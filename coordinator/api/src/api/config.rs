@@ -12,15 +12,17 @@ use prost::Message;
 use vigilmon_common::fleet::coverage::quorum_warning;
 use vigilmon_common::monitor::{MonitorDraft, MonitorSpec, MovedSecrets};
 use vigilmon_common::name::{Name, Region};
+use vigilmon_common::notify::channel::ChannelKind;
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::references::Edit;
+use vigilmon_common::rotation::handoff_warning;
 use vigilmon_engine::engine::{
     CompactConfiguration, CompactPlan, DesiredConfiguration, DesiredMonitors, MonitorOutline,
     WantedChannel, WantedRegion,
 };
-use vigilmon_proto::convert::channel::report_from_wire;
+use vigilmon_proto::convert::channel::{report_from_wire, rotation_from_wire};
 use vigilmon_proto::convert::monitor::draft_over;
 use vigilmon_proto::convert::route::{self, unheard_to_wire};
 use vigilmon_proto::convert::spec::moved_secrets;
@@ -230,6 +232,18 @@ fn plan_steps(
             .filter(|it| it.object == Object::Channel.as_str());
         for (step, save) in channel_steps.zip(&plan.channels) {
             let id = save.now.id;
+            if save.former.is_some()
+                && let Some(warning) =
+                    handoff_warning(id, &current.calendar(), &after.calendar(), now)
+            {
+                add_warning(&mut step.advice, &warning);
+            }
+            // `report_warnings` scans all channels.
+            let has_report =
+                |id| current.reports.contains_key(&id) || after.reports.contains_key(&id);
+            if !has_report(id) && !save.now.fallback.is_some_and(has_report) {
+                continue;
+            }
             for warning in after.report_warnings(id, current.reports.get(&id)) {
                 add_warning(&mut step.advice, &warning);
             }
@@ -350,15 +364,29 @@ impl Converter<'_> {
             prune: prune.map(|prune| prune.labels.into_iter().collect()),
             ..DesiredConfiguration::default()
         };
+        let current = self.current;
+        let stored_kinds: BTreeMap<&Name, &ChannelKind> = current
+            .channels
+            .values()
+            .map(|it| (&it.name, &it.kind))
+            .collect();
         for (index, mut channel) in wire.channels.into_iter().enumerate() {
             let (path, mut nested) = (format!("channels[{index}]"), Problems::none());
             super::channel::reject_unused_settings(channel.report.as_ref(), &mut nested);
             let report = report_from_wire(channel.report.take(), &mut nested);
-            let channel = self.channel(&path, channel);
+            let name = Name::parse(&channel.name).ok();
+            if let Some(v1::channel::Kind::Rotation(settings)) = &channel.kind {
+                let draft = rotation_from_wire(settings, &mut nested);
+                desired
+                    .rotations
+                    .extend(name.clone().map(|name| (name, draft)));
+            }
+            let stored = name
+                .as_ref()
+                .and_then(|name| stored_kinds.get(name).copied());
+            let channel = self.channel(&path, channel, stored);
             self.problems.extend_below(&path, nested);
-            desired
-                .reports
-                .extend(Name::parse(&channel.name).ok().map(|name| (name, report)));
+            desired.reports.extend(name.map(|name| (name, report)));
             desired.channels.push(channel);
         }
         for (index, route) in wire.routes.into_iter().enumerate() {
@@ -452,12 +480,19 @@ impl Converter<'_> {
         })
     }
 
-    fn channel(&mut self, path: &str, input: v1::Channel) -> WantedChannel {
-        let stored = self.current.channel_named(&input.name);
-        let stored = stored.map(|stored| &stored.kind);
+    fn channel(
+        &mut self,
+        path: &str,
+        input: v1::Channel,
+        stored: Option<&ChannelKind>,
+    ) -> WantedChannel {
         let mut nested = Problems::none();
         let checker = self.ctx.channel_checker();
-        let sealed = checker.seal(input.kind.as_ref(), stored, &mut nested);
+        let sealed = match &input.kind {
+            // The planner resolves it, because its members may be new.
+            Some(v1::channel::Kind::Rotation(_)) => None,
+            kind => checker.seal(kind.as_ref(), stored, &mut nested),
+        };
         super::trust::check_recipients(self.ctx, input.kind.as_ref(), &mut nested);
         let time_zone = Zone::parse(&input.time_zone, &mut nested);
         self.problems.extend_below(path, nested);

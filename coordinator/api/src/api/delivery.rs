@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
 use vigilmon_common::incident::Subject;
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
@@ -90,12 +91,48 @@ pub async fn test_within(
 ) -> Result<v1::TestChannelResponse> {
     let channel = channel::find(ctx, &request.r#ref)?;
     ctx.admit_on_demand()?;
+    match channel.kind.is_rotation() && !request.report {
+        true => test_rotation(ctx, &channel, timeout).await,
+        false => test_channel(ctx, &channel, request.report, timeout).await,
+    }
+}
+
+/// Tests each channel on duty. The key is that of the first.
+async fn test_rotation(
+    ctx: &Editor,
+    rotation: &Channel,
+    timeout: Duration,
+) -> Result<v1::TestChannelResponse> {
+    let mut channels = Vec::new();
+    for id in ctx.routing().expand(&[rotation.id]) {
+        channels.push(channel::find(ctx, &id.to_string())?);
+    }
+    let mut tests = Vec::new();
+    for channel in &channels {
+        tests.push(test_channel(ctx, channel, false, timeout));
+    }
+    let results = try_join_all(tests).await?;
+    let details = channels.iter().zip(&results);
+    let details = details.map(|(channel, result)| format!("{}: {}", channel.name, result.detail));
+    Ok(v1::TestChannelResponse {
+        delivered: !results.is_empty() && results.iter().all(|it| it.delivered),
+        detail: details.collect::<Vec<_>>().join("; "),
+        key: results.first().map(|it| it.key.clone()).unwrap_or_default(),
+    })
+}
+
+async fn test_channel(
+    ctx: &Editor,
+    channel: &Channel,
+    is_report: bool,
+    timeout: Duration,
+) -> Result<v1::TestChannelResponse> {
     let id = channel.id.to_string();
-    let key = match request.report {
+    let key = match is_report {
         true => ctx.test_report(&id).await?,
         false => ctx.test_channel(&id).await?,
     };
-    let first = first_attempt(ctx, &channel, timeout, |one| one.key == key).await?;
+    let first = first_attempt(ctx, channel, timeout, |one| one.key == key).await?;
     Ok(v1::TestChannelResponse {
         delivered: first.delivered,
         detail: first.detail,

@@ -97,6 +97,10 @@ methods! {
     "ChannelService/ListDeliveries" Viewer delivery::list;
     "ChannelService/Test" Editor delivery::test;
     "ChannelService/ResendDelivery" Editor delivery::resend;
+    "ChannelService/ListShifts" Viewer rotation::list_shifts;
+    "ChannelService/ListOverrides" Viewer rotation::list_overrides;
+    "ChannelService/CreateOverride" Editor rotation::create_override, rotation::validate_override;
+    "ChannelService/DeleteOverride" Editor rotation::delete_override;
 
     "ProjectService/ListProjects" Viewer project::list;
     "ProjectService/GetProject" Viewer project::get;

@@ -55,6 +55,7 @@ pub mod policy;
 pub(crate) mod project;
 mod result;
 mod retry;
+pub mod rotation;
 pub mod route;
 mod server_settings;
 pub mod settings;

@@ -13,7 +13,7 @@ use super::error::PROBLEMS_MAX;
 use super::operation::Operation;
 use super::{hints, hosted};
 
-const CHANNEL_TYPES: &str = "specify `webhook`, `email`, `slack`, `discord` or `service`, such as \
+const CHANNEL_TYPES: &str = "specify `webhook`, `email`, `slack`, `discord`, `rotation` or `service`, such as \
                              \"service\": {\"name\": \"ntfy\", \"settings\": {\"url\": URL}}";
 const WHOLE_CHANNEL_TYPE: &str = "a channel's type is replaced as a whole, so send all of its keys, \
                                   with \"…\" for each stored secret that you want to keep";

@@ -148,6 +148,10 @@ pub(super) static ROUTES: &[Route] = {
     route(Post,   "/channels/{ref}/test", "ChannelService/Test", "testChannel"),
     route(Get,    "/channels/{ref}/deliveries", "ChannelService/ListDeliveries", "listDeliveries"),
     route(Post,   "/channels/{ref}/deliveries/{delivery}/resend", "ChannelService/ResendDelivery", "resendDelivery"),
+    route(Get,    "/channels/{ref}/shifts", "ChannelService/ListShifts", "listShifts"),
+    route(Get,    "/channels/{ref}/overrides", "ChannelService/ListOverrides", "listOverrides"),
+    route(Post,   "/channels/{ref}/overrides", "ChannelService/CreateOverride", "createOverride"),
+    route(Delete, "/channels/{ref}/overrides/{id}", "ChannelService/DeleteOverride", "deleteOverride"),
 
     route(Get,    "/routes", "RouteService/ListRoutes", "listRoutes"),
     route(Post,   "/routes", "RouteService/CreateRoute", "createRoute"),

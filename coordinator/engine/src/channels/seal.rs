@@ -70,6 +70,12 @@ impl Checker {
                 problems.add("inbox", message, "run `vigilmon up --demo`");
                 return None;
             }
+            // Its settings refer to other channels, so the API layer validates them with the directory.
+            Some(Kind::Rotation(_)) => {
+                let remedy = "use another channel type";
+                problems.add("rotation", "is not supported here", remedy);
+                return None;
+            }
             Some(post) => self.service(&service_from_wire(post)?, stored, problems)?,
             None => {
                 let remedy = format!("use one of: {}", ChannelKind::choices().join(", "));

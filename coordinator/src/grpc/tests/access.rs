@@ -132,7 +132,7 @@ async fn reflection_is_served_to_authenticated_callers() {
 // change to the method table cannot pass unnoticed.
 const EDITOR_RPCS: &str = "
     ChannelService/CreateChannel ChannelService/UpdateChannel ChannelService/DeleteChannel
-    ChannelService/Test ChannelService/ResendDelivery
+    ChannelService/Test ChannelService/ResendDelivery ChannelService/CreateOverride ChannelService/DeleteOverride
     ConfigService/Plan ConfigService/Apply ConfigService/ReassignRegion
     DemoService/Break DemoService/Mend
     HeartbeatService/CreateHeartbeat HeartbeatService/UpdateHeartbeat HeartbeatService/DeleteHeartbeat
@@ -158,6 +158,7 @@ const ADMIN_RPCS: &str = "
     UserService/ListUsers UserService/ResetUser UserService/DeleteUser";
 const VIEWER_RPCS: &str = "
     ChannelService/ListChannels ChannelService/GetChannel ChannelService/ListDeliveries
+    ChannelService/ListShifts ChannelService/ListOverrides
     ConfigService/Export ConfigService/PreviewRemoval EventService/Watch
     FleetService/ListAgents FleetService/GetAgent FleetService/ListRegions FleetService/ListCoordinators
     HeartbeatService/ListHeartbeats HeartbeatService/GetHeartbeat

@@ -225,9 +225,19 @@ impl ChangeList {
             settings.extend((!hook.template.is_empty()).then(|| "custom template".to_owned()));
         }
         settings.sort();
+        let (target, rotation) = match wire.kind {
+            Some(v1::channel::Kind::Rotation(rotation)) => (String::new(), rotation),
+            _ => (wire.target, v1::RotationChannel::default()),
+        };
+        let shift = channel.kind.rotation().map(|it| duration::format(it.shift));
         vec![
             Field::new("kind", channel.kind.as_str()),
-            Field::new("target", wire.target),
+            Field::new("target", target),
+            Field::new("rotation.members", rotation.members.join(", ")),
+            Field::new("rotation.start", rotation.start),
+            Field::new("rotation.shift", shift.unwrap_or_default()),
+            Field::new("rotation.hours", rotation.hours.join("; ")),
+            Field::new("rotation.otherwise", rotation.otherwise),
             Field::new("settings", settings.join(", ")),
             Field::new("fallback", wire.fallback),
             Field::new("tz", wire.time_zone),

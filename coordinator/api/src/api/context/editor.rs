@@ -7,7 +7,7 @@ use tokio::sync::{OwnedMutexGuard, mpsc};
 use vigilmon_common::account::Email;
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, HeartbeatSpec, PingToken};
-use vigilmon_common::id::{IncidentId, MonitorId, RouteId, StatusPageId};
+use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, RouteId, StatusPageId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::monitor::draft::MonitorDraft;
 use vigilmon_common::monitor::{Monitor, MonitorSpec};
@@ -15,8 +15,10 @@ use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions, Route};
 use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::problem::{Problem, Problems};
+use vigilmon_common::rotation::Override;
 use vigilmon_common::silence::{Silence, SilenceDraft, SilenceEdit};
 use vigilmon_common::status_page::{Post, PostStatus, StatusPage, StatusPageDraft};
+use vigilmon_common::time::Time;
 use vigilmon_engine::channels::Checker;
 use vigilmon_engine::demo::DemoSite;
 use vigilmon_engine::engine::{
@@ -100,6 +102,8 @@ impl Editor {
         remove_channel(reference: &str) -> ();
         test_channel(reference: &str) -> String;
         test_report(reference: &str) -> String;
+        create_override(rotation: ChannelId, to: Vec<ChannelId>, from: Time, until: Time) -> Override;
+        delete_override(rotation: ChannelId, id: u64) -> ();
         resend_delivery(reference: &str, record: DeliveryRecord) -> u64;
 
         save_route(draft: RouteDraft, replaces: Option<(RouteId, Option<u64>)>) -> Route;

@@ -12,6 +12,7 @@ use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::{Channel, Route};
 use vigilmon_common::references::{Edit, Updates};
+use vigilmon_common::rotation::Overrides;
 use vigilmon_common::session::assignment::Reject;
 use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::time::Time;
@@ -44,6 +45,7 @@ impl Resources<'_> {
         pub fn can_match(matcher: &[Name]) -> bool;
         pub fn follow(edit: &Edit, now: Time) -> Updates;
         pub fn channels() -> &BTreeMap<ChannelId, Channel>;
+        pub fn overrides() -> &BTreeMap<ChannelId, Overrides>;
         pub fn channel_names() -> BTreeMap<Name, ChannelId>;
         pub fn users_of_channel(id: ChannelId) -> Vec<String>;
         pub fn routes() -> &BTreeMap<RouteId, Route>;

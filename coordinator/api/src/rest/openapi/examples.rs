@@ -19,6 +19,7 @@ pub(super) fn body(operation_id: &str) -> Option<Value> {
             json!({"name": "ops", "webhook": {"url": "https://hooks.example.com/vigilmon"}})
         }
         "updateChannel" => json!({"time_zone": "Europe/Berlin"}),
+        "createOverride" => json!({"to": ["ops"], "duration_seconds": 86400}),
         "createRoute" => json!({"name": "critical", "severities": ["critical"], "to": ["ops"]}),
         "updateRoute" => json!({"remind_seconds": 3600}),
         "createSilence" => json!({

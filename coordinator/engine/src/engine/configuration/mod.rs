@@ -20,6 +20,7 @@ use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::{self, Unrouted, Watched};
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::report::{ReportSettings, ReportUpdate, only_channels, save_warnings};
+use vigilmon_common::rotation::{Calendar, Overrides, RotationDraft};
 use vigilmon_common::silence::{Silence, SilenceDraft};
 use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
 use vigilmon_store::RegionRecord;
@@ -47,6 +48,9 @@ pub struct ConfigurationOf<M> {
     pub channels: BTreeMap<ChannelId, Channel>,
     #[doc(hidden)]
     pub reports: BTreeMap<ChannelId, ReportSettings>,
+    /// The etag does not cover them, and a plan does not change them.
+    #[doc(hidden)]
+    pub overrides: BTreeMap<ChannelId, Overrides>,
     pub routes: BTreeMap<RouteId, Route>,
     /// Silences and maintenance windows, including those that have ended. Oldest first.
     pub silences: Vec<Silence>,
@@ -69,6 +73,7 @@ impl Default for CompactConfiguration {
             heartbeats: BTreeMap::new(),
             channels: BTreeMap::new(),
             reports: BTreeMap::new(),
+            overrides: BTreeMap::new(),
             routes: BTreeMap::new(),
             silences: Vec::new(),
             status_pages: BTreeMap::new(),
@@ -190,6 +195,12 @@ impl CompactConfiguration {
         Gaps::find(monitors, heartbeats, &self.routing())
     }
 
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn calendar(&self) -> Calendar<'_> {
+        Calendar::new(&self.channels, &self.overrides)
+    }
+
     /// The warnings about reports after saving `channel`, whose report was `former`.
     #[doc(hidden)]
     #[must_use]
@@ -229,6 +240,9 @@ pub struct DesiredConfiguration {
     /// The reports of `channels`, by name. The other channels keep theirs.
     #[doc(hidden)]
     pub reports: BTreeMap<Name, ReportUpdate>,
+    /// The settings of those `channels` that are rotations, by name. They replace the channel's `kind`.
+    #[doc(hidden)]
+    pub rotations: BTreeMap<Name, RotationDraft>,
     pub routes: Vec<RouteDraft>,
     /// Monitors. One without `depends_on` keeps its stored parents.
     pub monitors: Vec<MonitorDraft>,
@@ -320,6 +334,7 @@ impl Directory {
                 .report_settings()
                 .map(|(id, it)| (*id, it.clone()))
                 .collect(),
+            overrides: self.overrides().clone(),
             routes: self.routes().clone(),
             silences: self.silences().to_vec(),
             status_pages: self

@@ -32,6 +32,7 @@ use crate::engine::trust::TargetPolicy;
 
 mod dependencies;
 mod ping_tokens;
+mod rotations;
 mod silences;
 mod status_pages;
 mod watched;
@@ -178,13 +179,14 @@ pub(crate) fn plan(
         problems: earlier,
     };
     let regions = planner.regions(&desired.regions);
-    let channels = planner.channels(&desired.channels, &desired.reports);
+    let channels = planner.channels(desired);
     let watched = planner.watched(desired, &regions, &channels);
     planner.ping_tokens(desired, &watched);
     planner.dependencies(desired, &watched);
     planner.routes(&desired.routes, &channels, &watched);
     planner.status_pages(&desired.status_pages, &watched);
     planner.silences(desired, &channels, &watched);
+    planner.conversions(desired);
     planner.update_references();
     planner
         .problems
@@ -285,11 +287,7 @@ impl Planner<'_> {
         known.into_iter().collect()
     }
 
-    fn channels(
-        &mut self,
-        desired: &[WantedChannel],
-        reports: &BTreeMap<Name, ReportUpdate>,
-    ) -> Channels {
+    fn channels(&mut self, desired: &DesiredConfiguration) -> Channels {
         let existing = &self.input.current.channels;
         let mut channels = Channels {
             names: existing.values().map(|c| (c.name.clone(), c.id)).collect(),
@@ -297,7 +295,7 @@ impl Planner<'_> {
         };
         let mut seen = BTreeSet::new();
         let mut drafts: Vec<(usize, ChannelId)> = Vec::new();
-        for (index, one) in desired.iter().enumerate() {
+        for (index, one) in desired.channels.iter().enumerate() {
             let path = format!("channels[{index}]");
             let Some(name) = self.name(&path, &one.name) else {
                 continue;
@@ -312,7 +310,7 @@ impl Planner<'_> {
             let channel = Channel {
                 id,
                 name: name.clone(),
-                // A placeholder for an invalid channel, which is never saved.
+                // A placeholder for a rotation, or for an invalid channel, which is never saved.
                 kind: one.kind.clone().unwrap_or(ChannelKind::Inbox),
                 fallback: None,
                 time_zone: one.time_zone.clone(),
@@ -321,16 +319,21 @@ impl Planner<'_> {
                 version: former.map_or(1, |f| f.version),
                 project: self.input.current.project,
             };
-            self.channel_report(
-                &path,
-                &channel,
-                reports.get(&name).cloned().unwrap_or_default(),
-            );
             channels.names.insert(name, id);
             channels.all.insert(id, channel);
             drafts.push((index, id));
         }
-        self.fallbacks(desired, &drafts, &mut channels);
+        self.rotations(desired, &drafts, &mut channels);
+        for (index, id) in &drafts {
+            let channel = &channels.all[id];
+            let update = desired
+                .reports
+                .get(&channel.name)
+                .cloned()
+                .unwrap_or_default();
+            self.channel_report(&format!("channels[{index}]"), channel, update);
+        }
+        self.fallbacks(&desired.channels, &drafts, &mut channels);
         for (_, id) in drafts {
             self.save_channel(channels.all.get_mut(&id));
         }
@@ -402,6 +405,9 @@ impl Planner<'_> {
 
     fn routes(&mut self, desired: &[RouteDraft], channels: &Channels, watched: &Watched) {
         let names = Names { channels, watched };
+        let current = self.input.current;
+        let stored: BTreeMap<&Name, &Route> =
+            current.routes.values().map(|it| (&it.name, it)).collect();
         let mut seen = BTreeSet::new();
         for (index, draft) in desired.iter().enumerate() {
             let path = format!("routes[{index}]");
@@ -417,8 +423,7 @@ impl Planner<'_> {
                 continue;
             }
             route.project = self.input.current.project;
-            let mut stored = self.input.current.routes.values();
-            let former = stored.find(|r| r.name == route.name).cloned();
+            let former = stored.get(&route.name).copied().cloned();
             if let Some(former) = &former {
                 route.id = former.id;
                 route.created_at = former.created_at;

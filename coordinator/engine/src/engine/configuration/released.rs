@@ -94,6 +94,7 @@ impl<M> ConfigurationOf<M> {
             heartbeats: self.heartbeats,
             channels: self.channels,
             reports: self.reports,
+            overrides: self.overrides,
             routes: self.routes,
             silences: self.silences,
             status_pages: self.status_pages,

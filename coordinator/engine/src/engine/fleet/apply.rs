@@ -9,6 +9,7 @@ use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Limits;
 use vigilmon_common::report::ChannelReport;
+use vigilmon_common::rotation::check_conversion;
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
 
@@ -57,6 +58,7 @@ impl ProjectFleet<'_> {
                 .check_ping_token(self.project.id, &token.digest)
                 .map_err(Problems::from)?;
         }
+        self.check_conversions(&plan)?;
         for save in plan
             .silences
             .iter_mut()
@@ -143,6 +145,26 @@ impl ProjectFleet<'_> {
             closed.await.map_err(|_| CommandError::stopping())?;
         }
         Ok(())
+    }
+
+    /// The etag does not cover overrides, so a channel that becomes a rotation may be in one by now.
+    fn check_conversions(&self, plan: &CompactPlan) -> Result<(), Problems> {
+        if plan.converted_channels().next().is_none() {
+            return Ok(());
+        }
+        let after = self.directory.read().compact_configuration().with(plan);
+        let (channels, overrides) = (&after.channels, &after.overrides);
+        let (now, mut problems) = (self.context.clock.now(), Problems::none());
+        for channel in plan.converted_channels() {
+            problems.extend(check_conversion(
+                channel.id,
+                channels,
+                overrides,
+                &after.silences,
+                now,
+            ));
+        }
+        problems.or(())
     }
 
     fn planned_reports(&self, plan: &CompactPlan, now: Time) -> Reports {

@@ -1,0 +1,268 @@
+//! The shifts and overrides of on-call rotations. The rotations themselves are saved as channels.
+
+use vigilmon_common::id::ChannelId;
+use vigilmon_common::notify::channel::{Channel, ChannelKind};
+use vigilmon_common::notify::zone::Zone;
+use vigilmon_common::problem::{Problem, Problems};
+use vigilmon_common::rotation::{
+    Calendar, Override, OverrideDraft, PERIOD_DEFAULT, check_conversion, check_period,
+    handoff_warning, parse_instant,
+};
+use vigilmon_common::time::Time;
+use vigilmon_engine::engine::{CompactConfiguration, Directory};
+use vigilmon_proto::convert::channel::rotation_from_wire;
+use vigilmon_proto::convert::{span, time, timestamp};
+use vigilmon_proto::v1;
+
+use super::{Editor, Result, Viewer, channel, error};
+
+/// Who is on call now, if the channel is a rotation.
+#[must_use]
+pub fn on_call(ctx: &Viewer, channel: &Channel) -> Option<v1::OnCall> {
+    channel.kind.rotation()?;
+    let (now, directory) = (ctx.now(), ctx.directory());
+    let duty = calendar(&directory).on_duty(channel.id, now);
+    Some(v1::OnCall {
+        channels: names(&directory, &duty.channels),
+        end_time: duty.next.map(timestamp),
+        override_id: duty.override_id,
+    })
+}
+
+pub async fn list_shifts(
+    ctx: &Viewer,
+    request: v1::ListShiftsRequest,
+) -> Result<v1::ListShiftsResponse> {
+    let rotation = find(ctx, &request.r#ref)?;
+    let period = Period {
+        at: &request.at,
+        start_time: request.start_time,
+        duration: request.duration,
+        until: &request.until,
+        end_time: request.end_time,
+    };
+    let (now, mut problems) = (ctx.now(), Problems::none());
+    let (from, until) = period.parse(&rotation.time_zone, now, &mut problems);
+    let from = from.unwrap_or(now);
+    let until = until.unwrap_or(from + PERIOD_DEFAULT);
+    if let Err(found) = check_period(from, until) {
+        period.add_problems(&found, &mut problems);
+    }
+    problems.or(())?;
+    let directory = ctx.directory();
+    let shifts = calendar(&directory).shifts(rotation.id, from, until);
+    let shifts = shifts.iter().map(|shift| v1::Shift {
+        start_time: Some(timestamp(shift.starts_at)),
+        end_time: Some(timestamp(shift.ends_at)),
+        channels: names(&directory, &shift.channels),
+        override_id: shift.override_id,
+    });
+    Ok(v1::ListShiftsResponse {
+        shifts: shifts.collect(),
+        time_zone: rotation.time_zone.name().unwrap_or_default().to_owned(),
+    })
+}
+
+pub async fn list_overrides(
+    ctx: &Viewer,
+    request: v1::ListOverridesRequest,
+) -> Result<v1::ListOverridesResponse> {
+    let rotation = find(ctx, &request.r#ref)?;
+    let (now, directory) = (ctx.now(), ctx.directory());
+    let stored = directory.overrides().get(&rotation.id).into_iter();
+    let overrides = stored.flat_map(|it| it.unexpired(now));
+    let overrides = overrides.map(|it| override_to_wire(&directory, it));
+    Ok(v1::ListOverridesResponse {
+        overrides: overrides.collect(),
+    })
+}
+
+pub async fn create_override(
+    ctx: &Editor,
+    request: v1::CreateOverrideRequest,
+) -> Result<v1::Override> {
+    let (rotation, valid) = check_override(ctx, &request)?;
+    let created = ctx
+        .create_override(rotation, valid.to, valid.from, valid.until)
+        .await?;
+    Ok(override_to_wire(&ctx.directory(), &created))
+}
+
+pub(crate) async fn validate_override(
+    ctx: &Editor,
+    request: v1::CreateOverrideRequest,
+) -> Result<()> {
+    check_override(ctx, &request).map(drop)
+}
+
+pub async fn delete_override(
+    ctx: &Editor,
+    request: v1::DeleteOverrideRequest,
+) -> Result<v1::DeleteOverrideResponse> {
+    let rotation = find(ctx, &request.r#ref)?;
+    ctx.delete_override(rotation.id, request.id).await?;
+    Ok(v1::DeleteOverrideResponse {})
+}
+
+/// Validates the settings of a new rotation, or the new settings of `stored`.
+pub(super) fn check_settings(
+    ctx: &Viewer,
+    input: &v1::RotationChannel,
+    stored: Option<&Channel>,
+    problems: &mut Problems,
+) -> Option<ChannelKind> {
+    let draft = rotation_from_wire(input, problems);
+    let id = stored.map_or(ChannelId::from_bytes([0; 16]), |it| it.id);
+    let (now, directory) = (ctx.now(), ctx.directory());
+    let (channels, overrides) = (directory.channels(), directory.overrides());
+    if stored.is_some_and(|it| !it.kind.is_rotation()) {
+        let silences = directory.silences();
+        problems.extend(check_conversion(id, channels, overrides, silences, now));
+    }
+    match draft.check(id, &|name| Some(directory.channel(name)?.id), channels) {
+        Ok(rotation) => Some(ChannelKind::Rotation(Box::new(rotation))),
+        Err(found) => {
+            problems.extend(found);
+            None
+        }
+    }
+}
+
+/// A warning if other channels are on call now than were in `before`.
+pub(super) fn handoff_since(
+    ctx: &Viewer,
+    before: &CompactConfiguration,
+    rotation: ChannelId,
+) -> Option<String> {
+    let (now, directory) = (ctx.now(), ctx.directory());
+    handoff_warning(rotation, &before.calendar(), &calendar(&directory), now)
+}
+
+fn find(ctx: &Viewer, reference: &str) -> Result<Channel> {
+    let channel = channel::find(ctx, reference)?;
+    if !channel.kind.is_rotation() {
+        let message = format!("channel `{}` is not a rotation", channel.name);
+        return Err(error::rejected(message, "specify a rotation"));
+    }
+    Ok(channel)
+}
+
+/// Returns the rotation's ID, and the override that the request would add to it.
+fn check_override(
+    ctx: &Viewer,
+    request: &v1::CreateOverrideRequest,
+) -> Result<(ChannelId, Override)> {
+    let rotation = find(ctx, &request.r#ref)?;
+    let period = Period {
+        at: &request.at,
+        start_time: request.start_time,
+        duration: request.duration,
+        until: &request.until,
+        end_time: request.end_time,
+    };
+    let (now, mut problems) = (ctx.now(), Problems::none());
+    let (from, until) = period.parse(&rotation.time_zone, now, &mut problems);
+    let to = request.to.clone();
+    let draft = OverrideDraft { to, from, until };
+    let directory = ctx.directory();
+    let stored = directory.overrides().get(&rotation.id);
+    let mut overrides = stored.cloned().unwrap_or_default();
+    let find = |name: &str| Some(directory.channel(name)?.id);
+    if let Err(found) = overrides.add(&draft, &find, directory.channels(), now) {
+        period.add_problems(&found, &mut problems);
+    }
+    problems.or(())?;
+    Ok((rotation.id, error::required(overrides.list.pop(), "to")?))
+}
+
+/// The alternative fields with which a request specifies a period.
+struct Period<'a> {
+    at: &'a str,
+    start_time: Option<prost_types::Timestamp>,
+    duration: Option<prost_types::Duration>,
+    until: &'a str,
+    end_time: Option<prost_types::Timestamp>,
+}
+
+impl Period<'_> {
+    /// The start and the end, where they are specified and valid.
+    fn parse(
+        &self,
+        zone: &Zone,
+        now: Time,
+        problems: &mut Problems,
+    ) -> (Option<Time>, Option<Time>) {
+        for fields in [self.start_fields(), self.end_fields()] {
+            if let [first, second, ..] = fields[..] {
+                let message = format!("cannot be combined with `{first}`");
+                problems.add(second, message, "specify only one of them");
+            }
+        }
+        let mut local = |field: &str, text: &str| {
+            let parsed = (!text.is_empty()).then(|| parse_instant(text, zone))?;
+            parsed.map_err(|error| problems.add(field, error, "")).ok()
+        };
+        let from = local("at", self.at).or(self.start_time.as_ref().map(time));
+        let until = local("until", self.until).or(self.end_time.as_ref().map(time));
+        let length = self.duration.as_ref().and_then(span);
+        let length = length.filter(|it| !it.is_zero());
+        if self.duration.is_some() && length.is_none() {
+            problems.add("duration", "must be positive", "use a duration such as 2d");
+        }
+        (from, until.or(length.map(|it| from.unwrap_or(now) + it)))
+    }
+
+    /// Adds problems about `from` and `until` under the fields that the request used, unless they
+    /// only follow from a value that could not be parsed.
+    fn add_problems(&self, found: &Problems, problems: &mut Problems) {
+        let is_parsed = problems.is_empty();
+        for problem in found.as_slice() {
+            let field = match problem.field.as_str() {
+                "from" | "until" if !is_parsed => continue,
+                "from" => self.start_fields().pop().unwrap_or("at"),
+                "until" => self.end_fields().pop().unwrap_or("until"),
+                "rotation" => "ref",
+                other => other,
+            };
+            problems.extend(Problems::from(Problem {
+                field: field.to_owned(),
+                ..problem.clone()
+            }));
+        }
+    }
+
+    fn start_fields(&self) -> Vec<&'static str> {
+        let at = (!self.at.is_empty()).then_some("at");
+        let fields = [at, self.start_time.map(|_| "start_time")];
+        fields.into_iter().flatten().collect()
+    }
+
+    fn end_fields(&self) -> Vec<&'static str> {
+        let fields = [
+            self.duration.map(|_| "duration"),
+            (!self.until.is_empty()).then_some("until"),
+            self.end_time.map(|_| "end_time"),
+        ];
+        fields.into_iter().flatten().collect()
+    }
+}
+
+fn calendar(directory: &Directory) -> Calendar<'_> {
+    Calendar::new(directory.channels(), directory.overrides())
+}
+
+fn names(directory: &Directory, channels: &[ChannelId]) -> Vec<String> {
+    let found = channels
+        .iter()
+        .filter_map(|id| directory.channels().get(id));
+    found.map(|channel| channel.name.to_string()).collect()
+}
+
+fn override_to_wire(directory: &Directory, stored: &Override) -> v1::Override {
+    v1::Override {
+        id: stored.id,
+        to: names(directory, &stored.to),
+        start_time: Some(timestamp(stored.from)),
+        end_time: Some(timestamp(stored.until)),
+    }
+}
