@@ -219,6 +219,8 @@ fn id_text(id: Option<u64>) -> String {
 fn failure(status: Status) -> Failure {
     match status.code() {
         Code::Unimplemented => rotation::unsupported(),
-        _ => Failure::from(status).rename_field("duration", "--for"),
+        _ => Failure::from(status)
+            .rename_field("duration", "--for")
+            .rename_field("ref", "rotation"),
     }
 }

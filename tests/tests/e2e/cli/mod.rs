@@ -15,3 +15,4 @@ mod names;
 mod paused;
 mod quick_start;
 mod renames;
+mod rotations;

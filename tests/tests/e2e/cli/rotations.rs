@@ -1,0 +1,175 @@
+//! Rotations and overrides through the CLI and configuration files.
+
+use serde_json::json;
+use vigilmon_tests::cli::Done;
+use vigilmon_tests::docs::{Reader, blocks};
+use vigilmon_tests::receiver::{Receiver, SECRET};
+use vigilmon_tests::up::{Options, Up};
+
+use crate::cli::export::{apply, assert_round_trip, run};
+
+const PAGE: &str = "alerting/on-call.md";
+
+#[test]
+fn the_manuals_rotation_and_override_survive_an_export_and_renames() {
+    let (up, receiver, reader) = (Up::start(&Options::new()), Receiver::start(), Reader::new());
+    reader.link(&up.data(), "vigilmon-data");
+    let here = |language: &str| {
+        let text = blocks(PAGE, language).join("\n");
+        // An override cannot be in the past. These two years have the same weekdays.
+        let text = text.replace("2027-", "2094-");
+        text.replace("https://ntfy.example.com/", &receiver.url("topic-"))
+    };
+    reader.write("on-call.yaml", &here("yaml"));
+    reader.types("vigilmon apply -f on-call.yaml");
+    let printed = reader.types(&here("sh"));
+    for expected in [
+        "added override 1 to primary: phone-c from Fri 2094-01-08 17:00 CET",
+        "Shifts (Europe/Berlin)",
+        "Fri 2094-01-08 17:00  Mon 2094-01-11 09:00  phone-c  1",
+        "added support: team\non call: ",
+    ] {
+        assert!(printed.contains(expected), "{expected}: {printed}");
+    }
+    let again = reader.types("vigilmon apply -f on-call.yaml");
+    assert_eq!(again, "no changes\n");
+
+    run(&up, "channel edit phone-c --rename mobile");
+    run(&up, "channel edit primary --rename weekly");
+    let exported = assert_round_trip(&up).out;
+    assert!(!exported.contains("2094-01-08"), "{exported}");
+    let cli = up.cli();
+    let period = ["--at", "2094-01-04 09:00", "--for", "14d"];
+    let shifts = || cli.json(&[&["on-call", "show", "weekly"][..], &period].concat());
+    let shift = |from: &str, until: &str, channel: &str, id: Option<u64>| {
+        json!({
+            "starts_at": format!("2094-01-{from}:00:00.000Z"),
+            "ends_at": format!("2094-01-{until}:00:00.000Z"),
+            "channels": [channel],
+            "override": id,
+        })
+    };
+    let second_week = shift("11T08", "18T08", "phone-b", None);
+    let expected = json!([
+        shift("04T08", "08T16", "phone-a", None),
+        shift("08T16", "11T08", "mobile", Some(1)),
+        second_week,
+    ]);
+    assert_eq!(shifts(), expected);
+    run(&up, "on-call override weekly --remove 1");
+    let first_week = shift("04T08", "11T08", "phone-a", None);
+    assert_eq!(shifts(), json!([first_week, second_week]));
+
+    let edited = run(
+        &up,
+        "channel edit support --shift 1d --add-rotation mobile --start 2094-01-04T09:00",
+    );
+    assert!(!edited.err.contains("removed"), "{edited:#?}");
+    let edited = cli.json(&["channel", "edit", "support", "--shift", "2d"]);
+    let expected = json!({
+        "members": ["team", "mobile"],
+        "start": "2094-01-04 09:00",
+        "shift_seconds": 172_800,
+        "hours": ["mon-fri 09:00-17:00"],
+        "otherwise": "weekly",
+    });
+    assert_eq!(edited["rotation"], expected);
+    assert_eq!(edited["time_zone"], "Europe/Berlin");
+    for line in [
+        "on-call list",
+        "on-call show support",
+        "channel show support",
+    ] {
+        let out = run(&up, line).out;
+        assert!(out.lines().all(|it| it.chars().count() <= 80), "{out}");
+    }
+}
+
+#[track_caller]
+fn assert_rejected(done: &Done, expected: &[&str]) {
+    assert_eq!(done.code, 1, "{done:#?}");
+    for text in expected {
+        assert!(done.err.contains(text), "{text}: {done:#?}");
+    }
+}
+
+#[test]
+fn bad_input_lists_every_problem_and_a_channel_in_use_is_kept() {
+    let (up, receiver) = (Up::start(&Options::new()), Receiver::start());
+    for name in ["one", "two", "spare"] {
+        let url = receiver.url(name);
+        run(
+            &up,
+            &format!("channel add {name} --webhook {url} --secret {SECRET}"),
+        );
+    }
+    let added = run(&up, "channel add first --rotation one");
+    assert_eq!(added.out, "added first: one\non call: one\n");
+    let edited = run(&up, "channel edit first --rotation two");
+    let warning = "warning: this changes who is on call now from one to two";
+    assert!(edited.err.contains(warning), "{edited:#?}");
+    run(&up, "channel test first");
+    assert_eq!(receiver.messages("two").len(), 1);
+    let cli = up.cli();
+    // `_` stands for a space in an argument.
+    let attempt = |line: &str| {
+        let words: Vec<String> = line.split(' ').map(|it| it.replace('_', " ")).collect();
+        cli.run(&words.iter().map(String::as_str).collect::<Vec<_>>())
+    };
+    let hours = "--hours mon_09:00-17:00";
+    let second = attempt(&format!(
+        "channel add second --rotation one {hours} --otherwise first"
+    ));
+    assert_eq!(second.code, 0, "{second:#?}");
+    run(&up, "on-call override first --to spare --for 1h");
+    let before = run(&up, "export").out;
+
+    let cases: [(&str, &[&str]); 9] = [
+        (
+            "channel add bad --rotation one+nobody,first --start 2027-02-30_09:00 --shift 5m \
+             --hours someday --tz Mars/Base",
+            &[
+                "--rotation: channel `nobody` does not exist",
+                "--rotation: `first` is a rotation",
+                "--start: `2027-02-30 09:00` is not a valid time",
+                "--shift: 5m is out of range",
+                "--hours: ",
+                "--otherwise: is required",
+                "--tz: unknown time zone",
+            ],
+        ),
+        (
+            "channel edit first --hours mon_09:00-17:00 --otherwise second",
+            &["--otherwise: creates a cycle"],
+        ),
+        (
+            "on-call override first --to nobody --at soon --for 0",
+            &["--to: channel `nobody`", "--at: `soon`", "--for: must be"],
+        ),
+        ("on-call show first --for 367d", &["--for: "]),
+        ("on-call show one", &["is not a rotation"]),
+        ("channel edit one --fallback first", &["rotation"]),
+        ("channel remove two", &["first"]),
+        ("channel remove first", &["second"]),
+        ("channel remove spare", &["override"]),
+    ];
+    for (line, expected) in cases {
+        assert_rejected(&attempt(line), expected);
+    }
+    let file = "
+channels:
+- {name: empty, rotation: {members: []}}
+- {name: unknown, rotation: {members: [one, nobody]}}
+- {name: ping, rotation: {members: [one], hours: ['mon 09:00-17:00'], otherwise: pong}}
+- {name: pong, rotation: {members: [one], hours: ['tue 09:00-17:00'], otherwise: ping}}
+";
+    let expected = ["channel empty: ", "`nobody`", "rotation.start", "cycle"];
+    assert_rejected(&apply(&up, file), &expected);
+    assert_eq!(run(&up, "export").out, before);
+    for line in [
+        "on-call override first --to one",
+        "on-call override first --for 1h",
+    ] {
+        assert_eq!(attempt(line).code, 2, "{line}");
+    }
+}
