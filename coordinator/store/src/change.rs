@@ -18,6 +18,7 @@ use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::project::Project;
 use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::report::ChannelReport;
+use vigilmon_common::rotation::Overrides;
 use vigilmon_common::server_settings::StoredSettings;
 use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::mailing::{Mailings, Progress};
@@ -59,12 +60,16 @@ pub enum Change {
     /// Removes an outbox entry that has a final outcome.
     RemoveRow(RowId),
     PutChannel(Box<Channel>),
-    /// Removes a channel and its report.
+    /// Removes a channel, its report and its overrides.
     RemoveChannel(ChannelId),
     #[doc(hidden)]
     PutReport(ChannelId, Box<ChannelReport>),
     #[doc(hidden)]
     RemoveReport(ChannelId),
+    #[doc(hidden)]
+    PutOverrides(ChannelId, Box<Overrides>),
+    #[doc(hidden)]
+    RemoveOverrides(ChannelId),
     PutRoute(Box<Route>),
     RemoveRoute(RouteId),
     PutSilence(Box<Silence>),

@@ -12,10 +12,11 @@ use std::thread;
 use vigilmon_common::id::{ChannelId, StatusPageId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::report::ChannelReport;
+use vigilmon_common::rotation::Overrides;
 use vigilmon_common::status_page::notice::PageDetails;
 
 use super::record::state::{
-    is_monitor, read, read_monitor, read_page_details, read_reports, without_shard,
+    is_monitor, read, read_monitor, read_overrides, read_page_details, read_reports, without_shard,
 };
 use super::{Entry, Seal, State, StoreError};
 
@@ -34,6 +35,8 @@ pub struct Loaded {
     pub reports: BTreeMap<ChannelId, ChannelReport>,
     /// Not in `state` for the same reason.
     pub page_details: BTreeMap<StatusPageId, PageDetails>,
+    /// Not in `state` for the same reason.
+    pub overrides: BTreeMap<ChannelId, Overrides>,
 }
 
 impl Loaded {
@@ -49,6 +52,7 @@ impl Loaded {
             entries.into_iter().partition(|(key, _)| is_monitor(key));
         let reports = read_reports(&others)?;
         let page_details = read_page_details(&others)?;
+        let overrides = read_overrides(&others)?;
         let decode = |entries: &[Entry]| -> Result<Vec<_>, StoreError> {
             let monitors = entries.iter().map(|(_, value)| read_monitor(value, seal));
             monitors
@@ -70,6 +74,7 @@ impl Loaded {
                 monitors,
                 reports,
                 page_details,
+                overrides,
             }))
         })
     }
@@ -92,6 +97,7 @@ impl From<State> for Loaded {
             monitors,
             reports: BTreeMap::new(),
             page_details: BTreeMap::new(),
+            overrides: BTreeMap::new(),
         }
     }
 }

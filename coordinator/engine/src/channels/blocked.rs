@@ -25,7 +25,7 @@ impl Blocked {
         let origin = match kind {
             ChannelKind::Email { .. } => return settings.smtp.is_none().then_some(Self::NoSmtp),
             ChannelKind::Webhook { shown, .. } | ChannelKind::Post { shown, .. } => shown,
-            ChannelKind::Inbox => return None,
+            ChannelKind::Inbox | ChannelKind::Rotation(_) => return None,
         };
         let url = Url::parse(origin).ok().filter(|_| is_trusted)?;
         if let Err(denied) = check_host(&settings.addresses, &url) {

@@ -88,6 +88,8 @@ pub enum Object {
     Post,
     /// An email subscriber of a status page.
     Subscriber,
+    /// An override of a rotation.
+    Override,
     Region,
     Agent,
     AgentToken,
@@ -119,6 +121,7 @@ impl Object {
             Self::StatusPage => "status page",
             Self::Post => "post",
             Self::Subscriber => "subscriber",
+            Self::Override => "override",
             Self::Region => "region",
             Self::Agent => "agent",
             Self::AgentToken => "agent token",

@@ -22,6 +22,7 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::references::{self, Edit, Referrers, Updates};
 use vigilmon_common::report::{ChannelReport, ReportSettings};
+use vigilmon_common::rotation::Overrides;
 use vigilmon_common::session::admission::Takeovers;
 use vigilmon_common::session::assignment::Reject;
 use vigilmon_common::session::messages::Health;
@@ -115,6 +116,7 @@ pub struct Directory {
     dependencies: Arc<Graph>,
     channels: BTreeMap<ChannelId, Channel>,
     reports: BTreeMap<ChannelId, ChannelReport>,
+    overrides: BTreeMap<ChannelId, Overrides>,
     routes: BTreeMap<RouteId, Route>,
     /// Oldest first.
     silences: Vec<Silence>,
@@ -233,7 +235,8 @@ impl Directory {
             .collect()
     }
 
-    /// The routes, monitors, heartbeats and other channels (by fallback) that refer to a channel.
+    /// The routes, monitors, heartbeats and other channels (by fallback or rotation) that refer to a
+    /// channel.
     #[must_use]
     pub fn users_of_channel(&self, id: ChannelId) -> Vec<String> {
         let (routes, channels) = (self.routes.values(), self.channels.values());
@@ -320,6 +323,9 @@ impl Directory {
 
     pub(crate) fn put_channel(&mut self, channel: Channel) {
         self.entries.add(Key::Channel(channel.id));
+        if !channel.kind.is_rotation() {
+            self.overrides.remove(&channel.id);
+        }
         self.channels.insert(channel.id, channel);
     }
 
@@ -327,6 +333,18 @@ impl Directory {
         self.entries.remove(&Key::Channel(id));
         self.channels.remove(&id);
         self.reports.remove(&id);
+        self.overrides.remove(&id);
+    }
+
+    /// The overrides, by rotation. They can include some that have ended.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn overrides(&self) -> &BTreeMap<ChannelId, Overrides> {
+        &self.overrides
+    }
+
+    pub(crate) fn put_overrides(&mut self, rotation: ChannelId, overrides: Overrides) {
+        self.overrides.insert(rotation, overrides);
     }
 
     /// The scheduled reports, by channel.

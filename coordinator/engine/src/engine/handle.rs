@@ -53,6 +53,7 @@ mod projects;
 mod provision;
 mod quota;
 mod recent_history;
+mod rotations;
 mod settings;
 mod simulation;
 mod status_pages;

@@ -67,9 +67,10 @@ impl Channels for Handle {
         let project = self.in_project_of(channel.project);
         let mut members = match &channel.kind {
             ChannelKind::Email { to } => to.clone(),
-            ChannelKind::Webhook { .. } | ChannelKind::Post { .. } | ChannelKind::Inbox => {
-                Vec::new()
-            }
+            ChannelKind::Webhook { .. }
+            | ChannelKind::Post { .. }
+            | ChannelKind::Inbox
+            | ChannelKind::Rotation(_) => Vec::new(),
         };
         members.retain(|address| project.is_member(address));
         Some(Untrusted { members })

@@ -219,7 +219,7 @@ impl PendingCommit {
     }
 
     /// Adds the notifications that an open incident lacks after a configuration change. Returns the
-    /// incident if there are any, for the state that owns it. `routing` is from [`Self::routing`].
+    /// incident if it has changed, for the state that owns it. `routing` is from [`Self::routing`].
     pub(crate) fn reroute(
         &mut self,
         context: &EngineContext,
@@ -228,11 +228,12 @@ impl PendingCommit {
         notify: &[ChannelId],
         now: Time,
     ) -> Option<&Incident> {
-        let mut incident = open?.clone();
+        let open = open?;
+        let mut incident = open.clone();
         self.dependencies.prepare(context, &mut incident, now);
         let mut next = || context.outbox_ids.next();
         let entries = reroute(&mut incident, notify, routing, now, &mut next);
-        if entries.is_empty() {
+        if entries.is_empty() && incident.scheduled.handoffs == open.scheduled.handoffs {
             return None;
         }
         tracing::info!(

@@ -4,6 +4,7 @@
 //! see another project. Only the fleet owner adds and removes projects.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
@@ -18,8 +19,10 @@ use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::project::Project;
 use vigilmon_common::report::{ChannelReport, only_channels};
+use vigilmon_common::rotation::Overrides;
 use vigilmon_common::status_page::StatusPage;
 use vigilmon_common::time::Time;
+use vigilmon_runtime::clock::SharedClock;
 use vigilmon_store::State;
 
 use super::command::{CommandError, Object};
@@ -86,6 +89,7 @@ struct Registry {
     index: Index,
     routing_version: AtomicU64,
     simulations: Arc<Semaphore>,
+    clock: SharedClock,
     epoch: Epoch,
 }
 
@@ -93,6 +97,9 @@ struct Registry {
 struct Tables {
     by_id: BTreeMap<ProjectId, Arc<ProjectState>>,
     by_name: BTreeMap<String, Arc<ProjectState>>,
+    /// For each project with a rotation, the period in which its published `on_call` is correct. A
+    /// clock step can leave it in either direction.
+    on_call_periods: BTreeMap<ProjectId, Range<Time>>,
 }
 
 impl Projects {
@@ -100,7 +107,9 @@ impl Projects {
         state: &State,
         monitors: Vec<Arc<CompactMonitor>>,
         mut reports: BTreeMap<ChannelId, ChannelReport>,
+        mut overrides: BTreeMap<ChannelId, Overrides>,
         public_url: &str,
+        clock: &SharedClock,
         now: Time,
     ) -> Self {
         let index = Index::default();
@@ -108,6 +117,9 @@ impl Projects {
         for channel in state.channels.values() {
             if let Some(directory) = directories.get_mut(&channel.project) {
                 directory.set_report(channel.id, reports.remove(&channel.id));
+                if let Some(overrides) = overrides.remove(&channel.id) {
+                    directory.put_overrides(channel.id, overrides);
+                }
             }
         }
         let mut load = |settings: Project| {
@@ -122,11 +134,17 @@ impl Projects {
             index,
             routing_version: AtomicU64::new(0),
             simulations: Arc::new(Semaphore::new(SIMULATIONS_MAX)),
+            clock: Arc::clone(clock),
             epoch: state.epoch,
         }));
         projects.insert(default);
         for settings in state.projects.values().filter(|it| !it.id.is_default()) {
             projects.insert(load(settings.clone()));
+        }
+        for project in projects.all() {
+            let mut routing = Routing::clone(&project.routing());
+            projects.set_on_call(&project, &mut routing, now);
+            project.routing.store(Arc::new(routing));
         }
         for incident in state.incidents.values() {
             let project = projects.get(incident.project());
@@ -212,6 +230,7 @@ impl Projects {
             let mut all = self.write();
             all.by_name.remove(project.settings().name.as_str());
             all.by_id.remove(&project.id);
+            all.on_call_periods.remove(&project.id);
         }
         self.0.index.remove_project(project.id);
         *project.directory.write() = Directory::new(project.id, &Index::default());
@@ -224,9 +243,53 @@ impl Projects {
     /// Derives the project's routing from its directory.
     pub(crate) fn publish_directory(&self, project: &ProjectState) {
         let url = project.routing().public_url.clone();
-        let routing = routing(&project.directory.read(), url, self.0.epoch);
+        let mut routing = routing(&project.directory.read(), url, self.0.epoch);
+        self.set_on_call(project, &mut routing, self.0.clock.now());
         self.publish(project, routing);
         project.notify_pages();
+    }
+
+    /// Republishes the routing of each project in which other channels are now on duty. Returns
+    /// whether there was any.
+    pub(crate) fn publish_handoffs(&self, now: Time) -> bool {
+        let outdated: Vec<ProjectId> = {
+            let all = self.read();
+            let periods = all.on_call_periods.iter();
+            periods
+                .filter(|(_, it)| !it.contains(&now))
+                .map(|(id, _)| *id)
+                .collect()
+        };
+        let mut has_changed = false;
+        for project in outdated.into_iter().filter_map(|id| self.find(id)) {
+            let published = project.routing();
+            let mut routing = Routing::clone(&published);
+            self.set_on_call(&project, &mut routing, now);
+            if routing.on_call != published.on_call {
+                tracing::info!(project = %project.settings().name, "on-call handoff");
+                self.publish(&project, routing);
+                has_changed = true;
+            }
+            // Pages also show when the shift ends.
+            project.notify_pages();
+        }
+        has_changed
+    }
+
+    /// The next shift boundary in any project.
+    pub(crate) fn next_handoff(&self) -> Option<Time> {
+        self.read().on_call_periods.values().map(|it| it.end).min()
+    }
+
+    /// Resolves the rotations of a routing that is about to be published.
+    fn set_on_call(&self, project: &ProjectState, routing: &mut Routing, now: Time) {
+        let next = routing.set_on_call(project.directory.read().overrides(), now);
+        if routing.has_rotations() {
+            let period = now..next.unwrap_or(Time::FAR_FUTURE);
+            self.write().on_call_periods.insert(project.id, period);
+        } else {
+            self.write().on_call_periods.remove(&project.id);
+        }
     }
 
     pub(crate) fn publish(&self, project: &ProjectState, routing: Routing) {
@@ -370,6 +433,7 @@ fn dashboard_url(project: &Project, public_url: &str) -> String {
     }
 }
 
+/// The routing without `on_call`, which depends on the time.
 fn routing(directory: &Directory, public_url: String, epoch: Epoch) -> Routing {
     let region_names = directory
         .usable_regions()
@@ -384,5 +448,6 @@ fn routing(directory: &Directory, public_url: String, epoch: Epoch) -> Routing {
         region_names,
         public_url,
         epoch,
+        ..Routing::default()
     }
 }

@@ -117,6 +117,7 @@ async fn start_tasks(
         monitors,
         reports,
         page_details,
+        overrides,
     }: Loaded,
     options: Options,
     constants: Constants,
@@ -131,7 +132,15 @@ async fn start_tasks(
     }
     #[expect(clippy::disallowed_methods, reason = "the task is awaited below")]
     let uptime = tokio::spawn(SharedUptime::load(options.stores.clone(), now));
-    let projects = Projects::load(&state, monitors, reports, &options.public_url, now);
+    let projects = Projects::load(
+        &state,
+        monitors,
+        reports,
+        overrides,
+        &options.public_url,
+        &options.clock,
+        now,
+    );
     for (id, details) in page_details {
         let project = projects.owner(&super::Key::StatusPage(id));
         project.directory.write().put_page_details(id, details);

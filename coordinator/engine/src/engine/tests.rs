@@ -25,6 +25,7 @@ mod maintenance;
 mod open_incidents;
 mod recent_history;
 mod reports;
+mod rotations;
 mod simulation;
 mod subscribers;
 mod uptime;

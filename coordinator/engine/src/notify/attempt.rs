@@ -200,6 +200,11 @@ impl Senders {
                     return Err(Failure::transient(text));
                 }
             },
+            // The entry was queued before the channel changed its type. Rerouting notifies the
+            // channels on duty.
+            ChannelKind::Rotation(_) => {
+                Attempted::withheld("the channel is now a rotation".to_owned())
+            }
             ChannelKind::Inbox => {
                 // The inbox is shown without a sign-in.
                 let message = Message {

@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use vigilmon_common::id::{ChannelId, Epoch, ProjectId, StatusPageId};
 use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::report::ChannelReport;
+use vigilmon_common::rotation::Overrides;
 use vigilmon_common::status_page::notice::PageDetails;
 
 use crate::record::state::{Writes, first_write};
@@ -24,6 +25,7 @@ pub struct MemoryState {
 struct Inner {
     state: State,
     reports: BTreeMap<ChannelId, ChannelReport>,
+    overrides: BTreeMap<ChannelId, Overrides>,
     page_details: BTreeMap<StatusPageId, PageDetails>,
     pending: BTreeMap<PendingId, HistoryRecord>,
 }
@@ -35,6 +37,7 @@ impl MemoryState {
             inner: Mutex::new(Inner {
                 state: State::new(epoch),
                 reports: BTreeMap::new(),
+                overrides: BTreeMap::new(),
                 page_details: BTreeMap::new(),
                 pending: BTreeMap::new(),
             }),
@@ -59,6 +62,7 @@ impl StateStore for MemoryState {
     async fn load_compact(&self) -> Result<Loaded, StoreError> {
         let mut loaded = Loaded::from(self.load().await?);
         loaded.reports.clone_from(&self.inner().reports);
+        loaded.overrides.clone_from(&self.inner().overrides);
         loaded.page_details.clone_from(&self.inner().page_details);
         Ok(loaded)
     }
@@ -70,6 +74,8 @@ impl StateStore for MemoryState {
         let mut changes = puts(state);
         let reports = self.inner().reports.clone().into_iter();
         changes.extend(reports.map(|(id, it)| Change::PutReport(id, Box::new(it))));
+        let overrides = self.inner().overrides.clone().into_iter();
+        changes.extend(overrides.map(|(id, it)| Change::PutOverrides(id, Box::new(it))));
         let details = self.inner().page_details.clone().into_iter();
         changes.extend(details.map(|(id, it)| Change::PutPageDetails(id, Box::new(it))));
         let writes = Writes::new(changes, &Plain).numbered(commit);
@@ -231,9 +237,12 @@ impl Inner {
             Change::RemoveChannel(id) => {
                 state.channels.remove(&id);
                 self.reports.remove(&id);
+                self.overrides.remove(&id);
             }
             Change::PutReport(id, report) => drop(self.reports.insert(id, *report)),
             Change::RemoveReport(id) => drop(self.reports.remove(&id)),
+            Change::PutOverrides(id, it) => drop(self.overrides.insert(id, *it)),
+            Change::RemoveOverrides(id) => drop(self.overrides.remove(&id)),
             Change::PutRoute(route) => drop(state.routes.insert(route.id, *route)),
             Change::PutSilence(s) => drop(state.silences.insert(s.id, *s)),
             Change::RemoveSilence(id) => drop(state.silences.remove(&id)),

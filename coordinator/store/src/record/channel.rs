@@ -8,6 +8,7 @@ use vigilmon_common::name::composed_values;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, Sealed, Step, StoredValue};
 use vigilmon_common::notify::service::{Service, URL};
 use vigilmon_common::notify::zone::Zone;
+use vigilmon_common::rotation::Rotation;
 
 use super::pb::channel::{Email, Inbox, Kind, Post, Setting, Webhook};
 use super::pb::route;
@@ -56,6 +57,7 @@ impl Stored for Channel {
             }
             ChannelKind::Email { to } => Kind::Email(Email { to: to.clone() }),
             ChannelKind::Inbox => Kind::Inbox(Inbox {}),
+            ChannelKind::Rotation(it) => Kind::Rotation(it.to_message()),
         };
         pb::Channel {
             project: project::field(self.project),
@@ -84,6 +86,7 @@ impl Stored for Channel {
             Kind::Post(other) => post(&other.service.clone(), other)?,
             Kind::Email(email) => ChannelKind::Email { to: email.to },
             Kind::Inbox(Inbox {}) => ChannelKind::Inbox,
+            Kind::Rotation(it) => ChannelKind::Rotation(Box::new(Rotation::from_message(it)?)),
         };
         let fallback = m.fallback.map(|c| id(&c, ChannelId::from_bytes));
         Ok(Self {

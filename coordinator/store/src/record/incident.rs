@@ -18,7 +18,7 @@ use vigilmon_common::time::Time;
 use super::pb::incident::Subject as SubjectMessage;
 use super::{
     Invalid, Stored, dependencies, id, millis, parse_field, pb, project, raw, region, required,
-    time,
+    rotation, time,
 };
 
 impl Stored for Incident {
@@ -64,6 +64,7 @@ impl Stored for Incident {
                 false => self.scheduled.reroutes.saturating_add(1),
             },
             dependencies: dependencies::to_message(&self.scheduled.dependencies),
+            handoffs: rotation::handoffs_message(&self.scheduled.handoffs),
         }
     }
 
@@ -119,6 +120,7 @@ impl Stored for Incident {
                 reroutes: m.reroutes.saturating_sub(1),
                 is_missing: m.reroutes == 0,
                 dependencies: dependencies::from_message(m.dependencies.unwrap_or_default())?,
+                handoffs: rotation::handoffs(&m.handoffs.unwrap_or_default())?,
             }),
         })
     }

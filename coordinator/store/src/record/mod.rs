@@ -28,6 +28,7 @@ pub(super) mod pings;
 mod project;
 mod report;
 pub(super) mod results;
+mod rotation;
 mod settings;
 mod silence;
 pub(super) mod state;

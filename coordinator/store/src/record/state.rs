@@ -16,13 +16,14 @@ use vigilmon_common::monitor::Monitor;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::report::ChannelReport;
+use vigilmon_common::rotation::Overrides;
 use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::subscriber::SubscriberChange;
 use vigilmon_common::time::Time;
 
 use super::{
     Invalid, Seal, Stored, decode, encode, frame, heartbeat, id, mailing, monitor, packs, pb, raw,
-    report, status_page, time, unframe,
+    report, rotation, status_page, time, unframe,
 };
 use crate::change::missing_incident_error;
 use crate::{
@@ -72,10 +73,11 @@ enum Table {
     MailingProgress = 28,
     PageDetails = 31,
     Report = 29,
+    Overrides = 32,
 }
 
 impl Table {
-    const ALL: [Self; 31] = [
+    const ALL: [Self; 32] = [
         Self::Mark,
         Self::Monitor,
         Self::Durable,
@@ -107,6 +109,7 @@ impl Table {
         Self::MailingProgress,
         Self::PageDetails,
         Self::Report,
+        Self::Overrides,
     ];
 }
 
@@ -255,9 +258,12 @@ impl Writes {
             Change::RemoveChannel(id) => {
                 self.remove(fleet(Channel, id.as_bytes()));
                 self.remove(fleet(Table::Report, id.as_bytes()));
+                self.remove(fleet(Table::Overrides, id.as_bytes()));
             }
             Change::PutReport(id, it) => self.put(fleet(Table::Report, id.as_bytes()), &*it),
             Change::RemoveReport(id) => self.remove(fleet(Table::Report, id.as_bytes())),
+            Change::PutOverrides(id, it) => self.put(fleet(Table::Overrides, id.as_bytes()), &*it),
+            Change::RemoveOverrides(id) => self.remove(fleet(Table::Overrides, id.as_bytes())),
             Change::PutRoute(r) => self.put(fleet(Route, r.id.as_bytes()), &*r),
             Change::RemoveRoute(id) => self.remove(fleet(Route, id.as_bytes())),
             Change::PutSilence(s) => self.put(fleet(Silence, s.id.as_bytes()), &*s),
@@ -598,6 +604,22 @@ pub(crate) fn read_reports(
         .collect()
 }
 
+/// Decodes the overrides of rotations among a tree's entries.
+pub(crate) fn read_overrides(
+    entries: &[Entry],
+) -> Result<BTreeMap<ChannelId, Overrides>, StoreError> {
+    let prefix = fleet(Table::Overrides, &[]);
+    let records = entries.iter().filter_map(|(key, value)| {
+        Some(rotation::read_overrides(
+            key.strip_prefix(prefix.as_slice())?,
+            value,
+        ))
+    });
+    records
+        .map(|it| it.map_err(|e| unreadable(Overrides::NAME, &e)))
+        .collect()
+}
+
 /// Decodes the details of status pages among a tree's entries.
 pub(crate) fn read_page_details(
     entries: &[Entry],
@@ -678,6 +700,10 @@ fn load_entry(
         Table::Channel => put!(channels, id),
         // Only validated here, because `State` has no field for it. See `read_reports`.
         Table::Report => drop(report::read(key, value).map_err(|e| unreadable("report", &e))?),
+        // Only validated here. See `read_overrides`.
+        Table::Overrides => drop(
+            rotation::read_overrides(key, value).map_err(|e| unreadable(Overrides::NAME, &e))?,
+        ),
         Table::Route => put!(routes, id),
         Table::Silence => put!(silences, id),
         Table::Maintenance => insert(&mut state.maintenance, read_record(value)?, Record::key),

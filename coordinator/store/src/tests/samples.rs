@@ -203,6 +203,11 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
             }),
         }),
         scheduled: Box::new(Scheduled {
+            handoffs: vigilmon_common::incident::Handoffs {
+                escalated: [ChannelId::from_bytes([1; 16])].into(),
+                relieved: [ChannelId::from_bytes([2; 16])].into(),
+                returning: [ChannelId::from_bytes([3; 16])].into(),
+            },
             rows: [
                 ScheduledKind::Held,
                 ScheduledKind::Step,

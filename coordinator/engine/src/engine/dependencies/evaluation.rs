@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use vigilmon_common::id::{IncidentId, MonitorId, ProjectId};
+use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, ProjectId};
 use vigilmon_common::incident::{Dependencies, Incident, Subject};
 use vigilmon_common::notify::dependencies::{self, Ancestor, Observed, Outage};
 use vigilmon_common::notify::hold;
@@ -126,10 +126,18 @@ fn ancestor(
     id: MonitorId,
     now: Time,
 ) -> Option<AncestorWithIncident> {
-    let (name, is_monitor) = {
+    let (name, is_monitor, notify) = {
         let directory = project.directory.read();
-        let is_monitor = directory.compact_by_id(id).is_some();
-        (directory.watched_name(id)?.to_string(), is_monitor)
+        let monitor = directory.compact_by_id(id);
+        let notify: &[ChannelId] = match monitor {
+            Some(monitor) => &monitor.spec.notify,
+            None => &directory.heartbeat_by_id(id)?.spec.notify,
+        };
+        (
+            directory.watched_name(id)?.to_string(),
+            monitor.is_some(),
+            notify.to_vec(),
+        )
     };
     // Owners publish this after the incident, which is therefore at least as recent.
     let published = context.ancestors.get(id);
@@ -142,7 +150,7 @@ fn ancestor(
         name,
         outage: incident
             .as_ref()
-            .and_then(|it| Outage::of(it, &project.routing(), now)),
+            .and_then(|it| Outage::with_notify(it, &notify, &project.routing())),
         verified_at: is_monitor.then_some(published.verified.at),
     };
     Some((ancestor, incident))

@@ -22,6 +22,7 @@ impl Fleet {
     /// The periodic work: reassigns the monitors of lost agents, and reviews the system incidents.
     pub(in crate::engine) async fn tick(&mut self) -> anyhow::Result<()> {
         self.follow_clock();
+        self.follow_rotations().await?;
         self.forget_removed_projects().await;
         let now = self.context.clock.now();
         // Reassigning here and not in `disconnect` moves nothing when all sessions close together.

@@ -8,7 +8,7 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
 use vigilmon_common::notify::plan::test_row;
 use vigilmon_common::notify::row::{OutboxEntry, Purpose, Recipients, RowSubject};
 use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::references::Edit;
+use vigilmon_common::references::{Edit, override_users};
 use vigilmon_common::report::{ChannelReport, ReportUpdate, check_channel_type};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
@@ -116,7 +116,8 @@ impl ProjectFleet<'_> {
         let saved = self
             .save_channel(by, "channel.update", channel, &options.report)
             .await?;
-        if saved.name != former {
+        // A rotation delivers nothing itself, so it cannot recover.
+        if saved.name != former || saved.kind.is_rotation() {
             self.resolve_channel_failing(&former, self.context.clock.now())
                 .await?;
         }
@@ -136,7 +137,14 @@ impl ProjectFleet<'_> {
         reference: &str,
     ) -> Result<(), Failure> {
         let channel = self.find_channel(reference)?;
-        let users = self.directory.read().users_of_channel(channel.id);
+        let now = self.context.clock.now();
+        let users = {
+            let directory = self.directory.read();
+            let mut users = directory.users_of_channel(channel.id);
+            let (channels, overrides) = (directory.channels(), directory.overrides());
+            users.extend(override_users(channel.id, channels, overrides, now));
+            users
+        };
         if !users.is_empty() {
             return Err(CommandError::Refused {
                 message: format!("channel `{}` is used by {}", channel.name, users.join(", ")),
@@ -144,7 +152,6 @@ impl ProjectFleet<'_> {
             }
             .into());
         }
-        let now = self.context.clock.now();
         let object = format!("channel {}", channel.id);
         let mut changes = vec![
             Change::RemoveChannel(channel.id),
@@ -172,15 +179,33 @@ impl ProjectFleet<'_> {
         let channel = self.find_channel(reference)?;
         let now = self.context.clock.now();
         let nonce = format!("{:016x}", random::number());
-        let entry = test_row(channel.id, &nonce, self.context.outbox_ids.next(), now);
-        let key = entry.key.clone();
+        let recipients = self.project.routing().expand(&[channel.id]);
+        let entry = |to| test_row(to, &nonce, self.context.outbox_ids.next(), now);
+        let entries: Vec<OutboxEntry> = recipients.into_iter().map(entry).collect();
+        let Some(key) = entries.first().map(|it| it.key.clone()) else {
+            return Err(CommandError::Refused {
+                message: format!("rotation `{}` has no channel on duty", channel.name),
+                hint: "set its members with `vigilmon channel edit`".to_owned(),
+            }
+            .into());
+        };
         let object = format!("channel {}", channel.id);
-        let changes = vec![
-            Change::PutRow(Box::new(entry.clone())),
-            audit::entry(by, "channel.test", &object, channel.name.as_str(), "", now),
-        ];
+        let mut changes: Vec<_> = entries
+            .iter()
+            .cloned()
+            .map(Box::new)
+            .map(Change::PutRow)
+            .collect();
+        changes.push(audit::entry(
+            by,
+            "channel.test",
+            &object,
+            channel.name.as_str(),
+            "",
+            now,
+        ));
         self.commit(changes).await?;
-        self.context.notifier.added(vec![entry]);
+        self.context.notifier.added(entries);
         Ok(key)
     }
 
@@ -218,6 +243,8 @@ impl ProjectFleet<'_> {
         why: String,
     ) -> Result<(), Failure> {
         let found = self.directory.read().channels().get(&id).cloned();
+        // A late report can concern a channel that has since become a rotation.
+        let found = found.filter(|c| !c.kind.is_rotation());
         let Some(mut channel) = found.filter(|c| c.disabled.is_none()) else {
             return Ok(());
         };
@@ -243,6 +270,7 @@ impl ProjectFleet<'_> {
     ) -> Result<Channel, Failure> {
         let now = self.context.clock.now();
         let report = self.report_after(&channel, report, now);
+        self.check_rotation(&channel, report.is_some(), now)?;
         if report.is_some() {
             check_channel_type(&channel.kind)?;
         }

@@ -58,6 +58,7 @@ mod regions;
 mod reports;
 mod resend;
 mod resolved_incidents;
+mod rotations;
 mod routes;
 mod settings;
 mod silences;
@@ -187,11 +188,13 @@ impl Fleet {
         let mut prune = tokio::time::interval(accounts::PRUNE_INTERVAL);
         prune.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
         loop {
+            let handoff = self.imminent_handoff();
             tokio::select! {
                 biased;
                 command = mailbox.recv() => match command {
                     Some(command) => {
                         self.follow_clock();
+                        self.follow_rotations().await?;
                         command(&mut self).await?;
                     }
                     None => return Ok(()),
@@ -211,6 +214,7 @@ impl Fleet {
                     agents::log_rejection(self.in_default().prune_accounts().await)?;
                     agents::log_rejection(self.prune_subscribers().await)?;
                 }
+                () = rotations::wait(handoff) => self.follow_rotations().await?,
             }
         }
     }
@@ -331,6 +335,7 @@ impl ProjectFleet<'_> {
     }
 
     /// Assigns the audit entries to this project, and adds and returns its maintenance log changes.
+    /// Also removes the overrides of a rotation that changes its type.
     fn attribute(&self, changes: &mut Vec<Change>) -> Vec<LogChange> {
         debug_assert!(
             changes
@@ -339,6 +344,7 @@ impl ProjectFleet<'_> {
                 .all(|owner| owner == self.project.id)
         );
         audit::assign(changes, self.project.id);
+        self.remove_orphaned_overrides(changes);
         let logged = self.maintenance_changes(changes);
         changes.extend(logged.iter().cloned().map(Change::Maintenance));
         logged

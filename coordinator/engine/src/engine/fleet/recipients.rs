@@ -6,7 +6,7 @@ use vigilmon_common::fleet::system::key_of;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::incident::Incident;
 use vigilmon_common::notify::row::OutboxEntry;
-use vigilmon_common::notify::system;
+use vigilmon_common::notify::{handoff, system};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
@@ -14,8 +14,8 @@ use vigilmon_store::Change;
 use super::{Failure, Fleet, ProjectFleet};
 
 impl Fleet {
-    /// Routes the incidents that have reached no channel again, after a change of any routing or
-    /// of a channel's health.
+    /// Routes the incidents that have reached no channel again and hands all over to the channels
+    /// on duty, after a change of any routing or of a channel's health.
     pub(super) async fn reroute_system(&mut self, now: Time) -> Result<(), Failure> {
         let version = self.context.projects.routing_version();
         if self.rerouted.replace(version) == Some(version) {
@@ -33,11 +33,15 @@ impl Fleet {
 
 impl ProjectFleet<'_> {
     async fn reroute(&mut self, mut incident: Incident, now: Time) -> Result<(), Failure> {
-        if !system::is_unreported(&incident, &self.failing_channels(), &self.project.routing()) {
-            return Ok(());
+        let (routing, handoffs) = (self.project.routing(), incident.scheduled.handoffs.clone());
+        let mut entries = Vec::new();
+        if routing.has_rotations() {
+            entries = self.hand_over(&mut incident, now);
         }
-        let entries = self.add_recipients(&mut incident, now);
-        if entries.is_empty() {
+        if system::is_unreported(&incident, &self.failing_channels(), &routing) {
+            entries.extend(self.add_recipients(&mut incident, now));
+        }
+        if entries.is_empty() && incident.scheduled.handoffs == handoffs {
             return Ok(());
         }
         let mut changes = vec![Change::PutIncident(Box::new(incident.clone()))];
@@ -47,8 +51,27 @@ impl ProjectFleet<'_> {
             log.complete(&incident);
         }
         self.project.incidents.put(incident);
-        self.context.notifier.added(entries);
+        if !entries.is_empty() {
+            self.context.notifier.added(entries);
+        }
         Ok(())
+    }
+
+    /// Returns the outbox entries that the channels on duty lack.
+    fn hand_over(&self, incident: &mut Incident, now: Time) -> Vec<OutboxEntry> {
+        let monitors = self.outage_monitors(incident);
+        let specs: Option<Vec<_>> = monitors
+            .as_ref()
+            .map(|all| all.iter().map(|it| &it.spec).collect());
+        let (recipients, routing) = (self.recipients(incident), self.system_routing(incident));
+        handoff::system(
+            incident,
+            &recipients,
+            specs.as_deref(),
+            &routing,
+            now,
+            &mut || self.context.outbox_ids.next(),
+        )
     }
 
     /// Returns the outbox entries for the recipients that an open system incident lacks.

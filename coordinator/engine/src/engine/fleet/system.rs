@@ -36,6 +36,8 @@ impl ProjectFleet<'_> {
             directory
                 .channels()
                 .get(&channel)
+                // A late failure can concern a channel that has since become a rotation.
+                .filter(|c| failing.is_none() || !c.kind.is_rotation())
                 .map(|c| c.name.as_str().to_owned())
         };
         let Some(name) = name else { return Ok(()) };

@@ -192,14 +192,15 @@ impl Handle {
 }
 
 fleet_commands! {
-    /// Removes a channel that no route, monitor or fallback refers to.
+    /// Removes a channel that no route, monitor, fallback or rotation refers to.
     ///
     /// # Errors
     /// The channel does not exist or is in use.
     pub fn remove_channel(by: Actor, reference: &str) -> ()
         = remove_channel(&by, &reference), cloning reference;
 
-    /// Queues a test notification and returns its idempotency key.
+    /// Queues a test notification and returns its idempotency key. For a rotation, queues one for
+    /// each channel on duty, and returns the key of the first.
     ///
     /// # Errors
     /// There is no such channel.

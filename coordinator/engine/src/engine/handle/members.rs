@@ -38,7 +38,8 @@ impl Handle {
         channel
     }
 
-    /// The routing for display, with [`Self::effective_channel`] applied.
+    /// The routing for display, with [`Self::effective_channel`] applied. It keeps the published
+    /// `on_call`, because that determines who is notified.
     #[doc(hidden)]
     pub fn effective_routing(&self) -> Routing {
         let mut routing = Routing::clone(&self.project.routing());

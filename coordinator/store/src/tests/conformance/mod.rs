@@ -5,6 +5,7 @@ mod mailings;
 mod marks;
 mod pings;
 mod reports;
+mod rotations;
 mod state;
 mod summaries;
 

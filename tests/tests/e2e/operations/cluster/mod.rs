@@ -22,6 +22,7 @@ mod copying;
 mod database_faults;
 mod forwarding;
 mod reports;
+mod rotations;
 mod storage_alerts;
 mod take_over;
 

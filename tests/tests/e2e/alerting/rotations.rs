@@ -1,0 +1,99 @@
+//! Handoffs of on-call rotations during an open incident.
+
+use std::time::{Duration, Instant};
+
+use vigilmon_common::time::Time;
+use vigilmon_tests::cli::Cli;
+use vigilmon_tests::receiver::{self, Receiver};
+use vigilmon_tests::up::Options;
+use vigilmon_tests::wait;
+
+use crate::fixture::{WAIT_TIMEOUT, wall_time};
+use crate::heartbeats::{HeartbeatFixture, ping};
+
+const OPENED: &str = "incident.opened";
+const RESOLVED: &str = "incident.resolved";
+
+/// The rotation `primary`, to which all incidents are routed. Its only member is `first`, and
+/// overrides can put `second` and `third` on duty.
+pub(crate) struct Team(Receiver);
+
+impl Team {
+    const NAMES: [&str; 3] = ["first", "second", "third"];
+
+    pub(crate) fn create(cli: &Cli) -> Self {
+        let receiver = Receiver::start();
+        for name in Self::NAMES {
+            let url = receiver.url(name);
+            cli.ok(&[
+                "channel",
+                "add",
+                name,
+                "--webhook",
+                &url,
+                "--secret",
+                receiver::SECRET,
+            ]);
+        }
+        cli.ok(&["channel", "add", "primary", "--rotation", "first"]);
+        cli.ok(&["route", "add", "all", "--to", "primary"]);
+        Self(receiver)
+    }
+
+    /// Puts a channel on duty from two to three seconds from now, so that no command causes the
+    /// handoff.
+    pub(crate) fn schedule_handoff(cli: &Cli, name: &str) {
+        let at = Time::EPOCH + wall_time(Instant::now()) + Duration::from_secs(3);
+        let at = at.to_rfc3339()[..19].replace('T', " ");
+        cli.ok(&[
+            "on-call", "override", "primary", "--to", name, "--at", &at, "--for", "1h",
+        ]);
+    }
+
+    /// The event types that a channel has received about `job`.
+    fn events(&self, name: &str) -> Vec<String> {
+        let messages = self.0.messages(name).into_iter();
+        let about_job = messages.filter(|it| it.monitor() == "job");
+        about_job.map(|it| it.kind().to_owned()).collect()
+    }
+
+    /// Waits until the delivery is recorded, after which not even a crash repeats it.
+    #[track_caller]
+    pub(crate) fn wait_for_opening(&self, cli: &Cli, name: &str) {
+        wait::until_true_slow(&format!("{name} is notified"), WAIT_TIMEOUT, || {
+            !self.events(name).is_empty()
+                && (cli.rows(&["channel", "deliveries", name]).iter())
+                    .any(|it| it["result"] == "sent")
+        });
+    }
+
+    #[track_caller]
+    pub(crate) fn assert_all_notified_once(&self) {
+        for name in Self::NAMES {
+            wait::until_true(
+                &format!("{name} receives the resolution"),
+                WAIT_TIMEOUT,
+                || self.events(name).iter().any(|it| it == RESOLVED),
+            );
+            assert_eq!(self.events(name), [OPENED, RESOLVED], "{name}");
+        }
+    }
+}
+
+#[test]
+fn a_handoff_notifies_the_incoming_member_once_across_a_restart() {
+    let mut fixture = HeartbeatFixture::start();
+    let team = Team::create(&fixture.cli);
+    let url = fixture.add("job", &["--every", "1h"]);
+    let path = &url[url.find("/ping/").unwrap()..];
+    ping(&format!("{url}/fail"));
+    team.wait_for_opening(&fixture.cli, "first");
+    Team::schedule_handoff(&fixture.cli, "second");
+    team.wait_for_opening(&fixture.cli, "second");
+
+    Team::schedule_handoff(&fixture.cli, "third");
+    fixture.up.start_again(&Options::coordinator());
+    team.wait_for_opening(&fixture.cli, "third");
+    ping(&fixture.up.url(path));
+    team.assert_all_notified_once();
+}
