@@ -156,8 +156,9 @@ for (const offered of document.querySelectorAll("[data-adds-to]")) {
   const list = document.getElementById(offered.dataset.addsTo);
   const names = [...offered.querySelectorAll("li")];
   const show = () => {
-    // An entry is [GROUP/]NAME[=PUBLIC NAME].
-    const listed = new Set(list.value.split("\n").map((line) => line.split("=")[0].replace(GROUP, "").trim()));
+    // An entry is [GROUP/]NAME[=PUBLIC NAME], or NAME+NAME in a rotation.
+    const entries = list.value.split("\n").flatMap((line) => line.split("=")[0].replace(GROUP, "").split("+"));
+    const listed = new Set(entries.map((name) => name.trim()));
     for (const item of names) item.hidden = listed.has(item.textContent);
     offered.hidden = names.every((item) => item.hidden);
   };

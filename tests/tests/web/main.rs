@@ -18,6 +18,7 @@ mod monitor_page;
 mod notices;
 mod overview;
 mod reports;
+mod rotations;
 mod sign_up;
 mod status_page;
 mod status_pages_form;

@@ -78,6 +78,7 @@ pub const PROJECT_PAGES: &[Page] = pages! {
     Get       "/new/channel/{kind}" channels::form::new;
     LargePost "/new/channel/{kind}" channels::form::add;
     Get       "/alerts/channels/{reference}" channels::one::page;
+    Post      "/alerts/channels/{reference}" channels::rotation::add_override;
     Get       "/alerts/channels/{reference}/edit" channels::form::edit;
     LargePost "/alerts/channels/{reference}/edit" channels::form::save;
     Post      "/alerts/channels/{reference}/{action}" channels::one::act;

@@ -6,14 +6,17 @@ use askama::Template;
 use axum::extract::State;
 use axum::response::Response;
 use vigilmon_api::api::{Resources, Viewer};
-use vigilmon_common::notify::channel::Channel;
+use vigilmon_common::notify::channel::{Channel, ChannelKind};
+use vigilmon_common::time::Time;
 
 use super::silences::Silences;
 use crate::pages::components::system_incidents::{SystemIncident, SystemIncidents};
 use crate::pages::{Frame, Pages, RenderMode, see_other};
 
 pub(crate) mod form;
+pub(crate) mod on_call;
 pub(crate) mod one;
+pub(crate) mod rotation;
 
 const LIST: &str = "/alerts/channels";
 
@@ -23,6 +26,8 @@ struct Row {
     name: String,
     kind: &'static str,
     target: String,
+    /// The channels on call, if this is a rotation.
+    on_call: Option<String>,
     fallback: Option<String>,
     disabled: Option<String>,
     /// The open incident, if deliveries are failing.
@@ -30,7 +35,21 @@ struct Row {
 }
 
 impl Row {
-    fn of(channel: &Channel, directory: &Resources, incidents: &SystemIncidents) -> Self {
+    fn of(
+        channel: &Channel,
+        directory: &Resources,
+        incidents: &SystemIncidents,
+        now: Time,
+    ) -> Self {
+        let (target, on_call) = if let ChannelKind::Rotation(rotation) = &channel.kind {
+            let on_duty = on_call::on_duty(directory, channel.id, now);
+            (
+                on_call::member_names(directory, rotation).join(", "),
+                Some(on_call::names(directory, &on_duty)),
+            )
+        } else {
+            (channel.kind.target(), None)
+        };
         let fallback = channel
             .fallback
             .and_then(|id| directory.channels().get(&id));
@@ -38,7 +57,8 @@ impl Row {
             path: path(channel.id),
             name: channel.name.to_string(),
             kind: channel.kind.as_str(),
-            target: channel.kind.target(),
+            target,
+            on_call,
             fallback: fallback.map(|fallback| fallback.name.to_string()),
             disabled: channel.disabled.clone(),
             failing: incidents.of_channel(channel.name.as_str()).cloned(),
@@ -64,13 +84,14 @@ pub(crate) async fn page(
     let frame = Frame::new(&pages, &ctx, "alerts", "Channels");
     let incidents = SystemIncidents::open(&ctx);
     let routing = ctx.effective_routing();
+    let now = ctx.now();
     let rows = {
         let directory = ctx.resources();
         let mut channels: Vec<&Channel> = routing.channels.values().collect();
         channels.sort_by(|a, b| a.name.cmp(&b.name));
         let rows = channels
             .into_iter()
-            .map(|one| Row::of(one, &directory, &incidents));
+            .map(|one| Row::of(one, &directory, &incidents, now));
         rows.collect()
     };
     let silences = Silences::active(&ctx, None);

@@ -192,7 +192,20 @@ fn channel(id: ChannelId, routing: &Routing) -> String {
 }
 
 fn channels(ids: &[ChannelId], routing: &Routing) -> String {
-    let names: Vec<String> = ids.iter().map(|id| channel(*id, routing)).collect();
+    let name = |id: &ChannelId| {
+        let name = channel(*id, routing);
+        if !routing
+            .channels
+            .get(id)
+            .is_some_and(|it| it.kind.is_rotation())
+        {
+            return name;
+        }
+        let on_call = routing.expand(&[*id]).into_iter();
+        let on_call: Vec<String> = on_call.map(|id| channel(id, routing)).collect();
+        format!("{name} (on call: {})", on_call.join("+"))
+    };
+    let names: Vec<String> = ids.iter().map(name).collect();
     names.join(", ")
 }
 

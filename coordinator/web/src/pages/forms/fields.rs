@@ -17,6 +17,7 @@ use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::project::Project;
 use vigilmon_common::redact::{is_secret_header, url_like};
 use vigilmon_common::report::accepts_reports;
+use vigilmon_common::rotation::TYPE as ROTATION;
 use vigilmon_common::status_page::{EntryParts, LOGO_MAX};
 use vigilmon_common::{dependency, duration, scalar};
 use vigilmon_proto::convert::spec::MASK;
@@ -68,6 +69,8 @@ pub(crate) struct FormOptions {
     channels: Vec<(String, String)>,
     /// The IDs of the channels that are limited to reports, which are not offered as a fallback.
     report_only: Vec<String>,
+    /// The IDs of the channels that are rotations.
+    rotations: BTreeSet<String>,
     regions: Vec<(String, String)>,
     /// Names of monitors and heartbeats, for forms that offer them.
     watched: Vec<String>,
@@ -155,6 +158,7 @@ enum Input {
     Image(String),
     /// A text input to which a script adds a color picker.
     Colour(String),
+    DateTime(String),
     Password(PasswordInput),
     Select(Vec<Choice>),
     MultiSelect(Vec<Choice>),
@@ -234,6 +238,11 @@ impl Fields {
         }
     }
 
+    pub(crate) fn is_for_rotation(&self) -> bool {
+        let mut fields = self.groups.iter().flat_map(|group| &group.fields);
+        fields.any(|field| field.name.starts_with(ROTATION))
+    }
+
     pub(crate) fn has_invalid_field(&self) -> bool {
         let mut fields = self.groups.iter().flat_map(|group| &group.fields);
         fields.any(|field| !field.error.is_empty())
@@ -268,7 +277,12 @@ impl FormOptions {
         let regions = directory.usable_region_ids().into_iter();
         let ids = directory.channels().keys();
         let report_only = ids.filter(|id| directory.is_report_only(**id));
+        let rotations = directory
+            .channels()
+            .values()
+            .filter(|it| it.kind.is_rotation());
         Self {
+            rotations: rotations.map(|it| it.id.to_string()).collect(),
             report_only: report_only.map(ToString::to_string).collect(),
             channels: channels
                 .map(|(name, id)| (id.to_string(), name.to_string()))
@@ -317,6 +331,13 @@ impl FormOptions {
         self
     }
 
+    /// The ID and name of each channel that is not a rotation.
+    fn ordinary_channels(&self) -> impl Iterator<Item = &(String, String)> {
+        self.channels
+            .iter()
+            .filter(|(id, _)| !self.rotations.contains(id))
+    }
+
     /// Replaces the channel IDs in `text` with names.
     fn with_channel_names(&self, text: &str) -> String {
         let channels = self.channels.iter();
@@ -341,6 +362,7 @@ impl<M: Default + 'static> Form<M> {
         ) {
             for key in table.keys.iter().filter(|key| key.presentation.in_forms) {
                 match &key.value {
+                    _ if kind == ROTATION && ["fallback", "report"].contains(&key.name) => {}
                     ValueType::Map(_)
                         if key.name == "report"
                             && Service::named(kind).is_some_and(|it| !accepts_reports(it)) => {}
@@ -582,7 +604,7 @@ impl<M: Default + 'static> Form<M> {
                 Input::Line(..) => {
                     !field_layout.is_some_and(|field| field.short) && !is_short(leaf.key)
                 }
-                Input::Select(_) | Input::Colour(_) => false,
+                Input::Select(_) | Input::Colour(_) | Input::DateTime(_) => false,
                 _ => true,
             },
             case: field_layout.map_or("", |field| field.case),
@@ -606,6 +628,7 @@ impl<M: Default + 'static> Form<M> {
         match Widget::of(leaf.key, field_layout) {
             Widget::Line if matches!(leaf.key.value, ValueType::Image(_)) => Input::Image(line()),
             Widget::Line if value_source == Values::Colour => Input::Colour(line()),
+            Widget::Line if value_source == Values::DateTime => Input::DateTime(line()),
             Widget::Line if value_source == Values::Password => {
                 Input::Password(PasswordInput::of(values, path))
             }
@@ -625,6 +648,14 @@ impl<M: Default + 'static> Form<M> {
                     offered.names.retain(|(name, _)| name != values.one("name"));
                 }
                 Input::Names(line(), offered)
+            }
+            Widget::Lines if value_source == Values::Members => {
+                let listed: Vec<String> = line()
+                    .split(['+', '\n'])
+                    .map(|name| name.trim().to_owned())
+                    .collect();
+                let names = lists.ordinary_channels().map(|(_, name)| name.clone());
+                Input::Names(line(), offered_names(&listed, &names.collect::<Vec<_>>()))
             }
             Widget::Lines => Input::Lines(
                 line(),
@@ -967,6 +998,9 @@ fn offered<M>(
         ValueType::Regions(_) => lists.regions.clone(),
         ValueType::Word(all, _) | ValueType::Words(all, _) => words(&all.list()),
         ValueType::Events(_) => words(&vigilmon_common::notify::channel::event::ALL),
+        _ if field_layout.is_some_and(|field| field.omits_rotations) => {
+            lists.ordinary_channels().cloned().collect()
+        }
         _ if field_layout.is_some_and(|field| field.values == Values::Channels) => {
             lists.channels.clone()
         }

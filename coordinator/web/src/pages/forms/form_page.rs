@@ -92,10 +92,10 @@ impl FormPage {
         self.can_test && self.action.ends_with("/edit")
     }
 
-    /// A channel can be tested only after it is saved.
+    /// A channel can be tested only after it is saved. A rotation's page would not show the result.
     fn can_save_and_test(&self) -> bool {
         let mut breadcrumbs = self.breadcrumbs.iter();
-        breadcrumbs.any(|link| link.path == "/alerts/channels")
+        breadcrumbs.any(|link| link.path == "/alerts/channels") && !self.fields.is_for_rotation()
     }
 
     /// The errors that belong to no field.

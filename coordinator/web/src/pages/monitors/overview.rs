@@ -12,6 +12,7 @@ pub(crate) use self::query::{OverviewQuery, label};
 use self::rows::Section;
 use super::bulk::Notice;
 use super::first_steps::FirstSteps;
+use crate::pages::alerts::channels::on_call::OnCall;
 use crate::pages::alerts::silences::Silences;
 use crate::pages::components::format::failing_label;
 use crate::pages::components::list::{ListControls, count_phrase};
@@ -55,6 +56,7 @@ struct OverviewPage {
     frame: Frame,
     silences: Silences,
     system: SystemIncidents,
+    on_call: OnCall,
     verdict: (&'static str, String),
     /// `None` if there are no heartbeats.
     heartbeats: Option<Summary>,
@@ -101,6 +103,7 @@ pub(crate) async fn page(
     let page = OverviewPage {
         silences: Silences::active(&ctx, None),
         system: SystemIncidents::open(&ctx),
+        on_call: OnCall::of(&ctx),
         verdict: headline,
         heartbeats: heartbeats::summary(&frame.heartbeats),
         heartbeat_rows,

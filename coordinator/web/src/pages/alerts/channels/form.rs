@@ -14,6 +14,7 @@ use vigilmon_common::notify::SERVICES;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::service::{Category, Service, URL};
 use vigilmon_common::problem::Problems;
+use vigilmon_common::rotation::TYPE as ROTATION;
 use vigilmon_common::target_list::Names;
 use vigilmon_proto::convert::channel::{channel_to_wire, report_to_wire};
 use vigilmon_proto::convert::spec::MASK;
@@ -26,6 +27,8 @@ use crate::pages::forms::fields::{
 };
 use crate::pages::forms::form_page::{FILL, FormMode, FormRequest, Link, Stored, submit, version};
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unknown};
+
+mod rotation;
 
 /// How long *Save and test* waits for the first delivery attempt. With the time that saving takes, it
 /// must stay below the 10 s request timeout, or a generated secret would never be shown.
@@ -82,7 +85,7 @@ const ADVANCED: &[FieldLayout] = &[
         .placeholder("Authorization: Bearer …")
         .hint("One per line."),
     field_layout("fallback", "Fallback channel")
-        .channels()
+        .ordinary_channels()
         .hint("Receives a copy of notifications that this channel cannot deliver."),
 ];
 
@@ -156,7 +159,10 @@ pub(crate) async fn new(
     Path(kind): Path<String>,
 ) -> Response {
     match kinds().find(|known| *known == kind) {
-        Some(kind) => channel_form(&pages, &ctx, render_mode, kind, None).initial_response(),
+        Some(kind) => {
+            let proposal = rotation::with_proposal(kind, FormValues::default(), ctx.now());
+            channel_form(&pages, &ctx, render_mode, kind, None).prefilled_response(&proposal)
+        }
         None => unknown("channel type"),
     }
 }
@@ -173,6 +179,7 @@ pub(crate) async fn add(
     };
     let request = channel_form(&pages, &ctx, render_mode, kind, None);
     if values.one("do") == FILL {
+        let values = rotation::with_proposal(kind, values, ctx.now());
         return Ok(request.respond(&values, &Problems::none()));
     }
     handle_submit(request, None, values).await
@@ -239,12 +246,18 @@ fn channel_form<'a>(
         form: Form {
             table: &CHANNEL,
             kind,
-            layout: &LAYOUT,
+            layout: match kind {
+                ROTATION => &rotation::LAYOUT,
+                _ => LazyLock::force(&LAYOUT),
+            },
         },
         mode: match edited {
             Some(channel) => FormMode::Edited(stored(ctx, channel)),
             None => FormMode::New {
-                heading: "New channel",
+                heading: match kind {
+                    ROTATION => "New rotation",
+                    _ => "New channel",
+                },
                 form: new(kind),
                 kinds: kinds().map(link).collect(),
                 original: None,
@@ -262,7 +275,7 @@ fn stored(ctx: &Viewer, channel: &Channel) -> Stored<v1::Channel> {
             report: api::channel::report(ctx, channel.id)
                 .as_ref()
                 .map(report_to_wire),
-            ..channel_to_wire(channel, "", &|_| None)
+            ..rotation::as_entered(ctx, channel, channel_to_wire(channel, "", &|_| None))
         },
         version: channel.version,
         page: path(channel.id),

@@ -3,17 +3,20 @@
 use std::time::Duration;
 
 use askama::Template;
-use axum::Form;
 use axum::extract::{Path, State};
 use vigilmon_api::api;
-use vigilmon_api::api::{DeliveryPlace, DeliveryRecord, Editor, Viewer, Waiting};
+use vigilmon_api::api::{DeliveryPlace, DeliveryRecord, Editor, Resources, Viewer, Waiting};
+use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, StoredValue};
+use vigilmon_common::problem::Problems;
+use vigilmon_common::references::override_users;
 use vigilmon_common::report::ReportSettings;
+use vigilmon_common::time::Time;
 
-use super::{LIST, Row, path};
+use super::{LIST, Row, path, rotation};
 use crate::pages::components::format::HtmlTime;
 use crate::pages::components::system_incidents::SystemIncidents;
-use crate::pages::monitors::monitor::actions::ConfirmationForm;
+use crate::pages::forms::fields::FormValues;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unconfirmed, unknown};
 
 /// The number of delivery attempts shown.
@@ -79,29 +82,43 @@ pub(crate) async fn page(
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, "alerts", "Channel");
     let channel = ctx.effective_channel(api::channel::find(&ctx, &reference)?);
+    if let ChannelKind::Rotation(settings) = &channel.kind {
+        let (values, problems) = (FormValues::default(), Problems::none());
+        let (shown, form) = ((&channel, &**settings), (&values, &problems));
+        return Ok(rotation::respond(&ctx, frame, &render_mode, shown, form));
+    }
+    let now = ctx.now();
     let deliveries = deliveries(&ctx, &channel).await?;
     let incidents = SystemIncidents::open(&ctx);
     let report = api::channel::report(&ctx, channel.id);
     let is_report_only = report.as_ref().is_some_and(|it| it.only);
     let report = report.map(|it| Report::of(&ctx, &channel, &it));
     let directory = ctx.resources();
-    let users = directory.users_of_channel(channel.id).into_iter();
-    let mut users: Vec<String> = users.map(|user| user.replace('`', "")).collect();
-    let more = users.len().saturating_sub(USERS_MAX);
-    users.truncate(USERS_MAX);
     let page = ChannelPage {
         frame,
-        row: Row::of(&channel, &directory, &incidents),
+        row: Row::of(&channel, &directory, &incidents, now),
         settings: plain_settings(&channel.kind),
         time_zone: channel.time_zone.name().unwrap_or("UTC").to_owned(),
         report,
         is_report_only,
-        users: (users, more),
+        users: users(&directory, channel.id, now),
         has_no_routes: directory.routes().is_empty(),
         deliveries,
     };
     drop(directory);
     Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
+}
+
+/// The objects that refer to a channel, and the number of unlisted ones.
+pub(super) fn users(directory: &Resources, channel: ChannelId, now: Time) -> (Vec<String>, usize) {
+    let mut users = directory.users_of_channel(channel);
+    let (channels, overrides) = (directory.channels(), directory.overrides());
+    users.extend(override_users(channel, channels, overrides, now));
+    let listed = users
+        .iter()
+        .take(USERS_MAX)
+        .map(|user| user.replace('`', ""));
+    (listed.collect(), users.len().saturating_sub(USERS_MAX))
 }
 
 /// The labels and values of the settings that are not secrets, such as a recipient.
@@ -170,13 +187,14 @@ fn what(subject: &str, event: &str) -> String {
     }
 }
 
-/// Tests a channel, sends its latest report, or removes it.
+/// Tests a channel, sends its latest report, or removes it or one of its overrides.
 pub(crate) async fn act(
     ctx: Editor,
     Path((reference, action)): Path<(String, String)>,
-    Form(confirmation): Form<ConfirmationForm>,
+    values: FormValues,
 ) -> PageResult {
-    let id = api::channel::find(&ctx, &reference)?.id;
+    let channel = api::channel::find(&ctx, &reference)?;
+    let id = channel.id;
     let r#ref = id.to_string();
     Ok(match action.as_str() {
         "test" | "report" => {
@@ -188,9 +206,23 @@ pub(crate) async fn act(
                 TEST_WAIT,
             )
             .await?;
+            // A rotation has no deliveries of its own.
+            let recipient = if channel.kind.is_rotation() {
+                ctx.routing().expand(&[id]).first().copied()
+            } else {
+                None
+            };
+            see_other(&path(recipient.unwrap_or(id)))
+        }
+        "remove-override" => {
+            let Ok(number) = values.one("id").parse() else {
+                return Ok(unknown("override"));
+            };
+            let request = request!(DeleteOverrideRequest { r#ref, id: number });
+            api::rotation::delete_override(&ctx, request).await?;
             see_other(&path(id))
         }
-        "remove" if !confirmation.is_confirmed() => unconfirmed("channel"),
+        "remove" if values.one("sure") != "yes" => unconfirmed("channel"),
         "remove" => {
             api::channel::delete(&ctx, request!(DeleteChannelRequest { r#ref })).await?;
             see_other(LIST)

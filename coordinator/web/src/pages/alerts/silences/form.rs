@@ -59,7 +59,7 @@ static LAYOUT: Layout = Layout {
                 field_layout("cron", "Cron expression").short()
                     .hint("Instead of a start time and Repeat, such as 30 2 * * sun."),
                 field_layout("severity", "Severities").hint("Select none to hold notifications of all severities."),
-                field_layout("channel", "Channels").channels().hint("Select none to hold notifications to all channels."),
+                field_layout("channel", "Channels").ordinary_channels().hint("Select none to hold notifications to all channels."),
             ],
         },
     ],

@@ -33,6 +33,8 @@ pub(crate) struct FieldLayout {
     pub(crate) derived_from: &'static str,
     /// Whether the field is half-width.
     pub(crate) short: bool,
+    /// Whether a choice of channels leaves out rotations.
+    pub(crate) omits_rotations: bool,
     /// The case for which the field is shown. Empty if it is always shown.
     pub(crate) case: &'static str,
 }
@@ -45,6 +47,10 @@ pub(crate) enum Values {
     Channels,
     /// Entries that contain the name of a monitor or heartbeat.
     Watched,
+    /// Entries that consist of the names of channels.
+    Members,
+    /// A date and time without a zone.
+    DateTime,
     Colour,
     /// A secret that is never displayed.
     Password,
@@ -106,6 +112,7 @@ pub(crate) const fn field_layout(path: &'static str, label: &'static str) -> Fie
         option_labels: &[],
         derived_from: "",
         short: false,
+        omits_rotations: false,
         case: "",
     }
 }
@@ -143,6 +150,21 @@ impl FieldLayout {
 
     pub(crate) const fn channels(mut self) -> Self {
         self.values = Values::Channels;
+        self
+    }
+
+    pub(crate) const fn ordinary_channels(mut self) -> Self {
+        self.omits_rotations = true;
+        self.channels()
+    }
+
+    pub(crate) const fn members(mut self) -> Self {
+        self.values = Values::Members;
+        self
+    }
+
+    pub(crate) const fn date_time(mut self) -> Self {
+        self.values = Values::DateTime;
         self
     }
 

@@ -1,0 +1,95 @@
+//! The parts of the channel form that are specific to rotations.
+
+use jiff::ToSpan;
+use jiff::tz::TimeZone;
+use vigilmon_api::api::Viewer;
+use vigilmon_common::notify::channel::{Channel, ChannelKind};
+use vigilmon_common::rotation::TYPE as ROTATION;
+use vigilmon_common::time::Time;
+use vigilmon_proto::v1;
+
+use crate::pages::alerts::channels::on_call::{member_names, zoned};
+use crate::pages::forms::fields::{FormValues, Group, Layout, field_layout};
+
+const START: &str = "rotation.start";
+/// The hour of the proposed handoff.
+const HANDOFF_HOUR: i8 = 9;
+
+pub(super) static LAYOUT: Layout = Layout {
+    groups: &[
+        Group {
+            title: "",
+            fields: &[
+                field_layout("name", "Name").placeholder("primary"),
+                field_layout("rotation.members", "Members")
+                    .members()
+                    .placeholder("phone-a+mail-a")
+                    .hint("One member per line, in the order of their shifts. A member is an existing channel, or several joined by +."),
+                field_layout(START, "First shift")
+                    .date_time()
+                    .hint("When the first member's shift starts. The cycle also extends backward."),
+                field_layout("rotation.shift", "Shift length")
+                    .suggest(&["8h", "12h", "1d", "7d", "14d"])
+                    .hint("From 1h to 366d."),
+                field_layout("tz", "Time zone")
+                    .time_zones()
+                    .short()
+                    .hint("Used for shifts, office hours and overrides."),
+            ],
+        },
+        Group {
+            title: "Office hours",
+            fields: &[
+                field_layout("rotation.hours", "Hours")
+                    .placeholder("mon-fri 09:00-17:00")
+                    .hint("One period per line. Leave empty if the members are always on call."),
+                field_layout("rotation.otherwise", "Outside these hours")
+                    .channels()
+                    .hint("The channel or rotation that is on call at all other times."),
+            ],
+        },
+    ],
+};
+
+/// Proposes a start for a new rotation that has none.
+pub(super) fn with_proposal(kind: &str, mut values: FormValues, now: Time) -> FormValues {
+    if kind == ROTATION && values.one(START).is_empty() {
+        values.set(START, last_monday(now));
+    }
+    values
+}
+
+/// A start in the past week puts the first member of a weekly rotation on call immediately.
+fn last_monday(now: Time) -> String {
+    let shifted = zoned(now, &TimeZone::UTC).saturating_sub(i64::from(HANDOFF_HOUR).hours());
+    let days = i64::from(shifted.weekday().to_monday_zero_offset());
+    let monday = shifted.date().saturating_sub(days.days());
+    format!("{monday}T{HANDOFF_HOUR:02}:00")
+}
+
+/// Rewrites a stored rotation as its inputs submit it: members by name, and the start with a `T`.
+pub(super) fn as_entered(ctx: &Viewer, channel: &Channel, mut message: v1::Channel) -> v1::Channel {
+    if let (ChannelKind::Rotation(rotation), Some(v1::channel::Kind::Rotation(entered))) =
+        (&channel.kind, &mut message.kind)
+    {
+        entered.members = member_names(&ctx.resources(), rotation);
+        entered.start = entered.start.replace(' ', "T");
+    }
+    message
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_proposed_start_is_the_last_monday_morning() {
+        for (now, expected) in [
+            ("2027-01-04T08:59:00Z", "2026-12-28T09:00"),
+            ("2027-01-04T09:00:00Z", "2027-01-04T09:00"),
+            ("2027-01-10T23:00:00Z", "2027-01-04T09:00"),
+        ] {
+            assert_eq!(last_monday(Time::parse_rfc3339(now).unwrap()), expected);
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! A rotation's page: who is on call, the next shifts, and the overrides. Its times are in the
+//! rotation's zone, and not in the browser's, because that is how overrides are entered.
+
+use askama::Template;
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use jiff::tz::TimeZone;
+use vigilmon_api::api;
+use vigilmon_api::api::{Editor, Viewer};
+use vigilmon_common::duration;
+use vigilmon_common::id::ChannelId;
+use vigilmon_common::notify::channel::{Channel, ChannelKind};
+use vigilmon_common::problem::Problems;
+use vigilmon_common::rotation::{Calendar, Rotation};
+
+use self::override_form::OverrideForm;
+use self::timeline::{Days, NamedShift, Timeline, local_time};
+use super::on_call::{member_names, names};
+use super::{Row, one, path};
+use crate::pages::components::system_incidents::SystemIncidents;
+use crate::pages::forms::fields::FormValues;
+use crate::pages::forms::form_page::field_problems;
+use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unknown};
+
+mod override_form;
+mod timeline;
+
+/// The maximum number of shifts in the table.
+const LISTED_SHIFTS_MAX: usize = 20;
+
+struct ShiftRow {
+    name: String,
+    from: String,
+    /// `None` if no handoff is scheduled.
+    until: Option<String>,
+    is_override: bool,
+}
+
+struct OverrideRow {
+    id: u64,
+    name: String,
+    from: String,
+    until: String,
+}
+
+#[derive(Template)]
+#[template(path = "pages/alerts/rotation.html", blocks = ["main"])]
+struct RotationPage {
+    frame: Frame,
+    row: Row,
+    time_zone: String,
+    shift_length: String,
+    hours: Vec<String>,
+    /// The channel or rotation that is on call outside `hours`.
+    otherwise: Option<Row>,
+    /// The channels on call that are disabled or failing.
+    unhealthy: Vec<Row>,
+    /// The objects that refer to the rotation, and the number of unlisted ones.
+    users: (Vec<String>, usize),
+    has_no_routes: bool,
+    timeline: Timeline,
+    /// Starts with the current shift.
+    shifts: Vec<ShiftRow>,
+    unlisted_shifts: usize,
+    overrides: Vec<OverrideRow>,
+    form: OverrideForm,
+}
+
+/// Responds with the page. `values` and `problems` are those of a rejected override.
+pub(super) fn respond(
+    ctx: &Viewer,
+    frame: Frame,
+    render_mode: &RenderMode,
+    (channel, rotation): (&Channel, &Rotation),
+    (values, problems): (&FormValues, &Problems),
+) -> Response {
+    let time_zone = channel.time_zone.name().unwrap_or("UTC");
+    let zone = TimeZone::get(time_zone).unwrap_or(TimeZone::UTC);
+    let (now, incidents) = (ctx.now(), SystemIncidents::open(ctx));
+    let days = Days::from_today(now, &zone);
+    let directory = ctx.resources();
+    let calendar = Calendar::new(directory.channels(), directory.overrides());
+    let shifts = calendar.shifts(channel.id, now, days.end());
+
+    let row = |id: ChannelId| {
+        let channel = directory.channels().get(&id)?;
+        Some(Row::of(channel, &directory, &incidents, now))
+    };
+    let on_call = shifts.iter().take(1).flat_map(|shift| &shift.channels);
+    let unhealthy = on_call.filter_map(|id| row(*id));
+    let unhealthy = unhealthy.filter(|it| it.disabled.is_some() || it.failing.is_some());
+
+    let named = shifts.iter().map(|shift| NamedShift {
+        starts_at: shift.starts_at,
+        ends_at: shift.ends_at,
+        name: names(&directory, &shift.channels),
+        is_override: shift.override_id.is_some(),
+    });
+    let named: Vec<NamedShift> = named.collect();
+    let listed = named.iter().take(LISTED_SHIFTS_MAX).map(|shift| {
+        let end = if shift.ends_at < days.end() {
+            Some(shift.ends_at)
+        } else {
+            // The timeline clips its last shift.
+            calendar.on_duty(channel.id, shift.starts_at).next
+        };
+        ShiftRow {
+            name: shift.name.clone(),
+            from: local_time(shift.starts_at, &zone),
+            until: end.map(|end| local_time(end, &zone)),
+            is_override: shift.is_override,
+        }
+    });
+
+    let overrides = directory.overrides().get(&channel.id).into_iter();
+    let overrides = overrides.flat_map(|all| all.unexpired(now));
+    let overrides = overrides.map(|it| OverrideRow {
+        id: it.id,
+        name: names(&directory, &it.to),
+        from: local_time(it.from, &zone),
+        until: local_time(it.until, &zone),
+    });
+
+    let page = RotationPage {
+        frame,
+        row: Row::of(channel, &directory, &incidents, now),
+        time_zone: time_zone.to_owned(),
+        shift_length: duration::format(rotation.shift),
+        hours: rotation.hours.iter().map(ToString::to_string).collect(),
+        otherwise: rotation.otherwise.and_then(row),
+        unhealthy: unhealthy.collect(),
+        users: one::users(&directory, channel.id, now),
+        has_no_routes: directory.routes().is_empty(),
+        timeline: Timeline::new(&days, now, &member_names(&directory, rotation), &named),
+        shifts: listed.collect(),
+        unlisted_shifts: named.len().saturating_sub(LISTED_SHIFTS_MAX),
+        overrides: overrides.collect(),
+        form: OverrideForm::new(&directory, rotation, values, problems),
+    };
+    drop(directory);
+    render_mode.respond(&page.frame, &page, &page.as_main())
+}
+
+/// Adds an override. The form is sent to the page's own path, which live updates can fetch again.
+pub(crate) async fn add_override(
+    State(pages): State<Pages>,
+    ctx: Editor,
+    render_mode: RenderMode,
+    Path(reference): Path<String>,
+    values: FormValues,
+) -> PageResult {
+    let frame = Frame::new(&pages, &ctx, "alerts", "Rotation");
+    let channel = api::channel::find(&ctx, &reference)?;
+    let ChannelKind::Rotation(rotation) = &channel.kind else {
+        return Ok(unknown("rotation"));
+    };
+    let request = request!(CreateOverrideRequest {
+        r#ref: channel.id.to_string(),
+        to: values.lines("to"),
+        at: values.one("at").to_owned(),
+        until: values.one("until").to_owned()
+    });
+    let Err(error) = api::rotation::create_override(&ctx, request).await else {
+        return Ok(see_other(&path(channel.id)));
+    };
+    let problems = field_problems(error)?;
+    let (shown, rejected) = ((&channel, &**rotation), (&values, &problems));
+    let page = respond(&ctx, frame, &render_mode, shown, rejected);
+    Ok((StatusCode::UNPROCESSABLE_ENTITY, page).into_response())
+}

@@ -1,0 +1,199 @@
+//! Lays out four weeks of shifts in rows of weeks, or in rows of days if the shifts are short.
+//!
+//! Every day has the same width, even if a clock change makes it shorter or longer. Each recipient
+//! has a number, so that neither color nor room for a name is needed to identify a shift.
+
+use jiff::tz::TimeZone;
+use jiff::{ToSpan, Zoned};
+use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};
+use vigilmon_common::time::Time;
+
+use crate::pages::alerts::channels::on_call::zoned;
+
+const DAYS: usize = 28;
+/// With more shifts, they are too narrow for a number in a week's row on a phone.
+const WEEKLY_SHIFTS_MAX: usize = 4 * DAYS;
+/// Positions are in hundredths of a percent of a row.
+const ROW_WIDTH: i64 = 10_000;
+/// The characters that fit in a row on a phone, and on a wider screen.
+const ROW_CHARACTERS: [i64; 2] = [48, 120];
+/// A shorter part of a name does not help to recognize it.
+const ABBREVIATION_MIN: usize = 8;
+/// The number of colors in the stylesheet.
+const COLORS: usize = 6;
+
+/// A shift with the names of its channels.
+pub(super) struct NamedShift {
+    pub(super) starts_at: Time,
+    pub(super) ends_at: Time,
+    pub(super) name: String,
+    pub(super) is_override: bool,
+}
+
+/// The starts of today, of the following days, and of the day after the last.
+pub(super) struct Days(Vec<Zoned>);
+
+pub(super) struct Timeline {
+    pub(super) is_daily: bool,
+    pub(super) rows: Vec<Row>,
+    /// The position of the current time in the first row.
+    pub(super) now: Percent,
+    pub(super) legend: Vec<Recipient>,
+    pub(super) has_overrides: bool,
+}
+
+pub(super) struct Row {
+    /// The weekday and date of each day.
+    pub(super) days: Vec<(String, String)>,
+    pub(super) bars: Vec<Bar>,
+}
+
+pub(super) struct Bar {
+    pub(super) x: Percent,
+    pub(super) width: Percent,
+    pub(super) color: usize,
+    pub(super) is_override: bool,
+    pub(super) phone_label: String,
+    pub(super) label: String,
+    pub(super) title: String,
+}
+
+pub(super) struct Recipient {
+    pub(super) number: usize,
+    pub(super) color: usize,
+    pub(super) name: String,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Percent(i64);
+
+impl std::fmt::Display for Percent {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}.{:02}%", self.0 / 100, self.0 % 100)
+    }
+}
+
+impl Days {
+    pub(super) fn from_today(now: Time, zone: &TimeZone) -> Self {
+        let dates = zoned(now, zone).date().series(1.day());
+        let starts = dates.filter_map(|date| date.to_zoned(zone.clone()).ok());
+        Self(starts.take(DAYS + 1).collect())
+    }
+
+    pub(super) fn end(&self) -> Time {
+        self.0.last().map_or(Time::EPOCH, instant)
+    }
+}
+
+impl Timeline {
+    /// `members` are numbered in their order, followed by the other recipients of `shifts`.
+    pub(super) fn new(days: &Days, now: Time, members: &[String], shifts: &[NamedShift]) -> Self {
+        let mut names: Vec<&String> = Vec::new();
+        for name in members.iter().chain(shifts.iter().map(|it| &it.name)) {
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
+        let is_daily = shifts.len() > WEEKLY_SHIFTS_MAX;
+        let length = if is_daily { 1 } else { 7 };
+        let rows = || days.0.windows(length + 1).step_by(length);
+        let row = |starts: &[Zoned]| {
+            let label = |day: &Zoned| {
+                let date = day.strftime("%b %-d").to_string();
+                (day.strftime("%a").to_string(), date)
+            };
+            let bars = shifts.iter().filter_map(|shift| {
+                let index = names.iter().position(|name| **name == shift.name)?;
+                bar(starts, shift, index)
+            });
+            Row {
+                days: starts.iter().take(length).map(label).collect(),
+                bars: bars.collect(),
+            }
+        };
+        let legend = names.iter().enumerate().map(|(index, name)| Recipient {
+            number: index + 1,
+            color: index % COLORS,
+            name: (*name).clone(),
+        });
+        let legend = legend.filter(|one| shifts.iter().any(|shift| shift.name == one.name));
+        Self {
+            is_daily,
+            rows: rows().map(row).collect(),
+            now: Percent(rows().next().map_or(0, |starts| position(starts, now))),
+            legend: legend.collect(),
+            has_overrides: shifts.iter().any(|shift| shift.is_override),
+        }
+    }
+}
+
+/// Formats a time in a rotation's zone: `Mon Jan 4, 2027, 09:00`.
+pub(super) fn local_time(at: Time, zone: &TimeZone) -> String {
+    zoned(at, zone).strftime("%a %b %-d, %Y, %H:%M").to_string()
+}
+
+fn instant(at: &Zoned) -> Time {
+    Time::from_millis(at.timestamp().as_millisecond())
+}
+
+/// The position of a time in the row whose days lie between `starts`, clamped to the row.
+fn position(starts: &[Zoned], at: Time) -> i64 {
+    let (mut elapsed, mut count) = (0, 0);
+    for (start, end) in starts.iter().zip(starts.iter().skip(1)) {
+        let (start, end) = (instant(start).as_millis(), instant(end).as_millis());
+        let length = (end - start).max(1);
+        elapsed += (at.as_millis() - start).clamp(0, length) * ROW_WIDTH / length;
+        count += 1;
+    }
+    elapsed / i64::max(count, 1)
+}
+
+/// The part of a shift that lies in a row.
+fn bar(starts: &[Zoned], shift: &NamedShift, index: usize) -> Option<Bar> {
+    let (first, last) = (starts.first()?, starts.last()?);
+    if shift.ends_at <= instant(first) || shift.starts_at >= instant(last) {
+        return None;
+    }
+    let x = position(starts, shift.starts_at);
+    let width = position(starts, shift.ends_at) - x;
+    let [phone_label, label] = ROW_CHARACTERS.map(|characters| {
+        let room = usize::try_from((width * characters + ROW_WIDTH / 2) / ROW_WIDTH);
+        fitting_label(index + 1, &shift.name, room.unwrap_or_default())
+    });
+    let start = local_time(shift.starts_at, first.time_zone());
+    let note = if shift.is_override { " (override)" } else { "" };
+    Some(Bar {
+        x: Percent(x),
+        width: Percent(width),
+        color: index % COLORS,
+        is_override: shift.is_override,
+        phone_label,
+        label,
+        title: format!("{}{note} from {start}", shift.name),
+    })
+}
+
+/// The name, the number with the start of the name, or only the number, within `room` characters.
+fn fitting_label(number: usize, name: &str, room: usize) -> String {
+    if name.width() < room {
+        return name.to_owned();
+    }
+    let mut label = number.to_string();
+    if room < label.len() {
+        return String::new();
+    }
+    if room >= ABBREVIATION_MIN {
+        label.push(' ');
+        for character in name.chars() {
+            if label.width() + character.width().unwrap_or(0) + 2 > room {
+                break;
+            }
+            label.push(character);
+        }
+        label.push('…');
+    }
+    label
+}
+
+#[cfg(test)]
+mod tests;

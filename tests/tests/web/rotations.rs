@@ -1,0 +1,105 @@
+//! On-call rotations, from the form to the timeline and the overview.
+
+use vigilmon_tests::browser::Browser;
+use vigilmon_tests::command_line::ok;
+use vigilmon_tests::receiver::Receiver;
+use vigilmon_tests::up::{Options, Up};
+
+use crate::dashboard::{assert_responsive_and_accessible, sign_in, wait_for, wait_for_text};
+use crate::heartbeats::fill;
+
+/// Midnight UTC, `days` from today, as the value of a date-time input.
+fn midnight(browser: &Browser, days: i64) -> String {
+    let date = browser.eval(&format!(
+        "new Date(Date.now() + {days} * 864e5).toISOString().slice(0, 10)"
+    ));
+    format!("{}T00:00", date.as_str().unwrap())
+}
+
+fn check(browser: &Browser, input: &str, label: &str) {
+    browser.eval(&format!(
+        "[...document.getElementsByName('{input}')]
+           .find((it) => it.parentElement.textContent.trim() === '{label}').checked = true"
+    ));
+}
+
+#[test]
+fn a_weekly_rotation_escalates_and_an_override_covers_a_weekend() {
+    let up = Up::start(&Options::coordinator());
+    let (cli, receiver) = (up.cli(), Receiver::start());
+    let long = "phone-c-of-the-database-team-in-the-second-data-center";
+    for name in ["phone-a", "phone-b", long, "manager"] {
+        let url = receiver.url(name);
+        ok(&cli, &format!("channel add {name} --webhook {url}"));
+    }
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+
+    browser.open(&up.url("/alerts/channels"));
+    browser.press("a[href$='/new/channel/rotation']");
+    wait_for_text(&browser, "h1", "New rotation");
+    wait_for(&browser, "!!document.querySelector('.offered button')");
+    let is_plain = "!document.querySelector('#fallback, #report-every')";
+    assert_eq!(browser.eval(is_plain), true);
+    let (members, start) = (format!("phone-a\nphone-b\n{long}"), midnight(&browser, -1));
+    fill(
+        &browser,
+        &[
+            ("name", "primary"),
+            ("rotation-members", &members),
+            ("rotation-start", &start),
+            ("tz", "Europe/Berlin"),
+        ],
+    );
+    browser.press("#form button.main");
+    wait_for_text(&browser, "#on-call", "phone-a");
+
+    // Saturday of next week is always inside the timeline.
+    let weekday = browser.eval("new Date().getUTCDay()").as_i64().unwrap();
+    let [saturday, monday] = [13, 15].map(|days| midnight(&browser, days - weekday));
+    check(&browser, "to", "manager");
+    fill(&browser, &[("at", &monday), ("until", &saturday)]);
+    browser.press("#add-override button");
+    wait_for_text(&browser, "#add-override .problem", "Not saved");
+    let kept = browser.eval("document.getElementById('at').value");
+    assert_eq!(kept, monday);
+    fill(&browser, &[("at", &saturday), ("until", &monday)]);
+    browser.press("#add-override button");
+    wait_for_text(&browser, "#overrides .list", "manager");
+    assert!(browser.text("#shifts").contains("manager override"));
+    wait_for(&browser, "!!document.querySelector('.rota-override')");
+    assert_responsive_and_accessible(&browser, "the rotation");
+    browser.press("#overrides button.danger");
+    wait_for_text(&browser, "#overrides", "No overrides");
+
+    browser.open(&up.url("/new/route"));
+    check(&browser, "to", "primary");
+    check(&browser, "then.to.0", "manager");
+    browser.eval("document.getElementsByName('then.after')[0].value = '15m'");
+    browser.press("#form button.main");
+    wait_for_text(&browser, ".routes", "primary (on call: phone-a)");
+    assert!(browser.text(".routes").contains("after 15m: manager"));
+
+    browser.open(&up.url("/alerts/channels/primary/edit"));
+    let shown = browser.eval("document.getElementById('rotation-members').value");
+    assert_eq!(shown, members);
+    fill(&browser, &[("rotation-members", "phone-b\nphone-a")]);
+    browser.press("#form button.main");
+    wait_for_text(&browser, "#kept .fault", "phone-b");
+    browser.open(&up.url("/"));
+    wait_for_text(&browser, ".on-call", "phone-b");
+
+    browser.open(&up.url("/alerts/channels/phone-a"));
+    assert!(browser.text(".facts").contains("primary"));
+    for form in ["/alerts/channels/phone-a/edit", "/new/silence"] {
+        browser.open(&up.url(form));
+        let text = browser.eval("document.getElementById('form').textContent");
+        let text = text.as_str().unwrap();
+        assert!(text.contains("manager") && !text.contains("primary"));
+    }
+
+    sign_in(&up, &browser, &["--read-only"]);
+    browser.open(&up.url("/alerts/channels/primary"));
+    wait_for_text(&browser, "#on-call", "phone-b");
+    assert_eq!(browser.eval("!document.querySelector('main form')"), true);
+}
