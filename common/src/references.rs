@@ -234,6 +234,10 @@ impl<N: RouteNames> RouteNames for WithStoredNames<'_, N> {
     fn channel(&self, reference: &str) -> Option<ChannelId> {
         self.names.channel(reference)
     }
+
+    fn is_rotation(&self, channel: ChannelId) -> bool {
+        self.names.is_rotation(channel)
+    }
 }
 
 /// Returns the part of a matcher that exists, or `None` if the matcher can no longer match.

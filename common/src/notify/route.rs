@@ -52,6 +52,11 @@ pub trait RouteNames {
 
     /// Looks up a channel by name or ID.
     fn channel(&self, reference: &str) -> Option<ChannelId>;
+
+    #[doc(hidden)]
+    fn is_rotation(&self, _channel: ChannelId) -> bool {
+        false
+    }
 }
 
 impl RouteDraft {

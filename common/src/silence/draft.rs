@@ -115,6 +115,13 @@ impl SilenceDraft {
         let monitors = route::monitors(&self.monitors, names, &mut problems);
         let severity = route::parse_each("severity", &self.severity, &mut problems);
         let channels = route::channels("channel", &self.channels, names, &mut problems);
+        for reference in &self.channels {
+            let channel = names.channel(reference);
+            if channel.is_some_and(|id| names.is_rotation(id)) {
+                let message = format!("`{reference}` is a rotation");
+                problems.add("channel", message, "specify the channels of its members");
+            }
+        }
         let zone = self.zone(&mut Problems::none());
         match schedule {
             Ok(schedule) => problems.or(Silence {

@@ -762,6 +762,11 @@ impl Directory {
 }
 
 impl RouteNames for Directory {
+    fn is_rotation(&self, id: ChannelId) -> bool {
+        let channel = self.channels().get(&id);
+        channel.is_some_and(|it| it.kind.is_rotation())
+    }
+
     fn monitor(&self, reference: &str) -> Option<Name> {
         let monitor = self
             .compact_monitor(reference)

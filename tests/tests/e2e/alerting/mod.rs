@@ -22,6 +22,7 @@ mod policy_simulation;
 mod promises;
 mod regions;
 mod reload;
+mod rotation_zones;
 pub(crate) mod rotations;
 mod routes;
 mod self_hosted_channels;

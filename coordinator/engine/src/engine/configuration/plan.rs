@@ -215,6 +215,11 @@ struct Names<'a> {
 }
 
 impl RouteNames for Names<'_> {
+    fn is_rotation(&self, id: ChannelId) -> bool {
+        let channel = self.channels.all.get(&id);
+        channel.is_some_and(|it| it.kind.is_rotation())
+    }
+
     fn monitor(&self, reference: &str) -> Option<Name> {
         self.watched.resolve(reference)
     }
