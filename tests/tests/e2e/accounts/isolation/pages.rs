@@ -47,7 +47,10 @@ const PARAMETERS: &[(&str, &[&str])] = &[
             "include",
         ],
     ),
-    ("/alerts/channels/{reference}/{action}", &["test", "remove"]),
+    (
+        "/alerts/channels/{reference}/{action}",
+        &["test", "remove", "remove-override"],
+    ),
     ("/heartbeats/{reference}/pings/{number}", &["1"]),
     ("/publish/pages/{reference}/posts/{number}", &["1"]),
     ("/new/monitor/{sort}", &["http"]),
