@@ -15,6 +15,7 @@ use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::plural::counted;
 use vigilmon_model::time::Time;
 
+use crate::fleet::unjudged::outages;
 use crate::notify::body::{Body, Data, IncidentPart, RegionsPart, SystemPart, TransitionPart};
 use crate::notify::zone::Zone;
 
@@ -125,10 +126,10 @@ impl Message {
             && let Some(incident) = &data.incident
             && let Some((word, what)) = message.title.split_once(": ")
         {
-            let word = if incident.scope == "regional" {
-                word
-            } else {
-                "DOWN"
+            let word = match &data.system {
+                Some(system) if !system.about.starts_with(outages::ABOUT_PREFIX) => "OPEN",
+                _ if incident.scope == "regional" => word,
+                _ => "DOWN",
             };
             let lasted = span(body.timestamp.since(incident.started_at));
             message.title = format!("STILL {word}: {what}, for {lasted}");

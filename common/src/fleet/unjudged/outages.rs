@@ -31,7 +31,7 @@ const UP_FOR: Duration = Duration::from_secs(30);
 /// After a notification, further outages are collected for this long.
 const GROUP_INTERVAL: Duration = Duration::from_secs(30);
 /// Starts the `about` field of these incidents. A region name cannot contain a slash.
-const ABOUT_PREFIX: &str = "outage/";
+pub(crate) const ABOUT_PREFIX: &str = "outage/";
 
 /// The state of a monitor that is down below its quorum, or was reported as such.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
