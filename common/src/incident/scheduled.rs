@@ -33,7 +33,8 @@ pub struct Handoffs {
     pub escalated: BTreeSet<ChannelId>,
     /// The notified channels that are no longer selected.
     pub relieved: BTreeSet<ChannelId>,
-    /// The channels that are on duty again and await their reminder.
+    /// The channels that came on duty and await their reminder or held opening. An acknowledgment
+    /// does not cancel that opening.
     pub returning: BTreeSet<ChannelId>,
 }
 

@@ -1,7 +1,7 @@
 //! Hands open incidents over to the channels that come on duty.
 //!
 //! - The incoming member receives the opening once, even after an acknowledgment. This includes a
-//!   rotation in an escalation step, once that step has fired.
+//!   rotation in an escalation step, once that step has fired. A hold only delays the opening.
 //! - The outgoing member gets no more reminders, but receives updates and the resolution.
 //! - A returning member gets one reminder of an unacknowledged incident, even without `remind`.
 //!
@@ -11,27 +11,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use vigilmon_model::id::ChannelId;
-use vigilmon_model::monitor::MonitorSpec;
 use vigilmon_model::time::Time;
 
-use crate::incident::{Incident, IncidentStatus};
-use crate::notify::body::Body;
+use crate::incident::{Incident, IncidentStatus, ScheduledKind, Subject};
 use crate::notify::matching::{Case, StepPick, joined, steps as matching_steps};
 use crate::notify::routing::Routing;
 use crate::notify::row::OutboxEntry;
-use crate::notify::silenced::release;
 use crate::notify::system::held_opening;
-use crate::notify::{outage_escalation, reminders, reroute, steps};
+use crate::notify::{reminders, reroute, steps};
 
 /// Returns the outbox entries that the channels on duty lack for an open system incident. Commit
 /// them with the incident, whose `scheduled.handoffs` can also change without any.
 ///
-/// `recipients` and `monitors` are as in [`super::system::recipients`]. For an outage without a
-/// quorum, `routing` comes from [`outage_escalation::routing`].
+/// `recipients` comes from [`super::system::recipients`]. For an outage without a quorum, `routing`
+/// comes from [`super::outage_escalation::routing`].
 pub fn system(
     incident: &mut Incident,
     recipients: &[ChannelId],
-    monitors: Option<&[&MonitorSpec]>,
     routing: &Routing,
     now: Time,
     ids: &mut dyn FnMut() -> u64,
@@ -49,24 +45,9 @@ pub fn system(
         if steps::is_notified(incident, channel) || reroute::is_held(incident, channel) {
             continue;
         }
-        let Some(entry) = held_opening(incident, channel, routing, now, ids) else {
-            continue;
-        };
-        if incident.status == IncidentStatus::Open {
+        if let Some(entry) = held_opening(incident, channel, routing, now, ids) {
+            incident.scheduled.handoffs.returning.insert(channel);
             entries.push(entry);
-            continue;
-        }
-        // The acknowledgment would cancel a held entry, so this one is released immediately.
-        let is_silenced = monitors
-            .is_some_and(|all| outage_escalation::postponed(&entry, all, routing, now).is_some());
-        let body = Body::of_current_state(&entry.event, incident, &routing.public_url, now);
-        if let Some(body) = body.filter(|_| !is_silenced) {
-            steps::mark_notified(incident, channel, Vec::new());
-            let fallback = steps::fallback(incident, channel, routing, now);
-            entries.push(OutboxEntry {
-                fallback: fallback.filter(|to| !selected.contains(to)),
-                ..release(entry, &body, routing, now)
-            });
         }
     }
     reroute::record(incident, &entries);
@@ -120,11 +101,14 @@ pub(super) fn escalated(
             .iter()
             .any(|it| fired.contains(it));
         if has_fired && !routing.is_own_failure(incident, step.channel) {
-            let events = &step.route.events;
+            let events: &[String] = match incident.subject {
+                Subject::Monitor(_) => &step.route.events,
+                Subject::System(_) => &[],
+            };
             channels
                 .entry(step.channel)
                 .and_modify(|known: &mut Vec<String>| *known = joined(known, events))
-                .or_insert_with(|| events.clone());
+                .or_insert_with(|| events.to_vec());
         }
     }
     channels
@@ -150,7 +134,15 @@ pub(super) fn returns(
     }
     let notified = incident.told.iter().filter(|it| it.opened);
     let notified: BTreeSet<ChannelId> = notified.map(|it| it.channel).collect();
-    let handoffs = &mut incident.scheduled.handoffs;
+    // A member who leaves with a held or canceled opening gets a new one in the next shift.
+    let scheduled = &mut *incident.scheduled;
+    let handoffs = &mut scheduled.handoffs;
+    scheduled.rows.retain(|row| {
+        let is_member =
+            handoffs.returning.contains(&row.channel) || routing.on_call.is_off_duty(row.channel);
+        let is_needed = selected.contains(&row.channel) || notified.contains(&row.channel);
+        row.kind != ScheduledKind::Held || !is_member || is_needed
+    });
     let mut back = std::mem::replace(&mut handoffs.relieved, &notified - selected);
     handoffs.returning.retain(|it| selected.contains(it));
     back.retain(|it| {

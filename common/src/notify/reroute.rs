@@ -227,6 +227,9 @@ fn openings(
         if let Some(reason) = hold::while_failing(incident, (channel, Kind::Opening), routing, now)
         {
             entries.push(reason.hold(entry, now));
+            if routing.is_on_duty(channel) {
+                incident.scheduled.handoffs.returning.insert(channel);
+            }
             continue;
         }
         steps::mark_notified(incident, channel, events.clone());

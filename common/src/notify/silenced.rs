@@ -24,7 +24,7 @@ use crate::notify::dependencies::Kind;
 use crate::notify::matching::asks_for;
 use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, Purpose, RowState};
-use crate::notify::{hold, plan, reminders, reroute, resend, steps};
+use crate::notify::{handoff, hold, plan, reminders, reroute, resend, steps};
 
 /// The suppression reason for a waiting entry whose channel was edited.
 pub(super) const NOW_A_ROTATION: &str = "the channel was changed to a rotation";
@@ -124,7 +124,7 @@ pub fn decide(
         }
     };
     let is_sent = entry.state == RowState::Pending && !entry.is_waiting();
-    if is_sent && matches!(entry.purpose, Purpose::Reminder(_)) {
+    if is_sent && !is_repetition {
         incident.scheduled.handoffs.returning.remove(&entry.channel);
     }
     if is_sent && is_repetition {
@@ -154,7 +154,14 @@ fn fire(
         true => "before the hold ended",
         false => "during the silence",
     };
-    if incident.status == IncidentStatus::Acknowledged {
+    let is_acknowledged = incident.status == IncidentStatus::Acknowledged;
+    let is_handoff = incident
+        .scheduled
+        .handoffs
+        .returning
+        .contains(&entry.channel)
+        && !steps::is_notified(incident, entry.channel);
+    if is_acknowledged && !is_handoff {
         let by = incident.acknowledged_by.as_deref().unwrap_or("a user");
         return withdraw(entry, &format!("{by} acknowledged the incident {during}"));
     }
@@ -176,6 +183,12 @@ fn fire(
     }
     let mut picked = plan::selected_channels(incident, notify, routing);
     picked.retain(|_, events| asks_for(events, event::OPENED));
+    // The acknowledgment would cancel a step, although it has fired for the outgoing member.
+    if is_acknowledged {
+        for (channel, events) in handoff::escalated(incident, routing) {
+            picked.entry(channel).or_insert(events);
+        }
+    }
     if !steps::is_notified(incident, entry.channel) {
         let Some(events) = picked.remove(&entry.channel) else {
             let step = OutboxEntry {

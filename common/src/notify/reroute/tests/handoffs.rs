@@ -5,8 +5,9 @@ use vigilmon_model::outcome::ReasonCode;
 use super::*;
 use crate::notify::dependencies::{self, Ancestor, Observed};
 use crate::notify::explain::{By, explain_incident};
+use crate::notify::message::Message;
 use crate::notify::testkit::{channel, system_incident};
-use crate::notify::{rotation_gaps, system};
+use crate::notify::{outage_escalation, rotation_gaps, system};
 
 const NONE: &BTreeMap<ChannelId, Overrides> = &BTreeMap::new();
 
@@ -106,6 +107,32 @@ fn a_step_and_a_held_alert_reach_whoever_is_on_duty_when_they_are_due() {
 }
 
 #[test]
+fn an_acknowledgment_does_not_cancel_the_held_opening_of_the_incoming_member() {
+    for route in [route(1, &[9]), then(route(1, &[3]), &[(300, &[9])])] {
+        // The longer silence outlasts the member's first shift.
+        for (acknowledged_at, silenced, sent_at) in [(9, 70, 70), (65, 70, 70), (9, 130, 180)] {
+            let mut outage = rotating(vec![route.clone()]);
+            outage.silence(silenced).channels.push(channel_id(2));
+            outage.transition(Opened);
+            outage.follow(NONE, acknowledged_at);
+            outage.transition(Acknowledged);
+            outage.follow(NONE, 310);
+            assert_eq!(outage.sent(2), [("opened", sent_at)]);
+        }
+    }
+}
+
+#[test]
+fn a_member_whose_opening_was_canceled_is_notified_in_the_next_shift() {
+    let mut outage = rotating(vec![route(1, &[9])]);
+    outage.silence(30);
+    outage.transition(Opened);
+    outage.transition(Acknowledged);
+    outage.follow(NONE, 130);
+    assert_eq!(outage.sent(1), [("opened", 120)]);
+}
+
+#[test]
 fn a_member_of_two_rotations_is_notified_once_and_explained_with_both() {
     let mut outage = rotating(vec![route(1, &[8, 9])]);
     add_rotation(&mut outage.routing, 8, &[1, 3]);
@@ -166,12 +193,57 @@ fn a_system_incident_is_handed_over_to_the_incoming_member_only() {
             let (incident, routing) = (&mut outage.incident, &outage.routing);
             let to = system::recipients(incident, None, &BTreeSet::new(), routing);
             let ids = &mut counter(&mut outage.last_id);
-            let entries = handoff::system(incident, &to, None, routing, outage.now, ids);
+            let entries = handoff::system(incident, &to, routing, outage.now, ids);
             assert_eq!(entries.len(), expected);
             outage.entries.extend(entries);
         }
         outage.until(61);
         assert_eq!(outage.sent(2), [("system.opened", 60)]);
+    }
+}
+
+/// Hands a system incident over at this minute, as for a monitor with `notify: [9]` whose checks
+/// pass briefly. Returns the titles of the notifications.
+fn hand_over(outage: &mut Outage, minute: u32) -> Vec<String> {
+    let now = START + MINUTE * minute;
+    outage.routing.set_on_call(NONE, now);
+    let (monitor, routing) = (incident(Scope::Global), &outage.routing);
+    let to = plan::outage_channels(&Case::of(&monitor), &[channel_id(9)], routing);
+    let to: Vec<ChannelId> = to.into_iter().collect();
+    let (open, ids) = (&mut outage.incident, &mut counter(&mut outage.last_id));
+    let mut titles = Vec::new();
+    for entry in handoff::system(open, &to, routing, now, ids) {
+        let entry = outage_escalation::postponed(&entry, &[], routing, now).unwrap();
+        let due = entry.next_at;
+        let sent = decide(entry, open, &to, routing, due, ids).remove(0);
+        assert!(sent.state == RowState::Pending && !sent.is_waiting());
+        assert_eq!([sent.channel], to[..]);
+        let body = Body::from_json(&sent.body).unwrap();
+        titles.push(Message::render(&body, &sent.region_names, None).title);
+    }
+    titles
+}
+
+#[test]
+fn an_outage_without_a_quorum_is_handed_over_after_a_delay_even_if_acknowledged() {
+    let mut outage = rotating(vec![critical(route(1, &[]))]);
+    outage.incident = system_incident(ReasonCode::RegionLost, "outage/1");
+    step(&mut outage.incident, Opened);
+    assert_eq!(hand_over(&mut outage, 0).len(), 1);
+    outage.transition(Acknowledged);
+    for (minute, expected) in [(60, 1), (61, 0), (120, 0)] {
+        assert_eq!(hand_over(&mut outage, minute).len(), expected);
+    }
+}
+
+#[test]
+fn a_reminder_of_a_system_incident_reports_downtime_only_for_an_outage() {
+    for (about, prefix) in [("outage/1", "STILL DOWN: "), ("us-east", "STILL OPEN: ")] {
+        let mut outage = rotating(vec![critical(route(1, &[]))]);
+        outage.incident = system_incident(ReasonCode::RegionLost, about);
+        step(&mut outage.incident, Opened);
+        let titles = [0, 60, 120].map(|minute| hand_over(&mut outage, minute).concat());
+        assert!(titles[2].starts_with(prefix), "{titles:?}");
     }
 }
 

@@ -59,19 +59,10 @@ impl ProjectFleet<'_> {
 
     /// Returns the outbox entries that the channels on duty lack.
     fn hand_over(&self, incident: &mut Incident, now: Time) -> Vec<OutboxEntry> {
-        let monitors = self.outage_monitors(incident);
-        let specs: Option<Vec<_>> = monitors
-            .as_ref()
-            .map(|all| all.iter().map(|it| &it.spec).collect());
         let (recipients, routing) = (self.recipients(incident), self.system_routing(incident));
-        handoff::system(
-            incident,
-            &recipients,
-            specs.as_deref(),
-            &routing,
-            now,
-            &mut || self.context.outbox_ids.next(),
-        )
+        handoff::system(incident, &recipients, &routing, now, &mut || {
+            self.context.outbox_ids.next()
+        })
     }
 
     /// Returns the outbox entries for the recipients that an open system incident lacks.
