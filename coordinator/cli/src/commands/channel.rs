@@ -85,9 +85,7 @@ pub(crate) struct AddArgs {
 
 /// The IDs of the flags that select a channel type.
 fn type_flags() -> impl Iterator<Item = String> {
-    let names = ChannelKind::choices()
-        .into_iter()
-        .chain([vigilmon_common::rotation::TYPE]);
+    let names = ChannelKind::choices().into_iter();
     names.map(|name| name.replace('_', "-"))
 }
 
@@ -230,7 +228,7 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
         Some(v1::channel::Kind::Webhook(hook)) if !args.flags.has("secret") => hook.secret.clone(),
         _ => String::new(),
     };
-    let usage = usage::of(&created, client).await?;
+    let usage = usage::of_new(&created, client).await?;
     print_saved("added", &created, &generated_secret, format);
     output::note(&usage);
     args.flags.warn_of_empty_values();

@@ -10,97 +10,147 @@ use crate::format;
 
 /// One sentence that lists the channel's uses, or explains the effect of having none.
 pub(super) async fn of(channel: &v1::Channel, client: &Client) -> Result<String, Failure> {
+    let (mut uses, channels) = read(channel, client).await?;
+    // Overrides cost one request per rotation, so they are read only if nothing else is found.
+    if uses.is_unrouted() && rotation::of(channel).is_none() {
+        uses.overrides = overrides_to(channel, &channels, client).await?;
+    }
+    Ok(uses.sentence(channel))
+}
+
+/// The same for a channel that was just created, and therefore is in no override.
+pub(super) async fn of_new(channel: &v1::Channel, client: &Client) -> Result<String, Failure> {
+    let (uses, _) = read(channel, client).await?;
+    Ok(uses.sentence(channel))
+}
+
+/// Returns the uses other than overrides, and all channels.
+async fn read(channel: &v1::Channel, client: &Client) -> Result<(Uses, Vec<v1::Channel>), Failure> {
     let routes = super::super::route::all(client).await?;
     let monitors = super::super::monitor::all_with_channels(client).await?;
     let channels = super::all(client).await?;
-    Ok(sentence(channel, &routes, &monitors, &channels))
+    Ok((Uses::find(channel, &routes, &monitors, &channels), channels))
 }
 
-fn sentence(
+/// Describes each override that puts the channel on call, as `1 of primary`.
+async fn overrides_to(
     channel: &v1::Channel,
-    routes: &[v1::Route],
-    monitors: &[v1::Monitor],
     channels: &[v1::Channel],
-) -> String {
-    let is_it = |reference: &String| *reference == channel.name || *reference == channel.id;
-    let route_names: Vec<String> = routes
-        .iter()
-        .filter_map(|route| by_route(route, is_it))
-        .collect();
-    let monitor_names: Vec<&str> = monitors
-        .iter()
-        .filter(|one| one.spec.iter().any(|spec| spec.notify.iter().any(is_it)))
-        .map(|one| one.name.as_str())
-        .collect();
-    let fallback_for: Vec<&str> = channels
-        .iter()
-        .filter(|one| is_it(&one.fallback))
-        .map(|one| one.name.as_str())
-        .collect();
-    let rotation_names: Vec<&str> = channels
-        .iter()
-        .filter(|one| {
+    client: &Client,
+) -> Result<Vec<String>, Failure> {
+    let mut found = Vec::new();
+    for one in channels.iter().filter(|it| rotation::of(it).is_some()) {
+        let request = v1::ListOverridesRequest {
+            project: client.project.clone(),
+            r#ref: one.id.clone(),
+        };
+        let response = client.channels().list_overrides(request).await?;
+        let overrides = response.into_inner().overrides.into_iter();
+        let overrides = overrides.filter(|it| it.to.contains(&channel.name));
+        found.extend(overrides.map(|it| format!("{} of {}", it.id, one.name)));
+    }
+    Ok(found)
+}
+
+/// The objects that refer to a channel.
+struct Uses {
+    has_routes: bool,
+    routes: Vec<String>,
+    monitors: Vec<String>,
+    rotations: Vec<String>,
+    overrides: Vec<String>,
+    fallback_for: Vec<String>,
+}
+
+impl Uses {
+    fn find(
+        channel: &v1::Channel,
+        routes: &[v1::Route],
+        monitors: &[v1::Monitor],
+        channels: &[v1::Channel],
+    ) -> Self {
+        let is_it = |reference: &String| *reference == channel.name || *reference == channel.id;
+        let monitors = monitors
+            .iter()
+            .filter(|one| one.spec.iter().any(|spec| spec.notify.iter().any(is_it)));
+        let rotations = channels.iter().filter(|one| {
             rotation::of(one).is_some_and(|it| {
                 let members = it.members.iter().flat_map(|member| member.split('+'));
                 let mut used = members.chain([it.otherwise.as_str()]);
                 used.any(|name| name == channel.name)
             })
-        })
-        .map(|one| one.name.as_str())
-        .collect();
-    let mut clauses = Vec::new();
-    let is_report_only = channel.report.as_ref().is_some_and(|it| it.only);
-    if routes.is_empty() && !is_report_only && rotation_names.is_empty() {
-        let recipient = match rotation::of(channel) {
-            Some(_) => "whoever is on call",
-            None => channel.name.as_str(),
-        };
-        clauses.push(format!(
-            "no routes exist yet, so {recipient} is notified of every outage, unless the monitor \
-             has its own --notify list"
-        ));
+        });
+        let fallback_for = channels.iter().filter(|one| is_it(&one.fallback));
+        Self {
+            has_routes: !routes.is_empty(),
+            routes: routes.iter().filter_map(|it| by_route(it, is_it)).collect(),
+            monitors: monitors.map(|one| one.name.clone()).collect(),
+            rotations: rotations.map(|one| one.name.clone()).collect(),
+            overrides: Vec::new(),
+            fallback_for: fallback_for.map(|one| one.name.clone()).collect(),
+        }
     }
-    if !route_names.is_empty() {
-        clauses.push(used_by("route", &route_names.join(", "), route_names.len()));
+
+    /// The objects that send notifications to the channel, with their nouns.
+    fn senders(&self) -> [(&'static str, &Vec<String>); 4] {
+        [
+            ("route", &self.routes),
+            ("monitor", &self.monitors),
+            ("rotation", &self.rotations),
+            ("override", &self.overrides),
+        ]
     }
-    if !monitor_names.is_empty() {
-        clauses.push(used_by(
-            "monitor",
-            &monitor_names.join(", "),
-            monitor_names.len(),
-        ));
+
+    /// Whether routes exist, but nothing sends notifications to the channel.
+    fn is_unrouted(&self) -> bool {
+        self.has_routes && self.senders().iter().all(|(_, names)| names.is_empty())
     }
-    if !rotation_names.is_empty() {
-        let names = rotation_names.join(", ");
-        clauses.push(used_by("rotation", &names, rotation_names.len()));
+
+    fn sentence(&self, channel: &v1::Channel) -> String {
+        let mut clauses = Vec::new();
+        let is_report_only = channel.report.as_ref().is_some_and(|it| it.only);
+        if !self.has_routes && !is_report_only && self.rotations.is_empty() {
+            let recipient = match rotation::of(channel) {
+                Some(_) => "whoever is on call",
+                None => channel.name.as_str(),
+            };
+            clauses.push(format!(
+                "no routes exist yet, so {recipient} is notified of every outage, unless the \
+                 monitor has its own --notify list"
+            ));
+        }
+        for (noun, names) in self.senders() {
+            if !names.is_empty() {
+                clauses.push(used_by(noun, names));
+            }
+        }
+        if !self.fallback_for.is_empty() {
+            clauses.push(format!("fallback for {}", self.fallback_for.join(", ")));
+        }
+        if is_report_only && clauses.is_empty() {
+            clauses.push(format!("{} receives only reports", channel.name));
+        }
+        if !is_report_only && self.is_unrouted() {
+            let other = if self.fallback_for.is_empty() {
+                ""
+            } else {
+                "other "
+            };
+            clauses.push(format!(
+                "no route uses {0}, so it receives no {other}notifications until you add it to a \
+                 route (`vigilmon route add NAME --to {1}`) or a monitor (`--notify {1}`)",
+                channel.name,
+                shell_word(&channel.name)
+            ));
+        }
+        clauses.join("; ")
     }
-    if !fallback_for.is_empty() {
-        clauses.push(format!("fallback for {}", fallback_for.join(", ")));
-    }
-    if is_report_only && clauses.is_empty() {
-        clauses.push(format!("{} receives only reports", channel.name));
-    }
-    let is_unused = route_names.is_empty() && monitor_names.is_empty() && rotation_names.is_empty();
-    if !is_report_only && !routes.is_empty() && is_unused {
-        let other = if fallback_for.is_empty() {
-            ""
-        } else {
-            "other "
-        };
-        clauses.push(format!(
-            "no route uses {0}, so it receives no {other}notifications until you add it to a route \
-             (`vigilmon route add NAME --to {1}`) or a monitor (`--notify {1}`)",
-            channel.name,
-            shell_word(&channel.name)
-        ));
-    }
-    clauses.join("; ")
 }
 
 /// `used by route day`, or `used by routes day, night`.
-fn used_by(noun: &str, names: &str, count: usize) -> String {
-    let plural = if count == 1 { "" } else { "s" };
-    format!("used by {noun}{plural} {names}")
+fn used_by(noun: &str, names: &[String]) -> String {
+    let plural = if names.len() == 1 { "" } else { "s" };
+    format!("used by {noun}{plural} {}", names.join(", "))
 }
 
 /// Describes a route that uses the channel: `night`, or `night (after 5m)` for an escalation step.
@@ -116,6 +166,15 @@ fn by_route(route: &v1::Route, is_it: impl Fn(&String) -> bool) -> Option<String
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn sentence(
+        channel: &v1::Channel,
+        routes: &[v1::Route],
+        monitors: &[v1::Monitor],
+        channels: &[v1::Channel],
+    ) -> String {
+        Uses::find(channel, routes, monitors, channels).sentence(channel)
+    }
 
     fn channel(name: &str, fallback: &str) -> v1::Channel {
         v1::Channel {
