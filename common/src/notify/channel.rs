@@ -277,7 +277,7 @@ impl ChannelKind {
         ["webhook"]
             .into_iter()
             .chain(services)
-            .chain(["email"])
+            .chain(["email", rotation::TYPE])
             .collect()
     }
 }

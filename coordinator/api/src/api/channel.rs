@@ -8,7 +8,7 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::report::{ReportSettings, Schedule, check_channel_type};
-use vigilmon_common::rotation::{TYPE as ROTATION, check_options};
+use vigilmon_common::rotation::check_options;
 use vigilmon_common::time::Time;
 use vigilmon_engine::channels::{name, show_once};
 use vigilmon_proto::convert::channel::{channel_to_wire, report_from_wire, report_to_wire};
@@ -318,7 +318,7 @@ fn check_fallback(ctx: &Viewer, stored: Option<&Channel>, fallback: Option<&str>
 
 /// The field that a path of an update mask selects. The name of any type selects `kind`.
 fn mask_field(path: &str) -> Result<&str> {
-    let kinds = [ChannelKind::choices(), vec![ROTATION]].concat();
+    let kinds = ChannelKind::choices();
     let is_in_report = matches!(
         path.strip_prefix("report."),
         Some("every" | "at" | "labels" | "target" | "only")

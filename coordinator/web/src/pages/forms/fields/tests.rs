@@ -129,7 +129,6 @@ fn every_key_comes_back<M: Default>(form: &Form<M>) {
 fn every_key_round_trips_through_its_field() {
     every_key_comes_back(&form(&MONITOR, "http"));
     every_key_comes_back(&form(&ROUTE, ""));
-    every_key_comes_back(&form(&CHANNEL, ROTATION));
     every_key_comes_back(&form(&STATUS_PAGE, ""));
     for kind in vigilmon_common::notify::channel::ChannelKind::choices() {
         every_key_comes_back(&form(&CHANNEL, kind));
