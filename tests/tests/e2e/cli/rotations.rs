@@ -16,23 +16,35 @@ fn the_manuals_rotation_and_override_survive_an_export_and_renames() {
     reader.link(&up.data(), "vigilmon-data");
     let here = |language: &str| {
         let text = blocks(PAGE, language).join("\n");
-        // An override cannot be in the past. These two years have the same weekdays.
+        // The dated override below must be in the future. Both years have the same weekdays.
         let text = text.replace("2027-", "2094-");
         text.replace("https://ntfy.example.com/", &receiver.url("topic-"))
     };
     reader.write("on-call.yaml", &here("yaml"));
     reader.types("vigilmon apply -f on-call.yaml");
-    let printed = reader.types(&here("sh"));
+    let mut printed = reader.types(&here("sh"));
+    printed += &reader.types(
+        "vigilmon on-call override primary --remove 1
+         vigilmon on-call override primary --to phone-c \
+             --at '2094-01-08 17:00' --until '2094-01-11 09:00'
+         vigilmon on-call show primary",
+    );
     for expected in [
-        "added override 1 to primary: phone-c from Fri 2094-01-08 17:00 CET",
+        "added override 1 to primary: phone-c from ",
+        "added override 2 to primary: phone-c from Fri 2094-01-08 17:00 CET",
         "Shifts (Europe/Berlin)",
-        "Fri 2094-01-08 17:00  Mon 2094-01-11 09:00  phone-c  1",
+        "Fri 2094-01-08 17:00  Mon 2094-01-11 09:00  phone-c  2",
         "added support: team\non call: ",
     ] {
         assert!(printed.contains(expected), "{expected}: {printed}");
     }
-    let again = reader.types("vigilmon apply -f on-call.yaml");
-    assert_eq!(again, "no changes\n");
+    let quoted = "\"2094-01-04 09:00\"";
+    assert!(here("yaml").contains(quoted));
+    for start in [quoted, "2094-01-04 09:00", "2094-01-04T09:00:00"] {
+        reader.write("on-call.yaml", &here("yaml").replace(quoted, start));
+        let again = reader.types("vigilmon apply -f on-call.yaml");
+        assert_eq!(again, "no changes\n", "{start}");
+    }
 
     run(&up, "channel edit phone-c --rename mobile");
     run(&up, "channel edit primary --rename weekly");
@@ -52,11 +64,11 @@ fn the_manuals_rotation_and_override_survive_an_export_and_renames() {
     let second_week = shift("11T08", "18T08", "phone-b", None);
     let expected = json!([
         shift("04T08", "08T16", "phone-a", None),
-        shift("08T16", "11T08", "mobile", Some(1)),
+        shift("08T16", "11T08", "mobile", Some(2)),
         second_week,
     ]);
     assert_eq!(shifts(), expected);
-    run(&up, "on-call override weekly --remove 1");
+    run(&up, "on-call override weekly --remove 2");
     let first_week = shift("04T08", "11T08", "phone-a", None);
     assert_eq!(shifts(), json!([first_week, second_week]));
 
@@ -122,6 +134,11 @@ fn bad_input_lists_every_problem_and_a_channel_in_use_is_kept() {
     ));
     assert_eq!(second.code, 0, "{second:#?}");
     run(&up, "on-call override first --to spare --for 1h");
+    run(&up, "route add all --to second");
+    let shown = run(&up, "channel show spare").out;
+    let words = shown.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(words.contains("by override 1 of first"), "{shown}");
+    assert!(!words.contains("no route uses"), "{shown}");
     let before = run(&up, "export").out;
 
     let cases: [(&str, &[&str]); 9] = [
