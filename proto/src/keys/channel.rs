@@ -133,9 +133,8 @@ pub static EMAIL: Table<v1::Channel> = Table {
     one_of: None,
 };
 
-#[doc(hidden)]
 #[rustfmt::skip] // one or two lines per key
-pub static ROTATION: Table<v1::Channel> = Table {
+static ROTATION: Table<v1::Channel> = Table {
     what: "a rotation",
     keys: &[
         key("members", Names(kind!(Rotation, "rotation", members)), "Channels in shift order; A+B is one member with two channels")

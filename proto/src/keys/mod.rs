@@ -45,7 +45,7 @@ mod status_page;
 pub mod text;
 
 #[doc(hidden)]
-pub use channel::{REPORT, ROTATION};
+pub use channel::REPORT;
 pub use channel::{CHANNEL, DISCORD, EMAIL, REGION, SLACK, WEBHOOK};
 #[doc(hidden)]
 pub use check::multistep::HTTP_STEP;
