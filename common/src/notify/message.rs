@@ -126,9 +126,9 @@ impl Message {
             && let Some(incident) = &data.incident
             && let Some((word, what)) = message.title.split_once(": ")
         {
-            let word = match &data.system {
-                Some(system) if !system.about.starts_with(outages::ABOUT_PREFIX) => "OPEN",
-                _ if incident.scope == "regional" => word,
+            let word = match incident.scope.as_str() {
+                _ if is_ordinary_system(data) => "OPEN",
+                "regional" => word,
                 _ => "DOWN",
             };
             let lasted = span(body.timestamp.since(incident.started_at));
@@ -304,6 +304,12 @@ fn of_system(
     message.add_fact("Affects", system.affected.join(", "));
     message.add_fact("Started", zone.format(incident.started_at));
     message
+}
+
+/// Whether an event concerns a system incident other than an outage without a quorum.
+fn is_ordinary_system(data: &Data) -> bool {
+    let system = data.system.as_ref();
+    system.is_some_and(|it| !it.about.starts_with(outages::ABOUT_PREFIX))
 }
 
 fn of_monitor(

@@ -39,7 +39,9 @@ impl Group {
         match (kind, incident.resolution.as_deref()) {
             ("resolved", Some("recovered" | "refuted") | None) => Self::Recovered,
             ("resolved", Some(_)) => Self::Closed,
-            _ if reminders::is_reminder(&body.event) => Self::StillDown,
+            _ if reminders::is_reminder(&body.event) && !super::is_ordinary_system(data) => {
+                Self::StillDown
+            }
             ("acknowledged" | "commented" | "flapping", _) if body.event == "incident.updated" => {
                 Self::Updated
             }
