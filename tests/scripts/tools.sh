@@ -121,8 +121,8 @@ install_node_packages() {
 }
 
 install_conda() {
-    local wanted=(actionlint=1.7.12 docker-compose=5.5.1 etcd=3.4.16 kubernetes-client=1.34.3 kubernetes-helm=4.2.0
-        kubernetes-server=1.34.3 zizmor=1.23.1)
+    local wanted=(actionlint=1.7.12 caddy=2.11.2 docker-compose=5.5.1 etcd=3.4.16 kubernetes-client=1.34.3
+        kubernetes-helm=4.2.0 kubernetes-server=1.34.3 zizmor=1.23.1)
     [[ -f $conda/wanted && $(<"$conda/wanted") == "${wanted[*]}" ]] && return 0
     rm -rf "$conda"
     micromamba create -q -y -p "$conda" --override-channels -c conda-forge "${wanted[@]}"

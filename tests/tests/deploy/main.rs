@@ -3,6 +3,7 @@
 //! `tests/run deploy` builds the artifacts and then runs these tests as root, in private network,
 //! mount and PID namespaces. They cannot reach any other host or leave a process behind.
 
+mod caddy;
 mod chart;
 mod images;
 mod monitoring;

@@ -1,4 +1,4 @@
-//! Twilio's Messages resource.
+//! Twilio's Messages and Calls resources.
 
 use serde_json::json;
 
@@ -18,8 +18,8 @@ pub fn respond(request: &Received, _: &[Received]) -> Response {
         let body = json!({ "code": code, "message": message, "status": status });
         (status, body)
     };
-    let path = format!("/2010-04-01/Accounts/{ACCOUNT}/Messages.json");
-    if request.method != "POST" || request.path() != path {
+    let is = |name: &str| request.path() == format!("/2010-04-01/Accounts/{ACCOUNT}/{name}.json");
+    if request.method != "POST" || !(is("Messages") || is("Calls")) {
         return error(404, 20404, "The requested resource was not found");
     }
     if request.header("authorization") != format!("Basic {LOGIN}") {
@@ -32,6 +32,8 @@ pub fn respond(request: &Received, _: &[Received]) -> Response {
         to if !is_number(to) => error(400, 21211, "Invalid 'To' Phone Number"),
         OPTED_OUT => error(400, 21610, "Attempt to send to unsubscribed recipient"),
         _ if !is_number(request.text("/From")) => error(400, 21212, "Invalid 'From' Number"),
+        _ if is("Calls") && request.text("/Twiml").is_empty() => error(400, 21200, "No TwiML"),
+        _ if is("Calls") => (201, json!({ "sid": "CA1", "status": "queued" })),
         _ if !has_up_to(&request.body["Body"], 1600) => error(400, 21617, "Invalid body length"),
         _ => (201, json!({ "sid": "SM1", "status": "queued" })),
     }

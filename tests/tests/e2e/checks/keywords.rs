@@ -4,8 +4,10 @@
 //! Litestar and Flask write compact JSON. Flask's debug mode pretty-prints it, so developers copy
 //! keywords that never match in production.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use vigilmon_tests::application::{Application, Databases};
+use vigilmon_tests::docs::{Reader, blocks};
+use vigilmon_tests::services::Mock;
 use vigilmon_tests::up::REGIONS;
 
 use crate::fixture::{Fixture, WAIT_TIMEOUT};
@@ -151,4 +153,34 @@ fn the_notification_explains_a_whitespace_mismatch() {
     vigilmon_tests::wait::until_true_slow("flask is up", WAIT_TIMEOUT, || {
         fixture.monitor("flask")["status"] == "up"
     });
+}
+
+#[test]
+fn the_documented_provider_monitor_follows_only_its_component() {
+    let provider = Mock::start(|request, _| {
+        let (api, website) = match request.path() {
+            "/healthy/api/v2/components.json" => ("operational", "major_outage"),
+            _ => ("partial_outage", "operational"),
+        };
+        let components = [("Website", website), ("API", api)]
+            .map(|(name, status)| json!({ "name": name, "status": status }));
+        (200, json!({ "components": components }))
+    });
+    let (fixture, reader) = (Fixture::start(), Reader::new());
+    reader.link(&fixture.up.data(), "vigilmon-data");
+    let mut recipes = blocks("monitoring/http-assertions.md", "sh").into_iter();
+    let recipe = recipes.find(|it| it.contains("components.json")).unwrap();
+    for (name, status) in [("healthy", "up"), ("failing", "down")] {
+        let url = provider.url(&format!("/{name}"));
+        let lines = recipe
+            .replace(
+                "add provider",
+                &format!("add {name} --every 1s --timeout 1s"),
+            )
+            .replace("https://status.example.com", &url);
+        reader.types(&lines);
+        fixture.wait_for_status(name, status);
+    }
+    let opened = fixture.wait_for("incident.opened", "failing");
+    assert_eq!(opened.body["data"]["reason"]["code"], "http_json");
 }
