@@ -65,21 +65,10 @@ pub fn parse_instant(text: &str, zone: &Zone) -> Result<Time, String> {
     }
 }
 
-/// Formats an instant as [`format_time`] does, in a time zone.
-#[must_use]
-pub fn format_instant(at: Time, zone: &Zone) -> String {
-    format_time(local_time(at, zone))
-}
-
 /// A skipped time moves forward by the gap, and a repeated time is its first occurrence.
 #[must_use]
 pub fn instant(local: DateTime, zone: &Zone) -> Time {
     Clock::new(zone).instant(wall(local))
-}
-
-#[must_use]
-pub fn local_time(at: Time, zone: &Zone) -> DateTime {
-    civil(Clock::new(zone).wall(at.clamp(EARLIEST, LATEST))).unwrap_or(DateTime::MAX)
 }
 
 /// Converts between instants and wall times, which are local milliseconds since 1970-01-01 00:00.

@@ -10,7 +10,7 @@ use vigilmon_model::problem::Problems;
 use super::members::{resolve_channel, resolve_member, same_channels};
 use super::{
     FindChannel, HOURS_MAX, Hours, MEMBERS_MAX, Rotation, SHIFT_DEFAULT, SHIFT_MAX, SHIFT_MIN,
-    check_links, excerpt, format_time, member_text, parse_time,
+    check_links, excerpt, parse_time,
 };
 use crate::notify::channel::Channel;
 
@@ -26,19 +26,6 @@ pub struct RotationDraft {
 }
 
 impl RotationDraft {
-    /// The canonical text form, which resolves to the same rotation.
-    #[must_use]
-    pub fn of(rotation: &Rotation, channels: &BTreeMap<ChannelId, Channel>) -> Self {
-        let members = rotation.members.iter();
-        Self {
-            members: members.map(|it| member_text(it, channels)).collect(),
-            start: rotation.start.map(format_time).unwrap_or_default(),
-            shift: Some(rotation.shift),
-            hours: rotation.hours.iter().map(Hours::to_string).collect(),
-            otherwise: member_text(rotation.otherwise.as_slice(), channels),
-        }
-    }
-
     /// Validates the draft as the new settings of the channel `id`, which need not exist yet.
     ///
     /// # Errors

@@ -11,14 +11,6 @@ use crate::notify::channel::Channel;
 /// Looks up a channel by name or ID.
 pub type FindChannel<'a> = &'a dyn Fn(&str) -> Option<ChannelId>;
 
-/// Splits `A+B, C` into members, at commas and line breaks.
-#[must_use]
-pub fn split_members(text: &str) -> Vec<String> {
-    let members = text.split([',', '\n']).map(str::trim);
-    let members = members.filter(|member| !member.is_empty());
-    members.map(str::to_owned).collect()
-}
-
 /// Splits `A+B` into channel names. Empty names remain, so that validation reports them.
 #[must_use]
 pub fn split_member(text: &str) -> Vec<String> {

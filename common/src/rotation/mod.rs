@@ -14,12 +14,12 @@ mod overrides;
 use std::time::Duration;
 
 pub use calendar::{Calendar, Duty, Shift, check_period, handoff_warning};
-pub use clock::{format_instant, format_time, instant, local_time, parse_instant, parse_time};
+pub use clock::{format_time, instant, parse_instant, parse_time};
 pub use draft::RotationDraft;
 pub use hours::Hours;
 pub use jiff::civil::DateTime;
 pub use links::{check_conversion, check_links, check_options};
-pub use members::{FindChannel, member_text, split_member, split_members};
+pub use members::{FindChannel, member_text, split_member};
 pub use overrides::{Override, OverrideDraft, Overrides};
 use vigilmon_model::id::ChannelId;
 

@@ -78,7 +78,9 @@ impl Project {
         let (mut draft, mut zone) = (RotationDraft::default(), "");
         for (key, value) in settings.split(';').filter_map(|it| it.split_once('=')) {
             match key {
-                "members" => draft.members = split_members(value),
+                "members" => {
+                    draft.members = value.split_terminator(',').map(str::to_owned).collect()
+                }
                 "start" => draft.start = value.to_owned(),
                 "shift" => draft.shift = Some(duration::parse(value).unwrap()),
                 "hours" => draft.hours.push(value.to_owned()),
@@ -89,7 +91,14 @@ impl Project {
         }
         let find = |name: &str| self.channel(name);
         let rotation = draft.check(id(name), &find, &self.channels)?;
-        let text = RotationDraft::of(&rotation, &self.channels);
+        let members = rotation.members.iter();
+        let text = RotationDraft {
+            members: members.map(|it| member_text(it, &self.channels)).collect(),
+            start: rotation.start.map(format_time).unwrap_or_default(),
+            shift: Some(rotation.shift),
+            hours: rotation.hours.iter().map(Hours::to_string).collect(),
+            otherwise: member_text(rotation.otherwise.as_slice(), &self.channels),
+        };
         let again = text.check(id(name), &find, &self.channels);
         assert_eq!(again.as_ref(), Ok(&rotation));
         let kind = ChannelKind::Rotation(Box::new(rotation));
@@ -122,7 +131,8 @@ impl Project {
     fn shifts(&self, name: &str, from: &str, until: &str) -> String {
         let shifts = self.calendar().shifts(id(name), utc(from), utc(until));
         let texts = shifts.iter().map(|shift| {
-            let start = format_instant(shift.starts_at, &Zone::default());
+            let start = jiff::Timestamp::from_millisecond(shift.starts_at.as_millis()).unwrap();
+            let start = format_time(jiff::tz::TimeZone::UTC.to_datetime(start));
             let channels = member_text(&shift.channels, &self.channels);
             format!("{} {channels}", &start[8..])
         });
