@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use vigilmon_common::fleet::unjudged::outages::monitors_of;
 use vigilmon_common::id::IncidentId;
-use vigilmon_common::incident::{Incident, IncidentStatus, Scope};
+use vigilmon_common::incident::{Incident, Scope};
 use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowSubject};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::rotation::Override;
@@ -100,11 +100,8 @@ impl Record {
 
     /// Whether a member must be notified because an earlier one was, even after an acknowledgment.
     pub(super) fn inherits(&self, sim: &Sim, incident: &Incident, member: usize) -> bool {
-        let is_acknowledged = incident.status == IncidentStatus::Acknowledged;
-        sim.world.is_member(member)
-            && self.duty.incidents.get(&incident.id).is_some_and(|reach| {
-                !(reach.opened.is_empty() || (is_acknowledged && reach.held.contains(&member)))
-            })
+        let reach = self.duty.incidents.get(&incident.id);
+        sim.world.is_member(member) && reach.is_some_and(|it| !it.opened.is_empty())
     }
 
     /// Who is on duty, for the description of a violation. Empty without a rotation.
