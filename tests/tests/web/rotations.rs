@@ -57,10 +57,12 @@ fn a_weekly_rotation_escalates_and_an_override_covers_a_weekend() {
     // Saturday of next week is always inside the timeline.
     let weekday = browser.eval("new Date().getUTCDay()").as_i64().unwrap();
     let [saturday, monday] = [13, 15].map(|days| midnight(&browser, days - weekday));
-    check(&browser, "to", "manager");
     fill(&browser, &[("at", &monday), ("until", &saturday)]);
     browser.press("#add-override button");
     wait_for_text(&browser, "#add-override .problem", "Not saved");
+    wait_for_text(&browser, "#to-wrong", "Select at least one channel");
+    wait_for_text(&browser, "#until-wrong", "Until must be later than From");
+    check(&browser, "to", "manager");
     let kept = browser.eval("document.getElementById('at').value");
     assert_eq!(kept, monday);
     fill(&browser, &[("at", &saturday), ("until", &monday)]);

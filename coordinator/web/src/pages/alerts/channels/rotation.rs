@@ -15,7 +15,7 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::rotation::{Calendar, Rotation};
 
 use self::override_form::OverrideForm;
-use self::timeline::{Days, NamedShift, Timeline, local_time};
+use self::timeline::{Days, NamedShift, Timeline, local_time, near_time};
 use super::on_call::{member_names, names};
 use super::{Row, one, path};
 use crate::pages::components::system_incidents::SystemIncidents;
@@ -54,6 +54,8 @@ struct RotationPage {
     hours: Vec<String>,
     /// The channel or rotation that is on call outside `hours`.
     otherwise: Option<Row>,
+    /// Whether the current shift comes from `otherwise`. False if a member has the same channels.
+    is_outside_hours: bool,
     /// The channels on call that are disabled or failing.
     unhealthy: Vec<Row>,
     /// The objects that refer to the rotation, and the number of unlisted ones.
@@ -91,6 +93,12 @@ pub(super) fn respond(
     let unhealthy = on_call.filter_map(|id| row(*id));
     let unhealthy = unhealthy.filter(|it| it.disabled.is_some() || it.failing.is_some());
 
+    let is_outside_hours = shifts.first().is_some_and(|shift| {
+        rotation.otherwise.is_some()
+            && shift.override_id.is_none()
+            && !rotation.members.contains(&shift.channels)
+    });
+
     let named = shifts.iter().map(|shift| NamedShift {
         starts_at: shift.starts_at,
         ends_at: shift.ends_at,
@@ -100,15 +108,16 @@ pub(super) fn respond(
     let named: Vec<NamedShift> = named.collect();
     let listed = named.iter().take(LISTED_SHIFTS_MAX).map(|shift| {
         let end = if shift.ends_at < days.end() {
-            Some(shift.ends_at)
+            Some(near_time(shift.ends_at, &zone))
         } else {
             // The timeline clips its last shift.
-            calendar.on_duty(channel.id, shift.starts_at).next
+            let end = calendar.on_duty(channel.id, shift.starts_at).next;
+            end.map(|end| local_time(end, &zone))
         };
         ShiftRow {
             name: shift.name.clone(),
-            from: local_time(shift.starts_at, &zone),
-            until: end.map(|end| local_time(end, &zone)),
+            from: near_time(shift.starts_at, &zone),
+            until: end,
             is_override: shift.is_override,
         }
     });
@@ -129,6 +138,7 @@ pub(super) fn respond(
         shift_length: duration::format(rotation.shift),
         hours: rotation.hours.iter().map(ToString::to_string).collect(),
         otherwise: rotation.otherwise.and_then(row),
+        is_outside_hours,
         unhealthy: unhealthy.collect(),
         users: one::users(&directory, channel.id, now),
         has_no_routes: directory.routes().is_empty(),

@@ -1,5 +1,6 @@
 //! The form that adds an override to a rotation.
 
+use jiff::civil::DateTime;
 use vigilmon_api::api::Resources;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::problem::{Problem, Problems};
@@ -43,7 +44,14 @@ impl OverrideForm {
         let errors = |field: Option<&str>| -> Vec<CodeSpans> {
             let own = problems.as_slice().iter();
             let own = own.filter(|one| field_of(one) == field);
-            own.map(|one| CodeSpans::new(format_problem(one))).collect()
+            let text = |one: &Problem| match field {
+                Some("to") if values.lines("to").is_empty() => {
+                    "Select at least one channel.".to_owned()
+                }
+                Some("until") if is_reversed(values) => "Until must be later than From.".to_owned(),
+                _ => format_problem(one),
+            };
+            own.map(|one| CodeSpans::new(text(one))).collect()
         };
         let time = |name: &'static str, label, hint| TimeField {
             name,
@@ -76,6 +84,12 @@ impl OverrideForm {
             has_errors: !problems.is_empty(),
         }
     }
+}
+
+/// Whether both times are valid and the end is not after the start.
+fn is_reversed(values: &FormValues) -> bool {
+    let time = |name: &str| values.one(name).parse::<DateTime>().ok();
+    matches!((time("at"), time("until")), (Some(from), Some(until)) if until <= from)
 }
 
 fn field_of(problem: &Problem) -> Option<&'static str> {

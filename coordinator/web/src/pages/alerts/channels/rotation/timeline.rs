@@ -104,7 +104,21 @@ impl Timeline {
             };
             let bars = shifts.iter().filter_map(|shift| {
                 let index = names.iter().position(|name| **name == shift.name)?;
-                bar(starts, shift, index)
+                Some((bar(starts, shift, index)?, index + 1, shift.name.as_str()))
+            });
+            let shown: Vec<_> = bars.collect();
+            let [phone, screen] = ROW_CHARACTERS.map(|characters| {
+                let rooms = shown.iter().map(|(bar, number, name)| {
+                    let room = (bar.width.0 * characters + ROW_WIDTH / 2) / ROW_WIDTH;
+                    (*number, *name, usize::try_from(room).unwrap_or_default())
+                });
+                row_labels(&rooms.collect::<Vec<_>>())
+            });
+            let labeled = shown.into_iter().zip(phone.into_iter().zip(screen));
+            let bars = labeled.map(|((bar, ..), (phone_label, label))| Bar {
+                phone_label,
+                label,
+                ..bar
             });
             Row {
                 days: starts.iter().take(length).map(label).collect(),
@@ -132,6 +146,11 @@ pub(super) fn local_time(at: Time, zone: &TimeZone) -> String {
     zoned(at, zone).strftime("%a %b %-d, %Y, %H:%M").to_string()
 }
 
+/// Formats a time in the next four weeks, which needs no year: `Mon Jan 4, 09:00`.
+pub(super) fn near_time(at: Time, zone: &TimeZone) -> String {
+    zoned(at, zone).strftime("%a %b %-d, %H:%M").to_string()
+}
+
 fn instant(at: &Zoned) -> Time {
     Time::from_millis(at.timestamp().as_millisecond())
 }
@@ -148,7 +167,7 @@ fn position(starts: &[Zoned], at: Time) -> i64 {
     elapsed / i64::max(count, 1)
 }
 
-/// The part of a shift that lies in a row.
+/// The part of a shift that lies in a row, without labels.
 fn bar(starts: &[Zoned], shift: &NamedShift, index: usize) -> Option<Bar> {
     let (first, last) = (starts.first()?, starts.last()?);
     if shift.ends_at <= instant(first) || shift.starts_at >= instant(last) {
@@ -156,10 +175,6 @@ fn bar(starts: &[Zoned], shift: &NamedShift, index: usize) -> Option<Bar> {
     }
     let x = position(starts, shift.starts_at);
     let width = position(starts, shift.ends_at) - x;
-    let [phone_label, label] = ROW_CHARACTERS.map(|characters| {
-        let room = usize::try_from((width * characters + ROW_WIDTH / 2) / ROW_WIDTH);
-        fitting_label(index + 1, &shift.name, room.unwrap_or_default())
-    });
     let start = local_time(shift.starts_at, first.time_zone());
     let note = if shift.is_override { " (override)" } else { "" };
     Some(Bar {
@@ -167,32 +182,46 @@ fn bar(starts: &[Zoned], shift: &NamedShift, index: usize) -> Option<Bar> {
         width: Percent(width),
         color: index % COLORS,
         is_override: shift.is_override,
-        phone_label,
-        label,
+        phone_label: String::new(),
+        label: String::new(),
         title: format!("{}{note} from {start}", shift.name),
     })
 }
 
-/// The name, the number with the start of the name, or only the number, within `room` characters.
-fn fitting_label(number: usize, name: &str, room: usize) -> String {
-    if name.width() < room {
-        return name.to_owned();
-    }
-    let mut label = number.to_string();
-    if room < label.len() {
-        return String::new();
-    }
-    if room >= ABBREVIATION_MIN {
-        label.push(' ');
-        for character in name.chars() {
-            if label.width() + character.width().unwrap_or(0) + 2 > room {
-                break;
-            }
-            label.push(character);
+/// Labels the bars of a row, given the number, name and room in characters of each. The row shows
+/// only names or only numbers, because a number next to a name looks like a count.
+fn row_labels(bars: &[(usize, &str, usize)]) -> Vec<String> {
+    let names = bars.iter().map(|&(_, name, room)| fitting_name(name, room));
+    let number = |&(number, _, room): &(usize, &str, usize)| {
+        let label = number.to_string();
+        if label.len() <= room {
+            label
+        } else {
+            String::new()
         }
-        label.push('…');
+    };
+    let names: Option<Vec<String>> = names.collect();
+    names.unwrap_or_else(|| bars.iter().map(number).collect())
+}
+
+/// The name or its start within `room` characters, or `None` if only a number fits.
+fn fitting_name(name: &str, room: usize) -> Option<String> {
+    if name.width() < room {
+        return Some(name.to_owned());
     }
-    label
+    if room < ABBREVIATION_MIN {
+        // A bar that is too narrow for any label does not affect its row.
+        return (room == 0).then(String::new);
+    }
+    let mut label = String::new();
+    for character in name.chars() {
+        if label.width() + character.width().unwrap_or(0) + 2 > room {
+            break;
+        }
+        label.push(character);
+    }
+    label.push('…');
+    Some(label)
 }
 
 #[cfg(test)]

@@ -69,7 +69,15 @@ fn hourly_shifts_fill_one_row_per_day_across_both_clock_changes() {
 }
 
 #[test]
-fn a_label_shrinks_to_the_number_of_its_recipient() {
-    let labels = [20, 10, 7, 1].map(|room| fitting_label(12, "phone-a+mail-a", room));
-    assert_eq!(labels, ["phone-a+mail-a", "12 phone…", "12", ""]);
+fn a_row_shows_either_names_or_numbers() {
+    for (room, expected) in [
+        (20, ["ops", "phone-a+mail-a"]),
+        (10, ["ops", "phone-a+…"]),
+        (7, ["1", "12"]),
+        (1, ["1", ""]),
+        (0, ["ops", ""]),
+    ] {
+        let labels = row_labels(&[(1, "ops", 9), (12, "phone-a+mail-a", room)]);
+        assert_eq!(labels, expected);
+    }
 }
