@@ -15,7 +15,8 @@ use vigilmon_model::outcome::Reason;
 use vigilmon_model::time::Time;
 
 use crate::incident::{
-    Evidence, Incident, MonitorFacts, Subject, Transition, TransitionKind, VoteState,
+    Evidence, Incident, IncidentStatus, MonitorFacts, Subject, Transition, TransitionKind,
+    VoteState,
 };
 use crate::report::Summary;
 use crate::warning::{Warning, WarningAbout};
@@ -55,6 +56,9 @@ pub struct Data {
     /// Present only if an escalation step caused the notification.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step: Option<StepPart>,
+    /// Present only in the opening of an incident that is already acknowledged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub acknowledged_by: Option<String>,
     /// Present only in `system.*` events.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub system: Option<SystemPart>,
@@ -217,7 +221,7 @@ impl Body {
         Some(Self {
             event: event.to_owned(),
             timestamp: transition.at,
-            data: data(incident, transition, public_url),
+            data: data(event, incident, transition, public_url),
         })
     }
 
@@ -260,7 +264,7 @@ impl Body {
         Self {
             event: event.to_owned(),
             timestamp: now,
-            data: data(incident, transition, public_url),
+            data: data(event, incident, transition, public_url),
         }
     }
 
@@ -392,7 +396,7 @@ impl Data {
     }
 }
 
-fn data(incident: &Incident, transition: &Transition, public_url: &str) -> Data {
+fn data(event: &str, incident: &Incident, transition: &Transition, public_url: &str) -> Data {
     let (mut monitor, system) = subject(&incident.subject);
     if let Some(monitor) = &mut monitor {
         monitor.dependents = Some(incident.scheduled.dependencies.dependents).filter(|n| *n > 0);
@@ -404,6 +408,9 @@ fn data(incident: &Incident, transition: &Transition, public_url: &str) -> Data 
         (None, None) => evidence.map(|evidence| regions(incident, evidence)),
         _ => None,
     };
+    let is_acknowledged_opening = matches!(event, "incident.opened" | "system.opened")
+        && incident.status == IncidentStatus::Acknowledged;
+    let acknowledged_by = incident.acknowledged_by.clone();
     Data {
         incident: Some(incident_part(incident, public_url)),
         transition: Some(transition_part(transition)),
@@ -413,6 +420,7 @@ fn data(incident: &Incident, transition: &Transition, public_url: &str) -> Data 
         regions,
         heartbeat: heartbeat.map(HeartbeatPart::of),
         step: None,
+        acknowledged_by: acknowledged_by.filter(|_| is_acknowledged_opening),
         system,
         warning: None,
         report: None,

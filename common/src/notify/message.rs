@@ -134,6 +134,11 @@ impl Message {
             let lasted = span(body.timestamp.since(incident.started_at));
             message.title = format!("STILL {word}: {what}, for {lasted}");
         }
+        if let Some(name) = &data.acknowledged_by {
+            // First, because channels with a length limit drop the last facts.
+            let (label, value) = ("Acknowledged", format!("by {name}"));
+            message.facts.insert(0, Fact { label, value });
+        }
         if let Some(count) = dependents(data) {
             let verb = if count == 1 { "depends" } else { "depend" };
             let monitors = counted(count, "monitor");

@@ -67,7 +67,7 @@ pub fn problems(
                 let (name, when) = (&route.name, time_text(at, now));
                 found.push((
                     format!("step {number} of route {name} notifies no additional channel {when}"),
-                    "change the order of the members, or escalate to a different channel",
+                    "change who is on call at that time, or escalate to a different channel",
                 ));
             }
         }

@@ -54,7 +54,7 @@ impl Zone {
     }
 
     /// Formats a time as `2026-03-01 11:02:03 CET`.
-    pub(super) fn format(&self, at: Time) -> String {
+    pub(crate) fn format(&self, at: Time) -> String {
         match Timestamp::from_millisecond(at.as_millis()) {
             Ok(at) => self.format_timestamp(at, true),
             Err(_) => at.to_rfc3339(),

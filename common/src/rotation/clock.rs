@@ -54,6 +54,12 @@ pub fn format_time(time: DateTime) -> String {
     time.strftime(format).to_string()
 }
 
+/// Formats an instant as a local time with its zone.
+#[must_use]
+pub fn format_instant(at: Time, zone: &Zone) -> String {
+    zone.format(at)
+}
+
 /// Parses a local time as [`parse_time`] does, or an RFC 3339 time with its own offset.
 ///
 /// # Errors

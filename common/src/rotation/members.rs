@@ -51,6 +51,12 @@ pub(super) fn resolve_member(
     // The limit bounds the number of errors.
     let names = names.iter().take(2 * MEMBER_CHANNELS_MAX);
     for name in names.filter(|name| !name.is_empty()) {
+        if name.contains(',') {
+            let message = format!("`{}` contains a comma", excerpt(name));
+            let remedy = "join one member's channels as in phone+mail, or list members separately";
+            problems.add(field, message, remedy);
+            continue;
+        }
         match resolve_channel(field, name, find, problems) {
             Some(id) if member.contains(&id) => {
                 let message = format!("`{quoted}` lists `{}` twice", excerpt(name));

@@ -14,7 +14,7 @@ mod overrides;
 use std::time::Duration;
 
 pub use calendar::{Calendar, Duty, Shift, check_period, handoff_warning};
-pub use clock::{format_time, instant, parse_instant, parse_time};
+pub use clock::{format_instant, format_time, instant, parse_instant, parse_time};
 pub use draft::RotationDraft;
 pub use hours::Hours;
 pub use jiff::civil::DateTime;

@@ -225,6 +225,9 @@ impl<M: 'static> Key<M> {
             ValueType::Basic(field) => parser.set(field, basic(first)),
             ValueType::Word(words, field) => parser.set(field, word(words, first)),
             ValueType::Words(words, field) => parser.each(field, texts, |text| word(words, text)),
+            ValueType::Duration(field) if field.path == "rotation.shift" => {
+                parser.set(field, parse_shift(first));
+            }
             ValueType::Duration(field) => parser.set(field, parse_duration(first)),
             ValueType::Durations(field) => parser.each(field, texts, parse_duration),
             ValueType::Count(field) => {
@@ -320,6 +323,14 @@ fn parse_duration(text: &str) -> Result<prost_types::Duration, Unreadable> {
     let span = duration::parse(text.trim());
     let span = span.map_err(|error| Unreadable::new(error.to_string(), ""));
     span.map(convert::duration)
+}
+
+/// The general error suggests durations that are too short for a shift.
+fn parse_shift(text: &str) -> Result<prost_types::Duration, Unreadable> {
+    parse_duration(text).map_err(|_| {
+        let message = format!("`{}` is not a valid duration", truncate(text.trim()));
+        Unreadable::new(message, "use hours or days, such as 12h or 7d")
+    })
 }
 
 fn truncate(text: &str) -> String {

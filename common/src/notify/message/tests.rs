@@ -178,6 +178,28 @@ fn an_acknowledgment_shows_its_author_and_note() {
 }
 
 #[test]
+fn only_the_opening_of_an_acknowledged_incident_shows_who_acknowledged_it() {
+    let current = |event: &str, incident: &Incident| {
+        let body = Body::of_current_state(event, incident, "https://mon.example.org", START);
+        let stored = Body::from_json(&body.unwrap().to_json()).unwrap();
+        Message::render(&stored, &BTreeMap::new(), None)
+    };
+    let mut incident = incident(Scope::Global);
+    step(&mut incident, Opened);
+    let before = current("incident.opened", &incident);
+    assert!(!before.to_text().contains("Acknowledged"));
+    step(&mut incident, Acknowledged);
+    let after = current("incident.opened", &incident);
+    assert_eq!(after.title, before.title);
+    assert_eq!(after.facts[0].to_string(), "Acknowledged: by ada");
+    let update = current("incident.updated", &incident).to_text();
+    assert!(!update.contains("Acknowledged: by"), "{update}");
+    step(&mut incident, Widened);
+    let widened = current("incident.opened", &incident).to_text();
+    assert!(!widened.contains("Acknowledged"), "{widened}");
+}
+
+#[test]
 fn a_target_is_shown_without_user_query_and_usual_port() {
     for (target, name, shown) in [
         ("https://a.example:443/", "a.example", "DOWN: a.example"),

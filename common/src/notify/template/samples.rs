@@ -44,6 +44,13 @@ pub(in crate::notify) fn all() -> Vec<Body> {
             ..of_monitor(incident("opened", "open"))
         },
     );
+    add(
+        "incident.opened",
+        Data {
+            acknowledged_by: Some("ann".into()),
+            ..of_monitor(incident("opened", "acknowledged"))
+        },
+    );
     add("system.opened", of_system(incident("opened", "open")));
     add(
         "system.resolved",

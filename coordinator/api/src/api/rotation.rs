@@ -6,7 +6,7 @@ use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::rotation::{
     Calendar, Override, OverrideDraft, PERIOD_DEFAULT, check_conversion, check_period,
-    handoff_warning, parse_instant,
+    format_instant, handoff_warning, parse_instant,
 };
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::{CompactConfiguration, Directory};
@@ -142,7 +142,8 @@ fn find(ctx: &Viewer, reference: &str) -> Result<Channel> {
     let channel = channel::find(ctx, reference)?;
     if !channel.kind.is_rotation() {
         let message = format!("channel `{}` is not a rotation", channel.name);
-        return Err(error::rejected(message, "specify a rotation"));
+        let hint = "list the rotations with `vigilmon on-call list`";
+        return Err(error::rejected(message, hint));
     }
     Ok(channel)
 }
@@ -162,6 +163,15 @@ fn check_override(
     };
     let (now, mut problems) = (ctx.now(), Problems::none());
     let (from, until) = period.parse(&rotation.time_zone, now, &mut problems);
+    if problems.is_empty()
+        && request.duration.is_some()
+        && let Some(end) = until.filter(|end| *end <= now)
+    {
+        let end = format_instant(end, &rotation.time_zone);
+        let message = format!("the override would end at {end}, which is in the past");
+        let remedy = "specify a later start or a longer duration";
+        problems.add("duration", message, remedy);
+    }
     let to = request.to.clone();
     let draft = OverrideDraft { to, from, until };
     let directory = ctx.directory();

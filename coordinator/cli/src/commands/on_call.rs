@@ -7,6 +7,7 @@ use clap::{ArgGroup, Args, Subcommand};
 use serde_json::json;
 use tonic::{Code, Status};
 use vigilmon_common::duration;
+use vigilmon_common::rotation::PERIOD_MAX;
 use vigilmon_proto::{convert, v1};
 
 use super::channel::rotation::{self, ShiftZone, names};
@@ -123,7 +124,7 @@ async fn show(args: &ShowArgs, client: &Client, format: Format) -> Result<u8, Fa
         ..Default::default()
     };
     let response = client.channels().list_shifts(request).await;
-    let schedule = response.map_err(failure)?.into_inner();
+    let mut schedule = response.map_err(failure)?.into_inner();
     if format != Format::Table {
         let items = schedule.shifts.iter().map(|shift| {
             json!({
@@ -141,12 +142,17 @@ async fn show(args: &ShowArgs, client: &Client, format: Format) -> Result<u8, Fa
         r#ref: args.name.clone(),
     };
     let response = client.channels().list_overrides(request).await;
-    let overrides = response.map_err(failure)?.into_inner().overrides;
+    let mut overrides = response.map_err(failure)?.into_inner().overrides;
+    overrides.sort_by_key(|it| (it.start_time.map(|at| (at.seconds, at.nanos)), it.id));
+    if let Some(last) = schedule.shifts.last_mut() {
+        last.end_time = unclipped_end(&args.name, last, client).await;
+    }
     let zone = ShiftZone::named(&schedule.time_zone);
     let rows = schedule.shifts.iter().map(|shift| {
+        let until = shift.end_time.as_ref().map(|end| zone.text(Some(end)));
         [
             zone.text(shift.start_time.as_ref()),
-            zone.text(shift.end_time.as_ref()),
+            until.unwrap_or_else(|| "(continues)".to_owned()),
             names(&shift.channels),
             id_text(shift.override_id),
         ]
@@ -167,6 +173,28 @@ async fn show(args: &ShowArgs, client: &Client, format: Format) -> Result<u8, Fa
         output::wrapped_table(["FROM", "UNTIL", "ON CALL…", "ID"], rows.collect());
     }
     Ok(exit::DONE)
+}
+
+/// The real end of a shift that was clipped to the queried period. `None` if it is more than
+/// [`PERIOD_MAX`] later, or cannot be queried.
+async fn unclipped_end(
+    name: &str,
+    shift: &v1::Shift,
+    client: &Client,
+) -> Option<prost_types::Timestamp> {
+    let request = v1::ListShiftsRequest {
+        project: client.project.clone(),
+        r#ref: name.to_owned(),
+        start_time: shift.end_time,
+        duration: Some(convert::duration(PERIOD_MAX)),
+        ..Default::default()
+    };
+    let response = client.channels().list_shifts(request).await.ok()?;
+    let following = response.into_inner().shifts;
+    let next = following
+        .iter()
+        .find(|it| it.channels != shift.channels || it.override_id != shift.override_id)?;
+    next.start_time
 }
 
 async fn add_override(args: &OverrideArgs, client: &Client, format: Format) -> Result<u8, Failure> {

@@ -68,6 +68,8 @@ fn the_manuals_rotation_and_override_survive_an_export_and_renames() {
         second_week,
     ]);
     assert_eq!(shifts(), expected);
+    let table = run(&up, "on-call show weekly --at 2094-01-12T09:00 --for 1d").out;
+    assert!(table.contains("Mon 2094-01-18 09:00  phone-b"), "{table}");
     run(&up, "on-call override weekly --remove 2");
     let first_week = shift("04T08", "11T08", "phone-a", None);
     assert_eq!(shifts(), json!([first_week, second_week]));
@@ -122,6 +124,9 @@ fn bad_input_lists_every_problem_and_a_channel_in_use_is_kept() {
     assert!(edited.err.contains(warning), "{edited:#?}");
     run(&up, "channel test first");
     assert_eq!(receiver.messages("two").len(), 1);
+    let listed = run(&up, "channel deliveries first");
+    assert!(listed.err.contains("under its members"), "{listed:#?}");
+    assert!(run(&up, "on-call show first").out.contains("(continues)"));
     let cli = up.cli();
     // `_` stands for a space in an argument.
     let attempt = |line: &str| {
@@ -141,7 +146,7 @@ fn bad_input_lists_every_problem_and_a_channel_in_use_is_kept() {
     assert!(!words.contains("no route uses"), "{shown}");
     let before = run(&up, "export").out;
 
-    let cases: [(&str, &[&str]); 9] = [
+    let cases: [(&str, &[&str]); 10] = [
         (
             "channel add bad --rotation one+nobody,first --start 2027-02-30_09:00 --shift 5m \
              --hours someday --tz Mars/Base",
@@ -164,7 +169,11 @@ fn bad_input_lists_every_problem_and_a_channel_in_use_is_kept() {
             &["--to: channel `nobody`", "--at: `soon`", "--for: must be"],
         ),
         ("on-call show first --for 367d", &["--for: "]),
-        ("on-call show one", &["is not a rotation"]),
+        (
+            "on-call override first --to one --at 2020-01-02_09:00 --for 2d",
+            &["--for: the override would end at 2020-01-04 09:00"],
+        ),
+        ("on-call show one", &["is not a rotation", "on-call list"]),
         ("channel edit one --fallback first", &["rotation"]),
         ("channel remove two", &["first"]),
         ("channel remove first", &["second"]),
@@ -177,11 +186,20 @@ fn bad_input_lists_every_problem_and_a_channel_in_use_is_kept() {
 channels:
 - {name: empty, rotation: {members: []}}
 - {name: unknown, rotation: {members: [one, nobody]}}
+- {name: comma, rotation: {members: ['one, two']}}
 - {name: ping, rotation: {members: [one], hours: ['mon 09:00-17:00'], otherwise: pong}}
 - {name: pong, rotation: {members: [one], hours: ['tue 09:00-17:00'], otherwise: ping}}
 ";
-    let expected = ["channel empty: ", "`nobody`", "rotation.start", "cycle"];
+    let expected = [
+        "channel empty: ",
+        "`nobody`",
+        "rotation.start",
+        "cycle",
+        "`one, two` contains a comma",
+    ];
     assert_rejected(&apply(&up, file), &expected);
+    let weeks = attempt("channel edit first --shift 1w");
+    assert!(weeks.err.contains("12h or 7d"), "{weeks:#?}");
     assert_eq!(run(&up, "export").out, before);
     for line in [
         "on-call override first --to one",

@@ -44,6 +44,17 @@ pub(crate) async fn run(
             all.iter().flat_map(rows).collect(),
         ),
     }
+    if all.is_empty()
+        && format == Format::Table
+        && let Ok(channel) = super::get(client, &args.name).await
+        && super::rotation::of(&channel).is_some()
+    {
+        output::note(&format!(
+            "hint: a rotation's deliveries are listed under its members; \
+             run `vigilmon channel show {}` to list the members",
+            channel.name
+        ));
+    }
     if is_truncated {
         let attempts = counted(args.limit, "attempt");
         let has_pending = all.iter().any(|one| one.next_attempt_time.is_some());

@@ -49,9 +49,9 @@ pub(crate) const fn of(channel: &v1::Channel) -> Option<&v1::RotationChannel> {
     }
 }
 
-/// Channels that are on call together. The spaces let a table wrap between names.
+/// Channels that are on call together.
 pub(crate) fn names(channels: &[String]) -> String {
-    channels.join(" + ")
+    channels.join("+")
 }
 
 /// `phone-a until Mon 2027-01-04 09:00 CET`, or `None` for another channel type.
@@ -139,12 +139,12 @@ mod tests {
         let end = Some(1_799_019_000);
         assert_eq!(
             text("Europe/Berlin", end, None),
-            "phone + mail until Mon 2027-01-04 00:30 CET"
+            "phone+mail until Mon 2027-01-04 00:30 CET"
         );
         assert_eq!(
             text("", end, Some(3)),
-            "phone + mail until Sun 2027-01-03 23:30 UTC (override 3)"
+            "phone+mail until Sun 2027-01-03 23:30 UTC (override 3)"
         );
-        assert_eq!(text("", None, None), "phone + mail");
+        assert_eq!(text("", None, None), "phone+mail");
     }
 }
