@@ -44,13 +44,6 @@ pub(in crate::notify) fn all() -> Vec<Body> {
             ..of_monitor(incident("opened", "open"))
         },
     );
-    add(
-        "incident.opened",
-        Data {
-            acknowledged_by: Some("ann".into()),
-            ..of_monitor(incident("opened", "acknowledged"))
-        },
-    );
     add("system.opened", of_system(incident("opened", "open")));
     add(
         "system.resolved",
@@ -79,6 +72,7 @@ pub(super) fn optional_fields() -> Vec<Body> {
     let mut bodies = all();
     for Body { data, .. } in &mut bodies {
         data.first_reason = data.reason.clone();
+        data.acknowledged_by = data.incident.as_ref().map(|_| "ann".into());
         if let Some(monitor) = &mut data.monitor {
             monitor.description = Some("Checkout API".into());
             monitor.runbook_url = Some("https://example.org/runbook".into());
