@@ -25,6 +25,8 @@ use vigilmon_model::id::ChannelId;
 
 /// The name of the channel type in all interfaces.
 pub const TYPE: &str = "rotation";
+/// The path of `shift` in a channel.
+pub const SHIFT_PATH: &str = "rotation.shift";
 pub const MEMBERS_MAX: usize = 50;
 /// The most channels of one member or override.
 pub const MEMBER_CHANNELS_MAX: usize = 5;
@@ -66,6 +68,17 @@ impl Rotation {
     pub fn refers_to(&self, channel: ChannelId) -> bool {
         self.otherwise == Some(channel) || self.member_channels().any(|it| it == channel)
     }
+}
+
+/// Parses the length of a shift. The general error suggests durations that are too short.
+///
+/// # Errors
+/// A message with the cause and the fix.
+pub fn parse_shift(text: &str) -> Result<Duration, String> {
+    vigilmon_model::duration::parse(text).map_err(|_| {
+        let text = excerpt(text);
+        format!("`{text}` is not a valid duration; use hours or days, such as 12h or 7d")
+    })
 }
 
 /// User input as an error quotes it.

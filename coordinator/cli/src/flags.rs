@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use clap::builder::{PossibleValuesParser, Resettable, Str};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches, value_parser};
+use vigilmon_common::rotation::{SHIFT_PATH, parse_shift};
 use vigilmon_common::{duration, scalar};
 use vigilmon_proto::keys::text::{self as value, Unreadable};
 use vigilmon_proto::keys::{
@@ -214,6 +215,12 @@ fn flags<M: FromFlags>() -> impl Iterator<Item = (&'static Key<M>, &'static Flag
 /// The flag that sets a key, with its help.
 fn setting_arg<M: FromFlags>(key: &Key<M>, flag: &'static Flag, is_edit: bool) -> Arg {
     let arg = arg(key, flag).help(help::text(key, flag, is_edit));
+    if matches!(&key.value, ValueType::Duration(field) if field.path == SHIFT_PATH) {
+        return arg.value_parser(move |text: &str| {
+            let is_cleared = is_edit && text.is_empty();
+            (!is_cleared).then(|| parse_shift(text)).transpose()
+        });
+    }
     if is_edit && matches!(key.value, ValueType::Duration(_) | ValueType::Durations(_)) {
         return arg.value_parser(duration_or_empty);
     }

@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use vigilmon_common::monitor::multistep::step_label;
 use vigilmon_common::notify::channel::event;
+use vigilmon_common::rotation::{SHIFT_PATH, parse_shift};
 use vigilmon_common::text::{self, InvalidValue};
 use vigilmon_common::{duration, scalar};
 use vigilmon_proto::keys::{HTTP_STEP, Key, LISTS, OneOf, STEP, Table, ValueType};
@@ -286,6 +287,9 @@ fn scalar_error<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
             ValueType::Count(_) => "a whole number",
             ValueType::Truth(_) => "true or false",
             ValueType::Steps(_) => "a list",
+            ValueType::Names(field) if field.path == "rotation.members" => {
+                "members such as `phone` or `phone+mail`"
+            }
             value if value.is_list() => "a string or a list of strings",
             _ => "a string",
         };
@@ -297,6 +301,7 @@ fn scalar_error<M>(node: &Node, value: &ValueType<M>) -> Option<String> {
             .then(|| format!("`{}` is not one of {}", excerpt(text), words.join(", ")))
     };
     match value {
+        ValueType::Duration(field) if field.path == SHIFT_PATH => parse_shift(text).err(),
         ValueType::Duration(_) | ValueType::Durations(_) => {
             duration::parse(text).err().map(|error| error.to_string())
         }

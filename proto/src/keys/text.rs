@@ -4,7 +4,7 @@
 
 use std::collections::HashMap;
 
-use vigilmon_common::{duration, scalar, text};
+use vigilmon_common::{duration, rotation, scalar, text};
 
 use super::check::multistep::describe;
 use super::{Field, Key, Syntax, ValueType, Words};
@@ -225,8 +225,9 @@ impl<M: 'static> Key<M> {
             ValueType::Basic(field) => parser.set(field, basic(first)),
             ValueType::Word(words, field) => parser.set(field, word(words, first)),
             ValueType::Words(words, field) => parser.each(field, texts, |text| word(words, text)),
-            ValueType::Duration(field) if field.path == "rotation.shift" => {
-                parser.set(field, parse_shift(first));
+            ValueType::Duration(field) if field.path == rotation::SHIFT_PATH => {
+                let span = rotation::parse_shift(first).map_err(|it| Unreadable::new(it, ""));
+                parser.set(field, span.map(convert::duration));
             }
             ValueType::Duration(field) => parser.set(field, parse_duration(first)),
             ValueType::Durations(field) => parser.each(field, texts, parse_duration),
@@ -323,14 +324,6 @@ fn parse_duration(text: &str) -> Result<prost_types::Duration, Unreadable> {
     let span = duration::parse(text.trim());
     let span = span.map_err(|error| Unreadable::new(error.to_string(), ""));
     span.map(convert::duration)
-}
-
-/// The general error suggests durations that are too short for a shift.
-fn parse_shift(text: &str) -> Result<prost_types::Duration, Unreadable> {
-    parse_duration(text).map_err(|_| {
-        let message = format!("`{}` is not a valid duration", truncate(text.trim()));
-        Unreadable::new(message, "use hours or days, such as 12h or 7d")
-    })
 }
 
 fn truncate(text: &str) -> String {

@@ -198,6 +198,8 @@ channels:
         "`one, two` contains a comma",
     ];
     assert_rejected(&apply(&up, file), &expected);
+    let file = "channels: [{name: bad, rotation: {members: [[one, two]], shift: 1w}}]";
+    assert_rejected(&apply(&up, file), &["`phone+mail`", "12h or 7d"]);
     let weeks = attempt("channel edit first --shift 1w");
     assert!(weeks.err.contains("12h or 7d"), "{weeks:#?}");
     assert_eq!(run(&up, "export").out, before);
