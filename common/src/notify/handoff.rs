@@ -92,15 +92,12 @@ pub(super) fn escalated(
     incident: &Incident,
     routing: &Routing,
 ) -> BTreeMap<ChannelId, Vec<String>> {
-    let (fired, mut channels) = (&incident.scheduled.handoffs.escalated, BTreeMap::new());
-    if fired.is_empty() {
+    let mut channels = BTreeMap::new();
+    if incident.scheduled.handoffs.escalated.is_empty() {
         return channels;
     }
     for step in matching_steps(&Case::of(incident), routing) {
-        let has_fired = rotations_of(&step, routing)
-            .iter()
-            .any(|it| fired.contains(it));
-        if has_fired && !routing.is_own_failure(incident, step.channel) {
+        if has_fired(incident, &step, routing) && !routing.is_own_failure(incident, step.channel) {
             let events: &[String] = match incident.subject {
                 Subject::Monitor(_) => &step.route.events,
                 Subject::System(_) => &[],
@@ -112,6 +109,15 @@ pub(super) fn escalated(
         }
     }
     channels
+}
+
+/// Whether a step has notified a rotation in which its channel is now on duty.
+pub(super) fn has_fired(incident: &Incident, step: &StepPick<'_>, routing: &Routing) -> bool {
+    let fired = &incident.scheduled.handoffs.escalated;
+    !fired.is_empty()
+        && rotations_of(step, routing)
+            .iter()
+            .any(|it| fired.contains(it))
 }
 
 /// The rotations through which a step selects its channel.

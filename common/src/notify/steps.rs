@@ -236,7 +236,12 @@ pub(super) fn due_at(
     {
         from = by.until;
     }
-    Some(from + step.after)
+    let due = from + step.after;
+    // A step that has fired for an earlier member stays due, even if the clock was set back since.
+    Some(match handoff::has_fired(incident, step, routing) {
+        true => due.min(now),
+        false => due,
+    })
 }
 
 /// The fallback channel of a deferred notification, unless it is already notified or silenced.
