@@ -81,7 +81,10 @@ pub(super) fn record_step(
     }
     let fired: Vec<ChannelId> = matching_steps(&Case::of(incident), routing)
         .filter(|step| step.channel == channel)
-        .filter(|step| steps::due_at(incident, step, routing, now).is_some_and(|due| due <= now))
+        .filter(|step| {
+            steps::starts_in_future(incident, now)
+                || steps::due_at(incident, step, routing, now).is_some_and(|due| due <= now)
+        })
         .flat_map(|step| rotations_of(&step, routing))
         .collect();
     incident.scheduled.handoffs.escalated.extend(fired);

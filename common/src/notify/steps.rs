@@ -200,7 +200,7 @@ pub fn fire(
     {
         return reason.hold(entry, now);
     }
-    if due > now {
+    if due > now && (entry.next_at > now || !starts_in_future(incident, now)) {
         entry.last_error.clear();
         return postpone(entry, due);
     }
@@ -242,6 +242,13 @@ pub(super) fn due_at(
         true => due.min(now),
         false => due,
     })
+}
+
+/// Whether the clock was set back to before the start of the escalation. Stored transitions keep
+/// their times, so [`due_at`] is then too late, and only an entry's own time counts. A smaller clock
+/// step postpones a step by at most its delay.
+pub(super) fn starts_in_future(incident: &Incident, now: Time) -> bool {
+    start_transition(incident).is_some_and(|it| it.at > now)
 }
 
 /// The fallback channel of a deferred notification, unless it is already notified or silenced.

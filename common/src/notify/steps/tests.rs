@@ -110,6 +110,20 @@ fn a_step_waits_from_the_commit_of_the_opening() {
 }
 
 #[test]
+fn a_clock_that_is_set_back_postpones_a_step_by_at_most_its_delay() {
+    for (set_back, postponed) in [(2, 2), (5, 5), (6, 0), (120, 0)] {
+        let mut fixture = Fixture::new(Scope::Global, escalating());
+        fixture.transition(Opened);
+        // The outbox shifts its entries with the clock.
+        let now = START + 5 * MINUTE - set_back * MINUTE;
+        fixture.waiting[0].next_at = now;
+        let entry = fixture.fire(0, now);
+        assert_eq!(entry.next_at, now + postponed * MINUTE, "{set_back}");
+        assert_eq!(entry.is_waiting(), postponed > 0, "{set_back}");
+    }
+}
+
+#[test]
 fn a_due_step_sends_the_current_state_and_its_channel_gets_the_resolution() {
     let mut fixture = Fixture::new(Scope::Global, escalating());
     fixture.transition(Opened).transition(Commented);
