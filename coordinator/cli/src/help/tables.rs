@@ -35,7 +35,10 @@ pub(super) const COMMON_OPTIONS: &[(&str, &str)] = &[
         "source all namespace defaults dry-run api-url",
     ),
     ("discover docker", "source all defaults dry-run api-url"),
-    ("channel add", "email slack discord ntfy webhook rotation tz"),
+    (
+        "channel add",
+        "email slack discord ntfy webhook rotation tz",
+    ),
     ("channel edit", "rename email slack webhook fallback tz"),
     ("route add", "to severity label monitor then"),
     ("route edit", "rename to severity label then remind"),
