@@ -117,11 +117,14 @@ def create_objects(api: Api) -> None:
     finished = sandbox.until("a delivery ends", lambda: [it for it in api.call("listDeliveries") if it["can_resend"]])
     objects["channels"]["delivery"] = finished[0]["id"]
 
-    member = objects["channels"]
+
+def create_rotation(api: Api, *operations: str) -> None:
+    """Creates a rotation with an override, and calls these operations on it."""
+    objects, member = api.objects, api.objects["channels"]
     rotation = api.call("createChannel", {"name": "primary", "rotation": {"members": [member["ref"]]}})
-    objects["channels"] = {"ref": rotation["id"]}
-    objects["channels"]["id"] = api.call("createOverride")["id"]
-    for name in ["listShifts", "listOverrides", "getChannel", "deleteOverride", "deleteChannel"]:
+    objects["rotations"] = objects["channels"] = {"ref": rotation["id"]}
+    objects["rotations"]["id"] = api.call("createOverride")["id"]
+    for name in operations:
         api.call(name)
     objects["channels"] = member
 
@@ -172,8 +175,10 @@ def main(binary: str, *flags: str) -> None:
         api = Api(document, token)
         [own_token] = api.call("listTokens")
         create_objects(api)
+        create_rotation(api, "listShifts", "listOverrides", "getChannel", "deleteOverride", "deleteChannel")
         call_remaining_operations(api)
         create_objects(api)
+        create_rotation(api)
         run_schemathesis(api, own_token["id"], list(flags))
 
 

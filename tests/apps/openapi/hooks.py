@@ -35,7 +35,9 @@ def before_call(context: schemathesis.HookContext, case: schemathesis.Case, kwar
     is_own_token = collection == "tokens" and OWN_TOKEN_ID.startswith(str(parameters.get("ref")).strip().lower())
     if number % 4 == 0 and not is_own_token:
         return
-    parameters.update({name: OBJECTS[collection][name] for name in parameters})
+    is_of_rotation = collection == "channels" and ("/overrides" in case.path or case.path.endswith("/shifts"))
+    existing = OBJECTS.get("rotations" if is_of_rotation else collection, {})
+    parameters.update({name: existing[name] for name in parameters})
     if case.query:
         case.query.pop("project", None)
     content = case.operation.definition.raw.get("requestBody", {}).get("content", {})
