@@ -65,6 +65,9 @@ fn is_subset(before: &Value, now: &Value) -> bool {
         Value::Object(fields) => fields
             .iter()
             .all(|(name, value)| is_subset(value, &now[name])),
+        Value::Array(items) => now.as_array().is_some_and(|now| {
+            items.len() == now.len() && items.iter().zip(now).all(|(a, b)| is_subset(a, b))
+        }),
         other => other == now,
     }
 }
