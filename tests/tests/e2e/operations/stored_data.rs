@@ -22,6 +22,7 @@ use crate::alerting::incident_context::without_context;
 /// Fields that change by themselves while the coordinator runs.
 const LIVE: &[&str] = &[
     "active",
+    "alert_at",
     "deadline_at",
     "incident",
     "next",
