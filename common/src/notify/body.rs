@@ -409,7 +409,8 @@ fn data(event: &str, incident: &Incident, transition: &Transition, public_url: &
         _ => None,
     };
     let is_acknowledged_opening = matches!(event, "incident.opened" | "system.opened")
-        && incident.status == IncidentStatus::Acknowledged;
+        && incident.status == IncidentStatus::Acknowledged
+        && transition.kind != TransitionKind::Acknowledged;
     let acknowledged_by = incident.acknowledged_by.clone();
     Data {
         incident: Some(incident_part(incident, public_url)),
