@@ -11,7 +11,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use fjall::compaction::Leveled;
 use fjall::config::{FilterPolicy, PartitioningPolicy};
-use fjall::{CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode};
+use fjall::{
+    AbstractTree, CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode,
+};
 
 use super::error::Cause;
 use super::tables::{Put, Table, Tables, Visitor};
@@ -173,6 +175,22 @@ impl Tables for FjallTables {
                 return Ok(());
             }
         }
+    }
+
+    /// Drops whole files, because tombstones for their entries would make fjall rewrite all newer
+    /// files. Buffered entries do get tombstones, which keep them from being flushed.
+    fn trim(&self, table: Table, end: &[u8]) -> Result<(), Cause> {
+        let tree = &self.table(table)?.tree;
+        let version = tree.current_version();
+        let last_keys = || version.iter_tables().map(|it| it.metadata.key_range.max());
+        let flushed: &[u8] = last_keys().max().map_or(&[], |key| key);
+        // The newest file stays, because it shows fjall which journals are obsolete.
+        let obsolete = end.min(flushed);
+        if last_keys().any(|key| **key < *obsolete) {
+            tree.drop_range(..obsolete)
+                .map_err(|e| to_cause(e.into()))?;
+        }
+        <dyn Tables>::delete(self, table, (&[flushed, &[0]].concat(), end))
     }
 
     fn last_key(&self, table: Table) -> Result<Option<Vec<u8>>, Cause> {

@@ -115,6 +115,10 @@ pub(super) trait Tables: Send + Sync {
         visitor: &mut Visitor<'_>,
     ) -> Result<(), Cause>;
 
+    /// Discards the entries before `end` in a table whose keys only increase. Scans may still return
+    /// them, so the caller must durably record where the table starts.
+    fn trim(&self, table: Table, end: &[u8]) -> Result<(), Cause>;
+
     fn last_key(&self, table: Table) -> Result<Option<Vec<u8>>, Cause>;
 
     /// The tables that exist, in order.
@@ -141,6 +145,16 @@ impl dyn Tables + '_ {
             return Ok(());
         }
         self.visit(table, (from, to), is_reverse, &mut visitor)
+    }
+
+    /// Deletes the entries in `from..to`.
+    pub(super) fn delete(&self, table: Table, range: (&[u8], &[u8])) -> Result<(), Cause> {
+        let mut puts = Vec::new();
+        self.scan(table, range, false, |key, _| {
+            puts.push((table, key.to_vec(), None));
+            Ok(ControlFlow::Continue(()))
+        })?;
+        self.write(puts, false)
     }
 
     /// The days that have a table, oldest first.

@@ -56,6 +56,10 @@ pub(super) fn chunk(no: HistoryNo) -> Vec<u8> {
     Key::new().number(no.0).done()
 }
 
+pub(super) fn chunk_after(no: HistoryNo) -> Vec<u8> {
+    chunk(HistoryNo(no.0.saturating_add(1)))
+}
+
 pub(super) fn chunk_no(key: &[u8]) -> Option<HistoryNo> {
     Some(HistoryNo(u64::from_be_bytes(key.try_into().ok()?)))
 }

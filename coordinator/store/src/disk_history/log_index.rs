@@ -50,7 +50,7 @@ pub(super) struct LogIndex(Arc<Mutex<Segments>>);
 struct Segments {
     /// Oldest first. The entries of all but the last one are sorted.
     all: VecDeque<Segment>,
-    /// The groups before this one were deleted. Skipping them avoids reading their tombstones.
+    /// The groups before this one are sealed.
     start: u64,
 }
 
@@ -84,7 +84,7 @@ impl LogIndex {
         }
     }
 
-    /// Removes the groups up to `sealed`, which must have been deleted from the log.
+    /// Removes the groups up to `sealed`.
     pub(super) fn remove_through(&self, HistoryNo(sealed): HistoryNo) {
         let mut segments = self.lock();
         segments.start = sealed + 1;
@@ -118,7 +118,7 @@ impl LogIndex {
         let mut add = |range: Range<u64>| match ranges.last_mut() {
             _ if range.is_empty() || range.end <= segments.start => {}
             Some(last) if range.start <= last.end + GAP_MAX => last.end = range.end,
-            _ => ranges.push(range),
+            _ => ranges.push(range.start.max(segments.start)..range.end),
         };
         let mut uncovered = segments.start;
         for (position, Segment { groups, entries }) in segments.all.iter().enumerate() {

@@ -139,6 +139,7 @@ impl DiskHistory {
         let last_ping = Arc::new(AtomicU64::new(groups.last()));
         let syncs = Arc::<AtomicU64>::default();
         let index = LogIndex::default();
+        index.remove_through(catch_panic(|| seal::sealed(&*tables))?);
         let writer = Writer {
             tables: Arc::clone(&tables),
             index: index.clone(),

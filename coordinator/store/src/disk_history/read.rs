@@ -8,8 +8,8 @@ use vigilmon_common::incident::Incident;
 use vigilmon_common::simulation::RecordedResult;
 use vigilmon_common::time::Time;
 
-use super::key;
 use super::log_index::LogIndex;
+use super::{key, seal};
 use crate::error::Cause;
 use crate::history::{deduplicate, hour_of_day};
 use crate::record::{Invalid, Stored, results};
@@ -32,7 +32,7 @@ pub(super) fn replay(
     after: HistoryNo,
     limit: usize,
 ) -> Result<Vec<Chunk>, Cause> {
-    let from = key::chunk(HistoryNo(after.0.saturating_add(1)));
+    let from = key::chunk_after(after.max(seal::sealed(tables)?));
     let mut chunks = Vec::new();
     tables.scan(Table::Log, (&from, key::END), false, |key, value| {
         if chunks.len() == limit {

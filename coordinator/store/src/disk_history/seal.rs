@@ -26,7 +26,7 @@ const PARTITION_RESULTS: usize = 4096;
 /// The number of results that a partition encodes together.
 const CHUNK_RESULTS: usize = 64;
 
-/// The number of the last sealed group.
+/// The number of the last sealed group. Readers must skip the log up to it.
 pub(super) fn sealed(tables: &dyn Tables) -> Result<HistoryNo, Cause> {
     let value = tables.get(Table::Meta, SEALED)?;
     Ok(value.and_then(|no| key::chunk_no(&no)).unwrap_or_default())
@@ -46,10 +46,9 @@ pub(super) fn seal(tables: &dyn Tables, applied: HistoryNo, now: Time) -> Result
             write_blocks(tables, live.decode()?, false, first, now)?;
             write_blocks(tables, back_filled.decode()?, true, first, now)?;
         }
-        let mut puts: Vec<Put> = Vec::with_capacity(pass.groups.len() + 1);
-        puts.extend(pass.groups.into_iter().map(|key| (Table::Log, key, None)));
-        puts.push((Table::Meta, SEALED.to_vec(), Some(key::chunk(last))));
-        tables.write(puts, false)?;
+        let end = (Table::Meta, SEALED.to_vec(), Some(key::chunk(last)));
+        tables.write(vec![end], true)?;
+        tables.trim(Table::Log, &key::chunk_after(last))?;
         total += pass.results;
     }
 }
@@ -57,7 +56,6 @@ pub(super) fn seal(tables: &dyn Tables, applied: HistoryNo, now: Time) -> Result
 /// The groups of one pass.
 #[derive(Default)]
 struct Pass {
-    groups: Vec<Vec<u8>>,
     last: Option<HistoryNo>,
     results: usize,
     bytes: usize,
@@ -70,10 +68,7 @@ fn choose(
     now: Time,
 ) -> Result<Pass, Cause> {
     let mut pass = Pass::default();
-    let range = (
-        &*key::chunk(first),
-        &*key::chunk(HistoryNo(applied.0.saturating_add(1))),
-    );
+    let range = (&*key::chunk(first), &*key::chunk_after(applied));
     tables.scan(Table::Log, range, false, |key, value| {
         let head = results::Header::read(value).map_err(unreadable("result group"))?;
         let is_full = pass.results >= PASS_RESULTS || pass.bytes >= PASS_BYTES;
@@ -81,7 +76,6 @@ fn choose(
             return Ok(Break(()));
         }
         pass.last = key::chunk_no(key);
-        pass.groups.push(key.to_vec());
         pass.results += head.count;
         pass.bytes += value.len();
         Ok(Continue(()))
@@ -123,10 +117,7 @@ fn partition(
     count: usize,
 ) -> Result<Vec<[Partition; 2]>, Cause> {
     let mut partitions = vec![<[Partition; 2]>::default(); count];
-    let range = (
-        &*key::chunk(first),
-        &*key::chunk(HistoryNo(last.0.saturating_add(1))),
-    );
+    let range = (&*key::chunk(first), &*key::chunk_after(last));
     tables.scan(Table::Log, range, false, |_, value| {
         let head = results::Header::read(value).map_err(unreadable("result group"))?;
         for one in results::decode(value).map_err(unreadable("result group"))? {

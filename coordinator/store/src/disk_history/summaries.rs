@@ -13,9 +13,9 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::response_times::{HOUR, Points, SteppedSpan, Timing, summarise};
 use vigilmon_common::time::Time;
 
-use super::key;
 use super::log_index::LogIndex;
 use super::read::unreadable;
+use super::{key, seal};
 use crate::error::Cause;
 use crate::history::{day_of, hour_of_day, is_due, month_of};
 use crate::record::{results, summaries};
@@ -283,7 +283,8 @@ pub(super) fn drop_results(tables: &dyn Tables, time: Time) -> Result<(), Cause>
         Ok(Break(()))
     })?;
     // Results in the log get their markers only when they are sealed.
-    tables.scan(Table::Log, (&[], key::END), false, |_, value| {
+    let unsealed = key::chunk_after(seal::sealed(tables)?);
+    tables.scan(Table::Log, (&unsealed, key::END), false, |_, value| {
         let head = results::Header::read(value).map_err(unreadable("result group"))?;
         kept = kept.min(day_of(head.earliest));
         Ok(Continue(()))
@@ -313,7 +314,6 @@ pub(super) fn drop_summaries(tables: &dyn Tables, time: Time) -> Result<(), Caus
 mod tests {
     use super::*;
     use crate::HistoryNo;
-    use crate::disk_history::seal;
     use crate::fjall_tables::FjallTables;
     use crate::tests::samples;
     use crate::tests::samples::DAY_START;

@@ -204,6 +204,10 @@ impl Tables for PostgresTables {
         Ok(())
     }
 
+    fn trim(&self, table: Table, end: &[u8]) -> Result<(), Cause> {
+        <dyn Tables>::delete(self, table, (&[], end))
+    }
+
     fn last_key(&self, table: Table) -> Result<Option<Vec<u8>>, Cause> {
         let last = self.page(table, (&[], END), true, 1)?;
         Ok(last.first().map(|row| row.bytes("k").to_vec()))
