@@ -1,7 +1,7 @@
 //! History tables on fjall 3. No other file uses fjall.
 //!
 //! An LSM tree suits append-only data: it writes sequentially, compresses, and can free whole
-//! keyspaces. Each day's results therefore have their own keyspace. A batch is atomic across
+//! keyspaces. Each hour's and day's results therefore have their own keyspace. A batch is atomic across
 //! tables. Memory is bounded by the cache and by small write buffers.
 
 use std::collections::BTreeMap;
@@ -10,13 +10,14 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use fjall::compaction::Leveled;
-use fjall::config::{FilterPolicy, PartitioningPolicy};
+use fjall::config::{CompressionPolicy, FilterPolicy, PartitioningPolicy};
 use fjall::{
     AbstractTree, CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode,
 };
 
+use super::Entry;
 use super::error::Cause;
-use super::tables::{Put, Table, Tables, Visitor};
+use super::tables::{KeyRange, Put, Table, Tables, Visitor};
 
 const CACHE_BYTES: u64 = 4 * 1024 * 1024;
 /// Fits in what the listeners leave of 1,024 file descriptors, unlike the default of 900.
@@ -29,6 +30,9 @@ const BUFFERS_PER_FILE: u64 = 4;
 /// The first worker requeues every compaction in a busy loop until another worker is free. With a
 /// third worker, that is rarely long.
 const WORKERS: usize = 3;
+/// Each pass adds a file to the table of an hour. Unless there are this many, compacting them is not
+/// worth the writes, because the table is dropped soon.
+const HOUR_FILES_MAX: u8 = 48;
 
 impl Table {
     /// A table uses up to three times this much memory: fjall does not count its own overhead, and
@@ -45,8 +49,17 @@ impl Table {
     /// fjall stores these with the table, so changes apply only to new tables.
     fn options(self) -> KeyspaceCreateOptions {
         let buffer = self.write_buffer_bytes();
-        let compaction = Leveled::default().with_table_target_size(buffer * BUFFERS_PER_FILE);
-        KeyspaceCreateOptions::default()
+        let mut compaction = Leveled::default().with_table_target_size(buffer * BUFFERS_PER_FILE);
+        let mut options = KeyspaceCreateOptions::default();
+        if let Self::Hour(_) = self {
+            compaction = compaction.with_l0_threshold(HOUR_FILES_MAX);
+        }
+        if let Self::Hour(_) | Self::Day(_) = self {
+            // By default, only compactions compress, and these files are written once.
+            options =
+                options.data_block_compression_policy(CompressionPolicy::all(CompressionType::Lz4));
+        }
+        options
             .max_memtable_size(buffer)
             .compaction_strategy(Arc::new(compaction))
             // Complete indexes would stay in memory for the first two levels of every day and month.
@@ -102,11 +115,19 @@ impl FjallTables {
         found.map(|(table, _)| table.name())
     }
 
+    #[cfg(test)]
+    pub(super) fn flush(&self, table: Table) {
+        self.table(table)
+            .unwrap()
+            .rotate_memtable_and_wait()
+            .unwrap();
+    }
+
     /// Flushes and compacts a table, as the background workers eventually do.
     #[cfg(test)]
     pub(super) fn compact(&self, table: Table) -> std::path::PathBuf {
+        self.flush(table);
         let keyspace = self.table(table).unwrap();
-        keyspace.rotate_memtable_and_wait().unwrap();
         keyspace.major_compact().unwrap();
         keyspace.path().to_owned()
     }
@@ -150,6 +171,16 @@ impl Tables for FjallTables {
         batch.commit().map_err(to_cause)
     }
 
+    /// Writes a file directly, which bypasses the journal and the write buffer.
+    fn load(&self, table: Table, entries: Vec<Entry>) -> Result<(), Cause> {
+        let keyspace = self.table(table)?;
+        let mut file = keyspace.start_ingestion().map_err(to_cause)?;
+        for (key, value) in entries {
+            file.write(key, value).map_err(to_cause)?;
+        }
+        file.finish().map_err(to_cause)
+    }
+
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, Cause> {
         let value = self.table(table)?.get(key).map_err(to_cause)?;
         Ok(value.map(|v| v.to_vec()))
@@ -163,7 +194,11 @@ impl Tables for FjallTables {
         show: &mut Visitor<'_>,
     ) -> Result<(), Cause> {
         let bounds = (Bound::Included(from), Bound::Excluded(to));
-        let mut entries = self.table(table)?.range::<&[u8], _>(bounds);
+        // The table may have been dropped concurrently.
+        let Some(keyspace) = self.handles().get(&table).cloned() else {
+            return Ok(());
+        };
+        let mut entries = keyspace.range::<&[u8], _>(bounds);
         loop {
             let entry = match is_reverse {
                 true => entries.next_back(),
@@ -175,6 +210,15 @@ impl Tables for FjallTables {
                 return Ok(());
             }
         }
+    }
+
+    fn visit_ranges(
+        &self,
+        table: Table,
+        ranges: &[KeyRange],
+        visitor: &mut Visitor<'_>,
+    ) -> Result<(), Cause> {
+        <dyn Tables>::scan_each(self, table, ranges, visitor)
     }
 
     /// Drops whole files, because tombstones for their entries would make fjall rewrite all newer

@@ -135,8 +135,12 @@ pub(super) fn deduplicate(found: &mut Vec<RecordedResult>) {
 }
 
 /// Days since the Unix epoch, UTC: results are dropped by the day on which they started.
-pub(super) fn day_of(time: Time) -> i64 {
+pub(super) const fn day_of(time: Time) -> i64 {
     time.as_millis().div_euclid(DAY_MILLIS)
+}
+
+pub(super) const fn start_of_day(day: i64) -> Time {
+    Time::from_millis(day.saturating_mul(DAY_MILLIS))
 }
 
 const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;

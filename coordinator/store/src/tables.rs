@@ -4,7 +4,9 @@ use std::ops::ControlFlow;
 
 use vigilmon_common::time::Time;
 
+use super::Entry;
 use super::error::Cause;
+use super::history::{day_of, hour_of_day, start_of_day};
 
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) enum Table {
@@ -29,8 +31,12 @@ pub(super) enum Table {
     Marks,
     /// Markers for hours whose summaries are missing or stale.
     Unsummarised,
-    /// Blocks of results that started on this day since the Unix epoch.
+    /// Like `Day`, but sorted by monitor. Only formats up to 21 write it.
+    LegacyDay(i64),
+    /// Blocks of results that started on this day since the Unix epoch, sorted by hour.
     Day(i64),
+    /// Blocks of results of the hour that starts at this time, until they are merged.
+    Hour(Time),
     /// Summaries of the hours of this month, counted from year 0.
     Month(i32),
 }
@@ -54,9 +60,14 @@ impl Table {
 
     pub(super) fn name(self) -> String {
         match self {
-            Self::Day(day) => {
-                let date = Time::from_secs(day.saturating_mul(86_400)).to_rfc3339();
-                format!("{DAY_PREFIX}{}", date.split('T').next().unwrap_or_default())
+            Self::LegacyDay(day) => format!("{LEGACY_DAY_PREFIX}{}", date(day)),
+            Self::Day(day) => format!("{DAY_PREFIX}{}", date(day)),
+            Self::Hour(hour) => {
+                format!(
+                    "{HOUR_PREFIX}{}-{:02}",
+                    date(day_of(hour)),
+                    hour_of_day(hour)
+                )
             }
             Self::Month(month) => {
                 let (year, month) = (month.div_euclid(12), month.rem_euclid(12) + 1);
@@ -72,9 +83,17 @@ impl Table {
     }
 
     pub(super) fn named(name: &str) -> Option<Self> {
+        let time =
+            |date: &str, hour: &str| Time::parse_rfc3339(&format!("{date}T{hour}:00:00Z")).ok();
+        if let Some(date) = name.strip_prefix(LEGACY_DAY_PREFIX) {
+            return Some(Self::LegacyDay(day_of(time(date, "00")?)));
+        }
         if let Some(date) = name.strip_prefix(DAY_PREFIX) {
-            let midnight = Time::parse_rfc3339(&format!("{date}T00:00:00Z")).ok()?;
-            return Some(Self::Day(super::history::day_of(midnight)));
+            return Some(Self::Day(day_of(time(date, "00")?)));
+        }
+        if let Some(rest) = name.strip_prefix(HOUR_PREFIX) {
+            let (date, hour) = rest.rsplit_once('-')?;
+            return Some(Self::Hour(time(date, hour)?));
         }
         if let Some(date) = name.strip_prefix(MONTH_PREFIX) {
             let (year, month) = date.rsplit_once('-')?;
@@ -86,7 +105,14 @@ impl Table {
     }
 }
 
-const DAY_PREFIX: &str = "results-";
+fn date(day: i64) -> String {
+    let midnight = start_of_day(day).to_rfc3339();
+    midnight.split('T').next().unwrap_or_default().to_owned()
+}
+
+const LEGACY_DAY_PREFIX: &str = "results-";
+const DAY_PREFIX: &str = "day-";
+const HOUR_PREFIX: &str = "hour-";
 const MONTH_PREFIX: &str = "summaries-";
 
 /// One write of a batch. A value of `None` deletes the key.
@@ -94,6 +120,9 @@ pub(super) type Put = (Table, Vec<u8>, Option<Vec<u8>>);
 
 /// Sorts after every key.
 pub(super) const END: &[u8] = &[u8::MAX; 64];
+
+/// The keys from the first up to but excluding the second.
+pub(super) type KeyRange = (Vec<u8>, Vec<u8>);
 
 /// Receives each key and value of a scan, and returns whether to continue.
 pub(super) type Visitor<'a> = dyn FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, Cause> + 'a;
@@ -103,6 +132,10 @@ pub(super) trait Tables: Send + Sync {
     /// Writes a batch atomically, and durably if `is_synced`. For duplicate keys, the last value
     /// wins.
     fn write(&self, puts: Vec<Put>, is_synced: bool) -> Result<(), Cause>;
+
+    /// Writes many entries, which must be sorted and distinct. This is not atomic, but they are
+    /// durable no later than any subsequent write.
+    fn load(&self, table: Table, entries: Vec<Entry>) -> Result<(), Cause>;
 
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, Cause>;
 
@@ -115,6 +148,14 @@ pub(super) trait Tables: Send + Sync {
         visitor: &mut Visitor<'_>,
     ) -> Result<(), Cause>;
 
+    /// Visits the entries of ascending, disjoint ranges in reverse order, until the visitor breaks.
+    fn visit_ranges(
+        &self,
+        table: Table,
+        ranges: &[KeyRange],
+        visitor: &mut Visitor<'_>,
+    ) -> Result<(), Cause>;
+
     /// Discards the entries before `end` in a table whose keys only increase. Scans may still return
     /// them, so the caller must durably record where the table starts.
     fn trim(&self, table: Table, end: &[u8]) -> Result<(), Cause>;
@@ -124,7 +165,7 @@ pub(super) trait Tables: Send + Sync {
     /// The tables that exist, in order.
     fn all(&self) -> Vec<Table>;
 
-    /// Drops a day or month table. A table in use may remain until the next call.
+    /// Drops the table of an hour, day or month. A table in use may remain until the next call.
     fn drop_table(&self, table: Table) -> Result<(), Cause>;
 
     /// Bytes on disk.
@@ -157,13 +198,24 @@ impl dyn Tables + '_ {
         self.write(puts, false)
     }
 
-    /// The days that have a table, oldest first.
-    pub(super) fn days(&self) -> Vec<i64> {
-        let day = |table: &Table| match table {
-            Table::Day(day) => Some(*day),
-            _ => None,
-        };
-        self.all().iter().filter_map(day).collect()
+    /// Implements `visit_ranges` with one scan for each range.
+    pub(super) fn scan_each(
+        &self,
+        table: Table,
+        ranges: &[KeyRange],
+        visitor: &mut Visitor<'_>,
+    ) -> Result<(), Cause> {
+        let mut flow = ControlFlow::Continue(());
+        for (from, to) in ranges.iter().rev() {
+            self.scan(table, (from, to), true, |key, value| {
+                flow = visitor(key, value)?;
+                Ok(flow)
+            })?;
+            if flow.is_break() {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// The months that have a table, oldest first.

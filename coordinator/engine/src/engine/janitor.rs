@@ -18,8 +18,8 @@ use super::context::EngineContext;
 use super::{archive, maintenance};
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
-/// Sweeps between two compactions. Each creates a block per monitor and agent. At a 30 s check
-/// interval that block has ten results, and costs a fraction of ten separate blocks.
+/// Sweeps between two compactions. Each writes a block per monitor, so more frequent ones would write
+/// more. Less frequent ones would leave readers a longer log.
 const SWEEPS_PER_COMPACTION: u64 = 5;
 /// Sweeps between two runs of log retention, which takes one query per project and channel.
 const SWEEPS_PER_EXPIRY: u64 = 60;

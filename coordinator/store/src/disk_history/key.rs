@@ -6,9 +6,12 @@ use vigilmon_common::identity;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Marked};
 
-use crate::history::index_time;
+use crate::history::{hour_of_day, index_time};
 pub(super) use crate::tables::END;
 use crate::{DeliveryPlace, HistoryNo, PendingId};
+
+/// The length of a shard and a monitor ID.
+pub(super) const MONITOR_BYTES: usize = 17;
 
 pub(super) struct Key(Vec<u8>);
 
@@ -64,38 +67,32 @@ pub(super) fn chunk_no(key: &[u8]) -> Option<HistoryNo> {
     Some(HistoryNo(u64::from_be_bytes(key.try_into().ok()?)))
 }
 
-/// The key of a block: one agent's results for one monitor and hour of the day, from one
-/// compaction.
-pub(super) fn block(monitor: MonitorId, hour: u8, agent: AgentId, first: HistoryNo) -> Vec<u8> {
-    let prefix = Key::new().monitor(monitor).bytes(&[hour]);
-    prefix.bytes(agent.as_bytes()).number(first.0).done()
+/// The key of a block in the table of an hour. `first` is the first group of its pass.
+pub(super) fn block(monitor: MonitorId, first: HistoryNo, back_filled: bool) -> Vec<u8> {
+    let key = Key::new().monitor(monitor).number(first.0);
+    key.bytes(&[back_filled.into()]).done()
 }
 
-/// Like [`block`], for the results that arrived by a backfill.
-pub(super) fn back_filled_block(
-    monitor: MonitorId,
-    hour: u8,
-    agent: AgentId,
-    first: HistoryNo,
-) -> Vec<u8> {
-    Key(block(monitor, hour, agent, first)).bytes(&[1]).done()
+/// Whether the key of a [`block`] is that of backfilled results.
+pub(super) fn is_back_filled(block: &[u8]) -> bool {
+    block.ends_with(&[1])
 }
 
-/// The hour in a block's key.
-pub(super) fn block_hour(key: &[u8]) -> Option<u8> {
-    key.get(17).copied()
+/// The key of a block in the table of a day. The last byte keeps a late block from replacing a merged
+/// one.
+pub(super) fn day_block(hour: Time, block: &[u8], is_merged: bool) -> Vec<u8> {
+    [&[hour_of_day(hour)], block, &[is_merged.into()]].concat()
 }
 
-/// The key prefix of a monitor's blocks for an hour of the day.
-pub(super) fn blocks_of_hour(monitor: MonitorId, hour: u8) -> Vec<u8> {
-    Key::new().monitor(monitor).bytes(&[hour]).done()
+pub(super) fn monitor(monitor: MonitorId) -> Vec<u8> {
+    Key::new().monitor(monitor).done()
 }
 
-/// Returns the monitor in a key of a day or month table, and the first key after that monitor's
-/// range.
-pub(super) fn next_monitor(key: &[u8]) -> Option<(MonitorId, Vec<u8>)> {
-    let monitor = key.get(1..17)?.try_into().ok()?;
-    Some((MonitorId::from_bytes(monitor), prefix_end(&key[..17])))
+/// The monitor at the start of a key.
+pub(super) fn monitor_of(key: &[u8]) -> Option<MonitorId> {
+    Some(MonitorId::from_bytes(
+        key.get(1..MONITOR_BYTES)?.try_into().ok()?,
+    ))
 }
 
 pub(super) fn summary(monitor: MonitorId, hour: Time) -> Vec<u8> {
@@ -163,17 +160,9 @@ pub(super) fn delivery(channel: ChannelId, position: DeliveryPlace) -> Vec<u8> {
     prefix.number(position.row).bytes(&attempt).done()
 }
 
-pub(super) fn spans(monitor: MonitorId) -> Vec<u8> {
-    Key::new().monitor(monitor).done()
-}
-
 pub(super) fn span(monitor: MonitorId, from: Time, agent: AgentId) -> Vec<u8> {
     let from = Key::new().monitor(monitor).time(from);
     from.bytes(agent.as_bytes()).done()
-}
-
-pub(super) fn pings(heartbeat: MonitorId) -> Vec<u8> {
-    Key::new().monitor(heartbeat).done()
 }
 
 /// The key of a position in a heartbeat's ring buffer of pings.

@@ -3,11 +3,11 @@
 //! # Results
 //!
 //! An append writes a group of results to the log as one value, keyed by sequence number. Later,
-//! [`seal`] compacts the log: it sorts the results into blocks by monitor, hour and agent, writes
-//! them to the table of the day on which they started, and deletes the groups. A read scans the
-//! groups that the [`log_index`] selects, then the monitor's blocks, and deduplicates results that
-//! were resent or sealed concurrently. Late results form an additional block in their hour. Hourly
-//! [`summaries`] outlive the results.
+//! [`seal`] compacts the log into small [`blocks`] by monitor and hour. When an hour is over,
+//! [`merge`] combines them into one block per monitor. A read scans the groups that the
+//! [`log_index`] selects, then the monitor's blocks, and deduplicates results that were resent or
+//! moved concurrently. Late results form an additional block in their hour. Hourly [`summaries`]
+//! outlive the results.
 //!
 //! # Pings
 //!
@@ -20,17 +20,21 @@
 //! run concurrently with it. This is safe because batches are atomic and delete only data that is
 //! also stored elsewhere.
 
+mod blocks;
 mod events;
 mod export;
 mod incidents;
 mod key;
 mod log_index;
 mod marks;
+mod merge;
 mod pings;
 mod read;
 mod retention;
 mod seal;
 mod summaries;
+#[cfg(test)]
+mod tests;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -424,6 +428,7 @@ impl HistoryStore for DiskHistory {
             let _guard = sealing.lock().unwrap_or_else(PoisonError::into_inner);
             let count = seal::seal(tables, applied, now)?;
             index.remove_through(seal::sealed(tables)?);
+            merge::finished_hours(tables, now)?;
             Ok(count)
         })
         .await
@@ -579,35 +584,5 @@ impl Engine for Writer {
 
     fn close(&mut self) -> Result<(), Cause> {
         self.tables.write(Vec::new(), true)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_group_of_appends_costs_one_sync() {
-        let dir = tempfile::tempdir().unwrap();
-        let mut writer = Writer {
-            tables: Arc::new(FjallTables::open(dir.path()).unwrap()),
-            index: LogIndex::default(),
-            last: Arc::default(),
-            groups: pings::Groups::default(),
-            last_ping: Arc::default(),
-            syncs: Arc::default(),
-            witness: Some(Witness {
-                epoch: Epoch::from_bytes([1; 16]),
-                committed: Arc::new(AtomicU64::new(5)),
-                written: 0,
-            }),
-        };
-        for expected in 1..=3 {
-            let append = |_| Request::Append(vec![1, 2, 3], Vec::new(), Reply::detached());
-            let mut group: Vec<_> = (0..100).map(append).collect();
-            writer.serve(&mut group).unwrap();
-            assert_eq!(writer.syncs.load(Ordering::Acquire), expected);
-            assert_eq!(writer.last.load(Ordering::Acquire), expected * 100);
-        }
     }
 }

@@ -101,7 +101,7 @@ pub(super) fn removal_puts(
     bodies: Vec<u64>,
 ) -> Result<Vec<Put>, Cause> {
     let mut puts: Vec<Put> = bodies_dropped(bodies).collect();
-    let prefix = key::pings(heartbeat);
+    let prefix = key::monitor(heartbeat);
     let range = (prefix.as_slice(), &*key::prefix_end(&prefix));
     tables.scan(Table::Pings, range, false, |key, _| {
         puts.push((Table::Pings, key.to_vec(), None));
@@ -140,7 +140,7 @@ pub(super) fn recent(
     limit: usize,
 ) -> Result<Vec<Ping>, Cause> {
     let mut found: Vec<Ping> = Vec::with_capacity(PINGS_KEPT);
-    let prefix = key::pings(heartbeat);
+    let prefix = key::monitor(heartbeat);
     let range = (prefix.as_slice(), &*key::prefix_end(&prefix));
     tables.scan(Table::Pings, range, false, |_, value| {
         found.push(record::decode(value).map_err(unreadable(Ping::NAME))?);

@@ -1,26 +1,23 @@
 //! History queries. Result queries read the log first, then the sealed blocks.
 
-use std::collections::HashSet;
-use std::ops::ControlFlow::{self, Break, Continue};
+use std::ops::ControlFlow::{Break, Continue};
 
 use vigilmon_common::id::{ChannelId, MonitorId, ProjectId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::simulation::RecordedResult;
 use vigilmon_common::time::Time;
+use vigilmon_common::uptime::Span;
 
 use super::log_index::LogIndex;
-use super::{key, seal};
+use super::{blocks, key, seal};
 use crate::error::Cause;
-use crate::history::{deduplicate, hour_of_day};
+use crate::history::deduplicate;
 use crate::record::{Invalid, Stored, results};
 use crate::tables::{Table, Tables};
 use crate::{
     AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, HistoryNo, PendingId,
     RegionResult, ResultQuery, record,
 };
-
-const HOUR_MILLIS: i64 = 60 * 60 * 1000;
-const DAY_MILLIS: i64 = 24 * HOUR_MILLIS;
 
 /// Converts a decoding error into a store error that includes the record type.
 pub(super) fn unreadable(record_type: &'static str) -> impl Fn(Invalid) -> Cause {
@@ -57,19 +54,21 @@ pub(super) fn results(
     index: &LogIndex,
     query: &ResultQuery,
 ) -> Result<Vec<RegionResult>, Cause> {
-    // Read the log first, so that concurrent sealing causes a duplicate, not a gap.
-    let mut found = Vec::new();
-    index.scan(tables, query.monitor, |group| {
-        if matching_head(group, query)?.is_some() {
-            collect_matching(group, query, &mut found)?;
+    let (mut found, mut remaining) = (Vec::new(), query.clone());
+    scan_results(tables, index, query, |value, from| {
+        if matching_head(value, &remaining)?.is_some() {
+            collect_matching(value, &remaining, &mut found)?;
         }
+        // Once the limit is reached, older results are irrelevant.
+        if found.len() > query.limit {
+            found = query.select(std::mem::take(&mut found));
+            if let Some(oldest) = found.last().filter(|_| found.len() == query.limit) {
+                remaining.from = oldest.result.started;
+            }
+        }
+        *from = remaining.from;
         Ok(())
     })?;
-    for day in tables.days().into_iter().rev() {
-        if sealed(tables, query, day, &mut found)?.is_break() {
-            break;
-        }
-    }
     Ok(query.select(found))
 }
 
@@ -80,32 +79,27 @@ pub(super) fn recorded_results(
     query: &ResultQuery,
 ) -> Result<Vec<RecordedResult>, Cause> {
     let (mut found, mut group) = (Vec::new(), Vec::new());
-    let mut collect = |value: &[u8]| -> Result<(), Cause> {
+    scan_results(tables, index, query, |value, _| {
         if let Some(head) = matching_head(value, query)? {
             collect_matching(value, query, &mut group)?;
             found.extend(group.drain(..).map(|one| one.recorded(head.back_filled)));
         }
         Ok(())
-    };
-    // Read the log first, so that concurrent sealing causes a duplicate, not a gap.
-    index.scan(tables, query.monitor, &mut collect)?;
-    for day in tables.days() {
-        if let Some((from, to)) = block_range(query, day) {
-            tables.scan(Table::Day(day), (&from, &to), false, |_, block| {
-                collect(block).map(Continue)
-            })?;
-        }
-    }
+    })?;
     deduplicate(&mut found);
     Ok(found)
 }
 
-/// The key range of a day's blocks in the hours of the query. `None` if the query excludes the day.
-fn block_range(query: &ResultQuery, day: i64) -> Option<(Vec<u8>, Vec<u8>)> {
-    let first = query.from.as_millis().max(day * DAY_MILLIS);
-    let end = query.to.as_millis().min((day + 1) * DAY_MILLIS);
-    let blocks = |at| key::blocks_of_hour(query.monitor, hour_of_day(Time::from_millis(at)));
-    (first < end).then(|| (blocks(first), key::prefix_end(&blocks(end - 1))))
+/// Visits the groups and then the blocks of a query. See [`blocks::scan`].
+fn scan_results(
+    tables: &dyn Tables,
+    index: &LogIndex,
+    query: &ResultQuery,
+    mut visit: impl FnMut(&[u8], &mut Time) -> Result<(), Cause>,
+) -> Result<(), Cause> {
+    let (mut from, to) = (query.from, query.to);
+    index.scan(tables, query.monitor, |group| visit(group, &mut from))?;
+    blocks::scan(tables, query.monitor, Span { from, to }, visit)
 }
 
 /// The header of a group or block, if it can contain results of the query.
@@ -123,49 +117,6 @@ fn collect_matching(
     let results = results::decode(value).map_err(unreadable("result group"))?;
     found.extend(results.into_iter().filter(|r| query.matches(r)));
     Ok(())
-}
-
-/// Adds a day's results, newest hour first, until the query's limit is reached.
-fn sealed(
-    tables: &dyn Tables,
-    query: &ResultQuery,
-    day: i64,
-    found: &mut Vec<RegionResult>,
-) -> Result<ControlFlow<()>, Cause> {
-    let Some((from, to)) = block_range(query, day) else {
-        return Ok(Continue(()));
-    };
-    let mut newer = None;
-    let mut flow = Continue(());
-    tables.scan(Table::Day(day), (&from, &to), true, |key, value| {
-        let hour =
-            key::block_hour(key).ok_or_else(|| Cause::new("a result block has no timestamp"))?;
-        if newer.is_some_and(|newer| newer != hour) {
-            // All later hours have been read completely.
-            let seen_from = day * DAY_MILLIS + i64::from(hour + 1) * HOUR_MILLIS;
-            if has_enough(query, found, Time::from_millis(seen_from)) {
-                flow = Break(());
-                return Ok(flow);
-            }
-        }
-        newer = Some(hour);
-        collect_matching(value, query, found)?;
-        Ok(Continue(()))
-    })?;
-    if flow.is_continue() && has_enough(query, found, Time::from_millis(day * DAY_MILLIS)) {
-        flow = Break(());
-    }
-    Ok(flow)
-}
-
-/// Whether the results since `seen_from`, which must be complete, reach the query's limit.
-fn has_enough(query: &ResultQuery, found: &[RegionResult], seen_from: Time) -> bool {
-    if found.len() < query.limit {
-        return false;
-    }
-    let newer = found.iter().filter(|r| r.result.started >= seen_from);
-    let distinct: HashSet<_> = newer.map(RegionResult::natural_key).collect();
-    distinct.len() >= query.limit
 }
 
 /// Up to `limit` records of a key range, in descending order.
@@ -253,7 +204,7 @@ pub(super) fn spans(
     from: Time,
     to: Time,
 ) -> Result<Vec<AssignmentSpan>, Cause> {
-    let prefix = key::spans(monitor);
+    let prefix = key::monitor(monitor);
     let range = (prefix.as_slice(), &*key::prefix_end(&prefix));
     let mut found = Vec::new();
     tables.scan(Table::Spans, range, false, |_, value| {

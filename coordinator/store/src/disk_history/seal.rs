@@ -1,28 +1,29 @@
-//! Compaction ("sealing"): groups of results become blocks of one monitor, hour and agent.
+//! Compaction ("sealing"): groups of results become blocks of one monitor and hour.
 //!
-//! A pass partitions the results of the oldest groups by monitor. It then sorts each
-//! partition, writes its blocks, and finally deletes the groups from the log. After an interruption, the
-//! next pass starts with the same group and overwrites the same blocks.
+//! A pass partitions the results of the oldest groups by monitor, writes their blocks, and finally
+//! trims the log. After an interruption, the next pass starts with the same group and overwrites the
+//! same blocks. Blocks go to the table of their hour, or to that of their day if they are late.
 //! Backfilled results get separate blocks, because a policy simulation must not count them as votes.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow::{Break, Continue};
 
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::identity::{self, MONITOR_SHARDS};
 use vigilmon_common::response_times::HOUR;
 use vigilmon_common::time::Time;
 
 use super::read::unreadable;
-use super::{SEALED, key, summaries};
+use super::{SEALED, key, merge, summaries};
 use crate::error::Cause;
-use crate::history::{day_of, hour_of_day};
+use crate::history::{day_of, is_due};
 use crate::record::results;
-use crate::tables::{Put, Table, Tables};
-use crate::{HistoryNo, RegionResult, SEAL_AGE};
+use crate::tables::{Table, Tables};
+use crate::{Entry, HistoryNo, RegionResult, SEAL_AGE};
 
 /// A pass ends at this many results, or once its groups have [`PASS_BYTES`].
 const PASS_RESULTS: usize = 1_000_000;
 const PASS_BYTES: usize = 48 * 1024 * 1024;
-/// The approximate number of results in a partition.
-const PARTITION_RESULTS: usize = 4096;
 /// The number of results that a partition encodes together.
 const CHUNK_RESULTS: usize = 64;
 
@@ -41,10 +42,13 @@ pub(super) fn seal(tables: &dyn Tables, applied: HistoryNo, now: Time) -> Result
         let Some(last) = pass.last else {
             return Ok(total);
         };
-        let count = pass.results.div_ceil(PARTITION_RESULTS).clamp(1, 256);
-        for [live, back_filled] in partition(tables, first, last, count)? {
-            write_blocks(tables, live.decode()?, false, first, now)?;
-            write_blocks(tables, back_filled.decode()?, true, first, now)?;
+        let mut hours = BTreeMap::new();
+        for [live, back_filled] in partition(tables, first, last)? {
+            add_blocks(live.decode()?, false, first, &mut hours);
+            add_blocks(back_filled.decode()?, true, first, &mut hours);
+        }
+        for (hour, blocks) in hours {
+            write_blocks(tables, hour, blocks, now)?;
         }
         let end = (Table::Meta, SEALED.to_vec(), Some(key::chunk(last)));
         tables.write(vec![end], true)?;
@@ -109,20 +113,18 @@ impl Partition {
     }
 }
 
-/// Divides the monitors into `count` sets, and returns the live and the backfilled results of each.
+/// Returns the live and the backfilled results of each shard.
 fn partition(
     tables: &dyn Tables,
     first: HistoryNo,
     last: HistoryNo,
-    count: usize,
 ) -> Result<Vec<[Partition; 2]>, Cause> {
-    let mut partitions = vec![<[Partition; 2]>::default(); count];
+    let mut partitions = vec![<[Partition; 2]>::default(); MONITOR_SHARDS.into()];
     let range = (&*key::chunk(first), &*key::chunk_after(last));
     tables.scan(Table::Log, range, false, |_, value| {
         let head = results::Header::read(value).map_err(unreadable("result group"))?;
         for one in results::decode(value).map_err(unreadable("result group"))? {
-            // The last byte of an ID is random.
-            let index = usize::from(one.result.monitor.as_bytes()[15]) % count;
+            let index = usize::from(identity::shard(one.result.monitor));
             partitions[index][usize::from(head.back_filled)].push(one);
         }
         Ok(Continue(()))
@@ -130,41 +132,45 @@ fn partition(
     Ok(partitions)
 }
 
-fn write_blocks(
-    tables: &dyn Tables,
-    mut all: Vec<RegionResult>,
+/// Sorts the results of one monitor, removes duplicates, and encodes them.
+pub(super) fn encode_block(mut all: Vec<RegionResult>, back_filled: bool) -> Vec<u8> {
+    all.sort_by_key(|r| (r.result.agent, r.result.run, r.result.started));
+    all.dedup_by_key(|r| r.natural_key());
+    results::encode_block(&all, back_filled)
+}
+
+fn add_blocks(
+    all: Vec<RegionResult>,
     back_filled: bool,
     first: HistoryNo,
+    hours: &mut BTreeMap<Time, Vec<Entry>>,
+) {
+    let mut blocks: BTreeMap<(Time, MonitorId), Vec<RegionResult>> = BTreeMap::new();
+    for one in all {
+        let block = (one.result.started.floor(HOUR), one.result.monitor);
+        blocks.entry(block).or_default().push(one);
+    }
+    for ((hour, monitor), results) in blocks {
+        let key = key::block(monitor, first, back_filled);
+        let block = (key, encode_block(results, back_filled));
+        hours.entry(hour).or_default().push(block);
+    }
+}
+
+fn write_blocks(
+    tables: &dyn Tables,
+    hour: Time,
+    mut blocks: Vec<Entry>,
     now: Time,
 ) -> Result<(), Cause> {
-    if all.is_empty() {
-        return Ok(());
+    blocks.sort_unstable();
+    let monitors = blocks.iter().filter_map(|(key, _)| key::monitor_of(key));
+    tables.write(summaries::markers(tables, hour, monitors, now)?, false)?;
+    if !is_due(hour, now) && !merge::is_merged(tables, hour)? {
+        return tables.load(Table::Hour(hour), blocks);
     }
-    let hour = |r: &RegionResult| r.result.started.floor(HOUR);
-    let block = |r: &RegionResult| (hour(r), r.result.monitor, r.result.agent);
-    all.sort_by_cached_key(|r| (block(r), r.result.run, r.result.started));
-    all.dedup_by_key(|r| r.natural_key());
-    let mut puts: Vec<Put> = Vec::new();
-    for same in all.chunk_by(|a, b| block(a) == block(b)) {
-        let (hour, monitor, agent) = block(&same[0]);
-        let day = Table::Day(day_of(hour));
-        let hour = hour_of_day(hour);
-        let (key, value) = match back_filled {
-            true => (
-                key::back_filled_block(monitor, hour, agent, first),
-                results::encode_back_filled(same.iter()),
-            ),
-            false => (
-                key::block(monitor, hour, agent, first),
-                results::encode(same.iter()),
-            ),
-        };
-        puts.push((day, key, Some(value)));
+    for (key, _) in &mut blocks {
+        *key = key::day_block(hour, key, false);
     }
-    for same in all.chunk_by(|a, b| hour(a) == hour(b)) {
-        let by_monitor = same.chunk_by(|a, b| a.result.monitor == b.result.monitor);
-        let monitors = by_monitor.map(|results| results[0].result.monitor);
-        puts.extend(summaries::markers(tables, hour(&same[0]), monitors, now)?);
-    }
-    tables.write(puts, false)
+    tables.load(Table::Day(day_of(hour)), blocks)
 }

@@ -12,12 +12,13 @@ use std::ops::ControlFlow::{Break, Continue};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::response_times::{HOUR, Points, SteppedSpan, Timing, summarise};
 use vigilmon_common::time::Time;
+use vigilmon_common::uptime::Span;
 
 use super::log_index::LogIndex;
 use super::read::unreadable;
-use super::{key, seal};
+use super::{blocks, key, seal};
 use crate::error::Cause;
-use crate::history::{day_of, hour_of_day, is_due, month_of};
+use crate::history::{day_of, is_due, month_of, start_of_day};
 use crate::record::{results, summaries};
 use crate::tables::{Put, Table, Tables};
 
@@ -29,16 +30,16 @@ const INITIALIZED: &[u8] = b"summaries";
 const STEP_RESULTS: usize = 20_000;
 /// The monitor limit of a step, however few results they have.
 const STEP_MONITORS: usize = 500;
+/// The number of monitors that a step lists at a time.
+const LIST_MONITORS: usize = 32;
 
 /// Marks all existing hours of a store that has no summaries yet.
 pub(super) fn initialize(tables: &dyn Tables) -> Result<(), Cause> {
     if tables.get(Table::Meta, INITIALIZED)?.is_some() {
         return Ok(());
     }
-    let hours = tables.days().into_iter().flat_map(|day| {
-        let first = Time::from_secs(day.saturating_mul(86_400));
-        (0..24).map(move |hour| first + HOUR * hour)
-    });
+    let days = tables.all().into_iter().filter_map(blocks::period_of);
+    let hours = days.flat_map(|day| (0..24).map(move |hour| day.from + HOUR * hour));
     let mut puts: Vec<Put> = hours.map(hour_marker).collect();
     puts.push((Table::Meta, INITIALIZED.to_vec(), Some(Vec::new())));
     tables.write(puts, false)
@@ -109,7 +110,7 @@ impl Step {
         Ok(())
     }
 
-    /// Summarizes an hour for all monitors, starting at the key `from` in the day's table.
+    /// Summarizes an hour for all monitors, starting at the monitor key `from`.
     fn summarize_all(
         &mut self,
         tables: &dyn Tables,
@@ -117,19 +118,18 @@ impl Step {
         marker: Vec<u8>,
         mut from: Vec<u8>,
     ) -> Result<(), Cause> {
-        let day = Table::Day(day_of(hour));
         while !self.is_full() {
-            let mut found = None;
-            tables.scan(day, (&from, key::END), false, |key, _| {
-                found = key::next_monitor(key);
-                Ok(Break(()))
-            })?;
-            let Some((monitor, next)) = found else {
+            let monitors = blocks::monitors(tables, span_of(hour), &from, LIST_MONITORS)?;
+            if monitors.is_empty() {
                 self.puts.push((Table::Unsummarised, marker, None));
                 return Ok(());
-            };
-            self.summarize_monitor(tables, monitor, hour)?;
-            from = next;
+            }
+            for monitor in monitors {
+                if !self.is_full() {
+                    self.summarize_monitor(tables, monitor, hour)?;
+                    from = key::prefix_end(&key::monitor(monitor));
+                }
+            }
         }
         self.puts.push((Table::Unsummarised, marker, Some(from)));
         Ok(())
@@ -179,12 +179,14 @@ fn sealed(
     hour: Time,
     found: &mut Vec<Timing>,
 ) -> Result<(), Cause> {
-    let prefix = key::blocks_of_hour(monitor, hour_of_day(hour));
-    let range = (prefix.as_slice(), &*key::prefix_end(&prefix));
-    tables.scan(Table::Day(day_of(hour)), range, false, |_, value| {
-        results::timings(value, found).map_err(unreadable("result block"))?;
-        Ok(Continue(()))
+    blocks::scan(tables, monitor, span_of(hour), |block, _| {
+        results::timings(block, found).map_err(unreadable("result block"))
     })
+}
+
+fn span_of(hour: Time) -> Span {
+    let (from, to) = (hour, hour + HOUR);
+    Span { from, to }
 }
 
 /// A monitor's response times, from summaries before `span.results_from` and from raw results after
@@ -199,14 +201,11 @@ pub(super) fn response_times(
     summarised(tables, monitor, span, &mut points)?;
     // Read the log first, so that concurrent sealing causes a duplicate, not a gap.
     let mut logged = logged(tables, index, monitor, span)?;
-    let days = tables.days();
     let mut hour = span.results_from.floor(HOUR);
     while hour < span.to {
         // Hour by hour, so that a day of checks every second need not be in memory.
         let mut found = logged.remove(&hour).unwrap_or_default();
-        if days.contains(&day_of(hour)) {
-            sealed(tables, monitor, hour, &mut found)?;
-        }
+        sealed(tables, monitor, hour, &mut found)?;
         found.retain(|one| (span.results_from..span.to).contains(&one.started));
         summarise(found, span.step, &mut points);
         hour = hour + HOUR;
@@ -272,8 +271,9 @@ fn results_from(tables: &dyn Tables) -> Result<Time, Cause> {
 
 /// Deletes the results of all days that ended before `time` and are fully summarized.
 pub(super) fn drop_results(tables: &dyn Tables, time: Time) -> Result<(), Cause> {
-    let mut past = tables.days();
-    past.retain(|day| *day < day_of(time));
+    let with_day = |table| Some((day_of(blocks::period_of(table)?.from), table));
+    let mut past: Vec<_> = tables.all().into_iter().filter_map(with_day).collect();
+    past.retain(|(day, _)| *day < day_of(time));
     if past.is_empty() {
         return Ok(());
     }
@@ -289,18 +289,18 @@ pub(super) fn drop_results(tables: &dyn Tables, time: Time) -> Result<(), Cause>
         kept = kept.min(day_of(head.earliest));
         Ok(Continue(()))
     })?;
-    past.retain(|day| *day < kept);
-    let Some(last) = past.last() else {
+    past.retain(|(day, _)| *day < kept);
+    let Some((last, _)) = past.iter().max() else {
         return Ok(());
     };
-    let next = Time::from_secs((last + 1).saturating_mul(86_400));
+    let next = start_of_day(last + 1);
     if next > results_from(tables)? {
         let from = Some(key::unsummarised(next));
         // Sync first: dropping a table takes effect immediately, so its summaries must be durable.
         tables.write(vec![(Table::Meta, RESULTS_FROM.to_vec(), from)], true)?;
     }
     let mut past = past.into_iter();
-    past.try_for_each(|day| tables.drop_table(Table::Day(day)))
+    past.try_for_each(|(_, table)| tables.drop_table(table))
 }
 
 /// Drops the summaries of all months that ended before a time.

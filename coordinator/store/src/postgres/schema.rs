@@ -87,6 +87,15 @@ pub(super) fn select_range(table: &str, is_reverse: bool) -> String {
     )
 }
 
+/// Selects any `$3` rows with keys in the ranges that the arrays `$1` and `$2` delimit.
+pub(super) fn select_ranges(table: &str) -> String {
+    format!(
+        "SELECT k, v FROM unnest($1, $2) AS r (first, last), LATERAL (
+            SELECT k, v FROM vigilmon.{table} WHERE k >= first AND k < last ORDER BY k LIMIT (SELECT $3)
+        ) AS found LIMIT $3"
+    )
+}
+
 /// Uses a short lock timeout, because a `DROP` that waits for `pg_dump` blocks all readers.
 pub(super) fn drop_history(table: &str) -> String {
     format!(

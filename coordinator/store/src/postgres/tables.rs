@@ -9,12 +9,13 @@ use std::ops::Bound::{Excluded, Included};
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use super::connection::Value::{Bytes, Int};
+use super::connection::Value::{self, Bytes, Int, List};
 use super::connection::{LOCK_NOT_AVAILABLE, Row, UNDEFINED_TABLE};
 use super::schema;
 use super::session::{Changes, ClaimLog, Session};
+use crate::Entry;
 use crate::error::Cause;
-use crate::tables::{END, Put, Table, Tables, Visitor};
+use crate::tables::{END, KeyRange, Put, Table, Tables, Visitor};
 
 const PREFIX: &str = "history_";
 /// The row count of a scan's first page, where most scans end. Pages grow until they reach
@@ -22,6 +23,8 @@ const PREFIX: &str = "history_";
 const PAGE_FIRST: usize = 32;
 const PAGE_MAX: usize = 2048;
 const PAGE_BYTES: usize = 512 << 10;
+/// The number of entries that `load` writes in one statement.
+const LOAD_ROWS: usize = 512;
 /// The size limit of the result group cache. Older groups are read from the database.
 const RECENT_BYTES: usize = 128 << 20;
 
@@ -93,14 +96,17 @@ impl PostgresTables {
         is_reverse: bool,
         rows: usize,
     ) -> Result<Vec<Row>, Cause> {
+        let sql = schema::select_range(&name(table), is_reverse);
+        self.select(table, &sql, &[Bytes(from), Bytes(to), Int(rows as i64)])
+    }
+
+    fn select(&self, table: Table, sql: &str, values: &[Value<'_>]) -> Result<Vec<Row>, Cause> {
         if !self.exists(table) {
             return Ok(Vec::new());
         }
-        let sql = schema::select_range(&name(table), is_reverse);
-        let values = [Bytes(from), Bytes(to), Int(rows as i64)];
         self.session.wait(async {
-            match self.session.query(&sql, &values).await {
-                // The day's table was dropped concurrently.
+            match self.session.query(sql, values).await {
+                // The table was dropped concurrently.
                 Err(error) if error.has_code(UNDEFINED_TABLE) => Ok(Vec::new()),
                 other => other,
             }
@@ -170,6 +176,15 @@ impl Tables for PostgresTables {
         Ok(())
     }
 
+    fn load(&self, table: Table, entries: Vec<Entry>) -> Result<(), Cause> {
+        let puts = entries.into_iter().map(|(k, v)| (table, k, Some(v)));
+        let mut puts = puts.peekable();
+        while puts.peek().is_some() {
+            self.write(puts.by_ref().take(LOAD_ROWS).collect(), false)?;
+        }
+        Ok(())
+    }
+
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, Cause> {
         if !self.exists(table) {
             return Ok(None);
@@ -202,6 +217,30 @@ impl Tables for PostgresTables {
             }
         }
         Ok(())
+    }
+
+    /// Takes one round trip if the entries fit in the first page.
+    fn visit_ranges(
+        &self,
+        table: Table,
+        ranges: &[KeyRange],
+        visitor: &mut Visitor<'_>,
+    ) -> Result<(), Cause> {
+        if ranges.len() > 1 {
+            let (from, to) = ranges.iter().map(|(from, to)| (&**from, &**to)).unzip();
+            let values = [List(from), List(to), Int(PAGE_FIRST as i64)];
+            let mut rows = self.select(table, &schema::select_ranges(&name(table)), &values)?;
+            if rows.len() < PAGE_FIRST {
+                rows.sort_by(|a, b| b.bytes("k").cmp(a.bytes("k")));
+                for row in &rows {
+                    if visitor(row.bytes("k"), row.bytes("v"))?.is_break() {
+                        break;
+                    }
+                }
+                return Ok(());
+            }
+        }
+        <dyn Tables>::scan_each(self, table, ranges, visitor)
     }
 
     fn trim(&self, table: Table, end: &[u8]) -> Result<(), Cause> {

@@ -23,14 +23,14 @@ mod filter;
 
 pub(crate) use filter::only_monitor;
 
-/// Encodes a group or block of results.
+/// Encodes a group of results.
 pub(crate) fn encode<'a>(
     results: impl ExactSizeIterator<Item = &'a RegionResult> + Clone,
 ) -> Vec<u8> {
     frame(&to_columns(results))
 }
 
-/// Encodes a group or block of backfilled results.
+/// Encodes a group of backfilled results.
 pub(crate) fn encode_back_filled<'a>(
     results: impl ExactSizeIterator<Item = &'a RegionResult> + Clone,
 ) -> Vec<u8> {
@@ -39,13 +39,40 @@ pub(crate) fn encode_back_filled<'a>(
     frame(&columns)
 }
 
+/// Encodes a block. It is smallest if the results are sorted by agent and time.
+pub(crate) fn encode_block(results: &[RegionResult], back_filled: bool) -> Vec<u8> {
+    let mut columns = to_columns(results.iter());
+    columns.back_filled = back_filled;
+    let (mut start, mut interval) = (0_u64, 0_u64);
+    let changes = columns.started_after_ms.drain(..).map(|next| {
+        let change = next.wrapping_sub(start).wrapping_sub(interval);
+        (start, interval) = (next, next.wrapping_sub(start));
+        change.cast_signed()
+    });
+    columns.started_change_ms = changes.collect();
+    frame(&columns)
+}
+
+/// The columns of a group or block, with absolute offsets for the start times.
+fn read_columns(bytes: &[u8]) -> Result<pb::Results, Invalid> {
+    let mut columns: pb::Results = unframe(bytes)?;
+    let (mut start, mut interval) = (0_u64, 0_u64);
+    let starts = columns.started_change_ms.iter().map(|change| {
+        interval = interval.wrapping_add_signed(*change);
+        start = start.wrapping_add(interval);
+        start
+    });
+    columns.started_after_ms.extend(starts);
+    Ok(columns)
+}
+
 pub(crate) fn decode(bytes: &[u8]) -> Result<Vec<RegionResult>, Invalid> {
-    from_columns(unframe(bytes)?)
+    from_columns(read_columns(bytes)?)
 }
 
 /// Appends the timings of the results in a group or block to `found`.
 pub(crate) fn timings(bytes: &[u8], found: &mut Vec<Timing>) -> Result<(), Invalid> {
-    let m: pb::Results = unframe(bytes)?;
+    let m = read_columns(bytes)?;
     let count = m.count as usize;
     if count == 0 {
         return Ok(());

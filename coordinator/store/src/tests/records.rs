@@ -135,6 +135,7 @@ prop_compose! {
 proptest! {
     #[test]
     fn results_round_trip(all in prop::collection::vec(any_result(), 0..40)) {
+        prop_assert_eq!(results::decode(&results::encode_block(&all, false)).unwrap(), all.clone());
         let bytes = results::encode(all.iter());
         prop_assert_eq!(results::decode(&bytes).unwrap(), all.clone());
         let head = results::Header::read(&bytes).unwrap();
