@@ -71,14 +71,17 @@ const DEFAULT: &[Benchmark] = &[
 /// In a complete run, these run one after another while `outage` waits for its alerts. They measure
 /// sizes, times that other load can only lengthen, or two installations under the same load.
 const DURING_OUTAGE: &[Benchmark] = &[
-    ("storage", storage::print),
     ("discover", discover::print),
     ("projects", projects::print),
     ("failover", failover::print),
     ("subscribers", subscribers::print),
 ];
 /// These run only if they are named.
-const OPTIONAL: &[Benchmark] = &[("soak", soak::print)];
+const OPTIONAL: &[Benchmark] = &[
+    ("soak", soak::print),
+    ("storage", storage::print),
+    ("storage-postgres", storage::print_postgres),
+];
 
 fn main() -> ExitCode {
     let mut selected = Vec::new();

@@ -1,127 +1,281 @@
-//! The disk space of results and of response time summaries.
+//! The bytes stored and written per result, and the time to read one monitor's results.
 //!
-//! An hour is summarized long after it ends, so this drives the store directly with a simulated
-//! clock. It writes several days of results, and compacts them every five minutes as the
-//! coordinator does.
+//! This drives the store directly with a simulated clock, and compacts every five minutes as the
+//! coordinator does. It uses only released items, so it also compiles in an older checkout.
+//! `VIGILMON_BENCH_MONITORS`, `VIGILMON_BENCH_EVERY` (seconds) and `VIGILMON_BENCH_HOURS` select
+//! other workloads.
 
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::task::JoinSet;
+use vigilmon_common::cluster::Member;
 use vigilmon_common::id::{AgentId, Epoch, MonitorId};
 use vigilmon_common::monitor::CheckHash;
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::Outcome;
+use vigilmon_common::response_times::HOUR;
 use vigilmon_common::result::{CheckResult, Phases, Run};
+use vigilmon_common::session::agent::{BATCH_MAX, STEADY_WAIT};
 use vigilmon_common::time::Time;
-use vigilmon_coordinator::store::{self, DataDir, Plain, RegionResult};
+use vigilmon_coordinator::store::postgres::{self, DatabaseUrl, Membership};
+use vigilmon_coordinator::store::{self, DataDir, HistoryStore, Plain, RegionResult, ResultQuery};
+use vigilmon_runtime::clock::SystemClock;
 use vigilmon_tests::background::wait_for;
+use vigilmon_tests::database::Database;
 use vigilmon_tests::up::REGIONS;
 
-const MONITORS: u64 = 1000;
-const EVERY: Duration = Duration::from_secs(30);
+use crate::{env_number, timing};
+
 const COMPACTION_INTERVAL: Duration = Duration::from_mins(5);
-const DAYS: u32 = 2;
-const MONTH: u32 = 30;
-const DAY: Duration = Duration::from_hours(24);
 /// 2026-03-01 00:00 UTC.
 const START: Time = Time::from_secs(1_772_323_200);
+const EPOCH: Epoch = Epoch::from_bytes([1; 16]);
+/// The number of monitors whose results are read.
+const READS: u64 = 200;
+
+#[derive(Clone, Copy)]
+struct Workload {
+    monitors: u64,
+    every: Duration,
+    hours: u32,
+}
 
 pub(crate) fn print() {
-    println!(
-        "\nstorage ({MONITORS} monitors x {} regions x {EVERY:?}, {DAYS} days):",
-        REGIONS.len()
-    );
-    let directory = tempfile::tempdir().expect("a temporary directory can be created");
-    let data =
-        DataDir::open(&directory.path().join("data")).expect("the data directory can be opened");
-    wait_for(async {
-        let opened = store::open(&data, Epoch::from_bytes([1; 16]), Arc::new(Plain)).await;
-        let history = opened.expect("the history can be opened").stores.history;
-        let (end, mut now) = (START + DAY * DAYS, START);
-        let mut results = 0;
-        // Continue until the last hour is old enough to be summarized.
-        while now < end + Duration::from_hours(2) {
-            if now < end {
-                let group = group(now);
-                results += group.len();
-                history
-                    .append(&group)
-                    .await
-                    .expect("the write to the store succeeds");
-            }
-            now = now + COMPACTION_INTERVAL;
-            let sealed = history.seal(history.last(), now).await;
-            sealed.expect("the write to the store succeeds");
-            while history
-                .summarise(now)
-                .await
-                .expect("the write to the store succeeds")
-            {}
-        }
-        let before = history.size().await.expect("the history size can be read");
-        let dropped = history.drop_summaries_before(end + DAY * 60).await;
-        dropped.expect("the summaries can be dropped");
-        let size = before - history.size().await.expect("the history size can be read");
-        println!(
-            "  {:>8.0} MB of summaries for a month of {MONTH} days",
-            size as f64 / 1e6 * f64::from(MONTH) / f64::from(DAYS)
-        );
-        let before = history.size().await.expect("the history size can be read");
-        let dropped = history.drop_before(end + DAY * 60).await;
-        dropped.expect("the results can be dropped");
-        let size = before - history.size().await.expect("the history size can be read");
-        println!(
-            "  {:>8.0} bytes per raw result",
-            size as f64 / results as f64
-        );
-        history.close().await.expect("the history closes cleanly");
-    });
+    print_header("embedded store; written by system calls");
+    for workload in workloads(&[1000, 10_000], &[1, 24]) {
+        let directory = tempfile::tempdir().expect("a temporary directory can be created");
+        let data = DataDir::open(&directory.path().join("data")).expect("the directory opens");
+        let opened = wait_for(store::open(&data, EPOCH, Arc::new(Plain)));
+        let history = opened.expect("the history opens").stores.history;
+        let size = || allocated(data.path());
+        measure(workload, &history, written_by_process, size);
+    }
 }
 
-/// The results of all monitors in all regions until the next compaction.
-fn group(from: Time) -> Vec<RegionResult> {
-    let mut group = Vec::new();
-    for (agent, region) in (1..).zip(REGIONS) {
-        let region = Region::parse(region).expect("the region name is valid");
-        let mut slot = from;
-        while slot < from + COMPACTION_INTERVAL {
-            for monitor in 0..MONITORS {
-                let result = result(monitor, agent, slot);
-                let region = region.clone();
-                group.push(RegionResult { region, result });
-            }
-            slot = slot + EVERY;
+pub(crate) fn print_postgres() {
+    print_header("PostgreSQL; written to the WAL");
+    for workload in workloads(&[1000], &[24]) {
+        let database = Database::create();
+        let number = |sql| database.sql(sql).trim().parse().expect("it is a number");
+        let history = wait_for(open_database(&database));
+        let written = || number("SELECT pg_current_wal_insert_lsn() - '0/0'");
+        let size = || number("SELECT pg_database_size(current_database())");
+        measure(workload, &history, written, size);
+    }
+}
+
+async fn open_database(database: &Database) -> Arc<dyn HistoryStore> {
+    let url = DatabaseUrl::parse(&database.url(), "").expect("the URL is valid");
+    let membership = Membership::new(url, SystemClock::shared());
+    membership.prepare().await.expect("the schema is created");
+    let cluster = membership.read().await.expect("the cluster can be read");
+    let lease = membership.take(&Member::default(), &cluster).await;
+    let lease = lease.ok().flatten().expect("the lease is free");
+    let session = membership.session(Arc::clone(&lease)).await;
+    tokio::spawn(async move { membership.keep(&lease).await });
+    let opened = postgres::open(session.expect("it connects"), EPOCH, Arc::new(Plain)).await;
+    opened.expect("the history opens").history
+}
+
+fn workloads(monitors: &[u64], hours: &[u64]) -> Vec<Workload> {
+    let select = |variable, defaults: &[u64]| match env_number(variable, 0) {
+        0 => defaults.to_vec(),
+        one => vec![one],
+    };
+    let mut all = Vec::new();
+    for monitors in select("VIGILMON_BENCH_MONITORS", monitors) {
+        for seconds in select("VIGILMON_BENCH_EVERY", &[30, 120, 300]) {
+            let hours = select("VIGILMON_BENCH_HOURS", hours).into_iter();
+            all.extend(hours.map(|hours| Workload {
+                monitors,
+                every: Duration::from_secs(seconds),
+                hours: u32::try_from(hours).expect("the number of hours is small"),
+            }));
         }
     }
-    group
+    all
 }
 
-/// An HTTPS check result of 60 to 180 ms. One in 64 takes four times as long.
+fn print_header(backend: &str) {
+    println!(
+        "\nstorage in {} regions, in bytes per result ({backend}):",
+        REGIONS.len()
+    );
+    println!("  monitors every hours  stored summaries written  ratio  in all   read 50  read all");
+}
+
+fn measure(
+    workload: Workload,
+    history: &Arc<dyn HistoryStore>,
+    written: impl Fn() -> f64,
+    size: impl Fn() -> f64,
+) {
+    let Workload {
+        monitors,
+        every,
+        hours,
+    } = workload;
+    let (end, before) = (START + HOUR * hours, written());
+    let results = wait_for(write(history, workload, START, end));
+    let [newest, all] = [50, usize::MAX].map(|limit| read_time(history, monitors, limit));
+    // The last hour is merged and summarized after it ends.
+    let idle = Workload {
+        monitors: 0,
+        ..workload
+    };
+    wait_for(write(history, idle, end, end + HOUR / 2));
+    let (written, size) = ((written() - before) / results, size() / 1e6);
+
+    let stored = || wait_for(history.size()).expect("the size can be read") as f64 / results;
+    let (with_results, much_later) = (stored(), end + HOUR * 24 * 60);
+    wait_for(history.drop_before(much_later)).expect("the results can be dropped");
+    let with_summaries = stored();
+    wait_for(history.drop_summaries_before(much_later)).expect("the summaries can be dropped");
+    let (stored, summaries) = (with_results - with_summaries, with_summaries - stored());
+    println!(
+        "  {monitors:>8} {every:>5?} {hours:>5} {stored:>7.1} {summaries:>9.1} {written:>7.0} {:>5.1}x {size:>4.0} MB {newest:>9.1?} {all:>9.1?}",
+        written / stored,
+    );
+    wait_for(history.close()).expect("the history closes");
+}
+
+/// Appends, compacts and summarizes the results of a period, and returns their number.
+async fn write(
+    history: &Arc<dyn HistoryStore>,
+    workload: Workload,
+    mut now: Time,
+    end: Time,
+) -> f64 {
+    let mut results = 0;
+    while now < end {
+        let compaction = now + COMPACTION_INTERVAL;
+        // Concurrent appends share a sync, which only shortens the run.
+        let mut appends = JoinSet::new();
+        while now < compaction {
+            for batch in batches(workload, now) {
+                results += batch.len();
+                let history = Arc::clone(history);
+                appends.spawn(async move { history.append(&batch).await });
+            }
+            now = now + STEADY_WAIT;
+            if appends.len() >= 32 || now >= compaction {
+                for appended in std::mem::take(&mut appends).join_all().await {
+                    appended.expect("the append succeeds");
+                }
+            }
+        }
+        let sealed = history.seal(history.last(), now).await;
+        sealed.expect("the compaction succeeds");
+        while history.summarise(now).await.expect("the step succeeds") {}
+    }
+    results as f64
+}
+
+/// The batches that the agents send in the next [`STEADY_WAIT`]. Checks are spread over the interval.
+fn batches(
+    Workload {
+        monitors, every, ..
+    }: Workload,
+    from: Time,
+) -> Vec<Vec<RegionResult>> {
+    let mut batches = Vec::new();
+    let every = every.as_secs() * 1000;
+    let due =
+        |time: Time| (time.as_millis().abs_diff(START.as_millis()) * monitors).div_ceil(every);
+    for (agent, region) in (1..).zip(REGIONS) {
+        let region = Region::parse(region).expect("the region name is valid");
+        let results = (due(from)..due(from + STEADY_WAIT)).map(|n| {
+            let slot = START + Duration::from_millis(n * every / monitors);
+            let (region, result) = (region.clone(), result(n % monitors, agent, slot));
+            RegionResult { region, result }
+        });
+        let results: Vec<_> = results.collect();
+        batches.extend(results.chunks(BATCH_MAX).map(<[_]>::to_vec));
+    }
+    batches
+}
+
+/// The median time to read a monitor's newest results.
+fn read_time(history: &Arc<dyn HistoryStore>, monitors: u64, limit: usize) -> Duration {
+    let read = |n| {
+        let query = ResultQuery {
+            monitor: monitor_id(n * monitors / READS),
+            region: None,
+            from: START,
+            to: Time::FAR_FUTURE,
+            limit,
+        };
+        timing::once(|| drop(wait_for(history.results(&query)).expect("the read succeeds")))
+    };
+    timing::median(&(0..READS).map(read).collect::<Vec<_>>())
+}
+
+/// Includes the store's background threads, so no other benchmark may run concurrently.
+fn written_by_process() -> f64 {
+    let text = fs::read_to_string("/proc/self/io").expect("/proc is readable");
+    let bytes = text.lines().find_map(|line| line.strip_prefix("wchar: "));
+    bytes.and_then(|it| it.parse().ok()).expect("it has wchar")
+}
+
+/// The disk space of a directory or file, in bytes. The journal is a sparse file.
+fn allocated(path: &Path) -> f64 {
+    let own = path.metadata().map_or(0, |it| it.blocks() * 512);
+    let entries = fs::read_dir(path).into_iter().flatten().flatten();
+    own as f64 + entries.map(|it| allocated(&it.path())).sum::<f64>()
+}
+
+const fn mix(number: u64) -> u64 {
+    let mixed = number.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    let mixed = (mixed ^ mixed >> 31).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    mixed ^ mixed >> 29
+}
+
+fn monitor_id(monitor: u64) -> MonitorId {
+    let id = u128::from(mix(monitor)) << 64 | u128::from(mix(!monitor));
+    MonitorId::from_bytes(id.to_be_bytes())
+}
+
+/// An HTTPS check result. Each monitor and agent has its own round-trip time of 5 to 150 ms. Phases
+/// vary independently, and one response in 64 is ten times slower.
 pub(crate) fn result(monitor: u64, agent: u8, slot: Time) -> CheckResult {
-    let mixed = (monitor + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15)
-        ^ (slot.as_millis().unsigned_abs() + u64::from(agent)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let random = (mixed ^ mixed >> 31).wrapping_mul(0x94d0_49bb_1331_11eb) >> 40;
-    let slow = if random.is_multiple_of(64) { 4 } else { 1 };
-    let took = Duration::from_micros((60_000 + random % 60_000 + random / 64 % 60_000) * slow);
-    let mut id = [0; 16];
-    // Shards and parts depend on the whole ID, so vary all of it, as random IDs do.
-    id[..8].copy_from_slice(&monitor.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_be_bytes());
-    id[8..].copy_from_slice(&monitor.to_be_bytes());
+    let path = mix(monitor << 8 | u64::from(agent));
+    let (round_trip, mut random) = (
+        5000 + path % 145_000,
+        path ^ slot.as_millis().unsigned_abs(),
+    );
+    let mut around = |micros: u64| {
+        random = mix(random);
+        Duration::from_micros(micros / 2 + random % micros)
+    };
+    let [dns, connect, tls, first_byte, transfer, lateness] = [
+        8000,
+        round_trip,
+        round_trip + 3000,
+        round_trip + 40_000,
+        1500,
+        1500,
+    ]
+    .map(&mut around);
+    let first_byte = first_byte * if random >> 58 == 0 { 10 } else { 1 };
     CheckResult {
-        monitor: MonitorId::from_bytes(id),
-        agent: AgentId::from_bytes([agent; 16]),
+        monitor: monitor_id(monitor),
+        agent: AgentId::from_bytes(*monitor_id(u64::from(agent) << 40).as_bytes()),
         run: Run::Slot(slot),
-        meaning: CheckHash(monitor),
-        started: slot + Duration::from_millis(1),
-        took,
-        lateness: Duration::from_micros(1000 + random % 500),
+        meaning: CheckHash(mix(monitor << 20)),
+        started: slot + lateness,
+        took: dns + connect + tls + first_byte + transfer,
+        lateness,
         outcome: Outcome::Up,
         phases: Phases {
-            dns: Some(took / 20),
-            connect: Some(took / 5),
-            tls: Some(took / 4),
-            first_byte: Some(took / 2),
-            transfer: Some(Duration::from_micros(random % 300)),
+            dns: Some(dns),
+            connect: Some(connect),
+            tls: Some(tls),
+            first_byte: Some(first_byte),
+            transfer: Some(transfer),
         },
         observation: None,
         certificate: None,
