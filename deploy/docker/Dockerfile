@@ -7,6 +7,9 @@
 # registry. `build-images` replaces those two with a directory of existing binaries, and builds the
 # other stages unchanged.
 
+# The Cargo profile. Released images use `dist`, which is faster and takes twice as long to build.
+ARG PROFILE=release
+
 FROM rust:1.95-bookworm AS sources
 RUN apt-get update \
     && apt-get install -y --no-install-recommends binutils busybox ca-certificates libc6 libgcc-s1
@@ -25,19 +28,21 @@ COPY deploy/docker/assemble-files deploy/docker/entrypoint deploy/docker/
 
 FROM sources AS build-agent
 ARG CARGO_BUILD_JOBS=default
+ARG PROFILE
 RUN --mount=type=cache,target=/usr/local/cargo/registry,sharing=locked \
     --mount=type=cache,target=/src/target,sharing=locked \
     find . -path ./target -prune -o -type f -exec touch {} + \
-    && cargo build --locked --profile dist --bins --package=vigilmon-agent \
-    && deploy/docker/assemble-files target/dist /files agent
+    && cargo build --locked --profile "$PROFILE" --bins --package=vigilmon-agent \
+    && deploy/docker/assemble-files "target/$PROFILE" /files agent
 
 FROM sources AS build-coordinator
 ARG CARGO_BUILD_JOBS=default
+ARG PROFILE
 RUN --mount=type=cache,target=/usr/local/cargo/registry,sharing=locked \
     --mount=type=cache,target=/src/target,sharing=locked \
     find . -path ./target -prune -o -type f -exec touch {} + \
-    && cargo build --locked --profile dist --bins --package=vigilmon --package=vigilmon-coordinator \
-    && deploy/docker/assemble-files target/dist /files coordinator
+    && cargo build --locked --profile "$PROFILE" --bins --package=vigilmon --package=vigilmon-coordinator \
+    && deploy/docker/assemble-files "target/$PROFILE" /files coordinator
 
 FROM scratch AS base
 ENV PATH=/usr/local/bin:/bin
