@@ -140,6 +140,7 @@ pub fn router(
         .route("/account/oidc/callback", get(oidc::callback))
         .route("/manual", get(async || Redirect::to("/manual/")))
         .route("/manual/", get(manual::serve))
+        .route("/manual/search", get(manual::serve_search))
         .route("/manual/{*path}", get(manual::serve))
         .route("/assets/down.svg", get(favicon::serve))
         .route("/assets/{name}", get(assets::serve))
