@@ -52,7 +52,7 @@ fn the_compile_stage_has_the_whole_workspace_and_its_rust_version() {
         .as_str()
         .unwrap();
     assert!(dockerfile.contains(&format!("FROM rust:{rust}-bookworm AS sources\n")));
-    assert!(dockerfile.contains("--profile dist") && manifest["profile"].get("dist").is_some());
+    assert!(dockerfile.contains("\nARG PROFILE=release\n"));
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn the_agent_image_needs_only_the_agent() {
         rest.split("\nFROM ").next().unwrap()
     };
     for name in ["build-agent", "build-coordinator"] {
-        assert!(stage(name).starts_with("ARG CARGO_BUILD_JOBS=default\n"));
+        assert!(stage(name).starts_with("ARG CARGO_BUILD_JOBS=default\nARG PROFILE\n"));
     }
     assert!(!stage("base").contains("--from="));
     let mut copies = stage("agent").split("--from=").skip(1);
