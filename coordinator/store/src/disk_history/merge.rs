@@ -20,12 +20,13 @@ use crate::history::day_of;
 use crate::record::results;
 use crate::tables::{Table, Tables};
 
-/// The time after the end of an hour by which its results are normally sealed.
-const MERGE_AGE: Duration = Duration::from_mins(10);
-/// A merged block ends at this size. Only very short intervals and long outages reach it.
+/// The time after the end of an hour by which its results are normally sealed: `SEAL_AGE`, the
+/// interval between two compactions, and a margin.
+const MERGE_AGE: Duration = Duration::from_mins(14);
+/// The size limit for the input of one merged block. Only very short intervals and long outages reach it.
 const BLOCK_BYTES: usize = 64 * 1024;
-/// The amount of merged blocks that is held in memory.
-const LOAD_BYTES: usize = 8 * 1024 * 1024;
+/// The amount of new blocks that is held in memory.
+pub(super) const LOAD_BYTES: usize = 8 * 1024 * 1024;
 
 /// The metadata key that marks the table of an hour as merged, until the table is dropped. A
 /// PostgreSQL backup can delay that.
@@ -33,15 +34,23 @@ fn merged_key(hour: Time) -> Vec<u8> {
     Key::new().bytes(b"merged").time(hour).done()
 }
 
-/// Whether the table of an hour is about to be dropped, and must not get new blocks.
-pub(super) fn is_merged(tables: &dyn Tables, hour: Time) -> Result<bool, Cause> {
+fn is_merged(tables: &dyn Tables, hour: Time) -> Result<bool, Cause> {
     Ok(tables.get(Table::Meta, &merged_key(hour))?.is_some())
+}
+
+fn is_finished(hour: Time, now: Time) -> bool {
+    hour + HOUR + MERGE_AGE <= now
+}
+
+/// Whether the table of an hour accepts blocks. Otherwise it is dropped, or is about to be.
+pub(super) fn is_open(tables: &dyn Tables, hour: Time, now: Time) -> Result<bool, Cause> {
+    Ok(!is_finished(hour, now) && !is_merged(tables, hour)?)
 }
 
 pub(super) fn finished_hours(tables: &dyn Tables, now: Time) -> Result<(), Cause> {
     for table in tables.all() {
         let Table::Hour(hour) = table else { continue };
-        if now < hour + HOUR + MERGE_AGE {
+        if !is_finished(hour, now) {
             break;
         }
         let mark = |value| tables.write(vec![(Table::Meta, merged_key(hour), value)], true);
@@ -51,6 +60,7 @@ pub(super) fn finished_hours(tables: &dyn Tables, now: Time) -> Result<(), Cause
         }
         tables.drop_table(table)?;
         if !tables.all().contains(&table) {
+            // This write also makes fjall's sequence numbers continue after the drop on a restart.
             mark(None)?;
         }
     }

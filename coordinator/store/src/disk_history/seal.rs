@@ -16,7 +16,7 @@ use vigilmon_common::time::Time;
 use super::read::unreadable;
 use super::{SEALED, key, merge, summaries};
 use crate::error::Cause;
-use crate::history::{day_of, is_due};
+use crate::history::day_of;
 use crate::record::results;
 use crate::tables::{Table, Tables};
 use crate::{Entry, HistoryNo, RegionResult, SEAL_AGE};
@@ -166,7 +166,7 @@ fn write_blocks(
     blocks.sort_unstable();
     let monitors = blocks.iter().filter_map(|(key, _)| key::monitor_of(key));
     tables.write(summaries::markers(tables, hour, monitors, now)?, false)?;
-    if !is_due(hour, now) && !merge::is_merged(tables, hour)? {
+    if merge::is_open(tables, hour, now)? {
         return tables.load(Table::Hour(hour), blocks);
     }
     for (key, _) in &mut blocks {

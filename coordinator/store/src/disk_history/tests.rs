@@ -221,7 +221,7 @@ fn a_finished_hour_has_one_small_block_per_monitor() {
 #[test]
 fn an_interruption_at_any_write_loses_no_result() {
     // These stage blocks, merge them, add late ones, and then set the clock back.
-    let steps = [(0, 10), (20, 30), (55, 72), (30, 200), (40, 50)];
+    let steps = [(0, 10), (20, 30), (55, 75), (30, 200), (40, 50)];
     for budget in 0.. {
         let (tables, mut all) = (Faulty::new(), Vec::new());
         tables.budget.store(budget, Ordering::Relaxed);
@@ -256,7 +256,8 @@ fn an_interruption_at_any_write_loses_no_result() {
 fn a_merged_hour_that_cannot_be_dropped_yet_gets_no_more_results() {
     let tables = Faulty::new();
     tables.is_locked.store(true, Ordering::Relaxed);
-    for (minute, now) in [(10, 20), (20, 71), (30, 76)] {
+    // The clock is set back before the last pass.
+    for (minute, now) in [(10, 20), (20, 75), (30, 40)] {
         tables.append(&group(1, minute));
         tables.compact(DAY_START + MINUTE * now).unwrap();
     }
