@@ -30,9 +30,9 @@ const BUFFERS_PER_FILE: u64 = 4;
 /// The first worker requeues every compaction in a busy loop until another worker is free. With a
 /// third worker, that is rarely long.
 const WORKERS: usize = 3;
-/// Each pass adds a file to the table of an hour. Unless there are this many, compacting them is not
+/// Each pass adds files to the table of an hour. Unless there are this many, compacting them is not
 /// worth the writes, because the table is dropped soon.
-const HOUR_FILES_MAX: u8 = 48;
+const HOUR_FILES_MAX: u8 = 200;
 
 impl Table {
     /// A table uses up to three times this much memory: fjall does not count its own overhead, and

@@ -42,13 +42,17 @@ pub(super) fn seal(tables: &dyn Tables, applied: HistoryNo, now: Time) -> Result
         let Some(last) = pass.last else {
             return Ok(total);
         };
-        let mut hours = BTreeMap::new();
-        for [live, back_filled] in partition(tables, first, last)? {
-            add_blocks(live.decode()?, false, first, &mut hours);
-            add_blocks(back_filled.decode()?, true, first, &mut hours);
-        }
-        for (hour, blocks) in hours {
-            write_blocks(tables, hour, blocks, now)?;
+        let (mut hours, mut bytes) = (BTreeMap::new(), 0);
+        let mut shards = partition(tables, first, last)?.into_iter().peekable();
+        while let Some([live, back_filled]) = shards.next() {
+            bytes += add_blocks(live.decode()?, false, first, &mut hours);
+            bytes += add_blocks(back_filled.decode()?, true, first, &mut hours);
+            if bytes >= merge::LOAD_BYTES || shards.peek().is_none() {
+                bytes = 0;
+                for (hour, blocks) in std::mem::take(&mut hours) {
+                    write_blocks(tables, hour, blocks, now)?;
+                }
+            }
         }
         let end = (Table::Meta, SEALED.to_vec(), Some(key::chunk(last)));
         tables.write(vec![end], true)?;
@@ -139,22 +143,26 @@ pub(super) fn encode_block(mut all: Vec<RegionResult>, back_filled: bool) -> Vec
     results::encode_block(&all, back_filled)
 }
 
+/// Returns the size of the new blocks.
 fn add_blocks(
     all: Vec<RegionResult>,
     back_filled: bool,
     first: HistoryNo,
     hours: &mut BTreeMap<Time, Vec<Entry>>,
-) {
+) -> usize {
     let mut blocks: BTreeMap<(Time, MonitorId), Vec<RegionResult>> = BTreeMap::new();
     for one in all {
         let block = (one.result.started.floor(HOUR), one.result.monitor);
         blocks.entry(block).or_default().push(one);
     }
+    let mut bytes = 0;
     for ((hour, monitor), results) in blocks {
         let key = key::block(monitor, first, back_filled);
-        let block = (key, encode_block(results, back_filled));
-        hours.entry(hour).or_default().push(block);
+        let block = encode_block(results, back_filled);
+        bytes += block.len();
+        hours.entry(hour).or_default().push((key, block));
     }
+    bytes
 }
 
 fn write_blocks(
