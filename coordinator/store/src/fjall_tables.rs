@@ -251,7 +251,8 @@ impl Tables for FjallTables {
     }
 
     fn drop_table(&self, table: Table) -> Result<(), Cause> {
-        match self.handles().remove(&table) {
+        let removed = self.handles().remove(&table);
+        match removed {
             Some(keyspace) => self.db.delete_keyspace(keyspace).map_err(to_cause),
             None => Ok(()),
         }
