@@ -23,6 +23,8 @@ const PREFIX: &str = "history_";
 const PAGE_FIRST: usize = 32;
 const PAGE_MAX: usize = 2048;
 const PAGE_BYTES: usize = 512 << 10;
+/// An hour usually has one block of a monitor, and a few more after backfills.
+const ROWS_PER_RANGE: usize = 4;
 /// The number of entries that `load` writes in one statement.
 const LOAD_ROWS: usize = 512;
 /// The size limit of the result group cache. Older groups are read from the database.
@@ -219,7 +221,7 @@ impl Tables for PostgresTables {
         Ok(())
     }
 
-    /// Takes one round trip if the entries fit in the first page.
+    /// Takes one round trip unless the ranges average [`ROWS_PER_RANGE`] entries.
     fn visit_ranges(
         &self,
         table: Table,
@@ -228,9 +230,10 @@ impl Tables for PostgresTables {
     ) -> Result<(), Cause> {
         if ranges.len() > 1 {
             let (from, to) = ranges.iter().map(|(from, to)| (&**from, &**to)).unzip();
-            let values = [List(from), List(to), Int(PAGE_FIRST as i64)];
+            let limit = ranges.len() * ROWS_PER_RANGE;
+            let values = [List(from), List(to), Int(limit as i64)];
             let mut rows = self.select(table, &schema::select_ranges(&name(table)), &values)?;
-            if rows.len() < PAGE_FIRST {
+            if rows.len() < limit {
                 rows.sort_by(|a, b| b.bytes("k").cmp(a.bytes("k")));
                 for row in &rows {
                     if visitor(row.bytes("k"), row.bytes("v"))?.is_break() {
