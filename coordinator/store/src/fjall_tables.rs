@@ -228,7 +228,7 @@ impl Tables for FjallTables {
         let version = tree.current_version();
         let last_keys = || version.iter_tables().map(|it| it.metadata.key_range.max());
         let flushed: &[u8] = last_keys().max().map_or(&[], |key| key);
-        // The newest file stays, because it shows fjall which journals are obsolete.
+        // The last file stays, because fjall cannot delete old journals of a table without files.
         let obsolete = end.min(flushed);
         if last_keys().any(|key| **key < *obsolete) {
             tree.drop_range(..obsolete)

@@ -6,7 +6,8 @@
 //! | [`Table::Day`] | Hour, monitor, pass | Usually a whole hour of one monitor |
 //! | [`Table::LegacyDay`] | Monitor, hour, agent, pass | A few minutes of one monitor and agent |
 //!
-//! A day's table is sorted by hour, so that new blocks are appended and none is rewritten.
+//! A day's table is sorted by hour, so that new blocks are appended. Only late results make
+//! fjall rewrite a part of it.
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow::{Break, Continue};

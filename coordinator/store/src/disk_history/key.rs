@@ -73,7 +73,7 @@ pub(super) fn block(monitor: MonitorId, first: HistoryNo, back_filled: bool) -> 
     key.bytes(&[back_filled.into()]).done()
 }
 
-/// Whether the key of a [`block`] is that of backfilled results.
+/// Whether a key in the table of an hour is that of backfilled results.
 pub(super) fn is_back_filled(block: &[u8]) -> bool {
     block.ends_with(&[1])
 }
