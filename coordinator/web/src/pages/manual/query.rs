@@ -110,10 +110,11 @@ impl Term {
             // Users search for alerts, which the manual mostly calls notifications.
             return (stem == "alert" && word.starts_with("notification")).then_some(1);
         };
-        // The last letter can double, as in "running".
+        // The last letter can double, as in "running". The stem of "killed" is therefore "kil".
         let undoubled = rest.strip_prefix(|c: char| stem.ends_with(c));
         let is_ending = ENDINGS
             .into_iter()
+            .chain([""])
             .any(|ending| ending == rest || Some(ending) == undoubled);
         if rest.is_empty() || (is_ending && stem.len() >= STEM_MIN) {
             return Some(FULL_WEIGHT);
@@ -149,4 +150,27 @@ fn stem(word: &str) -> &str {
         return &stem[..stem.len() - 1];
     }
     stem
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn forms_with_a_double_letter_match_each_other() {
+        for pair in [
+            ["kill", "killed"],
+            ["install", "installing"],
+            ["pass", "passed"],
+            ["run", "running"],
+        ] {
+            for [query, text] in [pair, [pair[1], pair[0]]] {
+                let weight = Query::parse(query)
+                    .matches(text)
+                    .first()
+                    .map(|it| it.weight);
+                assert_eq!(weight, Some(FULL_WEIGHT), "{query} in {text}");
+            }
+        }
+    }
 }
