@@ -77,15 +77,20 @@ pub(super) async fn serve(State(pages): State<Pages>, path: Option<Path<String>>
 }
 
 pub(super) async fn serve_search(State(pages): State<Pages>, params: Params) -> Response {
-    let _guard = SEARCH_LOCK.lock().await;
-    let query = Query::parse(params.one("q"));
-    respond(&SearchPage {
-        base: &pages.base,
-        title: "Search the manual",
-        query: query.text,
-        is_truncated: query.is_truncated,
-        results: search::search(MANUAL, &query),
-    })
+    let guard = SEARCH_LOCK.lock().await;
+    let (base, input) = (pages.base.clone(), params.one("q").to_owned());
+    let searched = tokio::task::spawn_blocking(move || {
+        let (_guard, query) = (guard, Query::parse(&input));
+        respond(&SearchPage {
+            base: &base,
+            title: "Search the manual",
+            query: query.text,
+            is_truncated: query.is_truncated,
+            results: search::search(MANUAL, &query),
+        })
+    });
+    let failed = |_| plain_error(StatusCode::INTERNAL_SERVER_ERROR, "the search failed");
+    searched.await.unwrap_or_else(failed)
 }
 
 fn table_of_contents(html: &str) -> Vec<Section<'_>> {
