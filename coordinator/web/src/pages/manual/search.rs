@@ -90,6 +90,7 @@ fn evaluate<'a>(
         if term.is_required {
             required += 1;
             present += usize::from(title_weight + heading_weight + text_weight > 0);
+            // A word counts most in the heading, and less in the page's title.
             score += 12 * heading_weight.min(FULL_WEIGHT) + 5 * title_weight.min(FULL_WEIGHT);
             // As in BM25, repetitions count less and less, and less in a long section.
             score += 40 * text_weight / (text_weight + 6 + text.len() / 250);
