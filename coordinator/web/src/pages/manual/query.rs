@@ -15,8 +15,8 @@ const PREFIX_MIN: usize = 4;
 /// English endings, each before its own suffixes.
 const ENDINGS: [&str; 9] = ["ies", "ied", "ing", "ed", "es", "ly", "s", "y", "e"];
 /// Words of questions that an answer need not contain.
-const STOP_WORDS: &str = "a an and are can do does for how i in is it my of the to what when where \
-                          why with";
+const STOP_WORDS: &str = "a an and are but can did do does for get how i in is it my of the to \
+                          what when where why with";
 
 pub(super) struct Query<'a> {
     /// The part of the input that is within the limits.
@@ -51,6 +51,8 @@ impl<'a> Query<'a> {
         let text = text[..end.unwrap_or(text.len())].trim();
         let mut terms = Vec::new();
         for token in text.split_whitespace() {
+            let is_negation = token.ends_with("n't") || token.ends_with("n’t");
+            let token = if is_negation { "not" } else { token };
             for (index, bytes) in words(token).enumerate() {
                 let word = lowercase(&token[bytes]).collect::<String>();
                 terms.push(Term {

@@ -48,9 +48,6 @@ pub(super) fn search<'a>(pages: &[[&'a str; 3]], query: &Query) -> Results<'a> {
     for &[path, title, html] in pages.iter().filter(|_| !query.terms.is_empty()) {
         found.extend(sections::split(html).filter_map(|it| evaluate(query, path, title, it)));
     }
-    if found.iter().any(|it| it.has_all_terms) {
-        found.retain(|it| it.has_all_terms);
-    }
     found.sort_by_key(|it| Reverse(it.score));
     let hits = found.iter().take(HITS_MAX).map(|it| Hit {
         path: it.path,
@@ -65,7 +62,7 @@ pub(super) fn search<'a>(pages: &[[&'a str; 3]], query: &Query) -> Results<'a> {
     Results {
         hits: hits.collect(),
         total: found.len(),
-        is_partial: found.iter().any(|it| !it.has_all_terms),
+        is_partial: found.iter().all(|it| !it.has_all_terms),
     }
 }
 
@@ -112,6 +109,9 @@ fn evaluate<'a>(
     // Prefer the guides, which explain what these pages only list.
     if path.starts_with("reference/") || path.starts_with("development/") {
         score = score * 3 / 4;
+    }
+    if present < required {
+        score = score * 2 / 3;
     }
     Some(Candidate {
         path,

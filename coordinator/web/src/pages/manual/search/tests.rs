@@ -57,6 +57,7 @@ fn queries_find_their_sections_in_order() {
         ("down_after", "keys guide flags"),
         ("GRÖßE", "flags"),
         ("what", "silent"),
+        ("didn't get a rotation running", "guide"),
         ("logo retry", ""),
         ("code", ""),
         ("lt", ""),
@@ -124,6 +125,7 @@ fn queries_excerpts_and_results_are_limited() {
 fn common_questions_find_their_page_of_the_manual() {
     for (query, path) in [
         ("why no alert", "operations/troubleshooting"),
+        ("outage but no notification", "operations/troubleshooting"),
         ("rotation", "alerting/on-call"),
         ("monthly report", "monitoring/uptime"),
         ("logo", "web-ui/status-pages"),
