@@ -285,7 +285,7 @@ fn blocks_of_format_21_are_read_summarized_and_dropped_with_newer_ones() {
     summaries::initialize(&tables).unwrap();
     all.extend(group(2 * monitors, 80));
     tables.append(&group(2 * monitors, 80));
-    for now in [90, 200] {
+    for now in [90, 200, 25 * 60] {
         tables.compact(DAY_START + MINUTE * now).unwrap();
         tables.assert_results(&all, 3);
     }
