@@ -43,7 +43,7 @@ pub(crate) fn print() {
     let cpu = CpuClock::measure_all(&ids, span);
 
     println!(
-        "\nsmall: `vigilmon up`, one region, every {EVERY}, for {span:?} (goal: under 60 MB):"
+        "\nsmall: `vigilmon up`, one region, every {EVERY}, for {span:?} (goal for dist: 45 MB with 100):"
     );
     println!("  build   monitors    memory  anonymous  % of a core  checks/CPU-s");
     for (n, (build, monitors)) in rows.into_iter().enumerate() {
