@@ -73,7 +73,9 @@ async fn open_database(database: &Database) -> Arc<dyn HistoryStore> {
     let membership = Membership::new(url, SystemClock::shared());
     membership.prepare().await.expect("the schema is created");
     let cluster = membership.read().await.expect("the cluster can be read");
-    let lease = membership.take(&Member::default(), &cluster).await;
+    let mut member = Member::default();
+    member.identity.name = "bench".to_owned();
+    let lease = membership.take(&member, &cluster).await;
     let lease = lease.ok().flatten().expect("the lease is free");
     let session = membership.session(Arc::clone(&lease)).await;
     tokio::spawn(async move { membership.keep(&lease).await });
