@@ -7,7 +7,7 @@
 # registry. `build-images` replaces those two with a directory of existing binaries, and builds the
 # other stages unchanged.
 
-# The Cargo profile. Released images use `dist`, which is faster and takes much longer to build.
+# The Cargo profile. Released images use `dist`, which optimizes all code and builds slowly.
 ARG PROFILE=release
 
 FROM rust:1.95-bookworm AS sources

@@ -298,8 +298,8 @@ pub trait HistoryStore: Send + Sync {
 
     /// Compacts the result log into per-monitor blocks, so that reading one monitor does not scan
     /// all results. Covers the groups up to `applied` that are older than [`SEAL_AGE`], and returns
-    /// the number of results. Call it every few minutes: a longer interval gives larger blocks, but
-    /// leaves more groups for readers to scan.
+    /// the number of results. It also merges the blocks of finished hours. Call it every few minutes:
+    /// a longer interval writes less, but leaves more groups for readers to scan.
     async fn seal(&self, applied: HistoryNo, now: Time) -> Result<usize, StoreError>;
 
     /// Summarizes a small batch of compacted hours that ended at least [`SUMMARY_AGE`] ago and

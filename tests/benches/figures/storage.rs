@@ -1,7 +1,7 @@
 //! The bytes stored and written per result, and the time to read one monitor's results.
 //!
 //! This drives the store directly with a simulated clock, and compacts every five minutes as the
-//! coordinator does. It uses only released items, so it also compiles in an older checkout.
+//! coordinator does.
 //! `VIGILMON_BENCH_MONITORS`, `VIGILMON_BENCH_EVERY` (seconds) and `VIGILMON_BENCH_HOURS` select
 //! other workloads.
 
