@@ -15,6 +15,9 @@ use crate::incident::{Incident, MonitorFacts};
 pub const CONCURRENT_WINDOW: Duration = Duration::from_mins(2);
 const LISTED_MAX: usize = 5;
 
+/// The relation, the distance of the start in milliseconds, and the incident. The lowest is listed.
+type Rank = (Relation, u64, IncidentId);
+
 /// How an incident began. It has no pointers, so that a page can rank the thousands of incidents of
 /// a large outage without reading them.
 #[derive(Clone, Copy, Debug)]
@@ -42,7 +45,7 @@ pub enum Relation {
 pub struct Concurrent {
     /// The most closely related ones.
     pub listed: Vec<ConcurrentIncident>,
-    /// The number of the others.
+    /// The number of incidents of the monitors and heartbeats that are not listed.
     pub more: usize,
 }
 
@@ -76,6 +79,15 @@ impl Onset {
         })
     }
 
+    fn rank(&self, other: &Self) -> Rank {
+        let (start, other_start) = (self.started_at.as_millis(), other.started_at.as_millis());
+        (
+            self.relation(other),
+            start.abs_diff(other_start),
+            other.incident,
+        )
+    }
+
     fn relation(&self, other: &Self) -> Relation {
         if self.host_hash.is_some() && self.host_hash == other.host_hash {
             Relation::SameHost
@@ -100,36 +112,39 @@ impl Relation {
 }
 
 impl Concurrent {
-    /// Ranks `candidates` by relation, and then by the distance of their start. `lookup` is called only
-    /// for those that are listed.
+    /// Ranks `candidates` by relation, and then by the distance of their start. Each monitor is listed
+    /// once, with its closest incident. `lookup` is called only for those that are listed.
     #[must_use]
     pub fn select<'a, I: Borrow<Incident>>(
         incident: &Incident,
-        candidates: impl IntoIterator<Item = &'a Onset>,
+        candidates: impl IntoIterator<Item = &'a Onset> + Clone,
         lookup: impl Fn(IncidentId) -> Option<I>,
     ) -> Option<Self> {
         let own = Onset::of(incident)?;
         let window = own.started_at - CONCURRENT_WINDOW..=own.started_at + CONCURRENT_WINDOW;
-        let mut closest: Vec<(Relation, u64, IncidentId)> = Vec::with_capacity(LISTED_MAX + 1);
-        let mut total = 0_usize;
-        for other in candidates {
-            if other.monitor == own.monitor || !window.contains(&other.started_at) {
+        let others = || {
+            let all = candidates.clone().into_iter();
+            all.filter(|it| it.monitor != own.monitor && window.contains(&it.started_at))
+        };
+        let mut closest: Vec<(Rank, MonitorId)> = Vec::with_capacity(LISTED_MAX + 1);
+        for other in others() {
+            let entry = (own.rank(other), other.monitor);
+            let outranks = |it: &(Rank, MonitorId)| *it < entry;
+            if closest.get(LISTED_MAX - 1).is_some_and(outranks) {
                 continue;
             }
-            total += 1;
-            let distance = own
-                .started_at
-                .as_millis()
-                .abs_diff(other.started_at.as_millis());
-            let rank = (own.relation(other), distance, other.incident);
-            if closest.get(LISTED_MAX - 1).is_none_or(|last| rank < *last) {
-                let at = closest.partition_point(|it| *it < rank);
-                closest.insert(at, rank);
-                closest.truncate(LISTED_MAX);
+            if let Some(at) = closest.iter().position(|it| it.1 == other.monitor) {
+                if outranks(&closest[at]) {
+                    continue;
+                }
+                closest.remove(at);
             }
+            closest.insert(closest.partition_point(outranks), entry);
+            closest.truncate(LISTED_MAX);
         }
-        let more = total - closest.len();
-        let listed = closest.into_iter().filter_map(|(relation, _, id)| {
+        let is_unlisted = |other: &&Onset| closest.iter().all(|it| it.1 != other.monitor);
+        let more = others().filter(is_unlisted).count();
+        let listed = closest.into_iter().filter_map(|((relation, _, id), _)| {
             let found = lookup(id)?;
             let found: &Incident = found.borrow();
             let name = facts(found)?.name.clone();

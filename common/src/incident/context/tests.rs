@@ -110,6 +110,25 @@ fn concurrent_incidents_are_ranked_by_host_and_reason_and_the_rest_is_counted() 
 }
 
 #[test]
+fn a_monitor_with_several_concurrent_incidents_is_listed_once() {
+    let all: Vec<Incident> = (1..=7)
+        .flat_map(|monitor| [(monitor, monitor, -90), (monitor + 10, monitor, 30)])
+        .map(|(n, monitor, offset)| incident(n, monitor, "", ReasonCode::HttpBody, offset))
+        .collect();
+    let onsets: Vec<Onset> = all.iter().filter_map(Onset::of).collect();
+    let select = |onsets: &[Onset]| {
+        Concurrent::select(&own(), onsets, |id| all.iter().find(|it| it.id == id)).unwrap()
+    };
+    let of_one_monitor = select(&onsets[..2]);
+    assert_eq!(of_one_monitor.summary(), "Began with `m1`");
+    assert_eq!(of_one_monitor.listed[0].id, all[1].id, "the closer start");
+    assert_eq!(
+        select(&onsets).summary(),
+        "Began with `m1`, `m2`, `m3`, `m4` and `m5`; and 4 more"
+    );
+}
+
+#[test]
 fn a_recurrence_has_the_same_reason_within_30_days_and_shows_the_last_comment() {
     let mut earlier = [
         incident(1, 0, "", ReasonCode::HttpBody, -DAY),
