@@ -53,6 +53,12 @@ impl AppliedWatermark {
         }
     }
 
+    /// Records that the batches up to `last`, which were stored before the start, are applied.
+    pub(crate) fn replayed(&self, last: HistoryNo) {
+        let mut state = self.lock();
+        state.newest = state.newest.max(last);
+    }
+
     /// The watermark, if it has advanced since it was last stored.
     pub(crate) fn to_store(&self) -> Option<HistoryNo> {
         let mut state = self.lock();

@@ -53,6 +53,7 @@ pub(super) async fn replay(
         views(senders, directory, Some(&[])).await?;
         tracing::info!(results = count, "stored results replayed");
     }
+    context.applied.replayed(after);
     Ok(())
 }
 

@@ -13,6 +13,7 @@ use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::result::{CheckResult, Phases, Run};
 use vigilmon_common::session::messages::CheckNow;
 use vigilmon_common::time::Time;
+use vigilmon_store::RegionResult;
 
 use super::testkit::{Fixture, by, secs};
 use super::{Arrival, SESSION_QUEUE, ToAgent};
@@ -107,12 +108,11 @@ impl World {
         }
     }
 
-    async fn report(&self, agent: usize, outcome: &Outcome) {
-        let agent = &self.agents[agent];
+    fn result(&self, agent: usize, outcome: &Outcome) -> CheckResult {
         let started = self.fixture.now();
-        let result = CheckResult {
+        CheckResult {
             monitor: self.monitor,
-            agent: agent.id,
+            agent: self.agents[agent].id,
             run: Run::Slot(started),
             meaning: self.check_hash,
             started,
@@ -123,8 +123,15 @@ impl World {
             observation: None,
             certificate: None,
             trace: None,
-        };
-        let stored = self.fixture.engine.results(&agent.region, vec![result]);
+        }
+    }
+
+    async fn report(&self, agent: usize, outcome: &Outcome) {
+        let results = vec![self.result(agent, outcome)];
+        let stored = self
+            .fixture
+            .engine
+            .results(&self.agents[agent].region, results);
         stored.await.unwrap().durable().await.unwrap();
     }
 
@@ -208,6 +215,23 @@ async fn with_one_region_always_down_a_lost_response_after_a_restart_does_not_al
     world.report(2, &UP).await;
     assert_eq!(world.scopes(), []);
     world.fixture.stop().await;
+}
+
+#[tokio::test]
+async fn replayed_results_advance_the_watermark_without_new_results() {
+    let world = World::start(MonitorDraft::default()).await;
+    // As after a crash, the result is stored but was never applied.
+    let results = [RegionResult {
+        region: world.agents[0].region.clone(),
+        result: world.result(0, &UP),
+    }];
+    let history = &world.fixture.engine.context.stores.history;
+    let last = history.append(&results).await.unwrap();
+
+    let world = world.restart().await;
+    let watermark = world.fixture.engine.context.applied.clone();
+    world.fixture.stop().await;
+    assert_eq!(watermark.stored(), last);
 }
 
 #[tokio::test]
