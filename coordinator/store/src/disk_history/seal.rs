@@ -5,7 +5,7 @@
 //! same blocks. Blocks go to the table of their hour, or to that of their day if they are late.
 //! Backfilled results get separate blocks, because a policy simulation must not count them as votes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::ops::ControlFlow::{Break, Continue};
 
 use vigilmon_common::id::MonitorId;
@@ -124,12 +124,16 @@ fn partition(
     last: HistoryNo,
 ) -> Result<Vec<[Partition; 2]>, Cause> {
     let mut partitions = vec![<[Partition; 2]>::default(); MONITOR_SHARDS.into()];
+    // Computing a shard takes a SHA-256 hash.
+    let mut shards = HashMap::new();
     let range = (&*key::chunk(first), &*key::chunk_after(last));
     tables.scan(Table::Log, range, false, |_, value| {
         let head = results::Header::read(value).map_err(unreadable("result group"))?;
         for one in results::decode(value).map_err(unreadable("result group"))? {
-            let index = usize::from(identity::shard(one.result.monitor));
-            partitions[index][usize::from(head.back_filled)].push(one);
+            let shard = shards
+                .entry(one.result.monitor)
+                .or_insert_with_key(|monitor| identity::shard(*monitor));
+            partitions[usize::from(*shard)][usize::from(head.back_filled)].push(one);
         }
         Ok(Continue(()))
     })?;
