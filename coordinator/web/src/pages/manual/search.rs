@@ -11,6 +11,18 @@ const HITS_MAX: usize = 20;
 const EXCERPT_BYTES: usize = 220;
 const LEAD_BYTES: usize = 50;
 
+/// The points for a term in the section's heading, in the page's title, and at most in the text.
+const HEADING_POINTS: usize = 12 * FULL_WEIGHT;
+const TITLE_POINTS: usize = 5 * FULL_WEIGHT;
+const TEXT_POINTS: usize = 40;
+/// The points for a term that follows the previous one, as in the query.
+const HEADING_PHRASE_POINTS: usize = 40;
+const TEXT_PHRASE_POINTS: usize = 20;
+/// The points for a heading that consists only of matches.
+const HEADING_COVERAGE_POINTS: usize = 30;
+/// The points for a flag or key as typed, which outranks the same words in a sentence.
+const VERBATIM_POINTS: usize = 100;
+
 pub(super) struct Results<'a> {
     /// The best sections first.
     pub(super) hits: Vec<Hit<'a>>,
@@ -87,24 +99,23 @@ fn evaluate<'a>(
         if term.is_required {
             required += 1;
             present += usize::from(title_weight + heading_weight + text_weight > 0);
-            // A word counts most in the heading, and less in the page's title.
-            score += 12 * heading_weight.min(FULL_WEIGHT) + 5 * title_weight.min(FULL_WEIGHT);
+            score += HEADING_POINTS * heading_weight.min(FULL_WEIGHT) / FULL_WEIGHT;
+            score += TITLE_POINTS * title_weight.min(FULL_WEIGHT) / FULL_WEIGHT;
             // As in BM25, repetitions count less and less, and less in a long section.
-            score += 40 * text_weight / (text_weight + 6 + text.len() / 250);
+            score += TEXT_POINTS * text_weight / (text_weight + 6 + text.len() / 250);
         }
         let is_in_phrase = |it: &Match| it.term == index && it.continues_phrase;
-        score += 40 * usize::from(in_heading.iter().any(is_in_phrase));
-        score += 20 * usize::from(in_text.iter().any(is_in_phrase));
+        score += HEADING_PHRASE_POINTS * usize::from(in_heading.iter().any(is_in_phrase));
+        score += TEXT_PHRASE_POINTS * usize::from(in_text.iter().any(is_in_phrase));
     }
     if present * 2 <= required {
         return None;
     }
-    // Prefer a heading that contains little else.
-    score += (30 * in_heading.len() / words(&section.heading).count().max(1)).min(30);
-    // Prefer the flag or key as typed to the same words in a sentence.
+    let heading_words = words(&section.heading).count().max(1);
+    score += HEADING_COVERAGE_POINTS * in_heading.len().min(heading_words) / heading_words;
     let has_punctuation = query.text.contains(|c: char| c.is_ascii_punctuation());
     if has_punctuation && text.to_lowercase().contains(&query.text.to_lowercase()) {
-        score += 100;
+        score += VERBATIM_POINTS;
     }
     // Prefer the guides, which explain what these pages only list.
     if path.starts_with("reference/") || path.starts_with("development/") {
