@@ -40,6 +40,8 @@ impl Projects {
 pub(crate) struct TargetPolicy<'a> {
     /// The policy of the agents that run in this process, if there are any.
     local: Option<&'a AddressPolicy>,
+    /// The regions of those agents. If none is listed, their policy applies to every region.
+    built_in: &'a [Region],
     is_default: bool,
     is_trusted: bool,
     shared_regions: Vec<Region>,
@@ -50,9 +52,11 @@ impl<'a> TargetPolicy<'a> {
         project: &ProjectState,
         directory: &Directory,
         local: Option<&'a AddressPolicy>,
+        built_in: &'a [Region],
     ) -> Self {
         Self {
             local,
+            built_in,
             is_default: project.id.is_default(),
             is_trusted: project.settings().trusted,
             shared_regions: directory.shared_region_ids(),
@@ -64,6 +68,7 @@ impl<'a> TargetPolicy<'a> {
     pub(crate) const fn of_default(local: Option<&'a AddressPolicy>) -> Self {
         Self {
             local,
+            built_in: &[],
             is_default: true,
             is_trusted: true,
             shared_regions: Vec::new(),
@@ -72,16 +77,19 @@ impl<'a> TargetPolicy<'a> {
 
     /// `None` if only the agents know their policy.
     pub(crate) fn of(&self, draft: &MonitorDraft) -> Option<&'a AddressPolicy> {
-        let is_shared = |text: &String| {
-            Region::parse(text.trim()).is_ok_and(|region| self.shared_regions.contains(&region))
+        let uses_any = |regions: &[Region]| match &draft.regions {
+            Some(used) => used
+                .iter()
+                .any(|text| Region::parse(text.trim()).is_ok_and(|it| regions.contains(&it))),
+            None => !regions.is_empty(),
         };
-        let uses_shared_region = match &draft.regions {
-            Some(regions) => regions.iter().any(is_shared),
-            None => !self.shared_regions.is_empty(),
-        };
-        match (self.is_default || uses_shared_region, self.is_trusted) {
+        let uses_local_agents = self.built_in.is_empty() || uses_any(self.built_in);
+        match (
+            self.is_default || uses_any(&self.shared_regions),
+            self.is_trusted,
+        ) {
             (false, _) => None,
-            (true, true) => self.local,
+            (true, true) => self.local.filter(|_| uses_local_agents),
             (true, false) => Some(&PUBLIC_ONLY),
         }
     }

@@ -4,6 +4,7 @@ use std::fs;
 
 use http::{HeaderMap, Method};
 use serde_json::{Value, json};
+use vigilmon_tests::agent::Agent;
 use vigilmon_tests::background::{self, Answer};
 use vigilmon_tests::cluster::Cluster;
 use vigilmon_tests::command_line::{fails, json, ok};
@@ -148,6 +149,28 @@ fn private_networks_change_for_running_agents_and_channels() {
     assert!(fails(&cli, link_local, 1).contains("link-local"));
     ok(&cli, "project add acme");
     fails(&cli, &format!("--project acme {}", add("tenant")), 1);
+}
+
+#[test]
+fn a_remote_agent_checks_addresses_that_the_built_in_agents_may_not() {
+    let (up, site) = (Up::start(&local()), Target::start());
+    let (cli, _agent) = (up.cli(), Agent::start(&up, "lan"));
+    ok(&cli, "settings set --private-networks false");
+    let add = format!("monitor add site --http {} --every 10s", site.url());
+    for regions in ["", "--regions local", "--regions lan,local"] {
+        assert!(fails(&cli, &format!("{add} {regions}"), 1).contains("loopback"));
+    }
+
+    ok(&cli, &format!("{add} --regions lan"));
+    wait::until_true_slow("the monitor is up", WAIT_TIMEOUT, || {
+        json(&cli, "monitor show site")["status"] == "up"
+    });
+    assert!(fails(&cli, "monitor edit site --regions local", 1).contains("loopback"));
+
+    let file = up.folder().join("exported.yaml");
+    fs::write(&file, cli.ok(&["export"])).unwrap();
+    ok(&cli, "monitor edit site --every 20s");
+    cli.ok(&["apply", "-f", file.to_str().unwrap()]);
 }
 
 #[test]

@@ -164,10 +164,11 @@ impl ProjectFleet<'_> {
         let stored = replaces.and_then(|id| directory.compact_by_id(id));
         let stored = stored.map_or(&[][..], |it| &it.spec.regions);
         let draft = &*directory.default_regions().apply(draft, stored);
+        let targets = TargetPolicy::new(&self.project, &directory, local, &self.context.built_in);
         draft.check_to_save(&Known {
             regions: Some(&regions),
             channels: Some(&channels),
-            addresses: TargetPolicy::new(&self.project, &directory, local).of(draft),
+            addresses: targets.of(draft),
             client_certificates: Some(client_certificate::check),
             dependencies: Some(directory.dependency_scope(replaces)),
         })

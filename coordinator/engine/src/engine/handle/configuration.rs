@@ -134,7 +134,12 @@ impl Handle {
         let routing = self.routing();
         let local = self.context.probe_addresses.load_full();
         let local = local.as_deref();
-        let addresses = TargetPolicy::new(&self.project, &self.directory.read(), local);
+        let addresses = TargetPolicy::new(
+            &self.project,
+            &self.directory.read(),
+            local,
+            &self.context.built_in,
+        );
         let pending_regions = self.directory.read().default_regions().pending;
         let input = PlanInput {
             current,

@@ -184,7 +184,7 @@ impl Handle {
             dependencies: Some(directory.dependency_scope(replaced.map(|it| it.id))),
             regions: Some(&regions),
             channels: Some(&channels),
-            addresses: TargetPolicy::new(&self.project, &directory, None).of(draft),
+            addresses: TargetPolicy::new(&self.project, &directory, None, &[]).of(draft),
             client_certificates: Some(client_certificate::check),
         })
     }
