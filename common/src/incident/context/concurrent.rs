@@ -15,7 +15,7 @@ use crate::incident::{Incident, MonitorFacts};
 pub const CONCURRENT_WINDOW: Duration = Duration::from_mins(2);
 const LISTED_MAX: usize = 5;
 
-/// The relation, the distance of the start in milliseconds, and the incident. The lowest is listed.
+/// The relation, the distance of the start in milliseconds, and the ID. Lower ranks are preferred.
 type Rank = (Relation, u64, IncidentId);
 
 /// How an incident began. It has no pointers, so that a page can rank the thousands of incidents of

@@ -53,7 +53,7 @@ impl AppliedWatermark {
         }
     }
 
-    /// Records that the batches up to `last`, which were stored before the start, are applied.
+    /// Records that the batches up to `last`, which were stored before startup, are applied.
     pub(crate) fn replayed(&self, last: HistoryNo) {
         let mut state = self.lock();
         state.newest = state.newest.max(last);
