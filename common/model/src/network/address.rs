@@ -186,21 +186,6 @@ impl AddressPolicy {
         }
     }
 
-    /// Like [`Self::remedy`], for a monitor that is being saved and can still select other regions.
-    pub(crate) fn monitor_remedy(&self, denied: &Denied) -> String {
-        let remedy = self.remedy(denied);
-        let is_host = !matches!(
-            denied.class,
-            AddressClass::Multicast | AddressClass::Unspecified
-        );
-        match is_host && !self.public_only {
-            true => format!(
-                "{remedy}; if a remote agent allows it, set `regions` to that agent's region"
-            ),
-            false => remedy,
-        }
-    }
-
     /// Allows public, loopback and private addresses. `up` uses this policy while it listens only
     /// on loopback.
     #[must_use]

@@ -158,8 +158,7 @@ fn a_remote_agent_checks_addresses_that_the_built_in_agents_may_not() {
     ok(&cli, "settings set --private-networks false");
     let add = format!("monitor add site --http {} --every 10s", site.url());
     for regions in ["", "--regions local", "--regions lan,local"] {
-        let error = fails(&cli, &format!("{add} {regions}"), 1);
-        assert!(error.contains("if a remote agent allows it"), "{error}");
+        assert!(fails(&cli, &format!("{add} {regions}"), 1).contains("loopback"));
     }
 
     ok(&cli, &format!("{add} --regions lan"));

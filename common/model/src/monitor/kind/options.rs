@@ -14,7 +14,7 @@ use super::address::HostPort;
 use super::certificates::{OwnCertificates, OwnCertificatesDraft};
 use super::min_validity::{CERTIFICATE_CAPABILITY, MinValidity};
 use super::resolver::{self, CustomResolver};
-use crate::address::{AddressPolicy, Denied};
+use crate::address::AddressPolicy;
 use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
 use crate::duration;
@@ -425,7 +425,8 @@ pub(super) fn server(
     if let Some(policy) = policy
         && let Err(denied) = policy.check(backend.ip)
     {
-        add_denied(field, &denied, policy, problems);
+        let message = format!("{denied}, which agents are not allowed to connect to");
+        problems.add(field, message, policy.remedy(&denied));
     }
     Some(backend)
 }
@@ -450,13 +451,9 @@ pub(super) fn check_host(
         .map(|ip| policy.check(*ip).err().ok_or(()))
         .collect();
     if let Some(first) = denied.ok().and_then(|all| all.into_iter().next()) {
-        add_denied(field, &first, policy, problems);
+        let message = format!("{first}, which agents are not allowed to connect to");
+        problems.add(field, message, policy.remedy(&first));
     }
-}
-
-fn add_denied(field: &str, denied: &Denied, policy: &AddressPolicy, problems: &mut Problems) {
-    let message = format!("{denied}, which agents are not allowed to connect to");
-    problems.add(field, message, policy.monitor_remedy(denied));
 }
 
 fn is_localhost(name: &str) -> bool {
