@@ -95,19 +95,20 @@ fn writes(state: &[Entry]) -> impl Iterator<Item = Write> {
 }
 
 fn copy_history(from: &dyn Tables, to: &dyn Tables) -> Result<(), Cause> {
-    let (mut batch, mut bytes) = (Vec::new(), 0);
     for table in from.all() {
+        let (mut batch, mut bytes) = (Vec::new(), 0);
         from.scan(table, (&[], END), false, |key, value| {
             if bytes >= BATCH_BYTES {
-                to.write(std::mem::take(&mut batch), true)?;
+                to.load(table, std::mem::take(&mut batch))?;
                 bytes = 0;
             }
-            batch.push((table, key.to_vec(), Some(value.to_vec())));
+            batch.push((key.to_vec(), value.to_vec()));
             bytes += key.len() + value.len();
             Ok(Continue(()))
         })?;
+        to.load(table, batch)?;
     }
-    to.write(batch, true)
+    to.write(Vec::new(), true)
 }
 
 fn contents(state: &[Entry], history: &dyn Tables) -> Result<Contents, Cause> {

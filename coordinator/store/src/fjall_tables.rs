@@ -3,9 +3,14 @@
 //! An LSM tree suits append-only data: it writes sequentially, compresses, and can free whole
 //! keyspaces. Each hour's and day's results therefore have their own keyspace. A batch is atomic across
 //! tables. Memory is bounded by the cache and by small write buffers.
+//!
+//! fjall's catalog grows with the square of the number of keyspaces that were created and deleted. The
+//! tables of hours and days therefore reuse the keyspaces of two pools, which are never deleted. Their
+//! keys start with the table's name, which identifies the table at startup and hides the next table
+//! from a concurrent reader. Dropping a table drops its files, so it must not use the journal.
+//! `Keyspace::clear` is no alternative: it leaks files, and a restart replays it.
 
 use std::collections::BTreeMap;
-use std::ops::Bound;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -15,9 +20,9 @@ use fjall::{
     AbstractTree, CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode,
 };
 
-use super::Entry;
 use super::error::Cause;
 use super::tables::{KeyRange, Put, Table, Tables, Visitor};
+use super::{Entry, catalog};
 
 const CACHE_BYTES: u64 = 4 * 1024 * 1024;
 /// Fits in what the listeners leave of 1,024 file descriptors, unlike the default of 900.
@@ -33,8 +38,21 @@ const WORKERS: usize = 3;
 /// Each pass adds files to the table of an hour. Unless there are this many, compacting them is not
 /// worth the writes, because the table is dropped soon.
 const HOUR_FILES_MAX: u8 = 200;
+/// The names of the keyspaces of a pool are these prefixes with a number.
+const HOUR_POOL: &str = "pool-hour-";
+const DAY_POOL: &str = "pool-day-";
+/// Follows the table's name in the keys of a pooled keyspace.
+const SEPARATOR: u8 = b'/';
 
 impl Table {
+    const fn pool(self) -> Option<&'static str> {
+        match self {
+            Self::Hour(_) => Some(HOUR_POOL),
+            Self::Day(_) => Some(DAY_POOL),
+            _ => None,
+        }
+    }
+
     /// A table uses up to three times this much memory: fjall does not count its own overhead, and
     /// keeps a flushed buffer until the next flush.
     const fn write_buffer_bytes(self) -> u64 {
@@ -71,13 +89,58 @@ impl Table {
 
 pub(super) struct FjallTables {
     db: Database,
-    open: Mutex<BTreeMap<Table, Keyspace>>,
+    keyspaces: Mutex<Keyspaces>,
+}
+
+#[derive(Default)]
+struct Keyspaces {
+    tables: BTreeMap<Table, Location>,
+    /// The unused keyspaces of both pools. They are reused oldest first, because fjall can keep
+    /// dropped files until then.
+    free: Vec<Keyspace>,
+}
+
+/// Where a table is stored.
+#[derive(Clone)]
+struct Location {
+    keyspace: Keyspace,
+    /// Empty if the keyspace has the table's name. Format 22 also stored hours and days that way.
+    prefix: Vec<u8>,
+}
+
+impl Location {
+    const fn named(keyspace: Keyspace) -> Self {
+        let prefix = Vec::new();
+        Self { keyspace, prefix }
+    }
+
+    fn pooled(keyspace: Keyspace, table: Table) -> Self {
+        let prefix = [table.name().as_bytes(), &[SEPARATOR]].concat();
+        Self { keyspace, prefix }
+    }
+
+    fn stored_key(&self, key: &[u8]) -> Vec<u8> {
+        [&self.prefix, key].concat()
+    }
+}
+
+/// The table in a pooled keyspace, if it has any files.
+fn pooled_table(keyspace: &Keyspace) -> Result<Option<Table>, Cause> {
+    let version = keyspace.tree.current_version();
+    let Some(file) = version.iter_tables().next() else {
+        return Ok(None);
+    };
+    let key = file.metadata.key_range.min();
+    let name = key.split(|byte| *byte == SEPARATOR).next();
+    let table = name.and_then(|name| Table::named(str::from_utf8(name).ok()?));
+    let unknown = || Cause::new(format!("{} holds an unknown table", keyspace.name()));
+    table.map(Some).ok_or_else(unknown)
 }
 
 fn to_cause(error: fjall::Error) -> Cause {
     match error {
-        fjall::Error::Io(e) | fjall::Error::Storage(fjall::LsmError::Io(e)) => e.into(),
-        fjall::Error::Storage(e) => Cause::new(format!("{e:?}")),
+        fjall::Error::Io(error) => error.into(),
+        fjall::Error::Storage(error) => error.into(),
         other => Cause::new(format!("{other:?}")),
     }
 }
@@ -85,6 +148,7 @@ fn to_cause(error: fjall::Error) -> Cause {
 impl FjallTables {
     /// Opens or creates the tables in a directory.
     pub(super) fn open(dir: &Path) -> Result<Self, Cause> {
+        catalog::shrink(dir)?;
         let db = Database::builder(dir)
             .cache_size(CACHE_BYTES)
             .max_cached_files(Some(OPEN_FILES_MAX))
@@ -94,25 +158,44 @@ impl FjallTables {
             .worker_threads(WORKERS)
             .open()
             .map_err(to_cause)?;
-        let tables = Self {
-            db,
-            open: Mutex::default(),
-        };
-        for (table, _) in Table::FIXED {
-            tables.table(table)?;
+        let mut keyspaces = Keyspaces::default();
+        for name in db.list_keyspace_names() {
+            let keyspace = db.keyspace(&name, KeyspaceCreateOptions::default);
+            let keyspace = keyspace.map_err(to_cause)?;
+            if let Some(table) = Table::named(&name) {
+                keyspaces.tables.insert(table, Location::named(keyspace));
+            } else if name.starts_with(HOUR_POOL) || name.starts_with(DAY_POOL) {
+                match pooled_table(&keyspace)? {
+                    Some(table) => {
+                        let location = Location::pooled(keyspace, table);
+                        keyspaces.tables.insert(table, location);
+                    }
+                    None => keyspaces.free.push(keyspace),
+                }
+            }
         }
-        let names = tables.db.list_keyspace_names();
-        for table in names.iter().filter_map(|name| Table::named(name)) {
-            tables.table(table)?;
+        let keyspaces = Mutex::new(keyspaces);
+        let tables = Self { db, keyspaces };
+        for (table, _) in Table::FIXED {
+            tables.locate(table)?;
         }
         Ok(tables)
     }
 
     /// The name of the table that is stored in a directory.
     pub(super) fn name_at(&self, directory: &Path) -> Option<String> {
-        let tables = self.handles();
-        let found = tables.iter().find(|(_, it)| it.path() == directory);
+        let keyspaces = self.keyspaces();
+        let mut tables = keyspaces.tables.iter();
+        let found = tables.find(|(_, location)| location.keyspace.path() == directory);
         found.map(|(table, _)| table.name())
+    }
+
+    /// Creates the table of an hour or day as format 22 did.
+    #[cfg(test)]
+    pub(super) fn create_without_pool(&self, table: Table) {
+        let keyspace = self.db.keyspace(&table.name(), || table.options());
+        let location = Location::named(keyspace.unwrap());
+        self.keyspaces().tables.insert(table, location);
     }
 
     #[cfg(test)]
@@ -132,19 +215,45 @@ impl FjallTables {
         keyspace.path().to_owned()
     }
 
-    fn handles(&self) -> MutexGuard<'_, BTreeMap<Table, Keyspace>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    fn keyspaces(&self) -> MutexGuard<'_, Keyspaces> {
+        self.keyspaces
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn table(&self, table: Table) -> Result<Keyspace, Cause> {
-        let mut open = self.handles();
-        if let Some(keyspace) = open.get(&table) {
-            return Ok(keyspace.clone());
+    /// Finds or creates a table.
+    fn locate(&self, table: Table) -> Result<Location, Cause> {
+        let mut keyspaces = self.keyspaces();
+        if let Some(location) = keyspaces.tables.get(&table) {
+            return Ok(location.clone());
         }
-        let keyspace = self.db.keyspace(&table.name(), || table.options());
-        let keyspace = keyspace.map_err(to_cause)?;
-        open.insert(table, keyspace.clone());
-        Ok(keyspace)
+        let create = |name: &str| self.db.keyspace(name, || table.options()).map_err(to_cause);
+        let location = match table.pool() {
+            None => Location::named(create(&table.name())?),
+            Some(pool) => {
+                let mut free = keyspaces.free.iter();
+                let keyspace = match free.position(|free| free.name().starts_with(pool)) {
+                    Some(position) => keyspaces.free.remove(position),
+                    None => {
+                        let mut names = (0_u64..).map(|number| format!("{pool}{number}"));
+                        let unused = names.find(|name| !self.db.keyspace_exists(name));
+                        create(&unused.expect("the names are unlimited"))?
+                    }
+                };
+                Location::pooled(keyspace, table)
+            }
+        };
+        keyspaces.tables.insert(table, location.clone());
+        Ok(location)
+    }
+
+    /// Finds or creates the keyspace of a table that is not pooled.
+    fn table(&self, table: Table) -> Result<Keyspace, Cause> {
+        if table.pool().is_some() {
+            let name = table.name();
+            return Err(Cause::new(format!("{name} can only be loaded and scanned")));
+        }
+        Ok(self.locate(table)?.keyspace)
     }
 }
 
@@ -173,9 +282,10 @@ impl Tables for FjallTables {
 
     /// Writes a file directly, which bypasses the journal and the write buffer.
     fn load(&self, table: Table, entries: Vec<Entry>) -> Result<(), Cause> {
-        let keyspace = self.table(table)?;
-        let mut file = keyspace.start_ingestion().map_err(to_cause)?;
+        let location = self.locate(table)?;
+        let mut file = location.keyspace.start_ingestion().map_err(to_cause)?;
         for (key, value) in entries {
+            let key = location.stored_key(&key);
             file.write(key, value).map_err(to_cause)?;
         }
         file.finish().map_err(to_cause)
@@ -193,12 +303,12 @@ impl Tables for FjallTables {
         is_reverse: bool,
         show: &mut Visitor<'_>,
     ) -> Result<(), Cause> {
-        let bounds = (Bound::Included(from), Bound::Excluded(to));
         // The table may have been dropped concurrently.
-        let Some(keyspace) = self.handles().get(&table).cloned() else {
+        let Some(location) = self.keyspaces().tables.get(&table).cloned() else {
             return Ok(());
         };
-        let mut entries = keyspace.range::<&[u8], _>(bounds);
+        let range = location.stored_key(from)..location.stored_key(to);
+        let mut entries = location.keyspace.range(range);
         loop {
             let entry = match is_reverse {
                 true => entries.next_back(),
@@ -206,7 +316,7 @@ impl Tables for FjallTables {
             };
             let Some(entry) = entry else { return Ok(()) };
             let (key, value) = entry.into_inner().map_err(to_cause)?;
-            if show(&key, &value)?.is_break() {
+            if show(&key[location.prefix.len()..], &value)?.is_break() {
                 return Ok(());
             }
         }
@@ -231,8 +341,7 @@ impl Tables for FjallTables {
         // The last file stays, because fjall cannot delete old journals of a table without files.
         let obsolete = end.min(flushed);
         if last_keys().any(|key| **key < *obsolete) {
-            tree.drop_range(..obsolete)
-                .map_err(|e| to_cause(e.into()))?;
+            tree.drop_range(..obsolete)?;
         }
         <dyn Tables>::delete(self, table, (&[flushed, &[0]].concat(), end))
     }
@@ -247,15 +356,19 @@ impl Tables for FjallTables {
     }
 
     fn all(&self) -> Vec<Table> {
-        self.handles().keys().copied().collect()
+        self.keyspaces().tables.keys().copied().collect()
     }
 
     fn drop_table(&self, table: Table) -> Result<(), Cause> {
-        let removed = self.handles().remove(&table);
-        match removed {
-            Some(keyspace) => self.db.delete_keyspace(keyspace).map_err(to_cause),
-            None => Ok(()),
+        let Some(Location { keyspace, prefix }) = self.keyspaces().tables.remove(&table) else {
+            return Ok(());
+        };
+        if prefix.is_empty() {
+            return self.db.delete_keyspace(keyspace).map_err(to_cause);
         }
+        keyspace.tree.drop_range::<&[u8], _>(..)?;
+        self.keyspaces().free.push(keyspace);
+        Ok(())
     }
 
     fn size(&self) -> Result<u64, Cause> {

@@ -7,13 +7,17 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use lsm_tree::AnyTree;
+
 use super::error::Cause;
 use super::owner::catch_panic;
 
+/// The directory of all keyspaces.
+pub(super) const KEYSPACES: &str = "keyspaces";
 /// Starts with the number of the manifest, as a little-endian `u64`.
-const CURRENT: &str = "current";
+pub(super) const CURRENT: &str = "current";
 /// The keyspace with the names of the others. fjall deletes any keyspace that it does not list.
-const CATALOG: &str = "0";
+pub(super) const CATALOG: &str = "0";
 
 /// A keyspace that cannot be opened.
 pub(super) struct Broken {
@@ -25,7 +29,7 @@ pub(super) struct Broken {
 /// Tests each keyspace of a closed history store.
 pub(super) fn find(history: &Path) -> Result<Vec<Broken>, Cause> {
     let mut found = Vec::new();
-    for entry in fs::read_dir(history.join("keyspaces"))? {
+    for entry in fs::read_dir(history.join(KEYSPACES))? {
         let directory = entry?.path();
         // fjall removes an unfinished keyspace itself.
         if !directory.join(CURRENT).exists() || opens(&directory)? {
@@ -86,17 +90,25 @@ impl Broken {
     }
 }
 
-/// Opens the keyspace, or creates it. Only faults of the disk are errors.
-fn opens(directory: &Path) -> Result<bool, Cause> {
+/// Opens a keyspace without fjall, its journal and its background compactions, or creates it.
+pub(super) fn open(directory: &Path) -> Result<AnyTree, Cause> {
     let config = lsm_tree::Config::new(directory, Default::default(), Default::default());
-    let opened = catch_panic(|| {
-        config.open().map_err(|error| match error {
-            lsm_tree::Error::Io(error) => error.into(),
-            other => Cause::new(other),
-        })
-    });
-    match opened {
+    catch_panic(|| Ok(config.open()?))
+}
+
+/// Whether [`open`] succeeds. Only faults of the disk are errors.
+fn opens(directory: &Path) -> Result<bool, Cause> {
+    match open(directory) {
         Err(cause) if cause.is_disk_error => Err(cause),
         other => Ok(other.is_ok()),
+    }
+}
+
+impl From<lsm_tree::Error> for Cause {
+    fn from(error: lsm_tree::Error) -> Self {
+        match error {
+            lsm_tree::Error::Io(error) => error.into(),
+            other => Self::new(format!("{other:?}")),
+        }
     }
 }

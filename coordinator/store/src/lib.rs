@@ -38,6 +38,7 @@ use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Span};
 
 pub mod backup;
+mod catalog;
 mod change;
 pub mod copy;
 mod data_dir;
@@ -85,7 +86,7 @@ pub type SledState = DiskState;
 /// The format version of stored records. Increment it with every change to their protobuf messages.
 /// A coordinator never becomes leader of a database with an unknown format, because it would drop
 /// unknown fields.
-pub const FORMAT: u32 = 22;
+pub const FORMAT: u32 = 23;
 
 /// A raw key and value.
 pub type Entry = (Vec<u8>, Vec<u8>);

@@ -134,7 +134,7 @@ pub(super) trait Tables: Send + Sync {
     fn write(&self, puts: Vec<Put>, is_synced: bool) -> Result<(), Cause>;
 
     /// Writes many entries, which must be sorted and distinct. This is not atomic, but they are
-    /// durable no later than any subsequent write.
+    /// durable no later than any subsequent write. It is the only way to write an hour or a day.
     fn load(&self, table: Table, entries: Vec<Entry>) -> Result<(), Cause>;
 
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, Cause>;

@@ -6,17 +6,18 @@
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use vigilmon_common::heartbeat::PINGS_KEPT;
 use vigilmon_common::response_times::{HOUR, SteppedSpan};
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{Mark, Marked, UptimeLog};
+use vigilmon_common::uptime::{Mark, Marked, Span, UptimeLog};
 
 use super::bed::{open_directory, opened};
 use super::samples::{self, DAY_START};
 use crate::{
-    Change, DataDir, HistoryNo, HistoryStore, RegionResult, StateStore, StoreError, StoredPing,
+    Change, DataDir, HistoryNo, HistoryStore, RegionResult, ResultQuery, StateStore, StoreError,
+    StoredPing,
 };
 
 /// The environment variable with the child's data directory. If it is unset, the child test does
@@ -464,4 +465,71 @@ async fn a_process_killed_while_it_summarises_leaves_summaries_of_all_results() 
         assert_eq!(summaries, read(DAY_START).await.unwrap(), "{monitor}");
     }
     history.close().await.unwrap();
+}
+
+/// The environment variable with the data directory of the child that creates and drops tables.
+const TABLES_DIRECTORY_VARIABLE: &str = "VIGILMON_TEST_TABLES_FOLDER";
+/// Two or three groups share the table of a day.
+const GROUP_INTERVAL: Duration = Duration::from_hours(10);
+/// The number of groups for which results are kept.
+const GROUPS_KEPT: u32 = 6;
+
+fn time_of_group(no: u64) -> Time {
+    DAY_START + GROUP_INTERVAL * u32::try_from(no).unwrap()
+}
+
+/// The child process. Passes immediately in a normal test run.
+#[tokio::test]
+async fn the_child_creates_and_drops_tables_until_it_is_killed() {
+    let Some(directory) = std::env::var_os(TABLES_DIRECTORY_VARIABLE) else {
+        return;
+    };
+    let data = DataDir::open(Path::new(&directory)).unwrap();
+    let history = opened(&data).await.unwrap().stores.history;
+    loop {
+        let at = time_of_group(history.last().0 + 1);
+        let no = history.append(&[samples::up(1, 1, at)]).await.unwrap();
+        println!("acked {}", no.0);
+        // The first pass creates the table of the hour. The second merges and drops it.
+        for now in [at + HOUR / 2, at + HOUR * 2] {
+            history.seal(no, now).await.unwrap();
+            while history.summarise(now).await.unwrap() {}
+        }
+        let oldest = at - GROUP_INTERVAL * GROUPS_KEPT;
+        history.drop_before(oldest).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_process_killed_while_it_reuses_keyspaces_loses_no_result() {
+    let directory = tempfile::tempdir().unwrap();
+    for round in 0..20 {
+        let exe = Command::new(std::env::current_exe().unwrap());
+        let test = "the_child_creates_and_drops_tables_until_it_is_killed";
+        let (mut child, output) =
+            start_test(exe, test, (TABLES_DIRECTORY_VARIABLE, directory.path()));
+        let lines = output.lines().map(Result::unwrap);
+        let mut acked = lines.filter_map(|line| line.strip_prefix("acked ")?.parse::<u64>().ok());
+        acked.next().unwrap();
+        let started = Instant::now();
+        let second = acked.next().unwrap();
+        // The kills are spread over the time that one group takes.
+        std::thread::sleep(started.elapsed() * round / 20);
+        child.kill().unwrap();
+        child.wait().unwrap();
+        let acked = acked.last().unwrap_or(second);
+
+        let (_data, opened) = open_directory(directory.path()).await;
+        let stores = opened.unwrap().stores;
+        let last = stores.history.last().0;
+        assert!(last >= acked, "{last} < {acked}");
+        let oldest = last.saturating_sub(GROUPS_KEPT.into()).max(1);
+        let (from, to) = (time_of_group(oldest), Time::FAR_FUTURE);
+        let query = ResultQuery::all(samples::monitor_id(1), Span { from, to });
+        let found = stores.history.results(&query).await.unwrap();
+        let expected = (oldest..=last).rev().map(time_of_group);
+        let expected = expected.map(|at| samples::up(1, 1, at));
+        assert_eq!(found, Vec::from_iter(expected), "round {round}");
+        stores.close().await.unwrap();
+    }
 }

@@ -1,5 +1,6 @@
 //! Store tests: conformance of all backends, and fault tolerance of the persistent ones.
 
+mod aging;
 mod backup;
 mod bed;
 mod conformance;
@@ -12,6 +13,7 @@ mod format;
 mod growth;
 mod long_term;
 mod parts;
+mod pools;
 mod records;
 pub(crate) mod samples;
 mod secrets;
