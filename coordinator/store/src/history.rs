@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -20,6 +21,42 @@ use super::CommitNo;
 /// The minimum age at which a result group is compacted into per-monitor blocks. Readers scan all
 /// groups that are not yet compacted.
 pub const SEAL_AGE: Duration = Duration::from_mins(6);
+
+/// How long raw results and events are kept.
+#[doc(hidden)]
+pub const RAW_RETENTION: Duration = Duration::from_hours(7 * 24);
+
+/// Whether sealing waits for a group whose newest result started at `latest`. It does not wait for a
+/// group from a clock that was ahead, which would block all later groups until that date.
+pub(super) fn is_too_recent(latest: Time, now: Time) -> bool {
+    now < latest + SEAL_AGE && latest < now + SEAL_AGE
+}
+
+/// Finds the newest event to delete, given the events in cursor order. Deletion stops at the first
+/// current event. An event that is dated in the future is deleted only with a later, expired one,
+/// because a clock that is behind makes all events look like that.
+pub(super) struct EventExpiry {
+    expired_before: Time,
+    pub(super) last: Option<PendingId>,
+}
+
+impl EventExpiry {
+    pub(super) const fn new(expired_before: Time) -> Self {
+        Self {
+            expired_before,
+            last: None,
+        }
+    }
+
+    pub(super) fn visit(&mut self, event: &EventRecord) -> ControlFlow<()> {
+        if event.at < self.expired_before {
+            self.last = Some(event.cursor);
+        } else if event.at <= self.expired_before + RAW_RETENTION {
+            return ControlFlow::Break(());
+        }
+        ControlFlow::Continue(())
+    }
+}
 
 /// The sequence number of a result group. It starts at 1 and continues across restarts.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
@@ -149,8 +186,10 @@ const DAY_MILLIS: i64 = 24 * 60 * 60 * 1000;
 /// minute with a later end, so it is indexed by its start.
 pub(super) fn index_time(mark: &Mark) -> Time {
     match mark.what {
-        Marked::Running => mark.from,
-        Marked::Unjudged(_) | Marked::Down(..) => mark.to.unwrap_or(Time::FAR_FUTURE),
+        Marked::Running if mark.to.is_some() => mark.from,
+        Marked::Running | Marked::Unjudged(_) | Marked::Down(..) => {
+            mark.to.unwrap_or(Time::FAR_FUTURE)
+        }
     }
 }
 

@@ -76,6 +76,8 @@ pub use history::{
     HistoryNo, HistoryRecord, KeptMessage, PendingId, PendingRecord, RefusalRecord, RegionResult,
     ResultQuery, SEAL_AGE, SUMMARY_AGE, StoredPing,
 };
+#[doc(hidden)]
+pub use history::RAW_RETENTION;
 pub use loaded::Loaded;
 pub use open::{OpenError, Opened, open, open_allowing_missing_history, open_compact, recover};
 pub use record::{Plain, Seal, SealError};

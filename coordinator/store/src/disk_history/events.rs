@@ -9,6 +9,7 @@ use vigilmon_common::time::Time;
 use super::key;
 use super::read::unreadable;
 use crate::error::Cause;
+use crate::history::EventExpiry;
 use crate::record::Stored;
 use crate::tables::{Put, Table, Tables};
 use crate::{EventRecord, PendingId, record};
@@ -24,8 +25,7 @@ pub(super) fn after(
     after: PendingId,
     limit: usize,
 ) -> Result<Vec<EventRecord>, Cause> {
-    let mut from = key::event(after);
-    from.push(0);
+    let from = key_after(after);
     let mut found = Vec::new();
     tables.scan(Table::Events, (&from, key::END), false, |_, value| {
         if found.len() == limit {
@@ -45,18 +45,24 @@ pub(super) fn dropped(tables: &dyn Tables, project: ProjectId) -> Result<Pending
     }
 }
 
-/// Deletes events older than `time` in cursor order, stopping at the first one that is not.
+/// Deletes the events that are older than `time`. See [`EventExpiry`].
 pub(super) fn drop_before(tables: &dyn Tables, time: Time) -> Result<(), Cause> {
+    let mut expiry = EventExpiry::new(time);
+    tables.scan(Table::Events, (&[], key::END), false, |_, value| {
+        Ok(expiry.visit(&read(value)?))
+    })?;
+    let Some(end) = expiry.last.map(key_after) else {
+        return Ok(());
+    };
     loop {
         let mut puts: Vec<Put> = Vec::new();
         let mut newest = BTreeMap::new();
-        tables.scan(Table::Events, (&[], key::END), false, |key, value| {
-            let event = read(value)?;
-            if puts.len() == DROP_MAX || event.at >= time {
+        tables.scan(Table::Events, (&[], &end), false, |key, value| {
+            if puts.len() == DROP_MAX {
                 return Ok(Break(()));
             }
             puts.push((Table::Events, key.to_vec(), None));
-            newest.insert(dropped_key(event.project), value.to_vec());
+            newest.insert(dropped_key(read(value)?.project), value.to_vec());
             Ok(Continue(()))
         })?;
         if puts.is_empty() {
@@ -69,6 +75,10 @@ pub(super) fn drop_before(tables: &dyn Tables, time: Time) -> Result<(), Cause> 
         );
         tables.write(puts, true)?;
     }
+}
+
+fn key_after(cursor: PendingId) -> Vec<u8> {
+    [key::event(cursor), vec![0]].concat()
 }
 
 fn dropped_key(project: ProjectId) -> Vec<u8> {

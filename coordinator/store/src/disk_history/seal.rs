@@ -16,10 +16,10 @@ use vigilmon_common::time::Time;
 use super::read::unreadable;
 use super::{SEALED, key, merge, summaries};
 use crate::error::Cause;
-use crate::history::day_of;
+use crate::history::{day_of, is_too_recent};
 use crate::record::results;
 use crate::tables::{Table, Tables};
-use crate::{Entry, HistoryNo, RegionResult, SEAL_AGE};
+use crate::{Entry, HistoryNo, RegionResult};
 
 /// A pass ends at this many results, or once its groups have [`PASS_BYTES`].
 const PASS_RESULTS: usize = 1_000_000;
@@ -80,7 +80,7 @@ fn choose(
     tables.scan(Table::Log, range, false, |key, value| {
         let head = results::Header::read(value).map_err(unreadable("result group"))?;
         let is_full = pass.results >= PASS_RESULTS || pass.bytes >= PASS_BYTES;
-        if head.latest + SEAL_AGE > now || is_full {
+        if is_too_recent(head.latest, now) || is_full {
             return Ok(Break(()));
         }
         pass.last = key::chunk_no(key);

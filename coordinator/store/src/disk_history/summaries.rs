@@ -58,8 +58,10 @@ pub(super) fn markers(
     monitors: impl Iterator<Item = MonitorId>,
     now: Time,
 ) -> Result<Vec<Put>, Cause> {
-    // Results that arrive after their day was deleted must not replace a complete summary.
-    if hour < results_from(tables)? {
+    // Results that arrive after their day was deleted must not replace a complete summary. A
+    // limit in the future comes from a clock that was ahead.
+    let kept_from = results_from(tables)?;
+    if hour < kept_from && kept_from <= now {
         return Ok(Vec::new());
     }
     let existing = tables.get(Table::Unsummarised, &key::unsummarised(hour))?;
@@ -294,7 +296,8 @@ pub(super) fn drop_results(tables: &dyn Tables, time: Time) -> Result<(), Cause>
         return Ok(());
     };
     let next = start_of_day(last + 1);
-    if next > results_from(tables)? {
+    // The limit moves back only after the clock did.
+    if !(next..=time).contains(&results_from(tables)?) {
         let from = Some(key::unsummarised(next));
         // Sync first: dropping a table takes effect immediately, so its summaries must be durable.
         tables.write(vec![(Table::Meta, RESULTS_FROM.to_vec(), from)], true)?;

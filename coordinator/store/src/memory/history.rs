@@ -16,11 +16,13 @@ use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Marked, RUNNING_MAX, Span, outages};
 
 use super::pings::Pings;
-use crate::history::{day_of, deduplicate, index_time, is_due, month_of};
+use crate::history::{
+    EventExpiry, day_of, deduplicate, index_time, is_due, is_too_recent, month_of,
+};
 use crate::{
     AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, EventRecord, Health,
-    HistoryNo, HistoryRecord, HistoryStore, PendingId, RegionResult, ResultQuery, SEAL_AGE,
-    StoreError, StoredPing,
+    HistoryNo, HistoryRecord, HistoryStore, PendingId, RegionResult, ResultQuery, StoreError,
+    StoredPing,
 };
 
 /// A history store for tests and the simulator.
@@ -307,8 +309,7 @@ impl HistoryStore for MemoryHistory {
         let mut count = 0;
         while let Some(chunk) = inner.chunks.first_entry() {
             let newest = chunk.get().results.iter().map(|r| r.result.started).max();
-            let is_too_recent = newest.is_some_and(|at| at + SEAL_AGE > now);
-            if *chunk.key() > applied || is_too_recent {
+            if *chunk.key() > applied || newest.is_some_and(|at| is_too_recent(at, now)) {
                 break;
             }
             let chunk = chunk.remove();
@@ -317,7 +318,8 @@ impl HistoryStore for MemoryHistory {
                 let r = &result.result;
                 let key = (r.monitor, r.started, r.agent, r.run);
                 let hour = (r.started.floor(HOUR), r.monitor);
-                if Some(day_of(hour.0)) >= inner.first_day {
+                let first_day = inner.first_day.filter(|day| *day <= day_of(now));
+                if Some(day_of(hour.0)) >= first_day {
                     inner.unsummarised.insert(hour);
                 }
                 if !chunk.back_filled {
@@ -384,14 +386,18 @@ impl HistoryStore for MemoryHistory {
         let unsummarised = inner.unsummarised.iter().map(|(hour, _)| *hour);
         let kept = unsealed.chain(unsummarised).map(day_of);
         let first_day = kept.chain([day_of(time)]).min();
-        inner.first_day = inner.first_day.max(first_day);
+        inner.first_day = inner.first_day.max(first_day).min(Some(day_of(time)));
         let is_kept = |(_, started, _, _): &ResultKey| Some(day_of(*started)) >= first_day;
         inner.results.retain(|key, _| is_kept(key));
         inner.back_filled.retain(is_kept);
-        while let Some(oldest) = inner.events.first_entry() {
-            if oldest.get().at >= time {
-                break;
-            }
+        let mut expiry = EventExpiry::new(time);
+        let _ = inner
+            .events
+            .values()
+            .try_for_each(|event| expiry.visit(event));
+        while let Some(oldest) = inner.events.first_entry()
+            && Some(oldest.get().cursor) <= expiry.last
+        {
             let event = oldest.remove();
             inner.events_dropped.insert(event.project, event.cursor);
         }

@@ -14,7 +14,8 @@ use vigilmon_common::uptime::{Mark, Marked, Span};
 use super::bed::{open_directory, opened};
 use super::samples::{self, DAY_START};
 use crate::{
-    Change, EventRecord, HistoryNo, HistoryRecord, PendingId, RegionResult, ResultQuery, Stores,
+    Change, EventRecord, HistoryNo, HistoryRecord, PendingId, RAW_RETENTION, RegionResult,
+    ResultQuery, Stores,
 };
 
 /// Set in the child process, whose memory and descriptors no other test affects.
@@ -22,7 +23,6 @@ const CHILD_VARIABLE: &str = "VIGILMON_TEST_AGING";
 const MONITORS: u64 = 5;
 const MINUTE: Duration = Duration::from_mins(1);
 const DAY: Duration = Duration::from_hours(24);
-const RESULT_RETENTION: Duration = Duration::from_hours(7 * 24);
 /// Each round writes one hour, three days after the previous one.
 const ROUNDS_PER_YEAR: u32 = 122;
 const ALWAYS: Span = Span {
@@ -106,7 +106,7 @@ async fn sweep(stores: &Stores, now: Time) {
     stores.settle().await.unwrap();
     history.seal(history.last(), now).await.unwrap();
     while history.summarise(now).await.unwrap() {}
-    history.drop_before(now - RESULT_RETENTION).await.unwrap();
+    history.drop_before(now - RAW_RETENTION).await.unwrap();
     let oldest = now - RETENTION;
     history.drop_summaries_before(oldest).await.unwrap();
     history.drop_marks_before(oldest).await.unwrap();
@@ -168,6 +168,10 @@ async fn the_second_year_needs_no_more_resources_than_the_first() {
     for peak in &mut peaks {
         for _ in 0..ROUNDS_PER_YEAR {
             hour = hour + DAY * 3;
+            if hour == DAY_START + DAY * 30 {
+                // The clock is briefly five years ahead.
+                write_half_hour(&stores, hour + DAY * 5 * 365).await;
+            }
             run_hour(&stores, hour).await;
             *peak = peak.max(Usage::measure(data.path()));
         }

@@ -1,5 +1,6 @@
 //! The conformance suite: every backend must return the same results, before and after reopening.
 
+mod clocks;
 mod history;
 mod mailings;
 mod marks;
