@@ -18,10 +18,20 @@ const LOCK: &str = "lock";
 /// compaction takes effect with an atomic rename, so it can be interrupted at any time.
 pub(super) fn shrink(history: &Path) -> Result<(), Cause> {
     let catalog = history.join(KEYSPACES).join(CATALOG);
-    if !catalog.join(CURRENT).exists() {
+    if !catalog.exists() {
         return Ok(());
     }
-    let lock = File::open(history.join(LOCK))?;
+    if !catalog.join(CURRENT).exists() {
+        // fjall would start a new catalog, and delete every other keyspace.
+        return Err(Cause::new(format!(
+            "{KEYSPACES}/{CATALOG}/{CURRENT} is missing"
+        )));
+    }
+    // Some backup tools omit empty files, and fjall does not create it again.
+    let lock = File::options()
+        .append(true)
+        .create(true)
+        .open(history.join(LOCK))?;
     if lock.try_lock().is_err() {
         return Ok(());
     }

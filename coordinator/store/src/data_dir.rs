@@ -59,12 +59,11 @@ pub enum DataDirError {
         /// again after the fix.
         r#source: io::Error,
     },
-    /// The directory has no marker file and is not empty.
-    #[error("{} is not a Vigilmon data directory: it contains `{found}`; choose an empty or new \
-         directory with --data", .folder.display())]
+    /// The directory has no marker file and is not empty, or a store contains an unknown entry.
+    #[error("{}", explain_foreign(.folder, .found))]
     Foreign {
         folder: PathBuf,
-        /// The name of an unexpected entry.
+        /// The name of an unexpected entry, or the relative paths of those in a store.
         found: String,
     },
     /// Another process holds the lock.
@@ -89,6 +88,20 @@ pub enum DataDirError {
         /// The contents of the marker file.
         found: String,
     },
+}
+
+fn explain_foreign(directory: &Path, found: &str) -> String {
+    let directory = directory.display();
+    if found.contains('/') {
+        return format!(
+            "the history store in {directory} contains entries that are not its own: {found}; move \
+             them out of the data directory, then start again"
+        );
+    }
+    format!(
+        "{directory} is not a Vigilmon data directory: it contains `{found}`; choose an empty or \
+         new directory with --data"
+    )
 }
 
 impl DataDir {

@@ -111,8 +111,9 @@ impl StateStore for DiskState {
         let seal = Arc::clone(&self.seal);
         let read = move || Loaded::read(entries, &*seal);
         let state = tokio::task::spawn_blocking(read).await;
-        let state = state.map_err(|e| self.owner.failure().record(e))??;
-        state.ok_or_else(|| self.owner.failure().record("its records are missing"))
+        let state = state.map_err(|e| self.owner.failure().record(Cause::new(e)))??;
+        let missing = || Cause::new("its records are missing");
+        state.ok_or_else(|| self.owner.failure().record(missing()))
     }
 
     async fn rows(&self) -> Result<Vec<OutboxEntry>, StoreError> {

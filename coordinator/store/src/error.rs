@@ -6,16 +6,15 @@ use std::sync::OnceLock;
 
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum StoreError {
-    /// A read or write failed. The store rejects all calls until a restart.
-    #[error(
-        "the {store} store in {folder} failed: {cause}; free up space or repair the disk, then \
-         restart"
-    )]
+    /// A read or write failed. Unless only a query failed, the store rejects all calls until a
+    /// restart.
+    #[error("the {store} store in {folder} failed: {cause}")]
     Failed {
         /// `state` or `history`.
         store: &'static str,
         /// The store's directory.
         folder: String,
+        /// What failed, and the fix.
         cause: String,
     },
     /// PostgreSQL failed, or another coordinator is the leader. The store rejects all calls for the
@@ -69,16 +68,48 @@ impl Health {
 #[derive(Debug)]
 pub(super) struct Cause {
     text: String,
-    /// The cause is disk space or permissions, not corrupt data.
-    pub(super) is_disk_error: bool,
+    kind: Kind,
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Kind {
+    /// Disk space or permissions.
+    Disk,
+    /// A file of the history store has invalid contents.
+    Damage,
+    Other,
 }
 
 impl Cause {
     pub(super) fn new(text: impl fmt::Display) -> Self {
         Self {
             text: text.to_string(),
-            is_disk_error: false,
+            kind: Kind::Other,
         }
+    }
+
+    pub(super) fn damage(text: impl fmt::Display) -> Self {
+        Self {
+            text: text.to_string(),
+            kind: Kind::Damage,
+        }
+    }
+
+    pub(super) fn is_disk_error(&self) -> bool {
+        self.kind == Kind::Disk
+    }
+
+    pub(super) fn is_damage(&self) -> bool {
+        self.kind == Kind::Damage
+    }
+
+    /// The error and its fix, for an embedded store that is open.
+    pub(super) fn with_remedy(&self) -> String {
+        let remedy = match self.kind {
+            Kind::Damage => "restart the coordinator once with --recover to drop the damaged files",
+            Kind::Disk | Kind::Other => "free up space or repair the disk, then restart",
+        };
+        format!("{}; {remedy}", self.text)
     }
 }
 
@@ -90,16 +121,32 @@ impl fmt::Display for Cause {
 
 impl From<io::Error> for Cause {
     fn from(error: io::Error) -> Self {
-        let kinds = [
-            ErrorKind::FileTooLarge,
-            ErrorKind::PermissionDenied,
-            ErrorKind::QuotaExceeded,
-            ErrorKind::ReadOnlyFilesystem,
-            ErrorKind::StorageFull,
-        ];
-        Self {
-            text: error.to_string(),
-            is_disk_error: kinds.contains(&error.kind()),
+        let kind = match error.kind() {
+            ErrorKind::FileTooLarge
+            | ErrorKind::PermissionDenied
+            | ErrorKind::QuotaExceeded
+            | ErrorKind::ReadOnlyFilesystem
+            | ErrorKind::StorageFull => Kind::Disk,
+            _ => Kind::Other,
+        };
+        let text = error.to_string();
+        Self { text, kind }
+    }
+}
+
+impl From<lsm_tree::Error> for Cause {
+    fn from(error: lsm_tree::Error) -> Self {
+        match error {
+            lsm_tree::Error::Io(error) => match error.kind() {
+                // A file is missing or truncated, or has an invalid offset.
+                ErrorKind::InvalidData
+                | ErrorKind::InvalidInput
+                | ErrorKind::NotFound
+                | ErrorKind::UnexpectedEof => Self::damage(error),
+                _ => error.into(),
+            },
+            lsm_tree::Error::ChecksumMismatch { .. } => Self::damage("checksum mismatch"),
+            other => Self::damage(format!("{other:?}")),
         }
     }
 }

@@ -141,7 +141,21 @@ fn to_cause(error: fjall::Error) -> Cause {
     match error {
         fjall::Error::Io(error) => error.into(),
         fjall::Error::Storage(error) => error.into(),
+        // fjall does not keep the original error.
+        fjall::Error::Poisoned => Cause::new(
+            "an earlier write or compaction failed (if a file is damaged, --recover drops it)",
+        ),
         other => Cause::new(format!("{other:?}")),
+    }
+}
+
+/// Converts the error of a read, and identifies a damaged table.
+fn read_error(table: Table) -> impl Fn(fjall::Error) -> Cause {
+    move |error| match to_cause(error) {
+        cause if cause.is_damage() => {
+            Cause::damage(format!("the table `{}` is damaged ({cause})", table.name()))
+        }
+        cause => cause,
     }
 }
 
@@ -199,6 +213,11 @@ impl FjallTables {
     }
 
     #[cfg(test)]
+    pub(super) fn path(&self, table: Table) -> std::path::PathBuf {
+        self.locate(table).unwrap().keyspace.path().to_owned()
+    }
+
+    #[cfg(test)]
     pub(super) fn flush(&self, table: Table) {
         self.table(table)
             .unwrap()
@@ -210,9 +229,8 @@ impl FjallTables {
     #[cfg(test)]
     pub(super) fn compact(&self, table: Table) -> std::path::PathBuf {
         self.flush(table);
-        let keyspace = self.table(table).unwrap();
-        keyspace.major_compact().unwrap();
-        keyspace.path().to_owned()
+        self.table(table).unwrap().major_compact().unwrap();
+        self.path(table)
     }
 
     fn keyspaces(&self) -> MutexGuard<'_, Keyspaces> {
@@ -292,7 +310,7 @@ impl Tables for FjallTables {
     }
 
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, Cause> {
-        let value = self.table(table)?.get(key).map_err(to_cause)?;
+        let value = self.table(table)?.get(key).map_err(read_error(table))?;
         Ok(value.map(|v| v.to_vec()))
     }
 
@@ -315,7 +333,7 @@ impl Tables for FjallTables {
                 false => entries.next(),
             };
             let Some(entry) = entry else { return Ok(()) };
-            let (key, value) = entry.into_inner().map_err(to_cause)?;
+            let (key, value) = entry.into_inner().map_err(read_error(table))?;
             if show(&key[location.prefix.len()..], &value)?.is_break() {
                 return Ok(());
             }
@@ -351,7 +369,7 @@ impl Tables for FjallTables {
         let key = last
             .map(|entry| entry.key())
             .transpose()
-            .map_err(to_cause)?;
+            .map_err(read_error(table))?;
         Ok(key.map(|key| key.to_vec()))
     }
 

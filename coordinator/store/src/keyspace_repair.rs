@@ -1,4 +1,4 @@
-//! Finds and repairs the history tables that prevent fjall from opening.
+//! Finds and repairs the history tables that have missing or damaged files.
 //!
 //! Each table is a keyspace with its own directory. The file `current` selects a manifest `vN`,
 //! which lists files in `tables`. A flush or compaction replaces some of them, so a copy made at
@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use lsm_tree::AnyTree;
 
+use super::damaged_files;
 use super::error::Cause;
 use super::owner::catch_panic;
 
@@ -16,23 +17,78 @@ use super::owner::catch_panic;
 pub(super) const KEYSPACES: &str = "keyspaces";
 /// Starts with the number of the manifest, as a little-endian `u64`.
 pub(super) const CURRENT: &str = "current";
+/// The directory with the data files of a keyspace.
+pub(super) const TABLES: &str = "tables";
 /// The keyspace with the names of the others. fjall deletes any keyspace that it does not list.
 pub(super) const CATALOG: &str = "0";
 
-/// A keyspace that cannot be opened.
+/// A keyspace that needs a repair.
 pub(super) struct Broken {
     pub(super) directory: PathBuf,
     /// Which files are missing or invalid.
     pub(super) problem: String,
 }
 
-/// Tests each keyspace of a closed history store.
-pub(super) fn find(history: &Path) -> Result<Vec<Broken>, Cause> {
+/// The entries of a history store that another program has added and that fjall rejects.
+pub(super) fn stray_entries(history: &Path) -> Vec<PathBuf> {
+    let entries = |directory: &Path| {
+        let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+        entries.map(|entry| entry.path()).collect::<Vec<_>>()
+    };
+    let mut strays = Vec::new();
+    for keyspace in entries(&history.join(KEYSPACES)) {
+        if number_of(&keyspace).is_some() {
+            strays.extend(entries(&keyspace.join(TABLES)).into_iter().filter(|file| {
+                let name = file.file_name().unwrap_or_default().to_string_lossy();
+                let is_skipped = name == ".DS_Store" || name.starts_with("._");
+                !is_skipped && number_of(file).is_none()
+            }));
+        } else if !keyspace.is_file() {
+            strays.push(keyspace);
+        }
+    }
+    strays.sort();
+    strays
+}
+
+/// The ID of a keyspace or a data file, which is its name.
+pub(super) fn number_of(path: &Path) -> Option<u64> {
+    path.file_name()?.to_str()?.parse().ok()
+}
+
+fn keyspaces(history: &Path) -> Result<Vec<PathBuf>, Cause> {
     let mut found = Vec::new();
     for entry in fs::read_dir(history.join(KEYSPACES))? {
         let directory = entry?.path();
         // fjall removes an unfinished keyspace itself.
-        if !directory.join(CURRENT).exists() || opens(&directory)? {
+        if directory.join(CURRENT).exists() {
+            found.push(directory);
+        }
+    }
+    Ok(found)
+}
+
+/// Like [`find`], but also reads every file of the keyspaces that can be opened.
+pub(super) fn find_by_reading(history: &Path) -> Result<Vec<Broken>, Cause> {
+    let mut found = find(history)?;
+    for directory in keyspaces(history)? {
+        let is_found = found.iter().any(|broken| broken.directory == directory);
+        if !is_found
+            && !directory.ends_with(CATALOG)
+            && !damaged_files::find(&directory)?.is_empty()
+        {
+            let problem = "it has damaged files".to_owned();
+            found.push(Broken { directory, problem });
+        }
+    }
+    Ok(found)
+}
+
+/// The keyspaces of a closed history store that cannot be opened.
+pub(super) fn find(history: &Path) -> Result<Vec<Broken>, Cause> {
+    let mut found = Vec::new();
+    for directory in keyspaces(history)? {
+        if opens(&directory)? {
             continue;
         }
         let current = fs::read(directory.join(CURRENT))?;
@@ -63,9 +119,22 @@ impl Broken {
         all.unwrap_or(&self.directory)
     }
 
-    /// Selects the newest manifest whose files are complete, or else empties the keyspace. fjall
-    /// then adds the entries that are still in its journal. Returns whether it was emptied.
+    /// Drops the damaged files. fjall then adds the entries that are still in its journal. Returns
+    /// whether the keyspace had to be emptied.
     pub(super) fn repair(&self) -> Result<bool, Cause> {
+        if self.directory.ends_with(CATALOG) {
+            // Without one of its files, fjall would delete the keyspaces that it lists.
+            return self.revert();
+        }
+        damaged_files::replace(&self.directory)?;
+        let is_emptied = !opens(&self.directory)? && self.revert()?;
+        damaged_files::drop_replaced(&self.directory)?;
+        Ok(is_emptied)
+    }
+
+    /// Selects the newest manifest whose files are complete, or else empties the keyspace. Returns
+    /// whether it was emptied.
+    fn revert(&self) -> Result<bool, Cause> {
         let directory = &self.directory;
         let number = |it: fs::DirEntry| it.file_name().to_str()?.strip_prefix('v')?.parse().ok();
         let mut manifests: Vec<u64> = fs::read_dir(directory)?
@@ -99,16 +168,7 @@ pub(super) fn open(directory: &Path) -> Result<AnyTree, Cause> {
 /// Whether [`open`] succeeds. Only faults of the disk are errors.
 fn opens(directory: &Path) -> Result<bool, Cause> {
     match open(directory) {
-        Err(cause) if cause.is_disk_error => Err(cause),
+        Err(cause) if cause.is_disk_error() => Err(cause),
         other => Ok(other.is_ok()),
-    }
-}
-
-impl From<lsm_tree::Error> for Cause {
-    fn from(error: lsm_tree::Error) -> Self {
-        match error {
-            lsm_tree::Error::Io(error) => error.into(),
-            other => Self::new(format!("{other:?}")),
-        }
     }
 }

@@ -41,6 +41,7 @@ pub mod backup;
 mod catalog;
 mod change;
 pub mod copy;
+mod damaged_files;
 mod data_dir;
 mod disk_history;
 mod disk_state;

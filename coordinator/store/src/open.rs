@@ -16,6 +16,7 @@ use super::data_dir::{DataDir, DataDirError};
 use super::disk_history::{DiskHistory, Witness};
 use super::error::Cause;
 use super::fjall_tables::FjallTables;
+use super::keyspace_repair::Broken;
 use super::owner::{Failure, catch_panic};
 use super::record::Seal;
 use super::record::state::{rejoined, restored};
@@ -29,6 +30,8 @@ use super::{
 const INCOMPLETE: &str = "incomplete: ";
 /// The directory in which [`recover`] keeps the original files of what it changes.
 const ORIGINALS: &str = "before-recovery";
+/// The number of stray entries that an error lists.
+const STRAYS_SHOWN: usize = 20;
 
 /// Why the stores cannot be opened. The message includes the path and the fix.
 #[derive(Debug, thiserror::Error)]
@@ -84,20 +87,21 @@ fn explain(store: &str, cause: &str, data: &Path, backup: Option<&Path>) -> Stri
     };
     if cause.starts_with(INCOMPLETE) {
         return format!(
-            "{cause}. This happens if the directory is copied while the coordinator runs. Start \
-             the coordinator once with --recover to continue with what both stores contain, \
-             including the history. Alternatively, restore a backup ({newest})"
+            "{cause}. This happens if the directory is copied while the coordinator runs, or if \
+             a file is damaged. Start the coordinator once with --recover to continue with what \
+             both stores contain, including the history. Alternatively, restore a backup ({newest})"
         );
     }
-    let keep_state = match store {
-        "history" => {
+    let (restore, keep_state) = match store {
+        "history" => (
+            "Start the coordinator once with --recover to drop the damaged files. If that fails",
             ". The state store is readable. To keep it and discard only the history, move the \
-             history directory elsewhere and start the coordinator once with --allow-missing-history"
-        }
-        _ => "",
+             history directory elsewhere and start the coordinator once with --allow-missing-history",
+        ),
+        _ => ("To recover", ""),
     };
     format!(
-        "corrupt: {cause}; {newest}. To recover, rename {data} and run `vigilmon-coordinator \
+        "corrupt: {cause}; {newest}. {restore}, rename {data} and run `vigilmon-coordinator \
          restore FILE --data {data} --keys DIR`, where DIR is the renamed directory. \
          Alternatively, move the {store} directory elsewhere, replace it with an earlier copy, and \
          start the coordinator once with --recover{keep_state}"
@@ -127,6 +131,7 @@ pub async fn open_compact(
     fresh: Epoch,
     seal: Arc<dyn Seal>,
 ) -> Result<(Stores, Loaded), OpenError> {
+    reject_stray_entries(data)?;
     let path = data.state();
     let of_state = |cause: Cause| open_error(data, "state", &path, &cause);
     let copy = path.with_extension("opening");
@@ -168,6 +173,23 @@ pub async fn open_compact(
     Ok(opened)
 }
 
+fn reject_stray_entries(data: &DataDir) -> Result<(), DataDirError> {
+    let strays = keyspace_repair::stray_entries(&data.history());
+    if strays.is_empty() {
+        return Ok(());
+    }
+    let shown = strays.iter().take(STRAYS_SHOWN).map(|path| {
+        let relative = path.strip_prefix(data.path()).unwrap_or(path);
+        relative.display().to_string()
+    });
+    let mut found = Vec::from_iter(shown).join(", ");
+    if strays.len() > STRAYS_SHOWN {
+        found += &format!(" and {} more", strays.len() - STRAYS_SHOWN);
+    }
+    let folder = data.path().to_owned();
+    Err(DataDirError::Foreign { folder, found })
+}
+
 /// Like [`open`], but replaces a missing history with an empty one. The state is then rewritten as
 /// a restore would write it, with `fresh` as its epoch. An existing history is never discarded.
 ///
@@ -198,24 +220,36 @@ pub async fn open_allowing_missing_history(
     open(data, fresh, seal).await
 }
 
-/// Makes incomplete stores consistent with each other, keeping what each contains, and gives the
-/// state the epoch `fresh`. Stores that are intact or have another fault are left for [`open`].
+/// Drops the damaged files of the history, makes the stores consistent with each other, and gives
+/// the state the epoch `fresh`. Stores that are intact or have another fault are left for [`open`].
 pub async fn recover(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Result<(), OpenError> {
     let of_state = |cause: Cause| open_error(data, "state", &data.state(), &cause);
     let of_history = |cause: Cause| open_error(data, "history", &data.history(), &cause);
     let state_failed = |error: StoreError| of_state(Cause::new(error));
     let history_failed = |error: StoreError| of_history(Cause::new(error));
-    match open(data, fresh, Arc::clone(&seal)).await {
-        Ok(opened) => return opened.stores.close().await.map_err(state_failed),
-        Err(OpenError::Damaged { store, cause, .. }) if cause.starts_with(INCOMPLETE) => {
-            tracing::warn!(store, reason = cause, "recovering the data directory");
+    let incomplete = match open(data, fresh, Arc::clone(&seal)).await {
+        Ok(opened) => {
+            opened.stores.state.close().await.map_err(state_failed)?;
+            // This fails if a compaction has read a damaged file.
+            let _ = opened.stores.history.close().await;
+            None
         }
+        Err(OpenError::Damaged { cause, .. }) if cause.starts_with(INCOMPLETE) => Some(cause),
+        Err(OpenError::Damaged {
+            store: "history", ..
+        }) => None,
         Err(_) => return Ok(()),
+    };
+    let broken = keyspace_repair::find_by_reading(&data.history()).map_err(of_history)?;
+    if incomplete.is_none() && broken.is_empty() {
+        return Ok(());
     }
+    let reason = incomplete.as_deref().unwrap_or("damaged history files");
+    tracing::warn!(reason, "recovering the data directory");
     let originals = data.path().join(ORIGINALS).join(fresh.to_string());
     copy_files(&data.state(), &originals.join("state")).map_err(of_state)?;
     let history =
-        catch_panic(|| repair_history(&data.history(), &originals)).map_err(of_history)?;
+        catch_panic(|| repair_history(&data.history(), broken, &originals)).map_err(of_history)?;
     let (store, Loaded { state, .. }, _) = open_state(data, seal).await?;
     let mut records = store.records().await.map_err(state_failed)?;
     store.close().await.map_err(state_failed)?;
@@ -227,10 +261,9 @@ pub async fn recover(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Resul
     history.close().await.and(skipped).map_err(history_failed)
 }
 
-fn repair_history(path: &Path, originals: &Path) -> Result<DiskHistory, Cause> {
+fn repair_history(path: &Path, found: Vec<Broken>, originals: &Path) -> Result<DiskHistory, Cause> {
     let mut repaired = Vec::new();
-    let found = keyspace_repair::find(path)?;
-    for directory in found.iter().map(keyspace_repair::Broken::at_risk) {
+    for directory in found.iter().map(Broken::at_risk) {
         let name = directory.strip_prefix(path).map_err(Cause::new)?;
         copy_files(directory, &originals.join(name))?;
     }
@@ -240,7 +273,9 @@ fn repair_history(path: &Path, originals: &Path) -> Result<DiskHistory, Cause> {
     }
     let tables = FjallTables::open(path)?;
     for (emptied, directory) in repaired {
+        // A pooled keyspace without files has no table.
         let table = tables.name_at(&directory);
+        let table = table.as_deref().unwrap_or("results");
         tracing::warn!(
             table,
             emptied,
@@ -300,7 +335,7 @@ fn open_existing_tables(dir: &Path) -> Result<Option<FjallTables>, Cause> {
     dir.try_exists()?.then(open).transpose().map_err(|cause| {
         let broken = keyspace_repair::find(dir).unwrap_or_default();
         let problems: Vec<_> = broken.into_iter().map(|it| it.problem).collect();
-        match cause.is_disk_error || problems.is_empty() {
+        match cause.is_disk_error() || problems.is_empty() {
             true => cause,
             false => Cause::new(format!("{INCOMPLETE}{}", problems.join(", "))),
         }
@@ -373,7 +408,7 @@ async fn open_history(
 
 fn open_error(data: &DataDir, store: &'static str, dir: &Path, cause: &Cause) -> OpenError {
     let (dir, text) = (dir.to_owned(), cause.to_string());
-    if cause.is_disk_error {
+    if cause.is_disk_error() {
         return OpenError::Disk {
             store,
             folder: dir,

@@ -6,7 +6,6 @@
 
 use std::any::Any;
 use std::cell::Cell;
-use std::fmt;
 use std::panic::{self, AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::sync::{Arc, Mutex, Once, PoisonError};
@@ -73,6 +72,7 @@ pub(super) struct Failure {
     /// `None` for PostgreSQL.
     folder: Option<String>,
     health: Arc<Health>,
+    first_failed_query: Arc<Once>,
 }
 
 impl Failure {
@@ -81,6 +81,7 @@ impl Failure {
             store,
             folder: Some(folder.display().to_string()),
             health: Arc::default(),
+            first_failed_query: Arc::new(Once::new()),
         }
     }
 
@@ -89,6 +90,7 @@ impl Failure {
             store,
             folder: None,
             health: Arc::default(),
+            first_failed_query: Arc::new(Once::new()),
         }
     }
 
@@ -97,21 +99,38 @@ impl Failure {
     }
 
     /// Records a failure, and returns the first one recorded.
-    pub(super) fn record(&self, cause: impl fmt::Display) -> StoreError {
-        let Some(folder) = &self.folder else {
-            // This is logged later, as the reason for the end of the leadership term.
-            return self.health.fail(StoreError::Database(cause.to_string()));
-        };
-        let error = StoreError::Failed {
-            store: self.store,
-            folder: folder.clone(),
-            cause: cause.to_string(),
-        };
-        if self.health.failure().is_none() {
-            tracing::error!(store = self.store, %folder, %cause,
-                "store failed");
+    pub(super) fn record(&self, cause: Cause) -> StoreError {
+        // A PostgreSQL failure is logged later, as the reason for the end of the leadership term.
+        if let Some(folder) = &self.folder
+            && self.health.failure().is_none()
+        {
+            tracing::error!(store = self.store, %folder, %cause, "store failed");
         }
-        self.health.fail(error)
+        self.health.fail(self.error(&cause))
+    }
+
+    /// The error of a failed query. An embedded store stays usable, because a query changes nothing.
+    /// On PostgreSQL, the cause can be a lost lease, so the store fails.
+    pub(super) fn of_query(&self, cause: Cause) -> StoreError {
+        if self.folder.is_none() {
+            return self.record(cause);
+        }
+        let error = self.error(&cause);
+        // Anybody can repeat a query, for example by loading a status page.
+        self.first_failed_query
+            .call_once(|| tracing::error!(%error, "cannot read the store"));
+        error
+    }
+
+    fn error(&self, cause: &Cause) -> StoreError {
+        match &self.folder {
+            None => StoreError::Database(cause.to_string()),
+            Some(folder) => StoreError::Failed {
+                store: self.store,
+                folder: folder.clone(),
+                cause: cause.with_remedy(),
+            },
+        }
     }
 
     fn closed(&self) -> StoreError {

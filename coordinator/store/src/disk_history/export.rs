@@ -26,7 +26,7 @@ impl DiskHistory {
 
     /// The next entries of a table, starting at the key `from`. Empty at the end of the table.
     pub(crate) async fn page(&self, table: Table, from: Vec<u8>) -> Result<Vec<Entry>, StoreError> {
-        self.run(move |tables| {
+        self.query(move |tables| {
             let (mut entries, mut bytes) = (Vec::new(), 0);
             tables.scan(table, (&from, END), false, |key, value| {
                 entries.push((key.to_vec(), value.to_vec()));

@@ -33,7 +33,7 @@ impl Stores {
             return Ok(all.await?.into_iter().filter(matches).take(limit).collect());
         };
         let [from, to] = [period.from, period.to].map(|at| key::incidents(project, at));
-        let scan = history.run(move |tables| {
+        let scan = history.query(move |tables| {
             let mut found = Vec::new();
             tables.scan(Table::Incidents, (&from, &to), true, |key, value| {
                 let id = key.last_chunk().copied().map(IncidentId::from_bytes);

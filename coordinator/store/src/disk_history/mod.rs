@@ -223,16 +223,32 @@ impl DiskHistory {
             .await
     }
 
-    /// Runs `work` on the blocking thread pool. An error fails the store.
+    /// Runs housekeeping, or a part of a write. An error fails the store.
     async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce(&dyn Tables) -> Result<T, Cause> + Send + 'static,
     ) -> Result<T, StoreError> {
-        let tables = self.tables()?;
-        let done = tokio::task::spawn_blocking(move || catch_panic(|| work(&*tables))).await;
-        let done = done.unwrap_or_else(|e| Err(Cause::new(e)));
+        let done = unblock(self.tables()?, work).await;
         done.map_err(|cause| self.owner.failure().record(cause))
     }
+
+    /// Runs a read. With the embedded store, an error fails only this call.
+    async fn query<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&dyn Tables) -> Result<T, Cause> + Send + 'static,
+    ) -> Result<T, StoreError> {
+        let done = unblock(self.tables()?, work).await;
+        done.map_err(|cause| self.owner.failure().of_query(cause))
+    }
+}
+
+/// Runs `work` on the blocking thread pool.
+async fn unblock<T: Send + 'static>(
+    tables: Arc<dyn Tables>,
+    work: impl FnOnce(&dyn Tables) -> Result<T, Cause> + Send + 'static,
+) -> Result<T, Cause> {
+    let done = tokio::task::spawn_blocking(move || catch_panic(|| work(&*tables))).await;
+    done.unwrap_or_else(|error| Err(Cause::new(error)))
 }
 
 /// The number of the newest group, in the log or sealed.
@@ -276,7 +292,7 @@ impl HistoryStore for DiskHistory {
 
     async fn results(&self, query: &ResultQuery) -> Result<Vec<RegionResult>, StoreError> {
         let (index, query) = (self.index.clone(), query.clone());
-        self.run(move |tables| read::results(tables, &index, &query))
+        self.query(move |tables| read::results(tables, &index, &query))
             .await
     }
 
@@ -286,7 +302,7 @@ impl HistoryStore for DiskHistory {
         period: Span,
     ) -> Result<Vec<RecordedResult>, StoreError> {
         let (index, query) = (self.index.clone(), ResultQuery::all(monitor, period));
-        self.run(move |tables| read::recorded_results(tables, &index, &query))
+        self.query(move |tables| read::recorded_results(tables, &index, &query))
             .await
     }
 
@@ -307,7 +323,7 @@ impl HistoryStore for DiskHistory {
         before: Time,
         limit: usize,
     ) -> Result<Vec<Incident>, StoreError> {
-        self.run(move |tables| read::incidents(tables, project, monitor, before, limit))
+        self.query(move |tables| read::incidents(tables, project, monitor, before, limit))
             .await
     }
 
@@ -325,7 +341,7 @@ impl HistoryStore for DiskHistory {
         before: (Time, PendingId),
         limit: usize,
     ) -> Result<Vec<AuditEntry>, StoreError> {
-        self.run(move |tables| read::audit(tables, project, before, limit))
+        self.query(move |tables| read::audit(tables, project, before, limit))
             .await
     }
 
@@ -335,7 +351,7 @@ impl HistoryStore for DiskHistory {
         before: DeliveryPlace,
         limit: usize,
     ) -> Result<Vec<DeliveryRecord>, StoreError> {
-        self.run(move |tables| read::deliveries(tables, channel, before, limit))
+        self.query(move |tables| read::deliveries(tables, channel, before, limit))
             .await
     }
 
@@ -345,12 +361,12 @@ impl HistoryStore for DiskHistory {
         from: Time,
         to: Time,
     ) -> Result<Vec<AssignmentSpan>, StoreError> {
-        self.run(move |tables| read::spans(tables, monitor, from, to))
+        self.query(move |tables| read::spans(tables, monitor, from, to))
             .await
     }
 
     async fn events(&self, after: PendingId, limit: usize) -> Result<Vec<EventRecord>, StoreError> {
-        self.run(move |tables| events::after(tables, after, limit))
+        self.query(move |tables| events::after(tables, after, limit))
             .await
     }
 
@@ -359,7 +375,7 @@ impl HistoryStore for DiskHistory {
     }
 
     async fn events_dropped_in(&self, project: ProjectId) -> Result<PendingId, StoreError> {
-        self.run(move |tables| events::dropped(tables, project))
+        self.query(move |tables| events::dropped(tables, project))
             .await
     }
 
@@ -384,12 +400,12 @@ impl HistoryStore for DiskHistory {
     }
 
     async fn pings(&self, heartbeat: MonitorId, limit: usize) -> Result<Vec<Ping>, StoreError> {
-        self.run(move |tables| pings::recent(tables, heartbeat, limit))
+        self.query(move |tables| pings::recent(tables, heartbeat, limit))
             .await
     }
 
     async fn ping_body(&self, seq: u64) -> Result<Option<Bytes>, StoreError> {
-        self.run(move |tables| pings::body(tables, seq)).await
+        self.query(move |tables| pings::body(tables, seq)).await
     }
 
     async fn forget_pings(&self, up_to: u64) -> Result<(), StoreError> {
@@ -414,7 +430,7 @@ impl HistoryStore for DiskHistory {
     }
 
     async fn marks(&self, since: Time) -> Result<Vec<Mark>, StoreError> {
-        self.run(move |tables| marks::since(tables, since)).await
+        self.query(move |tables| marks::since(tables, since)).await
     }
 
     async fn drop_marks_before(&self, time: Time) -> Result<(), StoreError> {
@@ -449,7 +465,7 @@ impl HistoryStore for DiskHistory {
         span: SteppedSpan,
     ) -> Result<Points, StoreError> {
         let index = self.index.clone();
-        self.run(move |tables| summaries::response_times(tables, &index, monitor, span))
+        self.query(move |tables| summaries::response_times(tables, &index, monitor, span))
             .await
     }
 

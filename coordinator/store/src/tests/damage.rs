@@ -103,7 +103,7 @@ async fn is_intact_or_reading_fails(opened: Opened) -> bool {
             pings_are_intact_or_reading_fails(&opened).await
         }
         Err(error) => {
-            assert_eq!(opened.stores.failure(), Some(error));
+            assert!(error.to_string().contains("--recover"), "{error}");
             false
         }
     }
@@ -118,7 +118,7 @@ async fn pings_are_intact_or_reading_fails(opened: &Opened) -> bool {
             true
         }
         Err(error) => {
-            assert_eq!(opened.stores.failure(), Some(error));
+            assert!(error.to_string().contains("--recover"), "{error}");
             false
         }
     }

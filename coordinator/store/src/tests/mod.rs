@@ -7,6 +7,7 @@ mod conformance;
 mod copies;
 mod crash;
 mod damage;
+mod damaged_files;
 mod fencing;
 mod folder;
 mod format;
