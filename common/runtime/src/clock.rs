@@ -55,6 +55,7 @@ impl Clock for SystemClock {
 const STEP_THRESHOLD: Duration = Duration::from_secs(1);
 
 /// Detects wall clock steps by comparison with the monotonic clock.
+#[derive(Clone)]
 pub struct ClockSteps {
     clock: SharedClock,
     wall: Time,

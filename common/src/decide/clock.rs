@@ -7,9 +7,20 @@ use vigilmon_model::time::Time;
 use super::durable::CompactDurable;
 use super::{LastStatus, MonitorState};
 use crate::incident::IncidentLogOf;
+use crate::uptime::ClockJump;
 use crate::warning::{DegradedWarning, Warned};
 
 impl MonitorState {
+    /// Splits the open incident's outage at a large step. Call it before [`Self::clock_set`], which
+    /// schedules the commit.
+    #[doc(hidden)]
+    pub fn split_incident_at(&mut self, jump: ClockJump) {
+        if let Some(incident) = &mut self.durable.incidents.open {
+            incident.split_at(jump);
+            self.unsaved = true;
+        }
+    }
+
     /// Shifts all timestamps after a wall clock step (negative if backward), so that the step
     /// neither ages nor renews votes, and fires no timer early. The open incident keeps its
     /// published times.

@@ -107,7 +107,8 @@ impl MonitorState {
         let Some(incident) = open.filter(|open| !open.up_spans.is_up()) else {
             return;
         };
-        incident.up_spans.begin(since.max(incident.started_at));
+        let since = since.max(incident.counted_from());
+        incident.up_spans.begin(since);
         self.unsaved = true;
         self.recovery = None;
         if self

@@ -7,7 +7,7 @@ use vigilmon_model::monitor::Severity;
 use vigilmon_model::outcome::Reason;
 
 use super::context::LastPass;
-use super::{Evidence, Incident, MonitorFacts, Snapshot, Subject};
+use super::{Evidence, Incident, Jumps, MonitorFacts, Snapshot, Subject};
 
 /// What was observed after the incident opened.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -24,6 +24,9 @@ pub struct Latest {
     /// The last passed checks of the regions that opened the incident. They never change.
     #[doc(hidden)]
     pub last_passes: Vec<LastPass>,
+    /// `None` unless the clock jumped during the incident.
+    #[doc(hidden)]
+    pub jumps: Option<Jumps>,
 }
 
 impl Incident {

@@ -184,6 +184,9 @@ impl<I: BorrowMut<Incident> + From<Incident> + Into<Box<Incident>>> IncidentLogO
         };
         open.told.clone_from(&committed.told);
         open.scheduled.clone_from(&committed.scheduled);
+        if open.latest.jumps.is_none() {
+            open.latest.jumps.clone_from(&committed.latest.jumps);
+        }
         let mut own = open.transitions.iter_mut().rev();
         if let Some(own) = own.find(|own| own.seq == last.seq) {
             own.evidence.clone_from(&last.evidence);

@@ -33,6 +33,7 @@ pub mod comparison;
 pub mod context;
 mod dependencies;
 mod filter;
+mod jumps;
 mod latest;
 mod log;
 mod scheduled;
@@ -43,6 +44,8 @@ mod up_spans;
 pub use self::VoteState as Standing;
 pub use dependencies::{Confirmation, Dependencies, Hold, HoldPhase};
 pub use filter::IncidentFilter;
+#[doc(hidden)]
+pub use jumps::Jumps;
 pub use latest::Latest;
 pub use log::{ActionKind, IncidentLog, IncidentLogOf, Refusal};
 #[doc(hidden)]
@@ -284,6 +287,9 @@ impl Incident {
         self.resolution = Some(resolution);
         self.ended_at = Some(at.min(now).max(self.started_at));
         self.resolved_at = Some(now);
+        if let Some(jumps) = &mut self.latest.jumps {
+            jumps.ended_at = Some(at.min(now).max(jumps.resumed_at));
+        }
     }
 
     /// Appends a transition with the current scope. The caller must first update the status, the

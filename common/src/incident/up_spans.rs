@@ -42,6 +42,12 @@ impl UpSpans {
         }
     }
 
+    /// Removes what lies in the future after the clock was set back to `now`.
+    pub(super) fn forget_after(&mut self, now: Time) {
+        self.ended.retain(|&(_, to)| to <= now);
+        self.since = self.since.map(|since| since.min(now));
+    }
+
     fn all(&self) -> impl Iterator<Item = (Time, Time)> {
         let last = self.since.map(|from| (from, Time::FAR_FUTURE));
         self.ended.iter().copied().chain(last)

@@ -3,6 +3,8 @@
 //! An exclusion refers to its monitor by ID, because the log does not have every former name. It is
 //! not a window, so it is never listed, announced or exported, and it holds no notifications.
 
+use std::time::Duration;
+
 use vigilmon_model::id::{IncidentId, MonitorId, ProjectId};
 use vigilmon_model::time::Time;
 
@@ -10,13 +12,17 @@ use super::{MaintenanceLog, RecordKey};
 use crate::incident::{Incident, Subject};
 use crate::uptime::{Span, outages};
 
+const MILLISECOND: Duration = Duration::from_millis(1);
+
 /// The period of a resolved incident, which counts as maintenance for its monitor or heartbeat.
 #[doc(hidden)]
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Exclusion {
     pub monitor: MonitorId,
     pub incident: IncidentId,
     pub period: Span,
+    /// The parts of `period` that are excluded, if the incident spanned a clock jump. Otherwise empty.
+    pub parts: Vec<Span>,
     pub project: ProjectId,
 }
 
@@ -29,13 +35,25 @@ impl Exclusion {
         };
         // An instantaneous outage counts too, so the period must contain its millisecond.
         let ends = outages(incident).into_iter().map(|it| it.from.moved(1));
+        let mut period = Span {
+            from: incident.started_at,
+            to: ends.fold(incident.ended_at?, Time::max),
+        };
+        let mut parts = Vec::new();
+        if let Some(jumps) = &incident.latest.jumps {
+            let mut all = jumps.outages.clone();
+            all.add(Span {
+                from: jumps.resumed_at,
+                to: jumps.ended_at?.max(jumps.resumed_at + MILLISECOND),
+            });
+            parts.extend(all);
+            (period.from, period.to) = (parts.first()?.from, parts.last()?.to);
+        }
         Some(Self {
             monitor: facts.id,
             incident: incident.id,
-            period: Span {
-                from: incident.started_at,
-                to: ends.fold(incident.ended_at?, Time::max),
-            },
+            period,
+            parts,
             project: facts.project,
         })
     }
@@ -61,6 +79,9 @@ impl MaintenanceLog {
     /// The excluded periods of a monitor or heartbeat.
     pub(super) fn excluded(&self, monitor: MonitorId) -> impl Iterator<Item = Span> {
         let [first, last] = [0, u8::MAX].map(|byte| (monitor, IncidentId::from_bytes([byte; 16])));
-        self.exclusions.range(first..=last).map(|(_, it)| it.period)
+        self.exclusions.range(first..=last).flat_map(|(_, it)| {
+            let whole = it.parts.is_empty().then_some(it.period);
+            it.parts.iter().copied().chain(whole)
+        })
     }
 }

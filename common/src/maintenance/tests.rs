@@ -252,13 +252,15 @@ fn an_exclusion_follows_only_its_monitor_and_is_not_a_window() {
             from: at(from),
             to: at(to),
         },
+        parts: Vec::new(),
         project: ProjectId::DEFAULT,
     };
     let first = exclusion(MONITOR, 0, 10, 20);
     let second = exclusion(MONITOR, u8::MAX, 30, 35);
     let other = exclusion(MonitorId::from_bytes([2; 16]), 1, 0, 50);
     let mut project = Project::default();
-    project.commit([first, second, other].map(|it| LogChange::Put(Record::Exclusion(it))));
+    project
+        .commit([&first, &second, &other].map(|it| LogChange::Put(Record::Exclusion(it.clone()))));
     project.edit_monitor("renamed", "web", at(40));
     project.restart();
     assert_eq!(project.minutes(at(60)), 15);

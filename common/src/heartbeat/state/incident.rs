@@ -12,6 +12,7 @@ use super::evidence::Decision;
 use crate::heartbeat::Ping;
 use crate::heartbeat::interface::Effect;
 use crate::incident::{Author, Incident, Resolution, Scope, Subject};
+use crate::uptime::ClockJump;
 
 /// Why an incident opens.
 #[derive(Clone, Copy, Debug)]
@@ -30,6 +31,13 @@ pub(super) enum Cause<'a> {
 }
 
 impl HeartbeatState {
+    /// Splits the open incident's outage at a clock jump. Returns whether there is one to store.
+    #[doc(hidden)]
+    pub fn split_incident_at(&mut self, jump: ClockJump) -> bool {
+        let open = self.durable.incidents.open.as_mut();
+        open.map(|incident| incident.split_at(jump)).is_some()
+    }
+
     pub(super) fn open(&mut self, cause: &Cause<'_>, now: Time, effects: &mut Vec<Effect>) {
         let began = match cause {
             Cause::Missed => self.awaited().map_or(now, |awaited| awaited.due),

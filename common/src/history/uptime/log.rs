@@ -8,9 +8,14 @@ use std::time::Duration;
 use vigilmon_model::id::MonitorId;
 use vigilmon_model::time::Time;
 
+use super::jump::{ClockJump, JUMP_MIN, is_jump};
 use super::outage_list::OutageList;
-use super::{IN_MEMORY, MARK_EVERY, Mark, Marked, RUNNING_MAX, Span, Spans, UptimeAt, outages};
+use super::{
+    DAY, IN_MEMORY, MARK_EVERY, Mark, Marked, RUNNING_MAX, Span, Spans, UptimeAt, outages,
+};
 use crate::incident::{Incident, Subject};
+
+const MILLISECOND: Duration = Duration::from_millis(1);
 
 /// When the engine ran, and when each monitor was down or could not be evaluated.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -20,6 +25,10 @@ pub struct UptimeLog {
     pub(super) histories: HashMap<MonitorId, MonitorHistory>,
     /// The time of the latest mark since startup.
     last: Option<Time>,
+    /// The stored reading of the clock.
+    clock_reading: Option<Time>,
+    /// The latest jump since startup, until the next mark.
+    jump: Option<ClockJump>,
 }
 
 /// The uptime history of one monitor or heartbeat.
@@ -45,7 +54,10 @@ impl UptimeLog {
         let Mark { what, from, to } = *mark;
         let span = to.map(|to| Span { from, to });
         match what {
-            Marked::Running => span.into_iter().for_each(|span| self.ran.add(span)),
+            Marked::Running => match span {
+                Some(span) => self.ran.add(span),
+                None => self.clock_reading = Some(from),
+            },
             Marked::Unjudged(id) => {
                 let history = self.histories.entry(id).or_default();
                 match span {
@@ -84,11 +96,108 @@ impl UptimeLog {
         let mut marks = vec![self.running_mark(now)];
         marks.extend(
             all.iter()
+                .filter_map(|(id, evaluation)| self.unmarked_before_jump(*id, *evaluation)),
+        );
+        marks.extend(
+            all.iter()
                 .filter_map(|(id, evaluation)| self.change(*id, *evaluation, now)),
         );
         let removed = self.histories.keys().filter(|id| !all.contains_key(id));
         marks.extend(removed.filter_map(|id| self.change(*id, Judged::Yes, now)));
         marks
+    }
+
+    /// Where the periods that the previous run left open end, if a jump follows.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn recorded_until(&self, now: Time) -> Option<Time> {
+        self.previous_reading(now).map(next_mark)
+    }
+
+    /// The last reading of the clock before a start at `now`. Older formats do not store it. Their
+    /// newest mark is used if it is in the future, unless recent marks show that `now` is plausible.
+    fn previous_reading(&self, now: Time) -> Option<Time> {
+        self.clock_reading.or_else(|| {
+            let newest = self.ran.iter().last()?.to - MARK_EVERY;
+            let (from, to) = (now - DAY, now);
+            (newest > now && self.ran.covered(Span { from, to }).is_zero()).then_some(newest)
+        })
+    }
+
+    /// The jump between the stored reading of the clock and a start at `now`, if any.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn jump_at_start(&self, now: Time) -> Option<ClockJump> {
+        let last = self.previous_reading(now).filter(|it| is_jump(*it, now))?;
+        Some(ClockJump {
+            steady_since: self.ran.at(last).map_or(last, |ran| ran.from),
+            from: next_mark(last),
+            to: self.resumption(now),
+        })
+    }
+
+    /// The marks that split every unevaluated period at a jump. Store them, then pass them to
+    /// [`Self::jumped`]. A period does not continue if `all` shows that it is over.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn jump_marks(&self, all: &HashMap<MonitorId, Judged>, jump: ClockJump) -> Vec<Mark> {
+        let mut marks = Vec::new();
+        for (id, history) in &self.histories {
+            let Some(since) = history.unevaluated_since else {
+                continue;
+            };
+            if self.last.is_some() && all.get(id) == Some(&Judged::Yes) {
+                marks.extend(self.change(*id, Judged::Yes, jump.from));
+                continue;
+            }
+            let what = Marked::Unjudged(*id);
+            let mark = |from, to| Mark { what, from, to };
+            marks.extend([
+                mark(since, Some(jump.from)),
+                // The rest of that minute is marked as running. This is a mark of its own, because
+                // the store identifies a mark by its end, which two jumps in one minute would share.
+                mark(jump.from, Some(next_mark(jump.from - MILLISECOND))),
+                mark(self.resumption(jump.to), None),
+            ]);
+        }
+        // The same order in every run.
+        marks.sort_by_key(|mark| mark.what);
+        marks.push(Mark::clock_reading(jump.to));
+        marks
+    }
+
+    /// Applies the stored result of [`Self::jump_marks`].
+    #[doc(hidden)]
+    pub fn jumped(&mut self, marks: &[Mark], jump: ClockJump) {
+        marks.iter().for_each(|mark| self.take(mark));
+        self.last = self.last.map(|_| jump.to);
+        self.jump = Some(jump);
+    }
+
+    /// Where a period continues after a jump to `now`. The whole minute is about to be marked as
+    /// running, so the period must cover it, unless it is recorded already.
+    fn resumption(&self, now: Time) -> Time {
+        let (from, to) = (minute(now), next_mark(now));
+        if self.ran.covered(Span { from, to }).is_zero() {
+            from
+        } else {
+            now
+        }
+    }
+
+    /// The part before the last jump of an unevaluated period that began too late to be marked.
+    pub(super) fn unmarked_before_jump(&self, id: MonitorId, evaluation: Judged) -> Option<Mark> {
+        let (jump, Judged::NotSince(from)) = (self.jump?, evaluation) else {
+            return None;
+        };
+        let history = self.histories.get(&id);
+        let is_marked = history.is_some_and(|it| it.unevaluated_since.is_some());
+        let is_recent = (jump.from - JUMP_MIN..jump.from).contains(&from);
+        (is_recent && !is_marked).then_some(Mark {
+            what: Marked::Unjudged(id),
+            from,
+            to: Some(jump.from),
+        })
     }
 
     /// The marks to store at shutdown: the end of each unevaluated period that ended after the
@@ -128,6 +237,7 @@ impl UptimeLog {
             self.take(mark);
         }
         self.last = Some(now);
+        self.jump = None;
         self.ran.forget_before(now - IN_MEMORY);
     }
 
@@ -170,7 +280,10 @@ impl UptimeLog {
             }
             (None, Judged::NotSince(since)) => {
                 // At the last mark, the monitor was evaluated or did not exist.
-                let last = self.last.unwrap_or(since);
+                // A stored status can be older than that, and date from another clock.
+                let before_start = self.clock_reading.map(|at| at - JUMP_MIN);
+                let last = self.last.or(self.jump.map(|it| it.to)).or(before_start);
+                let last = last.unwrap_or(since);
                 (since.max(last).min(now), None)
             }
             (Some(_), Judged::NotSince(_)) | (None, Judged::Yes) => return None,
@@ -186,7 +299,7 @@ impl UptimeLog {
         Self {
             ran: self.ran.clone(),
             histories: ids.iter().filter_map(history).collect(),
-            last: self.last,
+            ..*self
         }
     }
 

@@ -12,8 +12,8 @@
 //! Once a minute, the engine stores marks that record that it is running and which monitors cannot
 //! be evaluated ([`UptimeLog::marks`]). When evaluation resumes, time counts as observed from the
 //! previous mark, and a gap between two marks is not recorded. The current minute uses the live
-//! state. Marks are idempotent, so a crash or a backward clock step affects only the minutes
-//! involved.
+//! state. Marks are idempotent, and no period spans a clock jump, so a crash or a wrong clock affects
+//! only the minutes involved.
 //!
 //! Assignments and individual check results are not inputs.
 
@@ -24,6 +24,7 @@ use vigilmon_model::time::Time;
 
 mod counted;
 mod figures;
+mod jump;
 mod log;
 mod outage;
 mod outage_list;
@@ -36,8 +37,11 @@ mod timeline;
 #[doc(hidden)]
 pub use counted::{CountedOutage, CountedOutages};
 pub use figures::{Daily, Outage, OutagePeriod, Percent, Uptime};
+#[doc(hidden)]
+pub use jump::ClockJump;
 pub use log::{Judged, UptimeLog, next_mark, until_next_mark};
 pub use outage::outages;
+pub(crate) use outage::since_last_jump;
 pub use query::UptimeAt;
 pub use spans::{Span, Spans};
 pub use timeline::{Observed, Timeline};
@@ -72,10 +76,25 @@ pub struct Mark {
     pub to: Option<Time>,
 }
 
+impl Mark {
+    /// The mark that stores a reading of the clock, from which the next start detects a jump. The
+    /// newest `Running` mark cannot tell, because a wrong clock may have left it in the future.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn clock_reading(now: Time) -> Self {
+        Self {
+            what: Marked::Running,
+            from: now,
+            to: None,
+        }
+    }
+}
+
 /// The state that a [`Mark`] records.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum Marked {
-    /// The engine was running. Always has an end, because a crash would otherwise leave it open.
+    /// The engine was running. Only a mark with an end counts, because a crash would leave it open.
+    /// The store keeps one without an end: the last reading of the clock.
     Running,
     /// A monitor or heartbeat could not be evaluated.
     Unjudged(MonitorId),

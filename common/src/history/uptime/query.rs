@@ -7,9 +7,10 @@ use std::time::Duration;
 use vigilmon_model::id::{IncidentId, MonitorId};
 use vigilmon_model::time::Time;
 
+use super::jump::JUMP_MIN;
 use super::{
-    CountedOutage, DAY, Daily, Judged, Mark, Outage, OutagePeriod, Span, Spans, Timeline, Uptime,
-    UptimeLog,
+    CountedOutage, DAY, Daily, Judged, MARK_EVERY, Mark, Outage, OutagePeriod, Span, Spans,
+    Timeline, Uptime, UptimeLog,
 };
 
 /// A new monitor gets its first status only after it is stored. If it cannot be evaluated within this
@@ -136,6 +137,12 @@ impl<'a> UptimeAt<'a> {
 
     fn monitor_view(&self, id: MonitorId, created: Time, evaluation: Judged) -> MonitorView<'_> {
         let now = self.now;
+        // The clock was ahead at the creation, or is behind now. Outages must count in either case.
+        let created = if created > now + JUMP_MIN {
+            Time::EPOCH
+        } else {
+            created
+        };
         let history = self.log.histories.get(&id);
         let mut unevaluated = history
             .map(|history| history.unevaluated.clone())
@@ -149,6 +156,12 @@ impl<'a> UptimeAt<'a> {
         });
         let current = change.or(open);
         current.into_iter().for_each(|span| unevaluated.add(span));
+        if let Some(Mark {
+            from, to: Some(to), ..
+        }) = self.log.unmarked_before_jump(id, evaluation)
+        {
+            unevaluated.add(Span { from, to });
+        }
         let creation = Span {
             from: created,
             to: created + CREATION_MAX,
@@ -164,6 +177,10 @@ impl<'a> UptimeAt<'a> {
         let maintenance = self.maintenance.map(|of| of(id)).unwrap_or_default();
         let mut periods = Vec::new();
         for (from, incident, to) in history.into_iter().flat_map(|it| it.outages.iter()) {
+            if from > now && to.is_some() {
+                // Recorded while the clock was ahead.
+                continue;
+            }
             let period = OutagePeriod {
                 incident,
                 number: 0,
@@ -173,6 +190,13 @@ impl<'a> UptimeAt<'a> {
             };
             periods.extend(outside_maintenance(period, &maintenance, now));
         }
+        periods.dedup_by(|later, earlier| {
+            let is_one = self.is_split_by_downtime(earlier, later, &maintenance);
+            if is_one {
+                (earlier.to, earlier.is_interrupted) = (later.to, later.is_interrupted);
+            }
+            is_one
+        });
         MonitorView {
             at: self,
             created,
@@ -181,6 +205,25 @@ impl<'a> UptimeAt<'a> {
             down: periods.iter().map(|it| span_of(it, now)).collect(),
             periods,
         }
+    }
+
+    /// Whether only a downtime of the coordinator separates two periods. They are shown as one,
+    /// because nothing recovered in between.
+    fn is_split_by_downtime(
+        &self,
+        earlier: &OutagePeriod,
+        later: &OutagePeriod,
+        maintenance: &Spans,
+    ) -> bool {
+        let to = later.from;
+        earlier.incident == later.incident
+            && earlier.to.is_some_and(|from| {
+                let gap = Span { from, to };
+                from < to
+                    && [from, to].iter().all(|at| at.floor(MARK_EVERY) == *at)
+                    && self.ran.covered(gap).is_zero()
+                    && maintenance.covered(gap).is_zero()
+            })
     }
 }
 

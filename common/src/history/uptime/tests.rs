@@ -13,6 +13,7 @@ use crate::incident::{
     TransitionKind,
 };
 
+mod jumps;
 mod windows;
 
 use windows::{WindowEvent, Windows, window_event};

@@ -26,6 +26,7 @@ mod handle;
 mod heartbeats;
 mod incidents;
 mod janitor;
+mod jumps;
 mod mailings;
 mod maintenance;
 mod notifier;

@@ -34,6 +34,7 @@ use vigilmon_store::{Change, RegionResult};
 use super::applied::Ticket;
 use super::context::EngineContext;
 use super::dependencies::{Dependents, Verified, check_ancestors, has_dependents};
+use super::jumps::JumpDetector;
 use super::pending_commit::PendingCommit;
 use super::reroutes::Reroutes;
 
@@ -152,15 +153,17 @@ pub(crate) struct Owner {
     watermark_stored_at: Time,
     started: Time,
     steps: ClockSteps,
+    jumps: JumpDetector,
     /// The monotonic time of the last reading of the clock.
     awake_at: Duration,
 }
 
 impl Owner {
-    pub(crate) fn new(context: EngineContext) -> Self {
+    pub(crate) fn new(context: EngineContext, jumps: JumpDetector) -> Self {
         let started = context.clock.now();
         Self {
             steps: ClockSteps::new(Arc::clone(&context.clock)),
+            jumps,
             awake_at: context.clock.monotonic(),
             dependents: Dependents::new(&context),
             context,
@@ -300,6 +303,16 @@ impl Owner {
     /// and accounts for a suspension.
     fn now(&mut self) -> Time {
         let (now, by_millis) = self.steps.now();
+        if let Some(jump) = self.jumps.detect() {
+            for watched in self.monitors.values_mut() {
+                watched.state.split_incident_at(jump);
+            }
+            self.context.uptime.clock_jumped();
+            if by_millis.is_none() {
+                // The step preceded this owner. Nothing has to be shifted, only committed.
+                self.clock_set(0);
+            }
+        }
         if let Some(by_millis) = by_millis {
             tracing::warn!(by_millis, "system clock changed");
             self.clock_set(by_millis);
@@ -334,6 +347,7 @@ impl Owner {
             watermark_stored_at,
             started,
             steps: _,
+            jumps: _,
             awake_at: _,
         } = self;
         *watermark_stored_at = Time::EPOCH;
@@ -439,6 +453,7 @@ impl Owner {
                     self.checks.push((id, check, budget));
                 }
                 Effect::Transition(mut incident) => {
+                    self.jumps.split_onset(&mut incident);
                     let state = self.context.projects.get(project);
                     let directory = state.directory.read();
                     directory.complete_evidence(&watched.monitor, &mut incident);

@@ -17,7 +17,7 @@ use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::storage::retention::Retention;
 use vigilmon_common::time::Time;
-use vigilmon_runtime::clock::SharedClock;
+use vigilmon_runtime::clock::{ClockSteps, SharedClock};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_store::{Loaded, State, Stores};
 
@@ -33,6 +33,7 @@ use super::fleet::{Fleet, MAILBOX as FLEET_MAILBOX, stored_quarantines};
 use super::handle::{Handle, PendingChecks};
 use super::heartbeats::{self, Heartbeats, IntakeStatus, OwnDowntimes};
 use super::janitor;
+use super::jumps::JumpDetector;
 use super::mailings::SharedMailings;
 use super::owner::{AgentStatusChange, MAILBOX, Owner, ShardMessage};
 use super::projects::Projects;
@@ -125,13 +126,16 @@ async fn start_tasks(
     retention: Retention,
     tasks: &Supervisor,
 ) -> anyhow::Result<Handle> {
-    let now = options.clock.now();
+    let mut steps = ClockSteps::new(Arc::clone(&options.clock));
+    let (now, _) = steps.now();
+    // The owners continue from this reading, so that they notice a step during startup.
+    let started = steps.clone();
     for agent in state.agents.values_mut() {
         // The clock may have been set back since.
         agent.lost_at = agent.lost_at.map(|at| at.min(now));
     }
     #[expect(clippy::disallowed_methods, reason = "the task is awaited below")]
-    let uptime = tokio::spawn(SharedUptime::load(options.stores.clone(), now));
+    let uptime = tokio::spawn(SharedUptime::load(options.stores.clone(), steps, now));
     let projects = Projects::load(
         &state,
         monitors,
@@ -146,12 +150,15 @@ async fn start_tasks(
         project.directory.write().put_page_details(id, details);
     }
     let uptime = uptime.await??;
-    state.incidents.values().for_each(|it| uptime.incident(it));
+    for incident in uptime.resume(&options.stores, &mut state, now).await? {
+        projects.get(incident.project()).incidents.put(incident);
+    }
     let context = build_context(&options, constants, built_in, &state, projects, uptime);
+    let jumps = JumpDetector::new(started, context.uptime.jump_at_start);
     let monitors = all_monitors(&context.projects);
     let (owners, (assignments, statuses)) = thread::scope(|scope| {
         let assigning = scope.spawn(|| assign(&state, &context.projects, &monitors, now));
-        let owners = adopt(&context, &state, &monitors, options.owners.max(1));
+        let owners = adopt(&context, &state, &monitors, options.owners.max(1), &jumps);
         (
             owners,
             assigning.join().unwrap_or_else(|it| resume_unwind(it)),
@@ -180,7 +187,8 @@ async fn start_tasks(
     replay(&context, &senders, &state).await?;
 
     let (downtime_sender, downtime) = watch::channel(None);
-    let heartbeats = start_heartbeats(&context, &state, &options, downtime_sender, tasks).await?;
+    let heartbeats =
+        start_heartbeats(&context, &state, &options, downtime_sender, jumps, tasks).await?;
 
     let (fleet_sender, fleet_mailbox) = mpsc::channel(FLEET_MAILBOX);
     let fleet = fleet(&context, (&senders, &heartbeats), assignments, &state);
@@ -300,9 +308,12 @@ fn adopt(
     stored: &State,
     monitors: &[Arc<CompactMonitor>],
     count: usize,
+    jumps: &JumpDetector,
 ) -> Vec<Owner> {
     let now = context.clock.now();
-    let mut owners: Vec<Owner> = (0..count).map(|_| Owner::new(context.clone())).collect();
+    let mut owners: Vec<Owner> = (0..count)
+        .map(|_| Owner::new(context.clone(), jumps.clone()))
+        .collect();
     let outbox = StoredOutbox::new(stored);
     for monitor in monitors {
         let durable = stored.durables.get(&monitor.id).cloned();
@@ -333,6 +344,7 @@ async fn start_heartbeats(
     state: &State,
     options: &Options,
     downtimes: watch::Sender<Option<OwnDowntimes>>,
+    jumps: JumpDetector,
     tasks: &Supervisor,
 ) -> anyhow::Result<Heartbeats> {
     let (mailbox, messages) = mpsc::channel(heartbeats::MAILBOX);
@@ -341,8 +353,13 @@ async fn start_heartbeats(
         in_flight: Default::default(),
         intake: options.intake.clone(),
     };
-    let mut owner =
-        heartbeats::Owner::new(context.clone(), &heartbeats, downtimes, options.bodies_max);
+    let mut owner = heartbeats::Owner::new(
+        context.clone(),
+        &heartbeats,
+        downtimes,
+        options.bodies_max,
+        jumps,
+    );
     let now = context.clock.now();
     for project in context.projects.all() {
         for heartbeat in project.directory.read().heartbeats() {

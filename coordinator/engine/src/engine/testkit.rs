@@ -289,6 +289,14 @@ impl Fixture {
         self.restart_with(down, IntakeStatus::default()).await
     }
 
+    /// Stops gracefully, and starts again with a wall clock that differs by `by_millis`.
+    pub(in crate::engine) async fn restart_stepped(self, by_millis: i64) -> Self {
+        let (stores, persistent) = (self.stores.clone(), self.persistent_parts());
+        self.stop().await;
+        persistent.0.step(by_millis);
+        Self::on(stores, persistent, IntakeStatus::default()).await
+    }
+
     /// Like `restart`, but with the ping intake still closed.
     pub(in crate::engine) async fn restart_closed(self, down: Duration) -> Self {
         self.restart_with(down, IntakeStatus::closed()).await

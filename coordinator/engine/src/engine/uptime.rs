@@ -3,6 +3,9 @@
 //!
 //! This task has its own timer, because compaction blocks the janitor's. The first mark after a
 //! start waits for the agents to restore their votes, since no status is known until then.
+//!
+//! Unevaluated periods are split at clock jumps here. The owners split their own incidents, except
+//! at startup.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -10,6 +13,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
 
+use tokio::sync::{Mutex, Notify};
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::decide::{self, Status};
 use vigilmon_common::fleet::presence::WARM_UP;
@@ -17,11 +21,11 @@ use vigilmon_common::heartbeat::{self, HeartbeatStatus};
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::incident::Incident;
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::retention::CLOCK_JUMP;
 use vigilmon_common::uptime::{
-    IN_MEMORY, Judged, RUNNING_MAX, UptimeLog, outages, until_next_mark,
+    ClockJump, IN_MEMORY, Judged, Mark, RUNNING_MAX, UptimeLog, outages, until_next_mark,
 };
-use vigilmon_store::{StoreError, Stores};
+use vigilmon_runtime::clock::ClockSteps;
+use vigilmon_store::{Change, State, StoreError, Stores};
 
 use super::context::EngineContext;
 
@@ -34,16 +38,33 @@ const FINAL_MARK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The in-memory uptime log of the last 90 days. Owners add incidents, [`mark`] adds the rest, and
 /// the API layer reads it.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone)]
 pub(crate) struct SharedUptime {
     log: Arc<RwLock<UptimeLog>>,
     /// The fingerprint of the last mark that compared every monitor with the log.
     compared: Arc<AtomicU64>,
+    /// Locked while marks are written.
+    writer: Arc<Mutex<Writer>>,
+    clock_jumped: Arc<Notify>,
+    /// The jump between the previous run and this one.
+    pub(super) jump_at_start: Option<ClockJump>,
+}
+
+struct Writer {
+    steps: ClockSteps,
+    /// Kept until its marks are stored, because shutdown can cancel the write.
+    unmarked_jump: Option<ClockJump>,
+    has_marked: bool,
 }
 
 impl SharedUptime {
-    /// Loads the stored marks in one scan. The caller adds the incidents of the state.
-    pub(crate) async fn load(stores: Stores, now: Time) -> Result<Self, StoreError> {
+    /// Loads the stored marks in one scan. Call [`Self::resume`] next. `now` is the last reading of
+    /// `steps`.
+    pub(crate) async fn load(
+        stores: Stores,
+        steps: ClockSteps,
+        now: Time,
+    ) -> Result<Self, StoreError> {
         // Older versions archived incidents through pending records, which may still be in the state.
         stores.settle().await?;
         let mut log = UptimeLog::default();
@@ -51,9 +72,66 @@ impl SharedUptime {
             log.take(&mark);
         }
         Ok(Self {
+            jump_at_start: log.jump_at_start(now),
             log: Arc::new(RwLock::new(log)),
             compared: Arc::default(),
+            writer: Arc::new(Mutex::new(Writer {
+                steps,
+                unmarked_jump: None,
+                has_marked: false,
+            })),
+            clock_jumped: Arc::default(),
         })
+    }
+
+    /// Splits every open period if the clock has jumped since the previous run, and adds the
+    /// incidents of the state. Returns the incidents that changed.
+    pub(super) async fn resume(
+        &self,
+        stores: &Stores,
+        state: &mut State,
+        now: Time,
+    ) -> Result<Vec<Incident>, StoreError> {
+        let (recorded_until, jump) = (self.read().recorded_until(now), self.jump_at_start);
+        let monitors = state.durables.values_mut().map(|it| &mut it.incidents);
+        let heartbeats = state.heartbeat_durables.values_mut();
+        let logs = monitors.chain(heartbeats.map(|it| &mut it.incidents));
+        let mut split = Vec::new();
+        for open in logs.filter_map(|log| log.open.as_mut()) {
+            if recorded_until.is_some_and(|until| open.split_at_start(until, jump, now)) {
+                state.incidents.insert(open.id, open.clone());
+                split.push(open.clone());
+            }
+        }
+        if !split.is_empty() {
+            let changes = split.iter().cloned().map(Box::new).map(Change::PutIncident);
+            state.commit = stores.state.commit(changes.collect()).await?;
+        }
+        state.incidents.values().for_each(|it| self.incident(it));
+        // This replaces the reading of the clock, so it is last.
+        if let Some(jump) = jump {
+            self.split(stores, &HashMap::new(), jump).await?;
+        }
+        Ok(split)
+    }
+
+    /// Wakes the task that writes the marks, which would notice a jump only at the next minute.
+    pub(super) fn clock_jumped(&self) {
+        self.clock_jumped.notify_one();
+    }
+
+    /// Splits the unevaluated periods, first in the store and then in memory.
+    async fn split(
+        &self,
+        stores: &Stores,
+        all: &HashMap<MonitorId, Judged>,
+        jump: ClockJump,
+    ) -> Result<(), StoreError> {
+        let marks = self.read().jump_marks(all, jump);
+        stores.history.mark(&marks).await?;
+        self.write().jumped(&marks, jump);
+        self.compared.store(0, Ordering::Relaxed);
+        Ok(())
     }
 
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, UptimeLog> {
@@ -72,21 +150,28 @@ impl SharedUptime {
 
 /// Runs until `stop`. A storage error ends the process.
 pub(crate) async fn run(context: EngineContext, stop: CancellationToken) -> anyhow::Result<()> {
-    let mut previous = context.clock.now();
     let marking = async {
         wait_for_votes(&context).await;
         loop {
             let marked = mark(&context).await?;
-            if previous.since(marked) > CLOCK_JUMP {
-                reload(&context, marked).await?;
-            }
-            previous = marked;
             tokio::time::sleep(until_next_mark(marked, context.clock.now())).await;
         }
     };
+    let following = async {
+        loop {
+            context.uptime.clock_jumped.notified().await;
+            let mut writer = context.uptime.writer.lock().await;
+            let now = read_clock(&context, &mut writer).await?;
+            if writer.has_marked {
+                mark_minute(&context, now).await?;
+            }
+        }
+    };
     tokio::select! {
-        ended = marking => return ended,
+        biased;
         () = stop.cancelled() => {}
+        ended = marking => return ended,
+        ended = following => return ended,
     }
     // After a store failure or a lost lease, this fails and the outcome is that of a crash.
     let _ = tokio::time::timeout(FINAL_MARK_TIMEOUT, close_unevaluated(&context)).await;
@@ -96,6 +181,8 @@ pub(crate) async fn run(context: EngineContext, stop: CancellationToken) -> anyh
 /// Stores the end of every unevaluated period that is over. The next start would extend such a
 /// period to the restart, and discard the uptime and downtime since the last mark.
 pub(super) async fn close_unevaluated(context: &EngineContext) -> Result<(), StoreError> {
+    let mut writer = context.uptime.writer.lock().await;
+    read_clock(context, &mut writer).await?;
     let all = evaluability(context);
     let marks = context.uptime.read().closing_marks(&all);
     if marks.is_empty() {
@@ -104,19 +191,34 @@ pub(super) async fn close_unevaluated(context: &EngineContext) -> Result<(), Sto
     context.stores.history.mark(&marks).await
 }
 
+/// The current time. Splits the unevaluated periods if the clock has jumped since the last call.
+async fn read_clock(context: &EngineContext, writer: &mut Writer) -> Result<Time, StoreError> {
+    let (now, step) = writer.steps.now();
+    if let Some(jump) = step.and_then(|by_millis| ClockJump::of_step(by_millis, now)) {
+        writer.unmarked_jump.get_or_insert(jump).to = now;
+    }
+    if let Some(jump) = writer.unmarked_jump {
+        if jump.is_backward() {
+            reload(context, now).await?;
+        }
+        let all = evaluability(context);
+        context.uptime.split(&context.stores, &all, jump).await?;
+        writer.unmarked_jump = None;
+    }
+    Ok(now)
+}
+
 /// Restores the past that the in-memory log discarded as too old while the clock was ahead.
-/// Ongoing spans are never discarded, so they are left to their owners.
+/// Ongoing outages are never discarded, so they are left to their owners.
 async fn reload(context: &EngineContext, now: Time) -> Result<(), StoreError> {
     let projects = context.projects.all();
     let incidents: Vec<_> = projects.iter().flat_map(|it| it.incidents.all()).collect();
     context.stores.settle().await?;
     let mut marks = context.stores.history.marks(now - IN_MEMORY).await?;
-    marks.extend(incidents.iter().flat_map(|incident| outages(incident)));
-    context.uptime.compared.store(0, Ordering::Relaxed);
+    let outages = incidents.iter().flat_map(|incident| outages(incident));
+    marks.extend(outages.filter(|mark| mark.to.is_some()));
     let mut log = context.uptime.write();
-    for mark in marks.iter().filter(|mark| mark.to.is_some()) {
-        log.take(mark);
-    }
+    marks.iter().for_each(|mark| log.take(mark));
     Ok(())
 }
 
@@ -167,22 +269,29 @@ async fn wait_until(context: &EngineContext, timeout: Duration, is_met: impl Fn(
 }
 
 /// Marks the current minute, first in the store and then in memory. Returns the marked time.
-///
+pub(crate) async fn mark(context: &EngineContext) -> Result<Time, StoreError> {
+    let mut writer = context.uptime.writer.lock().await;
+    let now = read_clock(context, &mut writer).await?;
+    mark_minute(context, now).await?;
+    writer.has_marked = true;
+    Ok(now)
+}
+
 /// Comparing every monitor with the log is slow, and finds nothing in most minutes. It is skipped
 /// while a fingerprint of which monitors can be evaluated stays the same.
-pub(crate) async fn mark(context: &EngineContext) -> Result<Time, StoreError> {
-    let now = context.clock.now();
+async fn mark_minute(context: &EngineContext, now: Time) -> Result<(), StoreError> {
     // A new hour changes the fingerprint, so that expired history is pruned.
     let hour = now.floor(RUNNING_MAX).as_millis().cast_unsigned() | 1;
     let (uptime, mut current) = (&context.uptime, hour);
     for_each_watched(context, |id, evaluable| current ^= hash_of(id, evaluable));
     if current == uptime.compared.load(Ordering::Relaxed) {
-        let marks = [uptime.read().running_mark(now)];
+        let marks = [uptime.read().running_mark(now), Mark::clock_reading(now)];
         context.stores.history.mark(&marks).await?;
         uptime.write().advance(&marks, now);
     } else {
         let all = evaluability(context);
-        let marks = uptime.read().marks(&all, now);
+        let mut marks = uptime.read().marks(&all, now);
+        marks.push(Mark::clock_reading(now));
         context.stores.history.mark(&marks).await?;
         uptime.write().marked(&marks, &all, now);
         // Computed again, because a status may have changed between the two reads.
@@ -191,7 +300,7 @@ pub(crate) async fn mark(context: &EngineContext) -> Result<Time, StoreError> {
         uptime.compared.store(compared, Ordering::Relaxed);
     }
     context.older_marks.set(None);
-    Ok(now)
+    Ok(())
 }
 
 fn hash_of(id: MonitorId, evaluable: Judged) -> u64 {

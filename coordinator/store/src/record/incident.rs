@@ -8,12 +8,14 @@ use vigilmon_common::heartbeat::{Cron, HeartbeatFacts, Schedule};
 use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId};
 use vigilmon_common::incident::context::LastPass;
 use vigilmon_common::incident::{
-    AgentEvidence, Evidence, Incident, Latest, MonitorFacts, NotifiedChannel, RegionEvidence,
-    Scheduled, ScheduledKind, ScheduledRow, Snapshot, Subject, SystemFacts, Transition, UpSpans,
+    AgentEvidence, Evidence, Incident, Jumps, Latest, MonitorFacts, NotifiedChannel,
+    RegionEvidence, Scheduled, ScheduledKind, ScheduledRow, Snapshot, Subject, SystemFacts,
+    Transition, UpSpans,
 };
 use vigilmon_common::name::Region;
 use vigilmon_common::outcome::{OutcomeKind, Reason};
 use vigilmon_common::time::Time;
+use vigilmon_common::uptime::Span;
 
 use super::pb::incident::Subject as SubjectMessage;
 use super::{
@@ -26,10 +28,7 @@ impl Stored for Incident {
     const NAME: &'static str = "incident";
 
     fn to_message(&self) -> pb::Incident {
-        let span = |(from, to): &(Time, Time)| pb::UpSpan {
-            from_ms: from.as_millis(),
-            to_ms: to.as_millis(),
-        };
+        let span = |&(from, to): &(Time, Time)| period_message(Span { from, to });
         pb::Incident {
             id: raw(self.id.as_bytes()),
             scope: self.scope.to_string(),
@@ -65,11 +64,12 @@ impl Stored for Incident {
             },
             dependencies: dependencies::to_message(&self.scheduled.dependencies),
             handoffs: rotation::handoffs_message(&self.scheduled.handoffs),
+            jumps: self.latest.jumps.as_ref().map(jumps_message),
         }
     }
 
     fn from_message(m: pb::Incident) -> Result<Self, Invalid> {
-        let span = |span: &pb::UpSpan| (time(span.from_ms), time(span.to_ms));
+        let span = |span: &pb::Period| (time(span.from_ms), time(span.to_ms));
         let transitions = m.transitions.into_iter().map(transition);
         let resolution = m.resolution.as_deref().map(parse_field).transpose()?;
         Ok(Self {
@@ -105,6 +105,7 @@ impl Stored for Incident {
                 job_failure: m.job_failure.map(reason).transpose()?,
                 evidence: m.latest_evidence.map(evidence).transpose()?,
                 snapshot: m.snapshot.map(snapshot).transpose()?,
+                jumps: m.jumps.as_ref().map(jumps),
                 last_passes: m
                     .last_passes
                     .into_iter()
@@ -123,6 +124,40 @@ impl Stored for Incident {
                 handoffs: rotation::handoffs(&m.handoffs.unwrap_or_default())?,
             }),
         })
+    }
+}
+
+pub(super) fn period_message(span: Span) -> pb::Period {
+    pb::Period {
+        from_ms: span.from.as_millis(),
+        to_ms: span.to.as_millis(),
+    }
+}
+
+pub(super) fn period(m: &pb::Period) -> Span {
+    Span {
+        from: time(m.from_ms),
+        to: time(m.to_ms),
+    }
+}
+
+fn jumps_message(jumps: &Jumps) -> pb::Jumps {
+    pb::Jumps {
+        outages: jumps.outages.iter().map(period_message).collect(),
+        seq: jumps.seq,
+        left_ms: jumps.left_at.as_millis(),
+        resumed_ms: jumps.resumed_at.as_millis(),
+        ended_ms: millis(jumps.ended_at),
+    }
+}
+
+fn jumps(m: &pb::Jumps) -> Jumps {
+    Jumps {
+        outages: m.outages.iter().map(period).collect(),
+        seq: m.seq,
+        left_at: time(m.left_ms),
+        resumed_at: time(m.resumed_ms),
+        ended_at: m.ended_ms.map(time),
     }
 }
 

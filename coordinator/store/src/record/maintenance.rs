@@ -5,6 +5,7 @@ use vigilmon_common::maintenance::{Exclusion, FormerIdentity, Record, RecordKey,
 use vigilmon_common::silence::Silence;
 use vigilmon_common::uptime::Span;
 
+use super::incident::{period, period_message};
 use super::pb::maintenance_record::Kind;
 use super::{Invalid, Stored, id, name, pb, project, raw, required, time};
 
@@ -46,6 +47,7 @@ impl Stored for Record {
                     monitor: raw(it.monitor.as_bytes()),
                     incident: raw(it.incident.as_bytes()),
                     to_ms: it.period.to.as_millis(),
+                    parts: it.parts.iter().copied().map(period_message).collect(),
                     project: project::field(it.project),
                 };
                 (it.period.from, Kind::Exclusion(exclusion))
@@ -77,8 +79,32 @@ impl Stored for Record {
                     from: time(m.at_ms),
                     to: time(it.to_ms),
                 },
+                parts: it.parts.iter().map(period).collect(),
                 project: project::read(&it.project)?,
             }),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vigilmon_common::id::ProjectId;
+
+    use super::*;
+
+    #[test]
+    fn an_exclusion_keeps_its_parts() {
+        let span = |from, to| Span {
+            from: time(from),
+            to: time(to),
+        };
+        let record = Record::Exclusion(Exclusion {
+            monitor: MonitorId::from_bytes([1; 16]),
+            incident: IncidentId::from_bytes([2; 16]),
+            period: span(1, 9),
+            parts: vec![span(1, 2), span(8, 9)],
+            project: ProjectId::DEFAULT,
+        });
+        assert_eq!(Record::from_message(record.to_message()).ok(), Some(record));
     }
 }

@@ -187,6 +187,7 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
         latest: Box::new(Latest {
             reason: Some(reason()),
             job_failure: Some(reason()),
+            jumps: None,
             last_passes: vec![vigilmon_common::incident::context::LastPass {
                 region: Region::parse("eu-west").unwrap(),
                 trace: vigilmon_common::trace::CheckTrace {

@@ -90,6 +90,13 @@ impl Owner {
     /// Checks for downtime and backward clock steps. If it finds any, it commits `out` and then
     /// applies them to all heartbeats.
     pub(super) async fn detect_gaps(&mut self, out: &mut PendingCommit) -> anyhow::Result<()> {
+        if let Some(jump) = self.jumps.detect() {
+            for (id, entry) in &mut self.heartbeats {
+                if entry.state.split_incident_at(jump) {
+                    out.save.insert(*id);
+                }
+            }
+        }
         if self.heartbeats.is_empty() {
             return Ok(());
         }

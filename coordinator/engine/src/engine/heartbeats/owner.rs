@@ -23,6 +23,7 @@ use super::{Heartbeats, InFlightPings, IntakeStatus};
 use crate::engine::command::OperatorAction;
 use crate::engine::context::EngineContext;
 use crate::engine::dependencies::{self, Dependents, Verified};
+use crate::engine::jumps::JumpDetector;
 use crate::engine::pending_commit::{PendingCommit, views};
 use crate::engine::reroutes::{POSTPONE, Reroutes};
 
@@ -62,6 +63,7 @@ pub(crate) struct Owner {
     pub(super) bodies: Bodies,
     pub(super) intake: IntakeStatus,
     pub(super) availability: Availability,
+    pub(super) jumps: JumpDetector,
     /// The stored liveness mark: the last time at which pings could be received.
     pub(super) marked_at: Time,
     pub(super) checkpoint: Checkpoint,
@@ -86,6 +88,7 @@ impl Owner {
         shared: &Heartbeats,
         downtimes: watch::Sender<Option<OwnDowntimes>>,
         bodies_max: u64,
+        jumps: JumpDetector,
     ) -> Self {
         let monotonic = context.clock.monotonic();
         Self {
@@ -95,6 +98,7 @@ impl Owner {
             bodies: Bodies::at_most(bodies_max),
             intake: shared.intake.clone(),
             availability: Availability::new(None),
+            jumps,
             marked_at: Time::EPOCH,
             checkpoint: Checkpoint::new(monotonic),
             seq: 0,
@@ -336,7 +340,8 @@ impl Owner {
         let result = entry.state.on(input, now, &mut self.effects);
         for effect in self.effects.drain(..) {
             match effect {
-                Effect::Transition(incident) => {
+                Effect::Transition(mut incident) => {
+                    self.jumps.split_onset(&mut incident);
                     let notify = &entry.state.heartbeat().spec.notify;
                     let committed = out.transition(&self.context, (id, notify), *incident, now);
                     entry.state.complete(committed);

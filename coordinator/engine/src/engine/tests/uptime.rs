@@ -2,12 +2,14 @@
 
 use vigilmon_common::heartbeat::Signal;
 use vigilmon_common::status_page::PublicStatus;
-use vigilmon_common::uptime::{Marked, Span, Uptime, next_mark};
+use vigilmon_common::uptime::{Mark, Marked, Span, Uptime, next_mark};
 use vigilmon_store::DataDir;
 
 use super::*;
 use crate::engine::testkit::every;
 use crate::engine::uptime::mark;
+
+mod clock_jumps;
 
 const STEP: Duration = secs(30);
 
@@ -157,6 +159,7 @@ async fn marks_after_a_graceful_restart(returning_agents: usize) -> Vec<Marked> 
     tokio::time::sleep(secs(2)).await;
 
     let mut marks = world.fixture.stores.history.marks(restarted).await.unwrap();
+    marks.retain(|mark| *mark != Mark::clock_reading(mark.from));
     marks.retain(|mark| mark.to.is_none_or(|to| to > restarted));
     world.fixture.stop().await;
     marks.iter().map(|mark| mark.what).collect()
