@@ -39,16 +39,35 @@ impl DiskHistory {
     }
 
     /// Deletes the assignment spans that ended before `time`. This reads all spans.
+    ///
+    /// A restart forgets when assignments began, so it leaves their spans open and later records the
+    /// end in a new span. An open span therefore expires with the next span of its monitor and agent.
     #[doc(hidden)]
     pub async fn drop_spans_before(&self, time: Time) -> Result<(), StoreError> {
+        let (mut monitor, mut open) = (None, Vec::new());
         let mut page = self.page(Table::Spans, Vec::new()).await?;
         while let Some((last, _)) = page.last() {
             let from = [last.as_slice(), &[0]].concat();
-            page.retain(|(_, value)| {
-                let span = record::decode::<AssignmentSpan>(value);
-                span.is_ok_and(|span| span.until.is_some_and(|until| until < time))
-            });
-            let puts = page.into_iter().map(|(key, _)| (Table::Spans, key, None));
+            let mut expired = Vec::new();
+            for (key, value) in page {
+                let Ok(span) = record::decode::<AssignmentSpan>(&value) else {
+                    continue;
+                };
+                if monitor.replace(span.monitor) != Some(span.monitor) {
+                    open.clear();
+                }
+                match span.until {
+                    None => open.push((span.agent, key)),
+                    // The end precedes the start if the clock was set back.
+                    Some(until) if until.max(span.from) < time => {
+                        let ended = open.extract_if(.., |(agent, _)| *agent == span.agent);
+                        expired.extend(ended.map(|(_, key)| key));
+                        expired.push(key);
+                    }
+                    Some(_) => {}
+                }
+            }
+            let puts = expired.into_iter().map(|key| (Table::Spans, key, None));
             self.run(|it| it.write(puts.collect(), false)).await?;
             page = self.page(Table::Spans, from).await?;
         }

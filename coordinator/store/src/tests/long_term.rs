@@ -11,7 +11,7 @@ use super::bed::{Fixture, open_directory};
 use super::samples::{self, DAY_START};
 use crate::history::month_of;
 use crate::tables::Table;
-use crate::{AuditEntry, Change, Entry, HistoryRecord, Plain, Stores, backup};
+use crate::{AssignmentSpan, AuditEntry, Change, Entry, HistoryRecord, Plain, Stores, backup};
 
 async fn entries(stores: &Stores, table: Table) -> Vec<Entry> {
     let history = stores.history.persistent().unwrap();
@@ -151,6 +151,40 @@ async fn expire(fixture: Fixture) {
 #[tokio::test]
 async fn retention_deletes_only_expired_records() {
     expire(Fixture::disk().await).await;
+}
+
+#[tokio::test]
+async fn an_open_span_expires_with_a_later_span_of_its_monitor_and_agent() {
+    let fixture = Fixture::disk().await;
+    let of_other_agent = AssignmentSpan {
+        agent: samples::agent_id(2),
+        ..samples::span(1, 1, None)
+    };
+    let expired = [samples::span(1, 0, None), samples::span(1, 10, Some(20))];
+    let kept = [
+        of_other_agent,
+        samples::span(1, 30, None),
+        samples::span(2, 0, None),
+        samples::span(2, 10, Some(200)),
+        // The clock was set back while this monitor was assigned.
+        samples::span(3, 0, None),
+        samples::span(3, 200, Some(0)),
+    ];
+    // These must not affect the open spans of the monitors that precede them.
+    let others = (4..40).map(|monitor| samples::span(monitor, 10, Some(20)));
+    let all = expired.into_iter().chain(kept.clone()).chain(others);
+    let history = &fixture.stores.history;
+    let records = all.map(HistoryRecord::Span).collect();
+    history.record(records).await.unwrap();
+    let cutoff = DAY_START.moved(100_000);
+    let persistent = history.persistent().unwrap();
+    persistent.drop_spans_before(cutoff).await.unwrap();
+    let mut found = Vec::new();
+    for monitor in (1..40).map(samples::monitor_id) {
+        let spans = history.spans(monitor, Time::EPOCH, Time::FAR_FUTURE);
+        found.extend(spans.await.unwrap());
+    }
+    assert_eq!(found, kept);
 }
 
 #[tokio::test]
