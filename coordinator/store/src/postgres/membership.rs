@@ -193,9 +193,18 @@ impl Membership {
 
     /// Registers this coordinator as running, in its current role since `since`. Removes members
     /// not seen for a day.
+    ///
+    /// If the database's clock was set back, this also moves the lease and the other members to the
+    /// present. Otherwise, a coordinator that died meanwhile would hold the lease until that date.
     pub async fn announce(&self, me: &Member, since: Time) -> Result<(), DatabaseError> {
         let sql = "WITH forgotten AS (DELETE FROM vigilmon.member
-                    WHERE seen < now() - interval '1 day' AND (name, address) <> ($1, $2))
+                    WHERE seen < now() - interval '1 day' AND (name, address) <> ($1, $2)),
+                 redated AS (UPDATE vigilmon.member SET seen = now() WHERE (name, address) IN (
+                    SELECT name, address FROM vigilmon.member
+                     WHERE seen > now() + $8 * interval '1 s' AND (name, address) <> ($1, $2)
+                       FOR UPDATE SKIP LOCKED)),
+                 shortened AS (UPDATE vigilmon.leader SET until = now() + $8 * interval '1 s'
+                    WHERE until > now() + 2 * $8 * interval '1 s')
             INSERT INTO vigilmon.member VALUES ($1, $2, $3, $4, $5, $6, $7, now())
             ON CONFLICT (name, address) DO UPDATE
                SET (version, format, settings, since_ms, clock_ms, seen) = ($3, $4, $5, $6, $7, now())";
@@ -211,6 +220,7 @@ impl Membership {
             Text(&settings),
             Int(since.as_millis()),
             Int(self.clock.now().as_millis()),
+            seconds(LEASE),
         ];
         connection.query(sql, &values, TIMEOUT).await.map(drop)
     }

@@ -1,5 +1,6 @@
 //! Tests of write fencing in PostgreSQL, which must not depend on the leaders' clocks.
 
+use vigilmon_common::cluster::Member;
 use vigilmon_tests::database::Database;
 
 use super::bed::Leader;
@@ -94,6 +95,34 @@ async fn a_lost_commit_that_only_the_former_leader_knows_begins_one_new_epoch() 
                 .is_some()
         );
     }
+}
+
+#[tokio::test]
+async fn a_lease_and_members_from_a_clock_that_was_ahead_expire_normally() {
+    let database = Database::create();
+    let leader = Leader::start(&database, "a").await;
+    let membership = &leader.membership;
+    let announce = async |name: &str| {
+        let mut member = Member::default();
+        member.identity.name = name.to_owned();
+        membership.announce(&member, DAY_START).await.unwrap();
+    };
+    let shift = |by: &str| {
+        database.sql(&format!(
+            "UPDATE vigilmon.leader SET until = until + interval '{by}';
+             UPDATE vigilmon.member SET seen = seen + interval '{by}'"
+        ))
+    };
+    announce("a").await;
+    shift("2 years");
+    announce("b").await;
+    let is_kept = "SELECT count(*) FROM vigilmon.leader l JOIN vigilmon.member m USING (name)
+         WHERE l.until > m.seen";
+    assert_eq!(database.sql(is_kept), "1", "a running leader can renew");
+
+    shift("-1 minute");
+    let cluster = membership.read().await.unwrap();
+    assert_eq!((cluster.lease.holder, cluster.running), (None, 0));
 }
 
 #[tokio::test]
