@@ -142,8 +142,7 @@ impl Groups {
     }
 }
 
-/// The `about` field of the open incident with this number. Numbers are reused, which limits the
-/// stored generation counters.
+/// The `about` field of the open incident with this number. Numbers are reused.
 #[must_use]
 pub fn about(number: usize) -> String {
     match number {

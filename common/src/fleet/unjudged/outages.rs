@@ -241,8 +241,7 @@ pub fn is_active(incident: &Incident) -> bool {
         && (incident.is_open() || incident.resolution == Some(Resolution::Forced))
 }
 
-/// The `about` field of the open incident with this number. Numbers are reused, which limits the
-/// stored generation counters.
+/// The `about` field of the open incident with this number. Numbers are reused.
 #[must_use]
 pub fn about(number: usize) -> String {
     format!("{ABOUT_PREFIX}{number}")

@@ -15,6 +15,7 @@ use vigilmon_common::session::messages::CloseReason;
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
 
+use super::system::counter_key;
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError};
@@ -140,7 +141,7 @@ impl ProjectFleet<'_> {
 
     /// Forgets the project's system incidents, and returns the deletions of all its incidents.
     fn take_incidents(&mut self) -> Vec<Change> {
-        let prefix = format!("{}/", self.project.id);
+        let prefix = counter_key(self.project.id);
         let causes = self
             .system
             .extract_if(.., |cause, _| cause.starts_with(&prefix));

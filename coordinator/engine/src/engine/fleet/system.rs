@@ -1,10 +1,8 @@
 //! Opens, updates and resolves system incidents, which are keyed by their cause. Notifications
 //! follow the routes that match `system`, or go to every channel if those reach none.
 
-use std::time::Duration;
-
 use vigilmon_common::fleet::system::{self, Cause, project_key};
-use vigilmon_common::id::{ChannelId, IncidentId};
+use vigilmon_common::id::{ChannelId, IncidentId, ProjectId};
 use vigilmon_common::incident::{
     AFFECTED_MAX, ActionKind, Author, Incident, IncidentLog, Resolution, Subject,
 };
@@ -20,9 +18,6 @@ use super::{Failure, ProjectFleet, Repair};
 use crate::engine::command::{Actor, CommandError, Object, not_found};
 use crate::engine::pending_commit::PendingCommit;
 use crate::engine::{audit, events};
-
-/// How long a project other than `default` remembers when a cause's last incident ended.
-const CAUSE_RETENTION: Duration = Duration::from_hours(1);
 
 impl ProjectFleet<'_> {
     pub(crate) async fn channel_failing(
@@ -73,8 +68,8 @@ impl ProjectFleet<'_> {
 
     /// Opens a cause's next incident in memory. Pass the result to [`Self::system_changed`].
     ///
-    /// `default` numbers the incidents of each cause. Every other project has one counter for all its
-    /// causes, because it could otherwise grow the state without limit by renaming a failing channel.
+    /// A project has one counter for all its causes, because their keys contain names and times, and
+    /// would grow the state without limit.
     pub(super) fn begin_system(
         &mut self,
         cause: Cause,
@@ -82,31 +77,37 @@ impl ProjectFleet<'_> {
         adjust: impl FnOnce(&mut Incident),
     ) -> (Incident, Vec<Change>) {
         let (key, epoch) = (cause.key(), self.context.epoch);
-        let counter = match self.project.id.is_default() {
-            true => key.clone(),
-            false => self.forget_ended_causes(now),
-        };
-        let last = self.system.get(&counter).map_or(0, |log| log.generation);
+        let counter = counter_key(self.project.id);
+        let (last, mut changes) = self.forget_ended_causes(&counter);
         let log = self.fleet.system.entry(key).or_default();
-        log.generation = log.generation.max(last);
+        log.generation = last;
         let mut opened = *system::open(log, cause, epoch, now);
         adjust(&mut opened);
         log.open = Some(opened.clone());
         let generation = log.generation;
         self.system.entry(counter.clone()).or_default().generation = generation;
-        (opened, vec![Change::PutGeneration(counter, generation)])
+        changes.push(Change::PutGeneration(counter, generation));
+        (opened, changes)
     }
 
-    /// Returns the key of the project's counter, which is the prefix of the keys of its causes.
-    fn forget_ended_causes(&mut self, now: Time) -> String {
-        let counter = format!("{}/", self.project.id);
+    /// Returns the project's highest generation, and the deletions of the counters that earlier
+    /// versions stored for each cause of `default`.
+    fn forget_ended_causes(&mut self, counter: &str) -> (u64, Vec<Change>) {
+        let is_default = self.project.id.is_default();
+        let (mut last, mut removals) = (0, Vec::new());
         self.system.retain(|key, log| {
-            let is_recent = log
-                .last_ended_at
-                .is_some_and(|at| now.since(at) < CAUSE_RETENTION);
-            log.open.is_some() || is_recent || *key == counter || !key.starts_with(&counter)
+            let is_own = key.starts_with(counter) || (is_default && has_no_project(key));
+            if !is_own {
+                return true;
+            }
+            last = log.generation.max(last);
+            let is_kept = log.open.is_some() || key == counter;
+            if is_default && !is_kept {
+                removals.push(Change::RemoveGeneration(key.clone()));
+            }
+            is_kept
         });
-        counter
+        (last, removals)
     }
 
     /// Opens the incident for a cause whose affected set changes over time, or updates the open one
@@ -321,6 +322,16 @@ impl ProjectFleet<'_> {
         self.changed();
         Ok(())
     }
+}
+
+/// The key of a project's counter. Except in `default`, it is also the prefix of its causes' keys.
+pub(super) fn counter_key(project: ProjectId) -> String {
+    format!("{project}/")
+}
+
+/// Whether a key starts with a reason code instead of a project ID. A subject may contain a slash.
+fn has_no_project(key: &str) -> bool {
+    key.chars().find(|c| matches!(c, ':' | '/')) == Some(':')
 }
 
 /// Whether a system incident lists everything that a cause affects.

@@ -485,3 +485,23 @@ async fn a_project_stores_one_counter_and_never_reuses_an_incident_id() {
     let stored = world.fixture.stores.state.load().await.unwrap();
     assert_eq!(Vec::from_iter(stored.generations.into_values()), [3]);
 }
+
+#[tokio::test]
+async fn the_counters_of_the_causes_of_default_are_merged_into_one() {
+    let mut world = World::start().await;
+    let earlier = [("channel_failing:one", 2), ("region_lost:removed", 7)];
+    let earlier =
+        earlier.map(|(key, count)| vigilmon_store::Change::PutGeneration(key.to_owned(), count));
+    let state = &world.fixture.stores.state;
+    state.commit(earlier.into()).await.unwrap();
+    world.add_failing_channel("acme", "one").await;
+    for name in ["one", "two"] {
+        world = world.restart().await;
+        world.add_failing_channel("default", name).await;
+        world.repair_channel("default", name).await;
+    }
+    assert_eq!(world.project("default").incidents(false).len(), 2);
+    assert_eq!(world.open("acme").len(), 1);
+    let stored = world.fixture.stores.state.load().await.unwrap();
+    assert_eq!(Vec::from_iter(stored.generations.into_values()), [9, 1]);
+}
