@@ -68,9 +68,12 @@ impl ProjectFleet<'_> {
         let agents = directory.agents().values();
         let connected = agents.clone().filter(|view| view.session.is_some());
         let served: BTreeSet<&Region> = connected.map(|view| &view.record.region).collect();
+        // A region without a connected agent keeps its agents for as long as it exists.
+        let is_dispensable =
+            |region: &Region| served.contains(region) || !directory.regions().contains_key(region);
         agents
             .filter(|view| view.session.is_none() && now.since(view.since) >= REMOVE_AFTER)
-            .filter(|view| served.contains(&view.record.region))
+            .filter(|view| is_dispensable(&view.record.region))
             .filter(|view| !directory.enforces_revocation(view))
             .map(|view| view.record.id)
             .filter(|&id| self.assignments.count(id) == 0 && !self.assignments.is_awaited(id, now))

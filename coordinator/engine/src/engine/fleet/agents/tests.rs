@@ -220,6 +220,21 @@ async fn a_revoked_agent_is_removed_only_if_its_token_is_revoked_too() {
 }
 
 #[tokio::test]
+async fn the_agents_of_a_removed_region_are_removed() {
+    let fixture = Fixture::start().await;
+    let token = token(&fixture).await;
+    let _agent = connect(&fixture, token, 0).await;
+    let (engine, token) = (&fixture.engine, token.to_string());
+    engine.revoke_agent_token(by(), &token).await.unwrap();
+    advance(&fixture, REMOVE_AFTER).await;
+    assert_eq!(names(&fixture), ["pod-0"]);
+    engine.remove_region(by(), region()).await.unwrap();
+    tick(&fixture).await;
+    let stored = fixture.stores.state.load().await.unwrap();
+    assert!(stored.agents.is_empty());
+}
+
+#[tokio::test]
 async fn clock_skew_is_one_incident_across_reconnections_and_restarts() {
     let fixture = Fixture::start().await;
     fixture.channel("ops").await;
