@@ -5,6 +5,7 @@
 //! upgrade leaves a week of them. It runs in small steps with pauses, so that it delays neither
 //! urgent work nor the sweeps.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -117,7 +118,21 @@ async fn sweep(context: &EngineContext, compacts: bool, trusted: Time) -> anyhow
         .drop_marks_before(trusted - STATISTICS_RETENTION)
         .await?;
     maintenance::sweep(context, trusted - STATISTICS_RETENTION).await?;
+    drop_obsolete_series(context);
     Ok(())
+}
+
+/// A scrape also drops the series of removed regions and channels, but there may never be one.
+fn drop_obsolete_series(context: &EngineContext) {
+    let (mut regions, mut channels) = (BTreeSet::new(), BTreeSet::new());
+    for project in context.projects.all() {
+        let directory = project.directory.read();
+        regions.extend(directory.regions().keys().map(ToString::to_string));
+        if project.id.is_default() {
+            channels.extend(directory.channels().values().map(|it| it.name.to_string()));
+        }
+    }
+    context.metrics.retain_series(&regions, &channels);
 }
 
 async fn expire(
@@ -144,10 +159,12 @@ async fn expire(
 mod tests {
     use tokio::time::sleep;
     use vigilmon_common::heartbeat::Signal;
+    use vigilmon_common::name::Region;
     use vigilmon_common::uptime::Span;
+    use vigilmon_store::DeliveryResult;
 
     use super::*;
-    use crate::engine::testkit::{Fixture, every};
+    use crate::engine::testkit::{Fixture, by, every};
 
     const TWO_YEARS: Duration = Duration::from_hours(2 * 365 * 24);
 
@@ -189,6 +206,26 @@ mod tests {
         }
         assert!(has_marks_before(&fixture, from).await);
         assert_eq!(observed().await, before);
+        fixture.stop().await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn series_of_removed_regions_and_channels_are_dropped_without_a_scrape() {
+        let fixture = Fixture::start().await;
+        let (engine, region) = (&fixture.engine, Region::parse("kept").unwrap());
+        let token = engine.create_agent_token(by(), region, String::new(), None);
+        token.await.unwrap();
+        fixture.channel("kept").await;
+        let metrics = &engine.context.metrics;
+        for name in ["kept", "removed"] {
+            metrics.count_results(name, "up", 1);
+            metrics.count_notification(name.to_owned(), DeliveryResult::Sent);
+        }
+        run_periodic_tasks().await;
+        let text = metrics.render();
+        assert!(text.contains("{region=\"kept\",outcome=\"up\"} 1\n"));
+        assert!(text.contains("{channel=\"kept\",result=\"sent\"} 1\n"));
+        assert!(!text.contains("\"removed\""), "{text}");
         fixture.stop().await;
     }
 

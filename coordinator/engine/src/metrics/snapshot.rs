@@ -64,6 +64,18 @@ impl Metrics {
         self.render()
     }
 
+    /// Drops the series of all other regions and channels, as a scrape would.
+    pub(crate) fn retain_series(&self, regions: &BTreeSet<String>, channels: &BTreeSet<String>) {
+        let mut exported = self.exported();
+        for region in exported.regions.extract_if(.., |it| !regions.contains(it)) {
+            for outcome in OutcomeKind::ALL {
+                let (region, outcome) = (region.clone(), outcome.as_str());
+                self.results.remove(&ResultLabels { region, outcome });
+            }
+        }
+        self.export_channels(&mut exported.channels, channels);
+    }
+
     fn set_totals(&self, snapshot: &Snapshot) {
         for status in Status::ALL {
             let count = count(&snapshot.monitors, &status);
