@@ -171,6 +171,8 @@ pub(super) struct Queues {
     projects: BTreeMap<ChannelId, ProjectId>,
     /// The attempts to single recipients of each channel, which share the limit of one channel.
     recipient_attempts: BTreeMap<ChannelId, usize>,
+    /// The removed channels that may still have entries.
+    removed: BTreeSet<ChannelId>,
 }
 
 impl Queues {
@@ -213,6 +215,16 @@ impl Queues {
         let idle = |queue: &ChannelQueue| queue.pending == 0 && queue.in_flight == 0;
         self.queues
             .retain(|to, queue| to.is_whole() || !idle(queue));
+        for channel in std::mem::take(&mut self.removed) {
+            let destinations = self.destinations(channel);
+            if destinations.iter().all(|to| idle(&self.queues[to])) {
+                self.queues.remove(&Destination::whole(channel));
+                self.projects.remove(&channel);
+                self.recipient_attempts.remove(&channel);
+            } else {
+                self.removed.insert(channel);
+            }
+        }
     }
 
     /// Shifts all timestamps after a wall clock jump.
@@ -223,6 +235,7 @@ impl Queues {
             queues,
             projects: _,
             recipient_attempts: _,
+            removed: _,
         } = self;
         for queue in queues.values_mut() {
             let ChannelQueue {
@@ -272,7 +285,7 @@ impl Queues {
     /// Adds an entry to its line.
     pub(super) fn join(&mut self, entry: &OutboxEntry, next_at: impl Fn(u64) -> Time) {
         let key = key(entry);
-        // The channel's own queue is never removed, so its pending count is still reported at zero.
+        // The channel's own queue lasts as long as the channel, so its pending count is still reported at zero.
         self.queue(&Destination::whole(entry.channel));
         self.queue(&key.1).pending += 1;
         let line = self.lines.entry(key.clone()).or_default();
@@ -365,10 +378,13 @@ impl Queues {
 
     /// `None` means that the channel was removed. Its remaining attempts still count for its project.
     pub(super) fn set_project(&mut self, channel: ChannelId, project: Option<ProjectId>) {
-        if let Some(project) = project.filter(|it| !it.is_default()) {
+        let Some(project) = project else {
+            self.removed.insert(channel);
+            return;
+        };
+        self.removed.remove(&channel);
+        if !project.is_default() {
             self.projects.insert(channel, project);
-        } else if !self.queues.contains_key(&Destination::whole(channel)) {
-            self.projects.remove(&channel);
         }
     }
 

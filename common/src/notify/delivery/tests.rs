@@ -564,6 +564,19 @@ fn slow_recipients_of_one_project_do_not_delay_other_projects() {
 }
 
 #[test]
+fn the_queue_of_a_removed_channel_is_dropped_after_its_last_entry() {
+    let mut fixture = Fixture::new();
+    fixture.add(vec![opened(1, 1, A), opened(2, 1, B)]);
+    fixture.deliver(1);
+    fixture.machine.configure_channel(channel_id(B), None);
+    fixture.on(Input::ChannelSaved(channel_id(B)));
+    let pending = |fixture: &Fixture| Vec::from_iter(fixture.machine.pending());
+    assert_eq!(pending(&fixture), [(channel_id(A), 0), (channel_id(B), 1)]);
+    fixture.deliver(2);
+    assert_eq!(pending(&fixture), [(channel_id(A), 0)]);
+}
+
+#[test]
 fn a_skipped_event_is_not_copied() {
     let mut fixture = Fixture::new();
     fixture.add(vec![opened(1, 1, A)]);

@@ -168,6 +168,8 @@ impl ProjectFleet<'_> {
         self.commit(changes).await?;
         self.directory.write().remove_channel(channel.id);
         self.publish_references(&updates);
+        // The notifier then drops the channel's pending notifications and its queue.
+        self.context.notifier.channel_changed(&channel);
         self.resolve_channel_failing(&channel.name, now).await
     }
 
