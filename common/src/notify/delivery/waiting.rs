@@ -97,7 +97,8 @@ impl Waiting {
                 is_dispatched,
             } = deferred;
             if !*is_dispatched {
-                // A deferred entry has had no attempt, and its release sets `created_at`.
+                // A deferred entry has had no attempt, so these are its only times.
+                entry.created_at = entry.created_at.moved(by_millis);
                 entry.next_at = entry.next_at.moved(by_millis);
                 *due = entry.next_at;
                 schedule.insert((*due, id));
@@ -153,7 +154,13 @@ impl Waiting {
 
 impl Delivery {
     /// Adds a deferred entry, which supersedes an older one for the same incident and channel.
-    pub(super) fn defer(&mut self, entry: OutboxEntry, cx: &mut Context<'_>) {
+    pub(super) fn defer(&mut self, mut entry: OutboxEntry, cx: &mut Context<'_>) {
+        // The clock was set back undetected, by an unknown amount, so the delay starts again.
+        if entry.created_at > cx.now {
+            entry.next_at = cx.now + entry.next_at.since(entry.created_at);
+            entry.created_at = cx.now;
+            cx.save(entry.clone());
+        }
         if let Some((mut entry, by)) = self.waiting.put(entry) {
             self.settled.insert(entry.id);
             entry.state = RowState::Superseded(by);

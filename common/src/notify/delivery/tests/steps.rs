@@ -173,3 +173,22 @@ fn a_clock_jump_does_not_change_the_delay_of_a_step() {
         assert_eq!(fixture.dispatched_after(1), [2]);
     }
 }
+
+#[test]
+fn a_wrong_clock_before_or_after_a_restart_does_not_postpone_a_step() {
+    const TWO_YEARS: i64 = 2 * 365 * 24 * 3600;
+    for was_ahead in [true, false] {
+        let mut fixture = Fixture::new();
+        fixture.add(vec![step_entry(2, 1, 1, 300)]);
+        if was_ahead {
+            fixture.set_clock(TWO_YEARS);
+        }
+        fixture.now = fixture.now.moved(-TWO_YEARS * 1000);
+        fixture.restart();
+        if !was_ahead {
+            fixture.set_clock(TWO_YEARS);
+        }
+        assert_eq!(fixture.dispatched_after(299), NONE);
+        assert_eq!(fixture.dispatched_after(1), [2], "{was_ahead}");
+    }
+}
