@@ -4,6 +4,7 @@
 //! emails to the same subscriber, but not those to anyone else.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use vigilmon_model::time::Time;
 
@@ -13,6 +14,8 @@ use crate::status_page::subscriber::{Subscriber, Subscribers};
 /// The maximum number of deferred emails of one page. The cursor waits at this limit, because the SMTP
 /// server is then probably deferring all recipients.
 pub const DEFERRED_MAX: usize = 1000;
+/// A confirmation that is dated further ahead was recorded under a wrong clock.
+const AHEAD_MAX: Duration = Duration::from_hours(1);
 
 /// One email of a mailing.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -49,6 +52,9 @@ impl Progress {
             subscribers.get(delivery.subscriber).is_some()
                 && jobs.iter().any(|job| job.number == delivery.job)
         });
+        for deferred in &mut self.deferred {
+            deferred.retry.limit_wait(now);
+        }
         let mut blocked = BTreeSet::new();
         let first_of_each = self
             .deferred
@@ -58,7 +64,7 @@ impl Progress {
         if let Some(due) = earliest.filter(|it| it.retry.at <= now) {
             return Next::Send(due.delivery);
         }
-        match self.advance(jobs, subscribers, &blocked) {
+        match self.advance(jobs, subscribers, &blocked, now) {
             Some(delivery) => Next::Send(delivery),
             None => earliest.map_or(Next::Done, |it| Next::WaitUntil(it.retry.at)),
         }
@@ -70,6 +76,7 @@ impl Progress {
         jobs: &[&Job],
         subscribers: &Subscribers,
         blocked: &BTreeSet<u64>,
+        now: Time,
     ) -> Option<Delivery> {
         for job in jobs {
             if job.number < self.job {
@@ -78,7 +85,7 @@ impl Progress {
             if job.number > self.job {
                 (self.job, self.subscriber) = (job.number, 0);
             }
-            for recipient in recipients(job, subscribers, self.subscriber) {
+            for recipient in recipients(job, subscribers, self.subscriber, now) {
                 if self.deferred.len() >= DEFERRED_MAX {
                     return None;
                 }
@@ -127,22 +134,23 @@ impl Progress {
     #[must_use]
     pub fn count(&self, job: &Job, subscribers: &Subscribers) -> (usize, usize) {
         let is_ahead = |it: &&Subscriber| (job.number, it.number) > (self.job, self.subscriber);
-        let ahead = recipients(job, subscribers, 0).filter(is_ahead).count();
+        let all = || recipients(job, subscribers, 0, Time::FAR_FUTURE);
+        let ahead = all().filter(is_ahead).count();
         let deferred = self.deferred.iter().filter(|Deferred { delivery, .. }| {
             delivery.job == job.number && subscribers.get(delivery.subscriber).is_some()
         });
-        let all = recipients(job, subscribers, 0).count();
-        (ahead + deferred.count(), all)
+        (ahead + deferred.count(), all().count())
     }
 }
 
-/// The subscribers after the number `after` who confirmed before the job's event.
+/// The subscribers after the number `after` who confirmed before the job's event, or at an unknown time.
 fn recipients<'a>(
     job: &Job,
     subscribers: &'a Subscribers,
     after: u64,
+    now: Time,
 ) -> impl Iterator<Item = &'a Subscriber> {
     let at = job.at;
     let confirmed = subscribers.confirmed_after(after);
-    confirmed.filter(move |it| it.since < at)
+    confirmed.filter(move |it| it.since < at || it.since.since(now) > AHEAD_MAX)
 }

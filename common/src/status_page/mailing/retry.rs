@@ -57,6 +57,12 @@ impl Retry {
             at: now + *delay,
         })
     }
+
+    /// Limits the remaining wait to the whole delay, in case the clock was set back.
+    pub(super) fn limit_wait(&mut self, now: Time) {
+        let index = (self.failures.saturating_sub(1) as usize).min(DELAYS.len() - 1);
+        self.at = self.at.min(now + DELAYS[index]);
+    }
 }
 
 /// The retries of a page's confirmation emails, by subscriber number. They are not stored: each
@@ -73,6 +79,7 @@ impl Confirmations {
                 .is_some_and(|it| it.confirmation_due)
         };
         self.0.retain(|number, _| is_due(*number));
+        self.0.values_mut().for_each(|retry| retry.limit_wait(now));
         let mut numbers = subscribers.confirmations_due().map(|it| it.number);
         let ready = numbers.find(|number| self.0.get(number).is_none_or(|it| it.at <= now));
         let earliest = || self.0.values().map(|it| it.at).min();

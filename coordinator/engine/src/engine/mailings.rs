@@ -228,6 +228,15 @@ impl SharedMailings {
         self.wake.notify_one();
     }
 
+    /// Reviews and schedules all pages again, because their times are from before a clock step.
+    pub(super) fn clock_set(&self) {
+        for page in self.lock().values_mut() {
+            page.due_at = page.due_at.map(|_| Time::EPOCH);
+            page.reviewed.1 = Time::EPOCH;
+        }
+        self.wake.notify_one();
+    }
+
     pub(super) async fn woken(&self) {
         self.wake.notified().await;
     }

@@ -14,6 +14,7 @@ use crate::status_page::mailing::{
 use crate::status_page::subscriber::{Subscriber, SubscriberChange, SubscriberState, Subscribers};
 
 const NOW: Time = Time::from_secs(1000);
+const TWO_YEARS: Duration = Duration::from_hours(2 * 365 * 24);
 
 fn subscriber(number: u64) -> Subscriber {
     Subscriber {
@@ -100,6 +101,36 @@ fn a_deferred_recipient_blocks_nobody_else_and_keeps_the_order() {
         (35, 2, 1),
     ];
     assert_eq!(attempts(&[&job(1), &job(2)], &all, respond), expected);
+}
+
+#[test]
+fn a_subscriber_who_confirmed_while_the_clock_was_ahead_receives_events() {
+    let all = subscribers([Subscriber {
+        since: NOW + TWO_YEARS,
+        ..subscriber(1)
+    }]);
+    let attempts = attempts(&[&job(1)], &all, |_, _| Outcome::Sent);
+    assert_eq!(attempts, [(0, 1, 1)]);
+}
+
+#[test]
+fn a_retry_from_a_clock_that_was_ahead_keeps_its_delay() {
+    let all = subscribers([Subscriber {
+        confirmation_due: true,
+        ..subscriber(1)
+    }]);
+    let (job, due) = (job(1), NOW + Duration::from_secs(5));
+    let mut progress = Progress::default();
+    let Next::Send(delivery) = progress.next(&[&job], &all, NOW) else {
+        unreachable!();
+    };
+    progress.record(delivery, Outcome::Deferred, NOW + TWO_YEARS);
+    assert_eq!(progress.next(&[&job], &all, NOW), Next::WaitUntil(due));
+    assert_eq!(progress.next(&[&job], &all, due), Next::Send(delivery));
+
+    let mut confirmations = Confirmations::default();
+    confirmations.record(1, Outcome::Deferred, NOW + TWO_YEARS);
+    assert_eq!(confirmations.next(&all, NOW), Next::WaitUntil(due));
 }
 
 #[test]

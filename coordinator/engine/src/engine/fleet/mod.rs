@@ -253,6 +253,7 @@ impl Fleet {
         };
         health.clock_set(by_millis);
         assignments.clock_set(by_millis);
+        context.mailings.clock_set();
         *reviewed_at = reviewed_at.moved(by_millis);
         for project in context.projects.all() {
             for agent in project.directory.write().agents_mut().values_mut() {

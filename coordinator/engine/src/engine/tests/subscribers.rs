@@ -7,9 +7,11 @@ use vigilmon_common::heartbeat::HeartbeatDraft;
 use vigilmon_common::id::{ProjectId, StatusPageId};
 use vigilmon_common::project::{Project, ProjectName};
 use vigilmon_common::status_page::StatusPageDraft;
+use vigilmon_common::status_page::mailing::Outcome;
 use vigilmon_common::status_page::subscriber::PENDING_LIFETIME;
 
 use crate::engine::Handle;
+use crate::engine::mailings::EmailResult;
 use crate::engine::testkit::{Fixture, by, every, token_of};
 
 fn email(name: &str) -> Email {
@@ -71,6 +73,26 @@ async fn the_hourly_limit_and_the_numbering_survive_unsubscribing_and_a_restart(
         .await
         .unwrap();
     assert_eq!(numbers(&fixture, page), [1, 3]);
+}
+
+#[tokio::test]
+async fn an_email_that_was_deferred_while_the_clock_was_ahead_is_retried() {
+    let (fixture, _) = start().await;
+    // Less than the lifetime of a pending address.
+    let (engine, ahead) = (&fixture.engine, 3_600_000);
+    let next = async || {
+        fixture.dispatch_due().await;
+        engine.next_subscriber_email().await.unwrap()
+    };
+    fixture.clock.step(ahead);
+    let (email, deferred) = (next().await.unwrap(), Outcome::Deferred);
+    let result = EmailResult::Answered(deferred, String::new());
+    engine.finish_subscriber_email(email, result).await;
+    assert!(next().await.is_none());
+    fixture.clock.step(-ahead);
+    assert!(next().await.is_none());
+    fixture.clock.advance(Duration::from_secs(5));
+    assert!(next().await.is_some());
 }
 
 #[tokio::test]
