@@ -79,7 +79,8 @@ pub(super) fn review(
             }
             // An unknown status or a maintenance window does not resolve an outage.
             Some(_) => {}
-            None if is_down && entry.since < enabled_at => {}
+            // Subscriptions may have been enabled while the clock was ahead.
+            None if is_down && entry.since < enabled_at && enabled_at <= now => {}
             None if is_down && entry.since + page.notify_after <= now => {
                 let outage = Outage {
                     watched: entry.watched,

@@ -239,6 +239,14 @@ fn nothing_from_before_subscriptions_were_enabled_is_sent() {
 }
 
 #[test]
+fn outages_are_announced_if_subscriptions_were_enabled_while_the_clock_was_ahead() {
+    let mut page = Page::new(1, 10);
+    page.mailings = Mailings::new(0, at(2 * 365 * 24 * 3600));
+    page.set(0, Down).pass(100);
+    assert_eq!(page.jobs(), ["10: down [0]"]);
+}
+
+#[test]
 fn a_page_without_subscribers_gets_no_jobs() {
     let mut page = Page::new(1, 0);
     page.has_subscribers = false;
