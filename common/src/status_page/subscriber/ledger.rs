@@ -41,10 +41,12 @@ impl Ledger {
 
     pub(super) fn admit(&self, email: &Email, now: Time) -> Result<(), DropReason> {
         let address_hash = hash(email);
-        if self.recent(now).any(|it| it.address_hash == address_hash) {
+        // Entries from a clock that was ahead would apply until that date.
+        let counted = || self.recent(now).filter(|it| it.at.since(now) < WINDOW);
+        if counted().any(|it| it.address_hash == address_hash) {
             return Err(DropReason::AddressLimit);
         }
-        if self.recent(now).count() >= CONFIRMATIONS_PER_HOUR {
+        if counted().count() >= CONFIRMATIONS_PER_HOUR {
             return Err(DropReason::PageLimit);
         }
         Ok(())

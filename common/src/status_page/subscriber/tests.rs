@@ -180,3 +180,13 @@ fn the_links_of_an_ended_subscription_do_not_affect_a_new_one() {
         assert_eq!(all.find_by_link(&token, START + HOUR), None);
     }
 }
+
+#[test]
+fn confirmations_from_a_clock_that_was_ahead_do_not_count_toward_the_limits() {
+    let mut all = Subscribers::new();
+    for n in 0..CONFIRMATIONS_PER_HOUR {
+        all.request(n, START + HOUR * 2 * 365 * 24).unwrap();
+    }
+    all.request(0, START).unwrap();
+    assert_eq!(all.request(0, START), Err(AddressLimit));
+}
