@@ -2,14 +2,19 @@
 //!
 //! Each directory in `tests/samples` has a data directory and a backup that a release wrote, and what
 //! that release printed about them: `format-1` is from commit `827cbcb`, `format-4` from `c44d56a`,
-//! `format-12` from `0d6d98a` and `format-17` from `56c8854`. `format-5` has agent tokens only, as a data directory
-//! and as a PostgreSQL dump. Nothing listens at the addresses in them.
+//! `format-12` from `0d6d98a`, `format-17` from `56c8854` and `format-22` from `82eaba6`. `format-5` has
+//! agent tokens only, as a data directory and as a PostgreSQL dump. Nothing listens at the addresses in them.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use vigilmon_common::id::Epoch;
+use vigilmon_common::time::Time;
+use vigilmon_coordinator::secret::SecretKey;
+use vigilmon_coordinator::store::{self, DataDir, HistoryStore, ResultQuery};
 use vigilmon_tests::cli::{Cli, run_without_context};
 use vigilmon_tests::database::Database;
 use vigilmon_tests::process::Plan;
@@ -131,7 +136,7 @@ fn open_and_verify(format: u32) -> Up {
         let why = why.as_str().unwrap().replace("  rule  ", "  Rule  ");
         let why = why.replace("  otherwise  ", "  Otherwise  ");
         let printed = cli.ok(&["incident", "why", incident]);
-        assert_eq!(without_context(&printed), why);
+        assert_eq!(without_context(&printed), without_context(&why));
     }
     let ping = recorded["ping"].as_str().unwrap();
     let (_, path) = ping.split_once("/ping/").unwrap();
@@ -250,8 +255,8 @@ fn a_backup_of_format_4_is_restored_without_loss() {
 }
 
 #[test]
-fn data_directories_and_backups_of_formats_12_and_17_keep_all_projects() {
-    for format in [12, 17] {
+fn data_directories_and_backups_of_formats_12_to_22_keep_all_projects() {
+    for format in [12, 17, 22] {
         for open in [open_and_verify, restore_and_verify] {
             let up = open(format);
             assert_eq!(
@@ -260,6 +265,49 @@ fn data_directories_and_backups_of_formats_12_and_17_keep_all_projects() {
             );
         }
     }
+}
+
+/// The start time, region and agent of each matching result, sorted.
+async fn stored_results(history: &dyn HistoryStore, query: &ResultQuery) -> Vec<String> {
+    let mut lines = Vec::new();
+    for found in history.results(query).await.unwrap() {
+        let (started, agent) = (found.result.started.to_rfc3339(), found.result.agent);
+        lines.push(format!("{started} {} {agent}", found.region));
+    }
+    lines.sort();
+    lines
+}
+
+/// The sample has the results of 19:00 in a day table and those of 20:00 in an hour table. Its catalog
+/// has the deleted keyspace of 19:00. This reads the store, because a coordinator would expire the results.
+#[test]
+fn a_data_directory_of_format_22_keeps_its_sealed_results() {
+    let recorded = recorded_output(22);
+    let mut expected: Vec<String> =
+        serde_json::from_value(recorded["sealed_results"].clone()).unwrap();
+    expected.sort();
+    let at = |time: &str| Time::parse_rfc3339(&format!("2026-12-30T{time}:00Z")).unwrap();
+    let monitor = recorded["monitors"][0]["id"].as_str().unwrap();
+    let query = ResultQuery {
+        monitor: monitor.parse().unwrap(),
+        region: None,
+        from: at("19:00"),
+        to: at("20:34"),
+        limit: 1000,
+    };
+    let folder = unpacked(22);
+    let path = folder.path().join("data");
+    let data = DataDir::open(&path).unwrap();
+    let key = Arc::new(SecretKey::open(&path).unwrap());
+    background::wait_for(async {
+        let opened = store::open(&data, Epoch::default(), key).await.unwrap();
+        let history = opened.stores.history.as_ref();
+        assert_eq!(stored_results(history, &query).await, expected);
+
+        // This merges the hour table into the day table.
+        history.seal(history.last(), at("22:00")).await.unwrap();
+        assert_eq!(stored_results(history, &query).await, expected);
+    });
 }
 
 #[test]
