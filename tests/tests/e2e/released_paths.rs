@@ -12,9 +12,9 @@ const _: () = {
         is_local_name, parse_networks}; }
     { use vigilmon_common::annotations::{Annotations, AnnotationsDraft, DESCRIPTION_MAX,
         RUNBOOK_URL_MAX}; }
-    { use vigilmon_common::assertion::{Answer, Held, InvalidJsonAssertion, InvalidPattern,
-        JSON_ASSERTION_MAX, JsonAssertion, JsonOp, Needed, PATH_MAX, PATTERN_MAX, Pattern, Refused,
-        Verdict, judge, judge_latency, judge_masked, needed}; }
+    { use vigilmon_common::assertion::{Answer, CheckedResponse, Held, InvalidJsonAssertion,
+        InvalidPattern, JSON_ASSERTION_MAX, JsonAssertion, JsonOp, Needed, PATH_MAX, PATTERN_MAX,
+        Pattern, Refused, Verdict, judge, judge_latency, judge_masked, needed}; }
     { use vigilmon_common::assertion::white_space::{stands_for, suggested}; }
     { use vigilmon_common::certificate::{Expiry, ExpiryWarnings, Validity, days_left, describe,
         expires_in, time_left, valid_until}; }
@@ -22,8 +22,8 @@ const _: () = {
         LEASE, Listed, Member, Moment, RENEW_EVERY, Step, StoredLease}; }
     { use vigilmon_common::csv::{write}; }
     { use vigilmon_common::decide::{AgentStatus, CheckNow, Constants, Durable, DurableOf, Effect,
-        Flapping, Input, MonitorState, Outvoted, Readings, RegionView, Said, Status, StatusSummary,
-        View, advice, all_advice, detection_bound, detection_time}; }
+        Flapping, Input, LastStatus, MonitorState, Outvoted, Readings, RegionView, Said, Status,
+        StatusSummary, View, advice, all_advice, detection_bound, detection_time}; }
     { use vigilmon_common::dependency::{Candidates, FIELD, Graph, LEVELS_MAX, PARENTS_MAX, Scope,
         Violation, check_parents}; }
     { use vigilmon_common::difference::{Change, Field, difference}; }
@@ -63,13 +63,14 @@ const _: () = {
     { use vigilmon_common::heartbeat::snippets::{Snippet, all}; }
     { use vigilmon_common::id::{InvalidId}; }
     { use vigilmon_common::identity::{AssignmentDigest, InvalidPlace, MONITOR_SHARDS, Place,
-        agent_id, copy_key, digest_key, h, incident_id, nonce, notification_key, phase,
-        receiver_key, resent_warning_id, shard, spec_hash, system_incident_id, warning_id}; }
+        Purpose, RowSubject, agent_id, copy_key, digest_key, h, incident_id, nonce,
+        notification_key, phase, receiver_key, resent_warning_id, shard, spec_hash,
+        system_incident_id, warning_id}; }
     { use vigilmon_common::incident::{AFFECTED_MAX, ActionKind, AgentEvidence, Author, Confirmation,
         Dependencies, Evidence, Hold, HoldPhase, Incident, IncidentFilter, IncidentLog,
         IncidentLogOf, IncidentStatus, Latest, MonitorFacts, NotifiedChannel, Refusal,
         RegionEvidence, Resolution, Scheduled, ScheduledKind, ScheduledRow, Scope, Snapshot,
-        Standing, Subject, SystemFacts, Transition, TransitionKind, UpSpans}; }
+        Standing, Subject, SystemFacts, Transition, TransitionKind, UpSpans, VoteState}; }
     { use vigilmon_common::incident::comparison::{Cell, Comparison, Fact, Group, Row, Value}; }
     { use vigilmon_common::join_token::{ADDRESSES_MAX, AGENT_PREFIX, API_PREFIX, Credential,
         InvalidAddress, InvalidContents, InvalidCredential, InvalidJoinToken, JoinToken, PREFIX,
@@ -77,12 +78,28 @@ const _: () = {
     { use vigilmon_common::maintenance::{FormerIdentity, Identity, LISTED_AHEAD, LogChange,
         MaintenanceAt, MaintenanceLog, PublicWindow, RECORDS_MAX, Record, RecordKey, Revision,
         Target, WindowKey}; }
-    { use vigilmon_common::monitor::{Destination, INVERT, InvalidStatusSet, Known, Meaning,
-        MeaningBytes, Monitor, MonitorDraft, MonitorSpec, MovedSecrets, Severity, StatusSet,
-        display_target, fields}; }
+    { use vigilmon_common::monitor::{Check, CheckHash, CheckHasher, CheckProxy, ClientCertificate,
+        CustomResolver, Destination, DnsDraft, DnsSpec, DomainDraft, DomainSpec, Escaped, GrpcDraft,
+        GrpcSpec, HostName, HostPort, HttpDraft, HttpSpec, INVERT, InvalidStatusSet, Known,
+        MailDraft, MailProtocol, MailSpec, MailTls, Meaning, MeaningBytes, MinValidity, Monitor,
+        MonitorDraft, MonitorSpec, MovedSecrets, MqttDraft, MqttSpec, Names, Options, OptionsDraft,
+        OwnCertificates, OwnCertificatesDraft, PUBLIC_ONLY, PingDraft, PingSpec, ProxyProtocol,
+        RedisDraft, RedisSpec, Scheme, ServerCheck, ServerUrl, Severity, SqlDraft, SqlProtocol,
+        SqlSpec, SshDraft, SshSpec, SslMode, StatusSet, TcpDraft, TcpSpec, TlsDraft, TlsSpec,
+        UdpDraft, UdpSpec, WsDraft, WsSpec, display_target, fields, lacking}; }
+    { use vigilmon_common::monitor::dns::{Answered, Data, DnsDraft, DnsSpec, ExpectedRecord, Rcode,
+        Record, SERVER_REQUIRED, SERVER_REQUIRED_REMEDY, Transport}; }
     { use vigilmon_common::monitor::draft::{CheckClientCertificate, HttpDraft, INTERVAL_DEFAULT,
         INTERVAL_MAX, INTERVAL_MIN, Known, LABELS_MAX, MonitorDraft, REGIONAL_AFTER_DEFAULT,
         REGIONS_MAX, SPEC_MAX, TIMEOUT_DEFAULT, TIMEOUT_MIN, default_timeout}; }
+    { use vigilmon_common::monitor::http::{Basic, ConnectTo, DegradedLatency, ExpectHeader, Header,
+        HttpDraft, HttpExtras, HttpSpec, IpFamily, Method, REDIRECTS_DEFAULT, literal_address}; }
+    { use vigilmon_common::monitor::mqtt::{MqttDraft, MqttSpec, Subscription}; }
+    { use vigilmon_common::monitor::oauth::{AccessToken, ClientAuth, OAuth, OAuthDraft, TokenCache,
+        TokenError}; }
+    { use vigilmon_common::monitor::options::{ConnectTo, DegradedLatency, IpFamily, Options,
+        OptionsDraft, SpeaksTls}; }
+    { use vigilmon_common::monitor::ping::{CAPABILITY, Percent, PingDraft, PingSpec, mean}; }
     { use vigilmon_common::name::{InvalidName, NAME_MAX, Name, REGION_MAX, Region, composed,
         composed_values, display_name, has_labels, is_same}; }
     { use vigilmon_common::notify::{SERVICES, discord, slack}; }
@@ -94,24 +111,27 @@ const _: () = {
     { use vigilmon_common::notify::channel::event::{ALL, CERTIFICATE_EXPIRING, DEGRADED,
         DOMAIN_EXPIRING, OF_INCIDENTS, OPENED, RESOLVED, SYSTEM, UPDATED}; }
     { use vigilmon_common::notify::delivery::{Answer, Attempted, COPY_AFTER, COPY_AFTER_FAILURES,
-        COPY_MEMORY, Change, DOUBT, Delivery, EXPIRY, Effects, FAILING_AFTER, Failure, FailureKind,
-        Input, Limits, RETRY_MAX, RETRY_MIN, RateLimit, Refusal, Report, backoff, retry_after}; }
+        COPY_MEMORY, Change, DOUBT, Delivery, DeliveryOutcome, EXPIRY, Effects, FAILING_AFTER,
+        Failure, FailureKind, Input, Limits, RETRY_MAX, RETRY_MIN, RateLimit, Refusal, Report,
+        backoff, retry_after}; }
     { use vigilmon_common::notify::dependencies::{Ancestor, Holder, INTERRUPTIONS_MAX, Kind, Outage,
         Update, affects_held_rows, holder, undelivered, update}; }
+    { use vigilmon_common::notify::discord::{DISCORD, payload}; }
     { use vigilmon_common::notify::email::{addresses}; }
-    { use vigilmon_common::notify::explain::{Because, By, Explanation, Heard, Passed, explain,
-        explain_heartbeat, explain_incident, explain_warnings}; }
+    { use vigilmon_common::notify::explain::{Because, By, Explanation, Heard, Passed,
+        SelectedChannel, explain, explain_heartbeat, explain_incident, explain_warnings}; }
     { use vigilmon_common::notify::marker::{Marker}; }
-    { use vigilmon_common::notify::matching::{About, Case, Mismatch, Picker, Silenced, StepPick,
-        asks_for, concerns, joined, mismatches, picks, silenced, silences, steps}; }
+    { use vigilmon_common::notify::matching::{About, Case, Mismatch, Picker, SelectionRule,
+        Silenced, StepPick, asks_for, concerns, joined, mismatches, picks, silenced, silences,
+        steps}; }
     { use vigilmon_common::notify::message::{Fact, Marker, Message}; }
     { use vigilmon_common::notify::plan::{outage_recipients, plan, test_row}; }
     { use vigilmon_common::notify::reminders::{APART_MAX, EVENT}; }
     { use vigilmon_common::notify::reroute::{reroute}; }
     { use vigilmon_common::notify::route::{RouteDraft, RouteNames, StepDraft}; }
     { use vigilmon_common::notify::routing::{Routing}; }
-    { use vigilmon_common::notify::row::{Purpose, Recipients, Row, RowState, RowSubject,
-        message_key}; }
+    { use vigilmon_common::notify::row::{OutboxEntry, Purpose, Recipients, Row, RowState,
+        RowSubject, message_key}; }
     { use vigilmon_common::notify::service::{ACCESS_TOKEN, Category, FORM, FROM, Header, JSON,
         Method, Misplaced, Outgoing, Place, Reply, Request, Service, Setting, Settings, Site, TO,
         URL, bearer, endpoint, misplaced, pasted_url, phone_number}; }
@@ -131,11 +151,12 @@ const _: () = {
     { use vigilmon_common::notify::service::telegram::{TELEGRAM}; }
     { use vigilmon_common::notify::service::twilio::{TWILIO}; }
     { use vigilmon_common::notify::silenced::{decide, over, withdraw}; }
-    { use vigilmon_common::notify::steps::{AFTER_MAX, AFTER_MIN, OVER, STEPS_MAX, Wanted, check,
-        fire, wanted, withdraw}; }
+    { use vigilmon_common::notify::slack::{SLACK, payload}; }
+    { use vigilmon_common::notify::steps::{AFTER_MAX, AFTER_MIN, MergedEscalation, OVER, STEPS_MAX,
+        Wanted, check, fire, wanted, withdraw}; }
     { use vigilmon_common::notify::template::{TemplateError, check, check_headers, check_stored,
         render, render_as}; }
-    { use vigilmon_common::notify::unheard::{Unheard, Watched, silenced, unheard}; }
+    { use vigilmon_common::notify::unheard::{Unheard, Unrouted, Watched, silenced, unheard}; }
     { use vigilmon_common::notify::warnings::{fire, monitor_of, plan}; }
     { use vigilmon_common::notify::zone::{Zone}; }
     { use vigilmon_common::oidc::{InvalidIssuer, Issuer}; }
@@ -168,9 +189,9 @@ const _: () = {
         SteppedSpan, Summary, Timing, summarise}; }
     { use vigilmon_common::result::{CheckResult, EXCERPT_MAX, Observation, Phases, Run}; }
     { use vigilmon_common::scalar::{InvalidTruth, count, truth, word}; }
-    { use vigilmon_common::schedule::{ASKS_MAX, ASKS_PER_MONITOR, Ask, Assignment, CheckSpec,
-        DueRun, Effect, Grid, Input, Limits, Load, NO_MONITOR, Now, Placement, Refusal, Scheduler,
-        Target, Ticket}; }
+    { use vigilmon_common::schedule::{ASKS_MAX, ASKS_PER_MONITOR, Ask, Assignment, CheckRequest,
+        CheckSpec, DueRun, Effect, Grid, Input, Limits, Load, NO_MONITOR, Now, Placement, Refusal,
+        Scheduler, Target, Ticket}; }
     { use vigilmon_common::server_names::{GIVEN_MAX, InvalidName, Known, NAMES_MAX, ServerNames,
         aliases, canonical, choose, is_host_name}; }
     { use vigilmon_common::session::{AgentMessage, CoordinatorMessage}; }
@@ -184,10 +205,10 @@ const _: () = {
         Snapshot, digest}; }
     { use vigilmon_common::session::clock::{Offset, TOLERATED}; }
     { use vigilmon_common::session::coordinator::{Admitted, CREDITS, Closed, CoordinatorEnd,
-        DRAIN_WINDOW, Effect, Input, Judge, KEPT_FOR, PULSE, SNAPSHOT_PART}; }
+        DRAIN_WINDOW, Effect, Input, Judge, KEPT_FOR, PULSE, ResultValidator, SNAPSHOT_PART}; }
     { use vigilmon_common::session::messages::{Ack, AgentMessage, Batch, CheckNow, ClockReport,
-        CoordinatorMessage, FIRST_SEQ, Gap, GapReason, Health, Hello, Leave, PROTOCOLS, Protocols,
-        Pulse, Refused, RefusedWhy, Sync, Target, Waiting, Welcome}; }
+        CloseReason, CoordinatorMessage, FIRST_SEQ, Gap, GapReason, Health, Hello, Keepalive, Leave,
+        PROTOCOLS, Protocols, Pulse, Refused, RefusedWhy, Sync, Target, Waiting, Welcome}; }
     { use vigilmon_common::shell::{shell_word}; }
     { use vigilmon_common::sign_in::mail_limit::{MAILS_PER_HOUR, MailLimit, MailLimited}; }
     { use vigilmon_common::sign_in::password::{InvalidPassword, LENGTH_MAX, LENGTH_MIN, Password}; }
@@ -200,9 +221,9 @@ const _: () = {
         PolicyOutcome, RecordedResult, Report, Scenario, SimulatedIncident, Simulation}; }
     { use vigilmon_common::status_page::{Accent, Digest, ENTRIES_MAX, EntryParts, InvalidSlug,
         Known, LOGO_MAX, Language, Logo, LogoKind, NOTIFY_AFTER_DEFAULT, POSTS_MAX, PageEntry,
-        PasswordHash, Post, PostStatus, PublicStatus, Slug, Standing, StatusPage, StatusPageDraft,
-        TEXT_MAX, Text, VerifiedReaders, host_taken, notices, open_notice, parse_password, parts,
-        text}; }
+        PageEntryStatus, PasswordHash, Post, PostStatus, PublicStatus, Slug, Standing, StatusPage,
+        StatusPageDraft, TEXT_MAX, Text, VerifiedReaders, host_taken, notices, open_notice,
+        parse_password, parts, text}; }
     { use vigilmon_common::status_page::mailing::{Announcement, Confirmations, DEFERRED_MAX,
         Deferred, Delivery, EntryStatus, Event, JOBS_MAX, Job, Mailings, Next, Observation, Outage,
         Outcome, Progress, Retry, TrackedOutage, Tracker, WindowChange}; }
@@ -213,8 +234,9 @@ const _: () = {
     { use vigilmon_common::storage::disk::{ABOUT, Capacity, InvalidMinFree, Level, MinFree}; }
     { use vigilmon_common::storage::lost_commits::{cause, complete_until, resolve_missing}; }
     { use vigilmon_common::storage::outage::{Outage, Report, key, resolve_unstored}; }
-    { use vigilmon_common::text::{InvalidText, InvalidValue, Lookalike, decode, line, value}; }
-    { use vigilmon_common::time::{InvalidTime, Time}; }
+    { use vigilmon_common::text::{InvalidText, InvalidValue, Lookalike, decode, is_pasted, line,
+        value}; }
+    { use vigilmon_common::time::{InvalidTime, Time, retry_after}; }
     { use vigilmon_common::time_input::{InvalidTimeInput, TimeInput}; }
     { use vigilmon_common::trace::{CheckTrace, Phase, ServerCertificate, address_text}; }
     { use vigilmon_common::uptime::{DAY, Daily, IN_MEMORY, Judged, LATELY, MARK_EVERY, Mark, Marked,
@@ -238,7 +260,7 @@ const _: () = {
     { use vigilmon_runtime::proxy::{TunnelError, handshake, log_settings, read, tunnel}; }
     { use vigilmon_runtime::random::{alphanumeric, bytes, for_id, fraction, number, token}; }
     { use vigilmon_runtime::service::{keep_alive, ready, reloading, stopping}; }
-    { use vigilmon_runtime::settings::{Given, Settings, all_over, complaint,
+    { use vigilmon_runtime::settings::{Given, Settings, Sourced, all_over, complaint,
         complaint_with_outcome}; }
     { use vigilmon_runtime::signals::{Hangups, Signals}; }
     { use vigilmon_runtime::supervisor::{Policy, Supervisor}; }
@@ -304,13 +326,15 @@ const _: () = {
     { use vigilmon_coordinator::demo::inbox::{Inbox, InboxMessage}; }
     { use vigilmon_coordinator::demo::job::{DemoJob}; }
     { use vigilmon_coordinator::engine::{Actor, AgentState, AgentView, Arrival, CREATED_BY,
-        CREATED_BY_SLUG_MAX, CheckRow, CheckTarget, CommandError, Configuration, Directory, Handle,
-        HeartbeatStatuses, InFlightPing, IncidentPlace, IntakeStatus, LimitReached, MonitorStatuses,
-        NewApiToken, NewInvitation, Notifier, OVERLAP_DEFAULT, OVERLAP_MAX, Object, Options,
-        PingRefusal, PingRequest, PingTarget, Plan, PublicPage, SESSION_QUEUE, Save,
-        SharedDirectory, SharedIncidents, SlugRefusal, Standing, StatusCache, ToAgent, UptimeLately,
-        Waiting, Wanted, WantedChannel, WantedRegion, WatchError, Watched, Watcher, start,
-        start_with}; }
+        CREATED_BY_SLUG_MAX, CheckRow, CheckTarget, CommandError, Configuration,
+        DesiredConfiguration, Directory, Handle, HeartbeatStatuses, InFlightPing, IncidentPlace,
+        IntakeStatus, LimitReached, MonitorStatuses, NewApiToken, NewInvitation, Notifier,
+        OVERLAP_DEFAULT, OVERLAP_MAX, Object, Options, PageEntryStatus, PingRefusal, PingRequest,
+        PingTarget, Plan, PublicPage, SESSION_QUEUE, Save, SharedDirectory, SharedIncidents,
+        SlugRefusal, Standing, StatusCache, ToAgent, UptimeLately, Waiting, Wanted, WantedChannel,
+        WantedRegion, WatchError, Watched, Watcher, start, start_with}; }
+    { use vigilmon_coordinator::engine::start::{Options, start, start_from, start_with,
+        start_with_built_in}; }
     { use vigilmon_coordinator::grpc::{Api, Coordinators, Enrollment, Surroundings, serve}; }
     { use vigilmon_coordinator::grpc::agent::{AgentSessions}; }
     { use vigilmon_coordinator::health::{check}; }
@@ -341,6 +365,8 @@ const _: () = {
         }
     { use vigilmon_coordinator::store::copy::{Contents, CopyError, into_database, into_folder}; }
     { use vigilmon_coordinator::store::memory::{MemoryHistory, MemoryState, stores}; }
+    { use vigilmon_coordinator::store::open::{OpenError, Opened, open,
+        open_allowing_missing_history, open_compact, recover}; }
     { use vigilmon_coordinator::store::postgres::{Cluster, DatabaseError, DatabaseUrl, Lease,
         Membership, Session, Status, open}; }
     { use vigilmon_coordinator::tls::{Authority, CA_FILE, Certificate, CertificateError, Secure,
