@@ -1,7 +1,8 @@
-//! Measures the file system of the data directory, for the low disk space incident and diagnostics.
+//! Measures the data directory and its file system, for the low disk space incident and diagnostics.
 
-use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use std::{fs, io};
 
 use vigilmon_common::storage::disk::Capacity;
 
@@ -25,4 +26,21 @@ impl DiskSpace {
             },
         })
     }
+}
+
+/// The bytes that a directory occupies, as `du` reports them. The journals are sparse files. Entries
+/// that are deleted meanwhile or cannot be read are skipped.
+pub(crate) fn usage(directory: &Path) -> u64 {
+    let (mut bytes, mut paths) = (0, vec![directory.to_owned()]);
+    while let Some(path) = paths.pop() {
+        let Ok(metadata) = path.symlink_metadata() else {
+            continue;
+        };
+        bytes += metadata.blocks() * 512;
+        if metadata.is_dir() {
+            let entries = fs::read_dir(path).into_iter().flatten().flatten();
+            paths.extend(entries.map(|entry| entry.path()));
+        }
+    }
+    bytes
 }

@@ -1,11 +1,12 @@
 //! The checks of `vigilmon doctor`: one finding per problem, with its fix.
 
+use tokio::task::spawn_blocking;
 use vigilmon_common::plural::counted;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1::{self, Finding, FindingLevel};
 
 use super::{ApiError, Operator, Result, ServerSettings};
-use crate::disk_space::DiskSpace;
+use crate::disk_space::{self, DiskSpace};
 
 mod alerting;
 mod fleet;
@@ -60,11 +61,14 @@ pub async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseR
     };
     let disk = surroundings.data.as_deref();
     let disk = disk.and_then(|directory| DiskSpace::measure(directory).ok());
-    findings.push(host::store(
-        state + history,
-        disk,
-        surroundings.min_free_space,
-    ));
+    let size = match surroundings.data.clone() {
+        Some(directory) => spawn_blocking(move || disk_space::usage(&directory))
+            .await
+            .ok(),
+        None => None,
+    };
+    let size = size.unwrap_or(state + history);
+    findings.push(host::store(size, disk, surroundings.min_free_space));
     let open = ctx.incidents(true);
     let unreachable = incidents::with_unreachable_quorum(ctx, &open).await;
     let issues = votes::agent_issues(ctx).await?;

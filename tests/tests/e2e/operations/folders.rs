@@ -257,6 +257,25 @@ fn monitoring_continues_after_recovering_a_state_that_is_older_than_the_history(
 }
 
 #[test]
+fn doctor_reports_the_size_of_the_whole_data_directory() {
+    let up = Up::start(&Options::new());
+    let reported = || {
+        let findings = up.cli().run(&["doctor", "-o", "json"]).out;
+        let findings: Vec<serde_json::Value> = serde_json::from_str(&findings).unwrap();
+        let store = findings.iter().find(|finding| finding["check"] == "store");
+        store.unwrap()["text"].as_str().unwrap().to_owned()
+    };
+    // Sparse files count only with what they hold.
+    let empty = reported();
+    assert!(empty.starts_with("less than 1 MB stored"), "{empty}");
+    // The storage engine does not know this file.
+    let leftover = up.data().join("history/keyspaces/0/tables/999");
+    fs::write(leftover, vec![1; 20_000_000]).unwrap();
+    let grown = reported();
+    assert!(grown.starts_with("20 MB stored"), "{grown}");
+}
+
+#[test]
 fn a_lost_context_file_gets_a_token_with_a_distinct_label() {
     let mut up = Up::start(&Options::new());
     for _ in 0..2 {
