@@ -72,13 +72,13 @@ pub use data_dir::{DataDir, DataDirError};
 pub use disk_history::DiskHistory;
 pub use disk_state::DiskState;
 pub use error::{Health, StoreError};
+#[doc(hidden)]
+pub use history::RAW_RETENTION;
 pub use history::{
     AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, DeliveryResult, EventRecord,
     HistoryNo, HistoryRecord, KeptMessage, PendingId, PendingRecord, RefusalRecord, RegionResult,
     ResultQuery, SEAL_AGE, SUMMARY_AGE, StoredPing,
 };
-#[doc(hidden)]
-pub use history::RAW_RETENTION;
 pub use loaded::Loaded;
 pub use open::{OpenError, Opened, open, open_allowing_missing_history, open_compact, recover};
 pub use record::{Plain, Seal, SealError};

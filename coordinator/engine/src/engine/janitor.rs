@@ -14,6 +14,7 @@ use vigilmon_common::storage::retention::Retention;
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::RUNNING_MAX;
 use vigilmon_common::uptime::retention::{HOLD, RetentionClock};
+use vigilmon_store::RAW_RETENTION;
 
 use super::context::EngineContext;
 use super::{archive, maintenance};
@@ -26,10 +27,10 @@ const SWEEPS_PER_COMPACTION: u64 = 5;
 const SWEEPS_PER_EXPIRY: u64 = 60;
 /// Sweeps between two scans of all assignment spans.
 const SWEEPS_PER_SPAN_SCAN: u64 = 6 * 60;
+/// Not at startup, which has other work, but soon enough for a host that restarts often.
+const FIRST_SPAN_SCAN: u64 = 10;
 /// The pause between summarizing steps, which is longer than a step.
 const PAUSE: Duration = Duration::from_millis(20);
-/// How long raw results are kept.
-pub(crate) const RAW_RETENTION: Duration = Duration::from_secs(7 * 24 * 3600);
 /// How long response time summaries, uptime marks and assignment spans are kept.
 const STATISTICS_RETENTION: Duration = vigilmon_common::uptime::report::RETENTION;
 
@@ -146,8 +147,10 @@ async fn expire(
     };
     if sweeps.is_multiple_of(SWEEPS_PER_EXPIRY) {
         history.expire(periods, trusted).await?;
+        let projects = context.projects.all().into_iter().map(|project| project.id);
+        history.forget_other_projects(projects.collect()).await?;
     }
-    if (sweeps + 1).is_multiple_of(SWEEPS_PER_SPAN_SCAN) {
+    if sweeps % SWEEPS_PER_SPAN_SCAN == FIRST_SPAN_SCAN {
         history
             .drop_spans_before(trusted - STATISTICS_RETENTION)
             .await?;

@@ -1,6 +1,6 @@
 //! Reads and expires stored events, which are keyed by cursor.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow::{Break, Continue};
 
 use vigilmon_common::id::ProjectId;
@@ -75,6 +75,21 @@ pub(super) fn drop_before(tables: &dyn Tables, time: Time) -> Result<(), Cause> 
         );
         tables.write(puts, true)?;
     }
+}
+
+/// Deletes the newest expired event of each project that is not listed. `default` is always kept.
+pub(super) fn forget_other_projects(
+    tables: &dyn Tables,
+    projects: &[ProjectId],
+) -> Result<(), Cause> {
+    let kept: BTreeSet<_> = projects.iter().copied().map(dropped_key).collect();
+    let (from, to) = ([DROPPED, &[0]].concat(), key::prefix_end(DROPPED));
+    let mut puts = Vec::new();
+    tables.scan(Table::Meta, (&from, &to), false, |key, _| {
+        puts.extend((!kept.contains(key)).then(|| (Table::Meta, key.to_vec(), None)));
+        Ok(Continue(()))
+    })?;
+    tables.write(puts, false)
 }
 
 fn key_after(cursor: PendingId) -> Vec<u8> {

@@ -5,11 +5,12 @@
 use std::ops::ControlFlow::{Break, Continue};
 use std::time::Duration;
 
+use vigilmon_common::id::ProjectId;
 use vigilmon_common::incident::Incident;
 use vigilmon_common::storage::retention::{INCIDENTS_RECENT, Retention};
 use vigilmon_common::time::Time;
 
-use super::{DiskHistory, key, puts_of};
+use super::{DiskHistory, events, key, puts_of};
 use crate::error::Cause;
 use crate::tables::{Put, Table, Tables};
 use crate::{AssignmentSpan, HistoryRecord, StoreError, record};
@@ -36,6 +37,13 @@ impl DiskHistory {
             }
         }
         Ok(())
+    }
+
+    /// Deletes what the event stream remembers about the projects that are not listed.
+    #[doc(hidden)]
+    pub async fn forget_other_projects(&self, projects: Vec<ProjectId>) -> Result<(), StoreError> {
+        self.run(move |tables| events::forget_other_projects(tables, &projects))
+            .await
     }
 
     /// Deletes the assignment spans that ended before `time`. This reads all spans.

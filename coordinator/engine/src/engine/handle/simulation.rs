@@ -12,12 +12,11 @@ use vigilmon_common::monitor::{Monitor, MonitorSpec};
 use vigilmon_common::simulation::{Assignment, Report, Scenario, Simulation};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{DAY, Span};
-use vigilmon_store::AssignmentSpan;
+use vigilmon_store::{AssignmentSpan, RAW_RETENTION};
 
 use super::Handle;
 use super::incident_history::unavailable;
 use crate::engine::command::CommandError;
-use crate::engine::janitor::RAW_RETENTION;
 use crate::engine::owner::views;
 use crate::engine::trust::Throttled;
 
