@@ -9,8 +9,8 @@ use vigilmon_runtime::settings::{Settings, Sourced};
 // A doc comment would replace the description of the command.
 #[derive(Args, Clone, Debug, Default)]
 pub struct StorageFlags {
-    /// If the data directory is incomplete, such as a copy made while it was in use, start with
-    /// what it contains instead of failing
+    /// Drop damaged history files, and start with what an incomplete data directory contains, such
+    /// as a copy made while it was in use
     #[arg(long, value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_RECOVER")]
     recover: bool,
     /// How long to keep audit log entries, such as 365d [default: forever]
