@@ -14,7 +14,9 @@ use vigilmon_tests::{database, programs};
 use crate::table::{Level, Row, Schedule, Store};
 use crate::{BROWSER, Flags};
 
-const SLOWEST_SHOWN: usize = 20;
+const COSTLIEST_SHOWN: usize = 20;
+/// Runs a command, writes the output of `times` to the file `$1`, and exits with the command's status.
+const MEASURE: &str = r#"file=$1; shift; "$@"; status=$?; times >"$file"; exit $status"#;
 /// A test that runs this long is reported, in case it hangs.
 const SLOW: Duration = Duration::from_secs(300);
 
@@ -47,7 +49,8 @@ impl Phase {
 struct Outcome {
     job: String,
     passed: bool,
-    elapsed: Duration,
+    /// Includes the descendants that were waited for, but not the shared PostgreSQL server.
+    cpu_time: Duration,
 }
 
 /// Returns whether all tests passed.
@@ -76,11 +79,11 @@ pub(crate) fn run(mut jobs: Vec<Job>, flags: &Flags) -> bool {
 
 fn report(mut outcomes: Vec<Outcome>, flags: &Flags) -> bool {
     let total = outcomes.len();
-    if total > SLOWEST_SHOWN && flags.level != Some(Level::Quick) {
-        println!("\nslowest tests:");
-        outcomes.sort_by_key(|outcome| Reverse(outcome.elapsed));
-        for outcome in &outcomes[..SLOWEST_SHOWN] {
-            println!("{:5}s  {}", outcome.elapsed.as_secs(), outcome.job);
+    if total > COSTLIEST_SHOWN && flags.level != Some(Level::Quick) {
+        println!("\ntests with the most CPU time:");
+        outcomes.sort_by_key(|outcome| Reverse(outcome.cpu_time));
+        for outcome in &outcomes[..COSTLIEST_SHOWN] {
+            println!("{:6.1}s  {}", outcome.cpu_time.as_secs_f64(), outcome.job);
         }
     }
     outcomes.retain(|outcome| !outcome.passed);
@@ -120,7 +123,12 @@ impl Job<'_> {
         // Reading from a pipe would also wait for any process that the test leaves behind.
         let log = NamedTempFile::new().expect("a temporary file can be created");
         let stream = || log.as_file().try_clone().expect("a file can be shared");
-        let mut command = Command::new(executable);
+        let times = NamedTempFile::new().expect("a temporary file can be created");
+        let mut command = Command::new("sh");
+        command
+            .args(["-c", MEASURE, "sh"])
+            .arg(times.path())
+            .arg(executable);
         // With only one thread, the test would not run in a thread that has its name.
         command
             .args(["--exact", name, "--no-capture", "--test-threads=2"])
@@ -157,12 +165,26 @@ impl Job<'_> {
         if !(passed && flags.quiet) {
             println!("test {self} ... {result} ({elapsed:.1?}){details}");
         }
+        let times = fs::read_to_string(times.path()).expect("the times can be read");
         Outcome {
             job: self.to_string(),
             passed,
-            elapsed,
+            // The file is empty if the shell was killed, in which case the test has failed.
+            cpu_time: children_cpu_time(&times).unwrap_or_default(),
         }
     }
+}
+
+/// Adds up the user and system time in the second line that `times` prints, such as `1m2.5s 0m0.25s`.
+fn children_cpu_time(times: &str) -> Option<Duration> {
+    let parse = |time: &str| {
+        let (minutes, seconds) = time.strip_suffix('s')?.split_once('m')?;
+        let minutes: f64 = minutes.parse().ok()?;
+        // Bash uses the decimal separator of the locale.
+        let seconds: f64 = seconds.replace(',', ".").parse().ok()?;
+        Duration::try_from_secs_f64(minutes * 60.0 + seconds).ok()
+    };
+    times.lines().nth(1)?.split_whitespace().map(parse).sum()
 }
 
 impl fmt::Display for Job<'_> {
@@ -171,5 +193,24 @@ impl fmt::Display for Job<'_> {
             Store::POSTGRES => write!(f, "{} [postgres]", self.name),
             _ => f.write_str(self.name),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cpu_time_is_the_user_and_system_time_of_the_children() {
+        for times in [
+            "0m9.000000s 0m9.000000s\n1m2.500000s 0m0.250000s\n",
+            "0m9,000s 0m9,000s\n1m2,500s 0m0,250s\n",
+        ] {
+            assert_eq!(
+                children_cpu_time(times),
+                Some(Duration::from_millis(62_750))
+            );
+        }
+        assert_eq!(children_cpu_time(""), None);
     }
 }
