@@ -82,7 +82,8 @@ impl Crowd {
     /// The number of pings that have returned 200.
     #[must_use]
     pub fn answered(&self) -> usize {
-        self.seen().iter().map(|seen| seen.answered.len()).sum()
+        let answered = |job: &Arc<Job>| job.stats.lock().expect("no job panics").answered.len();
+        self.jobs.iter().map(answered).sum()
     }
 }
 
