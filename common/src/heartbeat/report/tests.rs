@@ -296,9 +296,9 @@ fn a_status_is_found_next_to_a_log_that_is_cut_or_not_utf_8() {
 
 #[test]
 fn the_docs_list_every_parameter_and_status() {
-    let manual = include_str!("../../../../docs/getting-started/migrating.md");
-    let section = manual.split("### Coming from another monitor").nth(1);
-    let table = section.unwrap().split("\n| Service |").next().unwrap();
+    let manual = include_str!("../../../../docs/monitoring/heartbeats.md");
+    let section = manual.split("\n## Ping parameters\n").nth(1);
+    let table = section.unwrap().split("\n## ").next().unwrap();
     let rows = |expected: &str| -> String {
         let rows = table.lines().filter(|line| line.contains(expected));
         rows.collect()
