@@ -58,12 +58,6 @@ pub(super) fn markers(
     monitors: impl Iterator<Item = MonitorId>,
     now: Time,
 ) -> Result<Vec<Put>, Cause> {
-    // Results that arrive after their day was deleted must not replace a complete summary. A
-    // limit in the future comes from a clock that was ahead.
-    let kept_from = results_from(tables)?;
-    if hour < kept_from && kept_from <= now {
-        return Ok(Vec::new());
-    }
     let existing = tables.get(Table::Unsummarised, &key::unsummarised(hour))?;
     Ok(match existing {
         Some(resume_key) if resume_key.is_empty() => Vec::new(),
@@ -77,8 +71,9 @@ pub(super) fn markers(
 }
 
 /// The writes and counters of the current step.
-#[derive(Default)]
 struct Step {
+    /// The time before which results were deleted.
+    results_from: Time,
     puts: Vec<Put>,
     results: usize,
     monitors: usize,
@@ -96,18 +91,23 @@ impl Step {
         monitor: MonitorId,
         hour: Time,
     ) -> Result<(), Cause> {
+        self.monitors += 1;
+        let (table, key) = (Table::Month(month_of(hour)), key::summary(monitor, hour));
+        // Results that are late, or from a clock that is behind, must not replace a complete summary.
+        // Other summaries are written, because the limit can come from a clock that was ahead.
+        if hour < self.results_from && tables.get(table, &key)?.is_some() {
+            return Ok(());
+        }
         let mut found = Vec::new();
         sealed(tables, monitor, hour, &mut found)?;
         self.results += found.len();
-        self.monitors += 1;
         let mut points = Points::new();
         summarise(found, HOUR, &mut points);
         if !points.is_empty() {
             let regions = points.iter();
             let regions = regions.map(|((region, _), summary)| (region, summary));
             let record = Some(summaries::encode(regions));
-            let table = Table::Month(month_of(hour));
-            self.puts.push((table, key::summary(monitor, hour), record));
+            self.puts.push((table, key, record));
         }
         Ok(())
     }
@@ -149,7 +149,12 @@ pub(super) fn step(tables: &dyn Tables, now: Time) -> Result<bool, Cause> {
         due_markers.push((hour, monitor, key.to_vec(), from.to_vec()));
         Ok(Continue(()))
     })?;
-    let mut step = Step::default();
+    let mut step = Step {
+        results_from: results_from(tables)?,
+        puts: Vec::new(),
+        results: 0,
+        monitors: 0,
+    };
     for (hour, monitor, marker, from) in due_markers {
         if step.is_full() {
             break;

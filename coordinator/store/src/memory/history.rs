@@ -317,11 +317,9 @@ impl HistoryStore for MemoryHistory {
                 count += 1;
                 let r = &result.result;
                 let key = (r.monitor, r.started, r.agent, r.run);
-                let hour = (r.started.floor(HOUR), r.monitor);
-                let first_day = inner.first_day.filter(|day| *day <= day_of(now));
-                if Some(day_of(hour.0)) >= first_day {
-                    inner.unsummarised.insert(hour);
-                }
+                inner
+                    .unsummarised
+                    .insert((r.started.floor(HOUR), r.monitor));
                 if !chunk.back_filled {
                     inner.back_filled.remove(&key);
                 } else if !inner.results.contains_key(&key) {
@@ -341,6 +339,9 @@ impl HistoryStore for MemoryHistory {
             return Ok(false);
         };
         inner.unsummarised.pop_first();
+        if Some(day_of(hour)) < inner.first_day && inner.summaries.contains_key(&(monitor, hour)) {
+            return Ok(true);
+        }
         let sealed = inner.results.values();
         let found = timings(sealed, monitor, hour, hour + HOUR);
         let mut points = Points::new();
@@ -386,8 +387,10 @@ impl HistoryStore for MemoryHistory {
         let unsummarised = inner.unsummarised.iter().map(|(hour, _)| *hour);
         let kept = unsealed.chain(unsummarised).map(day_of);
         let first_day = kept.chain([day_of(time)]).min();
-        inner.first_day = inner.first_day.max(first_day).min(Some(day_of(time)));
         let is_kept = |(_, started, _, _): &ResultKey| Some(day_of(*started)) >= first_day;
+        if !inner.results.keys().all(is_kept) {
+            inner.first_day = inner.first_day.max(first_day).min(Some(day_of(time)));
+        }
         inner.results.retain(|key, _| is_kept(key));
         inner.back_filled.retain(is_kept);
         let mut expiry = EventExpiry::new(time);

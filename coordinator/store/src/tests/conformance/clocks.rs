@@ -17,6 +17,7 @@ on_every_engine! {
     housekeeping_continues_after_the_clock_was_ahead
     summaries_continue_after_a_fast_clock_has_expired_all_results
     a_clock_that_is_behind_deletes_nothing
+    a_clock_that_is_behind_replaces_no_summary
 }
 
 /// Stores a result and an event.
@@ -54,7 +55,8 @@ async fn event_times(fixture: &Fixture) -> Vec<Time> {
     events.iter().map(|event| event.at).collect()
 }
 
-async fn is_summarized(fixture: &Fixture, hour: Time) -> bool {
+/// The number of results in the summary of an hour.
+async fn summarized(fixture: &Fixture, hour: Time) -> u32 {
     let span = SteppedSpan {
         from: hour,
         to: hour + HOUR,
@@ -63,7 +65,7 @@ async fn is_summarized(fixture: &Fixture, hour: Time) -> bool {
     };
     let history = &fixture.stores.history;
     let points = history.response_times(samples::monitor_id(1), span).await;
-    !points.unwrap().is_empty()
+    points.unwrap().values().map(|point| point.up).sum()
 }
 
 async fn housekeeping_continues_after_the_clock_was_ahead(fixture: &mut Fixture) {
@@ -73,7 +75,7 @@ async fn housekeeping_continues_after_the_clock_was_ahead(fixture: &mut Fixture)
     sweep(fixture, DAY_START + HOUR * 2).await;
     let log = fixture.stores.history.replay(HistoryNo(0), 1).await;
     assert!(log.unwrap().is_empty());
-    assert!(is_summarized(fixture, DAY_START).await);
+    assert_eq!(summarized(fixture, DAY_START).await, 1);
     assert_eq!(event_times(fixture).await, [future, DAY_START]);
 
     fixture.reopen().await;
@@ -91,7 +93,7 @@ async fn summaries_continue_after_a_fast_clock_has_expired_all_results(fixture: 
 
     write(fixture, DAY_START).await;
     sweep(fixture, DAY_START + HOUR * 2).await;
-    assert!(is_summarized(fixture, DAY_START).await);
+    assert_eq!(summarized(fixture, DAY_START).await, 1);
 }
 
 async fn a_clock_that_is_behind_deletes_nothing(fixture: &mut Fixture) {
@@ -101,4 +103,17 @@ async fn a_clock_that_is_behind_deletes_nothing(fixture: &mut Fixture) {
     sweep(fixture, past + HOUR * 2).await;
     assert_eq!(result_times(fixture).await, [past, DAY_START]);
     assert_eq!(event_times(fixture).await, [DAY_START, past]);
+}
+
+async fn a_clock_that_is_behind_replaces_no_summary(fixture: &mut Fixture) {
+    write(fixture, DAY_START).await;
+    write(fixture, DAY_START + HOUR / 4).await;
+    let present = DAY_START + DAY * 180;
+    sweep(fixture, present).await;
+
+    write(fixture, DAY_START + HOUR / 2).await;
+    for now in [DAY_START + HOUR, DAY_START + HOUR * 2, present] {
+        sweep(fixture, now).await;
+        assert_eq!(summarized(fixture, DAY_START).await, 2);
+    }
 }
