@@ -29,8 +29,8 @@ pub const CA_FILE: &str = "ca.pem";
 pub const CA_KEY_FILE: &str = "ca.key";
 /// The file with the generated server certificate and its key.
 const SERVER_FILE: &str = "server.pem";
-/// Increment this when the server certificate's extensions change, so that stored ones are replaced.
-const SERVER_PROFILE: u32 = 2;
+/// Increment this when the server certificate's contents change, so that stored ones are replaced.
+const SERVER_PROFILE: u32 = 3;
 
 /// The built-in CA cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -157,6 +157,8 @@ impl Authority {
             .push(DnType::CommonName, "vigilmon coordinator");
         leaf.extended_key_usages
             .push(rcgen::ExtendedKeyUsagePurpose::ServerAuth);
+        // A host without a real-time clock starts in 1970, and its agents must still connect.
+        leaf.not_before = rcgen::date_time_ymd(1970, 1, 1);
         // RFC 5280 requires it, and strict verifiers reject a certificate without it.
         leaf.use_authority_key_identifier_extension = true;
         let key = KeyPair::generate()?;
@@ -261,6 +263,15 @@ pub fn own_names(listen: SocketAddr, host: Option<String>) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_server_certificate_is_valid_for_a_clock_that_starts_in_1970() {
+        let directory = tempfile::tempdir().unwrap();
+        let authority = Authority::open(directory.path()).unwrap();
+        let (leaf, _) = authority.sign(&["localhost".to_owned()]).unwrap();
+        let (_, parsed) = x509_parser::parse_x509_certificate(leaf.der()).unwrap();
+        assert_eq!(parsed.validity().not_before.timestamp(), 0);
+    }
 
     #[test]
     fn the_ca_is_created_once_and_reused() {
