@@ -59,11 +59,20 @@ pub enum DataDirError {
         /// again after the fix.
         r#source: io::Error,
     },
-    /// The directory has no marker file and is not empty, or a store contains an unknown entry.
-    #[error("{}", explain_foreign(.folder, .found))]
+    /// The directory has no marker file and is not empty.
+    #[error("{} is not a Vigilmon data directory: it contains `{found}`; choose an empty or new \
+         directory with --data", .folder.display())]
     Foreign {
         folder: PathBuf,
-        /// The name of an unexpected entry, or the relative paths of those in a store.
+        /// The name of an unexpected entry.
+        found: String,
+    },
+    /// Another program has added files or directories to the history store.
+    #[error("the history store in {} contains unexpected entries: {found}; move them out of the \
+         data directory, then start again", .folder.display())]
+    StrayEntries {
+        folder: PathBuf,
+        /// Their paths, relative to the data directory.
         found: String,
     },
     /// Another process holds the lock.
@@ -88,20 +97,6 @@ pub enum DataDirError {
         /// The contents of the marker file.
         found: String,
     },
-}
-
-fn explain_foreign(directory: &Path, found: &str) -> String {
-    let directory = directory.display();
-    if found.contains('/') {
-        return format!(
-            "the history store in {directory} contains entries that are not its own: {found}; move \
-             them out of the data directory, then start again"
-        );
-    }
-    format!(
-        "{directory} is not a Vigilmon data directory: it contains `{found}`; choose an empty or \
-         new directory with --data"
-    )
 }
 
 impl DataDir {

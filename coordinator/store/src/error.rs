@@ -106,7 +106,7 @@ impl Cause {
     /// The error and its fix, for an embedded store that is open.
     pub(super) fn with_remedy(&self) -> String {
         let remedy = match self.kind {
-            Kind::Damage => "restart the coordinator once with --recover to drop the damaged files",
+            Kind::Damage => "start the coordinator once with --recover to drop the damaged files",
             Kind::Disk | Kind::Other => "free up space or repair the disk, then restart",
         };
         format!("{}; {remedy}", self.text)

@@ -92,16 +92,15 @@ fn explain(store: &str, cause: &str, data: &Path, backup: Option<&Path>) -> Stri
              both stores contain, including the history. Alternatively, restore a backup ({newest})"
         );
     }
-    let (restore, keep_state) = match store {
-        "history" => (
-            "Start the coordinator once with --recover to drop the damaged files. If that fails",
+    let keep_state = match store {
+        "history" => {
             ". The state store is readable. To keep it and discard only the history, move the \
-             history directory elsewhere and start the coordinator once with --allow-missing-history",
-        ),
-        _ => ("To recover", ""),
+             history directory elsewhere and start the coordinator once with --allow-missing-history"
+        }
+        _ => "",
     };
     format!(
-        "corrupt: {cause}; {newest}. {restore}, rename {data} and run `vigilmon-coordinator \
+        "corrupt: {cause}; {newest}. To restore a backup, rename {data} and run `vigilmon-coordinator \
          restore FILE --data {data} --keys DIR`, where DIR is the renamed directory. \
          Alternatively, move the {store} directory elsewhere, replace it with an earlier copy, and \
          start the coordinator once with --recover{keep_state}"
@@ -187,7 +186,7 @@ fn reject_stray_entries(data: &DataDir) -> Result<(), DataDirError> {
         found += &format!(" and {} more", strays.len() - STRAYS_SHOWN);
     }
     let folder = data.path().to_owned();
-    Err(DataDirError::Foreign { folder, found })
+    Err(DataDirError::StrayEntries { folder, found })
 }
 
 /// Like [`open`], but replaces a missing history with an empty one. The state is then rewritten as
@@ -335,9 +334,13 @@ fn open_existing_tables(dir: &Path) -> Result<Option<FjallTables>, Cause> {
     dir.try_exists()?.then(open).transpose().map_err(|cause| {
         let broken = keyspace_repair::find(dir).unwrap_or_default();
         let problems: Vec<_> = broken.into_iter().map(|it| it.problem).collect();
-        match cause.is_disk_error() || problems.is_empty() {
-            true => cause,
-            false => Cause::new(format!("{INCOMPLETE}{}", problems.join(", "))),
+        if !cause.is_disk_error() && !problems.is_empty() {
+            Cause::new(format!("{INCOMPLETE}{}", problems.join(", ")))
+        } else if cause.is_damage() {
+            // Every table opens, so `recover` has no file that it could drop.
+            Cause::new(format!("its list of tables is damaged ({cause})"))
+        } else {
+            cause
         }
     })
 }
@@ -407,7 +410,12 @@ async fn open_history(
 }
 
 fn open_error(data: &DataDir, store: &'static str, dir: &Path, cause: &Cause) -> OpenError {
-    let (dir, text) = (dir.to_owned(), cause.to_string());
+    let text = if cause.is_damage() {
+        cause.with_remedy()
+    } else {
+        cause.to_string()
+    };
+    let dir = dir.to_owned();
     if cause.is_disk_error() {
         return OpenError::Disk {
             store,

@@ -245,3 +245,19 @@ async fn a_catalog_without_its_manifest_does_not_cause_tables_to_be_deleted() {
     assert!(error.contains("keyspaces/0/current is missing"), "{error}");
     assert!(files.iter().all(|file| file.exists()));
 }
+
+#[tokio::test]
+async fn a_damaged_catalog_is_not_changed_and_the_error_does_not_promise_a_recovery() {
+    let (_directory, data) = populated_directory().await;
+    let results = files_of(&data, DAY);
+    let mut catalog = Vec::new();
+    files_below(&data.history().join("keyspaces/0/tables"), &mut catalog);
+    catalog.iter().for_each(|file| flip(file, IN_FIRST_BLOCK));
+    recover(&data, samples::EPOCH, Arc::new(Plain))
+        .await
+        .unwrap();
+    let error = opened(&data).await.err().unwrap().to_string();
+    assert!(error.contains("its list of tables is damaged"), "{error}");
+    assert!(!error.contains("drop the damaged files"), "{error}");
+    assert!(results.iter().chain(&catalog).all(|file| file.exists()));
+}
