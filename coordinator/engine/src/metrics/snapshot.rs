@@ -68,12 +68,16 @@ impl Metrics {
     pub(crate) fn retain_series(&self, regions: &BTreeSet<String>, channels: &BTreeSet<String>) {
         let mut exported = self.exported();
         for region in exported.regions.extract_if(.., |it| !regions.contains(it)) {
-            for outcome in OutcomeKind::ALL {
-                let (region, outcome) = (region.clone(), outcome.as_str());
-                self.results.remove(&ResultLabels { region, outcome });
-            }
+            self.remove_region_series(&region);
         }
         self.export_channels(&mut exported.channels, channels);
+    }
+
+    fn remove_region_series(&self, region: &str) {
+        for outcome in OutcomeKind::ALL {
+            let (region, outcome) = (region.to_owned(), outcome.as_str());
+            self.results.remove(&ResultLabels { region, outcome });
+        }
     }
 
     fn set_totals(&self, snapshot: &Snapshot) {
@@ -145,19 +149,16 @@ impl Metrics {
             }
         }
         exported.extend(regions.keys().cloned());
-        exported.retain(|region| {
-            let exists = regions.contains_key(region);
+        for region in exported.extract_if(.., |region| !regions.contains_key(region)) {
+            self.remove_region_series(&region);
+        }
+        for region in regions.keys() {
             for outcome in OutcomeKind::ALL {
                 let (region, outcome) = (region.clone(), outcome.as_str());
                 let labels = ResultLabels { region, outcome };
-                if exists {
-                    drop(self.results.get_or_create(&labels));
-                } else {
-                    self.results.remove(&labels);
-                }
+                drop(self.results.get_or_create(&labels));
             }
-            exists
-        });
+        }
     }
 
     fn export_channels(&self, exported: &mut BTreeSet<String>, channels: &BTreeSet<String>) {
