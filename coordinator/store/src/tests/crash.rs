@@ -6,12 +6,13 @@
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use vigilmon_common::heartbeat::PINGS_KEPT;
 use vigilmon_common::response_times::{HOUR, SteppedSpan};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{Mark, Marked, Span, UptimeLog};
+use vigilmon_runtime::clock::SystemClock;
 
 use super::bed::{open_directory, opened};
 use super::samples::{self, DAY_START};
@@ -511,10 +512,11 @@ async fn a_process_killed_while_it_reuses_keyspaces_loses_no_result() {
         let lines = output.lines().map(Result::unwrap);
         let mut acked = lines.filter_map(|line| line.strip_prefix("acked ")?.parse::<u64>().ok());
         acked.next().unwrap();
-        let started = Instant::now();
+        let clock = SystemClock::shared();
+        let started = clock.monotonic();
         let second = acked.next().unwrap();
         // The kills are spread over the time that one group takes.
-        std::thread::sleep(started.elapsed() * round / 20);
+        std::thread::sleep((clock.monotonic() - started) * round / 20);
         child.kill().unwrap();
         child.wait().unwrap();
         let acked = acked.last().unwrap_or(second);
