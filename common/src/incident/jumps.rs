@@ -19,9 +19,9 @@ pub struct Jumps {
     pub outages: Spans,
     /// The number of the last transition before that jump.
     pub seq: u32,
-    /// Where the clock left off.
+    /// The time before the jump.
     pub left_at: Time,
-    /// Where it arrived.
+    /// The time after the jump.
     pub resumed_at: Time,
     /// When the incident ended. Unlike the published end, it can precede the incident's start.
     pub ended_at: Option<Time>,

@@ -1,4 +1,5 @@
-//! History tables on fjall 3. No other file uses fjall.
+//! History tables on fjall 3. No other file opens the database. `catalog`, `keyspace_repair` and
+//! `damaged_files` work on its files while it is closed.
 //!
 //! An LSM tree suits append-only data: it writes sequentially, compresses, and can free whole
 //! keyspaces. Each hour's and day's results therefore have their own keyspace. A batch is atomic across

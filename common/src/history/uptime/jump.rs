@@ -1,10 +1,10 @@
-//! Detects clock jumps. Every open outage and unevaluated period ends where the clock left off, and
-//! continues where it arrived. Otherwise it would cover all the time in between, which is either
+//! Detects clock jumps. Every open outage and unevaluated period ends at the time before the jump, and
+//! continues at the time after it. Otherwise it would cover all the time in between, which is either
 //! recorded already or will be.
 //!
 //! The direction does not matter. A period that spans a forward jump covers no recorded time yet,
-//! but does once the clock is corrected. A long downtime cannot be told from a forward jump, and is
-//! treated as one. That changes no figure, because the time in between is unobserved.
+//! but does once the clock is corrected. A long downtime is indistinguishable from a forward jump, and
+//! is treated as one. That changes no figure, because the time in between is unobserved.
 
 use std::time::Duration;
 

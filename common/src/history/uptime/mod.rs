@@ -78,7 +78,7 @@ pub struct Mark {
 
 impl Mark {
     /// The mark that stores a reading of the clock, from which the next start detects a jump. The
-    /// newest `Running` mark cannot tell, because a wrong clock may have left it in the future.
+    /// newest `Running` mark is not sufficient, because a wrong clock may have left it in the future.
     #[doc(hidden)]
     #[must_use]
     pub const fn clock_reading(now: Time) -> Self {

@@ -285,7 +285,8 @@ impl Queues {
     /// Adds an entry to its line.
     pub(super) fn join(&mut self, entry: &OutboxEntry, next_at: impl Fn(u64) -> Time) {
         let key = key(entry);
-        // The channel's own queue lasts as long as the channel, so its pending count is still reported at zero.
+        // The channel's own queue lasts as long as the channel, so its pending count is still
+        // reported at zero.
         self.queue(&Destination::whole(entry.channel));
         self.queue(&key.1).pending += 1;
         let line = self.lines.entry(key.clone()).or_default();

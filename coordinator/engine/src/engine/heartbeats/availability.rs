@@ -88,7 +88,7 @@ impl Owner {
     }
 
     /// Checks for downtime and backward clock steps. If it finds any, it commits `out` and then
-    /// applies them to all heartbeats.
+    /// applies them to all heartbeats. A clock jump also splits the outages of open incidents.
     pub(super) async fn detect_gaps(&mut self, out: &mut PendingCommit) -> anyhow::Result<()> {
         if let Some(jump) = self.jumps.detect() {
             for (id, entry) in &mut self.heartbeats {
