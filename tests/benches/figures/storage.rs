@@ -3,7 +3,7 @@
 //! This drives the store directly with a simulated clock, and compacts every five minutes as the
 //! coordinator does.
 //! `VIGILMON_BENCH_MONITORS`, `VIGILMON_BENCH_EVERY` (seconds) and `VIGILMON_BENCH_HOURS` select
-//! other workloads.
+//! other workloads. Without them, it also runs a small installation for a year.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -54,6 +54,55 @@ pub(crate) fn print() {
         let size = || allocated(data.path());
         measure(workload, &history, written_by_process, size);
     }
+    if env_number("VIGILMON_BENCH_MONITORS", 0) == 0 {
+        wait_for(print_year());
+    }
+}
+
+/// The size of the data directory during a year without a restart. To shorten the run, results are
+/// appended and compacted every half hour.
+async fn print_year() {
+    const DAY: Duration = Duration::from_hours(24);
+    let workload = Workload {
+        monitors: 10,
+        every: Duration::from_mins(1),
+        hours: 365 * 24,
+    };
+    println!(
+        "\nthe data directory with {} monitors in {} regions every {:?}, in MB:",
+        workload.monitors,
+        REGIONS.len(),
+        workload.every
+    );
+    println!("  days  in all  journals  catalog  peak so far");
+    let directory = tempfile::tempdir().expect("a temporary directory can be created");
+    let data = DataDir::open(&directory.path().join("data")).expect("the directory opens");
+    let opened = store::open(&data, EPOCH, Arc::new(Plain)).await;
+    let history = opened.expect("the history opens").stores.history;
+    let (mut now, mut peak) = (START, 0.0_f64);
+    for day in 1..=workload.hours / 24 {
+        while now < START + DAY * day {
+            let (end, mut results) = (now + HOUR / 2, Vec::new());
+            while now < end {
+                results.extend(batches(workload, now).into_iter().flatten());
+                now = now + STEADY_WAIT;
+            }
+            history.append(&results).await.expect("the append succeeds");
+            compact(&history, now).await;
+            let dropped = history.drop_before(now - DAY * 7).await;
+            dropped.expect("the results can be dropped");
+        }
+        let total = allocated(data.path()) / 1e6;
+        peak = peak.max(total);
+        if [5, 60, 180, 365].contains(&day) {
+            let store = data.path().join("history");
+            let journals = allocated(&store) - allocated(&store.join("keyspaces"));
+            let [journals, catalog] =
+                [journals, allocated(&store.join("keyspaces/0"))].map(|bytes| bytes / 1e6);
+            println!("  {day:>4} {total:>7.0} {journals:>9.0} {catalog:>8.2} {peak:>12.0}");
+        }
+    }
+    history.close().await.expect("the history closes");
 }
 
 pub(crate) fn print_postgres() {
@@ -107,7 +156,9 @@ fn print_header(backend: &str) {
         "\nstorage in {} regions, in bytes per result ({backend}):",
         REGIONS.len()
     );
-    println!("  monitors every hours  stored summaries written  ratio  in all   read 50  read all");
+    println!(
+        "  monitors every hours  stored summaries written  ratio  directory   read 50  read all"
+    );
 }
 
 fn measure(
@@ -139,7 +190,7 @@ fn measure(
     wait_for(history.drop_summaries_before(much_later)).expect("the summaries can be dropped");
     let (stored, summaries) = (with_results - with_summaries, with_summaries - stored());
     println!(
-        "  {monitors:>8} {every:>5?} {hours:>5} {stored:>7.1} {summaries:>9.1} {written:>7.0} {:>5.1}x {size:>4.0} MB {newest:>9.1?} {all:>9.1?}",
+        "  {monitors:>8} {every:>5?} {hours:>5} {stored:>7.1} {summaries:>9.1} {written:>7.0} {:>5.1}x {size:>7.0} MB {newest:>9.1?} {all:>9.1?}",
         written / stored,
     );
     wait_for(history.close()).expect("the history closes");
@@ -170,11 +221,15 @@ async fn write(
                 }
             }
         }
-        let sealed = history.seal(history.last(), now).await;
-        sealed.expect("the compaction succeeds");
-        while history.summarise(now).await.expect("the step succeeds") {}
+        compact(history, now).await;
     }
     results as f64
+}
+
+async fn compact(history: &Arc<dyn HistoryStore>, now: Time) {
+    let sealed = history.seal(history.last(), now).await;
+    sealed.expect("the compaction succeeds");
+    while history.summarise(now).await.expect("the step succeeds") {}
 }
 
 /// The batches that the agents send in the next [`STEADY_WAIT`]. Checks are spread over the interval.
