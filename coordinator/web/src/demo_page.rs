@@ -24,6 +24,7 @@ use vigilmon_common::incident::{Incident, Subject, VoteState};
 use vigilmon_common::name::Region;
 use vigilmon_common::time::Time;
 
+use crate::erased::erase;
 use crate::response::UNBUFFERED;
 
 /// Maximum number of incidents, and of notifications, on the page.
@@ -53,13 +54,13 @@ pub struct DemoPage {
 
 pub fn router(demo: DemoPage) -> Router {
     Router::new()
-        .route("/demo", get(page))
-        .route("/demo/demo.css", get(style))
-        .route("/demo/demo.js", get(script))
-        .route("/demo/state", get(state))
-        .route("/demo/events", get(events))
-        .route("/demo/break", post(break_site))
-        .route("/demo/mend", post(restore_site))
+        .route("/demo", get(erase(page)))
+        .route("/demo/demo.css", get(erase(style)))
+        .route("/demo/demo.js", get(erase(script)))
+        .route("/demo/state", get(erase(state)))
+        .route("/demo/events", get(erase(events)))
+        .route("/demo/break", post(erase(break_site)))
+        .route("/demo/mend", post(erase(restore_site)))
         .with_state(demo)
 }
 

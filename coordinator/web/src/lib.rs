@@ -4,6 +4,7 @@
 //! This crate is internal. Its released items are re-exported by `vigilmon_coordinator`.
 
 pub mod demo_page;
+mod erased;
 pub mod forwarded_host;
 pub mod hosts;
 pub mod pages;

@@ -34,6 +34,7 @@ use vigilmon_common::project::Project;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_runtime::random;
 
+use crate::erased::erase;
 use crate::response::entity_tag;
 
 /// An API request with the listed fields. All others have their default values.
@@ -129,24 +130,33 @@ pub fn router(
     };
     let in_project = with_fallbacks(routes::router().layer(same_origin.clone()));
     let router = routes::router()
-        .route("/projects", get(switcher::redirect))
-        .route("/projects/", get(switcher::redirect))
-        .route("/sign-in", get(sign_in::page).post(sign_in::submit))
-        .route("/sign-in/{link}", get(sign_in::link).post(sign_in::by_link))
-        .route("/sign-in/demo", post(auth::demo::sign_in))
-        .route("/sign-out", post(sign_in::sign_out))
+        .route("/projects", get(erase(switcher::redirect)))
+        .route("/projects/", get(erase(switcher::redirect)))
+        .route(
+            "/sign-in",
+            get(erase(sign_in::page)).post(erase(sign_in::submit)),
+        )
+        .route(
+            "/sign-in/{link}",
+            get(erase(sign_in::link)).post(erase(sign_in::by_link)),
+        )
+        .route("/sign-in/demo", post(erase(auth::demo::sign_in)))
+        .route("/sign-out", post(erase(sign_in::sign_out)))
         .merge(account::routes())
-        .route("/account/oidc", get(oidc::start))
-        .route("/account/oidc/callback", get(oidc::callback))
+        .route("/account/oidc", get(erase(oidc::start)))
+        .route("/account/oidc/callback", get(erase(oidc::callback)))
         .route("/manual", get(async || Redirect::to("/manual/")))
-        .route("/manual/", get(manual::serve))
-        .route("/manual/search", get(manual::serve_search))
-        .route("/manual/{*path}", get(manual::serve))
-        .route("/assets/down.svg", get(favicon::serve))
-        .route("/assets/{name}", get(assets::serve))
+        .route("/manual/", get(erase(manual::serve)))
+        .route("/manual/search", get(erase(manual::serve_search)))
+        .route("/manual/{*path}", get(erase(manual::serve)))
+        .route("/assets/down.svg", get(erase(favicon::serve)))
+        .route("/assets/{name}", get(erase(assets::serve)))
         .layer(same_origin)
         // Outside the guard: apps send no `Origin`, and the link is the proof, not a cookie.
-        .route("/ack/{token}", get(ack::page).post(ack::press));
+        .route(
+            "/ack/{token}",
+            get(erase(ack::page)).post(erase(ack::press)),
+        );
     with_fallbacks(router)
         .merge(project_path::router(in_project.with_state(pages.clone())))
         .layer(middleware::from_fn_with_state(pages.clone(), finish))

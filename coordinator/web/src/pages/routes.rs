@@ -11,6 +11,7 @@ use super::{
     Pages, agents, heartbeat, heartbeats, incident, incidents, live, reports, settings,
     status_pages,
 };
+use crate::erased::erase;
 use crate::pages::alerts::{channels, routing, silences};
 use crate::pages::components::switcher;
 use crate::pages::forms::form_page::FORM_MAX;
@@ -33,7 +34,7 @@ pub(crate) enum Method {
 
 macro_rules! pages {
     ($($method:ident $path:literal $handler:path;)*) => {
-        &[$(Page { method: Method::$method, path: $path, handler: |filter| on(filter, $handler) }),*]
+        &[$(Page { method: Method::$method, path: $path, handler: |filter| on(filter, erase($handler)) }),*]
     };
 }
 

@@ -14,6 +14,7 @@ use vigilmon_common::public_url::BasePath;
 
 use self::form::{Link, render};
 use super::guard::{cookies, sign_in_path, user};
+use crate::erased::erase;
 use crate::pages::{Pages, error_page, see_other};
 
 pub(crate) mod code;
@@ -28,16 +29,31 @@ mod totp;
 pub(crate) fn routes() -> Router<Pages> {
     use request_link::{forgot, send_reset, send_sign_up, sign_up};
     Router::new()
-        .route("/account", get(overview))
-        .route("/account/setup", get(setup::page).post(setup::submit))
-        .route("/account/join/{link}", get(join::page).post(join::submit))
-        .route("/account/sign-up", get(sign_up).post(send_sign_up))
-        .route("/account/forgot", get(forgot).post(send_reset))
+        .route("/account", get(erase(overview)))
+        .route(
+            "/account/setup",
+            get(erase(setup::page)).post(erase(setup::submit)),
+        )
+        .route(
+            "/account/join/{link}",
+            get(erase(join::page)).post(erase(join::submit)),
+        )
+        .route(
+            "/account/sign-up",
+            get(erase(sign_up)).post(erase(send_sign_up)),
+        )
+        .route(
+            "/account/forgot",
+            get(erase(forgot)).post(erase(send_reset)),
+        )
         .route(
             "/account/password",
-            get(password::page).post(password::submit),
+            get(erase(password::page)).post(erase(password::submit)),
         )
-        .route("/account/totp", get(totp::page).post(totp::submit))
+        .route(
+            "/account/totp",
+            get(erase(totp::page)).post(erase(totp::submit)),
+        )
 }
 
 /// The account session of a request.

@@ -1,0 +1,29 @@
+//! Gives all page handlers one type, so that the router's generic code is compiled once instead of once
+//! for each handler.
+
+use std::sync::Arc;
+
+use axum::extract::Request;
+use axum::handler::Handler;
+use axum::response::Response;
+use futures_util::future::BoxFuture;
+
+/// The future that axum makes of every `async fn` handler.
+type Responding = BoxFuture<'static, Response>;
+
+#[derive(Clone)]
+pub(crate) struct Erased<S>(Arc<dyn Fn(Request, S) -> Responding + Send + Sync>);
+
+pub(crate) fn erase<T, S>(handler: impl Handler<T, S, Future = Responding>) -> Erased<S> {
+    Erased(Arc::new(move |request, state| {
+        handler.clone().call(request, state)
+    }))
+}
+
+impl<S: Clone + 'static> Handler<(), S> for Erased<S> {
+    type Future = Responding;
+
+    fn call(self, request: Request, state: S) -> Responding {
+        (self.0)(request, state)
+    }
+}
