@@ -42,9 +42,7 @@ pub(crate) fn print() {
     let checks_before: Vec<u64> = all.iter().map(metrics::successful_checks).collect();
     let cpu = CpuClock::measure_all(&ids, span);
 
-    println!(
-        "\nsmall: `vigilmon up`, one region, every {EVERY}, for {span:?} (goal for dist: 45 MB with 100):"
-    );
+    println!("\nsmall: `vigilmon up`, one region, every {EVERY}, for {span:?}:");
     println!("  build   monitors    memory  anonymous  % of a core  checks/CPU-s");
     for (n, (build, monitors)) in rows.into_iter().enumerate() {
         let checks = (metrics::successful_checks(&all[n]) - checks_before[n]) as f64;
