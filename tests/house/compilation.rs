@@ -23,22 +23,29 @@ fn there_are_no_doctests() {
     );
 }
 
+/// The external crates of a build, each with its features.
+fn features(selection: &[&str]) -> BTreeSet<String> {
+    let arguments = ["tree", "--locked", "--prefix=none", "--format={p} {f}"];
+    let tree = files::cargo(&[&arguments, selection].concat());
+    let lines = tree
+        .lines()
+        .filter(|line| !line.is_empty() && !line.starts_with("vigilmon"));
+    lines.map(|line| line.replace(" (*)", "")).collect()
+}
+
+#[test]
+fn the_demo_and_the_tests_share_every_dependency() {
+    let demo = features(&["--package=vigilmon", "--edges=normal"]);
+    assert!(demo.len() > 100, "{demo:?}");
+    assert_no_findings(
+        "the tests enable more features of these, so they are compiled twice; enable the same in Cargo.toml:",
+        &Vec::from_iter(&demo - &features(&["--workspace"])),
+    );
+}
+
 #[test]
 fn the_test_runner_enables_the_same_features_as_the_workspace() {
-    let features = |selection: &str| -> BTreeSet<String> {
-        let tree = files::cargo(&[
-            "tree",
-            "--locked",
-            selection,
-            "--prefix=none",
-            "--format={p} {f}",
-        ]);
-        let lines = tree
-            .lines()
-            .filter(|line| !line.is_empty() && !line.starts_with("vigilmon"));
-        lines.map(|line| line.replace(" (*)", "")).collect()
-    };
-    let missing = &features("--workspace") - &features("--package=vigilmon-test-runner");
+    let missing = &features(&["--workspace"]) - &features(&["--package=vigilmon-test-runner"]);
     assert_no_findings(
         "add these to the dev-dependencies in tests/runner/Cargo.toml:",
         &Vec::from_iter(missing),

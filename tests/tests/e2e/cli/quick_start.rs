@@ -84,7 +84,7 @@ fn section(title: &str, language: &str) -> Vec<String> {
 /// The README's first command, without the build.
 fn first_command() -> String {
     let first = blocks("../README.md", "sh").remove(0);
-    let arguments = first.strip_prefix("cargo run --release --bin vigilmon -- ");
+    let arguments = first.strip_prefix("cargo run -- ");
     format!(
         "vigilmon {}",
         arguments.expect("the first command builds and runs vigilmon")
@@ -125,6 +125,22 @@ fn the_demo_is_broken_and_fixed_from_a_second_terminal() {
     let doctor = newcomer.reader.types(lines.next().unwrap());
     assert!(doctor.contains("ok"), "{doctor}");
     assert_eq!(lines.next(), None, "every command was run");
+}
+
+#[test]
+fn an_unoptimized_build_recommends_the_readmes_installation_command_except_in_the_demo() {
+    let install = blocks("../README.md", "sh").into_iter();
+    let install = install.map(|block| block.trim().to_owned());
+    let install = Vec::from_iter(install.filter(|block| block.starts_with("cargo install")));
+    for (command, expected) in [("vigilmon up", 1), ("vigilmon up --demo", 0)] {
+        let mut newcomer = Newcomer::new();
+        newcomer.start(command);
+        let up = &newcomer.started[0];
+        wait::until_true("the summary is printed", WAIT_TIMEOUT, || {
+            up.log().contains("Your data is kept")
+        });
+        assert_eq!(up.log().matches(&install[0]).count(), expected, "{command}");
+    }
 }
 
 #[test]

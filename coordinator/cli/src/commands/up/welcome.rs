@@ -15,6 +15,10 @@ use crate::{context, output};
 const INDENT: usize = 17;
 const WIDTH: usize = 80;
 
+/// The README's first command builds the `dev` profile, which is meant only for the demo.
+const UNOPTIMIZED: &str =
+    "Unoptimized build. For real use: cargo install --locked --path coordinator/cli";
+
 const EXAMPLES: [&str; 2] = [
     "monitor add my-site --http https://example.com",
     "monitor list",
@@ -47,6 +51,9 @@ pub(super) fn print(app: &App, regions: &[Region], addresses: &AddressPolicy, se
     lines.extend(row("Can reach", &reaches(addresses)));
     lines.extend(row("Data directory", &app.data.display().to_string()));
     lines.push(String::new());
+    if cfg!(debug_assertions) && app.demo.is_none() {
+        lines.extend([UNOPTIMIZED.to_owned(), String::new()]);
+    }
     lines.extend(next_steps(&app.context, target));
     output::lines(&lines);
 }
