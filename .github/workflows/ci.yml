@@ -5,6 +5,9 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+  # Weekly, and for each tag, the tests also run on PostgreSQL wherever they can.
+  schedule:
+    - cron: "17 3 * * 1"
 
 permissions:
   contents: read
@@ -33,5 +36,7 @@ jobs:
           PARTS: ${{ matrix.parts }}
         run: |
           read -ra parts <<<"${PARTS#quick}"
-          if [[ $GITHUB_REF_TYPE == tag && $PARTS == *e2e* ]]; then parts+=(--all-stores); fi
+          if [[ ($GITHUB_REF_TYPE == tag || $GITHUB_EVENT_NAME == schedule) && $PARTS == *e2e* ]]; then
+            parts+=(--all-stores)
+          fi
           .github/in-debian env CARGO_INCREMENTAL=0 RUST_BACKTRACE=1 tests/run --install "${parts[@]}"

@@ -33,6 +33,9 @@ use simulation::{Counts, Report};
 use world::World;
 
 const DEFAULT_SEEDS: u64 = 2500;
+/// `--sample` runs every third default seed. A shorter range would omit whole scenarios, which depend
+/// on a seed's size and last three digits.
+const SAMPLE_STEP: u64 = 3;
 /// Seeds that found a bug in the product or in an oracle.
 const REGRESSIONS: &[u64] = &[
     23,        // stored notifications waited for a clock that was set back
@@ -149,6 +152,9 @@ struct Flags {
     /// Run only the regression seeds
     #[arg(long, exclusive = true)]
     regressions: bool,
+    /// Run the mutants, the regression seeds and every third default seed
+    #[arg(long, exclusive = true)]
+    sample: bool,
 }
 
 thread_local!(static SEED: Cell<u64> = const { Cell::new(0) });
@@ -166,12 +172,19 @@ fn main() -> ExitCode {
     let passed = if flags.trace {
         show(first, true)
     } else if flags.regressions {
-        all_seeds_pass(REGRESSIONS, 0)
+        all_seeds_pass(REGRESSIONS, 0, None)
     } else if flags.seeds.or(flags.first_seed).is_some() {
-        all_seeds_pass(&seeds, REPEATED)
+        all_seeds_pass(
+            &seeds,
+            REPEATED,
+            (count >= DEFAULT_SEEDS).then_some(HOURS_MIN),
+        )
     } else {
         seeds.extend(REGRESSIONS.iter().filter(|&&seed| seed >= count));
-        catch_all_mutants(&seeds) & all_seeds_pass(&seeds, REPEATED)
+        let are_caught = catch_all_mutants(&seeds);
+        let step = if flags.sample { SAMPLE_STEP } else { 1 };
+        seeds.retain(|seed| seed.is_multiple_of(step) || REGRESSIONS.contains(seed));
+        all_seeds_pass(&seeds, REPEATED, Some(HOURS_MIN / step as f64)) && are_caught
     };
     if passed {
         ExitCode::SUCCESS
@@ -185,8 +198,9 @@ fn run(seed: u64, mutant: Option<Mutant>) -> Report {
     simulation::run(&World::new(seed), mutant, false)
 }
 
-/// The first `repeated` seeds run twice, to verify that they are deterministic.
-fn all_seeds_pass(seeds: &[u64], repeated: usize) -> bool {
+/// The first `repeated` seeds run twice, to verify that they are deterministic. With `hours_min`, the
+/// seeds must also simulate that long, and reach all [`SITUATIONS`].
+fn all_seeds_pass(seeds: &[u64], repeated: usize, hours_min: Option<f64>) -> bool {
     if let [seed] = seeds {
         println!("{}", World::new(*seed));
     }
@@ -233,10 +247,11 @@ fn all_seeds_pass(seeds: &[u64], repeated: usize) -> bool {
         failed.len(),
         hash.finish()
     );
-    if seeds.len() as u64 >= DEFAULT_SEEDS {
-        assert!(simulated / 3600.0 >= HOURS_MIN, "too little simulated time");
-        assert!(
-            counts.into_keys().eq(SITUATIONS.iter().copied()),
+    if let Some(hours_min) = hours_min {
+        assert!(simulated / 3600.0 >= hours_min, "too little simulated time");
+        assert_eq!(
+            Vec::from_iter(counts.into_keys()),
+            SITUATIONS,
             "an expected scenario was never reached"
         );
     }
