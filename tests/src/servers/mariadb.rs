@@ -48,7 +48,7 @@ impl MariaDb {
             .args(["--bind-address=127.0.0.1"])
             .args(options)
             .start(&directory.path().join("log"));
-        wait::until_true_lasting("MariaDB accepts queries", START_TIMEOUT, || {
+        wait::until_true("MariaDB accepts queries", START_TIMEOUT, || {
             server.must_run();
             run(&directory, "SELECT 1").status.success()
         });

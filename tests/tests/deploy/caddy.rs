@@ -53,7 +53,7 @@ fn caddy_obtains_certificates_only_for_the_domains_of_status_pages() {
         ("public.example.com", "200"),
         ("private.example.com", "401"),
     ] {
-        wait::until_true_lasting(&format!("{host} returns {status}"), TIMEOUT, || {
+        wait::until_true_slow(&format!("{host} returns {status}"), TIMEOUT, || {
             visit(host).out == status
         });
     }

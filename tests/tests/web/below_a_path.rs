@@ -88,7 +88,7 @@ fn the_dashboard_works_with_a_forwarded_or_stripped_path_prefix() {
 
 fn assert_live_status_changes(fixture: &ProxyFixture, browser: &Browser) {
     let verdict_is = |what: &str| browser.text("h1") == what;
-    wait::until_shown_lasting("all monitors are up", WAIT_TIMEOUT, || {
+    wait::until_true("all monitors are up", WAIT_TIMEOUT, || {
         verdict_is("All monitors are up")
     });
     browser.eval("window.same = true");
@@ -110,7 +110,7 @@ fn assert_live_status_changes(fixture: &ProxyFixture, browser: &Browser) {
     let shown = get(&fixture.url("/demo/state")).unwrap().body;
     assert!(shown.contains(&fixture.url("/incidents/")), "{shown}");
     fixture.up.cli().ok(&["demo", "fix"]);
-    wait::until_shown_lasting("the open page shows the recovery", WAIT_TIMEOUT, || {
+    wait::until_true("the open page shows the recovery", WAIT_TIMEOUT, || {
         verdict_is("All monitors are up")
     });
     assert_eq!(
@@ -185,7 +185,7 @@ fn no_link_or_request_leaves_the_path_prefix() {
     let fixture = ProxyFixture::start();
     let _nginx = fixture.proxy(&proxy_configs()[0]);
     fixture.up.cli().ok(&["demo", "break"]);
-    wait::until_true_lasting("an incident is open", WAIT_TIMEOUT, || {
+    wait::until_true_slow("an incident is open", WAIT_TIMEOUT, || {
         let open = fixture.up.cli().rows(&["incident", "list", "--open"]);
         !open.is_empty()
     });

@@ -54,7 +54,7 @@ fn a_new_user_sees_an_outage_its_explanation_and_the_recovery_without_a_reload()
     let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
-    wait::until_shown_lasting("both monitors are up", WAIT_TIMEOUT, || {
+    wait::until_true("both monitors are up", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are up")
     });
     browser.eval("window.same = true");
@@ -64,7 +64,7 @@ fn a_new_user_sees_an_outage_its_explanation_and_the_recovery_without_a_reload()
     wait::until_true("the page shows the outage", LIVE_UPDATE_TIMEOUT, || {
         browser.text("h1").contains("down")
     });
-    wait::until_shown_lasting("both monitors are down", WAIT_TIMEOUT, || {
+    wait::until_true("both monitors are down", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are down")
     });
     up.cli().ok(&["demo", "fix"]);
@@ -74,7 +74,7 @@ fn a_new_user_sees_an_outage_its_explanation_and_the_recovery_without_a_reload()
     wait::until_true("the page shows the recovery", LIVE_UPDATE_TIMEOUT, || {
         !verdict_is(&browser, "All monitors are down")
     });
-    wait::until_shown_lasting("both monitors are up again", WAIT_TIMEOUT, || {
+    wait::until_true("both monitors are up again", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are up")
     });
     assert_eq!(
@@ -84,7 +84,7 @@ fn a_new_user_sees_an_outage_its_explanation_and_the_recovery_without_a_reload()
     );
 
     up.cli().ok(&["demo", "break"]);
-    wait::until_shown_lasting("both monitors are down again", WAIT_TIMEOUT, || {
+    wait::until_true("both monitors are down again", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are down")
     });
     let open = up.cli().rows(&["incident", "list", "--open"]);
@@ -106,7 +106,7 @@ fn a_new_user_sees_an_outage_its_explanation_and_the_recovery_without_a_reload()
     });
 
     up.cli().ok(&["demo", "fix"]);
-    wait::until_shown_lasting(
+    wait::until_true(
         "the incident page shows the resolution",
         WAIT_TIMEOUT,
         || browser.text(".lead").contains("resolved"),
@@ -119,12 +119,12 @@ fn a_failure_in_only_one_region_is_shown() {
     let up = Up::start(&Options::new().args(&["--demo"])).with_demo_site_only();
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
-    wait::until_shown_lasting("both monitors are up", WAIT_TIMEOUT, || {
+    wait::until_true("both monitors are up", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are up")
     });
     let output = up.cli().ok(&["demo", "break", "--region", "us-east"]);
     assert_eq!(output.trim(), "the site is broken for us-east");
-    wait::until_shown_lasting("the page shows the regional failure", WAIT_TIMEOUT, || {
+    wait::until_true("the page shows the regional failure", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are failing in some regions")
     });
     assert!(
@@ -135,7 +135,7 @@ fn a_failure_in_only_one_region_is_shown() {
     assert_eq!(browser.text(".monitors .pill"), "failing");
     let output = up.cli().ok(&["demo", "fix"]);
     assert_eq!(output.trim(), "the site is healthy");
-    wait::until_shown_lasting("the page shows the recovery", WAIT_TIMEOUT, || {
+    wait::until_true("the page shows the recovery", WAIT_TIMEOUT, || {
         verdict_is(&browser, "All monitors are up")
     });
     let unknown = up.cli().run(&["demo", "break", "--region", "mars"]);
@@ -155,7 +155,7 @@ fn every_page_fits_a_phone_in_light_and_dark() {
     let url = format!("{}/{}", target.url(), "path".repeat(60));
     up.cli()
         .ok(&["monitor", "add", &name[..99], "--http", &url]);
-    wait::until_true_lasting("an incident is open", WAIT_TIMEOUT, || {
+    wait::until_true("an incident is open", WAIT_TIMEOUT, || {
         !up.cli().rows(&["incident", "list", "--open"]).is_empty()
     });
     let incident = up.cli().rows(&["incident", "list"])[0]["id"].clone();

@@ -54,11 +54,11 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     ];
     fill(&browser, &typed);
     browser.press("button[name=do]");
-    wait::until_shown_lasting("every region reports down", WAIT_TIMEOUT, || {
+    wait::until_true("every region reports down", WAIT_TIMEOUT, || {
         browser.eval("document.querySelectorAll('#tried li.down').length") == 3
     });
     browser.press("button[name=instead]");
-    wait::until_shown_lasting("every region reports up", WAIT_TIMEOUT, || {
+    wait::until_true("every region reports up", WAIT_TIMEOUT, || {
         browser.eval("document.querySelectorAll('#tried li.up').length") == 3
     });
     assert_eq!(
@@ -88,7 +88,7 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     browser.press("#form button.main");
     wait_for_heading(&browser, "on-call");
     browser.press("form[action$='/test'] button");
-    wait::until_shown_lasting(
+    wait::until_true(
         "the test notification is listed as sent",
         WAIT_TIMEOUT,
         || browser.text(".deliveries").contains("sent"),
@@ -184,7 +184,7 @@ fn a_url_and_an_email_address_are_enough_to_get_alerts() {
     browser.press("#form button.main");
     wait_for_heading(&browser, "mail");
     browser.press("form[action$='/test'] button");
-    wait::until_shown_lasting(
+    wait::until_true(
         "the test notification is listed as sent",
         WAIT_TIMEOUT,
         || browser.text(".deliveries").contains("sent"),

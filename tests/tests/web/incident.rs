@@ -20,14 +20,14 @@ fn an_outage_caused_by_an_edit_is_explained_annotated_and_excluded_from_uptime()
         "monitor add shop --http {url} --contains Welcome --every 1s --timeout 1s"
     ));
     run("status-page add acme --title Acme --monitors shop=Shop");
-    wait::until_true_lasting("the monitor is up", WAIT_TIMEOUT, || {
+    wait::until_true("the monitor is up", WAIT_TIMEOUT, || {
         cli.json(&["monitor", "show", "shop"])["status"] == "up"
     });
     let browser = Browser::start();
     sign_in(&up, &browser, &[]);
 
     run("monitor edit shop --contains Welcom3");
-    let id = wait::until_lasting("an incident opens", WAIT_TIMEOUT, || {
+    let id = wait::until("an incident opens", WAIT_TIMEOUT, || {
         let incidents = cli.rows(&["incident", "list", "--monitor", "shop"]);
         Some(incidents.first()?["id"].as_str()?.to_owned())
     });

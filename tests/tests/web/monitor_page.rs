@@ -38,7 +38,7 @@ fn a_monitor_leads_with_its_charts_and_its_incident_compares_the_regions() {
     sign_in(&up, &browser, &[]);
     browser.show_as(1280, false);
     browser.open(&up.url("/monitors/shop"));
-    wait::until_shown_lasting("every region has a line and a vote", WAIT_TIMEOUT, || {
+    wait::until_true("every region has a line and a vote", WAIT_TIMEOUT, || {
         browser.eval("document.querySelectorAll('.trend path.median[d^=M]').length") == 7
             && browser.text(".figures").contains("median of regions")
             && !browser.text(".warnings").contains("no vote")

@@ -69,7 +69,7 @@ fn two_notices_are_resolved_and_corrected_separately() {
 
     // An incident proposes the public name of its entry.
     background::get(&format!("{}/fail", heartbeat["ping_url"].as_str().unwrap())).unwrap();
-    let incident = wait::until_lasting("an incident is open", WAIT_TIMEOUT, || {
+    let incident = wait::until("an incident is open", WAIT_TIMEOUT, || {
         let incidents = cli.rows(&["incident", "list"]);
         Some(incidents.first()?["id"].as_str()?.to_owned())
     });

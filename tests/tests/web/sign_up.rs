@@ -113,12 +113,12 @@ fn a_monitor_and_a_channel_are_added(fixture: &SignUpFixture, browser: &Browser)
         &[("name", "app"), ("http-url", &fixture.site.url())],
     );
     browser.press("button[name=do]");
-    wait::until_shown_lasting("every shared region responds", WAIT_TIMEOUT, || {
+    wait::until_true("every shared region responds", WAIT_TIMEOUT, || {
         browser.eval("document.querySelectorAll('#tried li.up').length") == 3
     });
     browser.press("#form button.main");
     wait_for_heading(browser, "app");
-    wait::until_shown_lasting("the monitor is up", WAIT_TIMEOUT, || {
+    wait::until_true("the monitor is up", WAIT_TIMEOUT, || {
         status_is(browser, "up")
     });
 

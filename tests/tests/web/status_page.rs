@@ -36,7 +36,7 @@ fn visitors_see_an_outage_and_the_recovery_without_a_reload() {
     apply(&up, "en");
     let browser = Browser::start();
     browser.open(&up.url("/status/acme"));
-    wait::until_shown_lasting(
+    wait::until_true(
         "the page shows all systems as operational",
         WAIT_TIMEOUT,
         || browser.text("h1") == "All systems operational",
@@ -56,7 +56,7 @@ fn visitors_see_an_outage_and_the_recovery_without_a_reload() {
         || browser.text("main").contains("Outages: 1"),
     );
     up.cli().ok(&["demo", "fix"]);
-    wait::until_shown_lasting("the open page shows the recovery", WAIT_TIMEOUT, || {
+    wait::until_true("the open page shows the recovery", WAIT_TIMEOUT, || {
         browser.text("h1") == "All systems operational"
     });
     assert_eq!(

@@ -119,7 +119,7 @@ fn a_new_user_creates_a_page_and_sees_its_url() {
     let badge = up.url("/status/acme/badge/Public%20API.svg");
     assert!(snippet.as_str().unwrap().contains(&badge), "{snippet}");
 
-    wait::until_shown_lasting("the status page is shown as up", WAIT_TIMEOUT, || {
+    wait::until_true("the status page is shown as up", WAIT_TIMEOUT, || {
         browser.text(".beside .pill") == "up"
     });
     browser.eval("window.same = true");
@@ -323,7 +323,7 @@ fn the_management_pages_and_the_navigation_fit_a_phone() {
     ];
     let ping = up.cli().ok(&job);
     assert_eq!(get(ping.trim()).unwrap().status, 200);
-    wait::until_shown_lasting("the navigation shows one problem", WAIT_TIMEOUT, || {
+    wait::until_true("the navigation shows one problem", WAIT_TIMEOUT, || {
         browser.text("#wrong") == "1"
     });
     let page_path = browser.eval("location.pathname");

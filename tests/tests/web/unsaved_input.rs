@@ -86,7 +86,7 @@ fn an_edit_survives_a_rename_a_conflict_and_the_deletion_of_its_object() {
 fn a_comment_survives_the_acknowledgment_and_resolution_of_its_incident() {
     let (up, browser, ping) = start();
     get(&format!("{ping}/fail")).unwrap();
-    let id = wait::until_lasting("an incident is open", WAIT_TIMEOUT, || {
+    let id = wait::until("an incident is open", WAIT_TIMEOUT, || {
         let incidents = up.cli().rows(&["incident", "list"]);
         Some(incidents.first()?["id"].as_str()?.to_owned())
     });

@@ -21,7 +21,7 @@ fn start_coordinator(host: &Host, options: &[&str]) {
 }
 
 fn wait_for_coordinator(host: &Host) {
-    wait::until_true_lasting("the coordinator serves the CLI", TIMEOUT, || {
+    wait::until_true_slow("the coordinator serves the CLI", TIMEOUT, || {
         let list = ["exec", "coordinator", "vigilmon", "region", "list"];
         host.podman.run(&list).code == 0
     });
@@ -117,7 +117,7 @@ fn both_resolvers_find_other_containers() {
     host.sh(&format!(
         "docker exec coordinator vigilmon monitor add peer --http {url} --every 2s"
     ));
-    wait::until_true_lasting("the monitor is up", TIMEOUT, || {
+    wait::until_true_slow("the monitor is up", TIMEOUT, || {
         host.column("coordinator", "monitor list", "status") == ["up"]
     });
 }
@@ -184,7 +184,7 @@ fn a_truncated_join_token_is_one_error_with_the_fix() {
 }
 
 fn wait_for_stored_assignment(host: &Host) {
-    wait::until_true_lasting("the agent stores its assignment", TIMEOUT, || {
+    wait::until_true_slow("the agent stores its assignment", TIMEOUT, || {
         let test = [
             "exec",
             "agent",
@@ -223,7 +223,7 @@ fn an_agent_that_is_recreated_during_an_outage_keeps_checking_and_delivers_its_r
     wait_for_coordinator(&host);
     host.podman.start_container("agent", &options);
 
-    wait::until_true_lasting("the stored results are delivered", TIMEOUT, || {
+    wait::until_true_slow("the stored results are delivered", TIMEOUT, || {
         let results = host.rows("coordinator", "monitor results site --limit 1000");
         results
             .iter()

@@ -82,7 +82,7 @@ fn install(host: &Host, receiver: &Receiver) {
     let address = host.podman.host_address();
     let run = format!("docker run -e VIGILMON_ALLOW_NET=private --add-host {SHOP}:{address}");
     host.sh(&documented("Run").replace("docker run", &run));
-    wait::until_true_lasting("Vigilmon is ready", TIMEOUT, || {
+    wait::until_true_slow("Vigilmon is ready", TIMEOUT, || {
         host.podman.logs("vigilmon").contains("Vigilmon is ready")
     });
     for name in ["chat", "pager"] {

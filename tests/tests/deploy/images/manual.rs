@@ -14,7 +14,7 @@ fn with_private_targets(heading: &str) -> String {
 /// Runs a container and waits for its built-in agent, by which time the CLI works.
 fn run(host: &Host, command: &str) {
     host.sh(command);
-    wait::until_true_lasting("Vigilmon is ready", TIMEOUT, || {
+    wait::until_true_slow("Vigilmon is ready", TIMEOUT, || {
         host.podman.logs("vigilmon").contains("Vigilmon is ready")
     });
 }
@@ -49,7 +49,7 @@ fn a_new_user_signs_in_adds_a_region_is_alerted_and_upgrades() {
     let link = host.sh(&documented("Sign in"));
     assert!(link.starts_with("http://localhost:8440/"), "{link}");
     host.sh(&documented("Add a monitor").replace("https://example.com/", &site));
-    wait::until_true_lasting("the monitor is up", TIMEOUT, || {
+    wait::until_true_slow("the monitor is up", TIMEOUT, || {
         host.column("vigilmon", "monitor list", "status") == ["up"]
     });
     let dashboard = host.sign_in(&link);

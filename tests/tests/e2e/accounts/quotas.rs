@@ -136,7 +136,7 @@ fn the_sixth_monitor_is_rejected_on_every_path() {
     acme.write_monitors(&["a", "b", "c", "e"]);
     acme.ok(apply);
     assert_eq!(acme.used("monitors"), 5);
-    wait::until_true_lasting("the agent has the four monitors", WAIT_TIMEOUT, || {
+    wait::until_true("the agent has the four monitors", WAIT_TIMEOUT, || {
         agent.process().must_run();
         let agents = acme.operator.rows(&words("agent list"));
         agents.first().is_some_and(|it| it["monitors"] == 4)
@@ -355,7 +355,7 @@ fn an_email_over_the_daily_limit_goes_to_the_fallback_channel() {
 
     // Only the first blocked notification causes a notice, which is not counted.
     background::get(job["ping_url"].as_str().unwrap()).unwrap();
-    wait::until_true_lasting("the resolution is blocked", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the resolution is blocked", WAIT_TIMEOUT, || {
         let deliveries = acme.cli.rows(&words("channel deliveries one"));
         deliveries
             .iter()

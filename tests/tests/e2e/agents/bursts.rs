@@ -40,7 +40,7 @@ fn many_monitors_of_a_rate_limited_site_open_no_incident_on_start_or_restart() {
 
 #[track_caller]
 fn assert_all_up(fixture: &Fixture) {
-    wait::until_true_lasting("all pages are up", FIRST_CHECKS_TIMEOUT, || {
+    wait::until_true_slow("all pages are up", FIRST_CHECKS_TIMEOUT, || {
         let monitors = fixture.cli.rows(&["monitor", "list"]);
         let up = monitors.iter().filter(|row| row["status"] == "up");
         up.count() == PAGES + 1

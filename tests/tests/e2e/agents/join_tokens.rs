@@ -40,7 +40,7 @@ pub(crate) fn start_named(up: &Up, token: &str, name: &str) -> Process {
 /// Waits until `count` agents of the region `eu` are connected, and returns them.
 pub(crate) fn connected(cli: &Cli, count: usize) -> Vec<Value> {
     let mut agents = Vec::new();
-    wait::until_true_lasting("the agents are connected", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the agents are connected", WAIT_TIMEOUT, || {
         let listed = cli.run(&["agent", "list", "--region", "eu", "-o", "json"]);
         agents = serde_json::from_str(&listed.out).unwrap_or_default();
         agents.retain(|agent: &Value| agent["state"] == "connected");
@@ -148,7 +148,7 @@ fn a_token_from_a_standby_lists_every_coordinator_and_survives_a_failover() {
         cluster.add(|options| options.env("VIGILMON_PUBLIC_URL", "http://localhost"));
     }
     let cli = cluster.nodes[1].cli();
-    wait::until_true_lasting("both coordinators are listed", WAIT_TIMEOUT, || {
+    wait::until_true_slow("both coordinators are listed", WAIT_TIMEOUT, || {
         cli.run(&["coordinator", "list"]).out.contains("standby")
     });
     let added = cli.json(&add(&["--join"]));

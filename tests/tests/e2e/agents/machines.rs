@@ -125,7 +125,7 @@ fn remote_agents_connect_by_ip_address_with_the_shipped_settings() {
     ];
     let mut all = REGIONS.map(str::to_owned).to_vec();
     all.sort();
-    wait::until_true_lasting("three regions are connected", WAIT_TIMEOUT, || {
+    wait::until_true_slow("three regions are connected", WAIT_TIMEOUT, || {
         connected_regions(&cli) == all
     });
 
@@ -146,7 +146,7 @@ fn remote_agents_connect_by_ip_address_with_the_shipped_settings() {
     let mut process = coordinator.start("second");
     all.push(late.to_owned());
     all.sort();
-    wait::until_true_lasting(
+    wait::until_true_slow(
         "all agents connect with the reissued certificate",
         WAIT_TIMEOUT,
         || connected_regions(&cli) == all,
@@ -160,7 +160,7 @@ fn remote_agents_connect_by_ip_address_with_the_shipped_settings() {
         changed,
         "the certificate is reused if no address changed"
     );
-    wait::until_true_lasting("the agents reconnect", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the agents reconnect", WAIT_TIMEOUT, || {
         connected_regions(&cli) == all
     });
 }

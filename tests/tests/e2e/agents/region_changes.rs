@@ -72,7 +72,7 @@ fn a_region_is_changed_in_the_selected_monitors_and_audited() {
         applied.out.contains("applied: 0 new, 1 changed"),
         "{applied:#?}"
     );
-    wait::until_true_lasting("the change is audited", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the change is audited", WAIT_TIMEOUT, || {
         fixture.cli.rows(&["audit"]).iter().any(|entry| {
             entry["name"] == "single" && entry["detail"] == "region replace us-east eu-west"
         })

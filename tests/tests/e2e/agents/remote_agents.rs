@@ -143,7 +143,7 @@ fn an_outage_that_began_during_coordinator_downtime_is_notified() {
     assert_eq!(fixture.webhook_events("site"), ["incident.opened"]);
 
     let results = ["monitor", "results", "site", "--since", "10m"];
-    wait::until_true_lasting("the buffered results are uploaded", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the buffered results are uploaded", WAIT_TIMEOUT, || {
         let results = fixture.cli.rows(&results);
         let failed = results.iter().filter(|row| row["outcome"] == "down");
         failed.count() >= 6
@@ -172,7 +172,7 @@ fn an_agent_with_a_revoked_token_is_disconnected_and_cannot_reconnect() {
     fixture
         .cli
         .ok(&["agent", "token", "revoke", token["id"].as_str().unwrap()]);
-    wait::until_true_lasting("the revoked agent is disconnected", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the revoked agent is disconnected", WAIT_TIMEOUT, || {
         of_region().is_none_or(|now| now["state"] != "connected")
     });
     agent.start_again();

@@ -82,7 +82,7 @@ fn a_different_status_is_shown_everywhere_and_outlives_the_incident_and_a_crash(
     assert_eq!(addresses[0], addresses[1]);
 
     site.behave(Behaviour::healthy());
-    wait::until_true_lasting("the incident is resolved", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the incident is resolved", WAIT_TIMEOUT, || {
         cli.json(&["incident", "show", id])["status"] == "resolved"
     });
     up.process().kill();

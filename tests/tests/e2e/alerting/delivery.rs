@@ -125,7 +125,7 @@ fn a_webhook_that_is_gone_is_disabled_and_reported() {
         1,
         "nothing more is sent"
     );
-    wait::until_true_lasting("the resolution is suppressed", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the resolution is suppressed", WAIT_TIMEOUT, || {
         let deliveries = fixture.cli.rows(&["channel", "deliveries", HOOK]);
         let results = deliveries.iter().map(|row| row["result"].as_str().unwrap());
         results.collect::<Vec<_>>() == ["suppressed", "dead"]
@@ -223,7 +223,7 @@ fn doctor_reports_a_channel_while_its_deliveries_fail() {
     target.behave(Behaviour::status(503));
     wait::until_true("doctor reports the channel", WAIT_TIMEOUT, is_reported);
     fixture.receiver.behave(HOOK, Manner::Accept);
-    wait::until_true_lasting(
+    wait::until_true(
         "doctor no longer reports the channel",
         WAIT_TIMEOUT * 2,
         || !is_reported(),

@@ -72,7 +72,7 @@ fn each_service_follows_an_incident_and_an_invalid_recipient_disables_its_channe
     );
 
     for (name, reason) in [("unknown-user", "user identifier"), ("opted-out", "21610")] {
-        wait::until_true_lasting("the channel is disabled", WAIT_TIMEOUT, || {
+        wait::until_true_slow("the channel is disabled", WAIT_TIMEOUT, || {
             let channel = cli.json(&["channel", "show", name]);
             channel["disabled"].to_string().contains(reason)
         });

@@ -214,7 +214,7 @@ fn only_deferred_recipients_are_retried_and_in_order() {
         RETRY_TIMEOUT,
         || received_by(FULL) == ["DOWN", "UP"],
     );
-    wait::until_true_lasting("no delivery is pending", WAIT_TIMEOUT, || {
+    wait::until_true_slow("no delivery is pending", WAIT_TIMEOUT, || {
         let remaining = fixture.cli.rows(&["channel", "deliveries", "team"]);
         remaining
             .iter()
@@ -230,7 +230,7 @@ fn a_slow_smtp_server_receives_the_email_once() {
     let fixture = MailFixture::start(&smtp, &smtp.url());
     let done = fixture.cli.run(&["channel", "test", "mail"]);
     assert!(done.err.contains("no response yet"), "{done:#?}");
-    wait::until_true_lasting("the email is sent", Duration::from_secs(60), || {
+    wait::until_true_slow("the email is sent", Duration::from_secs(60), || {
         let deliveries = fixture.cli.rows(&["channel", "deliveries", "mail"]);
         deliveries[0]["result"] == "sent"
     });

@@ -69,7 +69,7 @@ fn reminders_have_distinct_keys_survive_a_restart_and_stop_on_acknowledgment() {
             .json(&["channel", "deliveries", HOOK])
             .to_string()
     };
-    wait::until_true_lasting("the next reminder is canceled", WAIT_TIMEOUT * 2, || {
+    wait::until_true_slow("the next reminder is canceled", WAIT_TIMEOUT * 2, || {
         deliveries().contains("before this reminder was due")
     });
     assert!(deliveries().contains("STILL DOWN: job heartbeat, for "));

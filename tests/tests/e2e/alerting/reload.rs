@@ -69,7 +69,7 @@ fn assert_no_alert(fixture: &Fixture, none_failed: bool) {
             .cli
             .rows(&["monitor", "results", MONITOR, "--since", "10m"])
     };
-    wait::until_true_lasting(
+    wait::until_true_slow(
         "every region continues to run checks",
         WAIT_TIMEOUT + CHECK_INTERVAL * 4,
         || {

@@ -210,7 +210,7 @@ fn synapse_posts_each_notification_once_and_its_errors_name_the_fix() {
     let _site = open_incident(&cli);
     let deliveries = || cli.rows(&["channel", "deliveries", "room"]);
     let wait_until_sent = |count| {
-        wait::until_true_lasting("the alert is sent", WAIT_TIMEOUT, || {
+        wait::until_true_slow("the alert is sent", WAIT_TIMEOUT, || {
             let sent = deliveries().into_iter().filter(|it| it["result"] == "sent");
             sent.count() == count
         });

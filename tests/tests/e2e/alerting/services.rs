@@ -66,7 +66,7 @@ fn every_service_is_notified_and_acknowledging_in_ntfy_stops_escalation() {
         [200; 2]
     );
     // An escalation step is evaluated only when it is due.
-    wait::until_true_lasting("the escalation step is canceled", 3 * WAIT_TIMEOUT, || {
+    wait::until_true_slow("the escalation step is canceled", 3 * WAIT_TIMEOUT, || {
         step() == "suppressed"
     });
     site.behave(Behaviour::healthy());

@@ -158,7 +158,7 @@ fn an_inconclusive_first_check_is_retried_before_the_next_interval() {
     scenario.add("daily", "--every 24h --timeout 2s");
     scenario.wait_for_result("daily", "agent_resolver");
     scenario.regions.resolvers[0].resume_responding();
-    wait::until_true_lasting("a retry passes", NOTIFICATION_TIMEOUT, || {
+    wait::until_true_slow("a retry passes", NOTIFICATION_TIMEOUT, || {
         scenario.status("daily") == "up"
     });
 }

@@ -67,7 +67,7 @@ fn two_hundred_outages_are_grouped_into_at_most_eight_notifications() {
 
     assert_eq!(mailed(recipients[1]), 0);
     fixture.mail().refuse(&[]);
-    wait::until_true_lasting(
+    wait::until_true_slow(
         "each mailbox has each outage once",
         DELIVERY_TIMEOUT,
         || recipients.map(mailed) == [MONITORS; 3],

@@ -133,7 +133,7 @@ fn a_templated_request_is_signed_and_its_template_is_kept_secret() {
     );
 
     site.behave(Behaviour::healthy());
-    wait::until_true_lasting("a blank body is not sent", WAIT_TIMEOUT, || {
+    wait::until_true_slow("a blank body is not sent", WAIT_TIMEOUT, || {
         fixture.cli.rows(&["channel", "deliveries", "push"])[0]["result"] == "suppressed"
     });
     fixture.up.stop();
@@ -161,7 +161,7 @@ fn the_documented_phone_channel_calls_for_an_outage_but_not_for_its_resolution()
 
     site.behave(Behaviour::healthy());
     fixture.wait_for("incident.resolved", "R&D");
-    wait::until_true_lasting("the resolution is suppressed", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the resolution is suppressed", WAIT_TIMEOUT, || {
         fixture.cli.rows(&["channel", "deliveries", "phone"])[0]["result"] == "suppressed"
     });
     assert_eq!(provider.requests().len(), 1);

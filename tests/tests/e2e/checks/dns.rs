@@ -233,7 +233,7 @@ fn a_monitor_from_a_file_detects_a_changed_record() {
     assert_eq!(cli.ok(&apply).trim(), "no changes");
 
     let wait_for = |name: &str, status: &str| {
-        wait::until_true_lasting(&format!("{name} is {status}"), WAIT_TIMEOUT, || {
+        wait::until_true_slow(&format!("{name} is {status}"), WAIT_TIMEOUT, || {
             cli.json(&["monitor", "show", name])["status"] == status
         });
     };
@@ -247,7 +247,7 @@ fn a_monitor_from_a_file_detects_a_changed_record() {
     wait_for("gone", "down");
     // A check during the server's restart is down for another reason.
     let reason = "example.com has no MX record 10 mail.example.com (got 10 other.example.com)";
-    wait::until_true_lasting(reason, WAIT_TIMEOUT, || {
+    wait::until_true_slow(reason, WAIT_TIMEOUT, || {
         cli.json(&["monitor", "show", "mail"])["regions"][0]["reason"]["text"] == reason
     });
     server.start_again(&RECORDS);

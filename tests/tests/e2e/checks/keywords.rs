@@ -150,7 +150,7 @@ fn the_notification_explains_a_whitespace_mismatch() {
     fixture
         .cli
         .ok(&["monitor", "edit", "flask", "--contains", "", "--json", JSON]);
-    vigilmon_tests::wait::until_true_lasting("flask is up", WAIT_TIMEOUT, || {
+    vigilmon_tests::wait::until_true_slow("flask is up", WAIT_TIMEOUT, || {
         fixture.monitor("flask")["status"] == "up"
     });
 }

@@ -57,7 +57,7 @@ fn incident_reason_code(fixture: &Fixture, name: &str) -> String {
 #[track_caller]
 fn wait_until_refused(fixture: &Fixture, name: &str) {
     fixture.wait_for("incident.opened", name);
-    wait::until_true_lasting(&format!("{name} is refused"), WAIT_TIMEOUT, || {
+    wait::until_true_slow(&format!("{name} is refused"), WAIT_TIMEOUT, || {
         fixture.monitor(name)["regions"][0]["reason"]["code"] == "tcp_refused"
     });
 }

@@ -149,7 +149,7 @@ fn a_host_is_down_when_more_packets_are_lost_than_allowed() {
     cli.ok(&apply);
     assert_eq!(cli.ok(&apply).trim(), "no changes");
     let wait_for = |status: &str| {
-        wait::until_true_lasting(&format!("the host is {status}"), WAIT_TIMEOUT, || {
+        wait::until_true_slow(&format!("the host is {status}"), WAIT_TIMEOUT, || {
             cli.json(&["monitor", "show", "host"])["status"] == status
         });
     };
@@ -175,7 +175,7 @@ fn ping_checks_require_raw_or_datagram_icmp_sockets() {
     let added = cli.run(&["monitor", "add", "host", "--ping", HOST]);
     assert_eq!(added.code, 0, "{added:#?}");
     assert!(added.err.contains(REGION), "{added:#?}");
-    wait::until_true_lasting("the region abstains", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the region abstains", WAIT_TIMEOUT, || {
         let host = cli.json(&["monitor", "show", "host"]);
         host["regions"][0]["reason"]["code"] == "agent_capability"
     });

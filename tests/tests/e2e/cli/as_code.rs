@@ -124,7 +124,7 @@ fn one_file_monitors_both_applications_notifies_email_and_slack_and_escalates() 
     }
     assert_eq!(deployment.apply().trim(), "no changes");
     let cli = deployment.cli();
-    wait::until_true_lasting("all six monitors are up", WAIT_TIMEOUT, || {
+    wait::until_true_slow("all six monitors are up", WAIT_TIMEOUT, || {
         let rows = cli.rows(&["monitor", "list"]);
         rows.len() == 6 && rows.iter().all(|row| row["status"] == "up")
     });

@@ -45,7 +45,7 @@ fn a_page_of_failing_monitors_with_long_texts_and_seven_regions_stays_under_150_
     up.cli().ok(&["apply", "-f", file.to_str().unwrap()]);
 
     let visitor = Visitor::operator(&up);
-    wait::until_true_lasting("all monitors are down", Duration::from_secs(90), || {
+    wait::until_true_slow("all monitors are down", Duration::from_secs(90), || {
         visitor.get("/").body.contains("All monitors are down")
     });
     for path in ["/", "/?group=team", "/?group=service"] {

@@ -140,7 +140,7 @@ fn paging_keeps_the_filters() {
             1,
         );
     }
-    wait::until_true_lasting("the incidents exist", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the incidents exist", WAIT_TIMEOUT, || {
         cli.rows(&words("incident list")).len() == 52
     });
 
@@ -167,7 +167,7 @@ fn the_uptime_report_ranks_outages_first_and_explains_months_without_data() {
         .shows("No monitors or heartbeats yet");
     add_heartbeat(&cli, "idle", "team=web");
     ping(&add_heartbeat(&cli, "nightly", "team=db"), 1);
-    let incident = wait::until_lasting("the incident opens", WAIT_TIMEOUT, || {
+    let incident = wait::until("the incident opens", WAIT_TIMEOUT, || {
         cli.rows(&words("incident list")).pop()
     });
     let month: Month = incident["started_at"].as_str().unwrap()[..7]

@@ -198,7 +198,7 @@ fn doctor_reports_problems_and_sets_the_exit_code() {
         assert_eq!(done.code, 1, "{done:#?}");
         serde_json::from_str(&done.out).unwrap()
     };
-    wait::until_true_lasting(
+    wait::until_true_slow(
         "the SMTP server is reported as unavailable",
         WAIT_TIMEOUT,
         || {

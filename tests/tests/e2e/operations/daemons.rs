@@ -108,7 +108,7 @@ fn daemons_with_config_files_detect_an_outage_in_three_regions() {
     );
     agents[0].process().signal(Signal::TERM);
     assert_eq!(agents[0].process().wait(EXIT_TIMEOUT).code(), Some(0));
-    wait::until_true_lasting("the agent is disconnected", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the agent is disconnected", WAIT_TIMEOUT, || {
         let rows = cli.rows(&["agent", "list"]);
         let stopped = rows.iter().find(|row| row["region"] == "us-east");
         stopped.is_some_and(|row| row["state"] != "connected")
@@ -221,7 +221,7 @@ fn sighup_reloads_certificates_and_the_log_filter_unless_a_file_is_invalid() {
     let first = write_certificate(folder.path(), name);
     fs::write(&file, settings("info")).unwrap();
     let mut process = coordinator(&file);
-    wait::until_true_lasting("pages are served over TLS", WAIT_TIMEOUT, || {
+    wait::until_true("pages are served over TLS", WAIT_TIMEOUT, || {
         process.must_run();
         serves_certificate(http, name, &first)
     });
@@ -244,7 +244,7 @@ fn sighup_reloads_certificates_and_the_log_filter_unless_a_file_is_invalid() {
     let second = write_certificate(folder.path(), name);
     fs::write(&file, settings("warn")).unwrap();
     process.signal(Signal::HUP);
-    wait::until_true_lasting("the new certificate is served", WAIT_TIMEOUT, || {
+    wait::until_true("the new certificate is served", WAIT_TIMEOUT, || {
         serves_certificate(http, name, &second)
     });
     assert!(serves_certificate(grpc, name, &second) && !serves_certificate(http, name, &first));

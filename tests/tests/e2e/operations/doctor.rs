@@ -52,7 +52,7 @@ fn heartbeats_that_miss_their_first_ping_are_listed() {
     let file = json!({ "heartbeats": Vec::from_iter((0..199).map(heartbeat)) });
     fs::write(up.folder().join("jobs.yaml"), file.to_string()).unwrap();
     ok(&cli, "apply -f jobs.yaml");
-    wait::until_true_lasting("the list is limited", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the list is limited", WAIT_TIMEOUT, || {
         warnings(&cli, "heartbeats")
             .get(50)
             .is_some_and(|it| it == "150 more findings not shown")
@@ -94,7 +94,7 @@ fn agents_that_are_inconclusive_or_disagree_are_listed_once() {
         ok(&cli, &line);
     }
     assert_eq!(warnings(&cli, "monitors"), [] as [&str; 0]);
-    wait::until_true_lasting("both agents are listed", Duration::from_mins(2), || {
+    wait::until_true_slow("both agents are listed", Duration::from_mins(2), || {
         matches!(&warnings(&cli, "monitors")[..], [stale, broken]
             if stale.starts_with("stale in frankfurt reports api, web down (")
                 && broken.starts_with("broken in tokyo has only inconclusive results for api, web ("))

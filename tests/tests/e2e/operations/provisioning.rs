@@ -193,7 +193,7 @@ fn the_documented_commands_connect_an_agent_without_any_api_call() {
         .start(&reader.folder().join("agent.log"));
 
     let cli = as_admin(&up, &keys);
-    wait::until_true_lasting("the agent connects", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the agent connects", WAIT_TIMEOUT, || {
         agent.must_run();
         column(&cli, &["agent", "list"], "state") == ["connected"]
     });
@@ -227,7 +227,7 @@ fn revoked_tokens_and_removed_regions_do_not_return_after_a_restart() {
     fs::remove_file(keys.join("admin.token")).unwrap();
     fs::remove_file(keys.join("us.token")).unwrap();
     init(keys, "us");
-    wait::until_true_lasting("the region returns", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the region returns", WAIT_TIMEOUT, || {
         regions(&cli) == ["eu", "us"]
     });
     as_admin(&up, keys).ok(&["region", "list"]);
@@ -341,7 +341,7 @@ fn replicas_without_a_persistent_directory_share_tokens_and_add_none() {
     init(&keys, "us");
     cluster.leader_among(&[1]);
     let cli = cluster.nodes[1].cli();
-    wait::until_true_lasting("the new leader adds the region", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the new leader adds the region", WAIT_TIMEOUT, || {
         regions(&cli) == ["eu", "us"]
     });
 

@@ -162,7 +162,7 @@ fn a_remote_agent_checks_addresses_that_the_built_in_agents_may_not() {
     }
 
     ok(&cli, &format!("{add} --regions lan"));
-    wait::until_true_lasting("the monitor is up", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the monitor is up", WAIT_TIMEOUT, || {
         json(&cli, "monitor show site")["status"] == "up"
     });
     assert!(fails(&cli, "monitor edit site --regions local", 1).contains("loopback"));

@@ -79,7 +79,7 @@ status-website: {{name: Acme status}}
         ("stalled", "down"),
         ("port", "down"),
     ] {
-        wait::until_true_lasting(&format!("{name} is {status}"), WAIT_TIMEOUT, || {
+        wait::until_true_slow(&format!("{name} is {status}"), WAIT_TIMEOUT, || {
             cli.json(&["monitor", "show", name])["status"] == status
         });
     }

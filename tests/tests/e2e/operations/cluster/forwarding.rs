@@ -159,7 +159,7 @@ fn list_and_doctor_report_the_status_of_the_coordinators() {
     assert!(!findings.contains("hunter2"), "{findings}");
 
     cluster.nodes[2].process().kill();
-    wait::until_true_lasting(
+    wait::until_true_slow(
         "doctor reports the killed coordinator as offline",
         WAIT_TIMEOUT,
         || doctor().contains(&format!("({closed_address}) has been offline")),

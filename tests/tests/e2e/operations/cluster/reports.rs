@@ -58,7 +58,7 @@ fn a_monthly_report_arrives_once_with_the_figures_of_the_uptime_command() {
         "channel add daily --email ops@example.com --report daily --report-only",
     );
     let wait_for_day = |cli: &Cli, day: usize| {
-        wait::until_true_lasting("the due reports are delivered", WAIT_TIMEOUT, || {
+        wait::until_true_slow("the due reports are delivered", WAIT_TIMEOUT, || {
             let sent = |channel: &str| {
                 let rows = cli.rows(&["channel", "deliveries", channel]);
                 rows.iter().filter(|row| row["result"] == "sent").count()

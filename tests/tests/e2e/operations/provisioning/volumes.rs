@@ -110,7 +110,7 @@ fn a_secret_volume_provides_the_keys_and_tokens_and_can_be_updated() {
     init(source.path(), "us");
     publish(source.path(), secret.path(), "..2");
     let cli = up.cli();
-    wait::until_true_lasting("the region is added", WAIT_TIMEOUT, || {
+    wait::until_true_slow("the region is added", WAIT_TIMEOUT, || {
         regions(&cli) == ["eu", "us"]
     });
     up.start_again(&options);
