@@ -7,17 +7,17 @@ use vigilmon_model::duration;
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::problem::Problems;
 
-use super::members::{resolve_channel, resolve_member, same_channels};
+use super::members::{resolve_channel, resolve_member};
 use super::{
     FindChannel, HOURS_MAX, Hours, MEMBERS_MAX, Rotation, SHIFT_DEFAULT, SHIFT_MAX, SHIFT_MIN,
-    check_links, excerpt, parse_time,
+    check_links, parse_time,
 };
 use crate::notify::channel::Channel;
 
 /// The settings of a rotation as a user writes them. An empty string means unset.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct RotationDraft {
-    /// Each member as `A+B`.
+    /// Each member as `A+B`. A member who takes several turns is repeated.
     pub members: Vec<String>,
     pub start: String,
     pub shift: Option<Duration>,
@@ -79,19 +79,9 @@ impl RotationDraft {
             let message = format!("has {} members", self.members.len());
             problems.add(FIELD, message, format!("use at most {MEMBERS_MAX}"));
         }
-        let mut members: Vec<Vec<ChannelId>> = Vec::new();
-        for text in self.members.iter().take(MEMBERS_MAX) {
-            let before = problems.as_slice().len();
-            let member = resolve_member(FIELD, text, find, problems);
-            let is_complete = problems.as_slice().len() == before;
-            if is_complete && members.iter().any(|it| same_channels(it, &member)) {
-                let message = format!("lists `{}` twice", excerpt(text));
-                problems.add(FIELD, message, "list each member once");
-            } else if !member.is_empty() {
-                members.push(member);
-            }
-        }
-        members
+        let texts = self.members.iter().take(MEMBERS_MAX);
+        let members = texts.map(|text| resolve_member(FIELD, text, find, problems));
+        members.filter(|member| !member.is_empty()).collect()
     }
 
     fn start(&self, problems: &mut Problems) -> Option<super::DateTime> {

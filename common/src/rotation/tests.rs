@@ -202,7 +202,6 @@ fn validation_lists_every_problem() {
     assert_problems(
         project.save("s", "members=a+b,b+a,x,c+c,d+,r;shift=59m;hours=mon"),
         &[
-            "lists `b+a` twice",
             "`x` does not exist",
             "lists `c` twice",
             "name is missing",
