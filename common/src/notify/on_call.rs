@@ -33,14 +33,14 @@ impl OnCall {
 
 impl Routing {
     /// Determines who is on duty, and returns when that can next change. Call it again then, and
-    /// after any change of the channels or overrides.
+    /// after any change of the channels, the overrides or `failing`.
     #[doc(hidden)]
     pub fn set_on_call(
         &mut self,
         overrides: &BTreeMap<ChannelId, Overrides>,
         now: Time,
     ) -> Option<Time> {
-        let calendar = Calendar::new(&self.channels, overrides);
+        let calendar = Calendar::new(&self.channels, overrides).with_failing(&self.failing);
         let (mut on_call, mut next) = (OnCall::default(), None::<Time>);
         for (id, _) in self.rotations() {
             let duty = calendar.recipients(id, now);

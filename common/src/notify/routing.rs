@@ -31,6 +31,10 @@ pub struct Routing {
     /// The channels that have a report.
     #[doc(hidden)]
     pub with_report: BTreeSet<ChannelId>,
+    /// The channels that have not delivered since they were reported as failing, and those of an
+    /// untrusted project that have no member to email.
+    #[doc(hidden)]
+    pub failing: BTreeSet<ChannelId>,
     /// Who is on duty, as of the last [`Self::set_on_call`].
     #[doc(hidden)]
     pub on_call: OnCall,

@@ -4,7 +4,7 @@
 //! 2. Outside `hours`, `otherwise`.
 //! 3. The member whose turn it is.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::problem::Problems;
@@ -46,6 +46,7 @@ pub struct Shift {
 pub struct Calendar<'a> {
     channels: &'a BTreeMap<ChannelId, Channel>,
     overrides: &'a BTreeMap<ChannelId, Overrides>,
+    failing: Option<&'a BTreeSet<ChannelId>>,
 }
 
 /// A rotation in a chain of `otherwise`.
@@ -64,7 +65,16 @@ impl<'a> Calendar<'a> {
         Self {
             channels,
             overrides,
+            failing: None,
         }
+    }
+
+    /// Makes [`Self::recipients`] treat these channels like disabled ones.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn with_failing(mut self, failing: &'a BTreeSet<ChannelId>) -> Self {
+        self.failing = Some(failing);
+        self
     }
 
     /// Who is on duty, including disabled channels. An ordinary channel resolves to itself.
@@ -86,15 +96,17 @@ impl<'a> Calendar<'a> {
         duty
     }
 
-    /// Who is notified. If all channels on duty are disabled, this adds those of the next member
-    /// who has an enabled channel, and `next` is the first time at which that member can change.
+    /// Who is notified. If all channels on duty are disabled or failing, this adds those of the next
+    /// member who has a working channel, and `next` is the first time at which that member can change.
+    /// The channels on duty remain, so that their recovery is detected. If no member works, a failing
+    /// channel is still better than a disabled one.
     ///
     /// The search starts at the member whose turn it is, in the rotation that supplied the channels
     /// on duty. It continues in the rotations that lead there, and then in those that follow.
     #[must_use]
     pub fn recipients(&self, rotation: ChannelId, at: Time) -> Duty {
         let mut duty = self.on_duty(rotation, at);
-        if self.has_enabled(&duty.channels) {
+        if self.works(&duty.channels) {
             return duty;
         }
         let (chain, at) = (self.chain(rotation), at.clamp(EARLIEST, LATEST));
@@ -114,8 +126,12 @@ impl<'a> Calendar<'a> {
         }
         let last = chain.last().map(|link| link.rotation.otherwise.as_slice());
         candidates.extend(last.filter(|it| it.iter().all(|id| self.is_ordinary(*id))));
-        if let Some(member) = candidates.into_iter().find(|it| self.has_enabled(it)) {
-            for id in member {
+        let mut added = candidates.iter().find(|it| self.works(it));
+        if added.is_none() && !self.has_enabled(&duty.channels) {
+            added = candidates.iter().find(|it| self.has_enabled(it));
+        }
+        if let Some(member) = added {
+            for id in *member {
                 if !duty.channels.contains(id) {
                     duty.channels.push(*id);
                 }
@@ -222,6 +238,12 @@ impl<'a> Calendar<'a> {
     fn is_ordinary(&self, id: ChannelId) -> bool {
         let channel = self.channels.get(&id);
         channel.is_some_and(|it| !it.kind.is_rotation())
+    }
+
+    fn works(&self, member: &[ChannelId]) -> bool {
+        let is_failing = |id| self.failing.is_some_and(|it| it.contains(id));
+        let mut channels = member.iter();
+        channels.any(|id| !is_failing(id) && self.has_enabled(&[*id]))
     }
 
     fn has_enabled(&self, member: &[ChannelId]) -> bool {

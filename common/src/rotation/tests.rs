@@ -339,6 +339,27 @@ fn the_next_enabled_member_replaces_disabled_channels() {
 }
 
 #[test]
+fn a_failing_member_stays_and_the_next_working_one_is_added() {
+    for (disabled, failing, expected) in [
+        ("", "a", "a+b"),
+        ("", "a b", "a+b+c"),
+        ("a", "b c", "a+b+d"),
+        ("c", "a b", "a+b+d"),
+        ("", "a b c d", "a+b"),
+        ("a b", "c d", "a+b+c"),
+    ] {
+        let mut project = Project::new(WEEKLY);
+        for name in disabled.split_whitespace() {
+            project.disable(name);
+        }
+        let failing = failing.split(' ').map(id).collect();
+        let calendar = project.calendar().with_failing(&failing);
+        let duty = calendar.recipients(id("r"), utc("2027-01-05 00:00"));
+        assert_eq!(member_text(&duty.channels, &project.channels), expected);
+    }
+}
+
+#[test]
 fn an_edit_warns_only_if_it_changes_who_is_on_call() {
     let before = Project::new(WEEKLY);
     let warning = |members: &str| {

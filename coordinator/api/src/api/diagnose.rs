@@ -15,6 +15,7 @@ mod host;
 mod incidents;
 mod mailings;
 mod projects;
+mod reports;
 mod votes;
 
 /// The maximum number of findings per check.
@@ -49,6 +50,7 @@ pub async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseR
         directory.monitor_count()
     };
     findings.extend(alerting::alarms(&configuration));
+    findings.extend(reports::undelivered(ctx, &routing).await);
     let overrides = ctx.directory().overrides().clone();
     findings.extend(alerting::rotations(&routing, &overrides, now));
     findings.extend(alerting::silences(&routing, &ctx.directory(), now));

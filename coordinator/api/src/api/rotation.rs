@@ -16,14 +16,17 @@ use vigilmon_proto::v1;
 
 use super::{Editor, Result, Viewer, channel, error};
 
-/// Who is on call now, if the channel is a rotation.
+/// Who is on call now, if the channel is a rotation. That includes the member who is added while
+/// the scheduled one is disabled or failing.
 #[must_use]
 pub fn on_call(ctx: &Viewer, channel: &Channel) -> Option<v1::OnCall> {
     channel.kind.rotation()?;
     let (now, directory) = (ctx.now(), ctx.directory());
-    let duty = calendar(&directory).on_duty(channel.id, now);
+    let routing = ctx.routing();
+    let calendar = calendar(&directory).with_failing(&routing.failing);
+    let duty = calendar.on_duty(channel.id, now);
     Some(v1::OnCall {
-        channels: names(&directory, &duty.channels),
+        channels: names(&directory, &calendar.recipients(channel.id, now).channels),
         end_time: duty.next.map(timestamp),
         override_id: duty.override_id,
     })

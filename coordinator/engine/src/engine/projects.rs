@@ -3,10 +3,10 @@
 //! Everything that users can read is kept per project, so code that holds one [`ProjectState`] cannot
 //! see another project. Only the fleet owner adds and removes projects.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use arc_swap::ArcSwap;
 use tokio::sync::{Mutex, Semaphore, watch};
@@ -25,12 +25,17 @@ use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_store::State;
 
+use super::accounts::SharedAccounts;
 use super::command::{CommandError, Object};
 use super::directory::{Directory, Index, Key, SharedDirectory};
 use super::incidents::SharedIncidents;
 use super::maintenance::SharedMaintenance;
 use super::statuses::{HeartbeatStatuses, MonitorReadings, MonitorStatuses};
 use super::trust::Throttle;
+
+mod failing;
+
+pub(crate) use failing::{FailingChannels, failing_name, lacks_member};
 
 /// Policy simulations that run concurrently in all projects. Each one keeps a processor busy.
 const SIMULATIONS_MAX: usize = 2;
@@ -42,6 +47,7 @@ pub struct ProjectState {
     pub(crate) directory: SharedDirectory,
     /// Replaced through [`Projects::publish`].
     routing: ArcSwap<Routing>,
+    failing: std::sync::Mutex<FailingChannels>,
     /// Open and recently resolved incidents, as last committed.
     pub incidents: SharedIncidents,
     pub(crate) maintenance: SharedMaintenance,
@@ -74,6 +80,11 @@ impl ProjectState {
         self.routing.load_full()
     }
 
+    /// Call [`Projects::publish_failing`] after changing `reported`.
+    pub(crate) fn failing(&self) -> MutexGuard<'_, FailingChannels> {
+        self.failing.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     pub(crate) fn notify_pages(&self) {
         self.changed.send_modify(|n| *n += 1);
     }
@@ -87,6 +98,7 @@ struct Registry {
     default: Arc<ProjectState>,
     all: RwLock<Tables>,
     index: Index,
+    accounts: SharedAccounts,
     routing_version: AtomicU64,
     simulations: Arc<Semaphore>,
     clock: SharedClock,
@@ -132,6 +144,7 @@ impl Projects {
             default: Arc::clone(&default),
             all: RwLock::default(),
             index,
+            accounts: SharedAccounts::new(state.accounts.clone()),
             routing_version: AtomicU64::new(0),
             simulations: Arc::new(Semaphore::new(SIMULATIONS_MAX)),
             clock: Arc::clone(clock),
@@ -141,14 +154,17 @@ impl Projects {
         for settings in state.projects.values().filter(|it| !it.id.is_default()) {
             projects.insert(load(settings.clone()));
         }
-        for project in projects.all() {
-            let mut routing = Routing::clone(&project.routing());
-            projects.set_on_call(&project, &mut routing, now);
-            project.routing.store(Arc::new(routing));
-        }
         for incident in state.incidents.values() {
             let project = projects.get(incident.project());
             project.incidents.put(incident.clone());
+        }
+        for project in projects.all() {
+            let failing = FailingChannels::load(&project, &state.generations);
+            *project.failing() = failing;
+            let mut routing = Routing::clone(&project.routing());
+            routing.failing = projects.failing_channels(&project);
+            projects.set_on_call(&project, &mut routing, now);
+            project.routing.store(Arc::new(routing));
         }
         for record in state.maintenance.values() {
             let project = projects.get(record.project());
@@ -159,6 +175,10 @@ impl Projects {
 
     pub(crate) fn default_project(&self) -> &Arc<ProjectState> {
         &self.0.default
+    }
+
+    pub(crate) fn accounts(&self) -> SharedAccounts {
+        self.0.accounts.clone()
     }
 
     pub(crate) fn public_url(&self) -> String {
@@ -244,9 +264,30 @@ impl Projects {
     pub(crate) fn publish_directory(&self, project: &ProjectState) {
         let url = project.routing().public_url.clone();
         let mut routing = routing(&project.directory.read(), url, self.0.epoch);
+        project.failing().retain(&routing.channels);
+        routing.failing = self.failing_channels(project);
         self.set_on_call(project, &mut routing, self.0.clock.now());
         self.publish(project, routing);
         project.notify_pages();
+    }
+
+    /// Republishes the routing if other channels are failing now. Call it after a change of their
+    /// health, or of the project's members or trust.
+    pub(crate) fn publish_failing(&self, project: &ProjectState) {
+        if self.failing_channels(project) != project.routing().failing {
+            self.publish_directory(project);
+        }
+    }
+
+    fn failing_channels(&self, project: &ProjectState) -> BTreeSet<ChannelId> {
+        let mut failing = project.failing().reported.clone();
+        if !project.settings().trusted {
+            let (directory, accounts) = (project.directory.read(), self.0.accounts.read());
+            let channels = directory.channels().values();
+            let blocked = channels.filter(|it| lacks_member(it, project.id, &accounts));
+            failing.extend(blocked.map(|it| it.id));
+        }
+        failing
     }
 
     /// Republishes the routing of each project in which other channels are now on duty. Returns
@@ -412,6 +453,7 @@ fn new_state(
         id: settings.id,
         settings: ArcSwap::from_pointee(settings),
         routing: ArcSwap::from_pointee(routing(&directory, url, epoch)),
+        failing: Default::default(),
         directory: SharedDirectory::new(directory),
         incidents: SharedIncidents::default(),
         maintenance: SharedMaintenance::default(),
@@ -433,7 +475,7 @@ fn dashboard_url(project: &Project, public_url: &str) -> String {
     }
 }
 
-/// The routing without `on_call`, which depends on the time.
+/// The routing without `failing` and `on_call`, which the directory does not determine.
 fn routing(directory: &Directory, public_url: String, epoch: Epoch) -> Routing {
     let region_names = directory
         .usable_regions()

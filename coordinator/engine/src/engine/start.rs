@@ -21,7 +21,6 @@ use vigilmon_runtime::clock::{ClockSteps, SharedClock};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_store::{Loaded, State, Stores};
 
-use super::accounts::SharedAccounts;
 use super::applied::AppliedWatermark;
 use super::command::owner_of;
 use super::context::{EngineContext, Notifier, OutboxIds};
@@ -256,8 +255,8 @@ fn build_context(
         applied: AppliedWatermark::new(state.applied),
         outbox_ids: Arc::new(OutboxIds::above(newest_entry)),
         notifier: Arc::clone(&options.notifier),
+        accounts: projects.accounts(),
         projects,
-        accounts: SharedAccounts::new(state.accounts.clone()),
         mailings: SharedMailings::load(state),
         events: Events::new(state.commit),
         outvoted: Default::default(),

@@ -11,6 +11,8 @@ use vigilmon_tests::wait;
 use crate::fixture::{WAIT_TIMEOUT, wall_time};
 use crate::heartbeats::{HeartbeatFixture, ping};
 
+mod dead_mailboxes;
+
 const OPENED: &str = "incident.opened";
 const RESOLVED: &str = "incident.resolved";
 

@@ -1,10 +1,12 @@
 //! Commits updates of accounts. [`vigilmon_common::account`] decides what they contain.
 
+use std::collections::BTreeSet;
 use std::slice;
 use std::time::Duration;
 
 use vigilmon_common::account::{
-    AccountError, Accounts, AuditEvent, Email, INVITATION_LIFETIME, Invitation, MemberRole, Update,
+    AccountChange, AccountError, Accounts, AuditEvent, Email, INVITATION_LIFETIME, Invitation,
+    MemberRole, Update,
 };
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Project;
@@ -144,7 +146,19 @@ impl ProjectFleet<'_> {
     }
 
     fn apply_accounts(&self, update: Update) {
+        let projects = update.changes.iter().filter_map(|change| match change {
+            AccountChange::PutMember(member) => Some(member.project),
+            AccountChange::RemoveMember(project, _) => Some(*project),
+            _ => None,
+        });
+        let projects: BTreeSet<_> = projects.collect();
         self.context.accounts.apply(update.changes);
+        // An untrusted project emails only its members.
+        for project in projects {
+            if let Some(project) = self.context.projects.find(project) {
+                self.context.projects.publish_failing(&project);
+            }
+        }
         for event in update.events {
             self.context.projects.get(event.project).notify_pages();
         }

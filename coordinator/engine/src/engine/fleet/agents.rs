@@ -46,6 +46,7 @@ impl Fleet {
         self.publish_declines().await;
         log_rejection(self.review_presence(now).await)?;
         log_rejection(self.review_quarantine(now).await)?;
+        log_rejection(self.review_withheld_failures().await)?;
         log_rejection(self.reroute_system(now).await)?;
         log_rejection(self.review_mailings(now).await)?;
         log_rejection(self.review_all_unjudged(now).await)

@@ -1,13 +1,11 @@
 //! Commands that manage and test channels, and resend their notifications.
 
-use vigilmon_common::fleet::system::project_key;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::identity::resent_warning_id;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
 use vigilmon_common::notify::plan::test_row;
 use vigilmon_common::notify::row::{OutboxEntry, Purpose, Recipients, RowSubject};
-use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::references::{Edit, override_users};
 use vigilmon_common::report::{ChannelReport, ReportUpdate, check_channel_type};
 use vigilmon_common::time::Time;
@@ -111,6 +109,9 @@ impl ProjectFleet<'_> {
                 .read()
                 .find_fallback(channel.id, fallback_ref)?;
         }
+        if channel.name != former {
+            self.mark_before_rename(channel.id).await?;
+        }
         channel.disabled = None;
         channel.version += 1;
         let saved = self
@@ -122,13 +123,6 @@ impl ProjectFleet<'_> {
                 .await?;
         }
         Ok(saved)
-    }
-
-    /// Resolves the `channel_failing` incident of a name that is no longer used and so cannot
-    /// recover.
-    async fn resolve_channel_failing(&mut self, name: &Name, now: Time) -> Result<(), Failure> {
-        let key = project_key(self.project.id, ReasonCode::ChannelFailing, name.as_str());
-        self.close_system(&key, now).await
     }
 
     pub(crate) async fn remove_channel(

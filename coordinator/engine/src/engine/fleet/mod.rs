@@ -38,6 +38,7 @@ mod channels;
 mod clock_skew;
 mod declines;
 mod departed;
+mod failing_channels;
 mod health;
 mod heartbeats;
 mod mailings;
@@ -346,6 +347,7 @@ impl ProjectFleet<'_> {
         );
         audit::assign(changes, self.project.id);
         self.remove_orphaned_overrides(changes);
+        self.update_failing(changes);
         let logged = self.maintenance_changes(changes);
         changes.extend(logged.iter().cloned().map(Change::Maintenance));
         logged

@@ -56,6 +56,7 @@ impl ProjectFleet<'_> {
         let members = self.context.accounts.read().remove_project(self.project.id);
         changes.extend(members.iter().cloned().map(Change::Account));
         changes.extend(self.take_incidents());
+        changes.extend(self.mark_removals());
         let records = self.project.maintenance.read().expired(Time::FAR_FUTURE);
         let removals = records.into_iter().map(LogChange::Remove);
         changes.extend(removals.map(Change::Maintenance));

@@ -81,6 +81,7 @@ impl ProjectFleet<'_> {
         let trust_changed = project.trusted != former.trusted;
         self.project.set_settings(project);
         if trust_changed {
+            self.context.projects.publish_failing(&self.project);
             self.reassign_monitors(now).await?;
         }
         Ok(())

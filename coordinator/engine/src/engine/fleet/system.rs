@@ -2,7 +2,7 @@
 //! follow the routes that match `system`, or go to every channel if those reach none.
 
 use vigilmon_common::fleet::system::{self, Cause, project_key};
-use vigilmon_common::id::{ChannelId, IncidentId, ProjectId};
+use vigilmon_common::id::{IncidentId, ProjectId};
 use vigilmon_common::incident::{
     AFFECTED_MAX, ActionKind, Author, Incident, IncidentLog, Resolution, Subject,
 };
@@ -14,50 +14,12 @@ use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
 
-use super::{Failure, ProjectFleet, Repair};
+use super::{Failure, ProjectFleet};
 use crate::engine::command::{Actor, CommandError, Object, not_found};
 use crate::engine::pending_commit::PendingCommit;
 use crate::engine::{audit, events};
 
 impl ProjectFleet<'_> {
-    pub(crate) async fn channel_failing(
-        &mut self,
-        channel: ChannelId,
-        failing: Option<String>,
-    ) -> Result<(), Failure> {
-        let now = self.context.clock.now();
-        let name = {
-            let directory = self.directory.read();
-            directory
-                .channels()
-                .get(&channel)
-                // A late failure can concern a channel that has since become a rotation.
-                .filter(|c| failing.is_none() || !c.kind.is_rotation())
-                .map(|c| c.name.as_str().to_owned())
-        };
-        let Some(name) = name else { return Ok(()) };
-        let Some(error) = failing else {
-            self.resend_openings(channel, Repair::Recovered).await?;
-            return self
-                .resolve_cause(ReasonCode::ChannelFailing, &name, now)
-                .await;
-        };
-        // The monitors and heartbeats that are unrouted until the channel recovers.
-        let configuration = self.directory.read().compact_configuration();
-        let silenced = configuration.silenced_without(channel).names;
-        let cause = Cause {
-            code: ReasonCode::ChannelFailing,
-            summary: format!("channel {name} is failing: {error}"),
-            about: name,
-            affected: silenced.iter().map(ToString::to_string).collect(),
-            since: now,
-            project: self.project.id,
-        };
-        // It may have been the last reachable channel of another system incident.
-        self.rerouted = None;
-        self.open_system(cause, now).await
-    }
-
     pub(super) async fn open_system(&mut self, cause: Cause, now: Time) -> Result<(), Failure> {
         if self.is_open(cause.code, &cause.about) {
             return Ok(());
@@ -225,9 +187,12 @@ impl ProjectFleet<'_> {
             .into());
         }
         let object = format!("incident {id}");
-        let first = vec![audit::entry(&by, action.as_str(), &object, "", "", now)];
+        let mut first = vec![audit::entry(&by, action.as_str(), &object, "", "", now)];
         let changed = incidents.and_then(|incidents| incidents.act(by.name, action, now));
         let changed = changed.ok_or_else(|| not_found(Object::Incident, &id.to_string()))?;
+        if !changed.is_open() {
+            first.extend(self.mark_after_resolution(&changed));
+        }
         self.system_changed((*changed).clone(), first, now).await?;
         if !changed.is_open() {
             // This has no effect on a region of another project.

@@ -6,7 +6,7 @@ use vigilmon_common::account::{
     Account, AccountError, Accounts, Email, Member, MemberRole, Update,
 };
 use vigilmon_common::id::ProjectId;
-use vigilmon_common::notify::channel::{Channel, ChannelKind};
+use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::email::removal_warning;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::time::Time;
@@ -16,7 +16,7 @@ use super::Handle;
 use super::accounts::new_secret;
 use crate::engine::command::{Actor, CommandError, Object, not_found};
 use crate::engine::fleet::NewInvitation;
-use crate::engine::projects::ProjectState;
+use crate::engine::projects::{ProjectState, lacks_member};
 
 impl Handle {
     /// Whether the address is an active member of this project.
@@ -29,9 +29,8 @@ impl Handle {
     /// not stored, so it ends when a recipient joins.
     #[doc(hidden)]
     pub fn effective_channel(&self, mut channel: Channel) -> Channel {
-        if let ChannelKind::Email { to } = &channel.kind
-            && !self.project.settings().trusted
-            && !to.iter().any(|address| self.is_member(address))
+        if !self.project.settings().trusted
+            && lacks_member(&channel, self.project.id, &self.context.accounts.read())
         {
             channel.disabled = Some("no recipient is a member of the project".to_owned());
         }

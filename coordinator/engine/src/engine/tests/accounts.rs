@@ -3,9 +3,12 @@
 use std::time::Duration;
 
 use vigilmon_common::account::{AccountError, Email, Identity, Joiner, MemberRole};
+use vigilmon_common::name::Name;
+use vigilmon_common::notify::channel::ChannelKind;
 use vigilmon_common::project::{Plan, ProjectName};
 use vigilmon_common::web_session::IDLE_FOR;
 
+use super::rotations::rotation;
 use crate::engine::testkit::{Fixture, by};
 use crate::engine::{CommandError, Handle, NewApiToken, NewInvitation};
 
@@ -66,6 +69,43 @@ async fn the_last_admin_stays_unless_a_token_or_an_operator_can_take_over() {
     joined.await.unwrap();
     let removed = fixture.engine.remove_account(by(), owner).await;
     assert!(is_last_admin(removed.unwrap_err()));
+    fixture.stop().await;
+}
+
+#[tokio::test]
+async fn a_rotation_of_an_untrusted_project_adds_a_member_for_one_who_was_removed() {
+    let fixture = Fixture::start().await;
+    let (acme, _) = sign_up(&fixture).await;
+    let identity = Identity {
+        issuer: "https://sso.example.com".to_owned(),
+        subject: "leaver".to_owned(),
+    };
+    let roles = vec![(acme.project().id, MemberRole::Viewer)];
+    let joined = acme.create_account_from_identity(email("leaver"), identity, roles);
+    joined.await.unwrap();
+    let create = async |name: &str, kind: ChannelKind| {
+        let created = acme.create_channel(by(), Name::parse(name).unwrap(), kind, None);
+        created.await.unwrap().id
+    };
+    let mut members = Vec::new();
+    for name in ["leaver", "owner"] {
+        let to = vec![email(name).to_string()];
+        members.push(create(name, ChannelKind::Email { to }).await);
+    }
+    let primary = create("primary", rotation(&members)).await;
+    assert_eq!(acme.routing().expand(&[primary]), members[..1]);
+    acme.remove_member(by(), email("leaver"), false)
+        .await
+        .unwrap();
+    assert_eq!(acme.routing().expand(&[primary]), members);
+
+    let fixture = fixture.restart(Duration::from_secs(1)).await;
+    let acme = fixture.engine.in_project("acme").unwrap();
+    assert_eq!(acme.routing().expand(&[primary]), members);
+    let link = invite(&acme, "leaver").await.unwrap();
+    let joined = acme.accept_invitation(&link, Joiner::Account(email("leaver")));
+    joined.await.unwrap();
+    assert_eq!(acme.routing().expand(&[primary]), members[..1]);
     fixture.stop().await;
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use vigilmon_common::heartbeat::Signal;
 use vigilmon_common::notify::channel::{Channel, ChannelOptions};
 use vigilmon_common::notify::route::RouteDraft;
+use vigilmon_common::report::{Frequency, ReportSettings, ReportUpdate};
 
 use super::*;
 use crate::engine::testkit::every;
@@ -114,6 +115,39 @@ async fn a_disabled_channel_is_replaced_unless_its_fallback_works() {
         fixture.engine.disable(ops.id, "410 Gone".to_owned()).await;
         report(&fixture, &spare, true).await;
         assert_eq!(fixture.queued_for(&other), expected);
+        fixture.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn a_report_only_channel_opens_an_incident_only_once_it_receives_alerts() {
+    for recovers in [false, true] {
+        let fixture = Fixture::start().await;
+        let (engine, customer) = (&fixture.engine, fixture.channel("customer").await);
+        let options = ChannelOptions {
+            report: ReportUpdate::Set(ReportSettings {
+                only: true,
+                ..ReportSettings::new(Frequency::Monthly)
+            }),
+            ..ChannelOptions::default()
+        };
+        let edit = engine.update_channel(by(), "customer", None, None, options, None);
+        edit.await.unwrap();
+        report(&fixture, &customer, true).await;
+        fixture.channel("ops").await;
+        fixture.dispatch_due().await;
+        assert!(engine.incidents(false).is_empty());
+        if recovers {
+            report(&fixture, &customer, false).await;
+        }
+        let route = RouteDraft {
+            name: "all".to_owned(),
+            to: vec!["customer".to_owned()],
+            ..RouteDraft::default()
+        };
+        engine.save_route(by(), route, None).await.unwrap();
+        fixture.dispatch_due().await;
+        assert_eq!(engine.incidents(true).is_empty(), recovers);
         fixture.stop().await;
     }
 }

@@ -5,9 +5,11 @@ use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::notify::route::{RouteDraft, StepDraft};
 use vigilmon_common::rotation::Rotation;
+use vigilmon_common::storage::retention::INCIDENTS_RECENT;
 
 use super::*;
 use crate::engine::CommandError;
+use crate::engine::archive::archive;
 use crate::engine::testkit::every;
 use crate::notify::Channels;
 
@@ -16,7 +18,7 @@ const OPENED: &str = "incident.opened";
 const RESOLVED: &str = "incident.resolved";
 
 /// Hourly shifts. The first starts with the test clock.
-fn rotation(members: &[ChannelId]) -> ChannelKind {
+pub(super) fn rotation(members: &[ChannelId]) -> ChannelKind {
     ChannelKind::Rotation(Box::new(Rotation {
         members: members.iter().map(|id| vec![*id]).collect(),
         start: Some("2026-05-28T20:26:40".parse().unwrap()),
@@ -174,6 +176,115 @@ async fn a_disabled_member_is_replaced_immediately_and_a_test_follows() {
         .disable(members[0].id, "410 Gone".to_owned())
         .await;
     assert_eq!(counts(&fixture, &members).await, [2, 1, 0]);
+    fixture.stop().await;
+}
+
+/// The events of heartbeats that each member has received.
+async fn alerts(fixture: &Fixture, members: &[Channel; 3]) -> [Vec<String>; 3] {
+    // The first round schedules a held opening, and the second evaluates it.
+    fixture.dispatch_due().await;
+    fixture.dispatch_due().await;
+    members.each_ref().map(|member| {
+        let mut events = fixture.queued_for(member);
+        events.retain(|it| it.starts_with("incident."));
+        events
+    })
+}
+
+async fn report(fixture: &Fixture, channel: ChannelId, is_failing: bool) {
+    let error = is_failing.then(|| "550 User unknown".to_owned());
+    fixture.engine.failing(channel, error).await;
+    fixture.dispatch_due().await;
+}
+
+async fn marks(fixture: &Fixture) -> usize {
+    let stored = fixture.stores.state.load().await.unwrap().generations;
+    stored
+        .keys()
+        .filter(|it| it.starts_with("failing/"))
+        .count()
+}
+
+#[tokio::test]
+async fn the_replacement_of_a_failing_member_receives_open_incidents_and_their_resolution() {
+    let fixture = Fixture::start().await;
+    let (primary, members) = team(&fixture, &[]).await;
+    let job = fail_job(&fixture).await;
+    report(&fixture, members[0].id, true).await;
+    let opened = [vec![OPENED], vec![OPENED], vec![]];
+    assert_eq!(alerts(&fixture, &members).await, opened);
+    let fixture = fixture.crash_and_restart(secs(1)).await;
+    let both = [members[0].id, members[1].id];
+    assert_eq!(fixture.engine.routing().expand(&[primary]), both);
+    assert_eq!(alerts(&fixture, &members).await, opened);
+
+    report(&fixture, members[0].id, false).await;
+    assert_eq!(fixture.engine.routing().expand(&[primary]), [members[0].id]);
+    fixture.ping(job, Signal::Success).await;
+    assert_eq!(alerts(&fixture, &members).await[1], [OPENED, RESOLVED]);
+    fixture.stop().await;
+}
+
+#[tokio::test]
+async fn the_replacement_of_a_failing_member_receives_an_open_system_incident() {
+    let fixture = Fixture::start().await;
+    let (_, members) = team(&fixture, &["system"]).await;
+    let broken = fixture.channel("broken").await;
+    report(&fixture, broken.id, true).await;
+    report(&fixture, members[0].id, true).await;
+    fixture.dispatch_due().await;
+    // All other members are notified that the first one is failing.
+    assert_eq!(counts(&fixture, &members).await, [1, 2, 1]);
+    fixture.stop().await;
+}
+
+#[tokio::test]
+async fn a_member_keeps_failing_after_a_forced_resolution_or_a_rename_until_it_delivers() {
+    for is_renamed in [false, true] {
+        let fixture = Fixture::start().await;
+        let (primary, [first, second, _]) = team(&fixture, &[]).await;
+        let on_call = |fixture: &Fixture| fixture.engine.routing().expand(&[primary]);
+        report(&fixture, first.id, true).await;
+        let engine = &fixture.engine;
+        if is_renamed {
+            let name = Name::parse("renamed").ok();
+            let renamed = engine.update_channel(by(), "first", name, None, None, None);
+            renamed.await.unwrap();
+        } else {
+            let id = fixture.only_incident().id;
+            engine.resolve(by(), id, true).await.unwrap();
+        }
+        assert_eq!(on_call(&fixture), [first.id, second.id]);
+        let later = fixture.now() + INCIDENTS_RECENT + HOUR;
+        archive(&fixture.stores, &engine.project, later)
+            .await
+            .unwrap();
+        assert!(engine.incidents(false).is_empty());
+        // Opening an incident cleans up the stored generations.
+        let other = fixture.channel("other").await;
+        report(&fixture, other.id, true).await;
+
+        let fixture = fixture.crash_and_restart(secs(1)).await;
+        assert_eq!(on_call(&fixture), [first.id, second.id]);
+        report(&fixture, first.id, false).await;
+        assert_eq!(on_call(&fixture), [first.id]);
+        let fixture = fixture.crash_and_restart(secs(1)).await;
+        assert_eq!(on_call(&fixture), [first.id]);
+        fixture.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn removing_a_failing_channel_removes_its_mark() {
+    let fixture = Fixture::start().await;
+    let (engine, broken) = (&fixture.engine, fixture.channel("broken").await);
+    report(&fixture, broken.id, true).await;
+    let id = fixture.only_incident().id;
+    engine.resolve(by(), id, true).await.unwrap();
+    assert_eq!(marks(&fixture).await, 1);
+    engine.remove_channel(by(), "broken").await.unwrap();
+    assert_eq!(marks(&fixture).await, 0);
+    assert!(engine.routing().failing.is_empty());
     fixture.stop().await;
 }
 

@@ -25,15 +25,14 @@ pub(crate) struct Listed {
 
 impl OnCall {
     pub(crate) fn of(ctx: &Viewer) -> Self {
-        let now = ctx.now();
-        let directory = ctx.resources();
+        let (routing, directory) = (ctx.routing(), ctx.resources());
         let channels = directory.channels().values();
         let mut rotations: Vec<&Channel> = channels.filter(|it| it.kind.is_rotation()).collect();
         rotations.sort_unstable_by(|a, b| a.name.cmp(&b.name));
         let listed = rotations.iter().take(LISTED_MAX).map(|rotation| Listed {
             path: super::path(rotation.id),
             rotation: rotation.name.to_string(),
-            channels: names(&directory, &on_duty(&directory, rotation.id, now)),
+            channels: names(&directory, &routing.expand(&[rotation.id])),
         });
         Self {
             listed: listed.collect(),

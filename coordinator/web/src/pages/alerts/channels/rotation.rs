@@ -58,6 +58,8 @@ struct RotationPage {
     is_outside_hours: bool,
     /// The channels on call that are disabled or failing.
     unhealthy: Vec<Row>,
+    /// The member who is also notified, because no channel on call works. Usually empty.
+    added_member: String,
     /// The objects that refer to the rotation, and the number of unlisted ones.
     users: (Vec<String>, usize),
     has_no_routes: bool,
@@ -90,8 +92,14 @@ pub(super) fn respond(
         Some(Row::of(channel, &directory, &incidents, now))
     };
     let on_call = shifts.iter().take(1).flat_map(|shift| &shift.channels);
-    let unhealthy = on_call.filter_map(|id| row(*id));
-    let unhealthy = unhealthy.filter(|it| it.disabled.is_some() || it.failing.is_some());
+    let on_call: Vec<ChannelId> = on_call.copied().collect();
+    let routing = ctx.routing();
+    let unhealthy = on_call.iter().filter_map(|id| {
+        row(*id).filter(|it| it.disabled.is_some() || routing.failing.contains(id))
+    });
+    let recipients = calendar.with_failing(&routing.failing);
+    let mut added_member = recipients.recipients(channel.id, now).channels;
+    added_member.retain(|id| !on_call.contains(id));
 
     let is_outside_hours = shifts.first().is_some_and(|shift| {
         rotation.otherwise.is_some()
@@ -140,6 +148,7 @@ pub(super) fn respond(
         otherwise: rotation.otherwise.and_then(row),
         is_outside_hours,
         unhealthy: unhealthy.collect(),
+        added_member: names(&directory, &added_member),
         users: one::users(&directory, channel.id, now),
         has_no_routes: directory.routes().is_empty(),
         timeline: Timeline::new(&days, now, &member_names(&directory, rotation), &named),
