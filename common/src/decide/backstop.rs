@@ -106,6 +106,14 @@ impl MonitorState {
         }
     }
 
+    /// Requests a check from every agent, so that the report of a monitor rests on current results.
+    #[doc(hidden)]
+    pub fn request_checks(&mut self, now: Time, effects: &mut Vec<Effect>) {
+        for voter in 0..self.voters.len() {
+            self.request_renewal(voter, now, effects);
+        }
+    }
+
     /// Restarts the wait from a passed check that started at this time.
     pub(super) fn note_pass(&mut self, started: Time) {
         if started > self.backstop.since {
@@ -125,10 +133,13 @@ impl MonitorState {
         let before = self.backstop;
         self.backstop = before.advance(wait, delay, self.is_reported(), now);
         if self.backstop.awaits_check() && !before.awaits_check() {
-            for voter in 0..self.voters.len() {
-                self.request_renewal(voter, now, effects);
-            }
+            self.request_checks(now, effects);
         }
+    }
+
+    /// Whether the latest pass, or the restart of the wait, is less than the detection bound ago.
+    pub(super) fn is_within_detection_bound(&self, now: Time) -> bool {
+        now < self.backstop.since + self.rules.detection_bound
     }
 
     pub(super) fn backstop_due_at(&self) -> Time {

@@ -1,8 +1,12 @@
 //! Regions that do not count toward the quorum, because their agents decline to check the monitor.
 //!
-//! An agent declines a monitor if it lacks a capability or if its address policy forbids the target.
-//! That follows from its configuration and is no fault. A lost, blind or overloaded region still
-//! counts, because a fault must not make it easier to open an incident.
+//! An agent declines a monitor if it lacks a capability, if its address policy forbids the target, or
+//! if the target has a [local hostname](super::local_name) of another network. That follows from its
+//! configuration and is no fault. A lost, blind or overloaded region still counts, because a fault must
+//! not make it easier to open an incident.
+//!
+//! Nor may a fault raise the quorum. A region that declines and has never passed the check keeps
+//! declining when it loses an agent, until it reports a result. This is not stored.
 //!
 //! A region that has passed the check can reach the target. If it later denies the address, the
 //! target has changed, as with a wrong DNS record. That is a fault, so the region still counts.
@@ -16,7 +20,7 @@ use vigilmon_model::identity::Place;
 use vigilmon_model::interner::Interner;
 use vigilmon_model::monitor::CheckHash;
 use vigilmon_model::name::Region;
-use vigilmon_model::outcome::ReasonCode;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_model::quorum::Quorum;
 use vigilmon_model::time::Time;
 
@@ -35,7 +39,8 @@ pub enum Decline {
 /// The regions that have passed a check.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct PassedRegions {
-    /// An edit is committed before this state, so a crash can leave the regions of the previous check.
+    /// The target hash, or the check hash if an older version stored it. An edit is committed before
+    /// this state, so a crash can leave the regions of the previous target.
     pub check_hash: CheckHash,
     pub regions: Arc<Vec<Region>>,
 }
@@ -66,17 +71,18 @@ impl MonitorState {
     }
 
     /// Derives the quorum from the regions that can check the monitor.
-    pub(super) fn apply_declines(&mut self) {
+    pub(super) fn apply_declines(&mut self, now: Time) {
         for voter in &mut self.voters {
             voter.rejects = self
                 .declining
                 .iter()
                 .any(|(agent, ..)| *agent == voter.agent);
         }
+        self.mark_missing_names(now);
         self.mark_redundant_regions();
         let mut eligible = 0;
         for index in 0..self.regions.len() {
-            self.regions[index].declines = self.region_declines(index);
+            self.update_decline(index);
             eligible += usize::from(self.regions[index].is_eligible());
         }
         // If too few are left, the quorum stays as configured and cannot be reached.
@@ -88,34 +94,79 @@ impl MonitorState {
         self.apply_quarantine();
     }
 
-    fn region_declines(&self, index: usize) -> bool {
+    fn update_decline(&mut self, index: usize) {
+        let current = self.decline_of_agents(index);
+        let has_agent = self.voters_in(index).next().is_some() || current.is_some();
+        let has_lost_agent = !has_agent || self.voters_in(index).any(|it| it.lost.is_some());
+        let region = &mut self.regions[index];
+        region.keeps_decline |= region.declines() && !region.has_passed && has_lost_agent;
+        region.decline = current.or(region.decline.filter(|_| region.keeps_decline));
+    }
+
+    /// Why all agents of a region decline the monitor. `None` if one does not, or if it is a fault.
+    pub(super) fn decline_of_agents(&self, index: usize) -> Option<ReasonCode> {
         let region = &self.regions[index];
-        let mut declines = self
+        let declines = |it: &Voter| it.declines() && (it.lost.is_none() || !region.has_passed);
+        if !self.voters_in(index).all(declines) {
+            return None;
+        }
+        let rejections = self
             .declining
             .iter()
             .filter(|(_, it, _)| *it == region.name);
-        let has_agent = self.voters_in(index).next().is_some() || declines.clone().next().is_some();
-        let all_decline = |voter: &Voter| voter.lost.is_none() && voter.declines();
-        if !has_agent || !self.voters_in(index).all(all_decline) {
-            return false;
-        }
-        let mut reasons = self.voters_in(index).filter_map(Voter::inconclusive_reason);
-        let denies_address = declines.any(|(.., why)| *why == Decline::AddressDenied)
-            || reasons.any(|reason| reason.code == ReasonCode::AddressDenied);
-        !(region.has_passed && denies_address)
+        let rejections = rejections.map(|(.., why)| match why {
+            Decline::AddressDenied => ReasonCode::AddressDenied,
+            Decline::Unsupported => ReasonCode::AgentCapability,
+        });
+        let results = self.voters_in(index).filter_map(|voter| {
+            let declined = voter.inconclusive_reason().filter(|it| it.is_decline());
+            Some(
+                declined
+                    .or(voter.nxdomain().filter(|_| voter.lacks_name))?
+                    .code,
+            )
+        });
+        let mut codes = rejections.chain(results).peekable();
+        let first = *codes.peek()?;
+        let is_fault = region.has_passed && codes.any(|it| it == ReasonCode::AddressDenied);
+        (!is_fault).then_some(first)
     }
 
-    /// Records that a voter's region has passed the check. The caller must then evaluate the monitor.
-    pub(super) fn note_passed_region(&mut self, voter: usize) {
-        if let Some(index) = self.voters[voter].region_index() {
+    /// Records a conclusive result in the voter's region. The caller must then evaluate the monitor.
+    pub(super) fn note_conclusive(&mut self, voter: usize, outcome: &Outcome) {
+        self.end_kept_decline(voter);
+        if let Some(index) = self.voters[voter]
+            .region_index()
+            .filter(|_| !outcome.is_down())
+        {
             self.unsaved |= !std::mem::replace(&mut self.regions[index].has_passed, true);
+        }
+    }
+
+    /// Ends the decline that the voter's region has kept. If it returns `true`, evaluate the monitor.
+    pub(super) fn end_kept_decline(&mut self, voter: usize) -> bool {
+        let region = self.voters[voter]
+            .region_index()
+            .map(|at| &mut self.regions[at]);
+        let Some(region) = region.filter(|it| it.keeps_decline) else {
+            return false;
+        };
+        (region.keeps_decline, region.decline) = (false, None);
+        true
+    }
+
+    /// Forgets which regions can reach the target.
+    pub(super) fn forget_reachability(&mut self) {
+        for region in &mut self.regions {
+            (region.keeps_decline, region.decline) = (false, None);
+            self.unsaved |= std::mem::take(&mut region.has_passed);
         }
     }
 
     pub(super) fn passed_regions(&self) -> Option<PassedRegions> {
         let passed = self.regions.iter().filter(|it| it.has_passed);
         let names: Vec<Region> = passed.map(|it| it.name.clone()).collect();
-        (!names.is_empty()).then(|| PassedRegions::new(self.check_hash, names))
+        (!names.is_empty()).then(|| PassedRegions::new(self.facts.target_hash(), names))
     }
 
     /// When to call [`Self::request_missing_votes`]. The times of all monitors are spread over the warm-up.

@@ -1,6 +1,7 @@
 //! Evaluates a monitor after each input: recounts the votes, applies all possible incident
 //! transitions, publishes the status and schedules the next evaluation.
 
+use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::time::Time;
 
 use super::region::{RegionState, tally};
@@ -49,7 +50,7 @@ impl MonitorState {
     }
 
     pub(super) fn count_votes(&mut self, now: Time) {
-        self.apply_declines();
+        self.apply_declines(now);
         let first_failed_at = self.round.as_ref().map(|round| round.first_failed_at);
         let decisive_from = first_failed_at.max(self.decisive_from(now));
         let (regions, voters) = (&mut self.regions, &self.voters);
@@ -65,7 +66,9 @@ impl MonitorState {
             };
             // A passed check counts as a recovery even in a quarantined region.
             let sees_up = region.raw_vote == Some(Vote::Up) && region.live;
-            region.recovered = sees_up || (region.recovered && !region.is_down());
+            // A region outside the target's network could never observe a recovery.
+            let is_outside = region.decline == Some(ReasonCode::DnsNxdomain);
+            region.recovered = sees_up || is_outside || (region.recovered && !region.is_down());
         }
         let down = self.regions.iter().filter(|region| region.is_down());
         let earliest = down.map(|region| region.down_since).min();

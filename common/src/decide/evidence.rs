@@ -84,6 +84,9 @@ impl MonitorState {
                 VoteState::Abstaining,
                 "the region is quarantined".to_owned(),
             ),
+            None if self.regions[index].declines() => {
+                (VoteState::Abstaining, self.why_abstaining(index))
+            }
             None => {
                 let voted = |voter: &&Voter| voter.vote.is_some();
                 let last = self
@@ -140,9 +143,16 @@ impl MonitorState {
     }
 
     fn why_abstaining(&self, index: usize) -> String {
+        let mut declining = self.voters_in(index).filter(|it| it.lacks_name);
+        if let Some(reason) = declining.find_map(Voter::nxdomain) {
+            return format!("the hostname belongs to another network: {reason}");
+        }
         let mut voters = self.voters_in(index);
         match voters.find_map(Voter::inconclusive_reason) {
             Some(reason) => format!("inconclusive: {reason}"),
+            None if self.regions[index].keeps_decline => {
+                "it declined the monitor, and has not reported since".to_owned()
+            }
             None if self.voters_in(index).next().is_none() => {
                 "no agent is checking the monitor".to_owned()
             }

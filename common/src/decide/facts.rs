@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use vigilmon_model::id::MonitorId;
-use vigilmon_model::monitor::CompactMonitor;
+use vigilmon_model::monitor::{CheckHash, CompactMonitor};
 
 use crate::incident::{MonitorFacts, Subject};
 
@@ -22,6 +22,10 @@ impl Facts {
         let (kind, invert) = (&self.0.spec.kind, self.0.spec.invert);
         matches!(subject, Subject::Monitor(it)
             if it.kind == kind.as_str() && it.target == kind.target() && it.invert == invert)
+    }
+
+    pub(super) fn target_hash(&self) -> CheckHash {
+        self.0.spec.kind.expand().target_hash(self.0.spec.invert)
     }
 
     pub(super) fn expand(&self) -> MonitorFacts {

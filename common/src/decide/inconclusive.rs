@@ -114,7 +114,9 @@ impl MonitorState {
         } else {
             run.retry_at = None;
         }
-        if is_fault || voter.declines() != declined {
+        let has_changed = voter.declines() != declined;
+        let has_resumed = !reason.is_decline() && self.end_kept_decline(index);
+        if is_fault || has_changed || has_resumed {
             self.evaluate(now, effects);
         }
     }

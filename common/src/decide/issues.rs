@@ -47,7 +47,7 @@ impl MonitorState {
         let index = voter.region_index()?;
         let region = &self.regions[index];
         let (kind, reason, since) = match &voter.inconclusive {
-            Some(run) if run.reason.is_decline() && (region.declines || !region.has_passed) => {
+            Some(run) if run.reason.is_decline() && (region.declines() || !region.has_passed) => {
                 return None;
             }
             Some(run) => (AgentIssueKind::Inconclusive, &run.reason, run.since),

@@ -50,6 +50,7 @@ mod inconclusive;
 mod interface;
 mod issues;
 mod last_pass;
+mod local_name;
 mod manual;
 mod outvoted;
 mod pending;
@@ -282,11 +283,14 @@ impl MonitorState {
             state.unsaved = true;
         }
         state.assign(&monitor.spec.regions, now);
+        let passed = passed.filter(|it| {
+            it.check_hash == state.check_hash || it.check_hash == state.facts.target_hash()
+        });
         for region in &mut state.regions {
             region.recovered = state.durable.recovered.contains(&region.name);
-            region.has_passed = passed.as_ref().is_some_and(|it| {
-                it.check_hash == state.check_hash && it.regions.contains(&region.name)
-            });
+            region.has_passed = passed
+                .as_ref()
+                .is_some_and(|it| it.regions.contains(&region.name));
         }
         state.wake = state.next_due(now);
         state.durable.shrink();
@@ -434,10 +438,10 @@ impl MonitorState {
         if let Outcome::Inconclusive(reason) = &result.outcome {
             return self.on_inconclusive(index, reason, started, now, effects);
         }
-        let was_down = voter.is_failing(now, window);
-        if !result.outcome.is_down() {
-            self.note_passed_region(index);
-        }
+        voter.discard_missing_name(&result.outcome);
+        // A name that is still missing needs no further confirmation.
+        let was_down = voter.is_failing(now, window) || voter.lacks_name;
+        self.note_conclusive(index, &result.outcome);
         self.inherit_down_vote(index, result.outcome.is_down());
         let voter = &mut self.voters[index];
         let turns_up = !result.outcome.is_down() && voter.vote == Some(Vote::Down);

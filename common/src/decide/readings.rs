@@ -104,12 +104,12 @@ impl MonitorState {
         history.record(result.started, state, causes, response_time, now);
     }
 
-    /// Whether the voter's region is assigned and does not abstain.
+    /// Whether the voter's region is assigned and does not abstain, and its results are not declines.
     pub(super) fn takes_part(&self, voter: &Voter) -> bool {
         let region = voter
             .region_index()
             .and_then(|index| self.regions.get(index));
-        region.is_some_and(|region| !region.abstains)
+        region.is_some_and(|region| !region.abstains) && !voter.lacks_name
     }
 
     /// The voters whose vote counts, each with its latest result.

@@ -13,6 +13,7 @@
 //! An Up vote is `live` if it would hold even if all votes restored from summaries were Down.
 
 use vigilmon_model::name::Region;
+use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::time::Time;
 
 use super::rules::Rules;
@@ -26,11 +27,13 @@ pub(super) struct RegionState {
     pub(super) raw_vote: Option<Vote>,
     /// The region is redundant, or it is quarantined and the others can reach the quorum.
     pub(super) abstains: bool,
-    /// All of its agents decline the monitor.
-    pub(super) declines: bool,
+    /// Why the region [declines](super::declined) the monitor, if it does.
+    pub(super) decline: Option<ReasonCode>,
+    /// Whether it lost an agent while it declined, and has not reported since.
+    pub(super) keeps_decline: bool,
     /// Another [built-in](super::built_in) region votes in its place.
     pub(super) is_redundant: bool,
-    /// Whether it has passed the current check since the monitor was last resumed.
+    /// Whether it has passed a check of the current target since the monitor was last resumed.
     pub(super) has_passed: bool,
     pub(super) vote: Option<Vote>,
     pub(super) live: bool,
@@ -91,7 +94,8 @@ impl RegionState {
             name,
             raw_vote: None,
             abstains: false,
-            declines: false,
+            decline: None,
+            keeps_decline: false,
             is_redundant: false,
             has_passed: false,
             vote: None,
@@ -113,7 +117,11 @@ impl RegionState {
 
     /// Whether the region counts toward the quorum.
     pub(super) const fn is_eligible(&self) -> bool {
-        !self.declines && !self.is_redundant
+        !self.declines() && !self.is_redundant
+    }
+
+    pub(super) const fn declines(&self) -> bool {
+        self.decline.is_some()
     }
 
     pub(super) fn is_down(&self) -> bool {
@@ -131,7 +139,8 @@ impl RegionState {
             name: _,
             raw_vote: _,
             abstains: _,
-            declines: _,
+            decline: _,
+            keeps_decline: _,
             is_redundant: _,
             has_passed: _,
             vote: _,
@@ -202,6 +211,7 @@ fn tally_region<'a>(
     scratch: &mut Scratch,
 ) {
     let window = rules.window();
+    let voters = voters.filter(|_| !region.declines());
     let (mut total, mut in_window, mut repeated) = (0, 0, 0);
     let (mut degraded, mut critical) = (0, 0);
     let (mut from_summary, mut newest) = (0, Time::EPOCH);

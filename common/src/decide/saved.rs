@@ -25,7 +25,7 @@ use crate::incident::{Author, Resolution};
 
 impl MonitorState {
     pub(super) fn on_saved(&mut self, monitor: &Monitor, now: Time, effects: &mut Vec<Effect>) {
-        self.facts = Facts(CompactMonitor::shared(monitor));
+        let previous = std::mem::replace(&mut self.facts, Facts(CompactMonitor::shared(monitor)));
         if let Some(incident) = &mut self.durable.incidents.open {
             let severity = severity_in(incident.scope, monitor.spec.severity);
             self.unsaved |= incident.set_subject(self.facts.expand(), severity);
@@ -44,6 +44,9 @@ impl MonitorState {
         let check_hash = self.facts.0.spec.meaning();
         let resumed = !monitor.paused && self.activity == Activity::Paused;
         if resumed || check_hash != self.check_hash {
+            if resumed || previous.target_hash() != self.facts.target_hash() {
+                self.forget_reachability();
+            }
             self.forget_votes();
             self.status_before_restart = None;
             self.backstop = Backstop::new(now);
@@ -57,6 +60,11 @@ impl MonitorState {
             .eq(&monitor.spec.regions)
         {
             self.votes_reset_at = Some(now);
+        }
+        // A new region needs a whole wait for its first pass.
+        let is_new = |name: &Region| self.regions.iter().all(|it| it.name != *name);
+        if monitor.spec.regions.iter().any(is_new) {
+            self.backstop = Backstop::new(now);
         }
         if resumed {
             self.activity = Activity::Active;
@@ -109,6 +117,7 @@ impl MonitorState {
         };
         self.close(resolution, now, Author::default(), now, effects);
         self.forget_votes();
+        self.forget_reachability();
         self.count_votes(now);
         self.activity = activity;
     }
@@ -120,7 +129,6 @@ impl MonitorState {
         }
         for region in &mut self.regions {
             region.recovered = false;
-            self.unsaved |= std::mem::take(&mut region.has_passed);
         }
         self.round = None;
         self.recovery = None;

@@ -43,9 +43,8 @@ impl MonitorState {
         let window = self.rules.window();
         let was_down = self.voters[voter].is_failing(now, window);
         if !self.is_known(voter, entry, now) {
-            if !entry.outcome.is_down() {
-                self.note_passed_region(voter);
-            }
+            self.voters[voter].discard_missing_name(&entry.outcome);
+            self.note_conclusive(voter, &entry.outcome);
             let presumed = self.presumed_vote(voter);
             self.voters[voter].restore(entry, now, &self.rules, presumed);
             self.last_checked_at = self.last_checked_at.max(Some(now - entry.age));

@@ -259,7 +259,7 @@ impl MonitorState {
         };
         let mut progress = Progress::default();
         for (index, region) in self.regions.iter().enumerate() {
-            if region.abstains || region.declines {
+            if region.abstains || region.declines() {
                 continue;
             }
             let (mut total, mut suspect, mut failing) = (0_usize, 0, 0);

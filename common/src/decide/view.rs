@@ -207,6 +207,7 @@ impl MonitorState {
                     format!("{because}; it reports: {report}"),
                 ))
             }
+            None if region.keeps_decline => region.decline.map(|code| Reason::new(code, &because)),
             None => inconclusive().or(latest_reason),
         };
         RegionView {

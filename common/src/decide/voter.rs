@@ -88,6 +88,8 @@ pub(super) struct Voter {
     pub(super) superseded: bool,
     /// Whether the agent has rejected the assignment.
     pub(super) rejects: bool,
+    /// Whether it declines a [local hostname](super::local_name) that does not exist in its network.
+    pub(super) lacks_name: bool,
     /// The trace of the last passed check, once the streak no longer has it.
     pub(super) former_pass: Option<Arc<CheckTrace>>,
     /// Above 0 if the address has recently changed between passed checks.
@@ -117,6 +119,7 @@ impl Voter {
             replaces: None,
             superseded: false,
             rejects: false,
+            lacks_name: false,
             former_pass: None,
             passes_until_stable: 0,
         }
@@ -183,7 +186,9 @@ impl Voter {
 
     /// See [`super::declined`].
     pub(super) fn declines(&self) -> bool {
-        self.rejects || self.inconclusive_reason().is_some_and(Reason::is_decline)
+        self.rejects
+            || self.lacks_name
+            || self.inconclusive_reason().is_some_and(Reason::is_decline)
     }
 
     /// Whether the vote is still valid.
@@ -357,6 +362,7 @@ impl Voter {
             replaces: _,
             superseded: _,
             rejects: _,
+            lacks_name: _,
             former_pass: _,
             passes_until_stable: _,
         } = self;

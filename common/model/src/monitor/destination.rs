@@ -5,7 +5,8 @@
 
 use super::http::Header;
 use super::options::ConnectTo;
-use super::{CustomResolver, Kind};
+use super::{CheckHash, CustomResolver, Kind};
+use crate::identity;
 use crate::problem::Problems;
 
 /// Stored secrets that a change would use for a different destination.
@@ -125,6 +126,19 @@ impl Destination {
     fn values<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a String> {
         let parts = self.parts.iter().filter(move |(known, _)| *known == name);
         parts.map(|(_, value)| value)
+    }
+}
+
+impl Kind {
+    /// Like the check hash, but covers only the check type, the target, how it is reached, and `invert`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn target_hash(&self, invert: bool) -> CheckHash {
+        let mut input = format!("{}\0{invert}\0{}", self.as_str(), self.target());
+        for (_, value) in self.destination().parts {
+            input.extend(["\0", &value]);
+        }
+        CheckHash(identity::h(input.as_bytes()))
     }
 }
 

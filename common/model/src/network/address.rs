@@ -16,8 +16,16 @@ use ipnet::IpNet;
 pub const PUBLIC_ONLY_REMEDY: &str = "an untrusted project can reach only public addresses from \
     shared regions; use a public address, or select only the project's own regions";
 
-/// Domains that are reserved for local networks (RFC 6761, 6762 and 8375, and ICANN's `internal`).
-const LOCAL_DOMAINS: [&str; 5] = ["localhost", "localdomain", "local", "home.arpa", "internal"];
+/// Domains that are reserved for local networks (RFC 6761, 6762 and 8375, and ICANN's `internal`), and
+/// `lan`, the default of many routers.
+const LOCAL_DOMAINS: [&str; 6] = [
+    "localhost",
+    "localdomain",
+    "local",
+    "home.arpa",
+    "internal",
+    "lan",
+];
 
 /// The addresses to which connections are allowed.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

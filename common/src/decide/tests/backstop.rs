@@ -51,6 +51,19 @@ fn a_postponed_wake_follows_the_latest_pass_and_skips_no_deadline() {
 }
 
 #[test]
+fn adding_a_region_restarts_the_wait_and_removing_one_does_not() {
+    let mut world = passed(2);
+    world.advance(BOUND);
+    world.save(|it| it.spec.regions = vec![region(0)]);
+    assert_eq!(unreported(&world), Some(Unreported::Unevaluated));
+    world.save(|it| it.spec.regions = vec![region(2)]);
+    world.advance(BOUND - MOMENT);
+    assert_eq!(unreported(&world), None);
+    world.advance(MOMENT);
+    assert_eq!(unreported(&world), Some(Unreported::Unevaluated));
+}
+
+#[test]
 fn timely_passes_of_one_agent_never_trigger_the_rule() {
     let mut world = passed(3);
     world.advance_with(secs(3600), &[Outcome::Up]);

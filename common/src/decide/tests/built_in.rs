@@ -59,7 +59,7 @@ fn all_regions_count_until_two_remote_ones_have_passed() {
 }
 
 #[test]
-fn disconnections_and_restarts_keep_the_quorum_and_a_changed_check_resets_it() {
+fn disconnections_and_restarts_keep_the_quorum_and_a_changed_target_resets_it() {
     let mut world = after_passes(5);
     world.restart();
     connect(&mut world);
@@ -67,4 +67,32 @@ fn disconnections_and_restarts_keep_the_quorum_and_a_changed_check_resets_it() {
     assert_eq!(quorum(&world), (2, 3));
     world.save(|it| it.spec.kind = kind("https://example.org"));
     assert_eq!(quorum(&world), (3, 5));
+}
+
+#[test]
+fn an_edit_that_keeps_the_target_reports_no_recovery_even_after_a_crash() {
+    let ways: [fn(&mut World); 3] = [
+        |world| world.save(|it| it.spec.timeout = secs(6)),
+        |world| {
+            world.save(|it| it.spec.timeout = secs(6));
+            world.restart();
+        },
+        |world| {
+            // The coordinator crashes between the commits of the edit and of the state.
+            world.monitor.spec.timeout = secs(6);
+            world.restart();
+        },
+    ];
+    let outage = [UP, UP, UP, down(), down()];
+    for way in ways {
+        let mut world = after_passes(5);
+        world.advance_with(secs(90), &outage);
+        way(&mut world);
+        connect(&mut world);
+        world.advance_with(secs(300), &outage);
+        assert_eq!(
+            (world.scope(), quorum(&world)),
+            (Some(Scope::Global), (2, 3))
+        );
+    }
 }

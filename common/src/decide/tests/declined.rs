@@ -51,9 +51,52 @@ fn a_lost_blind_or_overloaded_region_still_counts() {
         world.advance_with(secs(120), &[down(), unable(code)]);
         assert_eq!((world.scope(), required(&world)), (None, 2));
     }
-    let mut world = World::without_results(monitor(2));
-    decline(&mut world, 1, true);
+    let mut world = World::up(monitor(2));
+    world.report(1, &unable(ReasonCode::AgentCapability));
     world.set_status(1, AgentStatus::Lost(world.now));
+    assert_eq!(required(&world), 2);
+}
+
+#[test]
+fn a_lost_region_that_never_passed_keeps_declining_until_it_reports() {
+    let ways: [fn(&mut World); 3] = [
+        |world| decline(world, 1, true),
+        |world| world.report(1, &unable(ReasonCode::AddressDenied)),
+        |world| {
+            world.set_status(1, AgentStatus::Revoked);
+            decline(world, 1, true);
+        },
+    ];
+    for (n, way) in ways.iter().enumerate() {
+        for report in [Outcome::Up, down(), inconclusive()] {
+            let mut world = World::without_results(monitor(2));
+            way(&mut world);
+            // An agent that was never assigned has no status.
+            if n < 2 {
+                world.set_status(1, AgentStatus::Lost(world.now));
+            }
+            decline(&mut world, 1, false);
+            world.save(|it| it.spec.timeout = secs(6));
+            world.advance_with(secs(600), &[Outcome::Up]);
+            assert_eq!((world.status(), required(&world)), (Status::Up, 1));
+            assert!(world.state.view(world.now).regions[1].reason.is_some());
+            world.advance_with(secs(60), &[down()]);
+            assert_eq!(world.scope(), Some(Scope::Global));
+            world.set_status(1, AgentStatus::Connected);
+            assert_eq!(required(&world), 1);
+            world.report(1, &report);
+            assert_eq!(required(&world), 2);
+        }
+    }
+}
+
+#[test]
+fn a_lost_region_does_not_keep_declining_another_target() {
+    let mut world = World::without_results(monitor(2));
+    world.report(1, &unable(ReasonCode::AddressDenied));
+    world.set_status(1, AgentStatus::Lost(world.now));
+    assert_eq!(required(&world), 1);
+    world.save(|it| it.spec.kind = kind("https://example.org"));
     assert_eq!(required(&world), 2);
 }
 
@@ -105,7 +148,8 @@ fn there_is_no_detection_time_if_all_regions_decline() {
 #[test]
 fn a_majority_of_two_regions_is_advised_to_add_a_third() {
     let mut spec = monitor(2).spec;
-    assert!(advice(&spec).unwrap().ends_with("; add a third region"));
+    let ending = "sends no alert by default; add a third region";
+    assert!(advice(&spec).unwrap().ends_with(ending));
     spec.quorum = Policy::All;
     assert!(advice(&spec).unwrap().contains("use `majority`"));
 }
@@ -130,7 +174,7 @@ fn an_address_denial_after_a_pass_keeps_the_quorum_also_after_a_restart() {
 }
 
 #[test]
-fn a_changed_check_or_a_resumption_forgets_the_passes() {
+fn a_changed_target_or_a_resumption_forgets_the_passes() {
     let ways: [fn(&mut World); 3] = [
         |world| world.save(|it| it.spec.kind = kind("http://nas.lan")),
         |world| {

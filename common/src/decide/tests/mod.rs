@@ -34,6 +34,7 @@ mod handover;
 mod inconclusive;
 mod invariants;
 mod last_pass;
+mod local_name;
 mod manual;
 mod opening;
 mod pairs;

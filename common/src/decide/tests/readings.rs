@@ -103,3 +103,15 @@ fn a_passed_check_without_a_quorum_is_no_data() {
     recorded.check(1, &Outcome::Up, 0);
     assert_eq!(recorded.last(1), [Up]);
 }
+
+#[test]
+fn a_declined_local_name_is_no_failure_in_the_history() {
+    let mut monitor = monitor(3);
+    monitor.spec.kind = kind("http://nas.lan");
+    let missing = Outcome::Down(Reason::new(ReasonCode::DnsNxdomain, "does not exist"));
+    let mut recorded = Recorded::new(World::without_results(monitor));
+    for _ in 0..2 {
+        recorded.round([Outcome::Up, missing.clone(), missing.clone()]);
+    }
+    assert_eq!(recorded.last(1), [Up]);
+}

@@ -132,7 +132,14 @@ fn the_public_only_policy_ignores_allowed_networks() {
 
 #[test]
 fn single_labels_and_reserved_domains_are_local_names() {
-    for name in ["db", "db.", "a.LOCALHOST.", "db.internal", "home.arpa"] {
+    for name in [
+        "db",
+        "db.",
+        "a.LOCALHOST.",
+        "db.internal",
+        "home.arpa",
+        "nas.lan",
+    ] {
         assert!(is_local_name(name), "{name}");
     }
     for name in ["example.com", "local.example.com.", "example.notlocal"] {
