@@ -8,6 +8,8 @@
 //! - The line of a monitor's open incident follows those of its resolved incidents ([`successors`]).
 //! - Failures are retried with jittered [`backoff`] for [`EXPIRY`]. `Retry-After` pauses the whole
 //!   queue. When a failing channel accepts an entry, the others are retried immediately.
+//! - A new entry cuts short the backoff of its line's head.
+//! - A channel that cannot resolve or connect is retried at least every minute ([`probes`]).
 //! - Repeated HTTP 4xx responses back off the whole channel ([`rejections`]).
 //! - The fallback channel gets a copy after a rejection, [`COPY_AFTER_FAILURES`] failed attempts or
 //!   [`COPY_AFTER`], while retries continue. Later entries of the line are copied immediately, so
@@ -51,6 +53,7 @@ pub mod limit_notice;
 mod outcome;
 mod pace;
 mod per_recipient;
+mod probes;
 mod queue;
 mod rate_limit;
 mod rejections;
@@ -168,6 +171,7 @@ impl Delivery {
         self.copies_due(&mut cx);
         self.report_failing(&mut cx);
         self.forget_old(&mut cx);
+        self.schedule_probes(&mut cx);
         let (attempts, digests) = self.start_attempts(&mut cx);
         self.queues.remove_idle();
         Effects {
@@ -279,6 +283,8 @@ impl Delivery {
 
     fn added(&mut self, mut entries: Vec<OutboxEntry>, cx: &mut Context<'_>) {
         entries.sort_by_key(|entry| entry.id);
+        // Entries that are loaded together after a restart are not new to each other.
+        let was_empty = self.entries.is_empty();
         for entry in entries {
             if self.waiting.contains(entry.id) {
                 self.apply_owner_decision(entry, cx);
@@ -292,6 +298,8 @@ impl Delivery {
             }
             if entry.is_waiting() {
                 self.defer(entry, cx);
+            } else if entry.state == RowState::Pending && was_empty {
+                self.insert(entry, cx);
             } else if entry.state == RowState::Pending {
                 self.enqueue(entry, cx);
             } else if matches!(
@@ -306,8 +314,15 @@ impl Delivery {
         }
     }
 
-    /// Enqueues a pending entry.
-    fn enqueue(&mut self, mut entry: OutboxEntry, cx: &mut Context<'_>) {
+    /// Enqueues a new pending entry, which must not wait for an old backoff of its line.
+    fn enqueue(&mut self, entry: OutboxEntry, cx: &mut Context<'_>) {
+        if let Some(head) = self.queues.head(&entry) {
+            self.expedite_retry(head, cx.now);
+        }
+        self.insert(entry, cx);
+    }
+
+    fn insert(&mut self, mut entry: OutboxEntry, cx: &mut Context<'_>) {
         // A creation time in the future means that the clock was set back undetected, by an unknown
         // amount.
         if entry.created_at > cx.now {
@@ -351,6 +366,7 @@ impl Delivery {
         self.queues.finish_attempt(&first, next_at(&self.entries));
         let others = self.digests.remove(&id).unwrap_or_default();
         self.count_rejection(&first, &others, &outcome, cx.now);
+        self.note_reachability(&first, &outcome, cx.now);
         for id in [id].into_iter().chain(others) {
             self.apply_outcome(id, outcome.clone(), random, cx);
         }
@@ -423,10 +439,15 @@ impl Delivery {
     /// Cuts the backoff of pending retries short, because the channel may have recovered.
     fn expedite_retries(&mut self, to: &Destination, now: Time) {
         for id in self.queues.waiting(to) {
-            let queued = self.entries.get(&id);
-            if queued.is_some_and(|it| it.entry.attempts > 0 && !it.has_yielded) {
-                self.retry_soon(id, now);
-            }
+            self.expedite_retry(id, now);
+        }
+    }
+
+    /// Cuts an entry's wait short if it is a backoff.
+    fn expedite_retry(&mut self, id: u64, now: Time) {
+        let queued = self.entries.get(&id);
+        if queued.is_some_and(|it| it.entry.attempts > 0 && !it.has_yielded) {
+            self.retry_soon(id, now);
         }
     }
 
@@ -468,7 +489,9 @@ impl Delivery {
         let last_try = match failure.kind {
             FailureKind::Permanent | FailureKind::Gone => now,
             FailureKind::Doubtful => (first_failed + DOUBT).min(entry.created_at + EXPIRY),
-            FailureKind::Transient | FailureKind::Rejected => entry.created_at + EXPIRY,
+            FailureKind::Transient | FailureKind::Unreachable | FailureKind::Rejected => {
+                entry.created_at + EXPIRY
+            }
         };
         if failure.kind == FailureKind::Gone {
             cx.reports.push(Report::Disable {
@@ -497,7 +520,7 @@ impl Delivery {
     fn give_up(&mut self, entry: OutboxEntry, failure: Failure, cx: &mut Context<'_>) {
         let (id, to) = (entry.id, Destination::of(&entry));
         let reason = match failure.kind {
-            FailureKind::Transient | FailureKind::Rejected => {
+            FailureKind::Transient | FailureKind::Unreachable | FailureKind::Rejected => {
                 format!("gave up after 24h: {}", failure.text)
             }
             FailureKind::Doubtful | FailureKind::Permanent | FailureKind::Gone => failure.text,

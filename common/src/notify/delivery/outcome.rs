@@ -96,7 +96,7 @@ impl Refusal {
         let retry_rank = |kind: &FailureKind| match kind {
             FailureKind::Permanent | FailureKind::Gone => 0,
             FailureKind::Doubtful => 1,
-            FailureKind::Transient | FailureKind::Rejected => 2,
+            FailureKind::Transient | FailureKind::Unreachable | FailureKind::Rejected => 2,
         };
         let kinds = refusals.iter().map(|refusal| refusal.failure.kind);
         let kind = kinds.max_by_key(retry_rank);
@@ -133,7 +133,7 @@ pub struct Failure {
 /// Determines how long a failure is retried.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum FailureKind {
-    /// The service is unreachable, overloaded or being deployed.
+    /// The service is overloaded, is being deployed or did not respond.
     Transient,
     /// The service rejects this particular notification. That may be a bug that gets fixed, so it
     /// is retried like a transient failure, but the fallback channel gets a copy immediately.
@@ -145,12 +145,21 @@ pub enum FailureKind {
     Permanent,
     /// The endpoint is permanently gone. Disables the channel.
     Gone,
+    /// Name resolution or the connection failed. Nothing was sent, so frequent retries cause no
+    /// duplicates.
+    Unreachable,
 }
 
 impl Failure {
     #[must_use]
     pub fn transient(text: impl Into<String>) -> Self {
         Self::new(FailureKind::Transient, text)
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unreachable(text: impl Into<String>) -> Self {
+        Self::new(FailureKind::Unreachable, text)
     }
 
     #[must_use]

@@ -36,8 +36,12 @@ impl Delivery {
                 last_error: failure.text,
                 ..recipient_entry(&entry, receiver, cx)
             };
+            let id = apart.id;
             cx.save(apart.clone());
             self.enqueue(apart, cx);
+            if let Some(queued) = self.entries.get_mut(&id) {
+                queued.tried_at = Some(cx.now);
+            }
         }
         self.delivered(entry, cx);
     }

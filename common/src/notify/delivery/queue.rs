@@ -119,6 +119,8 @@ pub(super) struct ChannelQueue {
     pub(super) reported_failing: Option<bool>,
     /// The end of a pause that the service requested, or of `min_interval`.
     pub(super) held_until: Option<Time>,
+    /// The latest time of the next attempt, while the destination is [unreachable](super::probes).
+    pub(super) probe_at: Option<Time>,
     /// Heads of lines by the time at which they are due.
     due: BTreeSet<(Time, u64)>,
     /// Like `due`, for test notifications, which do not wait for digests.
@@ -243,6 +245,7 @@ impl Queues {
                 last_error: _,
                 reported_failing: _,
                 held_until,
+                probe_at,
                 due,
                 tests,
                 pace,
@@ -254,6 +257,7 @@ impl Queues {
             } = queue;
             *failing_since = failing_since.map(|at| at.moved(by_millis));
             *held_until = held_until.map(|at| at.moved(by_millis));
+            *probe_at = probe_at.map(|at| at.moved(by_millis));
             pace.clock_set(by_millis);
             rejections.clock_set(by_millis);
             for due in [due, tests] {
@@ -401,6 +405,25 @@ impl Queues {
     pub(super) fn waiting(&self, to: &Destination) -> Vec<u64> {
         let queue = self.queues.get(to);
         queue.map_or_else(Vec::new, |l| l.due.iter().map(|(_, id)| *id).collect())
+    }
+
+    /// The first entry of each idle queue that would miss its probe, with the time of the probe.
+    pub(super) fn late_probes(&self, now: Time) -> Vec<(u64, Time)> {
+        let idle = self.queues.values().filter(|queue| queue.in_flight == 0);
+        idle.filter_map(|queue| {
+            let at = queue
+                .probe_at?
+                .max(queue.held_until.unwrap_or(now))
+                .max(now);
+            let (due, id) = *queue.due.first()?;
+            (due > at).then_some((id, at))
+        })
+        .collect()
+    }
+
+    /// The first entry in this entry's line.
+    pub(super) fn head(&self, entry: &OutboxEntry) -> Option<u64> {
+        Some(self.lines.get(&key(entry))?.entries.first()?.1)
     }
 
     /// Dequeues the next entry that may start now. `subject_of` looks up an entry's subject.

@@ -33,6 +33,9 @@ const USER_AGENT: &str = concat!("Vigilmon/", env!("CARGO_PKG_VERSION"));
 /// The timeout from DNS lookup to the end of the response. Standard Webhooks recommends 15 to 30
 /// seconds.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+/// The part of [`REQUEST_TIMEOUT`] for the DNS lookup and the TCP and TLS handshakes. Until they are
+/// complete, nothing has been sent.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 /// How many bytes of a response are read, so that the connection can be reused. The rest is
 /// dropped.
 const RESPONSE_MAX: usize = 16 * 1024;
@@ -77,6 +80,7 @@ impl Poster {
             .dns_resolver(PolicyResolver(Arc::clone(&policy)))
             .redirect(redirect::Policy::none())
             .no_proxy()
+            .connect_timeout(CONNECT_TIMEOUT)
             .timeout(REQUEST_TIMEOUT)
             .pool_max_idle_per_host(IDLE_MAX)
             .user_agent(USER_AGENT)

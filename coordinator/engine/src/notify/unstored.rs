@@ -56,7 +56,10 @@ impl Senders {
                 return;
             };
             tracing::warn!(channel = %name, error = failure.text, "unstored notification failed");
-            if failure.kind != FailureKind::Transient {
+            if !matches!(
+                failure.kind,
+                FailureKind::Transient | FailureKind::Unreachable
+            ) {
                 return;
             }
             sleep(backoff.max(failure.retry_after.unwrap_or_default())).await;

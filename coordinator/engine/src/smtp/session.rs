@@ -142,7 +142,7 @@ impl Sessions {
         drop(waiter);
         let Ok(Ok(permit)) = permit else {
             let text = format!("all {SESSIONS_MAX} connections to the SMTP server are busy");
-            return Err(Failure::transient(text));
+            return Err(Failure::unreachable(text));
         };
         let login = self.smtp.user();
         let secrets = login.map(|(user, password)| login_secrets(user, password.expose()));
@@ -151,7 +151,11 @@ impl Sessions {
             Some(connection) => connection,
             None => self.connect().await.map_err(|error| {
                 claim.connection_failed();
-                error.failure(Stage::Setup, &secrets)
+                let failure = error.failure(Stage::Setup, &secrets);
+                match error.is_reply() {
+                    true => failure,
+                    false => Failure::unreachable(failure.text),
+                }
             })?,
         };
         Ok(Session {
@@ -448,6 +452,10 @@ fn root_cause(mut error: &(dyn Error + 'static)) -> String {
 }
 
 impl StepError {
+    fn is_reply(&self) -> bool {
+        matches!(self, Self::Smtp(error) if error.status().is_some())
+    }
+
     /// Whether the connection failed or the server is closing it (421).
     fn ends_session(&self) -> bool {
         match self {

@@ -182,7 +182,7 @@ async fn a_single_recipient_entry_goes_only_to_that_recipient_unless_removed() {
 }
 
 #[tokio::test]
-async fn an_unreachable_smtp_server_is_a_transient_failure() {
+async fn an_smtp_server_that_refuses_connections_is_unreachable() {
     let relay = Relay::start().await;
     let port = relay.port;
     drop(relay);
@@ -202,7 +202,7 @@ async fn an_unreachable_smtp_server_is_a_transient_failure() {
     let DeliveryOutcome::Failed(failure) = sent.answer else {
         panic!("expected the delivery to fail");
     };
-    assert_eq!(failure.kind, FailureKind::Transient, "{}", failure.text);
+    assert_eq!(failure.kind, FailureKind::Unreachable, "{}", failure.text);
 }
 
 #[tokio::test]

@@ -2,15 +2,18 @@
 
 use std::error::Error;
 use std::io::{self, ErrorKind};
+use std::time::Duration;
 
 use vigilmon_common::address::Denied;
 use vigilmon_common::notify::delivery::{Failure, FailureKind};
 use vigilmon_common::proxy::Proxy;
 use vigilmon_runtime::tls_failure::{TlsFailure, causes};
 
-use super::REQUEST_TIMEOUT;
+use super::{CONNECT_TIMEOUT, REQUEST_TIMEOUT};
 use crate::channels::PUBLIC_URL_REMEDY;
 
+const NETWORK: &str =
+    "check the URL, and that the server is running and reachable from the coordinator";
 const TRUST_REMEDY: &str = "to trust it, start the coordinator with --channel-ca-file FILE, where \
     FILE is the PEM certificate of the CA or the self-signed certificate";
 
@@ -29,10 +32,10 @@ pub(super) enum LookupError {
 pub fn of_request(error: &(dyn Error + 'static), proxy: Option<&Proxy>) -> Failure {
     match find::<LookupError>(error) {
         Some(LookupError::Denied(denied)) => return denied_failure(denied),
-        // The cause may be a DNS outage, so this is retried for as long as a transient failure.
+        // The cause may be a DNS outage.
         Some(lookup @ LookupError::NotPublic(_)) => {
             let text = format!("address not allowed: {lookup}; {PUBLIC_URL_REMEDY}");
-            return Failure::new(FailureKind::Rejected, text);
+            return Failure::unreachable(text);
         }
         Some(LookupError::Unresolved(_)) | None => {}
     }
@@ -41,15 +44,30 @@ pub fn of_request(error: &(dyn Error + 'static), proxy: Option<&Proxy>) -> Failu
     let through = proxy
         .map(|proxy| format!(" (through proxy {proxy})"))
         .unwrap_or_default();
+    let is_unsent = request.is_some_and(reqwest::Error::is_connect);
     if request.is_some_and(reqwest::Error::is_timeout) {
-        return Failure::transient(format!("no response within {}s", REQUEST_TIMEOUT.as_secs()));
+        return match is_unsent {
+            true => connect_timeout(CONNECT_TIMEOUT),
+            false => {
+                Failure::transient(format!("no response within {}s", REQUEST_TIMEOUT.as_secs()))
+            }
+        };
     }
-    let what = match tls.is_some() || request.is_some_and(reqwest::Error::is_connect) {
+    let what = match tls.is_some() || is_unsent {
         true => "cannot connect",
         false => "request failed",
     };
     let (cause, remedy) = tls.map_or_else(|| describe(error), |tls| (tls.cause, tls.remedy));
-    Failure::transient(format!("{what}: {cause}{through}; {remedy}"))
+    let text = format!("{what}: {cause}{through}; {remedy}");
+    match is_unsent {
+        true => Failure::unreachable(text),
+        false => Failure::transient(text),
+    }
+}
+
+pub(super) fn connect_timeout(limit: Duration) -> Failure {
+    let seconds = limit.as_secs();
+    Failure::unreachable(format!("cannot connect within {seconds}s; {NETWORK}"))
 }
 
 /// The name may resolve to another address soon, or the operator may allow the address.
@@ -63,8 +81,6 @@ pub(super) fn denied_failure(denied: &Denied) -> Failure {
 /// The cause and the remedy of an error that is not about TLS.
 fn describe(error: &(dyn Error + 'static)) -> (String, &'static str) {
     const SCHEME: &str = "check the scheme and the port of the URL, and the server's log";
-    const NETWORK: &str =
-        "check the URL, and that the server is running and reachable from the coordinator";
     if let Some(lookup) = find::<LookupError>(error) {
         return (
             lookup.to_string(),

@@ -93,13 +93,13 @@ async fn denied_addresses_are_blocked_by_ip_and_by_hostname() {
 }
 
 #[tokio::test]
-async fn an_unreachable_server_is_a_transient_failure() {
+async fn a_server_that_refuses_connections_is_unreachable() {
     // Bind without listening, so that no other process gets the port.
     let socket = tokio::net::TcpSocket::new_v4().unwrap();
     socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let address = socket.local_addr().unwrap();
     let error = failure(send(&format!("http://{address}/secret-path")).await);
-    assert_eq!(error.kind, FailureKind::Transient);
+    assert_eq!(error.kind, FailureKind::Unreachable);
     assert!(
         error
             .text
@@ -108,6 +108,28 @@ async fn an_unreachable_server_is_a_transient_failure() {
         error.text
     );
     assert!(!error.text.contains("secret-path"), "{}", error.text);
+}
+
+#[tokio::test]
+async fn a_timeout_means_unreachable_only_before_the_request_is_sent() {
+    use tokio::io::AsyncReadExt;
+    for (scheme, kind) in [
+        ("https", FailureKind::Unreachable),
+        ("http", FailureKind::Transient),
+    ] {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("{scheme}://{}/", listener.local_addr().unwrap());
+        let silent_server = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            stream.read_u8().await.unwrap();
+            tokio::time::pause();
+            stream
+        };
+        let (attempted, _stream) = tokio::join!(send(&url), silent_server);
+        tokio::time::resume();
+        let error = failure(attempted);
+        assert_eq!(error.kind, kind, "{}", error.text);
+    }
 }
 
 /// Posts to a server that reads the request, responds with these bytes and disconnects.

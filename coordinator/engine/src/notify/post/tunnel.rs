@@ -20,11 +20,11 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use url::{Position, Url};
-use vigilmon_common::notify::delivery::Failure;
+use vigilmon_common::notify::delivery::{Failure, FailureKind};
 use vigilmon_common::proxy::{Proxy, TunnelFault};
 use vigilmon_runtime::proxy::tunnel;
 
-use super::failure::{denied_failure, of_request};
+use super::failure::{connect_timeout, denied_failure, of_request};
 use super::{Poster, REQUEST_TIMEOUT, USER_AGENT, public};
 
 /// Limit for the local lookup if the proxy resolves hostnames: such networks often drop DNS queries.
@@ -44,18 +44,33 @@ impl Poster {
     ) -> Result<(Response, Connection), Failure> {
         // An untrusted project must not learn the proxy's address.
         let shown = (!self.policy.is_public_only()).then_some(proxy);
-        let failure = |text: String| match shown {
-            Some(proxy) => Failure::transient(format!("{text} (through proxy {proxy})")),
-            None => Failure::transient(text),
-        };
+        let mut is_connected = false;
         let exchange = async {
             let stream = self.open_tunnel(proxy, request.url()).await?;
-            let response = self.send_in_tunnel(stream, request).await;
-            response.map_err(|error| of_request(&*error, shown))
+            let response = self
+                .send_in_tunnel(stream, request, &mut is_connected)
+                .await;
+            response.map_err(|error| {
+                let mut failure = of_request(&*error, shown);
+                if !is_connected {
+                    failure.kind = FailureKind::Unreachable;
+                }
+                failure
+            })
         };
         let response = timeout(REQUEST_TIMEOUT, exchange).await;
-        response
-            .map_err(|_| failure(format!("no response within {}s", REQUEST_TIMEOUT.as_secs())))?
+        response.unwrap_or_else(|_| {
+            let mut failure = match is_connected {
+                true => {
+                    Failure::transient(format!("no response within {}s", REQUEST_TIMEOUT.as_secs()))
+                }
+                false => connect_timeout(REQUEST_TIMEOUT),
+            };
+            failure
+                .text
+                .extend(shown.map(|proxy| format!(" (through proxy {proxy})")));
+            Err(failure)
+        })
     }
 
     async fn open_tunnel(&self, proxy: &Proxy, url: &Url) -> Result<TcpStream, Failure> {
@@ -74,12 +89,17 @@ impl Poster {
         let mut text = format!(
             "cannot resolve {host}; if only proxy {proxy} can resolve external hostnames, set --proxy-remote-dns true"
         );
+        let mut kind = FailureKind::Unreachable;
         for target in targets.map_err(|denied| denied_failure(&denied))? {
             let error = match tunnel(proxy, &target).await {
                 Ok(stream) => return Ok(stream),
                 Err(error) => error,
             };
             text = error.to_string();
+            // Frequent retries with wrong credentials could lock the account.
+            if error.fault == TunnelFault::Status(407) {
+                kind = FailureKind::Transient;
+            }
             if error.fault == TunnelFault::Status(403)
                 && url.domain().is_some()
                 && !self.proxy.remote_dns
@@ -97,7 +117,7 @@ impl Poster {
                 or contact an operator"
                 .to_owned();
         }
-        Err(Failure::transient(text))
+        Err(Failure::new(kind, text))
     }
 
     /// The addresses of the URL's host, or none if the lookup fails.
@@ -117,13 +137,17 @@ impl Poster {
         &self,
         stream: TcpStream,
         request: &Request,
+        is_connected: &mut bool,
     ) -> Result<(Response, Connection), BoxError> {
         if request.url().scheme() != "https" {
+            *is_connected = true;
             return send(stream, request).await;
         }
         let name = ServerName::try_from(bare_host(request.url()).to_owned())?;
         let connector = TlsConnector::from(Arc::clone(&self.tls));
-        send(connector.connect(name, stream).await?, request).await
+        let stream = connector.connect(name, stream).await?;
+        *is_connected = true;
+        send(stream, request).await
     }
 }
 

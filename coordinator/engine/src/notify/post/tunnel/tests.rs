@@ -182,3 +182,17 @@ async fn an_untrusted_project_does_not_learn_the_address_of_the_proxy() {
     assert!(detail.contains("through the outbound proxy"), "{detail}");
     assert!(!detail.contains("127.0.0.1"), "{detail}");
 }
+
+#[tokio::test]
+async fn a_failed_tunnel_means_unreachable_unless_the_credentials_are_wrong() {
+    for (status, kind) in [
+        (503, FailureKind::Unreachable),
+        (407, FailureKind::Transient),
+    ] {
+        let (poster, listener) = poster(AddressPolicy::local(), false).await;
+        let url = Url::parse("http://127.0.0.1/").unwrap();
+        let opening = poster.open_tunnel(poster.proxy.proxy.as_ref().unwrap(), &url);
+        let (opened, _) = tokio::join!(opening, accept_connect(&listener, status));
+        assert_eq!(opened.unwrap_err().kind, kind);
+    }
+}

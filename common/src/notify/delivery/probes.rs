@@ -1,0 +1,59 @@
+//! Notices soon when an unreachable service becomes reachable again.
+//!
+//! While attempts fail before anything is sent, one entry of the queue is retried after at most
+//! [`PROBE_AFTER`]. The others keep their backoff until a delivery expedites them. The earlier time is
+//! saved with the entry, so probing continues after a restart.
+
+use std::time::Duration;
+
+use vigilmon_model::time::Time;
+
+use super::{
+    Context, Delivery, DeliveryOutcome, Destination, FailureKind, OutboxEntry, RowSubject, next_at,
+};
+
+/// Together with a connect timeout, this stays below one minute.
+const PROBE_AFTER: Duration = Duration::from_secs(30);
+
+impl Delivery {
+    /// Starts, continues or ends the probing of a destination after an attempt.
+    pub(super) fn note_reachability(
+        &mut self,
+        entry: &OutboxEntry,
+        outcome: &DeliveryOutcome,
+        now: Time,
+    ) {
+        let kind = match outcome {
+            DeliveryOutcome::Failed(_) if matches!(entry.subject, RowSubject::Test(_)) => return,
+            DeliveryOutcome::Skipped(_) | DeliveryOutcome::Withheld(_) => return,
+            DeliveryOutcome::Failed(failure) => Some(failure.kind),
+            DeliveryOutcome::Delivered | DeliveryOutcome::ByReceiver { .. } => None,
+        };
+        let to = Destination::of(entry);
+        let next = (kind == Some(FailureKind::Unreachable)).then(|| now + PROBE_AFTER);
+        let was_probing = std::mem::replace(&mut self.queues.queue(&to).probe_at, next).is_some();
+        // The service is back, and may have rejected only this notification.
+        if was_probing
+            && matches!(
+                kind,
+                None | Some(FailureKind::Rejected | FailureKind::Permanent)
+            )
+        {
+            self.expedite_retries(&to, now);
+        }
+    }
+
+    /// Moves the next retry of each unreachable destination forward to the time of its probe.
+    pub(super) fn schedule_probes(&mut self, cx: &mut Context<'_>) {
+        for (id, at) in self.queues.late_probes(cx.now) {
+            let queued = self.entries.get_mut(&id);
+            let Some(queued) = queued.filter(|it| it.entry.attempts > 0 && !it.has_yielded) else {
+                continue;
+            };
+            queued.entry.next_at = at;
+            let entry = queued.entry.clone();
+            self.queues.rearm(&entry, next_at(&self.entries));
+            cx.save(entry);
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! Retries that do not wait for their backoff.
+
+use super::*;
+
+/// Yields the longest backoff once the limit is one hour.
+const LONGEST: u64 = 3_595_000;
+
+fn unreachable() -> DeliveryOutcome {
+    DeliveryOutcome::Failed(Failure::unreachable("cannot connect"))
+}
+
+/// Ends every attempt with `outcome` for a period. Returns the seconds at which there were attempts.
+fn run(fixture: &mut Fixture, seconds: u64, outcome: &DeliveryOutcome) -> Vec<u64> {
+    let mut times = Vec::new();
+    for second in 1..=seconds {
+        let mut started = fixture.wait(1);
+        while let Some(id) = started.pop() {
+            times.push(second);
+            started.extend(fixture.finish(id, outcome.clone()));
+        }
+    }
+    times
+}
+
+/// Entries of different incidents, each of which has just failed and has the longest backoff.
+fn failed(count: u8, outcome: &DeliveryOutcome) -> Fixture {
+    let mut fixture = Fixture::new();
+    fixture.random = LONGEST;
+    let entry = |n: u8| OutboxEntry {
+        attempts: 10,
+        ..opened(n.into(), n, B)
+    };
+    for id in fixture.add((1..=count).map(entry).collect()) {
+        assert_eq!(fixture.finish(id, outcome.clone()), NONE);
+    }
+    fixture
+}
+
+#[test]
+fn an_unreachable_channel_gets_one_probe_at_a_time_also_after_a_restart() {
+    let mut fixture = failed(5, &unreachable());
+    for _ in 0..2 {
+        assert_eq!(run(&mut fixture, 120, &unreachable()), [30, 60, 90, 120]);
+        assert_eq!(fixture.restart(), NONE);
+    }
+    run(&mut fixture, 30, &DeliveryOutcome::Delivered);
+    assert!(fixture.stored.is_empty());
+}
+
+#[test]
+fn a_probe_without_a_response_keeps_the_backoff() {
+    let timeout = DeliveryOutcome::Failed(Failure::transient("no response"));
+    assert_eq!(run(&mut failed(2, &unreachable()), 600, &timeout), [30]);
+}
+
+#[test]
+fn a_rejected_probe_does_not_delay_the_others() {
+    let rejection = DeliveryOutcome::of_status(400, None);
+    assert_eq!(
+        run(&mut failed(2, &unreachable()), 600, &rejection),
+        [30, 30]
+    );
+}
+
+#[test]
+fn a_probe_waits_for_retry_after() {
+    let paused = unreachable().with_retry_after(Some(Duration::from_secs(300)));
+    assert_eq!(run(&mut failed(1, &paused), 310, &unreachable()), [300]);
+}
+
+#[test]
+fn a_new_entry_expedites_only_the_head_of_its_line_and_respects_retry_after() {
+    for (pause, expected) in [(None, 5), (Some(Duration::from_secs(300)), 300)] {
+        let error = DeliveryOutcome::of_status(503, pause);
+        let mut fixture = failed(2, &error);
+        assert_eq!(fixture.add(vec![resolved(3, 1, B)]), NONE);
+        assert_eq!(run(&mut fixture, 310, &error), [expected]);
+        assert_eq!(fixture.stored[&1].attempts, 12);
+        assert_eq!(fixture.restart(), NONE);
+    }
+}
