@@ -443,7 +443,7 @@ fn reason(data: &Data) -> String {
     }
 }
 
-/// `US-East, EU-West — 2 of 3`.
+/// `US-East, EU-West — 2 of 3`. The total omits the regions that abstain.
 fn region_list(ids: &[String], regions: &RegionsPart, names: &BTreeMap<Region, String>) -> String {
     if ids.is_empty() {
         return String::new();
@@ -460,7 +460,7 @@ fn region_list(ids: &[String], regions: &RegionsPart, names: &BTreeMap<Region, S
         "{} — {} of {}",
         shown.join(", "),
         ids.len(),
-        regions.assigned
+        regions.assigned.saturating_sub(regions.abstaining.len())
     )
 }
 

@@ -34,7 +34,7 @@ fn down_shows_target_reason_regions_and_start() {
 DOWN: api.example.com/health (api)
 
 Reason: 503 Service Unavailable
-Failing: EU-West, US-East — 2 of 3
+Failing: EU-West, US-East — 2 of 2
 Started: 2026-03-01 10:02:03 UTC
 Labels: team=core
 
@@ -227,7 +227,7 @@ fn custom_region_names_are_shown() {
     let names = BTreeMap::from([(Region::parse("eu-west").unwrap(), "Frankfurt".to_owned())]);
     let text = Message::render(&body, &names, Some("ops-slack")).to_text();
     assert!(
-        text.contains("Failing: Frankfurt, US-East — 2 of 3\n"),
+        text.contains("Failing: Frankfurt, US-East — 2 of 2\n"),
         "{text}"
     );
     assert!(

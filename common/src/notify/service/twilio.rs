@@ -190,7 +190,7 @@ mod tests {
         let mut opened = transitions(Scope::Global, &[TransitionKind::Opened]);
         let mut message = opened.remove(0).message;
         let whole = text(&message);
-        assert!(whole.is_ascii() && whole.contains(" - 2 of 3"), "{whole}");
+        assert!(whole.is_ascii() && whole.contains(" - 2 of 2"), "{whole}");
 
         message.title = format!("DOWN: {}", "[…]".repeat(200));
         message.ack_link = Some("https://example.org/ack/token".to_owned());

@@ -8,7 +8,7 @@ use vigilmon_tests::docs::{Reader, blocks};
 use vigilmon_tests::services::Services;
 use vigilmon_tests::slack::Slack;
 use vigilmon_tests::target::{Behaviour, Target};
-use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::up::{Options, REGIONS, Up};
 use vigilmon_tests::wait;
 
 use crate::fixture::{Fixture, WAIT_TIMEOUT, without_scheme};
@@ -45,8 +45,11 @@ impl Chat {
         let add = ["monitor", "add", "site", "--http", &url];
         chat.cli
             .ok(&[&add[..], &["--every", "1s", "--timeout", "1s"]].concat());
-        wait::until_true_slow("the site is up", WAIT_TIMEOUT, || {
-            chat.cli.json(&["monitor", "show", "site"])["status"] == "up"
+        wait::until_true_slow("every region has voted", WAIT_TIMEOUT, || {
+            let results = chat.cli.rows(&["monitor", "results", "site"]);
+            REGIONS
+                .iter()
+                .all(|region| results.iter().any(|it| it["region"] == *region))
         });
         chat
     }

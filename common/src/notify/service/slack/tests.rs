@@ -24,7 +24,7 @@ fn down_is_a_heading_and_facts_beside_a_red_bar() {
     let title = "🔴 DOWN: api.example.com/health (api)";
     let expected = json!({
         "text": format!(
-            "{title}\nReason: 503 Service Unavailable\nFailing: EU-West, US-East — 2 of 3\n\
+            "{title}\nReason: 503 Service Unavailable\nFailing: EU-West, US-East — 2 of 2\n\
              Started: 2026-03-01 10:02:03 UTC\nLabels: team=core\n{url}"
         ),
         "blocks": [
@@ -38,7 +38,7 @@ fn down_is_a_heading_and_facts_beside_a_red_bar() {
                     "type": "mrkdwn",
                     "verbatim": true,
                     "text": "*Reason:* 503 Service Unavailable\n\
-                             *Failing:* EU-West, US-East — 2 of 3\n\
+                             *Failing:* EU-West, US-East — 2 of 2\n\
                              *Started:* 2026-03-01 10:02:03 UTC\n\
                              *Labels:* team=core",
                 } },
