@@ -41,6 +41,8 @@ pub mod twilio;
 
 pub use http::{FORM, Header, JSON, Method, bearer, endpoint};
 use http::{split_endpoint, without_parameter};
+#[doc(hidden)]
+pub use pager::partial_alert_state;
 use secrets::{redacted_excerpt, url_secrets};
 pub use settings::{ACCESS_TOKEN, FROM, Setting, Settings, TO, URL, phone_number};
 

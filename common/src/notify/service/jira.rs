@@ -53,7 +53,8 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
     let update = |verb| {
         let mut body = json!({ "source": SOURCE });
         let transition = event.data.transition.as_ref();
-        if let Some(user) = transition.and_then(|it| it.by.as_deref()) {
+        let author = transition.and_then(|it| it.by.as_deref());
+        if let Some(user) = event.data.acknowledged_by.as_deref().or(author) {
             body["user"] = json!(chat::fit_plain(user, USER_MAX));
         }
         let query = [("identifierType", "alias")];

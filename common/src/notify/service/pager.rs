@@ -20,10 +20,16 @@ pub(super) enum Action {
 /// The changes that an event causes, in order.
 pub(super) fn actions(body: &Body) -> &'static [Action] {
     let kind = body.data.transition.as_ref().map_or("", |it| &it.kind);
+    let incident = body.data.incident.as_ref();
+    let is_acknowledged = incident.is_some_and(|it| it.status == "acknowledged");
     match (body.event.as_str(), kind) {
         ("test", _) => &[Action::Open, Action::Close],
         (event, _) if reminders::is_reminder(event) => &[],
         (_, "resolved") => &[Action::Close],
+        // An alert that stayed triggered would start the service's own escalation.
+        ("incident.opened" | "system.opened", _) if is_acknowledged => {
+            &[Action::Open, Action::Acknowledge]
+        }
         ("incident.opened" | "system.opened", _) | (_, "opened") => &[Action::Open],
         // Opening an existing alert pages nobody and keeps its priority. The alert may have been
         // acknowledged in the service itself, so it is replaced regardless of the incident's status.
@@ -34,7 +40,20 @@ pub(super) fn actions(body: &Body) -> &'static [Action] {
 }
 
 pub(super) fn opens_alert(body: &Body) -> bool {
-    actions(body).last() == Some(&Action::Open)
+    matches!(
+        actions(body),
+        [.., Action::Open] | [Action::Open, Action::Acknowledge]
+    )
+}
+
+/// The state in which an event leaves the alert if only its first request succeeds.
+#[must_use]
+pub fn partial_alert_state(body: &Body) -> Option<&'static str> {
+    Some(match actions(body).get(1)? {
+        Action::Open => "the previous alert was resolved, but the new one is not open yet",
+        Action::Acknowledge => "the alert is open, but not acknowledged yet",
+        Action::Close => "the test alert is still open: resolve it manually",
+    })
 }
 
 /// The deduplication key of the alert.

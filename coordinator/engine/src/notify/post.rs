@@ -135,7 +135,6 @@ impl Poster {
             Attempted::skipped(format!("this event type is not sent to {}", service.title));
         let mut moved = None;
         let requests = (service.requests)(settings, outgoing);
-        let is_test = outgoing.body.as_ref().is_some_and(|it| it.event == "test");
         let credentials = (service.headers)(settings);
         let headers = match service_headers(service, &credentials) {
             Ok(headers) => headers,
@@ -153,16 +152,12 @@ impl Poster {
             };
             let request = self.request(method.clone(), &request.url, headers.clone(), request.body);
             outcome = self.attempt(request, now, classify).await;
-            // A test triggers an alert and resolves it. A widened incident does the reverse.
             if index > 0
                 && service.opens_alert.is_some()
                 && let DeliveryOutcome::Failed(failure) = &mut outcome.answer
+                && let Some(state) = (outgoing.body.as_ref()).and_then(service::partial_alert_state)
             {
-                failure.text += if is_test {
-                    "; the test alert is still open: resolve it manually"
-                } else {
-                    "; the previous alert was resolved, but the new one is not open yet"
-                };
+                failure.text = format!("{}; {state}", failure.text);
                 outcome.detail.clone_from(&failure.text);
             }
             if outcome.answer != DeliveryOutcome::Delivered {

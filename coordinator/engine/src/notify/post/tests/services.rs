@@ -240,6 +240,12 @@ async fn a_failed_second_pagerduty_request_reports_the_state_of_the_alert() {
     let widened = failure(send_to_pagerduty(widened, [202, 503]).await);
     assert_eq!(widened.kind, FailureKind::Transient);
     assert!(widened.text.contains("not open yet"), "{widened:?}");
+
+    let mut late = Body::from_json(&test_entry(1, 1).body).unwrap();
+    late.event = "incident.opened".to_owned();
+    late.data.incident.as_mut().unwrap().status = "acknowledged".to_owned();
+    let late = failure(send_to_pagerduty(late, [202, 503]).await);
+    assert!(late.text.ends_with("but not acknowledged yet"), "{late:?}");
 }
 
 #[tokio::test]
