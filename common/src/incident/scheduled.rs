@@ -24,6 +24,9 @@ pub struct Scheduled {
     pub dependencies: Dependencies,
     #[doc(hidden)]
     pub handoffs: Handoffs,
+    /// Whether this system incident follows the routing of its monitors. See [`crate::notify::audience`].
+    #[doc(hidden)]
+    pub has_audience: bool,
 }
 
 /// What [`crate::notify::handoff`] needs to know about earlier shifts. Empty without rotations.

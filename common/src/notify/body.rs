@@ -22,8 +22,11 @@ use crate::report::Summary;
 use crate::warning::{Warning, WarningAbout};
 
 mod heartbeat;
+mod shift;
 
 pub use heartbeat::HeartbeatPart;
+#[doc(hidden)]
+pub use shift::ShiftPart;
 
 /// A webhook payload.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
@@ -69,6 +72,10 @@ pub struct Data {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub report: Option<Box<Summary>>,
+    /// Present only in `shift.started`.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shift: Option<Box<ShiftPart>>,
 }
 
 /// An incident within an event.
@@ -425,6 +432,7 @@ fn data(event: &str, incident: &Incident, transition: &Transition, public_url: &
         system,
         warning: None,
         report: None,
+        shift: None,
     }
 }
 

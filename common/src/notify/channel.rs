@@ -51,6 +51,9 @@ pub struct ChannelOptions {
     pub time_zone: Option<Zone>,
     #[doc(hidden)]
     pub report: ReportUpdate,
+    /// Only for rotations.
+    #[doc(hidden)]
+    pub notify_shifts: Option<bool>,
 }
 
 impl From<Option<String>> for ChannelOptions {
@@ -59,6 +62,7 @@ impl From<Option<String>> for ChannelOptions {
             fallback,
             time_zone: None,
             report: ReportUpdate::Keep,
+            notify_shifts: None,
         }
     }
 }

@@ -23,6 +23,7 @@ mod digest;
 mod heartbeat;
 #[doc(hidden)]
 pub mod report;
+mod shift;
 mod warning;
 
 use heartbeat::of_heartbeat;
@@ -111,6 +112,9 @@ impl Message {
         }
         let body = &with_local_texts(body, zone);
         let data = &body.data;
+        if let Some(shift) = &data.shift {
+            return shift::of_shift(shift);
+        }
         let mut message = match (&data.warning, &data.incident, &data.transition) {
             (Some(warning), _, _) => of_warning(data, warning, body.timestamp, zone),
             (None, Some(incident), Some(transition)) => match (&data.system, &data.heartbeat) {
@@ -267,6 +271,10 @@ fn with_local_texts(body: &Body, zone: &Zone) -> Body {
     if let Some(system) = &mut body.data.system {
         convert(&mut system.summary);
         system.affected.iter_mut().for_each(convert);
+    }
+    // A channel without a time zone keeps that of the rotation.
+    if let (Some(shift), Some(name)) = (&mut body.data.shift, zone.name()) {
+        name.clone_into(&mut shift.tz);
     }
     if let Some(reason) = &mut body.data.reason
         && reason.code == ReasonCode::HeartbeatMissed.as_str()

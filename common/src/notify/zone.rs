@@ -55,8 +55,17 @@ impl Zone {
 
     /// Formats a time as `2026-03-01 11:02:03 CET`.
     pub(crate) fn format(&self, at: Time) -> String {
+        self.format_time(at, true)
+    }
+
+    /// Formats a time as `2026-03-01 11:02 CET`.
+    pub(super) fn format_minute(&self, at: Time) -> String {
+        self.format_time(at, false)
+    }
+
+    fn format_time(&self, at: Time, with_seconds: bool) -> String {
         match Timestamp::from_millisecond(at.as_millis()) {
-            Ok(at) => self.format_timestamp(at, true),
+            Ok(at) => self.format_timestamp(at, with_seconds),
             Err(_) => at.to_rfc3339(),
         }
     }

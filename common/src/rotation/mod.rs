@@ -9,6 +9,7 @@ mod draft;
 mod hours;
 mod links;
 mod members;
+mod notices;
 mod overrides;
 
 use std::time::Duration;
@@ -20,6 +21,7 @@ pub use hours::Hours;
 pub use jiff::civil::DateTime;
 pub use links::{check_conversion, check_links, check_options};
 pub use members::{FindChannel, member_text, split_member};
+pub use notices::{ShiftNotices, ShiftReview, shift_entry};
 pub use overrides::{Override, OverrideDraft, Overrides};
 use vigilmon_model::id::ChannelId;
 

@@ -18,7 +18,7 @@ use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::project::Project;
 use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::report::ChannelReport;
-use vigilmon_common::rotation::Overrides;
+use vigilmon_common::rotation::{Overrides, ShiftNotices};
 use vigilmon_common::server_settings::StoredSettings;
 use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::mailing::{Mailings, Progress};
@@ -60,7 +60,7 @@ pub enum Change {
     /// Removes an outbox entry that has a final outcome.
     RemoveRow(RowId),
     PutChannel(Box<Channel>),
-    /// Removes a channel, its report and its overrides.
+    /// Removes a channel, its report, its overrides and its shift notices.
     RemoveChannel(ChannelId),
     #[doc(hidden)]
     PutReport(ChannelId, Box<ChannelReport>),
@@ -70,6 +70,10 @@ pub enum Change {
     PutOverrides(ChannelId, Box<Overrides>),
     #[doc(hidden)]
     RemoveOverrides(ChannelId),
+    #[doc(hidden)]
+    PutShiftNotices(ChannelId, Box<ShiftNotices>),
+    #[doc(hidden)]
+    RemoveShiftNotices(ChannelId),
     PutRoute(Box<Route>),
     RemoveRoute(RouteId),
     PutSilence(Box<Silence>),

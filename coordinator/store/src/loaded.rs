@@ -12,11 +12,12 @@ use std::thread;
 use vigilmon_common::id::{ChannelId, StatusPageId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::report::ChannelReport;
-use vigilmon_common::rotation::Overrides;
+use vigilmon_common::rotation::{Overrides, ShiftNotices};
 use vigilmon_common::status_page::notice::PageDetails;
 
 use super::record::state::{
-    is_monitor, read, read_monitor, read_overrides, read_page_details, read_reports, without_shard,
+    is_monitor, read, read_monitor, read_overrides, read_page_details, read_reports,
+    read_shift_notices, without_shard,
 };
 use super::{Entry, Seal, State, StoreError};
 
@@ -37,6 +38,8 @@ pub struct Loaded {
     pub page_details: BTreeMap<StatusPageId, PageDetails>,
     /// Not in `state` for the same reason.
     pub overrides: BTreeMap<ChannelId, Overrides>,
+    /// Not in `state` for the same reason.
+    pub shift_notices: BTreeMap<ChannelId, ShiftNotices>,
 }
 
 impl Loaded {
@@ -53,6 +56,7 @@ impl Loaded {
         let reports = read_reports(&others)?;
         let page_details = read_page_details(&others)?;
         let overrides = read_overrides(&others)?;
+        let shift_notices = read_shift_notices(&others)?;
         let decode = |entries: &[Entry]| -> Result<Vec<_>, StoreError> {
             let monitors = entries.iter().map(|(_, value)| read_monitor(value, seal));
             monitors
@@ -75,6 +79,7 @@ impl Loaded {
                 reports,
                 page_details,
                 overrides,
+                shift_notices,
             }))
         })
     }
@@ -98,6 +103,7 @@ impl From<State> for Loaded {
             reports: BTreeMap::new(),
             page_details: BTreeMap::new(),
             overrides: BTreeMap::new(),
+            shift_notices: BTreeMap::new(),
         }
     }
 }

@@ -113,6 +113,26 @@ pub fn report_from_wire(wire: Option<v1::ChannelReport>, problems: &mut Problems
     }
 }
 
+impl v1::Channel {
+    /// The `notify_shifts` of a rotation, if it is specified.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn notify_shifts(&self) -> Option<bool> {
+        match &self.kind {
+            Some(Kind::Rotation(rotation)) => rotation.notify_shifts,
+            _ => None,
+        }
+    }
+
+    /// Sets `notify_shifts` in a rotation that does not specify it.
+    #[doc(hidden)]
+    pub fn fill_notify_shifts(&mut self, is_enabled: bool) {
+        if let Some(Kind::Rotation(rotation)) = &mut self.kind {
+            rotation.notify_shifts.get_or_insert(is_enabled);
+        }
+    }
+}
+
 impl v1::ChannelReport {
     /// The value that removes a report.
     #[doc(hidden)]
@@ -163,6 +183,7 @@ fn kind_to_wire(kind: &ChannelKind, channel_name: &dyn Fn(ChannelId) -> Option<N
                 shift: Some(duration(rotation.shift)),
                 hours: rotation.hours.iter().map(ToString::to_string).collect(),
                 otherwise: joined(rotation.otherwise.as_slice()),
+                notify_shifts: None,
             })
         }
     }

@@ -150,6 +150,8 @@ static ROTATION: Table<v1::Channel> = Table {
             .flag("--hours <HOURS>"),
         key("otherwise", Text(kind!(Rotation, "rotation", otherwise)), "Channel or rotation that is on call outside those hours")
             .flag("--otherwise <CHANNEL>"),
+        key("notify_shifts", Truth(kind!(Rotation, "rotation", notify_shifts)), "Notify channels when their shift starts")
+            .flag("--notify-shifts <BOOL>"),
     ],
     one_of: None,
 };

@@ -51,8 +51,13 @@ fn a_weekly_rotation_escalates_and_an_override_covers_a_weekend() {
             ("tz", "Europe/Berlin"),
         ],
     );
+    let checkbox = "document.getElementsByName('rotation.notify_shifts')[0].checked";
+    let notifies =
+        || cli.json(&["channel", "show", "primary"])["rotation"]["notify_shifts"] == true;
+    browser.eval(&format!("{checkbox} = true"));
     browser.press("#form button.main");
     wait_for_text(&browser, "#on-call", "phone-a");
+    assert!(notifies());
 
     // Saturday of next week is always inside the timeline.
     let weekday = browser.eval("new Date().getUTCDay()").as_i64().unwrap();
@@ -85,9 +90,12 @@ fn a_weekly_rotation_escalates_and_an_override_covers_a_weekend() {
     browser.open(&up.url("/alerts/channels/primary/edit"));
     let shown = browser.eval("document.getElementById('rotation-members').value");
     assert_eq!(shown, members);
+    assert_eq!(browser.eval(checkbox), true);
+    browser.eval(&format!("{checkbox} = false"));
     fill(&browser, &[("rotation-members", "phone-b\nphone-a")]);
     browser.press("#form button.main");
     wait_for_text(&browser, "#kept .fault", "phone-b");
+    assert!(!notifies());
     browser.open(&up.url("/"));
     wait_for_text(&browser, ".on-call", "phone-b");
 

@@ -282,6 +282,9 @@ pub enum RowSubject {
     Test(String),
     /// A scheduled uptime report, identified by its period.
     Report(String),
+    /// The start of an on-call shift, identified by its rotation and time.
+    #[doc(hidden)]
+    Shift(String),
 }
 
 /// Why an outbox entry is sent.
@@ -321,6 +324,7 @@ pub fn notification_key(
             .bytes(id.as_bytes()),
         RowSubject::Test(text) => Hash::of("notification").text("test").text(text),
         RowSubject::Report(text) => Hash::of("notification").text("report").text(text),
+        RowSubject::Shift(text) => Hash::of("notification").text("shift").text(text),
     };
     let hash = hash.number(u64::from(seq)).bytes(channel.as_bytes());
     let hash = match purpose {

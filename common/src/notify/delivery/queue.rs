@@ -513,9 +513,10 @@ impl Queues {
         let queue = self.queues.entry(key.1.clone()).or_default();
         let due = match key.0 {
             RowSubject::Test(_) => &mut queue.tests,
-            RowSubject::Incident(_) | RowSubject::Warning(_) | RowSubject::Report(_) => {
-                &mut queue.due
-            }
+            RowSubject::Incident(_)
+            | RowSubject::Warning(_)
+            | RowSubject::Report(_)
+            | RowSubject::Shift(_) => &mut queue.due,
         };
         if let Some(armed) = line.armed.take() {
             due.remove(&armed);

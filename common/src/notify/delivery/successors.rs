@@ -108,6 +108,9 @@ impl Delivery {
 pub(super) fn monitor_of(entry: &OutboxEntry) -> Option<String> {
     match entry.subject {
         RowSubject::Incident(_) => Some(Body::from_json(&entry.body).ok()?.data.monitor?.id),
-        RowSubject::Warning(_) | RowSubject::Test(_) | RowSubject::Report(_) => None,
+        RowSubject::Warning(_)
+        | RowSubject::Test(_)
+        | RowSubject::Report(_)
+        | RowSubject::Shift(_) => None,
     }
 }

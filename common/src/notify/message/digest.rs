@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use vigilmon_model::plural::counted;
 
-use super::{Body, Marker, Message, Zone, dependents, with_local_texts};
+use super::{Body, Marker, Message, Zone, dependents, shift, with_local_texts};
 use crate::notify::reminders;
 
 /// The size limit of one list. Services truncate a fact at about 1000, which would drop names
@@ -26,11 +26,15 @@ enum Group {
     Recovered,
     Closed,
     Updated,
+    OnCall,
 }
 
 impl Group {
     fn of(body: &Body) -> Self {
         let data = &body.data;
+        if data.shift.is_some() {
+            return Self::OnCall;
+        }
         let Some(incident) = &data.incident else {
             let lasted = data.warning.as_ref().and_then(|it| it.duration_seconds);
             return lasted.map_or(Self::Warned, |_| Self::Closed);
@@ -72,6 +76,7 @@ impl Group {
             Self::Recovered => ("Recovered", Marker::Green),
             Self::Closed => ("Closed", Marker::Grey),
             Self::Updated => ("Updated", Marker::Grey),
+            Self::OnCall => ("On call for", Marker::Grey),
         }
     }
 }
@@ -96,11 +101,11 @@ impl Message {
         let bodies: Vec<Body> = bodies.iter().map(|it| with_local_texts(it, zone)).collect();
         let groups = grouped(&bodies);
         let count = |(group, bodies): (&Group, &Vec<&Body>)| {
-            format!(
-                "{} {}",
-                bodies.len(),
-                group.label_and_marker().0.to_lowercase()
-            )
+            if *group == Group::OnCall {
+                return counted(bodies.len(), "on-call shift");
+            }
+            let label = group.label_and_marker().0.to_lowercase();
+            format!("{} {label}", bodies.len())
         };
         let counts: Vec<String> = groups.iter().map(count).collect();
         let marker = groups
@@ -142,6 +147,7 @@ fn grouped(bodies: &[Body]) -> BTreeMap<Group, Vec<&Body>> {
     for body in bodies {
         let incident = body.data.incident.as_ref().map(|it| &it.id);
         let id = incident.or(body.data.warning.as_ref().map(|it| &it.id));
+        let id = id.or(body.data.shift.as_ref().map(|it| &it.rotation));
         let group = Group::of(body);
         let group = subjects
             .get(&id)
@@ -161,11 +167,15 @@ fn grouped(bodies: &[Body]) -> BTreeMap<Group, Vec<&Body>> {
 fn name(body: &Body) -> &str {
     let monitor = body.data.monitor.as_ref().map(|it| it.name.as_str());
     let system = body.data.system.as_ref().map(|it| it.summary.as_str());
-    monitor.or(system).unwrap_or_default()
+    let rotation = body.data.shift.as_ref().map(|it| it.rotation.as_str());
+    monitor.or(system).or(rotation).unwrap_or_default()
 }
 
 /// `router (30 dependents)`, or just the name.
 fn entry(body: &Body) -> String {
+    if let Some(shift) = &body.data.shift {
+        return shift::summary(shift);
+    }
     match dependents(&body.data) {
         Some(count) => format!("{} ({})", name(body), counted(count, "dependent")),
         None => name(body).to_owned(),

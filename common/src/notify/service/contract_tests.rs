@@ -213,6 +213,33 @@ fn pagerduty_pages_again_when_an_acknowledged_regional_incident_becomes_global()
 }
 
 #[test]
+fn a_late_opening_of_an_acknowledged_incident_opens_the_alert_and_acknowledges_it() {
+    use TransitionKind::{Acknowledged, Opened, Widened};
+    for kinds in [
+        &[Opened, Acknowledged][..],
+        &[Opened, Widened, Acknowledged],
+    ] {
+        let mut incident = incident(Scope::Regional);
+        for kind in kinds {
+            step(&mut incident, *kind);
+        }
+        incident.status = crate::incident::IncidentStatus::Acknowledged;
+        incident.acknowledged_by = Some("carol".to_owned());
+        for event in ["incident.opened", "system.opened"] {
+            let body = Body::of_current_state(event, &incident, "", START).unwrap();
+            assert!(pager::opens_alert(&body));
+            let message = Message::render(&body, &BTreeMap::new(), None);
+            let sent = requests("pagerduty", &message, body.clone());
+            let actions: Vec<_> = sent.iter().map(|it| text(it, "/event_action")).collect();
+            assert_eq!(actions, ["trigger", "acknowledge"]);
+            let sent = requests("jira", &message, body);
+            assert!(sent[1].url.contains("/acknowledge"), "{}", sent[1].url);
+            assert_eq!(text(&sent[1], "/user"), "carol");
+        }
+    }
+}
+
+#[test]
 fn pagerduty_gets_only_a_trigger_if_widening_is_its_first_notification() {
     let mut incident = incident(Scope::Regional);
     step(&mut incident, TransitionKind::Opened);
@@ -485,5 +512,22 @@ fn every_service_that_accepts_reports_shows_the_figures_and_no_link() {
             assert!(text.contains(part), "{service:?} lacks {part}: {text}");
         }
         assert!(!text.contains("View report"), "{service:?}: {text}");
+    }
+}
+
+#[test]
+fn a_shift_notification_is_one_ordinary_message_and_opens_no_alert() {
+    let body = crate::notify::template::samples::shift();
+    let message = Message::render(&body, &BTreeMap::new(), None);
+    assert!(!message.is_critical_alert() && message.severity.is_none());
+    for service in SERVICES {
+        let sent = requests(service.name, &message, body.clone());
+        if let Some(opens_alert) = service.opens_alert {
+            assert!(sent.is_empty() && !opens_alert(&body), "{service:?}");
+            continue;
+        }
+        assert_eq!(sent.len(), 1, "{service:?}");
+        let text = sent[0].body.replace('+', " ");
+        assert!(text.contains("On call for primary until"), "{text}");
     }
 }

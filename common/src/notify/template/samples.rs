@@ -6,7 +6,7 @@ use vigilmon_model::time::Time;
 
 use crate::notify::body::{
     Body, Data, HeartbeatPart, IncidentPart, MonitorPart, ReasonPart, RegionsPart, Seconds,
-    StepPart, SystemPart, TransitionPart, WarningPart,
+    ShiftPart, StepPart, SystemPart, TransitionPart, WarningPart,
 };
 use crate::notify::reminders;
 
@@ -93,9 +93,20 @@ pub(super) fn optional_fields() -> Vec<Body> {
             heartbeat.time_zone = Some("UTC".into());
         }
     }
-    // Reports are not in `all`, so that a template of a channel without one need not handle them.
+    // These events are opt-in. They are not in `all`, so that a template need not handle them.
+    bodies.push(shift());
     bodies.push(crate::report::sample(Some(99.9), &[("api", 30, 3_600)]).into_body(AT));
     bodies
+}
+
+pub(in crate::notify) fn shift() -> Body {
+    let shift = ShiftPart {
+        rotation: "primary".into(),
+        ends_at: Some(Time::from_secs(1_799_654_400)),
+        tz: "Europe/Berlin".into(),
+        url: format!("https://example.org/alerts/channels/{ID}"),
+    };
+    shift.into_body(AT)
 }
 
 fn incident(kind: &str, status: &str) -> Data {

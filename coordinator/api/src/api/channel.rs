@@ -117,11 +117,13 @@ fn to_wire(ctx: &Viewer, channel: &Channel) -> v1::Channel {
         next_time: Some(timestamp(next_report(ctx, &channel, &settings))),
         ..report_to_wire(&settings)
     });
-    v1::Channel {
+    let mut wire = v1::Channel {
         report,
         on_call: rotation::on_call(ctx, &channel),
         ..channel_to_wire(&channel, ctx.project(), &|id| ctx.channel_name(id))
-    }
+    };
+    wire.fill_notify_shifts(notifies_shifts(ctx, channel.id));
+    wire
 }
 
 fn saved_to_wire(ctx: &Viewer, channel: &Channel, former: Option<&ReportSettings>) -> v1::Channel {
@@ -142,6 +144,12 @@ pub fn report(ctx: &Viewer, channel: ChannelId) -> Option<ReportSettings> {
         .reports()
         .get(&channel)
         .map(|it| it.settings.clone())
+}
+
+/// Whether a channel is a rotation with `notify_shifts`.
+#[must_use]
+pub fn notifies_shifts(ctx: &Viewer, channel: ChannelId) -> bool {
+    ctx.directory().notifies_shifts(channel)
 }
 
 /// When the channel's next report is due.
@@ -186,6 +194,7 @@ async fn validate(
         [] => is_set || stored.is_none(),
         _ => fields.contains(&field),
     };
+    let notify_shifts = input.notify_shifts();
     let mut problems = Problems::none();
     let name = sets("name", !input.name.is_empty()).then(|| name(&input.name, &mut problems));
     let time_zone = sets("time_zone", !input.time_zone.is_empty())
@@ -241,6 +250,7 @@ async fn validate(
             fallback,
             time_zone,
             report,
+            notify_shifts: notify_shifts.filter(|_| sets_kind),
         },
         generated_secret: generated_secret.flatten(),
     })

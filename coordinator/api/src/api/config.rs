@@ -381,6 +381,8 @@ impl Converter<'_> {
                     .rotations
                     .extend(name.clone().map(|name| (name, draft)));
             }
+            let notify_shifts = name.clone().zip(channel.notify_shifts());
+            desired.notify_shifts.extend(notify_shifts);
             let stored = name
                 .as_ref()
                 .and_then(|name| stored_kinds.get(name).copied());

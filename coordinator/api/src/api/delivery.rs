@@ -302,7 +302,10 @@ fn waiting_to_wire(waiting: &Waiting) -> v1::Delivery {
         subject: waiting.subject.clone(),
         incident: match &entry.subject {
             RowSubject::Incident(id) => id.to_string(),
-            RowSubject::Warning(_) | RowSubject::Test(_) | RowSubject::Report(_) => String::new(),
+            RowSubject::Warning(_)
+            | RowSubject::Test(_)
+            | RowSubject::Report(_)
+            | RowSubject::Shift(_) => String::new(),
         },
         attempt: entry.attempts,
         result: result.into(),

@@ -232,6 +232,7 @@ async fn add(args: &AddArgs, client: &Client, format: Format) -> Result<u8, Fail
     print_saved("added", &created, &generated_secret, format);
     output::note(&usage);
     args.flags.warn_of_empty_values();
+    rotation::warn_if_ignored(&args.flags, &created);
     if args.flags.has("secret") && !args.flags.has("webhook") {
         output::note("warning: ignored --secret, which applies only to --webhook");
     }

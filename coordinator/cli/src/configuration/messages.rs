@@ -51,8 +51,9 @@ impl Messages {
         }
         for node in items(root.get("channels")) {
             let (name, mut channel) = self.object("channels", node, &CHANNEL, problems);
-            // An unset field would keep the stored report.
+            // An unset field would keep the stored setting.
             channel.report.get_or_insert_with(v1::ChannelReport::off);
+            channel.fill_notify_shifts(false);
             self.wire.channels.push(v1::Channel { name, ..channel });
         }
         for node in items(root.get("routes")) {

@@ -22,7 +22,7 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::references::{self, Edit, Referrers, Updates};
 use vigilmon_common::report::{ChannelReport, ReportSettings};
-use vigilmon_common::rotation::Overrides;
+use vigilmon_common::rotation::{Overrides, ShiftNotices};
 use vigilmon_common::session::admission::Takeovers;
 use vigilmon_common::session::assignment::Reject;
 use vigilmon_common::session::messages::Health;
@@ -117,6 +117,7 @@ pub struct Directory {
     channels: BTreeMap<ChannelId, Channel>,
     reports: BTreeMap<ChannelId, ChannelReport>,
     overrides: BTreeMap<ChannelId, Overrides>,
+    shift_notices: BTreeMap<ChannelId, ShiftNotices>,
     routes: BTreeMap<RouteId, Route>,
     /// Oldest first.
     silences: Vec<Silence>,
@@ -334,6 +335,7 @@ impl Directory {
         self.channels.remove(&id);
         self.reports.remove(&id);
         self.overrides.remove(&id);
+        self.shift_notices.remove(&id);
     }
 
     /// The overrides, by rotation. They can include some that have ended.
@@ -345,6 +347,24 @@ impl Directory {
 
     pub(crate) fn put_overrides(&mut self, rotation: ChannelId, overrides: Overrides) {
         self.overrides.insert(rotation, overrides);
+    }
+
+    /// The records of the rotations with `notify_shifts`.
+    pub(crate) const fn shift_notices(&self) -> &BTreeMap<ChannelId, ShiftNotices> {
+        &self.shift_notices
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn notifies_shifts(&self, rotation: ChannelId) -> bool {
+        self.shift_notices.contains_key(&rotation)
+    }
+
+    pub(crate) fn set_shift_notices(&mut self, rotation: ChannelId, record: Option<ShiftNotices>) {
+        match record {
+            Some(record) => self.shift_notices.insert(rotation, record),
+            None => self.shift_notices.remove(&rotation),
+        };
     }
 
     /// The scheduled reports, by channel.

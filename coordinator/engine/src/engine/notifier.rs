@@ -194,7 +194,10 @@ impl Channels for Handle {
         let project = self.context.projects.owner(&Key::Channel(entry.channel));
         let incident = match &entry.subject {
             RowSubject::Incident(id) => project.incidents.get(*id),
-            RowSubject::Warning(_) | RowSubject::Test(_) | RowSubject::Report(_) => None,
+            RowSubject::Warning(_)
+            | RowSubject::Test(_)
+            | RowSubject::Report(_)
+            | RowSubject::Shift(_) => None,
         };
         let entry = Box::new(entry);
         // Sending fails only while the engine is stopping. The step is due again after a restart.

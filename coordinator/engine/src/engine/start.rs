@@ -118,6 +118,7 @@ async fn start_tasks(
         reports,
         page_details,
         overrides,
+        shift_notices,
     }: Loaded,
     options: Options,
     constants: Constants,
@@ -147,6 +148,13 @@ async fn start_tasks(
     for (id, details) in page_details {
         let project = projects.owner(&super::Key::StatusPage(id));
         project.directory.write().put_page_details(id, details);
+    }
+    for (id, notices) in shift_notices {
+        let project = projects.owner(&super::Key::Channel(id));
+        project
+            .directory
+            .write()
+            .set_shift_notices(id, Some(notices));
     }
     let uptime = uptime.await??;
     for incident in uptime.resume(&options.stores, &mut state, now).await? {

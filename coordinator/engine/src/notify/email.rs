@@ -186,7 +186,7 @@ impl Mailer {
             _ if entries.len() > 1 => mail,
             RowSubject::Incident(id) => mail.references(format!("<incident-{id}@{domain}>")),
             RowSubject::Warning(id) => mail.references(format!("<warning-{id}@{domain}>")),
-            RowSubject::Test(_) | RowSubject::Report(_) => mail,
+            RowSubject::Test(_) | RowSubject::Report(_) | RowSubject::Shift(_) => mail,
         };
         for address in to {
             mail = mail.to(Mailbox::new(None, address.clone()));

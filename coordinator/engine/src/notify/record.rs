@@ -52,7 +52,10 @@ pub(super) fn records(
             channel: entry.channel,
             incident: match &entry.subject {
                 RowSubject::Incident(incident) => Some(*incident),
-                RowSubject::Warning(_) | RowSubject::Test(_) | RowSubject::Report(_) => None,
+                RowSubject::Warning(_)
+                | RowSubject::Test(_)
+                | RowSubject::Report(_)
+                | RowSubject::Shift(_) => None,
             },
             event: entry.event.clone(),
             attempt: if was_tried { entry.attempts } else { 0 },

@@ -32,6 +32,7 @@ fn rotation(name: &str, members: &[&str], otherwise: &str) -> v1::Channel {
             shift: None,
             hours: hours.into_iter().collect(),
             otherwise: otherwise.to_owned(),
+            notify_shifts: None,
         })),
         ..Default::default()
     }
@@ -92,6 +93,48 @@ async fn rotations_apply_in_any_order_and_their_export_changes_nothing() {
     assert!(step.advice.contains("on call now from a to b"), "{step:?}");
     let fields: Vec<_> = step.changes.iter().map(|it| &it.field).collect();
     assert_eq!(fields, ["rotation.members"]);
+    fixture.stop().await;
+}
+
+#[tokio::test]
+async fn a_request_that_omits_notify_shifts_keeps_it_unless_it_replaces() {
+    let fixture = Fixture::start().await;
+    let omitted = rotation("primary", &["a"], "");
+    let mut enabled = omitted.clone();
+    enabled.fill_notify_shifts(true);
+    apply(&fixture, vec![mail("a"), enabled.clone()]).await;
+
+    let request = v1::UpdateChannelRequest {
+        r#ref: "primary".to_owned(),
+        channel: Some(omitted.clone()),
+        ..Default::default()
+    };
+    let mut channels = ChannelServiceClient::new(fixture.authorized());
+    let updated = channels.update_channel(request).await.unwrap().into_inner();
+    assert_eq!(updated.notify_shifts(), Some(true));
+    let request = v1::ApplyRequest {
+        configuration: Some(configuration(vec![omitted.clone()])),
+        ..Default::default()
+    };
+    let mut client = ConfigServiceClient::new(fixture.authorized());
+    let applied = client.apply(request).await.unwrap().into_inner();
+    assert_eq!(applied.unchanged, 1);
+
+    for (channel, to) in [(omitted.clone(), "false"), (enabled, "true")] {
+        let steps = apply(&fixture, vec![channel]).await.steps;
+        let changes = steps[0].changes.iter();
+        let changes: Vec<_> = changes.map(|it| (&it.field[..], &it.to[..])).collect();
+        assert_eq!(changes, [("rotation.notify_shifts", to)]);
+    }
+    // Another type loses the setting.
+    apply(&fixture, vec![mail("primary")]).await;
+    let steps = apply(&fixture, vec![omitted]).await.steps;
+    assert!(
+        steps[0]
+            .changes
+            .iter()
+            .all(|it| !it.field.contains("notify"))
+    );
     fixture.stop().await;
 }
 

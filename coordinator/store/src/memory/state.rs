@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use vigilmon_common::id::{ChannelId, Epoch, ProjectId, StatusPageId};
 use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::report::ChannelReport;
-use vigilmon_common::rotation::Overrides;
+use vigilmon_common::rotation::{Overrides, ShiftNotices};
 use vigilmon_common::status_page::notice::PageDetails;
 
 use crate::record::state::{Writes, first_write};
@@ -26,6 +26,7 @@ struct Inner {
     state: State,
     reports: BTreeMap<ChannelId, ChannelReport>,
     overrides: BTreeMap<ChannelId, Overrides>,
+    shift_notices: BTreeMap<ChannelId, ShiftNotices>,
     page_details: BTreeMap<StatusPageId, PageDetails>,
     pending: BTreeMap<PendingId, HistoryRecord>,
 }
@@ -38,6 +39,7 @@ impl MemoryState {
                 state: State::new(epoch),
                 reports: BTreeMap::new(),
                 overrides: BTreeMap::new(),
+                shift_notices: BTreeMap::new(),
                 page_details: BTreeMap::new(),
                 pending: BTreeMap::new(),
             }),
@@ -63,6 +65,7 @@ impl StateStore for MemoryState {
         let mut loaded = Loaded::from(self.load().await?);
         loaded.reports.clone_from(&self.inner().reports);
         loaded.overrides.clone_from(&self.inner().overrides);
+        loaded.shift_notices.clone_from(&self.inner().shift_notices);
         loaded.page_details.clone_from(&self.inner().page_details);
         Ok(loaded)
     }
@@ -76,6 +79,8 @@ impl StateStore for MemoryState {
         changes.extend(reports.map(|(id, it)| Change::PutReport(id, Box::new(it))));
         let overrides = self.inner().overrides.clone().into_iter();
         changes.extend(overrides.map(|(id, it)| Change::PutOverrides(id, Box::new(it))));
+        let notices = self.inner().shift_notices.clone().into_iter();
+        changes.extend(notices.map(|(id, it)| Change::PutShiftNotices(id, Box::new(it))));
         let details = self.inner().page_details.clone().into_iter();
         changes.extend(details.map(|(id, it)| Change::PutPageDetails(id, Box::new(it))));
         let writes = Writes::new(changes, &Plain).numbered(commit);
@@ -238,11 +243,14 @@ impl Inner {
                 state.channels.remove(&id);
                 self.reports.remove(&id);
                 self.overrides.remove(&id);
+                self.shift_notices.remove(&id);
             }
             Change::PutReport(id, report) => drop(self.reports.insert(id, *report)),
             Change::RemoveReport(id) => drop(self.reports.remove(&id)),
             Change::PutOverrides(id, it) => drop(self.overrides.insert(id, *it)),
             Change::RemoveOverrides(id) => drop(self.overrides.remove(&id)),
+            Change::PutShiftNotices(id, it) => drop(self.shift_notices.insert(id, *it)),
+            Change::RemoveShiftNotices(id) => drop(self.shift_notices.remove(&id)),
             Change::PutRoute(route) => drop(state.routes.insert(route.id, *route)),
             Change::PutSilence(s) => drop(state.silences.insert(s.id, *s)),
             Change::RemoveSilence(id) => drop(state.silences.remove(&id)),

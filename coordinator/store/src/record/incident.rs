@@ -65,6 +65,7 @@ impl Stored for Incident {
             dependencies: dependencies::to_message(&self.scheduled.dependencies),
             handoffs: rotation::handoffs_message(&self.scheduled.handoffs),
             jumps: self.latest.jumps.as_ref().map(jumps_message),
+            has_audience: self.scheduled.has_audience,
         }
     }
 
@@ -122,6 +123,7 @@ impl Stored for Incident {
                 is_missing: m.reroutes == 0,
                 dependencies: dependencies::from_message(m.dependencies.unwrap_or_default())?,
                 handoffs: rotation::handoffs(&m.handoffs.unwrap_or_default())?,
+                has_audience: m.has_audience,
             }),
         })
     }

@@ -16,6 +16,7 @@ impl Stored for OutboxEntry {
             RowSubject::Warning(id) => Subject::Warning(raw(id.as_bytes())),
             RowSubject::Test(text) => Subject::Test(text.clone()),
             RowSubject::Report(text) => Subject::Report(text.clone()),
+            RowSubject::Shift(text) => Subject::Shift(text.clone()),
         };
         let settled = match &self.state {
             RowState::Pending => None,
@@ -66,6 +67,7 @@ impl Stored for OutboxEntry {
             Subject::Warning(bytes) => RowSubject::Warning(id(&bytes, WarningId::from_bytes)?),
             Subject::Test(text) => RowSubject::Test(text),
             Subject::Report(text) => RowSubject::Report(text),
+            Subject::Shift(text) => RowSubject::Shift(text),
         };
         let state = match m.settled {
             None => RowState::Pending,

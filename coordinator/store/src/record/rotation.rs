@@ -1,12 +1,13 @@
-//! Storage encoding of rotations, their overrides, and the handoffs of incidents. Decoding applies
-//! none of the limits on input.
+//! Storage encoding of rotations, their overrides and shift notices, and the handoffs of incidents.
+//! Decoding applies none of the limits on input.
 
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::incident::Handoffs;
-use vigilmon_common::rotation::{Hours, Override, Overrides, Rotation};
+use vigilmon_common::rotation::{Hours, Override, Overrides, Rotation, ShiftNotices};
+use vigilmon_common::time::Time;
 
 use super::{Invalid, Stored, decode, id, ids, parse_field, pb, period, raw, time};
 
@@ -48,7 +49,7 @@ impl Stored for Rotation {
 }
 
 /// The record at a key, with the rotation that it belongs to.
-pub(super) fn read_overrides(key: &[u8], value: &[u8]) -> Result<(ChannelId, Overrides), Invalid> {
+pub(super) fn read<T: Stored>(key: &[u8], value: &[u8]) -> Result<(ChannelId, T), Invalid> {
     Ok((id(key, ChannelId::from_bytes)?, decode(value)?))
 }
 
@@ -81,6 +82,33 @@ impl Stored for Overrides {
         Ok(Self {
             issued: m.issued,
             list: m.list.iter().map(entry).collect::<Result<_, _>>()?,
+        })
+    }
+}
+
+impl Stored for ShiftNotices {
+    type Message = pb::ShiftNotices;
+    const NAME: &'static str = "shift notice";
+
+    fn to_message(&self) -> pb::ShiftNotices {
+        let notified = self.notified.iter();
+        let notified = notified.map(|(channel, until)| pb::shift_notices::Entry {
+            channel: raw(channel.as_bytes()),
+            until_ms: until.map(Time::as_millis),
+        });
+        pb::ShiftNotices {
+            notified: notified.collect(),
+            changed_ms: self.changed_at.map(Time::as_millis),
+        }
+    }
+
+    fn from_message(m: pb::ShiftNotices) -> Result<Self, Invalid> {
+        let entry = |it: &pb::shift_notices::Entry| {
+            id(&it.channel, ChannelId::from_bytes).map(|id| (id, it.until_ms.map(time)))
+        };
+        Ok(Self {
+            notified: m.notified.iter().map(entry).collect::<Result<_, _>>()?,
+            changed_at: m.changed_ms.map(time),
         })
     }
 }

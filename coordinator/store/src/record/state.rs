@@ -16,7 +16,7 @@ use vigilmon_common::monitor::Monitor;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::project::quota::EmailCount;
 use vigilmon_common::report::ChannelReport;
-use vigilmon_common::rotation::Overrides;
+use vigilmon_common::rotation::{Overrides, ShiftNotices};
 use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::subscriber::SubscriberChange;
 use vigilmon_common::time::Time;
@@ -74,10 +74,11 @@ enum Table {
     PageDetails = 31,
     Report = 29,
     Overrides = 32,
+    ShiftNotices = 33,
 }
 
 impl Table {
-    const ALL: [Self; 32] = [
+    const ALL: [Self; 33] = [
         Self::Mark,
         Self::Monitor,
         Self::Durable,
@@ -110,6 +111,7 @@ impl Table {
         Self::PageDetails,
         Self::Report,
         Self::Overrides,
+        Self::ShiftNotices,
     ];
 }
 
@@ -259,11 +261,18 @@ impl Writes {
                 self.remove(fleet(Channel, id.as_bytes()));
                 self.remove(fleet(Table::Report, id.as_bytes()));
                 self.remove(fleet(Table::Overrides, id.as_bytes()));
+                self.remove(fleet(Table::ShiftNotices, id.as_bytes()));
             }
             Change::PutReport(id, it) => self.put(fleet(Table::Report, id.as_bytes()), &*it),
             Change::RemoveReport(id) => self.remove(fleet(Table::Report, id.as_bytes())),
             Change::PutOverrides(id, it) => self.put(fleet(Table::Overrides, id.as_bytes()), &*it),
             Change::RemoveOverrides(id) => self.remove(fleet(Table::Overrides, id.as_bytes())),
+            Change::PutShiftNotices(id, it) => {
+                self.put(fleet(Table::ShiftNotices, id.as_bytes()), &*it);
+            }
+            Change::RemoveShiftNotices(id) => {
+                self.remove(fleet(Table::ShiftNotices, id.as_bytes()))
+            }
             Change::PutRoute(r) => self.put(fleet(Route, r.id.as_bytes()), &*r),
             Change::RemoveRoute(id) => self.remove(fleet(Route, id.as_bytes())),
             Change::PutSilence(s) => self.put(fleet(Silence, s.id.as_bytes()), &*s),
@@ -608,15 +617,26 @@ pub(crate) fn read_reports(
 pub(crate) fn read_overrides(
     entries: &[Entry],
 ) -> Result<BTreeMap<ChannelId, Overrides>, StoreError> {
-    let prefix = fleet(Table::Overrides, &[]);
+    read_by_rotation(Table::Overrides, entries)
+}
+
+/// Decodes the shift notices of rotations among a tree's entries.
+pub(crate) fn read_shift_notices(
+    entries: &[Entry],
+) -> Result<BTreeMap<ChannelId, ShiftNotices>, StoreError> {
+    read_by_rotation(Table::ShiftNotices, entries)
+}
+
+fn read_by_rotation<T: Stored>(
+    table: Table,
+    entries: &[Entry],
+) -> Result<BTreeMap<ChannelId, T>, StoreError> {
+    let prefix = fleet(table, &[]);
     let records = entries.iter().filter_map(|(key, value)| {
-        Some(rotation::read_overrides(
-            key.strip_prefix(prefix.as_slice())?,
-            value,
-        ))
+        Some(rotation::read(key.strip_prefix(prefix.as_slice())?, value))
     });
     records
-        .map(|it| it.map_err(|e| unreadable(Overrides::NAME, &e)))
+        .map(|it| it.map_err(|e| unreadable(T::NAME, &e)))
         .collect()
 }
 
@@ -700,9 +720,13 @@ fn load_entry(
         Table::Channel => put!(channels, id),
         // Only validated here, because `State` has no field for it. See `read_reports`.
         Table::Report => drop(report::read(key, value).map_err(|e| unreadable("report", &e))?),
-        // Only validated here. See `read_overrides`.
+        // These two are only validated here. See `read_by_rotation`.
         Table::Overrides => drop(
-            rotation::read_overrides(key, value).map_err(|e| unreadable(Overrides::NAME, &e))?,
+            rotation::read::<Overrides>(key, value).map_err(|e| unreadable(Overrides::NAME, &e))?,
+        ),
+        Table::ShiftNotices => drop(
+            rotation::read::<ShiftNotices>(key, value)
+                .map_err(|e| unreadable(ShiftNotices::NAME, &e))?,
         ),
         Table::Route => put!(routes, id),
         Table::Silence => put!(silences, id),

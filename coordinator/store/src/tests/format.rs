@@ -32,7 +32,7 @@ fn stored_messages_match_the_format_version() {
     let digest = identity::h(messages.into_values().collect::<String>().as_bytes());
     assert_eq!(
         (FORMAT, digest),
-        (24, 981_103_440_481_395_027),
+        (25, 873_847_418_919_446_208),
         "stored messages changed: raise FORMAT, and list it in docs/development/releasing.md"
     );
 }

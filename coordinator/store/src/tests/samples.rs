@@ -204,6 +204,7 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
             }),
         }),
         scheduled: Box::new(Scheduled {
+            has_audience: true,
             handoffs: vigilmon_common::incident::Handoffs {
                 escalated: [ChannelId::from_bytes([1; 16])].into(),
                 relieved: [ChannelId::from_bytes([2; 16])].into(),

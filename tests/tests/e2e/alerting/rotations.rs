@@ -15,9 +15,10 @@ mod dead_mailboxes;
 
 const OPENED: &str = "incident.opened";
 const RESOLVED: &str = "incident.resolved";
+const SHIFT_STARTED: &str = "shift.started";
 
 /// The rotation `primary`, to which all incidents are routed. Its only member is `first`, and
-/// overrides can put `second` and `third` on duty.
+/// overrides can put `second` and `third` on duty. It has `notify_shifts`.
 pub(crate) struct Team(Receiver);
 
 impl Team {
@@ -37,7 +38,8 @@ impl Team {
                 receiver::SECRET,
             ]);
         }
-        cli.ok(&["channel", "add", "primary", "--rotation", "first"]);
+        let rotation = ["--rotation", "first", "--notify-shifts"];
+        cli.ok(&[&["channel", "add", "primary"][..], &rotation].concat());
         cli.ok(&["route", "add", "all", "--to", "primary"]);
         Self(receiver)
     }
@@ -59,13 +61,18 @@ impl Team {
         about_job.map(|it| it.kind().to_owned()).collect()
     }
 
-    /// Waits until the delivery is recorded, after which not even a crash repeats it.
+    /// Waits until the opening and the start of the shift are recorded as delivered, after which not
+    /// even a crash repeats them.
     #[track_caller]
     pub(crate) fn wait_for_opening(&self, cli: &Cli, name: &str) {
         wait::until_true_slow(&format!("{name} is notified"), WAIT_TIMEOUT, || {
-            !self.events(name).is_empty()
-                && (cli.rows(&["channel", "deliveries", name]).iter())
-                    .any(|it| it["result"] == "sent")
+            if self.events(name).is_empty() {
+                return false;
+            }
+            let deliveries = cli.rows(&["channel", "deliveries", name]);
+            [OPENED, SHIFT_STARTED].iter().all(|event| {
+                (deliveries.iter()).any(|it| it["result"] == "sent" && it["event"] == *event)
+            })
         });
     }
 
@@ -78,6 +85,9 @@ impl Team {
                 || self.events(name).iter().any(|it| it == RESOLVED),
             );
             assert_eq!(self.events(name), [OPENED, RESOLVED], "{name}");
+            let messages = self.0.messages(name);
+            let shifts = messages.iter().filter(|it| it.kind() == SHIFT_STARTED);
+            assert_eq!(shifts.count(), 1, "{name}");
         }
     }
 }

@@ -86,6 +86,7 @@ fn the_manuals_rotation_and_override_survive_an_export_and_renames() {
         "shift_seconds": 172_800,
         "hours": ["mon-fri 09:00-17:00"],
         "otherwise": "weekly",
+        "notify_shifts": false,
     });
     assert_eq!(edited["rotation"], expected);
     assert_eq!(edited["time_zone"], "Europe/Berlin");
@@ -96,6 +97,42 @@ fn the_manuals_rotation_and_override_survive_an_export_and_renames() {
     ] {
         let out = run(&up, line).out;
         assert!(out.lines().all(|it| it.chars().count() <= 80), "{out}");
+    }
+}
+
+#[test]
+fn repeated_members_and_notify_shifts_survive_edits_and_an_export() {
+    let (up, receiver) = (Up::start(&Options::new()), Receiver::start());
+    for name in ["a", "b", "c"] {
+        let url = receiver.url(name);
+        run(
+            &up,
+            &format!("channel add {name} --webhook {url} --secret {SECRET}"),
+        );
+    }
+    let settings = || up.cli().json(&["channel", "show", "team"])["rotation"].clone();
+    run(
+        &up,
+        "channel add team --rotation a,b,a,c --start 2027-01-04T09:00",
+    );
+    let edited = run(&up, "channel edit team --notify-shifts");
+    assert!(!edited.err.contains("warning"), "{edited:#?}");
+    run(&up, "channel edit team --shift 1d");
+    assert!(
+        run(&up, "channel show team")
+            .out
+            .contains("start of each shift")
+    );
+    let exported = assert_round_trip(&up).out;
+    assert!(exported.contains("notify_shifts: true"), "{exported}");
+    assert_eq!(settings()["members"], json!(["a", "b", "a", "c"]));
+
+    run(&up, "channel edit team --notify-shifts=false");
+    assert_eq!(settings()["notify_shifts"], false);
+    for (key, expected) in [(", notify_shifts: true", true), ("", false)] {
+        let file = format!("channels: [{{name: team, rotation: {{members: [a]{key}}}}}]");
+        assert_eq!(apply(&up, &file).code, 0);
+        assert_eq!(settings()["notify_shifts"], expected);
     }
 }
 

@@ -81,6 +81,7 @@ impl Export<'_> {
         for channel in channels {
             let mut wire = channel_to_wire(channel, self.project, &|id| self.channel_name(id));
             wire.report = self.current.reports.get(&channel.id).map(report_to_wire);
+            wire.fill_notify_shifts(self.current.notify_shifts.contains(&channel.id));
             if let (Some(key), Some(kind)) = (self.key, &mut wire.kind) {
                 reveal(kind, channel, key)?;
             }

@@ -76,6 +76,12 @@ impl ChangeList {
                 now: after,
             };
             changes.extend(self.changes(&report, |_, it| report_fields(*it)));
+            if let Some(&now) = plan.notify_shifts.get(&save.now.id) {
+                let former = save.former.as_ref().map(|_| !now);
+                changes.extend(self.changes(&Save { former, now }, |_, it| {
+                    vec![Field::new("rotation.notify_shifts", it.to_string())]
+                }));
+            }
             let changes_secret = save.former.as_ref().is_some_and(|former| {
                 changes.is_empty() || former.kind.secrets() != save.now.kind.secrets()
             });

@@ -70,6 +70,7 @@ impl Submitted {
         }
         for channel in &mut self.others.channels {
             channel.report.get_or_insert_with(v1::ChannelReport::off);
+            channel.fill_notify_shifts(false);
         }
         for window in &mut self.others.maintenance {
             window.announce.get_or_insert_default();

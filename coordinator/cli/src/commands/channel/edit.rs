@@ -91,6 +91,7 @@ pub(super) async fn run(args: &EditArgs, client: &Client, format: Format) -> Res
     };
     print_saved("saved", &channel, generated, format);
     notes.print();
+    rotation::warn_if_ignored(&args.flags, &channel);
     if was_disabled && channel.disabled.is_empty() {
         output::note(&format!("note: {} is enabled again", channel.name));
     }
@@ -136,6 +137,7 @@ fn merge(stored: Option<Kind>, changes: Kind, paths: &[String]) -> Kind {
                     "rotation.shift" => stored.shift = changes.shift,
                     "rotation.hours" => stored.hours.clone_from(&changes.hours),
                     "rotation.otherwise" => stored.otherwise.clone_from(&changes.otherwise),
+                    "rotation.notify_shifts" => stored.notify_shifts = changes.notify_shifts,
                     _ => {}
                 }
             }

@@ -9,7 +9,8 @@ use vigilmon_proto::v1::channel::Kind;
 
 use crate::client::Client;
 use crate::failure::{Failure, exit};
-use crate::format;
+use crate::flags::Flags;
+use crate::{format, output};
 
 /// The time zone of a rotation. Times are shown in it, because flags are read in it.
 pub(crate) struct ShiftZone(TimeZone);
@@ -78,6 +79,12 @@ pub(super) fn lines(rotation: &v1::RotationChannel) -> Vec<String> {
             lines.extend(format::wrapped_field(label, &value));
         }
     }
+    if rotation.notify_shifts() {
+        lines.extend(format::wrapped_field(
+            "Notifies",
+            "at the start of each shift",
+        ));
+    }
     lines
 }
 
@@ -88,6 +95,7 @@ pub(super) fn to_json(rotation: &v1::RotationChannel) -> Value {
         "shift_seconds": format::span(rotation.shift.as_ref()).map(|it| it.as_secs()),
         "hours": rotation.hours,
         "otherwise": format::text(&rotation.otherwise),
+        "notify_shifts": rotation.notify_shifts(),
     })
 }
 
@@ -109,6 +117,13 @@ pub(crate) async fn require_support(client: &Client) -> Result<(), Failure> {
         Err(status) if status.code() == Code::Unimplemented => Err(unsupported()),
         // A newer coordinator rejects the empty name.
         Ok(_) | Err(_) => Ok(()),
+    }
+}
+
+/// An older coordinator drops `notify_shifts`, and omits it from its response.
+pub(super) fn warn_if_ignored(flags: &Flags<v1::Channel>, saved: &v1::Channel) {
+    if flags.has("notify-shifts") && saved.notify_shifts().is_none() {
+        output::note("warning: ignored --notify-shifts; upgrade the coordinator to use it");
     }
 }
 

@@ -4,7 +4,7 @@
 //! applies it in one commit, or rejects it if the etag has changed. Applies therefore never
 //! interleave, and validating thousands of drafts does not delay agents.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
@@ -51,6 +51,9 @@ pub struct ConfigurationOf<M> {
     /// The etag does not cover them, and a plan does not change them.
     #[doc(hidden)]
     pub overrides: BTreeMap<ChannelId, Overrides>,
+    /// The rotations that have this setting.
+    #[doc(hidden)]
+    pub notify_shifts: BTreeSet<ChannelId>,
     pub routes: BTreeMap<RouteId, Route>,
     /// Silences and maintenance windows, including those that have ended. Oldest first.
     pub silences: Vec<Silence>,
@@ -74,6 +77,7 @@ impl Default for CompactConfiguration {
             channels: BTreeMap::new(),
             reports: BTreeMap::new(),
             overrides: BTreeMap::new(),
+            notify_shifts: BTreeSet::new(),
             routes: BTreeMap::new(),
             silences: Vec::new(),
             status_pages: BTreeMap::new(),
@@ -125,6 +129,12 @@ impl CompactConfiguration {
             match update.over(self.reports.get(id)) {
                 Some(settings) => after.reports.insert(*id, settings.clone()),
                 None => after.reports.remove(id),
+            };
+        }
+        for (id, is_enabled) in &plan.notify_shifts {
+            match is_enabled {
+                true => after.notify_shifts.insert(*id),
+                false => after.notify_shifts.remove(id),
             };
         }
         for save in &plan.routes {
@@ -243,6 +253,9 @@ pub struct DesiredConfiguration {
     /// The settings of those `channels` that are rotations, by name. They replace the channel's `kind`.
     #[doc(hidden)]
     pub rotations: BTreeMap<Name, RotationDraft>,
+    /// The setting of the rotations that specify it. The others keep theirs.
+    #[doc(hidden)]
+    pub notify_shifts: BTreeMap<Name, bool>,
     pub routes: Vec<RouteDraft>,
     /// Monitors. One without `depends_on` keeps its stored parents.
     pub monitors: Vec<MonitorDraft>,
@@ -335,6 +348,7 @@ impl Directory {
                 .map(|(id, it)| (*id, it.clone()))
                 .collect(),
             overrides: self.overrides().clone(),
+            notify_shifts: self.shift_notices().keys().copied().collect(),
             routes: self.routes().clone(),
             silences: self.silences().to_vec(),
             status_pages: self

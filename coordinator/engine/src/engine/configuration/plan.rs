@@ -62,6 +62,9 @@ pub struct PlanOf<M> {
     /// The reports that change. Their channels are in `channels`.
     #[doc(hidden)]
     pub reports: BTreeMap<ChannelId, ReportUpdate>,
+    /// The new setting of each channel in which it changes. These are also in `channels`.
+    #[doc(hidden)]
+    pub notify_shifts: BTreeMap<ChannelId, bool>,
     pub routes: Vec<Save<Route>>,
     pub monitors: Vec<Save<Arc<M>>>,
     /// Monitors to remove.
@@ -94,6 +97,7 @@ impl Default for CompactPlan {
             regions: Vec::new(),
             channels: Vec::new(),
             reports: BTreeMap::new(),
+            notify_shifts: BTreeMap::new(),
             routes: Vec::new(),
             monitors: Vec::new(),
             gone: Vec::new(),
@@ -337,6 +341,7 @@ impl Planner<'_> {
                 .cloned()
                 .unwrap_or_default();
             self.channel_report(&format!("channels[{index}]"), channel, update);
+            self.notify_shifts(desired, channel);
         }
         self.fallbacks(&desired.channels, &drafts, &mut channels);
         for (_, id) in drafts {
@@ -393,7 +398,10 @@ impl Planner<'_> {
     fn save_channel(&mut self, channel: Option<&mut Channel>) {
         let Some(channel) = channel else { return };
         let former = self.input.current.channels.get(&channel.id).cloned();
-        if former.as_ref() == Some(channel) && !self.out.reports.contains_key(&channel.id) {
+        if former.as_ref() == Some(channel)
+            && !self.out.reports.contains_key(&channel.id)
+            && !self.out.notify_shifts.contains_key(&channel.id)
+        {
             self.out.unchanged += 1;
             return;
         }

@@ -9,12 +9,13 @@ use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Limits;
 use vigilmon_common::report::ChannelReport;
-use vigilmon_common::rotation::check_conversion;
+use vigilmon_common::rotation::{ShiftNotices, check_conversion};
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
 
 use super::channels::report_change;
 use super::references::reference_changes;
+use super::shift_notices::notify_shifts_change;
 use super::{Changes, Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object};
@@ -187,6 +188,9 @@ impl ProjectFleet<'_> {
         for (channel, report) in reports {
             directory.set_report(channel, report);
         }
+        for (rotation, is_enabled) in &plan.notify_shifts {
+            directory.set_shift_notices(*rotation, is_enabled.then(ShiftNotices::default));
+        }
         for save in &plan.routes {
             directory.put_route(save.now.clone());
         }
@@ -244,7 +248,10 @@ pub(crate) fn plan_changes<'a>(by: &'a Actor, plan: &'a CompactPlan, now: Time) 
         each(&plan.channels, move |save| {
             let (id, name) = (save.now.id.to_string(), save.now.name.as_str());
             let change = Change::PutChannel(Box::new(save.now.clone()));
-            audited(change, "channel", &[action(save)], id, name)
+            let mut changes = audited(change, "channel", &[action(save)], id, name);
+            let notify_shifts = plan.notify_shifts.get(&save.now.id);
+            changes.extend(notify_shifts.map(|it| notify_shifts_change(save.now.id, *it)));
+            changes
         }),
         each(&plan.routes, move |save| {
             let (id, name) = (save.now.id.to_string(), save.now.name.as_str());

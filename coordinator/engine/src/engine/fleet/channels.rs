@@ -3,15 +3,18 @@
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::identity::resent_warning_id;
 use vigilmon_common::name::Name;
+use vigilmon_common::notify::body::ShiftPart;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
 use vigilmon_common::notify::plan::test_row;
 use vigilmon_common::notify::row::{OutboxEntry, Purpose, Recipients, RowSubject};
 use vigilmon_common::references::{Edit, override_users};
 use vigilmon_common::report::{ChannelReport, ReportUpdate, check_channel_type};
+use vigilmon_common::rotation::ShiftNotices;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 use vigilmon_store::{Change, DeliveryRecord};
 
+use super::shift_notices::notify_shifts_change;
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, check_etag, not_found};
@@ -27,6 +30,7 @@ fn resend_entry(record: DeliveryRecord, id: u64, now: Time) -> Option<OutboxEntr
         None if record.event == vigilmon_common::report::EVENT => {
             RowSubject::Report(record.key.clone())
         }
+        None if record.event == ShiftPart::EVENT => RowSubject::Shift(record.key.clone()),
         None => RowSubject::Warning(resent_warning_id(&record.key)),
     };
     Some(OutboxEntry {
@@ -70,13 +74,13 @@ impl ProjectFleet<'_> {
             name,
             kind,
             fallback,
-            time_zone: options.time_zone.unwrap_or_default(),
+            time_zone: options.time_zone.clone().unwrap_or_default(),
             disabled: None,
             created_at: now,
             version: 1,
             project: self.project.id,
         };
-        self.save_channel(by, "channel.create", channel, &options.report)
+        self.save_channel(by, "channel.create", channel, &options)
             .await
     }
 
@@ -99,10 +103,10 @@ impl ProjectFleet<'_> {
         if let Some(kind) = kind {
             channel.kind = kind;
         }
-        if let Some(time_zone) = options.time_zone {
-            channel.time_zone = time_zone;
+        if let Some(time_zone) = &options.time_zone {
+            channel.time_zone = time_zone.clone();
         }
-        if let Some(fallback) = options.fallback {
+        if let Some(fallback) = &options.fallback {
             let fallback_ref = Some(fallback.as_str()).filter(|f| !f.is_empty());
             channel.fallback = self
                 .directory
@@ -115,7 +119,7 @@ impl ProjectFleet<'_> {
         channel.disabled = None;
         channel.version += 1;
         let saved = self
-            .save_channel(by, "channel.update", channel, &options.report)
+            .save_channel(by, "channel.update", channel, &options)
             .await?;
         // A rotation delivers nothing itself, so it cannot recover.
         if saved.name != former || saved.kind.is_rotation() {
@@ -251,7 +255,7 @@ impl ProjectFleet<'_> {
             &Actor::coordinator(),
             "channel.disable",
             channel,
-            &ReportUpdate::Keep,
+            &ChannelOptions::default(),
         )
         .await?;
         Ok(())
@@ -262,26 +266,34 @@ impl ProjectFleet<'_> {
         by: &Actor,
         action: &str,
         channel: Channel,
-        report: &ReportUpdate,
+        options: &ChannelOptions,
     ) -> Result<Channel, Failure> {
         let now = self.context.clock.now();
-        let report = self.report_after(&channel, report, now);
+        let report = self.report_after(&channel, &options.report, now);
         self.check_rotation(&channel, report.is_some(), now)?;
         if report.is_some() {
             check_channel_type(&channel.kind)?;
         }
         let object = format!("channel {}", channel.id);
         let kind = channel.kind.as_str();
-        let changes = vec![
+        let mut changes = vec![
             Change::PutChannel(Box::new(channel.clone())),
             report_change(channel.id, report.clone()),
             audit::entry(by, action, &object, channel.name.as_str(), kind, now),
         ];
+        let notified = self.directory.read().notifies_shifts(channel.id);
+        let notifies = channel.kind.is_rotation() && options.notify_shifts.unwrap_or(notified);
+        if notifies != notified {
+            changes.push(notify_shifts_change(channel.id, notifies));
+        }
         self.commit(changes).await?;
         {
             let mut directory = self.directory.write();
             directory.put_channel(channel.clone());
             directory.set_report(channel.id, report);
+            if notifies != notified {
+                directory.set_shift_notices(channel.id, notifies.then(ShiftNotices::default));
+            }
         }
         self.publish_directory();
         self.context.notifier.channel_changed(&channel);

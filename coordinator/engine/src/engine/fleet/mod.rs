@@ -6,7 +6,7 @@
 //! agents. Shard owners come before agents, so that no result arrives before its agent's status.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::{Deref, DerefMut};
+use std::ops::{Deref, DerefMut, Range};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -62,6 +62,7 @@ mod resolved_incidents;
 mod rotations;
 mod routes;
 mod settings;
+mod shift_notices;
 mod silences;
 mod status_pages;
 mod storage;
@@ -145,6 +146,8 @@ pub(crate) struct Fleet {
     system: BTreeMap<String, IncidentLog>,
     /// The routing version that the open system incidents reflect, if any.
     rerouted: Option<u64>,
+    /// The routing version and the period for which all shift notifications were queued.
+    shifts_notified: Option<(u64, Range<Time>)>,
     /// The openings that were sent again because their channel had recovered.
     resent: BTreeSet<(ProjectId, IncidentId, ChannelId)>,
 }
@@ -169,6 +172,7 @@ impl Fleet {
             assignments,
             system,
             rerouted: None,
+            shifts_notified: None,
             resent: BTreeSet::new(),
         }
     }
@@ -247,6 +251,8 @@ impl Fleet {
             // Incidents keep their published times.
             system: _,
             rerouted: _,
+            // Shifts follow the wall clock.
+            shifts_notified: _,
             resent: _,
         } = self;
         let (_, Some(by_millis)) = steps.now() else {

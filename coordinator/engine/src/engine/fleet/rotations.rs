@@ -22,13 +22,14 @@ use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, not_found};
 
 impl Fleet {
-    /// Publishes who is on duty, if a shift boundary or a clock step has changed that.
+    /// Publishes who is on duty, if a shift boundary or a clock step has changed that, and notifies
+    /// the channels whose shift has started.
     pub(super) async fn follow_rotations(&mut self) -> anyhow::Result<()> {
         let now = self.context.clock.now();
-        if !self.context.projects.publish_handoffs(now) {
-            return Ok(());
+        if self.context.projects.publish_handoffs(now) {
+            log_rejection(self.reroute_system(now).await)?;
         }
-        log_rejection(self.reroute_system(now).await)
+        log_rejection(self.notify_shifts(now).await)
     }
 
     /// The time until the next boundary, if it can come before the next tick.

@@ -13,6 +13,8 @@ use crate::engine::archive::archive;
 use crate::engine::testkit::every;
 use crate::notify::Channels;
 
+mod shift_notices;
+
 const HOUR: Duration = secs(3_600);
 const OPENED: &str = "incident.opened";
 const RESOLVED: &str = "incident.resolved";

@@ -1,21 +1,22 @@
-//! Rotations and their overrides.
+//! Rotations, their overrides and their shift notices.
 
 use std::time::Duration;
 
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
-use vigilmon_common::rotation::{Hours, MEMBERS_MAX, Override, Overrides, Rotation};
+use vigilmon_common::rotation::{Hours, MEMBERS_MAX, Override, Overrides, Rotation, ShiftNotices};
 use vigilmon_common::time::Time;
 
 use super::on_every_engine;
 use crate::Change;
-use crate::record::state::read_overrides;
+use crate::record::state::{read_overrides, read_shift_notices};
 use crate::tests::bed::Fixture;
 use crate::tests::samples::{self, channel_id};
 
 on_every_engine! {
     a_rotation_beyond_the_input_limits_is_readable
     overrides_are_kept_until_they_or_their_rotation_are_removed
+    shift_notices_are_kept_until_they_or_their_rotation_are_removed
 }
 
 async fn a_rotation_beyond_the_input_limits_is_readable(fixture: &mut Fixture) {
@@ -62,4 +63,28 @@ async fn overrides_are_kept_until_they_or_their_rotation_are_removed(fixture: &m
     assert_eq!(loaded.overrides, [(ids[0], overrides)].into());
     let exported = fixture.stores.state.export().await.unwrap();
     assert_eq!(read_overrides(&exported).unwrap(), loaded.overrides);
+}
+
+async fn shift_notices_are_kept_until_they_or_their_rotation_are_removed(fixture: &mut Fixture) {
+    let at = |millis| Some(Time::from_millis(millis));
+    let notices = ShiftNotices {
+        notified: [(channel_id(8), at(2_001)), (channel_id(9), None)].into(),
+        changed_at: at(1_000),
+    };
+    let ids = [1, 2, 3, 4].map(|n| ChannelId::from_bytes([n; 16]));
+    let puts = ids.map(|id| Change::PutShiftNotices(id, Box::new(notices.clone())));
+    fixture.stores.state.commit(puts.into()).await.unwrap();
+    let changes = vec![
+        // Its encoding is empty.
+        Change::PutShiftNotices(ids[1], Box::default()),
+        Change::RemoveShiftNotices(ids[2]),
+        Change::RemoveChannel(ids[3]),
+    ];
+    fixture.stores.state.commit(changes).await.unwrap();
+    fixture.reopen().await;
+    let loaded = fixture.stores.state.load_compact().await.unwrap();
+    let expected = [(ids[0], notices), (ids[1], ShiftNotices::default())].into();
+    assert_eq!(loaded.shift_notices, expected);
+    let exported = fixture.stores.state.export().await.unwrap();
+    assert_eq!(read_shift_notices(&exported).unwrap(), expected);
 }

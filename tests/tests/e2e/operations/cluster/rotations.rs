@@ -1,4 +1,4 @@
-//! Handoffs of on-call rotations across a failover.
+//! Handoffs and shift notifications of on-call rotations across a failover.
 
 use vigilmon_tests::cluster::Cluster;
 use vigilmon_tests::database::Database;

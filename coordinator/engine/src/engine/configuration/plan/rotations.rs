@@ -70,6 +70,16 @@ impl Planner<'_> {
         }
     }
 
+    /// Plans `notify_shifts`, which a rotation loses when it changes its type.
+    pub(super) fn notify_shifts(&mut self, desired: &DesiredConfiguration, channel: &Channel) {
+        let stored = self.input.current.notify_shifts.contains(&channel.id);
+        let specified = desired.notify_shifts.get(&channel.name).copied();
+        let is_enabled = channel.kind.is_rotation() && specified.unwrap_or(stored);
+        if is_enabled != stored {
+            self.out.notify_shifts.insert(channel.id, is_enabled);
+        }
+    }
+
     /// Rejects channels that become rotations while something needs them as ordinary channels. It
     /// runs after the silences are planned, because the configuration can remove such a use.
     pub(super) fn conversions(&mut self, desired: &DesiredConfiguration) {

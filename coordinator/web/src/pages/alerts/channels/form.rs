@@ -307,11 +307,13 @@ async fn handle_submit(
     if name.is_empty() && edited.is_none() {
         name = proposed_name(form_request.ctx, form_request.form.kind);
     }
-    let named = v1::Channel {
+    let mut named = v1::Channel {
         name,
         etag: version(&values).to_string(),
         ..channel.clone()
     };
+    // Browsers omit a cleared checkbox.
+    named.fill_notify_shifts(false);
     let (ctx, named) = (form_request.ctx, Some(named));
     let saved = if let Some(r#ref) = form_request.edited_id() {
         // Without a mask, empty fields would keep their values. `service` selects the settings of any type.

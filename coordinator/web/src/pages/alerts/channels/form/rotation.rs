@@ -3,6 +3,7 @@
 use jiff::ToSpan;
 use jiff::tz::TimeZone;
 use vigilmon_api::api::Viewer;
+use vigilmon_api::api::channel::notifies_shifts;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::rotation::TYPE as ROTATION;
 use vigilmon_common::time::Time;
@@ -35,6 +36,8 @@ pub(super) static LAYOUT: Layout = Layout {
                     .time_zones()
                     .short()
                     .hint("Used for shifts, office hours and overrides."),
+                field_layout("rotation.notify_shifts", "Notify at the start of each shift")
+                    .hint("PagerDuty and Jira channels are not notified, because that would open an alert."),
             ],
         },
         Group {
@@ -74,6 +77,7 @@ pub(super) fn as_entered(ctx: &Viewer, channel: &Channel, mut message: v1::Chann
     {
         entered.members = member_names(&ctx.resources(), rotation);
         entered.start = entered.start.replace(' ', "T");
+        entered.notify_shifts = notifies_shifts(ctx, channel.id).then_some(true);
     }
     message
 }
