@@ -76,7 +76,7 @@ pub async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseR
     let issues = votes::agent_issues(ctx).await?;
     findings.extend(incidents::monitors(&open, &unreachable, issues, monitors));
     findings.extend(heartbeats::never_pinged(ctx).await);
-    findings.extend(incidents::incidents(&open, now));
+    findings.extend(incidents::incidents(&open, &routing, now));
     findings.extend(incidents::resolved_while_down(ctx));
     findings.extend(projects::system_incidents(&others));
     Ok(v1::DiagnoseResponse {

@@ -126,6 +126,9 @@ fn a_regional_tls_failure_shows_the_certificate_that_each_region_received() {
 
     let incident = compared_incident(&cli, "site");
     assert_eq!(incident["scope"], "regional");
+    let warning = "no channel is notified of 1 open regional incident: site";
+    let doctor = || cli.run(&["doctor", "-o", "json"]).out;
+    assert!(doctor().contains(warning), "{}", doctor());
     let certificates = row(&incident, "certificate");
     assert!(certificates[1].0.contains("SHA-256"), "{incident}");
     assert_eq!(certificates[0], certificates[1]);

@@ -69,6 +69,8 @@ fn a_lasting_regional_failure_is_notified_if_a_route_matches() {
     let mail = fixture.wait_for_mail("REGIONAL: ", &without_scheme(&target.url()));
     let text = mail.text.unwrap();
     assert!(text.contains("US-East — 1 of 3"), "{text}");
+    let doctor = fixture.cli.run(&["doctor", "-o", "json"]).out;
+    assert!(doctor.contains("1 open, none long-running"), "{doctor}");
     assert_eq!(fixture.monitor("site")["status"], "up");
     target.behave(Behaviour::healthy());
     fixture.wait_for_mail("UP: ", &without_scheme(&target.url()));

@@ -7,7 +7,9 @@ use vigilmon_common::decide::Status;
 use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::fleet::unjudged::outages;
 use vigilmon_common::heartbeat::HeartbeatStatus;
-use vigilmon_common::incident::{Incident, Subject};
+use vigilmon_common::incident::{Incident, Scope, Subject};
+use vigilmon_common::notify::matching::{self, Case};
+use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::plural::counted;
 use vigilmon_common::time::Time;
@@ -136,7 +138,38 @@ pub(super) fn resolved_while_down(ctx: &Operator) -> Option<Finding> {
     })
 }
 
-pub(super) fn incidents(open: &[std::sync::Arc<Incident>], now: Time) -> Vec<Finding> {
+/// Regional incidents that notify no channel. With two regions, these include an outage from outside.
+fn unrouted_regional(open: &[std::sync::Arc<Incident>], routing: &Routing) -> Option<Finding> {
+    let is_unrouted = |incident: &Incident| {
+        let case = Case::of(incident);
+        incident.scope == Scope::Regional
+            && incident.told.is_empty()
+            && matching::picks(&case, &[], routing).is_empty()
+            && matching::steps(&case, routing).next().is_none()
+    };
+    let mut names: Vec<&str> = open
+        .iter()
+        .filter_map(|incident| match &incident.subject {
+            Subject::Monitor(facts) if is_unrouted(incident) => Some(facts.name.as_str()),
+            Subject::Monitor(_) | Subject::System(_) => None,
+        })
+        .collect();
+    names.sort_unstable();
+    (!names.is_empty()).then(|| {
+        let count = counted(names.len(), "open regional incident");
+        let text = format!("no channel is notified of {count}: {}", abbreviated(names));
+        // A command would mislead, because the first route turns off default routing.
+        let remedy = "run `vigilmon monitor show NAME` to see the failing regions; to be notified, see \
+            the manual's troubleshooting page (docs/operations/troubleshooting.md)";
+        finding("incidents", FindingLevel::Warn, text, remedy)
+    })
+}
+
+pub(super) fn incidents(
+    open: &[std::sync::Arc<Incident>],
+    routing: &Routing,
+    now: Time,
+) -> Vec<Finding> {
     let found = open.iter().filter_map(|incident| {
         let id = incident.id;
         match &incident.subject {
@@ -164,7 +197,10 @@ pub(super) fn incidents(open: &[std::sync::Arc<Incident>], now: Time) -> Vec<Fin
     });
     or_ok(
         "incidents",
-        found.collect(),
+        unrouted_regional(open, routing)
+            .into_iter()
+            .chain(found)
+            .collect(),
         format!("{} open, none long-running", open.len()),
     )
 }
