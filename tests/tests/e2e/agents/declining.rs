@@ -1,12 +1,14 @@
-//! A remote agent that may not check the targets of the local network.
+//! A remote agent that cannot check the targets of the local network.
 
 use vigilmon_tests::command_line::{json, ok};
 use vigilmon_tests::process::{Plan, Process};
-use vigilmon_tests::receiver::SECRET;
+use vigilmon_tests::receiver::{Receiver, SECRET};
 use vigilmon_tests::target::{Behaviour, Target};
-use vigilmon_tests::{programs, wait};
+use vigilmon_tests::up::REGIONS;
+use vigilmon_tests::{namespaces, programs, wait};
 
 use crate::fixture::{Fixture, HOOK, WAIT_TIMEOUT};
+use crate::regions_with_dns::{RegionsWithDns, SITE};
 use crate::visit::DashboardSession;
 
 /// Starts an agent with the default address policy in the region `vps`.
@@ -18,7 +20,7 @@ fn remote_agent(fixture: &Fixture) -> Process {
 }
 
 #[test]
-fn a_declining_region_does_not_count_until_its_agent_is_lost() {
+fn a_declining_region_does_not_count_even_after_its_agent_is_lost() {
     let (fixture, target) = (Fixture::start(), Target::start());
     let mut agent = remote_agent(&fixture);
     let regions = ["--regions", "us-east,vps"];
@@ -52,8 +54,65 @@ fn a_declining_region_does_not_count_until_its_agent_is_lost() {
         );
     }
     agent.kill();
-    fixture.wait_for_status("by-address", "unknown");
-    fixture.wait_for_status("by-name", "unknown");
+    wait::until_true_slow("the agent is lost", WAIT_TIMEOUT, || {
+        let shown = json(&fixture.cli, "monitor show by-address").to_string();
+        shown.contains("has not reported since")
+    });
+    target.behave(Behaviour::healthy());
+    for name in ["by-address", "by-name"] {
+        fixture.wait_for("incident.resolved", name);
+        let shown = ok(&fixture.cli, &format!("monitor show {name}"));
+        assert!(
+            shown.contains("not counting vps, which cannot check"),
+            "{shown}"
+        );
+    }
+}
+
+#[test]
+fn regions_in_which_a_local_hostname_does_not_exist_decline_it() {
+    if !namespaces::enter_network_with(SITE) {
+        return;
+    }
+    let zone = "local=/home.arpa/";
+    let mut regions = RegionsWithDns::start(&REGIONS, &[zone]);
+    regions.resolvers[0].start_again(&[zone, &format!("host-record=nas.home.arpa,{SITE}")]);
+    let (cli, receiver, home) = (&regions.cli, Receiver::start(), REGIONS[0]);
+    let hook = receiver.url(HOOK);
+    ok(
+        cli,
+        &format!("channel add {HOOK} --webhook {hook} --secret {SECRET}"),
+    );
+    let add = |name: &str, from: &str| {
+        let url = regions.url(&format!("{name}.home.arpa"));
+        ok(
+            cli,
+            &format!("monitor add {name} --http {url} --every 1s --regions {from}"),
+        );
+    };
+    let opened = |name: &str| {
+        receiver.wait_for(HOOK, name, WAIT_TIMEOUT, |it| {
+            it.kind() == "incident.opened" && it.body["data"]["monitor"]["name"] == name
+        })
+    };
+    add("nas", home);
+    for remote in &REGIONS[1..] {
+        ok(cli, &format!("region assign {remote}"));
+    }
+    wait::until_true_slow("the remote regions decline", WAIT_TIMEOUT, || {
+        let shown = ok(cli, "monitor show nas");
+        shown.contains("majority (1 of 1)") && json(cli, "monitor show nas")["status"] == "up"
+    });
+    add("nowhere", &REGIONS.join(","));
+    assert_eq!(
+        opened("nowhere").body["data"]["reason"]["code"],
+        "dns_nxdomain"
+    );
+
+    regions.target.behave(Behaviour::status(503));
+    let outage = opened("nas");
+    assert_eq!(outage.body["data"]["reason"]["code"], "http_status");
+    assert_eq!(outage.regions("failing"), [home]);
 }
 
 #[test]
