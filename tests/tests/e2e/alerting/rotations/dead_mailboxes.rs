@@ -30,7 +30,7 @@ fn the_next_member_receives_outages_until_the_mailbox_works_again() {
     // The first shift lasts a year from now.
     let now = cli.json(&["channel", "show", "mail"])["created_at"].clone();
     let start = &now.as_str().unwrap()[..16];
-    let members = "--rotation mail,second,third --shift 366d";
+    let members = "--rotation mail,second,third --shift 366d --notify-shifts=false";
     ok(
         cli,
         &format!("channel edit primary {members} --start {start}"),
