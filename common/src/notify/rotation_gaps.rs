@@ -1,9 +1,10 @@
 //! Finds upcoming shifts in which a rotation would notify nobody, or nobody new.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
-use vigilmon_model::id::ChannelId;
+use vigilmon_model::id::{ChannelId, RouteId};
 use vigilmon_model::time::Time;
 
 use crate::notify::channel::Route;
@@ -13,11 +14,40 @@ use crate::silence::Silence;
 
 /// How far ahead shifts are examined.
 const HORIZON: Duration = Duration::from_hours(28 * 24);
+/// How much of a change is examined. This limits the time that saving it takes.
+const CHANGE_HORIZON: Duration = Duration::from_hours(92 * 24);
 /// The maximum number of windows of one silence that are examined in one shift.
 const WINDOWS_MAX: usize = 64;
 
 /// The upcoming shifts of each rotation, in order.
 type Shifts = BTreeMap<ChannelId, Vec<Shift>>;
+
+/// A project's routing and overrides.
+type Schedule<'a> = (&'a Routing, &'a BTreeMap<ChannelId, Overrides>);
+
+/// A period in which a problem exists.
+struct Gap {
+    problem: Problem,
+    period: Range<Time>,
+    /// The description without the time.
+    text: String,
+}
+
+#[derive(Clone, Eq, Ord, PartialEq, PartialOrd)]
+enum Problem {
+    Disabled {
+        rotation: ChannelId,
+        channel: ChannelId,
+    },
+    Silenced {
+        rotation: ChannelId,
+        member: BTreeSet<ChannelId>,
+    },
+    RedundantStep {
+        route: RouteId,
+        number: usize,
+    },
+}
 
 /// Each problem with its remedy.
 #[must_use]
@@ -26,84 +56,141 @@ pub fn problems(
     overrides: &BTreeMap<ChannelId, Overrides>,
     now: Time,
 ) -> Vec<(String, &'static str)> {
+    describe(gaps((routing, overrides), &(now..now + HORIZON)), now)
+}
+
+/// The problems that a change causes in the period that it affects, each with its remedy. That
+/// includes a problem that already existed at other times.
+#[doc(hidden)]
+#[must_use]
+pub fn added_problems(
+    before: Schedule<'_>,
+    after: Schedule<'_>,
+    period: Range<Time>,
+    now: Time,
+) -> Vec<(String, &'static str)> {
+    let from = period.start.max(now);
+    let period = from..period.end.min(from + CHANGE_HORIZON);
+    let mut known: BTreeMap<Problem, Vec<Range<Time>>> = BTreeMap::new();
+    for gap in gaps(before, &period) {
+        known.entry(gap.problem).or_default().push(gap.period);
+    }
+    let added = gaps(after, &period).into_iter().filter_map(|mut gap| {
+        for known in known.get(&gap.problem).into_iter().flatten() {
+            if known.contains(&gap.period.start) {
+                gap.period.start = known.end;
+            }
+        }
+        (!gap.period.is_empty()).then_some(gap)
+    });
+    describe(added.collect(), now)
+}
+
+/// Describes the first gap of each problem.
+fn describe(mut gaps: Vec<Gap>, now: Time) -> Vec<(String, &'static str)> {
+    let mut seen = BTreeSet::new();
+    gaps.retain(|gap| seen.insert(gap.problem.clone()));
+    let described = gaps.into_iter().map(|gap| {
+        let remedy = match gap.problem {
+            Problem::Disabled { .. } => {
+                "enable it with `vigilmon channel edit`, or add an override"
+            }
+            Problem::Silenced { .. } => {
+                "exclude one of the member's channels from the silence, or add an override"
+            }
+            Problem::RedundantStep { .. } => {
+                "change who is on call at that time, or escalate to a different channel"
+            }
+        };
+        let when = time_text(gap.period.start, now);
+        (format!("{} {when}", gap.text), remedy)
+    });
+    described.collect()
+}
+
+/// All gaps in a period. Those of one problem are ordered by their start.
+fn gaps((routing, overrides): Schedule<'_>, period: &Range<Time>) -> Vec<Gap> {
     let calendar = Calendar::new(&routing.channels, overrides);
     let shifts: Shifts = routing
         .rotations()
-        .map(|(id, _)| (id, calendar.shifts(id, now, now + HORIZON)))
+        .map(|(id, _)| (id, calendar.shifts(id, period.start, period.end)))
         .collect();
     let mut found = Vec::new();
-    for (id, shifts) in &shifts {
-        let rotation = names(&[*id], routing);
-        let (mut disabled, mut silenced) = (BTreeSet::new(), BTreeSet::new());
+    for (&rotation, shifts) in &shifts {
+        let name = names(&[rotation], routing);
         for shift in shifts {
-            for channel in shift
-                .channels
-                .iter()
-                .filter_map(|it| routing.channels.get(it))
-            {
-                if channel.disabled.is_some() && disabled.insert(channel.id) {
-                    let (name, when) = (&channel.name, time_text(shift.starts_at, now));
-                    found.push((
-                        format!("{name} is disabled, but is on call for {rotation} {when}"),
-                        "enable it with `vigilmon channel edit`, or add an override",
-                    ));
-                }
-            }
-            if !silenced.contains(&shift.channels)
-                && let Some((silence, at)) = silence_during(shift, routing)
-            {
-                silenced.insert(&shift.channels);
-                let (member, when) = (names(&shift.channels, routing), time_text(at, now));
-                found.push((
-                    format!("{silence} holds alerts to {member}, on call for {rotation} {when}"),
-                    "exclude one of the member's channels from the silence, or add an override",
-                ));
+            let channels = shift.channels.iter();
+            let channels = channels.filter_map(|it| routing.channels.get(it));
+            found.extend(channels.filter(|it| it.disabled.is_some()).map(|it| Gap {
+                problem: Problem::Disabled {
+                    rotation,
+                    channel: it.id,
+                },
+                period: shift.starts_at..shift.ends_at,
+                text: format!("{} is disabled, but is on call for {name}", it.name),
+            }));
+            for (silence, period) in silenced_periods(shift, routing) {
+                let member = names(&shift.channels, routing);
+                found.push(Gap {
+                    problem: Problem::Silenced {
+                        rotation,
+                        member: shift.channels.iter().copied().collect(),
+                    },
+                    period,
+                    text: format!("{silence} holds alerts to {member}, on call for {name}"),
+                });
             }
         }
     }
     for route in routing.routes.values() {
         for number in 1..=route.then.len() {
-            if let Some(at) = redundant_at(route, number, &shifts) {
-                let (name, when) = (&route.name, time_text(at, now));
-                found.push((
-                    format!("step {number} of route {name} notifies no additional channel {when}"),
-                    "change who is on call at that time, or escalate to a different channel",
-                ));
-            }
+            let periods = redundant_periods(route, number, &shifts).into_iter();
+            found.extend(periods.map(|period| Gap {
+                problem: Problem::RedundantStep {
+                    route: route.id,
+                    number,
+                },
+                period,
+                text: format!(
+                    "step {number} of route {} notifies no additional channel",
+                    route.name
+                ),
+            }));
         }
     }
     found
 }
 
-/// The first time in a shift at which silences list all of its channels, and one of those silences.
-/// A silence for every channel is not about the member, so it does not count.
-fn silence_during<'a>(shift: &Shift, routing: &'a Routing) -> Option<(&'a Silence, Time)> {
+/// The periods of a shift in which silences list all of its channels, each with one of those
+/// silences. A silence for every channel is not about the member, so it does not count.
+fn silenced_periods<'a>(shift: &Shift, routing: &'a Routing) -> Vec<(&'a Silence, Range<Time>)> {
     let relevant: Vec<&Silence> = routing
         .silences
         .iter()
         .filter(|it| it.channels.iter().any(|id| shift.channels.contains(id)))
         .collect();
-    let covers_all = |at: Time| {
-        shift.channels.iter().all(|id| {
-            let mut silences = relevant.iter();
-            silences.any(|it| it.channels.contains(id) && it.holds_until(at).is_some())
+    let all_held_until = |at: Time| {
+        shift.channels.iter().try_fold(shift.ends_at, |until, id| {
+            let own = relevant.iter().filter(|it| it.channels.contains(id));
+            Some(own.filter_map(|it| it.holds_until(at)).max()?.min(until))
         })
     };
-    let first_of = |silence: &'a Silence| {
+    let mut periods = Vec::new();
+    for &silence in &relevant {
         let windows = silence.windows_after(shift.starts_at).take(WINDOWS_MAX);
         let starts = windows.map(|it| it.starts_at.max(shift.starts_at));
-        let at = starts
-            .take_while(|at| *at < shift.ends_at)
-            .find(|at| covers_all(*at));
-        at.map(|at| (silence, at))
-    };
-    let times = relevant.iter().copied().filter_map(first_of);
-    times.min_by_key(|(_, at)| *at)
+        let starts = starts.take_while(|at| *at < shift.ends_at);
+        periods.extend(starts.filter_map(|at| Some((silence, at..all_held_until(at)?))));
+    }
+    periods.sort_by_key(|(_, period)| period.start);
+    periods
 }
 
-/// The first time at which a step resolves only to channels that its route has already notified.
-fn redundant_at(route: &Route, number: usize, shifts: &Shifts) -> Option<Time> {
-    let (step, earlier) = route.then.get(..number)?.split_last()?;
+/// The periods in which a step resolves only to channels that its route has already notified.
+fn redundant_periods(route: &Route, number: usize, shifts: &Shifts) -> Vec<Range<Time>> {
+    let Some((step, earlier)) = route.then.get(..number).and_then(<[_]>::split_last) else {
+        return Vec::new();
+    };
     let mut before = route.to.clone();
     before.extend(earlier.iter().flat_map(|it| &it.to));
     let resolve = |listed: &[ChannelId], at: Time| {
@@ -123,10 +210,15 @@ fn redundant_at(route: &Route, number: usize, shifts: &Shifts) -> Option<Time> {
         .iter()
         .chain(&step.to)
         .filter_map(|id| shifts.get(id));
-    let starts = rotations.flatten().map(|it| it.starts_at);
-    starts
-        .filter(|at| resolve(&step.to, *at).is_subset(&resolve(&before, *at)))
-        .min()
+    let boundaries = rotations
+        .flatten()
+        .flat_map(|it| [it.starts_at, it.ends_at]);
+    let boundaries: BTreeSet<Time> = boundaries.collect();
+    let periods = boundaries.iter().zip(boundaries.iter().skip(1));
+    periods
+        .filter(|(at, _)| resolve(&step.to, **at).is_subset(&resolve(&before, **at)))
+        .map(|(from, until)| *from..*until)
+        .collect()
 }
 
 fn names(channels: &[ChannelId], routing: &Routing) -> String {

@@ -12,8 +12,12 @@ use vigilmon_model::time::Time;
 
 use super::clock::{self, Clock, DAY_MILLIS, EARLIEST, LATEST};
 use super::members::same_channels;
-use super::{CHAIN_MAX, Overrides, PERIOD_MAX, Rotation, SHIFT_MAX, SHIFT_MIN, member_text};
+use super::{CHAIN_MAX, Overrides, PERIOD_MAX, Rotation, SHIFT_MAX, SHIFT_MIN};
 use crate::notify::channel::Channel;
+
+mod warnings;
+
+pub use warnings::handoff_warning;
 
 /// The most boundaries that the search for the end of a shift passes. It exceeds the number that
 /// 100 overrides cause. Only a rotation whose `hours` change nothing has more.
@@ -274,17 +278,37 @@ impl Link<'_> {
     }
 
     /// The index of the member whose turn it is, and the end of the turn.
+    fn turn(&self, at: Time) -> (usize, Option<Time>) {
+        let Some(start) = self.start() else {
+            return (0, None);
+        };
+        let (turn, ends_at) = self.turn_since(start, at);
+        let index = usize::try_from(turn.rem_euclid(self.count())).unwrap_or_default();
+        (index, Some(ends_at))
+    }
+
+    fn count(&self) -> i64 {
+        i64::try_from(self.rotation.members.len()).unwrap_or(i64::MAX)
+    }
+
+    /// The wall time from which turns are counted, if several members take turns.
+    fn start(&self) -> Option<i64> {
+        let start = self.rotation.start.filter(|_| self.count() > 1);
+        start.map(clock::wall)
+    }
+
+    /// The length of a turn in milliseconds.
+    fn shift(&self) -> i64 {
+        let shift = self.rotation.shift.clamp(SHIFT_MIN, SHIFT_MAX);
+        i64::try_from(shift.as_millis()).unwrap_or(DAY_MILLIS)
+    }
+
+    /// The number of the current turn, counted from the wall time `start`, and its end.
     ///
     /// The current turn is the last one that has started. A start in a skipped hour moves forward,
     /// so it can coincide with or follow the start of a later turn, which then replaces it.
-    fn turn(&self, at: Time) -> (usize, Option<Time>) {
-        let count = i64::try_from(self.rotation.members.len()).unwrap_or(i64::MAX);
-        let Some(start) = self.rotation.start.filter(|_| count > 1) else {
-            return (0, None);
-        };
-        let shift = self.rotation.shift.clamp(SHIFT_MIN, SHIFT_MAX);
-        let shift = i64::try_from(shift.as_millis()).unwrap_or(DAY_MILLIS);
-        let start = clock::wall(start);
+    fn turn_since(&self, start: i64, at: Time) -> (i64, Time) {
+        let shift = self.shift();
         let starts_at = |turn: i64| self.clock.instant(start + turn * shift);
         // In a repeated hour, the clock has already shown a later time than it does now.
         let yesterday = Time::from_millis(at.as_millis() - DAY_MILLIS);
@@ -302,10 +326,9 @@ impl Link<'_> {
             ends_at = ends_at.min(starts_at(later));
             later += 1;
         }
-        let index = usize::try_from(turn.rem_euclid(count)).unwrap_or_default();
         // Callers advance to the end, so it must be later even in a zone with unforeseen rules.
         let ends_at = ends_at.max(Time::from_millis(at.as_millis() + 1));
-        (index, Some(ends_at))
+        (turn, ends_at)
     }
 }
 
@@ -326,24 +349,4 @@ pub fn check_period(from: Time, until: Time) -> Result<(), Problems> {
         problems.add("until", "the period is longer than 366 days", remedy);
     }
     problems.or(())
-}
-
-/// Returns a warning if an edit changes who is on call now in a rotation, or in a channel that
-/// becomes or stops being one. It omits the rotation's name, which a plan prints before it.
-#[must_use]
-pub fn handoff_warning(
-    id: ChannelId,
-    before: &Calendar<'_>,
-    after: &Calendar<'_>,
-    now: Time,
-) -> Option<String> {
-    let [old, new] = [before.on_duty(id, now), after.on_duty(id, now)].map(|it| it.channels);
-    if old.is_empty() || new.is_empty() || same_channels(&old, &new) {
-        return None;
-    }
-    Some(format!(
-        "this changes who is on call now from {} to {}",
-        member_text(&old, before.channels),
-        member_text(&new, after.channels)
-    ))
 }

@@ -1,5 +1,7 @@
 //! Local times: their text form, and their conversion to and from instants.
 
+use std::time::Duration;
+
 use jiff::Timestamp;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::{Offset, TimeZone};
@@ -77,6 +79,23 @@ pub fn instant(local: DateTime, zone: &Zone) -> Time {
     Clock::new(zone).instant(wall(local))
 }
 
+impl Zone {
+    /// The end of a period. Whole days are counted on the wall clock, as in a rotation's shifts, and
+    /// the rest in elapsed time.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn end_of_period(&self, from: Time, length: Duration) -> Time {
+        let rest = Duration::new(length.as_secs() % 86_400, length.subsec_nanos());
+        let days = length.saturating_sub(rest);
+        if days.is_zero() {
+            return from + rest;
+        }
+        let clock = Clock::new(self);
+        let wall = Time::from_millis(clock.wall(from)) + days;
+        clock.instant(wall.as_millis()) + rest
+    }
+}
+
 /// Converts between instants and wall times, which are local milliseconds since 1970-01-01 00:00.
 pub(super) struct Clock(TimeZone);
 
@@ -104,7 +123,7 @@ pub(super) fn wall(local: DateTime) -> i64 {
     local.duration_since(epoch).as_secs() * 1000
 }
 
-fn civil(wall: i64) -> Option<DateTime> {
+pub(super) fn civil(wall: i64) -> Option<DateTime> {
     let stamp = Timestamp::from_millisecond(wall).ok()?;
     Some(Offset::UTC.to_datetime(stamp))
 }

@@ -372,6 +372,106 @@ fn an_edit_warns_only_if_it_changes_who_is_on_call() {
 }
 
 #[test]
+fn the_handoff_warning_has_a_start_that_keeps_the_member_on_call() {
+    const FOUR: &str = "members=a,b,c,d;start=2027-01-04 09:00;tz=Europe/Berlin";
+    for (former, now, edit, expected) in [
+        ("", "2027-04-28 12:00", "members=a,b,c", "2027-04-26 09:00"),
+        (
+            "",
+            "2027-04-28 12:00",
+            "members=a,b,c,d,e",
+            "2027-04-26 09:00",
+        ),
+        // The turn of `d` began after the clock change, and the new start is before it.
+        (
+            "",
+            "2027-04-20 12:00",
+            "members=e,a,b,c,f,d",
+            "2027-03-15 09:00",
+        ),
+        ("", "2026-12-30 12:00", "members=d,a", "2026-12-28 09:00"),
+        ("", "2027-04-29 12:00", "shift=1d", "2027-04-29 09:00"),
+        (
+            "members=b",
+            "2027-01-05 12:00",
+            "members=a,b",
+            "2026-12-28 09:00",
+        ),
+    ] {
+        let (before, now) = (Project::new(&format!("{FOUR};{former}")), utc(now));
+        let warning = |edit: &str| {
+            let after = Project::new(&format!("{FOUR};{edit}"));
+            handoff_warning(id("r"), &before.calendar(), &after.calendar(), now)
+        };
+        let text = warning(edit).unwrap();
+        assert!(text.ends_with(&format!("start to {expected}")), "{text}");
+        assert_eq!(warning(&format!("{edit};start={expected}")), None);
+    }
+    let before = Project::new(FOUR);
+    let after = Project::new(&format!("{FOUR};hours=sat 9:00-17:00;otherwise=e"));
+    let now = utc("2027-01-05 12:00");
+    let warning = handoff_warning(id("r"), &before.calendar(), &after.calendar(), now);
+    assert!(warning.unwrap().ends_with("from a to e"));
+}
+
+#[test]
+fn members_whose_turns_are_all_outside_the_hours_cause_a_warning() {
+    const OFFICE: &str = "start=2027-01-04 09:00;hours=mon-fri 09:00-17:00;otherwise=f";
+    for (settings, expected) in [
+        ("members=a,b,c,d,e,a+b,c+d;shift=1d", Some("a+b, c+d")),
+        ("members=a,b,c,d,e,a+b;shift=1d", None),
+        ("members=a,b,c,d,e,a+b,c+d;shift=7d", None),
+        ("members=a,b,c;shift=8h", Some("b, c")),
+        ("members=a,b;shift=12h;hours=sun 20:00-21:01", None),
+        ("members=a,f;shift=12h", None),
+    ] {
+        let project = Project::new(&format!("{OFFICE};{settings}"));
+        let warning = project.calendar().unused_members_warning(id("r"));
+        let names = warning.as_deref().map(|text| {
+            let rest = text.strip_prefix("all turns of ").unwrap();
+            rest.split_once(" are outside").unwrap().0
+        });
+        assert_eq!(names, expected, "{settings}");
+    }
+}
+
+#[test]
+fn an_override_warns_only_if_it_extends_beyond_the_hours() {
+    let project =
+        Project::new("members=a;hours=mon-fri 9:00-12:00;hours=mon-fri 12:00-17:00;otherwise=b");
+    let warning = |from: &str, until: &str| {
+        let added = Override {
+            id: 1,
+            to: vec![id("c")],
+            from: utc(from),
+            until: utc(until),
+        };
+        let calendar = project.calendar();
+        calendar.outside_hours_warning(id("r"), &added, Time::EPOCH)
+    };
+    assert_eq!(warning("2027-01-04 09:00", "2027-01-04 17:00"), None);
+    let week = warning("2027-01-04 09:00", "2027-01-08 17:00").unwrap();
+    assert!(week.contains("first at 2027-01-04 17:00"), "{week}");
+    assert!(warning("2027-01-09 10:00", "2027-01-09 11:00").is_some());
+}
+
+#[test]
+fn whole_days_of_a_period_are_counted_on_the_wall_clock() {
+    let zone = Zone::parse("Europe/Berlin", &mut Problems::none());
+    let local = |text: &str| parse_instant(text, &zone).unwrap();
+    for (from, hours, expected) in [
+        ("2027-10-25 09:00", 7 * 24, "2027-11-01 09:00"),
+        ("2027-03-27 09:00", 24, "2027-03-28 09:00"),
+        ("2027-10-30 09:00", 26, "2027-10-31 11:00"),
+        ("2027-10-31 00:00", 8, "2027-10-31 07:00"),
+    ] {
+        let end = zone.end_of_period(local(from), Duration::from_hours(hours));
+        assert_eq!(end, local(expected), "{from}");
+    }
+    assert!(zone.end_of_period(Time::EPOCH, Duration::MAX) > clock::LATEST);
+}
+
+#[test]
 fn references_prevent_removal_and_conversion() {
     let mut project = Project::new("members=a;hours=9:00-17:00;otherwise=b");
     let [now, later] = [1, 2].map(Time::from_secs);

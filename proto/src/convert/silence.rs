@@ -191,6 +191,7 @@ pub fn silence_to_wire(silence: &Silence, routing: &Routing, now: Time) -> v1::S
         create_time: Some(timestamp(silence.created_at)),
         end_time: silence.ended_at.or(expired_at).map(timestamp),
         matches_nothing: false,
+        warnings: Vec::new(),
         missing_monitors: Vec::new(),
     }
 }

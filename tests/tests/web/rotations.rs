@@ -87,6 +87,14 @@ fn a_weekly_rotation_escalates_and_an_override_covers_a_weekend() {
     wait_for_text(&browser, ".routes", "primary (on call: phone-a)");
     assert!(browser.text(".routes").contains("after 15m: manager"));
 
+    browser.open(&up.url("/alerts/channels/primary"));
+    check(&browser, "to", "manager");
+    fill(&browser, &[("at", &saturday), ("until", &monday)]);
+    browser.press("#add-override button");
+    wait_for_text(&browser, "#saved .fault", "notifies no additional channel");
+    browser.press("#saved a.main");
+    wait_for_text(&browser, "#overrides .list", "manager");
+
     browser.open(&up.url("/alerts/channels/primary/edit"));
     let shown = browser.eval("document.getElementById('rotation-members').value");
     assert_eq!(shown, members);

@@ -127,9 +127,9 @@ fn to_wire(ctx: &Viewer, channel: &Channel) -> v1::Channel {
 }
 
 fn saved_to_wire(ctx: &Viewer, channel: &Channel, former: Option<&ReportSettings>) -> v1::Channel {
-    let warnings = ctx
-        .compact_configuration()
-        .report_warnings(channel.id, former);
+    let configuration = ctx.compact_configuration();
+    let mut warnings = configuration.report_warnings(channel.id, former);
+    warnings.extend(configuration.calendar().unused_members_warning(channel.id));
     v1::Channel {
         warnings,
         ..to_wire(ctx, channel)

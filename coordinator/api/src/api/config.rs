@@ -238,6 +238,9 @@ fn plan_steps(
             {
                 add_warning(&mut step.advice, &warning);
             }
+            if let Some(warning) = after.calendar().unused_members_warning(id) {
+                add_warning(&mut step.advice, &warning);
+            }
             // `report_warnings` scans all channels.
             let has_report =
                 |id| current.reports.contains_key(&id) || after.reports.contains_key(&id);

@@ -2,10 +2,11 @@
 
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
+use vigilmon_common::notify::rotation_gaps;
 use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::rotation::{
-    Calendar, Override, OverrideDraft, PERIOD_DEFAULT, check_conversion, check_period,
+    Calendar, Override, OverrideDraft, PERIOD_DEFAULT, PERIOD_MAX, check_conversion, check_period,
     format_instant, handoff_warning, parse_instant,
 };
 use vigilmon_common::time::Time;
@@ -14,6 +15,7 @@ use vigilmon_proto::convert::channel::rotation_from_wire;
 use vigilmon_proto::convert::{span, time, timestamp};
 use vigilmon_proto::v1;
 
+use super::warnings::with_remedies;
 use super::{Editor, Result, Viewer, channel, error};
 
 /// Who is on call now, if the channel is a rotation. That includes the member who is added while
@@ -47,7 +49,16 @@ pub async fn list_shifts(
     let (now, mut problems) = (ctx.now(), Problems::none());
     let (from, until) = period.parse(&rotation.time_zone, now, &mut problems);
     let from = from.unwrap_or(now);
-    let until = until.unwrap_or(from + PERIOD_DEFAULT);
+    let mut until = until.unwrap_or_else(|| rotation.time_zone.end_of_period(from, PERIOD_DEFAULT));
+    // A clock change can add an hour to the longest period.
+    if request
+        .duration
+        .as_ref()
+        .and_then(span)
+        .is_some_and(|it| it <= PERIOD_MAX)
+    {
+        until = until.min(from + PERIOD_MAX);
+    }
     if let Err(found) = check_period(from, until) {
         period.add_problems(&found, &mut problems);
     }
@@ -85,10 +96,21 @@ pub async fn create_override(
     request: v1::CreateOverrideRequest,
 ) -> Result<v1::Override> {
     let (rotation, valid) = check_override(ctx, &request)?;
+    let before = ctx.directory().overrides().clone();
     let created = ctx
         .create_override(rotation, valid.to, valid.from, valid.until)
         .await?;
-    Ok(override_to_wire(&ctx.directory(), &created))
+    let (now, routing) = (ctx.now(), ctx.effective_routing());
+    let after = ctx.directory().overrides().clone();
+    let period = created.from..created.until;
+    let gaps = rotation_gaps::added_problems((&routing, &before), (&routing, &after), period, now);
+    let mut warnings = with_remedies(gaps);
+    let calendar = Calendar::new(&routing.channels, &after);
+    warnings.extend(calendar.outside_hours_warning(rotation, &created, now));
+    Ok(v1::Override {
+        warnings,
+        ..override_to_wire(&ctx.directory(), &created)
+    })
 }
 
 pub(crate) async fn validate_override(
@@ -222,7 +244,8 @@ impl Period<'_> {
         if self.duration.is_some() && length.is_none() {
             problems.add("duration", "must be positive", "use a duration such as 2d");
         }
-        (from, until.or(length.map(|it| from.unwrap_or(now) + it)))
+        let end = length.map(|it| zone.end_of_period(from.unwrap_or(now), it));
+        (from, until.or(end))
     }
 
     /// Adds problems about `from` and `until` under the fields that the request used, unless they
@@ -277,5 +300,6 @@ fn override_to_wire(directory: &Directory, stored: &Override) -> v1::Override {
         to: names(directory, &stored.to),
         start_time: Some(timestamp(stored.from)),
         end_time: Some(timestamp(stored.until)),
+        warnings: Vec::new(),
     }
 }

@@ -3,16 +3,21 @@
 use vigilmon_common::id::SilenceId;
 use vigilmon_common::name::is_same;
 use vigilmon_common::notify::matching::concerns;
+use vigilmon_common::notify::rotation_gaps;
+use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::Watched;
 use vigilmon_common::silence::Silence;
+use vigilmon_common::time::Time;
 use vigilmon_proto::convert::silence::{draft_from_wire, edit_from_wire, silence_to_wire};
 use vigilmon_proto::v1;
 
+use super::warnings::with_remedies;
 use super::{Editor, Object, Result, Viewer, error};
 
 pub async fn create(ctx: &Editor, request: v1::CreateSilenceRequest) -> Result<v1::Silence> {
+    let before = ctx.routing();
     let created = ctx.create_silence(draft_from_wire(request)?).await?;
-    Ok(saved_to_wire(ctx, &created))
+    Ok(saved_to_wire(ctx, &created, &before))
 }
 
 pub async fn validate_create(ctx: &Editor, request: v1::CreateSilenceRequest) -> Result<()> {
@@ -41,8 +46,9 @@ pub(crate) async fn list(
 pub async fn update(ctx: &Editor, request: v1::UpdateSilenceRequest) -> Result<v1::Silence> {
     let reference = request.r#ref.clone();
     let edit = edit_from_wire(request)?;
+    let before = ctx.routing();
     let updated = ctx.update_silence(reference, edit).await?;
-    Ok(saved_to_wire(ctx, &updated))
+    Ok(saved_to_wire(ctx, &updated, &before))
 }
 
 pub async fn validate_update(ctx: &Editor, request: v1::UpdateSilenceRequest) -> Result<()> {
@@ -70,7 +76,22 @@ fn matches<'a>(silence: &Silence, watched: impl Into<Watched<'a>>) -> bool {
     concerns(silence, watched.name, watched.labels, watched.severity)
 }
 
-fn saved_to_wire(ctx: &Viewer, saved: &Silence) -> v1::Silence {
+/// Warnings about the shifts in which a saved silence newly holds the alerts of whoever is on call.
+fn shift_warnings(ctx: &Viewer, saved: &Silence, before: &Routing) -> Vec<String> {
+    let now = ctx.now();
+    let first = saved.windows_after(now).next();
+    let Some(first) = first.filter(|_| !saved.channels.is_empty()) else {
+        return Vec::new();
+    };
+    let (after, overrides) = (ctx.routing(), ctx.directory().overrides().clone());
+    let period = first.starts_at..Time::FAR_FUTURE;
+    let gaps =
+        rotation_gaps::added_problems((before, &overrides), (&after, &overrides), period, now);
+    with_remedies(gaps)
+}
+
+fn saved_to_wire(ctx: &Viewer, saved: &Silence, before: &Routing) -> v1::Silence {
+    let warnings = shift_warnings(ctx, saved, before);
     let wire = to_wire(ctx, saved);
     let directory = ctx.directory();
     let matches_any = directory
@@ -79,6 +100,7 @@ fn saved_to_wire(ctx: &Viewer, saved: &Silence) -> v1::Silence {
         || directory.heartbeats().any(|one| matches(saved, &**one));
     v1::Silence {
         matches_nothing: !matches_any,
+        warnings,
         ..wire
     }
 }

@@ -25,7 +25,15 @@ pub(super) fn unrouted_warning(ctx: &Viewer, before: &CompactConfiguration) -> O
 /// The channels and warnings that lose their notifications in a change of the routes.
 pub(super) fn new_gaps(before: &CompactConfiguration, after: &CompactConfiguration) -> Vec<String> {
     let gaps = after.gaps().since(&before.gaps());
-    gaps.problems()
+    with_remedies(gaps.problems())
+}
+
+/// Joins each problem and its remedy into one warning.
+pub(super) fn with_remedies<'a>(
+    problems: impl IntoIterator<Item = (String, &'a str)>,
+) -> Vec<String> {
+    let problems = problems.into_iter();
+    problems
         .map(|(text, remedy)| format!("{text}; {remedy}"))
         .collect()
 }

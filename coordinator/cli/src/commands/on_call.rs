@@ -11,7 +11,7 @@ use vigilmon_common::rotation::PERIOD_MAX;
 use vigilmon_proto::{convert, v1};
 
 use super::channel::rotation::{self, ShiftZone, names};
-use super::{channel, done};
+use super::{channel, done, member};
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::flags::non_empty;
@@ -125,6 +125,14 @@ async fn show(args: &ShowArgs, client: &Client, format: Format) -> Result<u8, Fa
     };
     let response = client.channels().list_shifts(request).await;
     let mut schedule = response.map_err(failure)?.into_inner();
+    let start = schedule.shifts.first();
+    let start = start.and_then(|it| format::time(it.start_time.as_ref()));
+    if args.at.is_some() && start.is_some_and(|it| it < format::now()) {
+        output::note(
+            "note: this is not a record of who was on call; past shifts are computed from the \
+             current members, and can lack expired overrides",
+        );
+    }
     if format != Format::Table {
         let items = schedule.shifts.iter().map(|shift| {
             json!({
@@ -220,7 +228,9 @@ async fn add_override(args: &OverrideArgs, client: &Client, format: Format) -> R
         zone.zoned_text(created.start_time.as_ref()),
         zone.zoned_text(created.end_time.as_ref()),
     );
-    Ok(done(format, &text, &json!({ "id": created.id })))
+    let code = done(format, &text, &json!({ "id": created.id }));
+    member::warn(&created.warnings);
+    Ok(code)
 }
 
 async fn remove_override(

@@ -374,6 +374,7 @@ async fn print_saved(saved: &v1::Silence, client: &Client, format: Format) -> u8
         Format::Table => output::lines(&show::lines(saved, usize::MAX)),
         format => output::data(format, &show::to_json(saved)),
     }
+    super::member::warn(&saved.warnings);
     if saved.matches_nothing {
         output::note(
             "warning: no existing monitor or heartbeat matches; check --label and --severity",

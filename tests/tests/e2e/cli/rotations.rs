@@ -136,6 +136,69 @@ fn repeated_members_and_notify_shifts_survive_edits_and_an_export() {
     }
 }
 
+#[test]
+fn changes_that_lose_alerts_succeed_with_a_warning() {
+    let (up, receiver) = (Up::start(&Options::coordinator()), Receiver::start());
+    for name in ["one", "two", "three"] {
+        let url = receiver.url(name);
+        run(
+            &up,
+            &format!("channel add {name} --webhook {url} --secret {SECRET}"),
+        );
+    }
+    let file = "
+channels:
+- {name: primary, tz: Europe/Berlin, rotation: {members: [one]}}
+- {name: secondary, rotation: {members: [two]}}
+- name: office
+  rotation: {members: [one, two], start: 2094-01-04 09:00, shift: 12h,
+             hours: ['mon-fri 09:00-17:00'], otherwise: primary}
+routes:
+- {name: all, to: [primary], then: [{after: 15m, to: [secondary]}]}
+";
+    let applied = apply(&up, file);
+    let printed = format!("{} {}", applied.out, applied.err);
+    let printed = printed.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(
+        printed.contains("all turns of two are outside"),
+        "{applied:#?}"
+    );
+    for (line, expected) in [
+        (
+            "channel edit office --tz UTC",
+            "all turns of two are outside",
+        ),
+        (
+            "on-call override primary --to two --at 2094-01-04T09:00 --for 1d",
+            "step 1 of route all notifies no additional channel from 2094-01-04 08:00 UTC",
+        ),
+        (
+            "on-call override office --to three --at 2094-02-01T09:00 --for 5d",
+            "also applies outside the rotation's hours",
+        ),
+        (
+            "silence add --channel one --for 1h",
+            "holds alerts to one, on call for primary now",
+        ),
+        (
+            "on-call override secondary --to one --for 1h",
+            "holds alerts to one, on call for secondary now",
+        ),
+        ("on-call show primary --at 2020-01-01T00:00", "not a record"),
+    ] {
+        let err = run(&up, line).err;
+        let err = err.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(err.contains(expected), "{line}: {err}");
+    }
+    // Summer time ends in this week.
+    let week = "--at 2094-10-25T09:00 --for 7d";
+    let added = run(&up, &format!("on-call override primary --to three {week}"));
+    assert!(added.out.contains("2094-11-01 09:00"), "{added:#?}");
+    assert_eq!(added.err, "");
+    assert_eq!(run(&up, &format!("on-call show primary {week}")).err, "");
+    run(&up, "on-call show primary --at 2094-10-31T00:00 --for 366d");
+}
+
 #[track_caller]
 fn assert_rejected(done: &Done, expected: &[&str]) {
     assert_eq!(done.code, 1, "{done:#?}");

@@ -3,3 +3,4 @@
 pub(crate) mod fields;
 pub(crate) mod filter_form;
 pub(crate) mod form_page;
+pub(crate) mod saved;

@@ -21,7 +21,8 @@ use super::{Row, one, path};
 use crate::pages::components::system_incidents::SystemIncidents;
 use crate::pages::forms::fields::FormValues;
 use crate::pages::forms::form_page::field_problems;
-use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unknown};
+use crate::pages::forms::saved;
+use crate::pages::{Frame, PageResult, Pages, RenderMode, unknown};
 
 mod override_form;
 mod timeline;
@@ -180,8 +181,18 @@ pub(crate) async fn add_override(
         at: values.one("at").to_owned(),
         until: values.one("until").to_owned()
     });
-    let Err(error) = api::rotation::create_override(&ctx, request).await else {
-        return Ok(see_other(&path(channel.id)));
+    let error = match api::rotation::create_override(&ctx, request).await {
+        Ok(created) => {
+            let (path, warnings) = (path(channel.id), created.warnings);
+            return Ok(saved::respond(
+                frame,
+                &render_mode,
+                "Override added",
+                &path,
+                warnings,
+            ));
+        }
+        Err(error) => error,
     };
     let problems = field_problems(error)?;
     let (shown, rejected) = ((&channel, &**rotation), (&values, &problems));

@@ -24,7 +24,8 @@ use crate::pages::forms::filter_form::{date_at, time_zone, watched_name};
 use crate::pages::forms::form_page::{
     FILL, FormMode, FormPage, FormRequest, Link, Stored, field_problems, submit,
 };
-use crate::pages::{PageResult, Pages, RenderMode, see_other};
+use crate::pages::forms::saved;
+use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other};
 
 #[rustfmt::skip] // One or two lines per field.
 static LAYOUT: Layout = Layout {
@@ -388,7 +389,12 @@ impl<'a> SilenceForm<'a> {
 
     fn saved_response(&self, values: &FormValues, saved: api::Result<v1::Silence>) -> PageResult {
         match saved {
-            Ok(saved) => Ok(see_other(&format!("{LIST}#s-{}", saved.id))),
+            Ok(silence) => {
+                let (request, path) = (&self.form_request, format!("{LIST}#s-{}", silence.id));
+                let frame = Frame::new(request.pages, request.ctx, "alerts", TITLE);
+                let (mode, warnings) = (&request.render_mode, silence.warnings);
+                Ok(saved::respond(frame, mode, "Saved", &path, warnings))
+            }
             Err(error) => {
                 Ok(self.render(values, &in_form_wording(values, &field_problems(error)?)))
             }

@@ -1,0 +1,147 @@
+//! Warnings about valid rotations and overrides that probably do not do what their author intends.
+//! They omit the rotation's name, which a plan prints before them.
+
+use std::iter;
+
+use vigilmon_model::id::ChannelId;
+use vigilmon_model::time::Time;
+
+use super::{BOUNDARIES_MAX, Calendar, Link};
+use crate::fleet::coverage::abbreviated;
+use crate::notify::zone::Zone;
+use crate::rotation::clock::{self, Clock, DAY_MILLIS, format_instant, format_time};
+use crate::rotation::members::same_channels;
+use crate::rotation::{DateTime, Override, member_text};
+
+const WEEK_MILLIS: i64 = 7 * DAY_MILLIS;
+
+/// Returns a warning if an edit changes who is on call now in a rotation, or in a channel that
+/// becomes or stops being one. It includes a `start` that avoids the change, if there is one.
+#[must_use]
+pub fn handoff_warning(
+    id: ChannelId,
+    before: &Calendar<'_>,
+    after: &Calendar<'_>,
+    now: Time,
+) -> Option<String> {
+    let [old, new] = [before.on_duty(id, now), after.on_duty(id, now)].map(|it| it.channels);
+    if old.is_empty() || new.is_empty() || same_channels(&old, &new) {
+        return None;
+    }
+    let (from, to) = (
+        member_text(&old, before.channels),
+        member_text(&new, after.channels),
+    );
+    let mut warning = format!("this changes who is on call now from {from} to {to}");
+    // An override or `otherwise` does not depend on `start`.
+    if let [Some(before), Some(after)] = [before, after].map(|it| it.in_turn(id, now))
+        && let Some(start) = start_without_handoff(&before, &after, now)
+    {
+        let start = format_time(start);
+        warning += &format!("; to keep {from} on call, set the start to {start}");
+    }
+    Some(warning)
+}
+
+/// A `start` with which the member whose turn it is in `before` also has the turn in `after`.
+fn start_without_handoff(before: &Link<'_>, after: &Link<'_>, now: Time) -> Option<DateTime> {
+    let (earlier, rest) = before.rotation.members.split_at(before.turn(now).0);
+    let member = rest.first()?;
+    // A member who is listed several times keeps the same one of those turns.
+    let repeats = earlier
+        .iter()
+        .filter(|it| same_channels(it, member))
+        .count();
+    let members = (0_i64..).zip(&after.rotation.members);
+    let own = members.filter(|(_, it)| same_channels(it, member));
+    let (position, _) = own.take(repeats + 1).last()?;
+    let began = match before.start() {
+        Some(start) => start + before.turn_since(start, now).0 * before.shift(),
+        None => after.start()?,
+    };
+    // Not zero only if the edit also changes the length of a shift or the time zone.
+    let (passed, _) = after.turn_since(began, now);
+    clock::civil(began + (passed - position) * after.shift())
+}
+
+impl<'a> Calendar<'a> {
+    /// Returns a warning if all turns of a member are outside the rotation's hours.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn unused_members_warning(&self, rotation: ChannelId) -> Option<String> {
+        let link = self.chain(rotation).into_iter().next()?;
+        let start = link.start().filter(|_| !link.rotation.hours.is_empty())?;
+        let members = &link.rotation.members;
+        let turns = (0_i64..).zip(members);
+        let used = turns.filter(|(turn, _)| link.meets_hours(start + turn * link.shift()));
+        let mut known: Vec<&[ChannelId]> = used.map(|(_, it)| it.as_slice()).collect();
+        known.push(link.rotation.otherwise.as_slice());
+        let mut unused = Vec::new();
+        for member in members {
+            if !known.iter().any(|it| same_channels(it, member)) {
+                known.push(member);
+                unused.push(member_text(member, self.channels));
+            }
+        }
+        let names = abbreviated(unused.iter().map(String::as_str));
+        (!unused.is_empty()).then(|| {
+            format!(
+                "all turns of {names} are outside the rotation's hours, so they are never on call; \
+                 change the shift length or the number of members"
+            )
+        })
+    }
+
+    /// Returns a warning if an override also replaces `otherwise`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn outside_hours_warning(
+        &self,
+        rotation: ChannelId,
+        added: &Override,
+        now: Time,
+    ) -> Option<String> {
+        let link = self.chain(rotation).into_iter().next()?;
+        let otherwise = member_text(&[link.rotation.otherwise?], self.channels);
+        let from = added.from.max(now);
+        let boundaries = iter::successors(Some(from), |at| link.within_hours(*at).1);
+        let outside = boundaries
+            .take(BOUNDARIES_MAX)
+            .take_while(|at| *at < added.until)
+            .find(|at| !link.within_hours(*at).0)?;
+        let outside = format_instant(outside, &self.channels.get(&rotation)?.time_zone);
+        Some(format!(
+            "the override also applies outside the rotation's hours, first at {outside}, and \
+             replaces {otherwise} then; to avoid that, add one override for each working day"
+        ))
+    }
+
+    /// The rotation, if the member whose turn it is is on duty.
+    fn in_turn(&self, rotation: ChannelId, at: Time) -> Option<Link<'a>> {
+        let link = self.chain(rotation).into_iter().next()?;
+        let is_replaced = self.replacement(&link, at).0.is_some();
+        (link.within_hours(at).0 && !is_replaced).then_some(link)
+    }
+}
+
+impl Link<'_> {
+    /// Whether the turn that begins at this wall time overlaps the hours in any cycle.
+    fn meets_hours(&self, begins: i64) -> bool {
+        // Hours repeat weekly. Within the week, the turn begins at every multiple of `step`.
+        let step = gcd(self.shift() * self.count(), WEEK_MILLIS);
+        // In UTC, instants equal wall times.
+        let clock = Clock::new(&Zone::default());
+        self.rotation.hours.iter().any(|hours| {
+            let first = hours.period_after(Time::EPOCH, &clock);
+            let periods = iter::successors(first, |it| hours.period_after(it.end, &clock));
+            periods.take(7).any(|period| {
+                let earliest = period.start.as_millis() - self.shift() + 1;
+                earliest + (begins - earliest).rem_euclid(step) < period.end.as_millis()
+            })
+        })
+    }
+}
+
+const fn gcd(a: i64, b: i64) -> i64 {
+    if b == 0 { a } else { gcd(b, a % b) }
+}
