@@ -312,3 +312,32 @@ fn upcoming_gaps_are_reported_before_the_shift() {
     ];
     assert_eq!(found, expected);
 }
+
+#[test]
+fn a_change_is_warned_about_only_for_the_gaps_that_it_adds() {
+    let added = |before: (&Routing, &_), after: (&Routing, &_)| -> Vec<String> {
+        let found = rotation_gaps::added_problems(before, after, START..Time::FAR_FUTURE, START);
+        found.into_iter().map(|(text, _)| text).collect()
+    };
+    // The step is redundant in every shift of member 2, which begins at minute 60.
+    let mut outage = rotating(vec![then(route(1, &[9]), &[(300, &[2])])]);
+    let routing = outage.routing.clone();
+    let cover = |list| added((&routing, NONE), (&routing, &overrides(9, list)));
+    assert_eq!(cover(&[(3, 60, 60)]), [""; 0]);
+    assert_eq!(cover(&[(2, 70, 5)]), [""; 0]);
+    assert_eq!(
+        cover(&[(2, 110, 20)]),
+        ["step 1 of route route-1 notifies no additional channel from 2026-03-01 12:02 UTC"]
+    );
+
+    outage.silence(30).channels.push(channel_id(2));
+    assert_eq!(added((&routing, NONE), (&outage.routing, NONE)), [""; 0]);
+    let routing = outage.routing.clone();
+    outage.silence(90).channels.push(channel_id(2));
+    assert_eq!(
+        added((&routing, NONE), (&outage.routing, NONE)),
+        [
+            "silence 07070707 holds alerts to channel-2, on call for channel-9 from 2026-03-01 11:02 UTC"
+        ]
+    );
+}
