@@ -3,16 +3,17 @@
 //! such a monitor would otherwise go unnoticed.
 //!
 //! A monitor is reported once it has lacked a verdict for some minutes, or as soon as the backstop
-//! finds it [overdue](crate::decide::Unreported). [`groups`] assigns it to a system incident. A monitor
-//! whose regions are lost or blind is left to their incidents, unless another region has a fault. If
+//! finds it [overdue](crate::decide::Unreported), unless it is on [`hold`]. [`groups`] assigns it to a
+//! system incident. A monitor whose regions are lost or blind is left to their incidents, unless another region has a fault. If
 //! it is down in the regions that do report, [`outages`] reports it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use vigilmon_model::id::{MonitorId, ProjectId};
+use vigilmon_model::monitor::CompactSpec;
 use vigilmon_model::name::Region;
-use vigilmon_model::outcome::{Reason, ReasonCode};
+use vigilmon_model::outcome::{OutcomeKind, Reason, ReasonCode};
 use vigilmon_model::plural::counted;
 use vigilmon_model::rdap;
 use vigilmon_model::session::assignment::{Reject, RejectWhy};
@@ -24,7 +25,11 @@ use crate::decide::{RegionView, View, is_fault};
 use crate::incident::VoteState;
 
 #[doc(hidden)]
+pub mod backoff;
+#[doc(hidden)]
 pub mod groups;
+#[doc(hidden)]
+pub mod hold;
 pub mod outages;
 
 /// How long a monitor may lack a verdict before it is reported.
@@ -79,6 +84,15 @@ pub fn refusal(reject: &Reject) -> String {
 
 fn has_vote(region: &RegionView) -> bool {
     matches!(region.standing, VoteState::Failing | VoteState::Passing)
+}
+
+/// The start of a monitor's last passed check, unless its region has failed since.
+#[doc(hidden)]
+#[must_use]
+pub fn last_pass(view: &View, now: Time) -> Option<Time> {
+    let regions = view.regions.iter();
+    let passed = regions.filter(|it| it.outcome != Some(OutcomeKind::Down));
+    passed.filter_map(|it| it.age).min().map(|age| now - age)
 }
 
 /// A monitor that currently cannot be evaluated.
@@ -137,6 +151,19 @@ impl Unjudged {
                 None => TOLD_AFTER + interval * 2,
             },
         })
+    }
+
+    /// Like [`Self::find`], and also waits for the monitor's `down_after`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of(
+        spec: &CompactSpec,
+        view: &View,
+        has_agent: impl Fn(&Region) -> bool,
+    ) -> Option<Self> {
+        let mut found = Self::find(spec.name.as_str(), spec.interval, view, has_agent)?;
+        found.told_after += spec.down_after;
+        Some(found)
     }
 
     /// Whether [`Self::overdue`] has described the monitor.
@@ -223,6 +250,8 @@ pub struct Watch {
     pub outages: outages::Outages,
     #[doc(hidden)]
     pub groups: groups::Groups,
+    #[doc(hidden)]
+    pub backoffs: backoff::Backoffs,
     started: Time,
     lacking: BTreeMap<MonitorId, MissingVerdict>,
     /// For each set of regions that were lost or blind together, when one of them last returned.
@@ -235,6 +264,7 @@ struct MissingVerdict {
     /// When the reporting delay elapsed. The monitor then stays listed until it has a verdict, even
     /// if its agent reconnects and has not yet repeated the reason.
     listed_at: Option<Time>,
+    hold: hold::Hold,
 }
 
 impl Watch {
@@ -243,6 +273,7 @@ impl Watch {
         Self {
             outages: outages::Outages::new(now),
             groups: groups::Groups::new(),
+            backoffs: backoff::Backoffs::new(),
             started: now,
             lacking: BTreeMap::new(),
             returned: BTreeMap::new(),
@@ -254,17 +285,28 @@ impl Watch {
         let Self {
             outages,
             groups,
+            backoffs,
             started,
             lacking,
             returned,
         } = self;
         outages.clock_set(by_millis);
         groups.clock_set(by_millis);
+        backoffs.clock_set(by_millis);
         for at in returned.values_mut().chain([started]) {
             *at = at.moved(by_millis);
         }
-        for MissingVerdict { since, listed_at } in lacking.values_mut() {
-            for at in [since].into_iter().chain(listed_at) {
+        for MissingVerdict {
+            since,
+            listed_at,
+            hold,
+        } in lacking.values_mut()
+        {
+            for at in [since]
+                .into_iter()
+                .chain(listed_at)
+                .chain(&mut hold.released_at)
+            {
                 *at = at.moved(by_millis);
             }
         }
@@ -306,6 +348,7 @@ impl Watch {
             let fresh = MissingVerdict {
                 since: now,
                 listed_at: None,
+                hold: hold::Hold::default(),
             };
             let lacking = self.lacking.entry(monitor).or_insert(fresh);
             let report_at = lacking.since + entry.told_after;
@@ -315,6 +358,36 @@ impl Watch {
             due.extend(lacking.listed_at.map(|_| monitor));
         }
         due
+    }
+
+    /// Records what holds the report of a monitor that was passed to [`Self::due`].
+    #[doc(hidden)]
+    pub fn hold(&mut self, id: MonitorId, holder: Option<hold::Holder>, now: Time) -> hold::Next {
+        let lacking = self.lacking.get_mut(&id);
+        lacking.map_or(hold::Next::Wait, |it| it.hold.advance(holder, now))
+    }
+
+    /// Whether a region still passes a monitor that was passed to [`Self::due`]. `None` while only earlier passes
+    /// vote: regions check at different times, so the fault may just not have reached them yet.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn still_passes(
+        &self,
+        id: MonitorId,
+        spec: &CompactSpec,
+        view: &View,
+        now: Time,
+    ) -> Option<bool> {
+        let recent = last_pass(view, now).filter(|at| now <= *at + spec.interval + spec.timeout);
+        let votes_up = || {
+            view.regions
+                .iter()
+                .any(|it| it.standing == VoteState::Passing)
+        };
+        match recent >= Some(self.lacking.get(&id)?.since) {
+            true => Some(true),
+            false => (!votes_up()).then_some(false),
+        }
     }
 
     /// Describes some of the monitors that were passed to [`Self::due`].

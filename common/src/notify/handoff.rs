@@ -23,8 +23,8 @@ use crate::notify::{reminders, reroute, steps};
 /// Returns the outbox entries that the channels on duty lack for an open system incident. Commit
 /// them with the incident, whose `scheduled.handoffs` can also change without any.
 ///
-/// `recipients` comes from [`super::system::recipients`]. For an outage without a quorum, `routing`
-/// comes from [`super::outage_escalation::routing`].
+/// `recipients` comes from [`super::system::recipients`]. For an incident with an audience, `routing`
+/// comes from [`super::audience::routing`].
 pub fn system(
     incident: &mut Incident,
     recipients: &[ChannelId],

@@ -6,10 +6,10 @@
 //! # Rules
 //! - An empty matcher matches everything. However, an empty scope list matches only global
 //!   incidents, and an empty event list excludes system incidents. Warnings count as global.
-//! - System incidents use the routes that list `system`. If none matches, every channel is
-//!   notified.
+//! - System incidents use the routes that list `system`. If none matches, the
+//!   [default channels](Routing::default_channels) are notified.
 //! - A monitor's `notify` adds channels for global events. If it is empty and the project has no
-//!   routes, every channel receives them.
+//!   routes, the default channels receive them.
 //! - A rotation stands for its channels that are on duty.
 
 use std::collections::BTreeMap;
@@ -102,7 +102,7 @@ pub enum SelectionRule<'a> {
     Route(&'a Route),
     /// The monitor's own `notify`.
     Notify,
-    /// Default routing, which selects every channel.
+    /// Default routing, which selects the default channels.
     Default,
 }
 

@@ -7,6 +7,8 @@
 //! `gaps` report what the configuration would do.
 
 pub mod ack;
+#[doc(hidden)]
+pub mod audience;
 pub mod body;
 pub mod channel;
 mod chat;
@@ -25,8 +27,6 @@ pub mod matching;
 pub mod message;
 #[doc(hidden)]
 pub mod on_call;
-#[doc(hidden)]
-pub mod outage_escalation;
 pub mod plan;
 pub mod reminders;
 pub mod reroute;

@@ -9,10 +9,11 @@
 //!   resolution, and `resolved` alone gets nothing else. The filters of several routes are merged.
 //! - A channel's first notification is `incident.opened`, whichever transition causes it. The last
 //!   is `incident.resolved`.
-//! - Without routes and `notify`, every channel receives all global incidents. Regional incidents
-//!   require a route with that scope.
-//! - System incidents use the routes that list `system`, or else every channel. A channel is never
-//!   notified of its own failure. All other members of its rotations are.
+//! - Without routes and `notify`, the [default channels](Routing::default_channels) receive all global
+//!   incidents. Regional incidents require a route with that scope.
+//! - System incidents use their [`audience`] if they have one, the routes that list `system`, or else
+//!   the default channels. A channel is never notified of its own failure. All other members of its
+//!   rotations are.
 //! - A channel receives each transition once, however many routes select it.
 //! - A transition that sets the scope also schedules escalation [`steps`] and [`reminders`]. These
 //!   wait in the outbox, like entries on [`hold`].
@@ -27,7 +28,6 @@ use vigilmon_model::identity::notification_key;
 use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::time::Time;
 
-use crate::fleet::unjudged::outages;
 use crate::incident::{Incident, NotifiedChannel, Subject, TransitionKind};
 use crate::notify::body::Body;
 use crate::notify::channel::event;
@@ -36,7 +36,7 @@ use crate::notify::hold::{self, Reason};
 use crate::notify::matching::{Case, SelectionRule, asks_for, extended_events, joined, picks};
 use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
-use crate::notify::{matching, reminders, reroute, silenced, steps};
+use crate::notify::{audience, matching, reminders, reroute, silenced, steps};
 
 mod outage;
 
@@ -213,8 +213,8 @@ fn add_selected_channels(
     notify: &[ChannelId],
     routing: &Routing,
 ) {
-    // `outage_recipients` has already chosen these channels, and has left out the silenced ones.
-    if outages::monitors_of(incident).is_some() {
+    // Its audience has already chosen the channels, and has left out the silenced ones.
+    if audience::monitors_of(incident).is_some() {
         return;
     }
     let picked = match kind {
@@ -292,10 +292,10 @@ pub(super) fn selected_channels(
 ) -> BTreeMap<ChannelId, Vec<String>> {
     let is_system = matches!(incident.subject, Subject::System(_));
     let mut picked = BTreeMap::new();
-    // `outage_recipients` has already chosen the channels of such an incident, including the default.
-    let is_outage = outages::monitors_of(incident).is_some();
+    // An audience already includes the default channels where they apply.
+    let has_audience = audience::monitors_of(incident).is_some();
     for (channel, by) in picks(&Case::of(incident), notify, routing) {
-        if is_outage && matches!(by, SelectionRule::Default) {
+        if has_audience && matches!(by, SelectionRule::Default) {
             continue;
         }
         let events = if is_system { &[] } else { by.events() };

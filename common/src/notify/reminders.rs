@@ -2,7 +2,7 @@
 //!
 //! Each notified channel has one waiting reminder, and sending it schedules the next. The interval
 //! doubles each time, up to a day, and a scope change resets it. Reminders are not copied to
-//! fallback channels. The only system incidents with reminders are outages without a quorum.
+//! fallback channels. Only the system incidents with an [`audience`] have reminders.
 //! A member who [returns to duty](super::handoff) is reminded of any incident.
 
 use std::time::Duration;
@@ -11,16 +11,15 @@ use vigilmon_model::id::ChannelId;
 use vigilmon_model::identity::notification_key;
 use vigilmon_model::time::Time;
 
-use crate::fleet::unjudged::outages;
 use crate::incident::{Incident, IncidentStatus, Subject};
 use crate::notify::body::Body;
 use crate::notify::dependencies::Kind;
-use crate::notify::hold;
 use crate::notify::matching::{Case, reminds_after};
 use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 use crate::notify::silenced::release;
 use crate::notify::steps::withdraw;
+use crate::notify::{audience, hold};
 
 /// The event type of a reminder.
 pub const EVENT: &str = "incident.reminder";
@@ -38,7 +37,7 @@ pub(super) fn is_reminder(event: &str) -> bool {
 fn event(incident: &Incident) -> Option<&'static str> {
     match incident.subject {
         Subject::Monitor(_) => Some(EVENT),
-        Subject::System(_) => outages::monitors_of(incident).map(|_| SYSTEM_EVENT),
+        Subject::System(_) => audience::monitors_of(incident).map(|_| SYSTEM_EVENT),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Notifies the recipients of a system incident that [`plan`] did not notify when it opened.
 //!
-//! - A recipient of an outage without a quorum that is silenced is notified when the silence ends.
+//! - A silenced channel of an [`audience`] is notified when the silence ends.
 //! - An incident that has reached no channel follows the configuration until it reaches one.
 //! - A channel that is failing or disabled does not count, unless its fallback channel works. If no
 //!   recipient remains, all default channels are notified.
@@ -11,38 +11,31 @@
 use std::collections::BTreeSet;
 
 use vigilmon_model::id::ChannelId;
-use vigilmon_model::monitor::MonitorSpec;
+use vigilmon_model::monitor::CompactSpec;
 use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, IncidentStatus};
 use crate::notify::body::Body;
 use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, Purpose};
-use crate::notify::{outage_escalation, plan, reroute, steps};
+use crate::notify::{audience, plan, reroute, steps};
 
 /// The channels that should receive a system incident, whether or not they are silenced.
-/// `monitors` is present for an outage without a quorum. `failing` lists the channels that are
-/// reported as failing.
+/// `monitors` is present for an incident with an [`audience`].
 #[must_use]
 pub fn recipients(
     incident: &Incident,
-    monitors: Option<&[&MonitorSpec]>,
-    failing: &BTreeSet<ChannelId>,
+    monitors: Option<&[&CompactSpec]>,
     routing: &Routing,
 ) -> Vec<ChannelId> {
-    let of_monitor = |spec: &&MonitorSpec| {
-        plan::outage_channels(&outage_escalation::case(spec), &spec.notify, routing)
-    };
+    let of_monitor = |spec: &&CompactSpec| audience::channels(spec, routing);
     let selected: BTreeSet<ChannelId> = match monitors {
         Some(monitors) => monitors.iter().flat_map(of_monitor).collect(),
         None => plan::selected_channels(incident, &[], routing)
             .into_keys()
             .collect(),
     };
-    if selected
-        .iter()
-        .any(|it| is_reachable(*it, failing, routing))
-    {
+    if selected.iter().any(|it| is_reachable(*it, routing)) {
         return selected.into_iter().collect();
     }
     let all = routing.default_channels().map(|it| it.id);
@@ -52,14 +45,10 @@ pub fn recipients(
 
 /// Whether an unacknowledged incident has no reachable channel that was notified or is about to be.
 #[must_use]
-pub fn is_unreported(
-    incident: &Incident,
-    failing: &BTreeSet<ChannelId>,
-    routing: &Routing,
-) -> bool {
+pub fn is_unreported(incident: &Incident, routing: &Routing) -> bool {
     let mut channels = routing.channels.keys();
     incident.status == IncidentStatus::Open
-        && !channels.any(|it| has_entry(incident, *it) && is_reachable(*it, failing, routing))
+        && !channels.any(|it| has_entry(incident, *it) && is_reachable(*it, routing))
 }
 
 /// Returns a held entry that is due now for each recipient without a notification, and records it
@@ -103,12 +92,12 @@ fn has_entry(incident: &Incident, channel: ChannelId) -> bool {
     steps::is_notified(incident, channel) || reroute::is_held(incident, channel)
 }
 
-fn is_reachable(channel: ChannelId, failing: &BTreeSet<ChannelId>, routing: &Routing) -> bool {
+fn is_reachable(channel: ChannelId, routing: &Routing) -> bool {
     let works = |id: ChannelId| {
         let channel = routing.channels.get(&id);
         channel.is_some_and(|it| it.disabled.is_none())
             && !routing.is_rotation(id)
-            && !failing.contains(&id)
+            && !routing.failing.contains(&id)
     };
     works(channel) || routing.fallback(channel).is_some_and(works)
 }

@@ -6,7 +6,7 @@
 //! The incident's `affected` list is the only stored state: a monitor is not reported again while
 //! it is listed, and it is removed from the list when its outage ends.
 //!
-//! This module does not choose the channels: [`crate::notify::plan::outage_recipients`] does.
+//! This module does not choose the channels: [`crate::notify::audience`] does.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

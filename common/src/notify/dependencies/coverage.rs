@@ -6,7 +6,7 @@
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::time::Time;
 
-use super::{COALESCE, Outage, RELATED_WITHIN};
+use super::{COALESCE, Outage, RELATED_WITHIN, is_unrelated};
 use crate::incident::Incident;
 use crate::notify::matching::{Case, picks, silenced, silences};
 use crate::notify::routing::Routing;
@@ -31,6 +31,30 @@ impl<'a> Dependent<'a> {
             is_notified: incident.told.iter().any(|it| it.opened),
         }
     }
+}
+
+/// The part of an ancestor's `outage` that would hold the alert of a dependent which has no incident.
+///
+/// The dependent last passed a check at `passed_at`, and its incident would have opened at `failed_at`.
+#[must_use]
+pub fn expected(
+    mut outage: Outage,
+    ancestor: &Incident,
+    case: Case<'_>,
+    (passed_at, failed_at): (Time, Time),
+    routing: &Routing,
+    now: Time,
+) -> Option<Outage> {
+    if !outage.is_ongoing() || is_unrelated(ancestor, passed_at, routing, now) {
+        return None;
+    }
+    let dependent = Dependent {
+        case,
+        opened_at: failed_at,
+        is_notified: false,
+    };
+    limit(&mut outage, ancestor, &dependent, routing, now);
+    Some(outage)
 }
 
 /// Changes the `outage` of `ancestor` so that it lists the channels that it holds for this dependent.

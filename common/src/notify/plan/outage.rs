@@ -1,4 +1,4 @@
-//! The recipients of an [outage below the quorum](crate::fleet::unjudged::outages).
+//! The channels of an [audience](crate::notify::audience).
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::notify::routing::Routing;
 /// `notify` is its own channel list.
 ///
 /// The recipients are the channels of that incident and of the routes for system incidents. If
-/// there are none, every channel is notified, as for any other system incident.
+/// there are none, the default channels are notified, as for any other system incident.
 #[must_use]
 pub fn outage_recipients(
     monitor: &Case<'_>,

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::incident::{Dependencies, Hold, HoldPhase, Incident};
 use vigilmon_common::name::Name;
-use vigilmon_common::notify::dependencies::coverage::{self, Dependent};
-use vigilmon_common::notify::dependencies::{Kind, Outage, is_unrelated};
+use vigilmon_common::notify::dependencies::coverage;
+use vigilmon_common::notify::dependencies::{Kind, Outage};
 use vigilmon_common::notify::explain::{Explanation, SelectedChannel};
 use vigilmon_common::notify::hold::{self, Checks};
 use vigilmon_common::notify::matching::Case;
@@ -102,14 +102,9 @@ fn expected_hold(
         Ok(monitor) => monitor.spec.notify.clone(),
         Err(_) => ctx.heartbeat(&reference).ok()?.spec.notify.clone(),
     };
-    let mut outage = Outage::with_notify(incident, &notify, &routing)
-        .filter(|it| it.is_ongoing() && !is_unrelated(incident, now, &routing, now))?;
-    let dependent = Dependent {
-        case: Case::outage(dependent.name, dependent.labels, dependent.severity),
-        opened_at: now,
-        is_notified: false,
-    };
-    coverage::limit(&mut outage, incident, &dependent, &routing, now);
+    let outage = Outage::with_notify(incident, &notify, &routing)?;
+    let case = Case::outage(dependent.name, dependent.labels, dependent.severity);
+    let outage = coverage::expected(outage, incident, case, (now, now), &routing, now)?;
     Some(Hold {
         ancestor,
         name: ctx.directory().watched_name(ancestor)?.to_string(),

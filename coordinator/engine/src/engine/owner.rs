@@ -436,7 +436,9 @@ impl Owner {
         }
         let starts_failing = (!watched.summary.failing && watched.state.status_summary().failing)
             || (down_at.is_none() && watched.state.down_at().is_some());
-        if starts_failing && !watched.monitor.spec.down_after.is_zero() {
+        let becomes_unknown = watched.summary.status != Status::Unknown
+            && watched.state.status_summary().status == Status::Unknown;
+        if becomes_unknown || (starts_failing && !watched.monitor.spec.down_after.is_zero()) {
             check_ancestors(&self.context, project, id, now);
         }
         if watched.record(result, now) {

@@ -184,13 +184,35 @@ fn newly_unevaluated_monitors_open_a_further_incident() {
 }
 
 #[test]
-fn monitors_whose_lookups_are_refused_are_reported_but_not_as_down() {
+fn monitors_whose_lookups_are_refused_are_reported_to_their_channels_but_not_as_down() {
     let Some(mut scenario) = Scenario::start(1) else {
         return;
     };
+    let (cli, phone) = (&scenario.regions.cli, scenario.receiver.url("phone"));
+    ok(
+        cli,
+        &format!("channel add phone --webhook {phone} --secret {SECRET}"),
+    );
+    ok(cli, &format!("route add all --to {HOOK}"));
+    ok(cli, "route add urgent --severity critical --to phone");
     scenario.add_passing("shop");
+    scenario.add("blog", &format!("{FREQUENT} --severity info"));
+    scenario.add("wiki", &format!("{FREQUENT} --down-after 10m"));
     // Without the zone or an upstream server, dnsmasq refuses as it does when its queue is full.
     scenario.regions.resolvers[0].start_again(&[]);
-    scenario.wait_for_system_incident(UNJUDGED, &["shop", "refused the query"]);
+    for (name, severity) in [("shop", "critical"), ("blog", "info")] {
+        let opened = scenario.wait_for_system_incident(UNJUDGED, &[name, "refused the query"]);
+        assert_eq!(opened.body["data"]["incident"]["severity"], severity);
+    }
+    let is_any = |_: &Delivery| true;
+    scenario
+        .receiver
+        .wait_for("phone", "the page", WAIT_TIMEOUT, is_any);
+    for page in scenario.receiver.messages("phone") {
+        assert_eq!(
+            page.body["data"]["system"]["affected"],
+            serde_json::json!(["shop"])
+        );
+    }
     scenario.assert_no_monitor_incident();
 }

@@ -7,7 +7,7 @@ use crate::notify::dependencies::{self, Ancestor, Observed};
 use crate::notify::explain::{By, explain_incident};
 use crate::notify::message::Message;
 use crate::notify::testkit::{channel, system_incident};
-use crate::notify::{outage_escalation, rotation_gaps, system};
+use crate::notify::{audience, rotation_gaps, system};
 
 const NONE: &BTreeMap<ChannelId, Overrides> = &BTreeMap::new();
 
@@ -191,7 +191,7 @@ fn a_system_incident_is_handed_over_to_the_incoming_member_only() {
         outage.routing.set_on_call(NONE, outage.now);
         for expected in [1, 0] {
             let (incident, routing) = (&mut outage.incident, &outage.routing);
-            let to = system::recipients(incident, None, &BTreeSet::new(), routing);
+            let to = system::recipients(incident, None, routing);
             let ids = &mut counter(&mut outage.last_id);
             let entries = handoff::system(incident, &to, routing, outage.now, ids);
             assert_eq!(entries.len(), expected);
@@ -213,7 +213,7 @@ fn hand_over(outage: &mut Outage, minute: u32) -> Vec<String> {
     let (open, ids) = (&mut outage.incident, &mut counter(&mut outage.last_id));
     let mut titles = Vec::new();
     for entry in handoff::system(open, &to, routing, now, ids) {
-        let entry = outage_escalation::postponed(&entry, &[], routing, now).unwrap();
+        let entry = audience::postponed(&entry, &[], routing, now).unwrap();
         let due = entry.next_at;
         let sent = decide(entry, open, &to, routing, due, ids).remove(0);
         assert!(sent.state == RowState::Pending && !sent.is_waiting());

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, ProjectId};
 use vigilmon_common::incident::{Dependencies, Incident, Subject};
-use vigilmon_common::notify::dependencies::{self, Ancestor, Observed, Outage};
-use vigilmon_common::notify::hold;
+use vigilmon_common::monitor::CompactMonitor;
+use vigilmon_common::notify::dependencies::{self, Ancestor, Observed, Outage, coverage};
+use vigilmon_common::notify::{audience, hold};
 use vigilmon_common::time::Time;
 
 use crate::engine::context::EngineContext;
@@ -91,10 +92,7 @@ impl Evaluation {
         if is_unaffected || !incident.is_open() {
             return None;
         }
-        for &id in &ids {
-            let entry = self.ancestors.entry(id);
-            entry.or_insert_with(|| ancestor(context, &project, id, now));
-        }
+        self.read_ancestors(context, &project, &ids, now);
         let farthest_first = ids.iter().rev();
         let ancestors = farthest_first
             .filter_map(|id| self.ancestors.get(id)?.as_ref())
@@ -117,6 +115,48 @@ impl Evaluation {
             self.changed.push(incident.id);
         }
         (update.dependencies != *record).then_some(update.dependencies)
+    }
+
+    /// Whether ancestors would hold the whole alert of a monitor that has no incident. `times` are those of
+    /// [`coverage::expected`].
+    pub(in crate::engine) fn covers(
+        &mut self,
+        context: &EngineContext,
+        monitor: &CompactMonitor,
+        times: (Time, Time),
+        now: Time,
+    ) -> bool {
+        if monitor.spec.depends_on.is_empty() {
+            return false;
+        }
+        let project = context.projects.get(monitor.project);
+        let ids = project
+            .directory
+            .read()
+            .dependencies()
+            .ancestors(monitor.id);
+        self.read_ancestors(context, &project, &ids, now);
+        let (routing, case) = (project.routing(), audience::case(&monitor.spec));
+        let expected = |id: &MonitorId| {
+            let (ancestor, incident) = self.ancestors.get(id)?.as_ref()?;
+            let (outage, incident) = ancestor.outage.clone().zip(incident.as_deref())?;
+            coverage::expected(outage, incident, case, times, &routing, now)
+        };
+        let outages: Vec<Outage> = ids.iter().filter_map(expected).collect();
+        audience::is_covered(&monitor.spec, &outages, &routing)
+    }
+
+    fn read_ancestors(
+        &mut self,
+        context: &EngineContext,
+        project: &ProjectState,
+        ids: &[MonitorId],
+        now: Time,
+    ) {
+        for &id in ids {
+            let entry = self.ancestors.entry(id);
+            entry.or_insert_with(|| ancestor(context, project, id, now));
+        }
     }
 }
 

@@ -29,8 +29,8 @@ pub(super) fn has_dependents(context: &EngineContext, project: ProjectId, id: Mo
     directory.dependencies().children(id).next().is_some()
 }
 
-/// Requests checks of the ancestors of a monitor with `down_after` that starts failing. An ancestor with
-/// the same setting then reaches its deadline in time to hold the monitor's notifications.
+/// Requests checks of the ancestors of a monitor whose notification is delayed: it starts to wait for
+/// `down_after`, or becomes unknown. An ancestor's incident then opens in time to hold that notification.
 pub(super) fn check_ancestors(
     context: &EngineContext,
     project: ProjectId,

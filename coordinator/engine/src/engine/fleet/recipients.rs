@@ -1,13 +1,16 @@
-//! Adds recipients to open system incidents. The rules are in [`vigilmon_common::notify::system`].
+//! Determines the recipients of open system incidents. The rules are in [`system`] and [`audience`].
 
-use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use vigilmon_common::fleet::system::key_of;
+use vigilmon_common::fleet::unjudged::outages;
 use vigilmon_common::id::ChannelId;
-use vigilmon_common::incident::Incident;
+use vigilmon_common::incident::{AFFECTED_MAX, Incident};
+use vigilmon_common::monitor::{CompactMonitor, CompactSpec};
+use vigilmon_common::name::Name;
+use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::OutboxEntry;
-use vigilmon_common::notify::{handoff, system};
-use vigilmon_common::outcome::ReasonCode;
+use vigilmon_common::notify::{audience, handoff, system};
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
 
@@ -38,7 +41,7 @@ impl ProjectFleet<'_> {
         if routing.has_rotations() {
             entries = self.hand_over(&mut incident, now);
         }
-        if system::is_unreported(&incident, &self.failing_channels(), &routing) {
+        if system::is_unreported(&incident, &routing) {
             entries.extend(self.add_recipients(&mut incident, now));
         }
         if entries.is_empty() && incident.scheduled.handoffs == handoffs {
@@ -74,22 +77,60 @@ impl ProjectFleet<'_> {
     }
 
     pub(super) fn recipients(&self, incident: &Incident) -> Vec<ChannelId> {
-        let monitors = self.outage_monitors(incident);
-        let specs: Option<Vec<_>> = monitors
-            .as_ref()
-            .map(|all| all.iter().map(|it| &it.spec).collect());
+        let monitors = self.followed_monitors(incident, AFFECTED_MAX);
+        let routing = self.project.routing();
         system::recipients(
             incident,
-            specs.as_deref(),
-            &self.failing_channels(),
-            &self.project.routing(),
+            monitors.as_deref().map(specs).as_deref(),
+            &routing,
         )
     }
 
-    fn failing_channels(&self) -> BTreeSet<ChannelId> {
+    /// The routing for a system incident. One with an audience also follows the escalation of its monitors.
+    pub(super) fn system_routing(&self, incident: &Incident) -> Arc<Routing> {
         let routing = self.project.routing();
-        let all = routing.channels.values();
-        let failing = all.filter(|it| self.is_open(ReasonCode::ChannelFailing, it.name.as_str()));
-        failing.map(|it| it.id).collect()
+        match self.followed_monitors(incident, AFFECTED_MAX) {
+            Some(monitors) => Arc::new(audience::routing(&specs(&monitors), &routing)),
+            None => routing,
+        }
     }
+
+    /// The rescheduled outbox entry, if the monitors of its incident are silenced or recovering.
+    pub(super) fn postponed(
+        &mut self,
+        entry: &OutboxEntry,
+        incident: &Incident,
+        now: Time,
+    ) -> Option<OutboxEntry> {
+        let mut failing = self.followed_monitors(incident, usize::MAX)?;
+        if outages::monitors_of(incident).is_some() {
+            let outages = &self.health().unjudged.outages;
+            failing.retain(|it| !outages.is_ending(it.spec.name.as_str()));
+        }
+        audience::postponed(entry, &specs(&failing), &self.project.routing(), now)
+    }
+
+    /// Up to `limit` monitors of an incident with an audience. They have the same routing, but not the same silences.
+    pub(super) fn followed_monitors(
+        &self,
+        incident: &Incident,
+        limit: usize,
+    ) -> Option<Vec<Arc<CompactMonitor>>> {
+        let (names, directory) = (audience::monitors_of(incident)?, self.directory.read());
+        let health = self.fleet.health.projects.get(&self.project.id);
+        let members = health
+            .iter()
+            .flat_map(|it| it.unjudged.groups.members(incident.id));
+        let members = members.filter_map(|id| directory.compact_by_id(id));
+        let mut monitors: Vec<_> = members.take(limit).cloned().collect();
+        if monitors.is_empty() {
+            let find = |name: &String| directory.compact_named(&Name::parse(name).ok()?);
+            monitors.extend(names.iter().filter_map(find).take(limit).cloned());
+        }
+        Some(monitors)
+    }
+}
+
+fn specs(monitors: &[Arc<CompactMonitor>]) -> Vec<&CompactSpec> {
+    monitors.iter().map(|it| &it.spec).collect()
 }

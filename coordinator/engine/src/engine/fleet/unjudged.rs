@@ -7,16 +7,18 @@ use std::time::Duration;
 
 use vigilmon_common::decide::{Status, Unreported, View, detection_bound};
 use vigilmon_common::fleet::system::{Cause, project_key};
-use vigilmon_common::fleet::unjudged::{Unjudged, groups, is_blind_in, is_covered};
+use vigilmon_common::fleet::unjudged::hold::{Holder, Next};
+use vigilmon_common::fleet::unjudged::{Unjudged, groups, is_blind_in, is_covered, last_pass};
 use vigilmon_common::id::{MonitorId, ProjectId};
-use vigilmon_common::incident::Subject;
+use vigilmon_common::incident::{AFFECTED_MAX, Incident, Subject};
 use vigilmon_common::name::Region;
-use vigilmon_common::notify::matching::{Case, silenced};
+use vigilmon_common::notify::audience::{Audience, OPENED_MAX};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 
 use super::{Failure, Fleet, ProjectFleet};
-use crate::engine::owner::views;
+use crate::engine::dependencies::Evaluation;
+use crate::engine::owner::{ShardMessage, views};
 use crate::engine::projects::ProjectState;
 
 mod outages;
@@ -32,6 +34,14 @@ const RESOLUTION_NOTE: &str =
 
 type Found = BTreeMap<MonitorId, Unjudged>;
 type Views = HashMap<MonitorId, View>;
+
+/// The monitors that the next incident of an audience would report.
+#[derive(Default)]
+struct Group {
+    due: Vec<MonitorId>,
+    /// One fault reaches monitors at different times. These would otherwise wait for the backoff.
+    imminent: Vec<MonitorId>,
+}
 
 impl Fleet {
     pub(in crate::engine) async fn review_all_unjudged(
@@ -75,7 +85,7 @@ impl ProjectFleet<'_> {
     async fn review_unjudged(&mut self, views: &Views, now: Time) -> Result<(), Failure> {
         let is_starting = self.health().unjudged.is_starting(now);
         if is_starting {
-            self.restore_groups(views);
+            self.restore_groups(views, now);
         }
         let (found, lost) = self.find_unjudged(views, now);
         let presence = &mut self.health().presence;
@@ -85,48 +95,122 @@ impl ProjectFleet<'_> {
             .collect();
         self.presence_effects(effects, now).await?;
 
-        let mut due = self.health().unjudged.due(&found, now);
+        let due = self.health().unjudged.due(&found, now);
         if !is_starting {
             self.update_groups(&found, views, now).await?;
         }
-        let groups = &self.health().unjudged.groups;
-        due.retain(|id| {
-            let is_overdue = found.get(id).is_some_and(Unjudged::is_overdue);
-            let is_current = || {
-                views
-                    .get(id)
-                    .is_none_or(|view| groups.is_current(*id, view, now))
-            };
-            !groups.contains(*id) || (is_overdue && !is_current())
-        });
-        self.retain_notifiable(&mut due, now);
-        let spacing = self.context.constants.unjudged_spacing;
-        if !self
-            .health()
-            .unjudged
-            .groups
-            .begin(!due.is_empty(), spacing, now)
-        {
-            return Ok(());
+        let (groups, rechecks) = self.next_groups(&found, &due, views, now);
+        for id in rechecks {
+            self.send_to_owner(id, ShardMessage::Recheck(id)).await;
         }
-        // One fault reaches monitors at different times. These would wait for the backoff.
-        let groups = &self.health().unjudged.groups;
-        let imminent = found
-            .iter()
-            .filter(|(id, it)| it.has_fault() && !groups.contains(**id));
-        let mut imminent: Vec<_> = imminent.map(|(id, _)| *id).collect();
-        imminent.retain(|id| due.binary_search(id).is_err());
-        self.retain_notifiable(&mut imminent, now);
-        due.extend(imminent);
-        let cause = Cause {
-            about: self.unused_subject(ReasonCode::MonitorsUnjudged, groups::about),
-            project: self.project.id,
-            ..self.health().unjudged.cause(&due, &found, now)
-        };
-        let (incident, first) = self.begin_system(cause, now, |_| {});
-        let groups = &mut self.health().unjudged.groups;
-        due.into_iter().for_each(|id| groups.add(&incident, id));
-        self.system_changed(incident, first, now).await
+        self.open_groups(groups, &found, now).await
+    }
+
+    /// Returns the unreported monitors by audience, and those that must be checked first. The monitors that a region
+    /// still passes have no audience.
+    fn next_groups(
+        &mut self,
+        found: &Found,
+        due: &[MonitorId],
+        views: &Views,
+        now: Time,
+    ) -> (BTreeMap<Option<Audience>, Group>, Vec<MonitorId>) {
+        let (mut groups, mut rechecks) = (BTreeMap::<_, Group>::new(), Vec::new());
+        if found.is_empty() {
+            return (groups, rechecks);
+        }
+        let outages = self.health().active_outages();
+        let outages = outages::reported_monitors(&outages);
+        let (routing, mut ancestors) = (self.project.routing(), Evaluation::default());
+        let context = &self.fleet.context;
+        let watch = &mut self.fleet.health.of(&self.project).unjudged;
+        for (&id, entry) in found {
+            let monitor = self.directory.read().compact_by_id(id).cloned();
+            let Some((monitor, view)) = monitor.zip(views.get(&id)) else {
+                continue;
+            };
+            if watch.groups.is_current(id, view, now) {
+                watch.hold(id, Some(Holder::Report), now);
+                continue;
+            }
+            let is_due = due.binary_search(&id).is_ok();
+            let is_reported = outages.contains(entry.name.as_str())
+                || (watch.groups.contains(id) && !entry.is_overdue());
+            if is_reported || !(is_due || entry.has_fault()) {
+                continue;
+            }
+            let audience = Audience::of(&monitor.spec, &routing, now);
+            let times = (last_pass(view, now).unwrap_or(Time::EPOCH), view.since);
+            let holder = match audience.is_silenced() {
+                true => Some(Holder::Silence),
+                false => {
+                    (ancestors.covers(context, &monitor, times, now)).then_some(Holder::Ancestor)
+                }
+            };
+            let still_passes = match watch.hold(id, holder, now) {
+                Next::Report if entry.is_overdue() => Some(false),
+                Next::Report => watch.still_passes(id, &monitor.spec, view, now),
+                Next::Check => {
+                    rechecks.push(id);
+                    None
+                }
+                Next::Wait => None,
+            };
+            if let Some(still_passes) = still_passes {
+                let group = groups
+                    .entry((!still_passes).then_some(audience))
+                    .or_default();
+                if is_due {
+                    &mut group.due
+                } else {
+                    &mut group.imminent
+                }
+                .push(id);
+            }
+        }
+        (groups, rechecks)
+    }
+
+    /// Opens an incident for each group whose backoff has ended.
+    async fn open_groups(
+        &mut self,
+        groups: BTreeMap<Option<Audience>, Group>,
+        found: &Found,
+        now: Time,
+    ) -> Result<(), Failure> {
+        let (project, spacing) = (
+            Arc::clone(&self.project),
+            self.context.constants.unjudged_spacing,
+        );
+        let is_open = |id| project.incidents.get(id).is_some_and(|it| it.is_open());
+        self.health().unjudged.backoffs.expire(is_open, now);
+        let mut opened = 0;
+        for (audience, Group { mut due, imminent }) in groups {
+            let (audience, backoffs) = (audience.as_ref(), &mut self.health().unjudged.backoffs);
+            if due.is_empty()
+                || !backoffs.allows(audience, &due, spacing, now)
+                || opened == OPENED_MAX
+            {
+                continue;
+            }
+            opened += 1;
+            due.extend(imminent);
+            let cause = Cause {
+                about: self.unused_subject(ReasonCode::MonitorsUnjudged, groups::about),
+                project: project.id,
+                ..self.health().unjudged.cause(&due, found, now)
+            };
+            let address = |it: &mut Incident| audience.into_iter().for_each(|to| to.address(it));
+            let (incident, first) = self.begin_system(cause, now, address);
+            let watch = &mut self.health().unjudged;
+            watch
+                .backoffs
+                .opened(audience, (incident.id, &due), spacing, now);
+            due.into_iter()
+                .for_each(|id| watch.groups.add(&incident, id));
+            self.system_changed(incident, first, now).await?;
+        }
+        Ok(())
     }
 
     /// Returns the monitors that cannot be evaluated, and the regions without agents that explain why
@@ -167,7 +251,7 @@ impl ProjectFleet<'_> {
                 }
             }
             let has_agent = |region: &Region| with_agents.contains(region) && !is_blind(region);
-            let entry = Unjudged::find(spec.name.as_str(), spec.interval, view, has_agent);
+            let entry = Unjudged::of(spec, view, has_agent);
             // Only a pass ends a report. The backstop's wait may just have restarted.
             let is_reported = || health.unjudged.groups.is_current(id, view, now);
             let entry = entry
@@ -178,20 +262,32 @@ impl ProjectFleet<'_> {
     }
 
     /// Finds the monitors that incidents from before the start have reported.
-    fn restore_groups(&mut self, views: &Views) {
+    fn restore_groups(&mut self, views: &Views, now: Time) {
         if views.is_empty() {
             return;
         }
-        let mut incidents = self.project.incidents.all();
-        incidents.retain(|it| groups::is_group(it));
+        let routing = self.project.routing();
+        let audience = |spec: &_| Audience::of(spec, &routing, now).without_silences();
+        // The names that a full list omits can also be those of another audience.
+        let required_audience = |incident: &Incident| {
+            let listed = self.followed_monitors(incident, AFFECTED_MAX)?;
+            groups::is_full(incident).then(|| listed.first().map(|it| audience(&it.spec)))
+        };
+        let all = self.project.incidents.all().into_iter().rev();
+        let incidents: Vec<_> = all
+            .filter(|it| groups::is_group(it))
+            .map(|it| (required_audience(&it), it))
+            .collect();
         let directory = self.directory.read();
         let groups = &mut self.fleet.health.of(&self.project).unjudged.groups;
         for (&id, view) in views {
             let Some(monitor) = directory.compact_by_id(id).filter(|_| !groups.contains(id)) else {
                 continue;
             };
-            for incident in incidents.iter().rev() {
-                if groups::has_reported(incident, monitor.spec.name.as_str(), view.since) {
+            for (required, incident) in &incidents {
+                if groups::has_reported(incident, monitor.spec.name.as_str(), view.since)
+                    && (required.as_ref()).is_none_or(|it| *it == Some(audience(&monitor.spec)))
+                {
                     groups.add(incident, id);
                 }
             }
@@ -212,37 +308,20 @@ impl ProjectFleet<'_> {
             else {
                 continue;
             };
+            let key = project_key(self.project.id, incident.reason.code, &facts.about);
             let Some(monitors) = remaining.get(&incident.id) else {
-                let key = project_key(self.project.id, incident.reason.code, &facts.about);
                 self.close_with_note(&key, RESOLUTION_NOTE, now).await?;
                 continue;
             };
-            let cause = Cause {
-                about: facts.about.clone(),
-                project: self.project.id,
-                ..self.health().unjudged.cause(monitors, found, now)
-            };
-            self.upsert_system(cause, None, now).await?;
+            let mut names = self.health().unjudged.cause(monitors, found, now).affected;
+            names.truncate(AFFECTED_MAX);
+            let open = self.system.get_mut(&key).and_then(|log| log.open.as_mut());
+            if let Some(open) = open.filter(|_| names != facts.affected) {
+                let revised = outages::relist(open, names);
+                self.save_revised(revised).await?;
+            }
         }
         Ok(())
-    }
-
-    /// Omits the monitors that are silenced, or reported as an outage without a quorum.
-    fn retain_notifiable(&mut self, monitors: &mut Vec<MonitorId>, now: Time) {
-        if monitors.is_empty() {
-            return;
-        }
-        let outages = self.health().active_outages();
-        let outages = outages::reported_monitors(&outages);
-        let (routing, directory) = (self.project.routing(), self.directory.read());
-        monitors.retain(|id| {
-            directory.compact_by_id(*id).is_some_and(|monitor| {
-                let spec = &monitor.spec;
-                let case = Case::outage(&spec.name, &spec.labels, spec.severity);
-                !outages.contains(spec.name.as_str())
-                    && silenced(&case, None, &routing, now).is_none()
-            })
-        });
     }
 
     /// The state of some of the project's monitors. `None` while the engine is stopping.

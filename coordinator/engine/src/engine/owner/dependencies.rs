@@ -4,25 +4,34 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use vigilmon_common::decide::Input;
+use vigilmon_common::decide::{Effect, Input};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::notify::hold::Checks;
 use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::time::Time;
 
-use super::Owner;
+use super::{Budget, Owner};
 use crate::engine::dependencies::{self, Changed, Verified};
 use crate::engine::pending_commit::PendingCommit;
 
-/// How many dependents are checked per [`RECHECK_INTERVAL`]. These checks bypass the budgets, and a
+/// How many monitors are checked per [`RECHECK_INTERVAL`]. These checks bypass the budgets, and a
 /// burst of thousands would overflow the queues of the agents.
 const RECHECKS_MAX: usize = 50;
 const RECHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The dependents that are waiting to be checked.
+/// How a monitor is checked after its hold has ended.
+#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+pub(super) enum Recheck {
+    /// Until the results confirm or end its incident.
+    Verify,
+    /// Once by each agent. A verification would skip those with inconclusive results.
+    AllAgents,
+}
+
+/// The monitors that are waiting to be checked.
 #[derive(Default)]
 pub(super) struct Rechecks {
-    queue: BTreeSet<MonitorId>,
+    queue: BTreeSet<(MonitorId, Recheck)>,
     /// Monotonic.
     not_before: Duration,
 }
@@ -33,7 +42,11 @@ impl Rechecks {
         (!self.queue.is_empty()).then(|| self.not_before.saturating_sub(now))
     }
 
-    fn take_due(&mut self, now: Duration) -> Vec<MonitorId> {
+    pub(super) fn add(&mut self, id: MonitorId, how: Recheck) {
+        self.queue.insert((id, how));
+    }
+
+    fn take_due(&mut self, now: Duration) -> Vec<(MonitorId, Recheck)> {
         if self.pause(now) != Some(Duration::ZERO) {
             return Vec::new();
         }
@@ -77,13 +90,28 @@ impl Owner {
                 .get(&id)
                 .is_some_and(|it| !it.state.is_verifying())
             {
-                self.rechecks.queue.insert(id);
+                self.rechecks.add(id, Recheck::Verify);
             }
         }
-        let rechecks = self.rechecks.take_due(monotonic).into_iter();
-        let requests = self.dependents.take_requests();
-        for (id, since) in rechecks.map(|id| (id, now)).chain(requests) {
+        for (id, how) in self.rechecks.take_due(monotonic) {
+            match how {
+                Recheck::Verify => drop(self.decide(id, Input::Verify(now), now, out)),
+                Recheck::AllAgents => self.check_with_all_agents(id, now),
+            }
+        }
+        for (id, since) in self.dependents.take_requests() {
             let _ = self.decide(id, Input::Verify(since), now, out);
+        }
+    }
+
+    fn check_with_all_agents(&mut self, id: MonitorId, now: Time) {
+        if let Some(watched) = self.monitors.get_mut(&id) {
+            watched.state.request_checks(now, &mut self.effects);
+        }
+        for effect in self.effects.drain(..) {
+            if let Effect::CheckNow(check) = effect {
+                self.checks.push((id, check, Budget::Allowance));
+            }
         }
     }
 

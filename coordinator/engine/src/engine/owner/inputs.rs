@@ -13,6 +13,7 @@ use vigilmon_common::time::Time;
 use vigilmon_common::vote::SummaryEntry;
 use vigilmon_store::{Change, RegionResult};
 
+use super::dependencies::Recheck;
 use super::{AgentStatusChange, Budget, Owner, STEPS_WARM_UP, ShardMessage};
 use crate::engine::command::OperatorAction;
 use crate::engine::pending_commit::{PendingCommit, views};
@@ -64,6 +65,7 @@ impl Owner {
                     }
                 }
             }
+            ShardMessage::Recheck(id) => self.rechecks.add(id, Recheck::AllAgents),
             ShardMessage::AgentsRemoved(agents) => {
                 self.summary_requested
                     .retain(|agent| !agents.contains(agent));

@@ -48,6 +48,8 @@ pub(crate) enum ShardMessage {
     },
     /// A manual check of a saved monitor has completed in a region.
     ManualCheck(MonitorId, Region, OutcomeKind),
+    /// Requests a check of a monitor that is about to be reported as not evaluated.
+    Recheck(MonitorId),
     /// These agents were removed. They had no monitors.
     AgentsRemoved(Vec<AgentId>),
     /// The complete set of quarantined regions.

@@ -7,14 +7,11 @@ use std::sync::Arc;
 use vigilmon_common::decide::{Status, Unreported, View};
 use vigilmon_common::fleet::system::{self, Cause};
 use vigilmon_common::fleet::unjudged::outages::{self, Condition};
-use vigilmon_common::id::{ChannelId, MonitorId, RouteId};
-use vigilmon_common::incident::{AFFECTED_MAX, Author, Incident, NotifiedChannel, Subject};
-use vigilmon_common::monitor::{CompactMonitor, Monitor, Severity};
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::incident::{AFFECTED_MAX, Author, Incident, Subject};
+use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::{Name, Region};
-use vigilmon_common::notify::outage_escalation;
-use vigilmon_common::notify::plan::{outage_channels, outage_recipients};
-use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::row::OutboxEntry;
+use vigilmon_common::notify::audience::{Audience, OPENED_MAX};
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::time::Time;
 
@@ -22,19 +19,6 @@ use super::{Views, take_views};
 use crate::engine::fleet::health::ProjectHealth;
 use crate::engine::fleet::{Failure, Fleet, ProjectFleet};
 use crate::engine::projects::ProjectState;
-
-/// The maximum number of incidents opened at a time. Each is a commit that delays the fleet owner's
-/// other work. The remaining monitors are reported with the next group.
-const OPENED_MAX: usize = 50;
-
-/// Monitors share an incident only if they have the same severity, recipients, escalation routes and
-/// silenced recipients.
-type Audience = (
-    Severity,
-    BTreeSet<ChannelId>,
-    BTreeSet<RouteId>,
-    BTreeSet<ChannelId>,
-);
 
 /// The inputs of one project's review.
 struct Review {
@@ -199,14 +183,9 @@ impl ProjectFleet<'_> {
         let routing = self.project.routing();
         let mut groups: BTreeMap<Audience, Vec<(&str, &View)>> = BTreeMap::new();
         for (monitor, view) in monitors {
-            let spec = &monitor.spec.expand();
-            let case = outage_escalation::case(spec);
-            if let Some(channels) = outage_recipients(&case, &spec.notify, &routing, now) {
-                let routes = outage_escalation::routes(spec, &routing);
-                let silenced = &outage_channels(&case, &spec.notify, &routing) - &channels;
-                let group = groups
-                    .entry((spec.severity, channels, routes, silenced))
-                    .or_default();
+            let audience = Audience::of(&monitor.spec, &routing, now);
+            if !audience.is_silenced() {
+                let group = groups.entry(audience).or_default();
                 group.push((monitor.spec.name.as_str(), view));
             }
         }
@@ -217,21 +196,13 @@ impl ProjectFleet<'_> {
         for (audience, group) in &groups {
             batches.extend(group.chunks(AFFECTED_MAX).map(|batch| (audience, batch)));
         }
-        for ((severity, channels, ..), batch) in batches.into_iter().take(OPENED_MAX) {
+        for (audience, batch) in batches.into_iter().take(OPENED_MAX) {
             let about = self.unused_subject(ReasonCode::RegionLost, outages::about);
             let cause = Cause {
                 project: self.project.id,
                 ..outages::cause(about, batch, with_agents, now)
             };
-            let recipient = |channel: &ChannelId| NotifiedChannel {
-                channel: *channel,
-                events: Vec::new(),
-                opened: false,
-            };
-            let (incident, first) = self.begin_system(cause, now, |incident| {
-                incident.severity = *severity;
-                incident.told = channels.iter().map(recipient).collect();
-            });
+            let (incident, first) = self.begin_system(cause, now, |it| audience.address(it));
             let active = self
                 .health()
                 .unjudged
@@ -242,40 +213,6 @@ impl ProjectFleet<'_> {
             self.system_changed(incident, first, now).await?;
         }
         Ok(())
-    }
-
-    /// The routing for a system incident. An outage also follows the escalation of its monitors.
-    pub(in crate::engine::fleet) fn system_routing(&self, incident: &Incident) -> Arc<Routing> {
-        let routing = self.project.routing();
-        let Some(monitors) = self.outage_monitors(incident) else {
-            return routing;
-        };
-        let specs: Vec<_> = monitors.iter().map(|it| &it.spec).collect();
-        Arc::new(outage_escalation::routing(&specs, &routing))
-    }
-
-    /// The rescheduled outbox entry, if it belongs to an outage whose monitors are silenced or
-    /// recovering.
-    pub(in crate::engine::fleet) fn postponed(
-        &mut self,
-        entry: &OutboxEntry,
-        incident: &Incident,
-        now: Time,
-    ) -> Option<OutboxEntry> {
-        let monitors = self.outage_monitors(incident)?;
-        let mut failing: Vec<_> = monitors.iter().map(|it| &it.spec).collect();
-        failing.retain(|spec| !self.health().unjudged.outages.is_ending(spec.name.as_str()));
-        outage_escalation::postponed(entry, &failing, &self.project.routing(), now)
-    }
-
-    pub(in crate::engine::fleet) fn outage_monitors(
-        &self,
-        incident: &Incident,
-    ) -> Option<Vec<Arc<Monitor>>> {
-        let (names, directory) = (outages::monitors_of(incident)?, self.directory.read());
-        let find = |name: &String| directory.compact_named(&Name::parse(name).ok()?);
-        let found = names.iter().filter_map(find);
-        Some(found.map(|it| Arc::new(it.expand())).collect())
     }
 }
 
@@ -312,7 +249,7 @@ fn outage_candidates(
 
 /// Replaces the monitors that an incident lists and returns a copy. The summary is kept, so that the
 /// resolution has the same title as the first notification.
-fn relist(incident: &mut Incident, monitors: Vec<String>) -> Incident {
+pub(super) fn relist(incident: &mut Incident, monitors: Vec<String>) -> Incident {
     if let Subject::System(facts) = &mut incident.subject {
         facts.affected = monitors;
     }

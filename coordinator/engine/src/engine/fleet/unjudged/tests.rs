@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::mpsc;
 use vigilmon_common::fleet::unjudged::outages;
-use vigilmon_common::id::{AgentId, BootId, SessionId, TokenId};
+use vigilmon_common::id::{AgentId, BootId, MonitorId, SessionId, TokenId};
 use vigilmon_common::incident::{Incident, Resolution};
 use vigilmon_common::monitor::draft::{HttpDraft, MonitorDraft};
 use vigilmon_common::name::{Name, Region};
@@ -12,11 +12,14 @@ use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::row::{RowState, RowSubject};
 use vigilmon_common::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_common::result::{CheckResult, Phases, Run};
+use vigilmon_common::session::messages::{CheckNow, Target};
 use vigilmon_common::silence::SilenceDraft;
 
 use crate::engine::testkit::{Fixture, by, secs};
 use crate::engine::{Arrival, SESSION_QUEUE, ToAgent};
 
+mod audiences;
+mod holds;
 mod overdue;
 
 const MONITORS: [&str; 3] = ["api", "db", "web"];
@@ -107,34 +110,101 @@ impl World {
 
     /// Time passes, in which the agent reports each monitor every five seconds.
     async fn report(&mut self, seconds: u64, outcome: impl Fn(&str) -> Outcome) {
-        let engine = &self.fixture.engine;
         for _ in 0..seconds / 5 {
-            let started = self.fixture.now();
-            let result = |name| {
-                let monitor = engine.monitor(name).unwrap();
-                CheckResult {
-                    monitor: monitor.id,
-                    agent: self.agent,
-                    run: Run::Slot(started),
-                    meaning: monitor.spec.meaning(),
-                    started,
-                    took: secs(0),
-                    lateness: secs(0),
-                    outcome: outcome(name),
-                    phases: Phases::default(),
-                    observation: None,
-                    certificate: None,
-                    trace: None,
-                }
+            let results = {
+                let directory = self.fixture.engine.directory.read();
+                let names = directory.compact_monitors().map(|it| it.spec.name.as_str());
+                names.map(|name| (name.to_owned(), outcome(name))).collect()
             };
-            let results = MONITORS.map(result).to_vec();
-            let stored = engine.results(&region("a"), results).await.unwrap();
-            stored.durable().await.unwrap();
-            engine.views(None).await.unwrap();
-            self.fixture.clock.advance(secs(5));
-            engine.review_unjudged().await;
-            while self.inbox.try_recv().is_ok() {}
+            self.send("a", self.agent, results).await;
+            self.idle(5).await;
         }
+    }
+
+    /// An agent reports these monitors.
+    async fn send(&self, from: &str, agent: AgentId, outcomes: Vec<(String, Outcome)>) {
+        let (engine, started) = (&self.fixture.engine, self.fixture.now());
+        let result = |(name, outcome): (String, Outcome)| {
+            let monitor = engine.monitor(&name).unwrap();
+            CheckResult {
+                monitor: monitor.id,
+                agent,
+                run: Run::Slot(started),
+                meaning: monitor.spec.meaning(),
+                started,
+                took: secs(0),
+                lateness: secs(0),
+                outcome,
+                phases: Phases::default(),
+                observation: None,
+                certificate: None,
+                trace: None,
+            }
+        };
+        let results = outcomes.into_iter().map(result).collect();
+        let stored = engine.results(&region(from), results).await.unwrap();
+        stored.durable().await.unwrap();
+        engine.views(None).await.unwrap();
+    }
+
+    /// Time passes without results. Returns the monitors whose checks were requested.
+    async fn idle(&mut self, seconds: u64) -> Vec<MonitorId> {
+        let mut requested = Vec::new();
+        for _ in 0..seconds / 5 {
+            self.fixture.clock.advance(secs(5));
+            self.fixture.engine.review_unjudged().await;
+            self.fixture.engine.views(None).await.unwrap();
+            while let Ok(message) = self.inbox.try_recv() {
+                if let ToAgent::CheckNow(CheckNow {
+                    what: Target::Monitor { monitor, .. },
+                    ..
+                }) = message
+                {
+                    requested.push(monitor);
+                }
+            }
+        }
+        requested
+    }
+
+    /// Connects the agent of another region.
+    async fn add_agent(&self, name: &str) -> (AgentId, mpsc::Receiver<ToAgent>) {
+        let engine = &self.fixture.engine;
+        let token = engine.create_agent_token(by(), region(name), String::new(), None);
+        let arrival = Arrival {
+            name: Name::parse(&format!("{name}-1")).unwrap(),
+            region: region(name),
+            ..arrival(token.await.unwrap().0.id)
+        };
+        let (agent, (sender, inbox)) = (arrival.agent(), mpsc::channel(SESSION_QUEUE));
+        engine.connect(arrival, sender).await.unwrap();
+        (agent, inbox)
+    }
+
+    /// Replaces the settings of a monitor.
+    async fn edit(&self, name: &str, change: impl FnOnce(&mut MonitorDraft)) {
+        let mut edited = draft(name);
+        change(&mut edited);
+        let saved = self
+            .fixture
+            .engine
+            .update_monitor(by(), name, None, |_| Ok(edited));
+        saved.await.unwrap();
+    }
+
+    /// Adds a route with the name of its channel.
+    async fn route(&self, to: &str, change: impl FnOnce(&mut RouteDraft)) {
+        let mut route = RouteDraft {
+            name: to.to_owned(),
+            to: vec![to.to_owned()],
+            ..RouteDraft::default()
+        };
+        change(&mut route);
+        self.fixture
+            .engine
+            .save_route(by(), route, None)
+            .await
+            .unwrap();
     }
 
     /// The outage incidents, oldest first.

@@ -6,19 +6,19 @@ use vigilmon_common::incident::Subject;
 use super::*;
 
 /// These monitors are inconclusive, and the others are up.
-fn unable(code: ReasonCode, names: &[&str]) -> impl Fn(&str) -> Outcome {
+pub(super) fn unable(code: ReasonCode, names: &[&str]) -> impl Fn(&str) -> Outcome {
     move |name| match names.contains(&name) {
         true => Outcome::Inconclusive(Reason::new(code, "")),
         false => Outcome::Up,
     }
 }
 
-fn no_resolver(names: &[&str]) -> impl Fn(&str) -> Outcome {
+pub(super) fn no_resolver(names: &[&str]) -> impl Fn(&str) -> Outcome {
     unable(ReasonCode::AgentResolver, names)
 }
 
 /// The monitors of each incident, oldest first. Resolved ones are in parentheses.
-fn reports(world: &World) -> Vec<String> {
+pub(super) fn reports(world: &World) -> Vec<String> {
     let all = world.fixture.engine.incidents(false).into_iter().rev();
     let describe = |incident: Arc<Incident>| match &incident.subject {
         Subject::System(facts) if incident.is_open() => facts.affected.join(" "),
@@ -30,7 +30,7 @@ fn reports(world: &World) -> Vec<String> {
         .collect()
 }
 
-async fn healthy(regions_without_agent: &[&str]) -> World {
+pub(super) async fn healthy(regions_without_agent: &[&str]) -> World {
     let mut world = World::with_regions(regions_without_agent).await;
     world.run(&[]).await;
     world
@@ -64,6 +64,9 @@ async fn later_monitors_share_a_further_incident_and_a_restart_repeats_neither()
     assert_eq!(reports(&world), ["db", "api web"]);
     world.report(20, no_resolver(&["web"])).await;
     assert_eq!(reports(&world), ["(db)", "web"]);
+    // The resolution has the title of the alert.
+    let summary = &world.fixture.engine.incidents(true)[0].reason.text;
+    assert!(summary.starts_with("2 monitors"), "{summary}");
     world.fixture.stop().await;
 }
 
@@ -95,7 +98,7 @@ async fn a_forced_resolution_lasts_until_the_monitor_can_be_evaluated() {
 }
 
 #[tokio::test]
-async fn a_silenced_monitor_is_reported_when_the_silence_ends() {
+async fn a_silenced_monitor_is_reported_a_minute_after_the_silence_ends() {
     let mut world = healthy(&[]).await;
     let silence = SilenceDraft {
         reason: "deployment".to_owned(),
@@ -110,6 +113,8 @@ async fn a_silenced_monitor_is_reported_when_the_silence_ends() {
         .await
         .unwrap();
     world.report(290, no_resolver(&["api", "db"])).await;
+    assert_eq!(reports(&world), ["db"]);
+    world.report(60, no_resolver(&["api", "db"])).await;
     assert_eq!(reports(&world), ["db"]);
     world.report(20, no_resolver(&["api", "db"])).await;
     assert_eq!(reports(&world), ["db", "api"]);
@@ -159,14 +164,7 @@ async fn a_reported_monitor_that_kept_passing_is_reported_again_when_it_is_overd
     let mut world = World::with_regions(&[]).await;
     let engine = world.fixture.engine.clone();
     // A second region has an agent that never sends a result.
-    let token = engine.create_agent_token(by(), region("b"), String::new(), None);
-    let arrival = Arrival {
-        name: Name::parse("b-1").unwrap(),
-        region: region("b"),
-        ..arrival(token.await.unwrap().0.id)
-    };
-    let (sender, _inbox) = mpsc::channel(SESSION_QUEUE);
-    engine.connect(arrival, sender).await.unwrap();
+    let _silent = world.add_agent("b").await;
     for name in MONITORS {
         engine.remove_monitor(by(), name, None).await.unwrap();
         engine.create_monitor(by(), draft(name)).await.unwrap();
@@ -186,5 +184,22 @@ async fn monitors_that_a_fault_reaches_at_different_times_share_one_incident() {
     world.report(40, no_resolver(&["db"])).await;
     world.report(200, no_resolver(&MONITORS)).await;
     assert_eq!(reports(&world), ["api db web"]);
+    world.fixture.stop().await;
+}
+
+#[tokio::test]
+async fn resolved_incidents_delay_only_the_monitor_that_caused_them() {
+    let mut world = healthy(&[]).await;
+    while reports(&world).len() < 4 {
+        let count = reports(&world).len();
+        while reports(&world).len() == count {
+            world.report(10, no_resolver(&["db"])).await;
+        }
+        world.report(20, no_resolver(&[])).await;
+    }
+    world.report(120, no_resolver(&["db"])).await;
+    assert_eq!(reports(&world), ["(db)"; 4]);
+    world.report(80, no_resolver(&MONITORS)).await;
+    assert_eq!(reports(&world)[4..], ["api db web"]);
     world.fixture.stop().await;
 }
