@@ -3,6 +3,7 @@
 use http::{HeaderMap, header};
 use serde_json::{Value, json};
 use vigilmon_tests::background;
+use vigilmon_tests::receiver::Receiver;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
 
@@ -274,4 +275,18 @@ fn a_rejected_form_lists_all_problems_without_cli_flags_and_keeps_the_input() {
             .fold(page, |page, message| page.shows(message));
     }
     assert!(silences(&up).is_empty());
+}
+
+#[test]
+fn silencing_the_member_on_call_shows_a_warning() {
+    let (up, visitor) = start();
+    let (cli, receiver) = (up.cli(), Receiver::start());
+    cli.ok(&["channel", "add", "phone", "--webhook", &receiver.url("a")]);
+    cli.ok(&["channel", "add", "primary", "--rotation", "phone"]);
+    let fields = [("scope", "all"), ("channel", "phone"), ("for", "2h")];
+    visitor
+        .post("/new/silence", &fields)
+        .expect(200)
+        .shows("holds alerts to phone, on call for primary now");
+    assert_eq!(silences(&up).len(), 1);
 }
