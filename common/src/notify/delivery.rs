@@ -99,6 +99,8 @@ struct Queued {
     monitor: Option<String>,
     /// Whether it has let earlier lines go first since its last attempt.
     has_yielded: bool,
+    /// The attempts of this process that did not reach the service.
+    probes: u32,
 }
 
 /// The unsettled outbox entries and the delivery state of their channels.
@@ -236,6 +238,7 @@ impl Delivery {
                 tried_at,
                 monitor: _,
                 has_yielded: _,
+                probes: _,
             } = queued;
             let OutboxEntry {
                 id: _,
@@ -350,6 +353,7 @@ impl Delivery {
             tried_at: None,
             monitor,
             has_yielded: false,
+            probes: 0,
         };
         self.entries.insert(id, queued);
         self.queues.join(&entry, next_at(&self.entries));
@@ -503,7 +507,7 @@ impl Delivery {
             self.give_up(entry, failure, cx);
             return;
         }
-        let wait = now + backoff(entry.attempts, random);
+        let wait = now + backoff(self.counted_attempts(&entry, failure.kind), random);
         entry.next_at = wait
             .max(held_until.unwrap_or(wait))
             .min(last_try.max(now + RETRY_MIN));

@@ -43,6 +43,20 @@ impl Delivery {
         }
     }
 
+    /// The attempts that determine the backoff after a failure. Once the service responds, the probes
+    /// no longer count, or one error after a long interruption would delay the entry by up to an hour.
+    pub(super) fn counted_attempts(&mut self, entry: &OutboxEntry, kind: FailureKind) -> u32 {
+        match self.entries.get_mut(&entry.id) {
+            Some(queued) if kind == FailureKind::Unreachable => {
+                queued.probes += 1;
+                entry.attempts
+            }
+            queued => entry
+                .attempts
+                .saturating_sub(queued.map_or(0, |it| it.probes)),
+        }
+    }
+
     /// Moves the next retry of each unreachable destination forward to the time of its probe.
     pub(super) fn schedule_probes(&mut self, cx: &mut Context<'_>) {
         for (id, at) in self.queues.late_probes(cx.now) {

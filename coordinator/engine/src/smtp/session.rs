@@ -142,7 +142,7 @@ impl Sessions {
         drop(waiter);
         let Ok(Ok(permit)) = permit else {
             let text = format!("all {SESSIONS_MAX} connections to the SMTP server are busy");
-            return Err(Failure::unreachable(text));
+            return Err(Failure::transient(text));
         };
         let login = self.smtp.user();
         let secrets = login.map(|(user, password)| login_secrets(user, password.expose()));

@@ -54,6 +54,18 @@ fn a_probe_without_a_response_keeps_the_backoff() {
 }
 
 #[test]
+fn probes_do_not_lengthen_the_backoff_of_a_later_error() {
+    let mut fixture = Fixture::new();
+    fixture.random = LONGEST;
+    for id in fixture.add(vec![opened(1, 1, B)]) {
+        fixture.finish(id, unreachable());
+    }
+    run(&mut fixture, 900, &unreachable());
+    let attempts = run(&mut fixture, 45, &DeliveryOutcome::of_status(502, None));
+    assert!(attempts.len() >= 2, "{attempts:?}");
+}
+
+#[test]
 fn a_rejected_probe_does_not_delay_the_others() {
     let rejection = DeliveryOutcome::of_status(400, None);
     assert_eq!(
