@@ -24,7 +24,7 @@ impl Fleet {
             if !std::mem::take(&mut project.failing().needs_review) {
                 continue;
             }
-            let withheld = std::mem::take(&mut project.failing().withheld);
+            let withheld = project.failing().withheld.clone();
             let mut fleet = self.in_project(project);
             for (channel, error) in withheld {
                 fleet.channel_failing(channel, Some(error)).await?;
@@ -80,6 +80,7 @@ impl ProjectFleet<'_> {
             project: self.project.id,
         };
         self.open_system(cause, now).await?;
+        self.project.failing().withheld.remove(&channel);
         self.project.failing().reported.insert(channel);
         // Also reroutes the system incidents that this was the last reachable channel of.
         self.rerouted = None;
