@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use vigilmon_model::id::{MonitorId, ProjectId};
-use vigilmon_model::monitor::CompactSpec;
+use vigilmon_model::monitor::{CompactMonitor, CompactSpec};
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::{OutcomeKind, Reason, ReasonCode};
 use vigilmon_model::plural::counted;
@@ -87,12 +87,19 @@ fn has_vote(region: &RegionView) -> bool {
 }
 
 /// The start of a monitor's last passed check, unless its region has failed since.
-#[doc(hidden)]
-#[must_use]
-pub fn last_pass(view: &View, now: Time) -> Option<Time> {
+fn last_pass(view: &View, now: Time) -> Option<Time> {
     let regions = view.regions.iter();
     let passed = regions.filter(|it| it.outcome != Some(OutcomeKind::Down));
     passed.filter_map(|it| it.age).min().map(|age| now - age)
+}
+
+/// When a monitor without a verdict last passed. If the results no longer show that, it presumably did in the interval
+/// before it became unknown. The epoch if it has not passed since its last edit.
+#[doc(hidden)]
+#[must_use]
+pub fn passed_at(monitor: &CompactMonitor, view: &View, now: Time) -> Time {
+    let presumed = Some(view.since - monitor.spec.interval).filter(|at| *at >= monitor.updated_at);
+    last_pass(view, now).or(presumed).unwrap_or(Time::EPOCH)
 }
 
 /// A monitor that currently cannot be evaluated.
@@ -173,10 +180,10 @@ impl Unjudged {
         self.told_after.is_zero()
     }
 
-    /// Whether a fault prevents the verdict, so that the monitor is about to be reported.
+    /// Whether the monitor is about to be reported: a fault prevents its verdict, and it has no `down_after`.
     #[doc(hidden)]
     #[must_use]
-    pub fn has_fault(&self) -> bool {
+    pub fn is_imminent(&self) -> bool {
         self.told_after == FAULT_REPORTED_AFTER
     }
 

@@ -257,7 +257,9 @@ impl Incident {
     }
 
     /// Whether this open incident reports an ongoing global outage, or a person has acknowledged one.
-    pub(crate) fn reports_outage(&self) -> bool {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reports_outage(&self) -> bool {
         let is_down = !self.up_spans.is_up() && !self.is_reported_up();
         self.scope == Scope::Global && (is_down || self.status == IncidentStatus::Acknowledged)
     }

@@ -21,6 +21,7 @@ use crate::notify::plan::outage_channels;
 use crate::notify::routing::Routing;
 use crate::notify::row::OutboxEntry;
 use crate::notify::silenced::postpone;
+use crate::notify::system::has_entry;
 
 /// The maximum number of incidents that one review opens. Each is a commit that delays the fleet owner's other work.
 pub const OPENED_MAX: usize = 50;
@@ -59,10 +60,16 @@ impl Audience {
     }
 
     /// The same audience at a time without silences.
-    #[must_use]
-    pub fn without_silences(self) -> Self {
+    pub(crate) fn without_silences(self) -> Self {
         let silenced = BTreeSet::new();
         Self { silenced, ..self }
+    }
+
+    /// Whether an incident has this severity, and notifies all of these channels.
+    #[must_use]
+    pub fn is_notified_by(&self, incident: &Incident) -> bool {
+        self.severity == incident.severity
+            && self.channels.iter().all(|it| has_entry(incident, *it))
     }
 
     /// Sets the severity and the first recipients of a new incident.

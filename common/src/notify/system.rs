@@ -88,7 +88,7 @@ pub(super) fn held_opening(
     })
 }
 
-fn has_entry(incident: &Incident, channel: ChannelId) -> bool {
+pub(super) fn has_entry(incident: &Incident, channel: ChannelId) -> bool {
     steps::is_notified(incident, channel) || reroute::is_held(incident, channel)
 }
 

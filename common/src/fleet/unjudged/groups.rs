@@ -1,8 +1,8 @@
 //! Groups the monitors that cannot be evaluated into `monitors_unjudged` incidents.
 //!
-//! A monitor that no agent passes is reported to its [audience](crate::notify::audience), until its next pass. One that a region still passes
-//! is reported like any other problem of Vigilmon, so that a healthy site does not page its owners. That incident does
-//! not cover a later outage.
+//! A monitor that no agent passes is reported to its [audience](crate::notify::audience), until its next pass. One that
+//! a region still passes is reported like any other problem of Vigilmon, so that a healthy site does not page its
+//! owners. That incident does not cover a later outage.
 //!
 //! An open incident never absorbs a monitor, because that would notify nobody. The monitors of an audience that are
 //! due share the next incident instead, and a [backoff](super::backoff) limits how often one opens. An incident is
@@ -67,6 +67,12 @@ impl Groups {
             groups.entry(incident).or_default().push(monitor);
         }
         groups
+    }
+
+    /// Ends the reports for which `is_outdated` holds, given the monitor, its incident and the time of the report.
+    pub fn remove_outdated(&mut self, is_outdated: impl Fn(MonitorId, IncidentId, Time) -> bool) {
+        self.failing
+            .retain(|id, (incident, reported_at)| !is_outdated(*id, *incident, *reported_at));
     }
 
     /// All monitors of an incident with an audience. The incident itself lists only the first.

@@ -77,7 +77,7 @@ impl ProjectFleet<'_> {
     }
 
     pub(super) fn recipients(&self, incident: &Incident) -> Vec<ChannelId> {
-        let monitors = self.followed_monitors(incident, AFFECTED_MAX);
+        let monitors = self.followed_monitors(incident);
         let routing = self.project.routing();
         system::recipients(
             incident,
@@ -89,7 +89,7 @@ impl ProjectFleet<'_> {
     /// The routing for a system incident. One with an audience also follows the escalation of its monitors.
     pub(super) fn system_routing(&self, incident: &Incident) -> Arc<Routing> {
         let routing = self.project.routing();
-        match self.followed_monitors(incident, AFFECTED_MAX) {
+        match self.followed_monitors(incident) {
             Some(monitors) => Arc::new(audience::routing(&specs(&monitors), &routing)),
             None => routing,
         }
@@ -102,7 +102,7 @@ impl ProjectFleet<'_> {
         incident: &Incident,
         now: Time,
     ) -> Option<OutboxEntry> {
-        let mut failing = self.followed_monitors(incident, usize::MAX)?;
+        let mut failing = self.members(incident, usize::MAX)?;
         if outages::monitors_of(incident).is_some() {
             let outages = &self.health().unjudged.outages;
             failing.retain(|it| !outages.is_ending(it.spec.name.as_str()));
@@ -110,12 +110,22 @@ impl ProjectFleet<'_> {
         audience::postponed(entry, &specs(&failing), &self.project.routing(), now)
     }
 
-    /// Up to `limit` monitors of an incident with an audience. They have the same routing, but not the same silences.
+    /// The monitors whose routing an incident with an audience follows. An edit can have moved a monitor to another
+    /// audience, which must not learn of the others.
     pub(super) fn followed_monitors(
         &self,
         incident: &Incident,
-        limit: usize,
     ) -> Option<Vec<Arc<CompactMonitor>>> {
+        let mut monitors = self.members(incident, AFFECTED_MAX)?;
+        let is_unchanged = |it: &Arc<CompactMonitor>| it.updated_at <= incident.decided_at;
+        if monitors.iter().any(is_unchanged) {
+            monitors.retain(is_unchanged);
+        }
+        Some(monitors)
+    }
+
+    /// Up to `limit` monitors of an incident with an audience.
+    fn members(&self, incident: &Incident, limit: usize) -> Option<Vec<Arc<CompactMonitor>>> {
         let (names, directory) = (audience::monitors_of(incident)?, self.directory.read());
         let health = self.fleet.health.projects.get(&self.project.id);
         let members = health

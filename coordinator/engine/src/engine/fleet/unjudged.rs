@@ -8,7 +8,7 @@ use std::time::Duration;
 use vigilmon_common::decide::{Status, Unreported, View, detection_bound};
 use vigilmon_common::fleet::system::{Cause, project_key};
 use vigilmon_common::fleet::unjudged::hold::{Holder, Next};
-use vigilmon_common::fleet::unjudged::{Unjudged, groups, is_blind_in, is_covered, last_pass};
+use vigilmon_common::fleet::unjudged::{Unjudged, groups, is_blind_in, is_covered, passed_at};
 use vigilmon_common::id::{MonitorId, ProjectId};
 use vigilmon_common::incident::{AFFECTED_MAX, Incident, Subject};
 use vigilmon_common::name::Region;
@@ -136,11 +136,11 @@ impl ProjectFleet<'_> {
             let is_due = due.binary_search(&id).is_ok();
             let is_reported = outages.contains(entry.name.as_str())
                 || (watch.groups.contains(id) && !entry.is_overdue());
-            if is_reported || !(is_due || entry.has_fault()) {
+            if is_reported || !(is_due || entry.is_imminent()) {
                 continue;
             }
             let audience = Audience::of(&monitor.spec, &routing, now);
-            let times = (last_pass(view, now).unwrap_or(Time::EPOCH), view.since);
+            let times = (passed_at(&monitor, view, now), view.since);
             let holder = match audience.is_silenced() {
                 true => Some(Holder::Silence),
                 false => {
@@ -156,7 +156,9 @@ impl ProjectFleet<'_> {
                 }
                 Next::Wait => None,
             };
-            if let Some(still_passes) = still_passes {
+            let own = view.incident.and_then(|id| self.project.incidents.get(id));
+            let has_alerted = own.is_some_and(|it| it.reports_outage());
+            if let Some(still_passes) = still_passes.filter(|passes| *passes || !has_alerted) {
                 let group = groups
                     .entry((!still_passes).then_some(audience))
                     .or_default();
@@ -267,10 +269,10 @@ impl ProjectFleet<'_> {
             return;
         }
         let routing = self.project.routing();
-        let audience = |spec: &_| Audience::of(spec, &routing, now).without_silences();
-        // The names that a full list omits can also be those of another audience.
+        let audience = |spec: &_| Audience::of(spec, &routing, now);
+        // The names that a full list omits can also be those of another audience, or of silenced monitors.
         let required_audience = |incident: &Incident| {
-            let listed = self.followed_monitors(incident, AFFECTED_MAX)?;
+            let listed = self.followed_monitors(incident)?;
             groups::is_full(incident).then(|| listed.first().map(|it| audience(&it.spec)))
         };
         let all = self.project.incidents.all().into_iter().rev();
@@ -301,7 +303,20 @@ impl ProjectFleet<'_> {
         views: &Views,
         now: Time,
     ) -> Result<(), Failure> {
+        let (routing, project) = (self.project.routing(), Arc::clone(&self.project));
         let groups = &mut self.health().unjudged.groups;
+        // An edit can move a monitor to another audience, which gets its own incident.
+        groups.remove_outdated(|id, incident, reported_at| {
+            let directory = project.directory.read();
+            let edited = directory
+                .compact_by_id(id)
+                .filter(|it| it.updated_at > reported_at);
+            edited.is_some_and(|monitor| {
+                let audience = Audience::of(&monitor.spec, &routing, now);
+                let incident = project.incidents.get(incident);
+                incident.is_some_and(|it| it.is_open() && !audience.is_notified_by(&it))
+            })
+        });
         let remaining = groups.remaining(found, |id| views.get(&id), now);
         for incident in self.project.incidents.open() {
             let (Subject::System(facts), true) = (&incident.subject, groups::is_group(&incident))

@@ -141,6 +141,20 @@ async fn each_customer_gets_one_incident_with_only_its_monitors_also_across_a_re
     world.fixture.stop().await;
 }
 
+#[tokio::test]
+async fn a_monitor_that_an_edit_moves_to_another_audience_is_reported_there() {
+    let mut world = healthy(&[]).await;
+    world.report(80, no_resolver(&MONITORS)).await;
+    world.fixture.channel("team").await;
+    world
+        .edit("db", |it| it.notify = Some(list(&["team"])))
+        .await;
+    world.report(90, no_resolver(&MONITORS)).await;
+    assert_eq!(reports(&world), ["api web", "db"]);
+    assert_eq!(received(&world, "team"), ["opened: db"]);
+    world.fixture.stop().await;
+}
+
 /// `db` is checked every five minutes in two regions, and notifies `team`. `ops` receives system incidents.
 async fn with_two_regions() -> (World, AgentId, mpsc::Receiver<ToAgent>) {
     let world = World::with_regions(&[]).await;

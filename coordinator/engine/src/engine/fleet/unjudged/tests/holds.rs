@@ -75,11 +75,27 @@ async fn an_ancestor_that_notifies_another_team_or_is_less_severe_hides_nothing(
 
 #[tokio::test]
 async fn an_earlier_outage_of_an_ancestor_hides_nothing() {
+    for fails_once in [false, true] {
+        let mut world = healthy(&[]).await;
+        depend_on_db(&world, "api", |_| {}).await;
+        world.run(&["db"]).await;
+        if fails_once {
+            let failure = ("api".to_owned(), resolver_is_down("db"));
+            world.send("a", world.agent, vec![failure]).await;
+            world.idle(5).await;
+        }
+        world.report(80, resolver_is_down).await;
+        assert_eq!(reports(&world), ["api web"]);
+        world.fixture.stop().await;
+    }
+}
+
+#[tokio::test]
+async fn a_monitor_whose_outage_has_alerted_is_not_reported_again() {
     let mut world = healthy(&[]).await;
-    depend_on_db(&world, "api", |_| {}).await;
     world.run(&["db"]).await;
-    world.report(80, resolver_is_down).await;
-    assert_eq!(reports(&world), ["api web"]);
+    world.report(300, no_resolver(&["db"])).await;
+    assert_eq!(world.fixture.notifications(), ["incident.opened"]);
     world.fixture.stop().await;
 }
 
