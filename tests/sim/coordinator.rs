@@ -24,7 +24,7 @@ use crate::rotation::{self, Selector};
 use crate::simulation::{CoordinatorClock, Sim};
 use crate::store::WatchedState;
 use crate::world::{
-    BEGIN, CHANNELS, ESCALATE_AFTER, HOOK, JOB_EVERY, JOB_GRACE, MAIL, PAGER, World, secs,
+    BEGIN, CHANNELS, ESCALATE_AFTER, HOOK, JOB_EVERY, JOB_GRACE, MAIL, OPS, PAGER, World, secs,
 };
 
 pub(crate) struct Coordinator {
@@ -162,8 +162,10 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
             id, spec, token, BEGIN,
         ))));
     }
+    let has_system_route = World::has_audiences(world.seed);
     let inboxes = world
         .receivers()
+        .chain(has_system_route.then_some(OPS))
         .map(|it| (channel(it), CHANNELS[it], ChannelKind::Inbox));
     let rotations = world.rotation.map(|plan| {
         let kind = ChannelKind::Rotation(Box::new(plan.rotation()));
@@ -217,6 +219,15 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
         }],
         ..all.clone()
     };
+    if has_system_route {
+        changes.push(Change::PutRoute(Box::new(Route {
+            id: RouteId::from_bytes([3; 16]),
+            name: Name::parse("system").unwrap(),
+            events: vec!["system".to_owned()],
+            to: vec![channel(OPS)],
+            ..all.clone()
+        })));
+    }
     if world.selects_rotation_by(Selector::Notify) {
         all.scopes = vec![Scope::Regional];
     }

@@ -43,6 +43,10 @@ pub(crate) enum Defect {
     RejectsIgnored,
     BuiltInRegionsUnknown,
     HandoffsMissed,
+    ReportsReachOnlyOps,
+    SeverityIgnored,
+    RouteMatchersIgnored,
+    FailingMemberNotReported,
 }
 
 use Defect::*;
@@ -111,4 +115,8 @@ pub(crate) const MUTANTS: &[(&str, Mutant, &str, u64)] = &[
     ("a crash loop opens an incident early", Number(|it| it.down_after_factor = 1), "three times `down_after`", 405),
     ("each built-in region votes", Part(BuiltInRegionsUnknown), "built-in regions do not", 480),
     ("a shift never ends", Part(HandoffsMissed), "reaches the incoming member", 1200),
+    ("unevaluated monitors reach only the `system` route", Part(ReportsReachOnlyOps), "reaches a working channel", 651),
+    ("unevaluated monitors are always critical", Part(SeverityIgnored), "has the severity", 650),
+    ("unevaluated monitors reach another team", Part(RouteMatchersIgnored), "reaches only its own", 650),
+    ("a rotation keeps a failing member", Part(FailingMemberNotReported), "reaches a working member", 650),
 ];

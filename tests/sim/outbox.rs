@@ -22,7 +22,7 @@ use crate::faults::{Kind, Receiver};
 use crate::mutants::Defect;
 use crate::rng::Rng;
 use crate::simulation::Sim;
-use crate::world::{MAIL, millis, secs};
+use crate::world::{MAIL, OPS, millis, secs};
 
 pub(crate) const RETRY_AFTER: Duration = secs(45);
 /// The longest sleep, and therefore the time within which a clock change is noticed.
@@ -120,6 +120,7 @@ pub(crate) async fn run(
         for report in effects.reports {
             match report {
                 Report::Disable { channel, reason } => engine.disable(channel, reason).await,
+                Report::Failing { .. } if sim.has(Defect::FailingMemberNotReported) => {}
                 Report::Failing { channel, error, .. } => {
                     engine.failing(channel, Some(error)).await
                 }
@@ -154,7 +155,11 @@ fn send(sim: &Sim, entries: &[OutboxEntry]) -> DeliveryOutcome {
         Kind::Receiver { receiver, how } if receiver == to => Some(how),
         _ => None,
     });
-    sim.record().messages.attempted(sim, entries, fault);
+    let is_report = |it: &OutboxEntry| it.body.contains("monitors_unjudged");
+    if sim.has(Defect::ReportsReachOnlyOps) && to != OPS && entries.iter().any(is_report) {
+        return DeliveryOutcome::Delivered;
+    }
+    sim.record().attempted(sim, entries, fault);
     match fault {
         None => DeliveryOutcome::Delivered,
         Some(Receiver::Fails) => DeliveryOutcome::of_status(503, None),

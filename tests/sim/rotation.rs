@@ -11,7 +11,7 @@ use vigilmon_common::time::Time;
 
 use crate::coordinator::channel;
 use crate::fault_phase::operator;
-use crate::faults::{Fault, Kind};
+use crate::faults::{Agents, Fault, Kind, Obstacle, Receiver};
 use crate::rng::Rng;
 use crate::simulation::Sim;
 use crate::world::{BEGIN, CHANNELS, HOOK, PAGER, RECEIVERS, World, secs};
@@ -89,8 +89,8 @@ pub(crate) fn add(world: &mut World) {
     let selector = match rng.below(5) {
         0 => Selector::Step,
         1 => Selector::Notify,
-        // Default routing cannot express the routes that worlds with holds rely on.
-        2 if !world.has_holds() => Selector::Default,
+        // Default routing cannot express the routes that worlds with holds or audiences rely on.
+        2 if !world.has_holds() && !World::has_audiences(world.seed) => Selector::Default,
         _ => Selector::Route,
     };
     let role = if selector == Selector::Step {
@@ -132,7 +132,36 @@ pub(crate) fn add(world: &mut World) {
         let until = world.fault_phase.min(at + removed_after);
         world.faults.push(Fault { at, until, kind });
     }
+    if World::has_audiences(world.seed) {
+        add_failing_member(world, rng);
+    }
     world.faults.sort_by_key(|fault| fault.at);
+}
+
+/// The member on duty fails until the end of the fault phase, and so does a monitor that notifies only the webhook.
+fn add_failing_member(world: &mut World, rng: &mut Rng) {
+    let (at, until) = (rng.span(secs(300)), world.fault_phase);
+    let on_duty = BEGIN.moved(wall_second(world, at) * 1000);
+    let member = Kind::Receiver {
+        receiver: world.rotation.unwrap().scheduled(on_duty),
+        how: Receiver::Fails,
+    };
+    let host = world.host(1);
+    let target = rng.pick(&[
+        Kind::Outage {
+            host,
+            region: None,
+            silent: false,
+        },
+        Kind::CannotCheck {
+            agents: Agents::All,
+            host: Some(host),
+            why: Obstacle::DeadResolver,
+        },
+    ]);
+    for (at, kind) in [(at, member), (at + rng.span(secs(100)), target)] {
+        world.faults.push(Fault { at, until, kind });
+    }
 }
 
 /// A time in the fault phase, usually during an outage, during downtime or next to a clock step.

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::incident::Scope;
+use vigilmon_common::monitor::Severity;
 use vigilmon_common::notify::channel::ChannelKind;
 use vigilmon_store::{
     Change, CommitNo, Entry, Health, Loaded, PendingRecord, State, StateStore, StoreError,
@@ -92,6 +93,16 @@ impl StateStore for WatchedState {
         if self.sim.has(Defect::DependenciesNotStored) {
             for monitor in state.monitors.values_mut() {
                 monitor.spec.depends_on.clear();
+            }
+        }
+        if self.sim.has(Defect::SeverityIgnored) {
+            for monitor in state.monitors.values_mut() {
+                monitor.spec.severity = Severity::Critical;
+            }
+        }
+        if self.sim.has(Defect::RouteMatchersIgnored) {
+            for route in state.routes.values_mut() {
+                route.monitors.clear();
             }
         }
         for channel in state.channels.values_mut() {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::incident::Scope;
-use vigilmon_common::monitor::{HttpDraft, Known, Monitor, MonitorDraft, MonitorSpec};
+use vigilmon_common::monitor::{HttpDraft, Known, Monitor, MonitorDraft, MonitorSpec, Severity};
 use vigilmon_common::name::Region;
 use vigilmon_common::time::Time;
 
@@ -23,11 +23,12 @@ pub(crate) const BEGIN: Time = Time::from_secs(1_800_000_000);
 /// A webhook that receives everything, email with digests, and a pager for unacknowledged
 /// incidents.
 pub(crate) const RECEIVERS: [&str; 3] = ["hook", "mail", "pager"];
-/// The same, followed by the further members of a [`rotation`].
-pub(crate) const CHANNELS: [&str; 5] = ["hook", "mail", "pager", "second", "third"];
+/// The same, followed by the further members of a [`rotation`], and by the channel of the `system` route.
+pub(crate) const CHANNELS: [&str; 6] = ["hook", "mail", "pager", "second", "third", "ops"];
 pub(crate) const HOOK: usize = 0;
 pub(crate) const MAIL: usize = 1;
 pub(crate) const PAGER: usize = 2;
+pub(crate) const OPS: usize = 5;
 /// The delay of the escalation step that notifies the pager.
 pub(crate) const ESCALATE_AFTER: Duration = secs(60);
 pub(crate) const JOB_EVERY: Duration = secs(60);
@@ -79,21 +80,29 @@ impl World {
     }
 
     pub(crate) fn has_windows(seed: u64) -> bool {
-        matches!(seed % 1000, 390..400 | 610..630 | 900..)
+        matches!(seed % 1000, 390..400 | 610..630 | 675..690 | 900..)
     }
 
     /// No regression seed or mutant of another feature is among these seeds.
     fn has_rotation(seed: u64) -> bool {
+        if Self::has_audiences(seed) {
+            return seed.is_multiple_of(2);
+        }
         seed % 2000 >= 1200 && matches!(seed % 9, 6 | 7) && !Self::has_suspension(seed)
     }
 
+    /// Whether monitors differ in severity and recipients, and a route lists `system`.
+    pub(crate) fn has_audiences(seed: u64) -> bool {
+        (650..690).contains(&(seed % 1000))
+    }
+
     pub(crate) fn has_down_after(seed: u64) -> bool {
-        matches!(seed % 1000, 400..420 | 630..640 | 740..790)
+        matches!(seed % 1000, 400..420 | 630..640 | 670..680 | 740..790)
     }
 
     /// Whether checks become inconclusive, or addresses are denied, for a time.
     pub(crate) fn has_obstacles(seed: u64) -> bool {
-        matches!(seed % 1000, 500..510 | 560..640)
+        matches!(seed % 1000, 500..510 | 560..640) || Self::has_audiences(seed)
     }
 
     /// Whether a lasting outage follows flapping.
@@ -155,7 +164,8 @@ impl World {
             false => (regions, monitors),
         };
         let has_dependencies = Self::has_dependencies(seed);
-        let monitors = monitors.max(if has_dependencies { 3 } else { 1 });
+        let needs_several = has_dependencies || Self::has_audiences(seed);
+        let monitors = monitors.max(if needs_several { 3 } else { 1 });
         let agents = regions
             .clone()
             .flat_map(|region| vec![region; rng.pick(&[1, 1, 1, 1, 1, 2, 2, 3])]);
@@ -184,7 +194,7 @@ impl World {
         if Self::is_crowded(seed) {
             (world.hosts, world.fault_phase) = (1, secs(420));
         }
-        if Self::has_relapses(seed) || Self::has_crash_loops(seed) {
+        if Self::has_relapses(seed) || Self::has_crash_loops(seed) || Self::has_audiences(seed) {
             world.fault_phase = secs(1200);
         }
         // Monitors on the same host always fail together.
@@ -205,6 +215,10 @@ impl World {
         world.graph = Graph::without_edges(world.nodes());
         if has_dependencies {
             world.add_dependencies(rng);
+        }
+        if Self::has_audiences(seed) {
+            let is_minor = |it: &usize| world.monitors[*it].spec.severity != Severity::Critical;
+            world.hook_only = (0..monitors).filter(is_minor).collect();
         }
         faults::holds::add(&mut world, rng);
         // Rollouts are limited to some seeds to save time, and so that the regression seeds keep their faults.
@@ -269,8 +283,9 @@ impl World {
         self.role(receiver) == HOOK || !self.hook_only.contains(&node)
     }
 
+    /// The receivers of the incidents of monitors and jobs.
     pub(crate) fn receivers(&self) -> Range<usize> {
-        0..self.rotation.map_or(RECEIVERS.len(), |_| CHANNELS.len())
+        0..self.rotation.map_or(RECEIVERS.len(), |_| OPS)
     }
 
     pub(crate) fn is_member(&self, receiver: usize) -> bool {
@@ -334,6 +349,8 @@ impl World {
             regional_after: Some(secs(rng.pick(&[0, 120, 300, 300]))),
             down_after: Self::has_down_after(self.seed)
                 .then(|| secs(stable_rng.pick(&[3, 45, 200]))),
+            severity: Self::has_audiences(self.seed)
+                .then(|| ["critical", "info", "warning"][monitor % 3].to_owned()),
             ..MonitorDraft::default()
         }
     }

@@ -5,7 +5,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use vigilmon_common::fleet::unjudged::outages::monitors_of;
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::{Incident, Scope};
 use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowSubject};
@@ -14,6 +13,7 @@ use vigilmon_common::rotation::Override;
 
 use super::Record;
 use super::ancestors::WARM_UP;
+use super::silence::followed_monitors;
 use crate::coordinator::receiver;
 use crate::outbox::SLEEP_MAX;
 use crate::simulation::Sim;
@@ -98,6 +98,19 @@ impl Record {
             || relieved_at.is_some_and(|&at| now <= at + lag)
     }
 
+    /// Whether the engine may have replaced the member on duty, whose channel is reported as failing.
+    fn may_be_replaced(&self, sim: &Sim) -> bool {
+        let members = sim.world.receivers().filter(|&it| sim.world.is_member(it));
+        members
+            .filter(|&it| self.may_be_on_duty(sim, it))
+            .any(|it| self.may_be_failing(sim, it))
+    }
+
+    /// Whether a channel is reported as failing, or was until a moment ago.
+    pub(super) fn may_be_failing(&self, sim: &Sim, receiver: usize) -> bool {
+        self.failing_until[receiver].is_some_and(|at| sim.now() <= at + HANDOFF)
+    }
+
     /// Whether a member must be notified because an earlier one was, even after an acknowledgment.
     pub(super) fn inherits(&self, sim: &Sim, incident: &Incident, member: usize) -> bool {
         let reach = self.duty.incidents.get(&incident.id);
@@ -145,11 +158,14 @@ impl Record {
         let is_opening = is_queued && entry.event.ends_with(".opened");
         if is_opening {
             let about = format!("to {}{}", CHANNELS[to], self.describe_duty(sim, id));
-            sim.require(
-                self.may_be_on_duty(sim, to),
-                "only the member on duty receives an opening",
-                &about,
-            );
+            if !self.may_be_on_duty(sim, to) {
+                sim.count("failing members replaced");
+                sim.require(
+                    self.may_be_replaced(sim),
+                    "only the member on duty receives an opening, unless their channel is failing",
+                    &about,
+                );
+            }
             let reach = self.duty.incidents.get(&id);
             sim.require(
                 reach.is_none_or(|it| !it.opened.contains(&to)),
@@ -219,8 +235,7 @@ impl Record {
     fn system_deadline(&self, sim: &Sim, incident: &Incident, member: usize) -> Duration {
         let (now, world) = (sim.now(), &sim.world);
         let is_step = world.role(member) == PAGER;
-        // An outage without a quorum stands in for its monitors, so their routes, windows and checks apply.
-        let is_held = monitors_of(incident).is_some_and(|names| {
+        let is_held = followed_monitors(incident).is_some_and(|names| {
             let is_due = |monitor: usize| {
                 names.contains(&world.name(monitor))
                     && world.is_routed(monitor, member)

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use vigilmon_common::fleet::unjudged::outages::monitors_of;
 use vigilmon_common::incident::TransitionKind::{
     Acknowledged, Flapping, Narrowed, Opened, Resolved, Widened,
 };
@@ -13,11 +12,12 @@ use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::uptime::outages;
 use vigilmon_store::Change;
 
+use super::silence::followed_monitors;
 use super::{LAG, Record, required};
 use crate::coordinator::receiver;
-use crate::faults::Kind;
+use crate::faults::{FOREVER, Kind};
 use crate::simulation::Sim;
-use crate::world::{HOOK, secs};
+use crate::world::{CHANNELS, HOOK, OPS, secs};
 
 const HOUR: Duration = secs(3600);
 
@@ -38,8 +38,12 @@ impl Record {
         self.uptime_changed_at = sim.now();
         for transition in new_transitions {
             self.messages.transition(incident.id, transition.kind);
-            let key = (&RowSubject::Incident(incident.id), transition.seq, HOOK);
-            let has_entry = commit.iter().any(|change| matches!(change, Change::PutRow(entry) if (&entry.subject, entry.seq, sim.world.role(receiver(entry.channel))) == key));
+            let has_entry = commit.iter().any(|change| {
+                matches!(change, Change::PutRow(entry)
+                    if entry.subject == RowSubject::Incident(incident.id)
+                        && entry.seq == transition.seq
+                        && matches!(sim.world.role(receiver(entry.channel)), HOOK | OPS))
+            });
             if transition.kind == Opened && self.is_silenced_outage(sim, incident) {
                 self.silenced_outages.insert(incident.id);
             }
@@ -100,13 +104,21 @@ impl Record {
                 sim.trace(format_args!("{}: {}", incident.status, facts.summary));
                 if incident.reason.code == ReasonCode::RegionQuarantined {
                     self.check_region_incident(sim, sim.world.region(&facts.about), incident);
+                } else if incident.reason.code == ReasonCode::ChannelFailing {
+                    let channel = CHANNELS.iter().position(|it| *it == facts.about).unwrap();
+                    let until = if incident.is_open() {
+                        FOREVER
+                    } else {
+                        sim.now()
+                    };
+                    self.failing_until[channel] = Some(until);
                 }
             }
         }
     }
 
     fn is_silenced_outage(&self, sim: &Sim, incident: &Incident) -> bool {
-        monitors_of(incident).is_some_and(|names| {
+        followed_monitors(incident).is_some_and(|names| {
             let is_silenced = |to: usize| {
                 (0..self.monitors.len())
                     .filter(|&node| names.contains(&sim.world.name(node)))

@@ -22,6 +22,8 @@ pub(crate) struct Messages {
     acknowledged: BTreeSet<IncidentId>,
     /// When each receiver last responded with `Retry-After`.
     limited_at: BTreeMap<usize, Duration>,
+    /// The latest transition of each incident that each receiver has received.
+    reached: BTreeMap<(IncidentId, usize), u32>,
 }
 
 struct Message {
@@ -71,6 +73,11 @@ impl Messages {
             roles[receiver(it.row.channel)] == HOOK
                 && it.row.subject == RowSubject::Incident(incident)
         })
+    }
+
+    /// Whether a receiver has received a notification of this transition, or of a later one.
+    pub(super) fn has_reached(&self, incident: IncidentId, seq: u32, receiver: usize) -> bool {
+        self.reached.get(&(incident, receiver)) >= Some(&seq)
     }
 
     pub(super) fn transition(&mut self, incident: IncidentId, kind: TransitionKind) {
@@ -128,12 +135,13 @@ impl Messages {
         }
     }
 
-    pub(crate) fn attempted(
+    /// Returns whether the receiver has the notifications now.
+    pub(super) fn attempted(
         &mut self,
         sim: &Sim,
         entries: &[OutboxEntry],
         fault: Option<Receiver>,
-    ) {
+    ) -> bool {
         let (now, to) = (sim.now(), receiver(entries[0].channel));
         // The response takes up to a second.
         let is_early = self
@@ -144,15 +152,17 @@ impl Messages {
         if fault == Some(Receiver::LimitsRate) {
             self.limited_at.insert(to, now);
         }
+        let is_received = matches!(fault, None | Some(Receiver::AcceptsThenResets));
         for entry in entries {
             sim.trace(format_args!(
                 "{} is sent {} {} {fault:?}",
                 CHANNELS[to], entry.event, entry.key
             ));
-            if matches!(fault, None | Some(Receiver::AcceptsThenResets)) {
+            if is_received {
                 self.received(sim, entry, fault.is_some());
             }
         }
+        is_received
     }
 
     fn received(&mut self, sim: &Sim, entry: &OutboxEntry, is_response_lost: bool) {
@@ -173,6 +183,10 @@ impl Messages {
         }
         message.may_be_redelivered = is_response_lost;
         let subject = message.row.subject.clone();
+        if let RowSubject::Incident(id) = subject {
+            self.reached
+                .insert((id, receiver(entry.channel)), entry.seq);
+        }
         let mut related = self
             .stored
             .values()

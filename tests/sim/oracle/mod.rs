@@ -12,7 +12,9 @@ mod duty;
 mod incidents;
 mod maintenance;
 mod messages;
+mod noise;
 mod quorum;
+mod reach;
 mod silence;
 mod votes;
 
@@ -29,7 +31,7 @@ use vigilmon_store::Change;
 
 use crate::graph::Graph;
 use crate::simulation::Sim;
-use crate::world::{HOOK, World, describe, millis, secs};
+use crate::world::{CHANNELS, HOOK, World, describe, millis, secs};
 
 pub(crate) use agents::Load;
 pub(crate) use ancestors::GRACE;
@@ -61,7 +63,11 @@ pub(crate) struct Record {
     /// Outages without a quorum that opened while the webhook was silenced for their monitors.
     silenced_outages: BTreeSet<IncidentId>,
     backstop: silence::Backstop,
+    /// The system incidents that list monitors without passes, with those monitors.
+    unpassed: BTreeMap<IncidentId, BTreeSet<usize>>,
     duty: duty::Duty,
+    /// When each channel's latest `channel_failing` incident was resolved, or will be.
+    failing_until: [Option<Duration>; CHANNELS.len()],
     /// The role of each receiver. See [`World::role`].
     roles: Vec<usize>,
     nodes: Vec<ancestors::Node>,
@@ -155,7 +161,7 @@ impl Record {
             regions: vec![RegionRecord::default(); world.regions.len()],
             jobs: vec![JobRecord::default(); world.jobs.len()],
             nodes: vec![ancestors::Node::default(); world.nodes()],
-            roles: world.receivers().map(|it| world.role(it)).collect(),
+            roles: (0..CHANNELS.len()).map(|it| world.role(it)).collect(),
             graph: world.graph.clone(),
             backstop: silence::Backstop::new(world),
             ..Self::default()
@@ -257,6 +263,7 @@ impl Record {
             if is_queued {
                 self.queued(sim, row);
                 self.record_notification(sim, row);
+                self.check_report_silences(sim, row);
             }
         }
         for change in changes {
@@ -273,6 +280,7 @@ impl Record {
     fn check_timeliness(&mut self, sim: &Sim) {
         self.update_duty(sim);
         self.check_silence(sim);
+        self.check_reach(sim);
         self.check_system_handoffs(sim);
         if sim.world.has_holds() || sim.world.rotation.is_some() {
             self.check_deadlines(sim);

@@ -9,16 +9,16 @@ use vigilmon_common::quorum::Policy;
 use super::{Record, required};
 use crate::faults::Obstacle;
 use crate::simulation::Sim;
-use crate::world::secs;
 
 impl Record {
     /// Call this before the incidents of the same commit.
     pub(super) fn passes_stored(&mut self, sim: &Sim, monitor: usize, durable: &Durable) {
-        let check_hash = self.monitors[monitor].spec.meaning();
+        let spec = &self.monitors[monitor].spec;
+        let target_hash = spec.kind.target_hash(spec.invert);
         let passed = durable
             .passed
             .iter()
-            .filter(|it| it.check_hash == check_hash);
+            .filter(|it| it.check_hash == target_hash);
         let regions = passed.flat_map(|it| it.regions.iter());
         let regions: BTreeSet<usize> = regions.map(|it| sim.world.region(it.as_str())).collect();
         for &region in regions.difference(&self.monitors[monitor].passed) {
@@ -86,8 +86,8 @@ impl Record {
     pub(super) fn for_smallest_quorum(&self, sim: &Sim, monitor: usize) -> MonitorSpec {
         let declining = |region| {
             let mut agents = sim.world.agents_in(region).map(|agent| &self.agents[agent]);
-            self.may_decline(sim, monitor, region)
-                && agents.any(|it| it.lost_at.is_none_or(|at| sim.now() < at + secs(1)))
+            // It keeps declining while it is lost.
+            self.may_decline(sim, monitor, region) && agents.any(|it| it.id.is_some())
         };
         // A region that has passed or failed is not declining now, whatever it did before.
         let votes = self.votes(sim, monitor);

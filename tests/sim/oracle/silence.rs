@@ -2,6 +2,7 @@
 //!
 //! This oracle compares the results that reached the engine with the outbox. It ignores votes and faults, so its only
 //! exceptions are an operator's choices. It also checks the converse, that timely passes never trigger the rule.
+//! [`super::reach`] verifies that the notifications arrive, and [`super::noise`] that nobody else receives them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,7 +13,7 @@ use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::{
     AFFECTED_MAX, Incident, IncidentStatus, Scope, Subject, Transition, TransitionKind,
 };
-use vigilmon_common::monitor::{CheckHash, Monitor, MonitorSpec};
+use vigilmon_common::monitor::{CheckHash, Monitor, MonitorSpec, Severity};
 use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
 use vigilmon_common::outcome::{Outcome, ReasonCode};
 use vigilmon_common::result::CheckResult;
@@ -22,46 +23,60 @@ use super::ancestors::{GRACE, WARM_UP};
 use super::{LAG, Record};
 use crate::coordinator::receiver;
 use crate::simulation::Sim;
-use crate::world::{HOOK, World, secs};
+use crate::world::{HOOK, MAIL, World, secs};
 
 /// The time from the request for a check until the monitor is overdue.
 const BACKSTOP_DELAY: Duration = secs(60);
 const SLACK: Duration = secs(15);
+/// The time from the end of a hold until the monitor is reported: one review, and the wait for its check.
+const RECHECK: Duration = secs(70);
 /// The time between two groups of outages without a quorum.
 const OUTAGE_SPACING: Duration = secs(30);
-/// The time between two `monitors_unjudged` incidents doubles from this to an hour.
+/// The time between two `monitors_unjudged` incidents of an audience doubles from this to an hour.
 const UNJUDGED_SPACING: Duration = secs(60);
 const HOUR: Duration = secs(3600);
 
 #[derive(Default)]
 pub(super) struct Backstop {
-    waits: Vec<Wait>,
+    pub(super) waits: Vec<Wait>,
     /// The open system incidents whose opening has entered the outbox.
     reports: BTreeMap<IncidentId, Report>,
     /// The transitions that report a flapping monitor as up for now.
     up_for_now: BTreeSet<(IncidentId, u32)>,
     next_outage_group: Duration,
-    /// When the latest `monitors_unjudged` incident opened, and how long the next must wait.
-    unjudged: Option<(Duration, Duration)>,
+    /// When each audience's latest `monitors_unjudged` incident opened, and how long the next must wait.
+    unjudged: BTreeMap<Audience, (Duration, Duration)>,
+    /// The audience of each open `monitors_unjudged` incident.
+    open: BTreeMap<IncidentId, Audience>,
 }
 
+/// The severity of monitors, and whether they notify more than the webhook. `None` for monitors that still pass.
+type Audience = Option<(Severity, bool)>;
+
 /// How long one monitor has gone without a passed check.
-struct Wait {
+pub(super) struct Wait {
     check_hash: CheckHash,
     /// How long it may do so before a check is requested.
-    limit: Duration,
+    pub(super) limit: Duration,
     restarted_at: Duration,
     /// When the incidents of its regions last covered it. The wait may restart then too.
     covered_at: Duration,
     /// Whether its committed status is known.
     has_verdict: bool,
     /// The start of the latest passed check that reached the engine.
-    passed_at: Duration,
+    pub(super) passed_at: Duration,
     /// The same for live results that arrived within the limit.
     timely_pass_at: Duration,
     /// Since when the limit has been exceeded without a report.
     exceeded_at: Option<Duration>,
-    silenced_at: Duration,
+    /// When a window or an ancestor last held its notifications.
+    held_at: Duration,
+    /// When it last had to wait for the next group.
+    grouped_at: Duration,
+    /// When a `monitors_unjudged` incident last reported it to its audience.
+    reported_at: Option<Duration>,
+    /// For the webhook and for email, since when [`super::reach`] expects a delivery.
+    pub(super) unreached_at: [Option<Duration>; 2],
     /// The incident of the webhook's latest notification, if that reports a global failure.
     alert: Option<IncidentId>,
     /// The reason of the latest result, if that was inconclusive.
@@ -88,7 +103,10 @@ impl Backstop {
             passed_at: Duration::ZERO,
             timely_pass_at: Duration::ZERO,
             exceeded_at: None,
-            silenced_at: Duration::ZERO,
+            held_at: Duration::ZERO,
+            grouped_at: Duration::ZERO,
+            reported_at: None,
+            unreached_at: [None; 2],
             alert: None,
             obstacle: None,
         });
@@ -100,7 +118,7 @@ impl Backstop {
 
     pub(super) fn restart(&mut self, now: Duration) {
         self.waits.iter_mut().for_each(|wait| wait.restart(now));
-        self.unjudged = None;
+        self.unjudged.clear();
     }
 
     pub(super) fn status_stored(&mut self, monitor: usize, status: Option<Status>) {
@@ -112,10 +130,16 @@ impl Backstop {
         self.up_for_now.contains(&(incident, seq))
     }
 
-    /// When both types of report may be sent again.
-    fn next_group(&self) -> Duration {
-        let unjudged = self.unjudged.map(|(at, spacing)| at + spacing);
-        self.next_outage_group.max(unjudged.unwrap_or_default())
+    /// The open system incidents that have reported a monitor.
+    pub(super) fn reports_of(&self, monitor: usize) -> impl Iterator<Item = IncidentId> {
+        self.reports
+            .iter()
+            .filter_map(move |(id, report)| match report {
+                Report::Outage(all) | Report::Unjudged(all) => {
+                    all.contains(&monitor).then_some(*id)
+                }
+                Report::Region(_) => None,
+            })
     }
 }
 
@@ -123,12 +147,32 @@ impl Wait {
     fn passed(&mut self, now: Duration, age: Duration) {
         let started = now.saturating_sub(age);
         if started > self.passed_at.max(self.restarted_at) {
-            (self.passed_at, self.exceeded_at) = (started, None);
+            (self.exceeded_at, self.unreached_at) = (None, [None; 2]);
         }
+        self.passed_at = self.passed_at.max(started);
     }
 
     fn restart(&mut self, now: Duration) {
-        (self.restarted_at, self.exceeded_at) = (now, None);
+        (self.restarted_at, self.exceeded_at, self.unreached_at) = (now, None, [None; 2]);
+    }
+
+    /// Whether the limit has been exceeded, and not only while the incidents of its regions covered the monitor.
+    pub(super) fn is_exceeded(&self, now: Duration) -> bool {
+        now >= self.passed_at.max(self.restarted_at).max(self.covered_at) + self.limit
+    }
+
+    /// When the monitor must have been reported, if it has been due for a check since this time.
+    pub(super) fn deadline(&self, since: Duration) -> Duration {
+        let overdue_at = since + BACKSTOP_DELAY;
+        overdue_at.max(self.held_at + RECHECK).max(self.grouped_at) + SLACK
+    }
+}
+
+/// The monitors whose routes, windows and checks apply to a system incident.
+pub(super) fn followed_monitors(incident: &Incident) -> Option<&[String]> {
+    match &incident.subject {
+        Subject::System(facts) if incident.scheduled.has_audience => Some(&facts.affected),
+        _ => None,
     }
 }
 
@@ -137,7 +181,7 @@ fn limit(spec: &MonitorSpec) -> Duration {
 }
 
 /// The monitors that a system incident lists.
-fn listed(world: &World, incident: &Incident) -> BTreeSet<usize> {
+pub(super) fn listed(world: &World, incident: &Incident) -> BTreeSet<usize> {
     let Subject::System(facts) = &incident.subject else {
         return BTreeSet::new();
     };
@@ -188,7 +232,12 @@ impl Record {
                 &mut wait.passed_at,
                 &mut wait.timely_pass_at,
             ];
-            for at in times.into_iter().chain(&mut wait.exceeded_at) {
+            let unreached = wait.unreached_at.iter_mut().flatten();
+            for at in times
+                .into_iter()
+                .chain(&mut wait.exceeded_at)
+                .chain(unreached)
+            {
                 *at += duration;
             }
         }
@@ -198,7 +247,10 @@ impl Record {
     pub(super) fn update_wait(&mut self, sim: &Sim, saved: &Monitor) {
         let number = sim.world.monitor(saved.id);
         let wait = &mut self.backstop.waits[number];
-        if wait.check_hash != saved.spec.meaning() || !self.monitors[number].is_active {
+        let before = &self.monitors[number];
+        let mut regions = saved.spec.regions.iter();
+        let has_new_region = regions.any(|it| !before.spec.regions.contains(it));
+        if wait.check_hash != saved.spec.meaning() || has_new_region || !before.is_active {
             wait.restart(sim.now());
         }
         // A shorter limit applies from the edit, unless the previous one ends earlier.
@@ -219,6 +271,7 @@ impl Record {
         }
         if !incident.is_open() {
             backstop.reports.remove(&incident.id);
+            backstop.open.remove(&incident.id);
         }
         if let Some(Report::Outage(monitors) | Report::Unjudged(monitors)) =
             backstop.reports.get_mut(&incident.id)
@@ -236,19 +289,49 @@ impl Record {
             backstop.next_outage_group = now + OUTAGE_SPACING;
         } else if incident.reason.code == ReasonCode::MonitorsUnjudged {
             sim.count("reports of unevaluated monitors");
-            let spacing = match backstop.unjudged {
-                Some((at, spacing)) if now < at + HOUR + LAG || spacing == HOUR => {
-                    HOUR.min(spacing * 2)
-                }
-                _ => UNJUDGED_SPACING,
-            };
-            backstop.unjudged = Some((now, spacing));
+            self.record_unjudged(sim, incident);
         } else {
             return;
         }
         for monitor in listed(&sim.world, incident) {
             self.check_report_is_due(sim, monitor);
         }
+        self.check_report(sim, incident);
+    }
+
+    fn record_unjudged(&mut self, sim: &Sim, incident: &Incident) {
+        let (now, mut monitors) = (sim.now(), listed(&sim.world, incident));
+        monitors.retain(|_| followed_monitors(incident).is_some());
+        let audience = monitors.first().and_then(|&it| self.audience(sim, it));
+        let backstop = &mut self.backstop;
+        let spacing = match backstop.unjudged.get(&audience) {
+            Some(&(at, spacing)) if now < at + HOUR + LAG || spacing == HOUR => {
+                HOUR.min(spacing * 2)
+            }
+            _ => UNJUDGED_SPACING,
+        };
+        backstop.unjudged.insert(audience, (now, spacing));
+        backstop.open.insert(incident.id, audience);
+        for monitor in monitors {
+            backstop.waits[monitor].reported_at = Some(now);
+        }
+    }
+
+    fn audience(&self, sim: &Sim, monitor: usize) -> Audience {
+        let severity = self.monitors[monitor].spec.severity;
+        Some((severity, sim.world.is_routed(monitor, MAIL)))
+    }
+
+    /// When both types of report may be sent for a monitor.
+    fn next_group(&self, sim: &Sim, monitor: usize) -> Duration {
+        let (backstop, audience) = (&self.backstop, self.audience(sim, monitor));
+        let reported_at = backstop.waits[monitor].reported_at;
+        let is_noisy = reported_at.is_some_and(|at| sim.now() < at + HOUR)
+            || backstop.open.values().any(|it| *it == audience);
+        let unjudged = backstop.unjudged.get(&audience);
+        let unjudged =
+            unjudged.map(|&(at, spacing)| at + if is_noisy { spacing } else { UNJUDGED_SPACING });
+        backstop.next_outage_group.max(unjudged.unwrap_or_default())
     }
 
     /// A monitor that has a verdict is listed in a system incident only if it is overdue.
@@ -368,7 +451,10 @@ impl Record {
 
     /// The longest time from now until a monitor without further passes must be reported.
     pub(crate) fn report_bound(&self, sim: &Sim, monitor: usize) -> Duration {
-        let grouping = self.backstop.next_group().saturating_sub(sim.now());
+        let passing = self.backstop.unjudged.get(&None);
+        let passing = passing.map_or(Duration::ZERO, |&(at, spacing)| at + spacing);
+        let grouping = passing.max(self.next_group(sim, monitor));
+        let grouping = grouping.saturating_sub(sim.now());
         grouping.max(self.backstop.waits[monitor].limit + BACKSTOP_DELAY) + SLACK
     }
 
@@ -383,29 +469,36 @@ impl Record {
             if is_covered {
                 wait.covered_at = now;
             }
-            if now < wait.passed_at.max(wait.restarted_at).max(wait.covered_at) + wait.limit {
+            if !wait.is_exceeded(now) {
                 wait.exceeded_at = None;
                 continue;
             }
             let is_reported = self.has_alerted(sim, monitor)
-                || self.is_in_outage_report(monitor)
-                || self.is_in_unjudged_report(monitor);
-            let is_silenced = self.is_silenced(monitor, self.holder(sim, HOOK), sim.wall());
-            let next_group = self.backstop.next_group();
+                || self.backstop.reports_of(monitor).next().is_some();
+            let is_held = self.is_held(sim, monitor, self.holder(sim, HOOK));
+            let next_group = self.next_group(sim, monitor);
             let wait = &mut self.backstop.waits[monitor];
-            if is_silenced {
-                wait.silenced_at = now;
+            if is_held {
+                wait.held_at = now;
             }
+            wait.grouped_at = wait.grouped_at.max(next_group.min(now));
             if is_reported {
                 wait.exceeded_at = None;
                 continue;
             }
-            let overdue_at = *wait.exceeded_at.get_or_insert(now) + BACKSTOP_DELAY;
-            if now > overdue_at.max(wait.silenced_at).max(next_group) + SLACK {
-                let about = format!("m{monitor}, overdue since {overdue_at:?}");
+            let since = *wait.exceeded_at.get_or_insert(now);
+            if now > wait.deadline(since) {
+                let about = format!("m{monitor}, past its limit since {since:?}");
                 sim.require(false, self.silence_invariant(monitor), about);
             }
         }
+    }
+
+    /// Whether a window or an ancestor is a valid reason not to notify a receiver of a monitor.
+    pub(super) fn is_held(&self, sim: &Sim, monitor: usize, receiver: usize) -> bool {
+        let mut ancestors = self.graph.ancestors(monitor).into_iter();
+        self.is_silenced(monitor, receiver, sim.wall())
+            || ancestors.any(|it| self.may_hold(sim, it, receiver, Duration::ZERO))
     }
 
     /// Names the likely cause of a violation, so that each mutant must be caught in its own scenario.

@@ -1,0 +1,93 @@
+//! The invariant that a monitor without passes is reported to a working channel that its own routing selects.
+//!
+//! It uses the deliveries, and the time limits of [`super::silence`]. The only exceptions are an operator's decisions,
+//! the incidents of all its regions, and that no selected channel works.
+
+use std::time::Duration;
+
+use vigilmon_common::incident::{IncidentStatus, Scope};
+
+use super::Record;
+use super::duty::HANDOFF;
+use crate::faults::Kind;
+use crate::outbox::RETRY_AFTER;
+use crate::simulation::Sim;
+use crate::world::{HOOK, MAIL, secs};
+
+/// How long deliveries fail before a rotation also notifies its next member.
+const FAILING_AFTER: Duration = secs(300);
+/// The longest time between two digests.
+const DIGEST_INTERVAL: Duration = secs(60);
+
+impl Record {
+    /// Call this after [`Self::check_silence`].
+    pub(super) fn check_reach(&mut self, sim: &Sim) {
+        let now = sim.now();
+        if self.killed_at.len() > self.started_at.len() {
+            return;
+        }
+        for monitor in 0..self.monitors.len() {
+            let is_due = self.monitors[monitor].is_active
+                && self.backstop.waits[monitor].is_exceeded(now)
+                && !self.is_settled(sim, monitor);
+            for role in [HOOK, MAIL] {
+                let delay = is_due.then(|| self.delivery_delay(sim, monitor, role));
+                let wait = &mut self.backstop.waits[monitor];
+                let Some(delay) = delay.flatten() else {
+                    wait.unreached_at[role] = None;
+                    continue;
+                };
+                let since = *wait.unreached_at[role].get_or_insert(now);
+                let invariant = match delay > FAILING_AFTER {
+                    true => "a monitor without passes reaches a working member of its rotation",
+                    false => "a monitor without passes reaches a working channel of its own",
+                };
+                sim.require(
+                    now <= wait.deadline(since) + delay,
+                    invariant,
+                    format_args!("m{monitor}, expected since {since:?}"),
+                );
+            }
+        }
+    }
+
+    /// Whether a channel of the monitor has received one of its open incidents, or an operator has acknowledged one.
+    fn is_settled(&self, sim: &Sim, monitor: usize) -> bool {
+        let own = self.monitors[monitor].open.iter();
+        let reports = self.backstop.reports_of(monitor);
+        own.filter(|it| it.scope == Scope::Global)
+            .chain(reports.map(|id| &self.incidents[&id]))
+            .any(|incident| {
+                let seq = incident.last_scoped().unwrap().seq;
+                let has_it = |to| self.messages.has_reached(incident.id, seq, to);
+                incident.status == IncidentStatus::Acknowledged
+                    || (sim.world.receivers())
+                        .any(|it| sim.world.is_routed(monitor, it) && has_it(it))
+            })
+    }
+
+    /// How long the delivery to a role may take, or `None` if none is expected.
+    fn delivery_delay(&self, sim: &Sim, monitor: usize, role: usize) -> Option<Duration> {
+        let since = self.backstop.waits[monitor].passed_at;
+        let members = || sim.world.in_role(role);
+        let failing = members().filter(|&it| has_failed(sim, it, since)).count();
+        let is_expected = sim.world.is_routed(monitor, role)
+            && failing < members().count()
+            && !members().any(|it| self.is_held(sim, monitor, it));
+        let digests = if role == MAIL {
+            DIGEST_INTERVAL
+        } else {
+            Duration::ZERO
+        };
+        is_expected.then(|| digests + (FAILING_AFTER + HANDOFF) * failing as u32)
+    }
+}
+
+/// Whether a receiver has had a fault since this time. A fault includes the pause that the receiver requests.
+fn has_failed(sim: &Sim, receiver: usize, since: Duration) -> bool {
+    sim.world.faults.iter().any(|fault| {
+        matches!(fault.kind, Kind::Receiver { receiver: it, .. } if it == receiver)
+            && fault.at <= sim.now()
+            && since < fault.until + RETRY_AFTER
+    })
+}
