@@ -415,6 +415,20 @@ fn the_handoff_warning_has_a_start_that_keeps_the_member_on_call() {
 }
 
 #[test]
+fn an_edit_outside_the_hours_warns_about_the_current_turn() {
+    const OFFICE: &str = "start=2027-01-04 09:00;hours=mon-fri 09:00-17:00;otherwise=f";
+    let before = Project::new(&format!("{OFFICE};members=a,b,c,d"));
+    let warning = |edit: &str| {
+        let after = Project::new(&format!("{OFFICE};members=a,b,c;{edit}"));
+        let night = utc("2027-04-28 02:00");
+        handoff_warning(id("r"), &before.calendar(), &after.calendar(), night)
+    };
+    let expected = "turn of a to b; to keep it, set the start to 2027-04-26 09:00";
+    assert!(warning("").unwrap().ends_with(expected));
+    assert_eq!(warning("start=2027-04-26 09:00"), None);
+}
+
+#[test]
 fn members_whose_turns_are_all_outside_the_hours_cause_a_warning() {
     const OFFICE: &str = "start=2027-01-04 09:00;hours=mon-fri 09:00-17:00;otherwise=f";
     for (settings, expected) in [

@@ -25,8 +25,11 @@ pub fn handoff_warning(
     now: Time,
 ) -> Option<String> {
     let [old, new] = [before.on_duty(id, now), after.on_duty(id, now)].map(|it| it.channels);
-    if old.is_empty() || new.is_empty() || same_channels(&old, &new) {
+    if old.is_empty() || new.is_empty() {
         return None;
+    }
+    if same_channels(&old, &new) {
+        return turn_warning(id, before, after, now);
     }
     let (from, to) = (
         member_text(&old, before.channels),
@@ -39,6 +42,32 @@ pub fn handoff_warning(
     {
         let start = format_time(start);
         warning += &format!("; to keep {from} on call, set the start to {start}");
+    }
+    Some(warning)
+}
+
+/// The same warning for the current turn, while an override or `otherwise` hides it.
+fn turn_warning(
+    id: ChannelId,
+    before: &Calendar<'_>,
+    after: &Calendar<'_>,
+    now: Time,
+) -> Option<String> {
+    let [Some(old), Some(new)] = [before, after].map(|it| it.chain(id).into_iter().next()) else {
+        return None;
+    };
+    let from = old.rotation.members.get(old.turn(now).0)?;
+    let to = new.rotation.members.get(new.turn(now).0)?;
+    if same_channels(from, to) {
+        return None;
+    }
+    let (from, to) = (
+        member_text(from, before.channels),
+        member_text(to, after.channels),
+    );
+    let mut warning = format!("this gives the rest of the current turn of {from} to {to}");
+    if let Some(start) = start_without_handoff(&old, &new, now) {
+        warning += &format!("; to keep it, set the start to {}", format_time(start));
     }
     Some(warning)
 }
