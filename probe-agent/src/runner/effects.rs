@@ -35,7 +35,9 @@ impl<P: Probe> Runner<P> {
                 self.backfill = None;
             }
             Effect::Disconnect => {
-                self.on_disconnect(Cause::Connection, "the agent closed the session")
+                let reason = self.session.disconnect_reason();
+                let reason = reason.map(|it| it.to_string()).unwrap_or_default();
+                self.on_disconnect(Cause::Connection, &reason);
             }
             Effect::Send(message) => self.send(message),
             Effect::Apply(change) => self.apply_assignment_change(change),

@@ -155,6 +155,25 @@ pub enum Effect {
     Stop(CloseReason),
 }
 
+/// Why the agent closes a stream that it will reopen.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
+pub enum DisconnectReason {
+    #[error(
+        "no response to the session handshake within {}s; check that the coordinator is not \
+         overloaded, and that any proxy forwards gRPC without buffering",
+        WELCOME_WAIT.as_secs()
+    )]
+    HandshakeTimeout,
+    #[error(
+        "no response within {PULSES_MISSED} keepalive periods; check the network and the \
+         coordinator, and that any proxy forwards gRPC without buffering"
+    )]
+    KeepaliveTimeout,
+    #[error("the coordinator sent an unexpected message")]
+    UnexpectedMessage,
+}
+
 #[derive(Debug)]
 pub struct AgentEnd {
     settings: Settings,
@@ -171,6 +190,7 @@ pub struct AgentEnd {
     /// A saved assignment that has been neither applied nor superseded.
     fallback: Option<SavedAssignment<CompactAssignment>>,
     is_stopping: bool,
+    disconnect_reason: Option<DisconnectReason>,
 }
 
 impl AgentEnd {
@@ -191,6 +211,7 @@ impl AgentEnd {
             contact: Contact::Expected,
             fallback: None,
             is_stopping: false,
+            disconnect_reason: None,
         }
     }
 
@@ -254,6 +275,13 @@ impl AgentEnd {
         matches!(self.link, Link::Up(_))
     }
 
+    /// The reason for the latest [`Effect::Disconnect`], unless [`Effect::Stop`] follows it.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn disconnect_reason(&self) -> Option<DisconnectReason> {
+        self.disconnect_reason
+    }
+
     /// The version of the current assignment.
     #[must_use]
     pub const fn position(&self) -> Option<Position> {
@@ -277,7 +305,8 @@ impl AgentEnd {
         }
     }
 
-    fn disconnect(&mut self, out: &mut Vec<Effect>) {
+    fn disconnect(&mut self, reason: DisconnectReason, out: &mut Vec<Effect>) {
+        self.disconnect_reason = Some(reason);
         self.link = Link::Closing;
         out.push(Effect::Disconnect);
     }

@@ -8,7 +8,7 @@ use super::link::{Link, Up};
 use super::on_demand::RequestAction;
 use super::reconnect::fraction_of;
 use super::saved::Contact;
-use super::{AgentEnd, Effect, SUMMARY_MAX, WELCOME_WAIT};
+use super::{AgentEnd, DisconnectReason, Effect, SUMMARY_MAX, WELCOME_WAIT};
 use crate::id::MonitorId;
 use crate::session::assignment::Position;
 use crate::session::messages::{
@@ -72,7 +72,9 @@ impl AgentEnd {
                 up.last_received = now;
                 self.on_session_message(message, now, out);
             }
-            (Link::Handshaking { .. }, _) => self.disconnect(out),
+            (Link::Handshaking { .. }, _) => {
+                self.disconnect(DisconnectReason::UnexpectedMessage, out);
+            }
             (Link::Down { .. } | Link::Opening | Link::Closing | Link::Stopped, _) => {}
         }
     }
@@ -102,7 +104,9 @@ impl AgentEnd {
         out: &mut Vec<Effect>,
     ) {
         match message {
-            CoordinatorMessage::Welcome(_) => self.disconnect(out),
+            CoordinatorMessage::Welcome(_) => {
+                self.disconnect(DisconnectReason::UnexpectedMessage, out);
+            }
             CoordinatorMessage::SnapshotBegin { position, monitors } => {
                 self.assignment.begin(position, monitors);
             }
@@ -233,9 +237,11 @@ impl AgentEnd {
                 out.push(Effect::Connect);
             }
             Link::Handshaking { since } if now.since(*since) >= WELCOME_WAIT => {
-                self.disconnect(out)
+                self.disconnect(DisconnectReason::HandshakeTimeout, out);
             }
-            Link::Up(up) if up.idle_deadline() <= now => self.disconnect(out),
+            Link::Up(up) if up.idle_deadline() <= now => {
+                self.disconnect(DisconnectReason::KeepaliveTimeout, out);
+            }
             Link::Up(up) => {
                 let keepalive_due = up.keepalive_due(now);
                 if keepalive_due {

@@ -5,7 +5,7 @@ use super::link::{BACKFILL_RETRY, Backfill, Link, Up};
 use super::reconnect::fraction_of;
 use super::result_queue::ResultQueue;
 use super::summaries::Urgency;
-use super::{AgentEnd, BATCH_MAX, BATCH_WAIT, Effect, STEADY_WAIT};
+use super::{AgentEnd, BATCH_MAX, BATCH_WAIT, DisconnectReason, Effect, STEADY_WAIT};
 use crate::result::{CheckResult, Run};
 use crate::session::messages::{Ack, AgentMessage, Batch, Gap};
 use crate::time::Time;
@@ -56,7 +56,7 @@ impl AgentEnd {
 
     pub(super) fn acked(&mut self, ack: &Ack, now: Time, out: &mut Vec<Effect>) {
         if self.retained.ack_live(ack, now).is_err() {
-            self.disconnect(out);
+            self.disconnect(DisconnectReason::UnexpectedMessage, out);
             return;
         }
         if let Link::Up(up) = &mut self.link {
@@ -113,7 +113,7 @@ impl AgentEnd {
         };
         *credits = usize::try_from(ack.credits).unwrap_or(usize::MAX);
         if self.retained.ack_backlog(ack, now).is_err() {
-            self.disconnect(out);
+            self.disconnect(DisconnectReason::UnexpectedMessage, out);
         }
     }
 

@@ -84,6 +84,8 @@ fn the_agent_disconnects_after_missed_keepalives() {
             .contains(&Effect::Disconnect)
     );
     assert_eq!(fixture.on(Input::Tick, at(21)), [Effect::Disconnect]);
+    let reason = fixture.end.disconnect_reason();
+    assert_eq!(reason, Some(DisconnectReason::KeepaliveTimeout));
 }
 
 #[test]
@@ -93,6 +95,18 @@ fn the_agent_disconnects_if_no_welcome_arrives() {
     fixture.on(Input::Connected, at(0));
     assert_eq!(fixture.end.next_wake(), Some(at(10)));
     assert_eq!(fixture.on(Input::Tick, at(10)), [Effect::Disconnect]);
+    let reason = fixture.end.disconnect_reason();
+    assert_eq!(reason, Some(DisconnectReason::HandshakeTimeout));
+}
+
+#[test]
+fn a_message_before_the_welcome_is_not_reported_as_a_timeout() {
+    let mut fixture = Fixture::new(settings());
+    fixture.on(Input::Tick, at(0));
+    fixture.on(Input::Connected, at(0));
+    fixture.receive(CoordinatorMessage::Pulse { clock: at(1) }, at(1));
+    let reason = fixture.end.disconnect_reason();
+    assert_eq!(reason, Some(DisconnectReason::UnexpectedMessage));
 }
 
 #[test]
