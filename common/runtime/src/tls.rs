@@ -4,9 +4,12 @@ use std::error::Error;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use rustls::AlertDescription;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use vigilmon_model::text;
+
+use crate::tls_failure::causes;
 
 /// Installs aws-lc-rs as the process-wide provider. Call it first at startup. Idempotent.
 pub fn install_provider() {
@@ -21,6 +24,11 @@ pub const NAME_REMEDY: &str = "add the name to `names` in the [grpc] section of 
 /// The hint for a coordinator connection error that matches [`is_plain`].
 pub const PLAIN_REMEDY: &str =
     "check that this is the gRPC port (8441 by default), not the HTTP port";
+
+/// The hint for a coordinator connection error that matches [`lacks_http2`].
+#[doc(hidden)]
+pub const HTTP2_REMEDY: &str =
+    "enable HTTP/2 in the reverse proxy, or connect to the gRPC port (8441 by default)";
 
 /// The requested hostname or address, if the connection failed because the certificate does not
 /// cover it.
@@ -57,6 +65,27 @@ pub fn is_of_unknown_authority(error: &(dyn Error + 'static)) -> bool {
             UnknownIssuer | BadSignature
         ))
     )
+}
+
+/// Whether a gRPC connection failed because the server rejected or ignored the request for HTTP/2
+/// (ALPN).
+#[doc(hidden)]
+#[must_use]
+pub fn lacks_http2(error: &(dyn Error + 'static)) -> bool {
+    // tonic does not export the type of this error.
+    const IGNORED: &str = "HTTP/2 was not negotiated.";
+    received_alert(error) == Some(AlertDescription::NoApplicationProtocol)
+        || causes(error).any(|cause| cause.to_string() == IGNORED)
+}
+
+/// The TLS alert with which the server ended the connection, if any.
+#[doc(hidden)]
+#[must_use]
+pub fn received_alert(error: &(dyn Error + 'static)) -> Option<AlertDescription> {
+    match find_tls_error(error)? {
+        rustls::Error::AlertReceived(alert) => Some(*alert),
+        _ => None,
+    }
 }
 
 /// Finds the TLS error among the causes of `error`.

@@ -10,7 +10,9 @@ use tonic::{Request, Status};
 use url::{Host, Url};
 use vigilmon_common::join_token::{AGENT_PREFIX, JoinToken};
 use vigilmon_proto::v1;
-use vigilmon_runtime::tls::{NAME_REMEDY, PLAIN_REMEDY, is_plain, refused_name};
+use vigilmon_runtime::tls::{
+    HTTP2_REMEDY, NAME_REMEDY, PLAIN_REMEDY, is_plain, lacks_http2, refused_name,
+};
 
 use crate::context::Context;
 use crate::failure::{Failure, exit};
@@ -147,6 +149,10 @@ impl Client {
                 None if is_plain(&error) => {
                     let message = format!("the server at {endpoint} does not use TLS");
                     Failure::new(exit::UNREACHABLE, message, PLAIN_REMEDY)
+                }
+                None if lacks_http2(&error) => {
+                    let message = format!("the server at {endpoint} does not support HTTP/2");
+                    Failure::new(exit::UNREACHABLE, message, HTTP2_REMEDY)
                 }
                 None => Failure::unreachable(endpoint, &cause(&error), context.start_hint),
             })?;

@@ -79,9 +79,10 @@ pub(super) fn check(
     else {
         return Err(problems);
     };
-    // With --ca-file, a proxy may terminate TLS or route by SNI, so the URL's host is verified.
+    // With --ca-file or a token from --system-ca, a proxy may terminate TLS or route by SNI, so the
+    // URL's host is verified.
     let (coordinators, ca) = match (ca, token.as_join()) {
-        (None, Some(join)) => (
+        (None, Some(join)) if !join.uses_system_ca() => (
             coordinators.with_join_ca(),
             Some(join.ca_pem().into_bytes()),
         ),

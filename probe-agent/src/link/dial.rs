@@ -32,10 +32,11 @@ const PONG_TIMEOUT: Duration = Duration::from_secs(10);
 const MESSAGE_MAX: usize = 4 * 1024 * 1024;
 
 /// The hint for a certificate from an untrusted CA.
-const CA_REMEDY: &str = "set --ca-file to `ca.pem` from the coordinator's data directory";
+const CA_REMEDY: &str = "set --ca-file to `ca.pem` from the coordinator's data directory, or to \
+    the CA of a proxy that terminates TLS";
 /// The same, if the CA comes from a join token.
-const JOIN_CA_REMEDY: &str = "use a join token created by this coordinator, or set --ca-file if \
-    a proxy terminates TLS or routes by SNI";
+const JOIN_CA_REMEDY: &str =
+    "if a proxy terminates TLS, create the token with --system-ca, or set --ca-file";
 
 /// Invalid settings for the connection to a coordinator.
 #[derive(Debug, thiserror::Error)]
@@ -213,9 +214,17 @@ fn endpoint(url: &Url, options: &Options) -> Result<Endpoint, InvalidLink> {
 /// Describes a connection error, with a fix if a setting is the cause.
 fn describe_error(error: &(dyn std::error::Error + 'static), has_join_ca: bool) -> String {
     match tls::refused_name(error) {
+        _ if tls::lacks_http2(error) => {
+            format!("the server does not support HTTP/2; {}", tls::HTTP2_REMEDY)
+        }
         _ if has_join_ca && tls::is_of_unknown_authority(error) => format!(
-            "the coordinator's certificate is not signed by the CA in the join token; \
-             {JOIN_CA_REMEDY}"
+            "the coordinator's certificate is not signed by the CA in the join token; use a token \
+             from this coordinator, or {JOIN_CA_REMEDY}"
+        ),
+        // A proxy may reject the handshake because it has no certificate for `SERVER_NAME`.
+        _ if has_join_ca && tls::received_alert(error).is_some() => format!(
+            "the server rejected the TLS handshake ({}); {JOIN_CA_REMEDY}",
+            innermost(error)
         ),
         Some(name) => format!(
             "the coordinator's certificate is not valid for {name}; {}",

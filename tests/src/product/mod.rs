@@ -6,5 +6,6 @@ pub mod cluster;
 pub mod command_line;
 pub mod crowd;
 pub mod rest;
+pub mod shared_port;
 pub mod up;
 pub mod visitor;

@@ -61,7 +61,7 @@ impl ProxyFixture {
 /// location for pings.
 fn proxy_configs() -> [String; 2] {
     let blocks = docs::blocks("operations/reverse-proxy-and-tls.md", "nginx");
-    let [forwarded, stripped, pings] = blocks.as_slice() else {
+    let [forwarded, stripped, pings, _shared_port] = blocks.as_slice() else {
         panic!("other blocks than expected: {blocks:#?}");
     };
     [forwarded, stripped].map(|config| format!("{config}{pings}"))

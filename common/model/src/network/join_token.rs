@@ -37,6 +37,8 @@ pub const ADDRESSES_MAX: usize = 16;
 const CA_MAX: usize = 4096;
 /// The maximum length of the agent token, in bytes.
 const SECRET_MAX: usize = 256;
+/// The optional sixth field, which selects the system's CAs. Any other value keeps the token's CA.
+const SYSTEM_CA: &[u8] = &[1];
 
 /// The contents of a join token. `Debug` does not show the secret.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -46,6 +48,7 @@ pub struct JoinToken {
     secret: Secret,
     ca: Vec<u8>,
     name: Option<Name>,
+    system_ca: bool,
 }
 
 /// Why a text is not a usable join token. No variant contains any part of the text.
@@ -139,7 +142,23 @@ impl JoinToken {
             secret,
             ca,
             name,
+            system_ca: false,
         })
+    }
+
+    /// Sets whether agents verify an address's host against their system's CAs instead of trusting
+    /// the token's CA. The token still contains that CA, because older agents require the field.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_system_ca(self, system_ca: bool) -> Self {
+        Self { system_ca, ..self }
+    }
+
+    /// See [`Self::with_system_ca`].
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn uses_system_ca(&self) -> bool {
+        self.system_ca
     }
 
     /// Whether the text is meant as a join token, even a damaged one.
@@ -167,7 +186,7 @@ impl JoinToken {
         let name = self.name.as_ref().map_or("", Name::as_str);
         let addresses: Vec<_> = self.addresses.iter().map(authority).collect();
         let addresses = addresses.join(",");
-        // The secret comes last, so that the start of a token can be shown without revealing it.
+        // The secret follows the CA, so that the start of a token can be shown without revealing it.
         let fields = [
             self.region.as_str().as_bytes(),
             name.as_bytes(),
@@ -176,7 +195,10 @@ impl JoinToken {
             self.secret.expose().as_bytes(),
         ];
         let mut payload = Vec::new();
-        for field in fields {
+        for field in fields
+            .into_iter()
+            .chain(self.system_ca.then_some(SYSTEM_CA))
+        {
             let length = u16::try_from(field.len()).expect("`new` limits every field");
             payload.extend(length.to_be_bytes());
             payload.extend(field);
@@ -201,8 +223,10 @@ impl JoinToken {
         let addresses = addresses.collect::<Option<_>>()?;
         let ca = field()?.to_vec();
         let secret = Secret::new(str::from_utf8(field()?).ok()?);
+        let system_ca = field() == Some(SYSTEM_CA);
         // Further fields are ignored, so that optional ones can be added without a new version.
-        Self::new(addresses, region, secret, ca, name).ok()
+        let token = Self::new(addresses, region, secret, ca, name).ok()?;
+        Some(token.with_system_ca(system_ca))
     }
 
     /// The coordinators' gRPC addresses, as `https` URLs. There is at least one.

@@ -77,6 +77,16 @@ async fn the_fleet_is_listed_and_its_tokens_revoked() {
     };
     let rejected = fleet.create_agent_token(bad).await.unwrap_err();
     assert_eq!(rejected.code(), Code::InvalidArgument);
+    let without_join = v1::CreateAgentTokenRequest {
+        region: "eu-west".to_owned(),
+        system_ca: true,
+        ..Default::default()
+    };
+    let rejected = fleet.create_agent_token(without_join).await.unwrap_err();
+    assert!(
+        rejected.message().contains("only to join tokens"),
+        "{rejected}"
+    );
     fixture.stop().await;
 }
 

@@ -164,3 +164,22 @@ async fn a_proxy_that_terminates_tls_requires_ca_file_and_is_verified_by_its_hos
     let ca_file = format!("--ca-file={}", file.path().display());
     assert_eq!(connect(&[&ca_file], &join).await, Ok(()));
 }
+
+#[tokio::test]
+async fn a_system_ca_token_ignores_its_own_ca_and_verifies_the_host() {
+    let fake = Fake::start_named(&["localhost"]).await;
+    let join = join_token(&format!("https://{}", fake.address), ca_of(&fake), None);
+    let join = JoinToken::parse(&join)
+        .unwrap()
+        .with_system_ca(true)
+        .encode();
+    let options = parse(&[]).check(&token(join.expose())).unwrap().options;
+    assert_eq!(options.ca, None);
+    assert!(!options.coordinators.has_join_ca());
+
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, &fake.ca).unwrap();
+    let ca_file = format!("--ca-file={}", file.path().display());
+    let error = connect(&[&ca_file], join.expose()).await.unwrap_err();
+    assert!(error.contains("is not valid for 127.0.0.1"), "{error}");
+}

@@ -17,6 +17,8 @@ use vigilmon_tests::{programs, wait};
 
 use crate::fixture::WAIT_TIMEOUT;
 
+mod reverse_proxy;
+
 const ADD: [&str; 5] = ["agent", "token", "add", "--region", "eu"];
 
 fn add<'a>(flags: &[&'a str]) -> Vec<&'a str> {
@@ -187,6 +189,8 @@ fn invalid_options_are_reported_together_and_create_nothing() {
     }
     let without_join = cli.run(&add(&["--address", "a.test"]));
     assert!(without_join.code == 2 && without_join.err.contains("--join"));
+    let without_address = cli.run(&add(&["--join", "--system-ca"]));
+    assert!(without_address.code == 2 && without_address.err.contains("--address"));
     assert!(cli.rows(&["agent", "token", "list"]).is_empty());
     assert!(cli.rows(&["region", "list"]).is_empty());
 
@@ -204,6 +208,15 @@ fn invalid_options_are_reported_together_and_create_nothing() {
         format!("https://[fd00::1]{port}"),
     ]);
     assert_eq!(cli.json(&add(&good))["addresses"], expected);
+}
+
+#[test]
+fn only_a_token_with_a_lifetime_gets_a_note_about_reconnections() {
+    let up = Up::start(&Options::coordinator());
+    let has_note = |flags| up.cli().run(&add(flags)).err.contains("every reconnection");
+    assert!(has_note(&["--ttl", "1d"]));
+    assert!(has_note(&["--ttl", "1d", "--join", "-o", "json"]));
+    assert!(!has_note(&["--join"]));
 }
 
 #[test]

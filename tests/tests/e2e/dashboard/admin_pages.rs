@@ -1,6 +1,7 @@
 //! Adding and revoking agents, and diagnostics, in the dashboard without JavaScript.
 
 use http::Method;
+use vigilmon_common::join_token::JoinToken;
 use vigilmon_tests::background::ask;
 use vigilmon_tests::process::{Plan, Process};
 use vigilmon_tests::target::Target;
@@ -140,6 +141,36 @@ fn a_region_is_assigned_unassigned_and_deleted() {
     act(&editor, "typo/remove").expect(403);
     let list = admin.follow(act(&admin, "typo/remove").expect(303));
     assert!(!list.body.contains("typo"));
+}
+
+#[test]
+fn a_token_for_a_proxy_requires_the_checkbox_and_an_address() {
+    let up = Up::start(&Options::coordinator());
+    let operator = Visitor::operator(&up);
+    let checkbox = r#"name="system_ca" value="yes""#;
+    operator.get("/new/agent").shows(&format!("{checkbox}>"));
+    let (region, address) = (("region", "eu"), ("addresses", "mon.example.org:443"));
+    let system_ca = ("system_ca", "yes");
+    let rejected = operator
+        .post("/new/agent", &[region, system_ca])
+        .expect(422);
+    rejected
+        .shows("id=\"addresses-wrong\"")
+        .shows(&format!("{checkbox} checked>"));
+    assert!(up.cli().rows(&["region", "list"]).is_empty());
+
+    for (fields, expected) in [
+        (&[region, address][..], false),
+        (&[region, address, system_ca], true),
+    ] {
+        let (_, page) = add_agent(&operator, fields);
+        let token = JoinToken::parse(&element_text(&page, "made-secret")).unwrap();
+        assert_eq!(token.uses_system_ca(), expected);
+        assert_eq!(
+            page.body.contains("listens only on the loopback"),
+            !expected
+        );
+    }
 }
 
 #[test]

@@ -30,9 +30,9 @@ fn any_token() -> impl Strategy<Value = JoinToken> {
     let addresses = prop::collection::vec(address, 1..=ADDRESSES_MAX);
     let ca = prop::collection::vec(any::<u8>(), 1..600);
     let name = prop::option::of("[a-zé]{1,30}");
-    (addresses, ca, name).prop_map(|(addresses, ca, name)| {
+    (addresses, ca, name, any::<bool>()).prop_map(|(addresses, ca, name, system_ca)| {
         let addresses: Vec<_> = addresses.iter().map(String::as_str).collect();
-        token(&addresses, ca, name.as_deref())
+        token(&addresses, ca, name.as_deref()).with_system_ca(system_ca)
     })
 }
 
@@ -151,6 +151,29 @@ fn the_largest_token_can_be_parsed() {
     let hosts: Vec<_> = hosts.iter().map(String::as_str).collect();
     let largest = token(&hosts, vec![0; CA_MAX], Some(&"語".repeat(100)));
     assert_eq!(JoinToken::parse(&text_of(&largest)), Ok(largest));
+}
+
+#[test]
+fn only_one_trailing_field_selects_the_system_cas() {
+    let payload = |token: &JoinToken| envelope::open(&text_of(token)).unwrap();
+    let ordinary = payload(&example());
+    assert!(ordinary.ends_with(SECRET.as_bytes()));
+    let with = |trailer: &[u8]| [&ordinary, trailer].concat();
+    assert_eq!(payload(&example().with_system_ca(true)), with(&[0, 1, 1]));
+    for (trailer, expected) in [
+        (&[][..], false),
+        (&[0, 0], false),
+        (&[0, 1], false),
+        (&[0, 1, 0], false),
+        (&[0, 1, 2], false),
+        (&[0, 2, 1, 1], false),
+        (&[0, 0, 0, 1, 1], false),
+        (&[0, 1, 1], true),
+        (&[0, 1, 1, 0, 1, 9], true),
+    ] {
+        let token = JoinToken::parse(&envelope::wrap(envelope::VERSION, &with(trailer)));
+        assert_eq!(token.unwrap().uses_system_ca(), expected, "{trailer:?}");
+    }
 }
 
 #[test]

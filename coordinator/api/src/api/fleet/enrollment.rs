@@ -27,6 +27,7 @@ pub(super) struct TokenRequest {
 struct Join {
     addresses: Vec<Url>,
     ca: Vec<u8>,
+    system_ca: bool,
     warning: String,
 }
 
@@ -50,6 +51,9 @@ impl TokenRequest {
         } else {
             if !request.addresses.is_empty() {
                 problems.add("addresses", "applies only to join tokens", "set `join`");
+            }
+            if request.system_ca {
+                problems.add("system_ca", "applies only to join tokens", "set `join`");
             }
             None
         };
@@ -80,7 +84,7 @@ impl TokenRequest {
             join.ca.clone(),
             self.agent_name.clone(),
         );
-        let token = token.map_err(cannot_create)?;
+        let token = token.map_err(cannot_create)?.with_system_ca(join.system_ca);
         Ok(Some(v1::JoinToken {
             secret: token.encode().expose().to_owned(),
             ..join.to_wire()
@@ -107,6 +111,7 @@ impl Join {
             secret: String::new(),
             addresses: self.addresses.iter().map(shown).collect(),
             warning: self.warning.clone(),
+            system_ca: self.system_ca,
         }
     }
 
@@ -127,6 +132,24 @@ impl Join {
                     return Ok(None);
                 }
             };
+        if request.system_ca {
+            if requested.is_empty() {
+                let remedy = "specify the proxy's address, such as monitor.example.org:443";
+                problems.add(
+                    "addresses",
+                    "is required to connect through a proxy",
+                    remedy,
+                );
+                return Ok(None);
+            }
+            // A loopback listener needs no warning, because the proxy may run on the same host.
+            return Ok(Some(Self {
+                addresses: requested,
+                ca: ca.clone(),
+                system_ca: true,
+                warning: String::new(),
+            }));
+        }
         let mut coordinators = ctx.coordinators().await?;
         // An offline coordinator is still included, because it may only be restarting.
         coordinators.sort_by_key(|one| one.is_gone());
@@ -153,6 +176,7 @@ impl Join {
         Ok(Some(Self {
             addresses,
             ca: ca.clone(),
+            system_ca: false,
             warning: warning.unwrap_or_default(),
         }))
     }

@@ -25,6 +25,10 @@ pub(crate) struct TokenAddArgs {
     /// Repeatable [default: chosen by the coordinator]
     #[arg(long, value_name = "ADDRESS", requires = "join")]
     address: Vec<String>,
+    /// Make agents trust their system's CAs instead of the coordinator's, for a proxy with a public
+    /// certificate
+    #[arg(long, requires_all = ["join", "address"])]
+    system_ca: bool,
     /// Allow only the agent with this name to use the token [default: any name]
     #[arg(long, value_name = "NAME", value_parser = crate::flags::non_empty)]
     name: Option<String>,
@@ -62,12 +66,13 @@ pub(super) async fn run(
         join: args.join,
         addresses: args.address.clone(),
         caller_endpoint: client.endpoint.clone(),
+        system_ca: args.system_ca,
     };
-    let created = fleet.create_agent_token(request).await;
+    let created = fleet.create_agent_token(request.clone()).await;
     let created = created.map_err(with_flag_names)?.into_inner();
     let (token, join) = (created.token.unwrap_or_default(), created.join_token);
-    // An older coordinator ignores the request fields that it does not know.
-    if (args.join && join.is_none()) || (args.name.is_some() && token.agent_name.is_empty()) {
+    let ignored = ignored_flags(&request, &token, join.as_ref());
+    if !ignored.is_empty() {
         let request = v1::RevokeAgentTokenRequest {
             project: client.project.clone(),
             r#ref: token.id,
@@ -75,8 +80,8 @@ pub(super) async fn run(
         fleet.revoke_agent_token(request).await?;
         return Err(Failure::new(
             exit::FAILED,
-            "the coordinator is too old for --join and --name",
-            "upgrade the coordinator, or omit these options",
+            format!("the coordinator is too old for {}", ignored.join(" and ")),
+            "upgrade the coordinator, or omit the unsupported options",
         ));
     }
     let secret = join.as_ref().map_or(&created.secret, |join| &join.secret);
@@ -92,6 +97,12 @@ pub(super) async fn run(
             output::data(format, &value);
         }
     }
+    if args.ttl.is_some() {
+        output::note(
+            "agents need a valid token for every reconnection, such as after a coordinator \
+             restart; replace this token before it expires",
+        );
+    }
     let known: Vec<&str> = known.iter().map(|region| region.id.as_str()).collect();
     for line in new_region(&token, &known) {
         output::note(&line);
@@ -99,6 +110,26 @@ pub(super) async fn run(
     warn(&token.warning);
     warn(&join.unwrap_or_default().warning);
     Ok(exit::DONE)
+}
+
+/// The flags that had no effect. An older coordinator ignores the fields that it does not know.
+fn ignored_flags(
+    request: &v1::CreateAgentTokenRequest,
+    token: &v1::AgentToken,
+    join: Option<&v1::JoinToken>,
+) -> Vec<&'static str> {
+    let has_system_ca = join.is_some_and(|join| join.system_ca);
+    [
+        ("--join", request.join && join.is_none()),
+        (
+            "--name",
+            !request.agent_name.is_empty() && token.agent_name.is_empty(),
+        ),
+        ("--system-ca", request.system_ca && !has_system_ca),
+    ]
+    .into_iter()
+    .filter_map(|(flag, is_ignored)| is_ignored.then_some(flag))
+    .collect()
 }
 
 /// Replaces the names of request fields that differ from their flags.
@@ -166,6 +197,29 @@ fn new_region(token: &v1::AgentToken, known: &[&str]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_flags_that_an_older_coordinator_ignored_are_listed() {
+        let request = v1::CreateAgentTokenRequest {
+            join: true,
+            agent_name: "eu-1".to_owned(),
+            system_ca: true,
+            ..Default::default()
+        };
+        let (mut token, mut join) = (v1::AgentToken::default(), v1::JoinToken::default());
+        assert!(ignored_flags(&Default::default(), &token, None).is_empty());
+        assert_eq!(
+            ignored_flags(&request, &token, None),
+            ["--join", "--name", "--system-ca"]
+        );
+        token.agent_name = "eu-1".to_owned();
+        assert_eq!(
+            ignored_flags(&request, &token, Some(&join)),
+            ["--system-ca"]
+        );
+        join.system_ca = true;
+        assert!(ignored_flags(&request, &token, Some(&join)).is_empty());
+    }
 
     #[test]
     fn a_newly_created_region_is_reported_with_the_commands_to_remove_it() {

@@ -33,6 +33,8 @@ pub(crate) struct Input {
     addresses: String,
     /// Not empty if the checkbox is selected.
     allow_private: String,
+    /// Not empty if the checkbox is selected.
+    system_ca: String,
 }
 
 #[derive(Template)]
@@ -71,6 +73,10 @@ impl AddPage {
     }
 
     async fn load_defaults(&mut self, ctx: &Admin, headers: &HeaderMap) -> api::Result<()> {
+        // A token for a proxy has no default addresses.
+        if !self.input.system_ca.is_empty() {
+            return Ok(());
+        }
         let defaults = api::fleet::default_join_addresses(ctx, browser_host(headers)).await?;
         self.default_addresses = defaults.addresses.join(", ");
         self.warning = address_warning(
@@ -146,6 +152,7 @@ pub(crate) async fn create(
         region,
         agent_name: input.agent_name.trim().to_owned(),
         join: true,
+        system_ca: !input.system_ca.is_empty(),
         addresses: addresses.split_whitespace().map(str::to_owned).collect(),
         caller_endpoint: browser_host(&headers).to_owned()
     });
