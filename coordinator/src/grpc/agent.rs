@@ -9,6 +9,7 @@
 //! for each other. A rejection is reported as the stream's status.
 
 use std::collections::HashMap;
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -25,9 +26,11 @@ use vigilmon_proto::v1;
 use vigilmon_proto::v1::agent_service_server::AgentService;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
+use self::rejections::RejectionLog;
 use super::error;
 
 mod backfill;
+mod rejections;
 mod stream;
 
 /// The capacity of a stream's outgoing queue, enough for a snapshot of 10,000 monitors.
@@ -45,6 +48,7 @@ struct Service {
     tasks: Supervisor,
     fences: Mutex<Fences>,
     live: Mutex<HashMap<SessionId, LiveSession>>,
+    rejections: RejectionLog,
 }
 
 /// The parts of a live session that a backfill needs.
@@ -67,12 +71,20 @@ impl AgentSessions {
                 tasks,
                 fences: Mutex::default(),
                 live: Mutex::default(),
+                rejections: RejectionLog::default(),
             }),
         }
     }
 }
 
 impl Service {
+    fn authenticate<T>(&self, request: &Request<T>) -> Result<AgentTokenRecord, Status> {
+        self.token(request.metadata()).inspect_err(|status| {
+            let now = self.access.clock().monotonic();
+            self.rejections.record(peer(request), status.message(), now);
+        })
+    }
+
     fn token(&self, metadata: &MetadataMap) -> Result<AgentTokenRecord, Status> {
         let header = metadata.get("authorization").ok_or_else(|| {
             error::unauthenticated("this call requires `authorization: Bearer vta_…`")
@@ -110,9 +122,10 @@ impl AgentService for AgentSessions {
         &self,
         request: Request<Streaming<v1::AgentMessage>>,
     ) -> Result<Response<Self::SessionStream>, Status> {
-        let token = self.inner.token(request.metadata())?;
+        let token = self.inner.authenticate(&request)?;
         let (out, messages) = mpsc::channel(OUT_QUEUE);
-        let serve = stream::serve(Arc::clone(&self.inner), token, request.into_inner(), out);
+        let (peer, inbound) = (peer(&request), request.into_inner());
+        let serve = stream::serve(Arc::clone(&self.inner), token, peer, inbound, out);
         let tasks = &self.inner.tasks;
         tasks.spawn("agent session", Policy::BestEffort, async move {
             serve.await;
@@ -125,7 +138,7 @@ impl AgentService for AgentSessions {
         &self,
         request: Request<Streaming<v1::BackfillMessage>>,
     ) -> Result<Response<Self::BackfillStream>, Status> {
-        let token = self.inner.token(request.metadata())?;
+        let token = self.inner.authenticate(&request)?;
         let (out, acks) = mpsc::channel(OUT_QUEUE);
         let serve = backfill::serve(Arc::clone(&self.inner), token, request.into_inner(), out);
         let tasks = &self.inner.tasks;
@@ -135,6 +148,11 @@ impl AgentService for AgentSessions {
         });
         Ok(Response::new(ReceiverStream::new(acks)))
     }
+}
+
+/// The address of the TCP peer. Forwarding headers are ignored, because any client can set them.
+fn peer<T>(request: &Request<T>) -> Option<IpAddr> {
+    Some(request.remote_addr()?.ip().to_canonical())
 }
 
 async fn first_message<T>(inbound: &mut Streaming<T>, expected: &str) -> Result<T, Status> {

@@ -21,7 +21,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_stream::Stream;
 use tonic::service::Routes;
 use tonic::transport::Server;
-use tonic::transport::server::Connected;
+use tonic::transport::server::{Connected, TcpConnectInfo};
 use tower::ServiceExt;
 use vigilmon_api::api::{Gateway, Method};
 use vigilmon_proto::limits::AGENT_MESSAGE_MAX;
@@ -87,7 +87,12 @@ where
     IO: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static,
 {
     let service = tower::service_fn(move |mut request: Request<tonic::body::Body>| {
-        let usage = request.extensions_mut().remove::<Usage>();
+        let extensions = request.extensions_mut();
+        let (usage, addresses) = extensions.remove::<(Usage, TcpConnectInfo)>().unzip();
+        if let Some(addresses) = addresses {
+            // `tonic::Request::remote_addr` reads this extension.
+            extensions.insert(addresses);
+        }
         // A health watch needs no token and never ends, so it must not prevent eviction.
         let is_health = request.uri().path().starts_with("/grpc.health.v1.Health/");
         let in_flight = usage.map(|usage| usage.begin_request());

@@ -17,10 +17,12 @@ use futures_util::future::BoxFuture;
 use http_body_util::BodyExt;
 use prometheus_client::metrics::counter::Counter;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, sleep};
+use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
-use tonic::transport::server::Connected;
+use tonic::transport::server::{Connected, TcpConnectInfo};
 use vigilmon_runtime::clock::by_timers;
 
 /// The idle connections of one listener, longest idle first. Each has at most one entry.
@@ -252,12 +254,12 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Evictable<S> {
     }
 }
 
-/// Makes tonic add the connection's [`Usage`] to the extensions of each request.
-impl<S> Connected for Evictable<S> {
-    type ConnectInfo = Usage;
+/// Makes tonic add the connection's [`Usage`] and addresses to the extensions of each request.
+impl Connected for Evictable<TlsStream<TcpStream>> {
+    type ConnectInfo = (Usage, TcpConnectInfo);
 
-    fn connect_info(&self) -> Usage {
-        self.usage()
+    fn connect_info(&self) -> Self::ConnectInfo {
+        (self.usage(), self.inner.get_ref().0.connect_info())
     }
 }
 

@@ -34,7 +34,7 @@ pub(crate) async fn list_agents(
     ctx: &Viewer,
     request: v1::ListAgentsRequest,
 ) -> Result<v1::ListAgentsResponse> {
-    let region = request.region;
+    let (region, admin) = (request.region, Admin::try_from(ctx).ok());
     let directory = ctx.directory();
     let in_region =
         |agent: &&AgentView| region.is_empty() || agent.record.region.as_str() == region;
@@ -42,7 +42,7 @@ pub(crate) async fn list_agents(
     agents.sort_by_key(|agent| (&agent.record.region, &agent.record.name, agent.record.id));
     let agents = agents
         .into_iter()
-        .map(|agent| agent_to_wire(&directory, agent));
+        .map(|agent| agent_to_wire(&directory, agent, admin.as_ref()));
     let agents = agents.collect();
     Ok(v1::ListAgentsResponse { agents })
 }
@@ -58,11 +58,10 @@ pub(crate) async fn list_coordinators(
 }
 
 pub(crate) async fn get_agent(ctx: &Viewer, request: v1::GetAgentRequest) -> Result<v1::Agent> {
+    let admin = Admin::try_from(ctx).ok();
     let directory = ctx.directory();
-    Ok(agent_to_wire(
-        &directory,
-        directory.find_agent(&request.r#ref)?,
-    ))
+    let agent = directory.find_agent(&request.r#ref)?;
+    Ok(agent_to_wire(&directory, agent, admin.as_ref()))
 }
 
 pub(crate) async fn list_regions(
@@ -134,7 +133,7 @@ pub async fn revoke_agent(ctx: &Admin, request: v1::RevokeAgentRequest) -> Resul
     let directory = ctx.directory();
     Ok(v1::Agent {
         warning,
-        ..agent_to_wire(&directory, &agent)
+        ..agent_to_wire(&directory, &agent, Some(ctx))
     })
 }
 
@@ -187,9 +186,10 @@ pub async fn revoke_agent_token(
     if reference.parse::<TokenId>().is_err() {
         return Err(error::not_found(Object::AgentToken, &reference));
     }
-    let record = ctx.revoke_agent_token(&reference).await?;
+    let (record, disconnected) = ctx.revoke_agent_token_with_names(&reference).await?;
     Ok(v1::AgentToken {
         warning: vacancy_warning(ctx, &record.region),
+        disconnected_agents: disconnected.iter().map(ToString::to_string).collect(),
         ..token_to_wire(&record)
     })
 }
@@ -353,13 +353,15 @@ fn coordinator_to_wire(one: Listed) -> v1::Coordinator {
     }
 }
 
-fn agent_to_wire(directory: &Directory, agent: &AgentView) -> v1::Agent {
+/// Includes the peer address only if the caller is an admin.
+fn agent_to_wire(directory: &Directory, agent: &AgentView, admin: Option<&Admin>) -> v1::Agent {
     let state = match agent.state() {
         AgentState::Revoked => v1::AgentState::Revoked,
         AgentState::Connected => v1::AgentState::Connected,
         AgentState::Lost => v1::AgentState::Lost,
     };
     let rejected = directory.rejected_by(agent);
+    let peer = admin.and_then(|admin| admin.peer_address(agent));
     let faults = agent.health.iter().flat_map(|health| &health.faults);
     v1::Agent {
         id: agent.record.id.to_string(),
@@ -376,6 +378,7 @@ fn agent_to_wire(directory: &Directory, agent: &AgentView) -> v1::Agent {
             .collect(),
         faults: faults.map(Into::into).collect(),
         token: agent.record.token.to_string(),
+        peer_address: peer.map(|peer| peer.to_string()).unwrap_or_default(),
         rejected_total: count(rejected.len()),
         warning: String::new(),
     }
@@ -413,6 +416,7 @@ fn token_to_wire(token: &AgentTokenRecord) -> v1::AgentToken {
             .map(ToString::to_string)
             .unwrap_or_default(),
         warning: String::new(),
+        disconnected_agents: Vec::new(),
     }
 }
 

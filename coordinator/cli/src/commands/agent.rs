@@ -159,6 +159,13 @@ async fn token(command: &TokenCommand, client: &Client, format: Format) -> Resul
                 &format!("revoked {}", token.id),
                 &token_json(&token),
             );
+            if !token.disconnected_agents.is_empty() {
+                output::note(&format!(
+                    "note: disconnected {} that used this token: {}",
+                    counted(token.disconnected_agents.len(), "agent"),
+                    token.disconnected_agents.join(", ")
+                ));
+            }
             warn(&token.warning);
             Ok(code)
         }
@@ -243,7 +250,11 @@ fn agent_lines(agent: &v1::Agent) -> Vec<String> {
         format::field("State", &format!("{} since {since}", state(agent))),
         format::field("Build", &agent.build),
         format::field("Monitors", &agent.monitors.to_string()),
+        format::field("Token ID", &agent.token),
     ];
+    if !agent.peer_address.is_empty() {
+        lines.push(format::field("Address", &agent.peer_address));
+    }
     for rejected in &agent.rejected {
         // The name is empty if the monitor was removed or the coordinator is older.
         let monitor = match rejected.name.as_str() {
@@ -285,6 +296,7 @@ fn agent_json(agent: &v1::Agent) -> Value {
         "rejected_total": rejected_total(agent),
         "faults": agent.faults.iter().map(fault).collect::<Value>(),
         "token_id": agent.token,
+        "peer_address": format::text(&agent.peer_address),
     })
 }
 

@@ -5,6 +5,7 @@
 //! and thus the alert.
 
 use std::collections::{HashMap, HashSet};
+use std::net::IpAddr;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -36,6 +37,8 @@ pub enum ToAgent {
 
 struct LiveSession {
     session: SessionId,
+    /// Kept out of the directory, which every role can read.
+    peer: Option<IpAddr>,
     revision: u64,
     sender: mpsc::Sender<ToAgent>,
 }
@@ -72,6 +75,7 @@ impl Dispatch {
         &self,
         agent: AgentId,
         session: SessionId,
+        peer: Option<IpAddr>,
         revision: u64,
         sender: mpsc::Sender<ToAgent>,
     ) {
@@ -79,6 +83,7 @@ impl Dispatch {
             agent,
             LiveSession {
                 session,
+                peer,
                 revision,
                 sender,
             },
@@ -110,6 +115,11 @@ impl Dispatch {
             .live
             .get(&agent)
             .is_some_and(|live| live.session == session)
+    }
+
+    /// The peer address of the agent's live session.
+    pub(crate) fn peer(&self, agent: AgentId) -> Option<IpAddr> {
+        self.lock().live.get(&agent)?.peer
     }
 
     /// Records which checks the agents declined to run.

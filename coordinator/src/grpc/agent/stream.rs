@@ -5,6 +5,7 @@
 //! acknowledgment covers all that have become durable.
 
 use std::future::ready;
+use std::net::IpAddr;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,13 +52,14 @@ type Stored = Result<u64, CommandError>;
 pub(super) async fn serve(
     service: Arc<Service>,
     token: AgentTokenRecord,
+    peer: Option<IpAddr>,
     mut inbound: Streaming<v1::AgentMessage>,
     out: Outbound,
 ) {
     let served = async {
         let hello = hello(&service, &mut inbound).await?;
         let (session, effects) =
-            Session::open(&service, &token, hello, inbound, out.clone()).await?;
+            Session::open(&service, &token, peer, hello, inbound, out.clone()).await?;
         let (agent, id) = (session.agent, session.id);
         let access = session.access.clone();
         let ended = session.run(effects).await;
@@ -66,7 +68,8 @@ pub(super) async fn serve(
         ended
     };
     if let Err(status) = served.await {
-        tracing::info!(region = %token.region, error = status.message(), "agent session ended");
+        let peer = peer.map(tracing::field::display);
+        tracing::info!(region = %token.region, peer, error = status.message(), "agent session ended");
         // Fails if the agent has disconnected.
         let _ = out.try_send(Err(status));
     }
@@ -121,6 +124,7 @@ impl Session {
     async fn open(
         service: &Arc<Service>,
         token: &AgentTokenRecord,
+        peer: Option<IpAddr>,
         hello: Hello,
         inbound: Streaming<v1::AgentMessage>,
         out: Outbound,
@@ -145,7 +149,7 @@ impl Session {
         admitted.map_err(|r| rejection_status(&r))?;
         let (to_session, from_engine) = mpsc::channel(SESSION_QUEUE);
         let access = service.access.for_token(token);
-        let assignment = access.connect(arrival, to_session).await;
+        let assignment = access.connect_from(arrival, peer, to_session).await;
         let assignment = assignment.map_err(|failure| match failure {
             // The agent or its token was revoked. Agents log only the message, not the hint.
             CommandError::Refused { message, hint } => {

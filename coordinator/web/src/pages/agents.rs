@@ -1,6 +1,7 @@
 //! The project's agents by region, with problems first.
 
 use std::collections::{BTreeMap, HashSet};
+use std::net::IpAddr;
 use std::time::Duration;
 
 use askama::Template;
@@ -83,6 +84,8 @@ struct AgentRow {
     since: HtmlTime,
     monitors: String,
     build: String,
+    /// `None` unless the agent is connected and the user is an admin.
+    peer_address: Option<IpAddr>,
     load: String,
     problems: Vec<Problem>,
     /// `None` if the agent is already revoked.
@@ -128,9 +131,10 @@ pub(super) async fn page(
     render_mode: RenderMode,
 ) -> PageResult {
     let frame = Frame::new(&pages, &ctx, HERE, "Agents");
-    let mut tokens = match Admin::try_from(&ctx) {
-        Ok(admin) => AgentToken::list(&admin).await?,
-        Err(_) => Vec::new(),
+    let admin = Admin::try_from(&ctx).ok();
+    let mut tokens = match &admin {
+        Some(admin) => AgentToken::list(admin).await?,
+        None => Vec::new(),
     };
     tokens.retain(|token| token.is_valid);
     let simulated = ctx.simulated_regions();
@@ -138,6 +142,7 @@ pub(super) async fn page(
     let (quarantines, now) = (condition::quarantines(&ctx), ctx.now());
     let fleet = Fleet {
         resources: ctx.resources(),
+        admin: admin.as_ref(),
         tokens: tokens.iter().map(|it| (it.id.as_str(), it)).collect(),
         quarantines,
         now,
@@ -199,6 +204,7 @@ fn verdict(regions: &[RegionCard], shared: usize) -> (&'static str, String) {
 /// Everything that the list is built from.
 struct Fleet<'a> {
     resources: Resources<'a>,
+    admin: Option<&'a Admin>,
     /// The valid tokens by ID.
     tokens: BTreeMap<&'a str, &'a AgentToken>,
     quarantines: Quarantines,
@@ -285,6 +291,7 @@ impl Fleet<'_> {
                 .map_or(HtmlTime::ongoing(agent.since), HtmlTime::ago),
             monitors: counted(agent.monitors, "monitor"),
             build: record.build.clone(),
+            peer_address: self.admin.and_then(|admin| admin.peer_address(agent)),
             load: load(agent).unwrap_or_default(),
             problems,
             revoke: is_active.then(|| Confirmation::of(agent, region, token)),

@@ -7,6 +7,7 @@ use vigilmon_tests::command_line::{add_project, ok, words};
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::{background, wait};
 
 use crate::fixture::WAIT_TIMEOUT;
@@ -233,4 +234,54 @@ fn a_project_is_checked_by_its_own_agents_and_by_shared_ones() {
     let agent = column(&acme, "agent list", "id").remove(0);
     ok(&acme, &format!("agent revoke {}", agent.as_str().unwrap()));
     assert_eq!(column(&acme, "region list", "agents_connected"), [0, 1]);
+}
+
+#[test]
+fn only_admins_of_its_project_see_the_address_of_a_connected_agent() {
+    const ADDRESS: &str = "127.0.0.1";
+    let mut up = Up::start(&Options::coordinator());
+    let (operator, admin) = (up.cli(), Rest::admin(&up));
+    let (_, token) = tenant(&up, "acme", "--trusted");
+    let mut agent = Agent::start(&up, "eu");
+    let row = wait::until("the agent is listed", WAIT_TIMEOUT, || {
+        operator.rows(&words("agent list")).pop()
+    });
+    assert_eq!(row["peer_address"], ADDRESS);
+    let id = row["id"].as_str().unwrap();
+    let show = format!("agent show {id}");
+    assert!(ok(&operator, &show).contains(row["token_id"].as_str().unwrap()));
+
+    for (rest, page, is_visible) in [
+        (admin.with_role("admin"), "/agents", true),
+        (admin.with_role("editor"), "/agents", false),
+        (admin.with_role("viewer"), "/agents", false),
+        (admin.with_token(&token), "/projects/acme/agents", false),
+    ] {
+        let cli = up.cli().env("VIGILMON_TOKEN", rest.token());
+        for output in [
+            cli.run(&words(&show)).out,
+            ok(&cli, "agent list -o json"),
+            rest.get("/agents").text(),
+            rest.get(&format!("/agents/{id}")).text(),
+        ] {
+            assert_eq!(output.contains(ADDRESS), is_visible, "{output}");
+        }
+        let page = Visitor::with_token(&up, rest.token()).open(page);
+        let body = page.expect(200).body;
+        let has_address = body.contains(&format!("connected from {ADDRESS}"));
+        assert_eq!(has_address, is_visible, "{body}");
+    }
+    assert!(!metrics(&up, admin.token()).1.contains(ADDRESS));
+
+    agent.process().kill();
+    wait::until_true_slow("the agent is disconnected", WAIT_TIMEOUT, || {
+        column(&operator, "agent list", "state") == ["lost"]
+    });
+    assert!(!ok(&operator, &show).contains(ADDRESS));
+    let revoke = format!("agent token revoke {}", row["token_id"].as_str().unwrap());
+    let revoked = operator.run(&words(&revoke));
+    assert_eq!((revoked.code, revoked.err.as_str()), (0, ""));
+    let log = up.process().log();
+    let connected = log.lines().find(|line| line.contains("agent connected"));
+    assert!(connected.unwrap().contains(ADDRESS), "{log}");
 }

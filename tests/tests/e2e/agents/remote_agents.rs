@@ -153,7 +153,7 @@ fn an_outage_that_began_during_coordinator_downtime_is_notified() {
 
 #[test]
 fn an_agent_with_a_revoked_token_is_disconnected_and_cannot_reconnect() {
-    let fixture = Fixture::start();
+    let mut fixture = Fixture::start();
     let mut agent = Agent::start(&fixture.up, REGION);
     let of_region = || {
         let agents = fixture.cli.rows(&["agent", "list"]);
@@ -169,9 +169,14 @@ fn an_agent_with_a_revoked_token_is_disconnected_and_cannot_reconnect() {
         .iter()
         .find(|token| token["region"] == REGION)
         .unwrap();
-    fixture
-        .cli
-        .ok(&["agent", "token", "revoke", token["id"].as_str().unwrap()]);
+    let revoke = ["agent", "token", "revoke", token["id"].as_str().unwrap()];
+    let name = row["name"].as_str().unwrap();
+    let note = format!("note: disconnected 1 agent that used this token: {name}\n");
+    let revoked = fixture.cli.run(&revoke);
+    assert!(revoked.err.contains(&note), "{revoked:#?}");
+    let repeated = fixture.cli.run(&revoke);
+    assert!(!repeated.err.contains("disconnected"), "{repeated:#?}");
+    assert_eq!((revoked.code, repeated.code), (0, 0));
     wait::until_true_slow("the revoked agent is disconnected", WAIT_TIMEOUT, || {
         of_region().is_none_or(|now| now["state"] != "connected")
     });
@@ -181,6 +186,13 @@ fn an_agent_with_a_revoked_token_is_disconnected_and_cannot_reconnect() {
         of_region().is_none_or(|now| now["state"] != "connected"),
         "{row:#}"
     );
+    let logged = wait::until("the rejection is logged", WAIT_TIMEOUT, || {
+        let log = fixture.up.process().log();
+        let line = log.lines().find(|it| it.contains("agent token rejected"));
+        line.map(str::to_owned)
+    });
+    assert!(logged.contains("127.0.0.1"), "{logged}");
+    assert!(!logged.contains("vta_"), "{logged}");
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! Access for agents, which authenticate with agent tokens.
 
+use std::net::IpAddr;
+
 use tokio::sync::mpsc;
 use vigilmon_common::fleet::skew::Reading;
 use vigilmon_common::id::{AgentId, MonitorId, SessionId};
@@ -33,7 +35,9 @@ impl AgentAccess {
     }
 
     delegate! {
-        pub async fn connect(arrival: Arrival, sender: mpsc::Sender<ToAgent>) -> Result<Snapshot, CommandError>;
+        pub async fn connect_from(
+            arrival: Arrival, peer: Option<IpAddr>, sender: mpsc::Sender<ToAgent>
+        ) -> Result<Snapshot, CommandError>;
         pub async fn disconnect(agent: AgentId, session: SessionId);
         pub async fn snapshot(agent: AgentId) -> Result<Snapshot, CommandError>;
         pub async fn summary(agent: AgentId, entries: Vec<SummaryEntry>) -> Result<(), CommandError>;

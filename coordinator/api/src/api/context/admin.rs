@@ -1,5 +1,6 @@
 //! The operations of the admin and operator contexts.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -57,6 +58,7 @@ impl Admin {
         pub(in crate::api) fn members_after(address: &str, limit: usize) -> Vec<Member>;
         pub(in crate::api) fn member_role(email: &Email) -> Option<MemberRole>;
         pub fn removal_warnings(email: &Email) -> Vec<String>;
+        pub fn peer_address(agent: &AgentView) -> Option<IpAddr>;
     }
 
     commands! {
@@ -67,7 +69,7 @@ impl Admin {
         create_agent_token_for(
             region: Region, agent_name: Option<Name>, label: String, ttl: Option<Duration>
         ) -> (AgentTokenRecord, String);
-        revoke_agent_token(reference: &str) -> AgentTokenRecord;
+        revoke_agent_token_with_names(reference: &str) -> (AgentTokenRecord, Vec<Name>);
         create_api_token(token: NewApiToken) -> (ApiTokenRecord, String);
         revoke_api_token(reference: &str) -> ApiTokenRecord;
         invite_member(invitation: NewInvitation) -> (String, Time);

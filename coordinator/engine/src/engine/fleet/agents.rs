@@ -1,5 +1,6 @@
 //! Handles agent connections and disconnections, and the fleet owner's periodic tick.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use tokio::sync::mpsc;
@@ -58,6 +59,7 @@ impl ProjectFleet<'_> {
     pub(crate) async fn connect(
         &mut self,
         arrival: Arrival,
+        peer: Option<IpAddr>,
         sender: mpsc::Sender<ToAgent>,
     ) -> Result<Snapshot, Failure> {
         let now = self.context.clock.now();
@@ -103,7 +105,7 @@ impl ProjectFleet<'_> {
         let mut changes = vec![Change::PutAgent(record.clone())];
         changes.extend(reassigned.changes.iter().cloned());
         self.commit(changes).await?;
-        self.register_session(&arrival, record, sender, now);
+        self.register_session(&arrival, peer, record, sender, now);
         // The snapshot below already includes this agent's changes, so its delta would not apply.
         reassigned.deltas.retain(|(to, _)| *to != agent);
         // Announce the unassigned agents first, because the new agent replaces them.
@@ -111,7 +113,8 @@ impl ProjectFleet<'_> {
         self.publish_agent_status(agent, AgentStatus::Connected)
             .await;
         self.update_presence(&arrival.region, now).await?;
-        tracing::info!(%agent, name = %arrival.name, region = %arrival.region, "agent connected");
+        let peer = peer.map(tracing::field::display);
+        tracing::info!(%agent, name = %arrival.name, region = %arrival.region, peer, "agent connected");
         Ok(self.assignments.snapshot(agent))
     }
 
@@ -135,6 +138,7 @@ impl ProjectFleet<'_> {
     fn register_session(
         &self,
         arrival: &Arrival,
+        peer: Option<IpAddr>,
         record: AgentRecord,
         sender: mpsc::Sender<ToAgent>,
         now: Time,
@@ -143,7 +147,7 @@ impl ProjectFleet<'_> {
         let revision = self.assignments.revision_of(agent);
         self.context
             .dispatch
-            .register(agent, session, revision, sender);
+            .register(agent, session, peer, revision, sender);
         let mut view = AgentView::lost(record, now);
         view.session = Some(session);
         view.monitors = self.assignments.count(agent);

@@ -81,25 +81,31 @@ impl ProjectFleet<'_> {
         self.remove_surplus().await
     }
 
+    /// Returns the token, and the sorted names of the agents that were connected with it.
     pub(crate) async fn revoke_agent_token(
         &mut self,
         by: &Actor,
         reference: &str,
-    ) -> Result<AgentTokenRecord, Failure> {
+    ) -> Result<(AgentTokenRecord, Vec<Name>), Failure> {
         let not_there = || not_found(Object::AgentToken, reference);
         let id: TokenId = reference.parse().map_err(|_| not_there())?;
         let found = self.directory.read().agent_token_by_id(id).cloned();
         let mut record = found.ok_or_else(not_there)?;
         if record.revoked_at.is_some() {
-            return Ok(record);
+            return Ok((record, Vec::new()));
         }
         let now = self.context.clock.now();
         record.revoked_at = Some(now);
-        let agents: Vec<AgentId> = {
+        let (agents, mut connected): (Vec<AgentId>, Vec<Name>) = {
             let directory = self.directory.read();
             let users = directory.agents().values().filter(|a| a.record.token == id);
-            users.map(|a| a.record.id).collect()
+            let connected = users.clone().filter(|a| a.session.is_some());
+            (
+                users.map(|a| a.record.id).collect(),
+                connected.map(|a| a.record.name.clone()).collect(),
+            )
         };
+        connected.sort();
         let object = format!("agent_token {id}");
         let changes = vec![
             Change::PutAgentToken(record.clone()),
@@ -108,7 +114,7 @@ impl ProjectFleet<'_> {
         let region = record.region.clone();
         self.revoke_agents(&agents, &region, changes, now).await?;
         self.directory.write().put_agent_token(record.clone());
-        Ok(record)
+        Ok((record, connected))
     }
 
     pub(crate) async fn revoke_agent(

@@ -11,6 +11,19 @@ use crate::engine::directory::AgentView;
 use crate::engine::fleet::{NewApiToken, RegionSettings};
 
 impl Handle {
+    /// Revokes an agent token, which closes its agents' sessions and discards their votes.
+    ///
+    /// # Errors
+    /// There is no such token.
+    pub async fn revoke_agent_token(
+        &self,
+        by: Actor,
+        reference: &str,
+    ) -> Result<AgentTokenRecord, CommandError> {
+        let (record, _) = self.revoke_agent_token_with_names(by, reference).await?;
+        Ok(record)
+    }
+
     /// Creates a region.
     ///
     /// # Errors
@@ -91,11 +104,9 @@ fleet_commands! {
         by: Actor, region: Region, agent_name: Option<Name>, label: String, ttl: Option<Duration>
     ) -> (AgentTokenRecord, String) = create_agent_token(&by, region, agent_name, label, ttl);
 
-    /// Revokes an agent token, which closes its agents' sessions and discards their votes.
-    ///
-    /// # Errors
-    /// There is no such token.
-    pub fn revoke_agent_token(by: Actor, reference: &str) -> AgentTokenRecord
+    /// Like [`Handle::revoke_agent_token`], and returns the names of the agents that it disconnected.
+    #[doc(hidden)]
+    pub fn revoke_agent_token_with_names(by: Actor, reference: &str) -> (AgentTokenRecord, Vec<Name>)
         = revoke_agent_token(&by, &reference), cloning reference;
 
     /// Creates an API token, and returns its record and secret.

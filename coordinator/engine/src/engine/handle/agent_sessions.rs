@@ -1,6 +1,7 @@
 //! Handle methods for agent sessions: connections, assignments, results and vote summaries.
 
 use std::collections::HashSet;
+use std::net::IpAddr;
 
 use tokio::sync::{mpsc, oneshot};
 use vigilmon_common::id::{AgentId, MonitorId, SessionId};
@@ -14,7 +15,7 @@ use vigilmon_store::{RegionResult, StoreError};
 
 use super::Handle;
 use crate::engine::command::{Arrival, CommandError, owner_of, send};
-use crate::engine::directory::Key;
+use crate::engine::directory::{AgentView, Key};
 use crate::engine::dispatch::ToAgent;
 use crate::engine::fleet;
 use crate::engine::owner::ShardMessage;
@@ -60,6 +61,16 @@ impl Handle {
     #[must_use]
     pub fn is_live(&self, agent: AgentId, session: SessionId) -> bool {
         self.context.dispatch.is_live(agent, session)
+    }
+
+    /// The peer address of an agent's session. `None` if the agent is disconnected or belongs to
+    /// another project.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn peer_address(&self, agent: &AgentView) -> Option<IpAddr> {
+        let is_visible = agent.session.is_some() && agent.record.project == self.project.id;
+        let peer = self.context.dispatch.peer(agent.record.id);
+        peer.filter(|_| is_visible)
     }
 
     /// The registered agents of all projects.
@@ -185,5 +196,10 @@ fleet_commands! {
     /// # Errors
     /// The agent's token has since been revoked, or the engine is stopping.
     pub fn connect(arrival: Arrival, sender: mpsc::Sender<ToAgent>) -> Snapshot
-        = connect(arrival, sender);
+        = connect(arrival, None, sender);
+
+    /// Like [`Handle::connect`], and keeps the peer address for the duration of the session.
+    #[doc(hidden)]
+    pub fn connect_from(arrival: Arrival, peer: Option<IpAddr>, sender: mpsc::Sender<ToAgent>) -> Snapshot
+        = connect(arrival, peer, sender);
 }
