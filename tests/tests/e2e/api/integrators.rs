@@ -1,10 +1,16 @@
 //! The documented gRPC clients: generated code and reflection.
 
+use std::fs;
+use std::path::Path;
+
+use rcgen::DnType;
+use vigilmon_tests::authority::Authority;
 use vigilmon_tests::docs::{Reader, blocks};
+use vigilmon_tests::nginx::Nginx;
 use vigilmon_tests::process::Process;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, REGIONS, Up};
-use vigilmon_tests::{programs, wait};
+use vigilmon_tests::{ports, programs, wait};
 
 use crate::fixture::{Fixture, WAIT_TIMEOUT};
 
@@ -63,16 +69,39 @@ fn driver() -> String {
     driver.to_str().unwrap().to_owned()
 }
 
+/// Starts nginx in front of the gRPC port, and writes a `context.toml` for it to `directory`.
+fn grpc_proxy(up: &Up, directory: &Path) -> Nginx {
+    let (authority, ca_file) = (Authority::new(), directory.join("ca.pem"));
+    fs::write(&ca_file, authority.pem()).unwrap();
+    let [certificate, key] = authority.issue(directory, |it| {
+        it.distinguished_name.push(DnType::CommonName, "proxy");
+    });
+    let port = ports::free();
+    let mut context = up.context();
+    context["endpoint"] = format!("https://127.0.0.1:{port}").into();
+    context["ca_file"] = ca_file.to_str().unwrap().into();
+    fs::write(directory.join("context.toml"), context.to_string()).unwrap();
+    let server = format!(
+        "listen 127.0.0.1:{port} ssl http2; ssl_certificate {}; ssl_certificate_key {}; \
+         location / {{ grpc_pass grpcs://{}; grpc_ssl_protocols TLSv1.3; }}",
+        certificate.display(),
+        key.display(),
+        up.grpc()
+    );
+    Nginx::start(ports::free(), &server)
+}
+
 #[test]
 fn a_python_client_receives_events_once_and_in_order_across_a_crash() {
     let mut fixture = Fixture::start();
     let target = Target::start();
     fixture.add_monitor("site", &target.url(), &[]);
     let reader = reader_with_client();
-    let context = fixture.up.data().join("context.toml");
-    let watch = |cursor: &str, log: &str| {
+    let (data, proxy) = (fixture.up.data(), tempfile::tempdir().unwrap());
+    let _nginx = grpc_proxy(&fixture.up, proxy.path());
+    let watch = |directory: &Path, cursor: &str, log: &str| {
         let plan = reader.plan("python").args([&driver(), "events"]);
-        let plan = plan.args([&context]).args([cursor]);
+        let plan = plan.args([directory.join("context.toml")]).args([cursor]);
         plan.start(&reader.folder().join(log))
     };
     // The type and cursor of each printed event of `site`.
@@ -84,11 +113,12 @@ fn a_python_client_receives_events_once_and_in_order_across_a_crash() {
             .map(|words| (words[0].to_owned(), words[2].to_owned()))
             .collect()
     };
-    let mut first = watch("oldest", "first");
+    let mut first = watch(&data, "oldest", "first");
+    let mut proxied = watch(proxy.path(), "oldest", "proxied");
 
     target.behave(Behaviour::status(503));
-    wait::until_true("the client prints the opened event", WAIT_TIMEOUT, || {
-        printed(&first).len() == 1
+    wait::until_true("the clients print the opened event", WAIT_TIMEOUT, || {
+        printed(&first).len() == 1 && printed(&proxied).len() == 1
     });
     fixture.restart();
     target.behave(Behaviour::healthy());
@@ -100,8 +130,17 @@ fn a_python_client_receives_events_once_and_in_order_across_a_crash() {
     let events = printed(&first);
     let kinds = [&events[0].0, &events[1].0];
     assert_eq!(kinds, ["incident.opened", "incident.resolved"]);
+    wait::until_true("the client behind nginx resumes", WAIT_TIMEOUT, || {
+        proxied.must_run();
+        printed(&proxied) == events
+    });
 
-    let second = watch(&events[0].1, "second");
+    let context = proxy.path().join("context.toml");
+    let arguments = [&driver(), "events", context.to_str().unwrap(), "no-cursor"];
+    let rejected = reader.run("python", &arguments);
+    assert!(rejected.err.contains("OUT_OF_RANGE"), "{rejected:#?}");
+
+    let second = watch(&data, &events[0].1, "second");
     wait::until_true(
         "a second client resumes from the cursor",
         WAIT_TIMEOUT,
@@ -111,7 +150,7 @@ fn a_python_client_receives_events_once_and_in_order_across_a_crash() {
 
 #[test]
 fn the_documented_client_packages_match_the_tested_ones() {
-    let installed = std::fs::read_to_string(programs::tests().join("requirements.txt")).unwrap();
+    let installed = fs::read_to_string(programs::tests().join("requirements.txt")).unwrap();
     let line = blocks(PAGE, "console").concat();
     let line = line
         .lines()
