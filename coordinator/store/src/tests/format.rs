@@ -24,8 +24,10 @@ fn stored_messages_match_the_format_version() {
                 .filter(|name| name.starts_with("vigilmon"))
                 .map(|name| root.join(name)),
         );
+        // Stored messages import API files, whose Go package does not affect the encoding.
         let code = text
             .lines()
+            .filter(|line| !line.starts_with("option go_package "))
             .flat_map(|line| line.split("//").next().unwrap().split_whitespace());
         messages.insert(file, code.collect::<String>());
     }

@@ -164,6 +164,17 @@ fn the_documented_client_packages_match_the_tested_ones() {
     }
 }
 
+/// `protoc-gen-go` rejects a file without this option.
+#[test]
+fn every_api_file_specifies_the_same_go_package() {
+    const OPTION: &str = "\noption go_package = \"vigilmon/v1;vigilmonv1\";\n";
+    for file in fs::read_dir(programs::tests().join("../proto/vigilmon/v1")).unwrap() {
+        let path = file.unwrap().path();
+        let text = fs::read_to_string(&path).unwrap();
+        assert!(text.contains(OPTION), "{}", path.display());
+    }
+}
+
 #[test]
 fn a_client_discovers_the_api_by_reflection() {
     let up = Up::start(&Options::new());
