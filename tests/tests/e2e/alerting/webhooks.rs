@@ -85,8 +85,6 @@ fn the_python_receiver_accepts_webhooks_during_secret_rotation() {
     target.behave(Behaviour::status(503));
     example.wait_for("incident.opened site");
 
-    let prepared = blocks("reference/grpc.md", "sh").remove(0);
-    let prepared = prepared.replace("127.0.0.1:8441", &fixture.up.grpc());
     let replaced = lines
         .next()
         .unwrap()
@@ -98,7 +96,7 @@ fn the_python_receiver_accepts_webhooks_during_secret_rotation() {
         before.code, 0,
         "a signature made with the old secret is rejected: {before:#?}"
     );
-    reader.types(&format!("{prepared}{replaced}"));
+    reader.types(&replaced);
     assert_eq!(example.handled("test -"), 2);
     target.behave(Behaviour::healthy());
     example.wait_for("incident.resolved site");
