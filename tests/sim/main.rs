@@ -82,6 +82,7 @@ const REGRESSIONS: &[u64] = &[
     6_009_399, // the oracle counted the veto of an agent that was still reconnecting
     6_013_910, // the oracle counted an opening in maintenance that the same commit resolved
     6_017_610, // the replay counted timeouts that a later check had superseded
+    7_002_890, // the oracle ignored the confirmation checks of a slow ancestor
 ];
 /// The minimum coverage of the default seeds, so that the oracles cannot pass vacuously.
 const HOURS_MIN: f64 = 1000.0;

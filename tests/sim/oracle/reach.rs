@@ -73,13 +73,23 @@ impl Record {
         let failing = members().filter(|&it| has_failed(sim, it, since)).count();
         let is_expected = sim.world.is_routed(monitor, role)
             && failing < members().count()
-            && !members().any(|it| self.is_held(sim, monitor, it));
+            && !members().any(|it| self.is_held(sim, monitor, it))
+            && !self.awaits_ancestors(monitor, role);
         let digests = if role == MAIL {
             DIGEST_INTERVAL
         } else {
             Duration::ZERO
         };
         is_expected.then(|| digests + (FAILING_AFTER + HANDOFF) * failing as u32)
+    }
+
+    /// Whether the opening of a dependent's own incident is held. [`super::deadlines`] limits that.
+    fn awaits_ancestors(&self, monitor: usize, role: usize) -> bool {
+        let open = self.monitors[monitor].open.as_ref();
+        !self.graph.parents[monitor].is_empty()
+            && open.is_some_and(|it| {
+                it.scope == Scope::Global && self.notified_at(it.id, role).is_none()
+            })
     }
 }
 
