@@ -96,7 +96,7 @@ impl Default for TimeLimits {
 pub struct CheckerError(#[from] rustls::Error);
 
 impl Checker {
-    /// Loads the system's CAs and resolver configuration, and opens the ICMP sockets. Call this on
+    /// Loads the system's CAs and resolver configuration, and finds the ICMP sockets. Call this on
     /// the runtime that runs the checks.
     pub fn new(options: Options) -> Result<Self, CheckerError> {
         Ok(Self {

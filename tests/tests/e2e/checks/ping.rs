@@ -1,5 +1,7 @@
 //! Ping checks between network namespaces: ICMP permissions and packet loss.
 
+mod isolation;
+
 use std::ffi::OsString;
 use std::process::Command;
 
@@ -17,11 +19,19 @@ const REGION: &str = "us-east";
 /// The network namespaces of Vigilmon and of the ping target.
 pub(crate) const MACHINES: [&str; 2] = ["vigilmon", "host"];
 pub(crate) const HOST: &str = "10.77.0.2";
+const NO_RAW_SOCKETS: [&str; 4] = [
+    "setpriv",
+    "--bounding-set=-net_raw",
+    "--inh-caps=-net_raw",
+    "--",
+];
+/// Allows them for group 0. The test user is root in the namespace.
+const ALLOW_DATAGRAM_SOCKETS: &str = "echo '0 0' >/proc/sys/net/ipv4/ping_group_range";
 
 /// `vigilmon up` in its own network namespace.
 pub(crate) struct Machine {
     // Declared first, so that the process stops before its directory is removed.
-    _process: Process,
+    process: Process,
     folder: TempDir,
     within: Vec<OsString>,
 }
@@ -44,7 +54,7 @@ impl Machine {
             context.exists()
         });
         let machine = Self {
-            _process: process,
+            process,
             folder,
             within,
         };
@@ -162,15 +172,9 @@ fn a_host_is_down_when_more_packets_are_lost_than_allowed() {
 fn ping_checks_require_raw_or_datagram_icmp_sockets() {
     let folder = TempDir::with_prefix("vigilmon-ping-").unwrap();
     let network = Network::of(&MACHINES, &folder.path().join("log"));
-    let no_raw_sockets = [
-        "setpriv",
-        "--bounding-set=-net_raw",
-        "--inh-caps=-net_raw",
-        "--",
-    ];
     let loopback_pings = [["--ping", "127.0.0.1"], ["--ping", "::1"]];
 
-    let machine = Machine::start(&network, &no_raw_sockets);
+    let machine = Machine::start(&network, &NO_RAW_SOCKETS);
     let cli = machine.cli();
     let added = cli.run(&["monitor", "add", "host", "--ping", HOST]);
     assert_eq!(added.code, 0, "{added:#?}");
@@ -191,10 +195,9 @@ fn ping_checks_require_raw_or_datagram_icmp_sockets() {
     }
     drop(machine);
 
-    // With datagram sockets, allowed for group 0. The test user is root in the namespace.
-    let allow = "echo '0 0' >/proc/sys/net/ipv4/ping_group_range";
-    run(&network, MACHINES[0], &["sh", "-c", allow]);
-    let machine = Machine::start(&network, &no_raw_sockets);
+    // With datagram sockets.
+    run(&network, MACHINES[0], &["sh", "-c", ALLOW_DATAGRAM_SOCKETS]);
+    let machine = Machine::start(&network, &NO_RAW_SOCKETS);
     for ping in loopback_pings {
         assert_eq!(machine.check(&ping).0, "up", "{ping:?}");
     }
