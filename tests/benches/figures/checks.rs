@@ -11,12 +11,14 @@ mod agent;
 mod chains;
 mod exporter;
 mod https_site;
+pub(crate) mod ping;
 mod sockets;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use vigilmon_proto::v1;
 use vigilmon_tests::programs::Build;
 
 use self::chains::Chain;
@@ -48,6 +50,13 @@ impl Workload<'_> {
     fn url(&self, n: u32) -> String {
         let scheme = self.https.map_or("http", |_| "https");
         format!("{scheme}://{}/", self.address(n))
+    }
+
+    fn http(&self, n: u32) -> v1::monitor_spec::Kind {
+        v1::monitor_spec::Kind::Http(v1::HttpSpec {
+            url: self.url(n),
+            ..Default::default()
+        })
     }
 
     fn ca_file(&self) -> PathBuf {
@@ -128,16 +137,22 @@ pub(crate) fn print() {
     let monitors = workload.monitors;
     println!("  HTTP: {monitors} monitors on {HTTP_HOSTS} hosts, a short response");
     compare(&workload, "0.85 x plain sockets");
+    drop(site);
+    ping::print();
+}
+
+fn span() -> Duration {
+    Duration::from_secs(env_number("VIGILMON_BENCH_SECONDS", SECONDS))
 }
 
 fn compare(workload: &Workload<'_>, goal: &str) {
-    let span = Duration::from_secs(env_number("VIGILMON_BENCH_SECONDS", SECONDS));
+    let span = span();
     // The references run before and after the agents, because a shared machine's speed drifts.
     let reference_span = span / REFERENCE_DIVISOR;
     let mut exporter = exporter::check(workload, reference_span);
     let mut sockets = sockets::check(workload, reference_span);
     let agents = Build::compared().into_iter().map(|build| {
-        let agent = agent::check(workload, build, span);
+        let agent = agent::check(workload, build, span, |n| workload.http(n));
         workload.print(&format!("agent {build}"), &agent.cost);
         (build, agent)
     });

@@ -79,6 +79,7 @@ const DURING_OUTAGE: &[Benchmark] = &[
 /// These run only if they are named.
 const OPTIONAL: &[Benchmark] = &[
     ("soak", soak::print),
+    (checks::ping::NAME, checks::ping::print),
     ("storage", storage::print),
     ("storage-postgres", storage::print_postgres),
 ];

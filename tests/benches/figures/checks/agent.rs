@@ -29,7 +29,12 @@ pub(super) struct AgentMeasurements {
     pub(super) memory: f64,
 }
 
-pub(super) fn check(workload: &Workload<'_>, build: Build, span: Duration) -> AgentMeasurements {
+pub(super) fn check(
+    workload: &Workload<'_>,
+    build: Build,
+    span: Duration,
+    kind: impl Fn(u32) -> v1::monitor_spec::Kind,
+) -> AgentMeasurements {
     let up = Up::start(&Options::coordinator());
     let metrics = format!("127.0.0.1:{}", ports::free());
     let environment = [
@@ -46,10 +51,7 @@ pub(super) fn check(workload: &Workload<'_>, build: Build, span: Duration) -> Ag
     let spec = |n| v1::MonitorSpec {
         interval: Some(every),
         regions: vec![REGION.to_owned()],
-        kind: Some(v1::monitor_spec::Kind::Http(v1::HttpSpec {
-            url: workload.url(n),
-            ..Default::default()
-        })),
+        kind: Some(kind(n)),
         ..Default::default()
     };
     let name = |n: u32| format!("load-{n}");
