@@ -1,8 +1,8 @@
 //! Decides how long a dual-stack lookup waits for its second address family.
 //!
-//! Once one family has a usable address, the other gets only a short delay (RFC 8305). An address is
-//! unusable if the agent has no route to it or its policy denies it. The lookup then keeps waiting,
-//! because the check could not reach a healthy target otherwise.
+//! Once one family has a usable address, the other gets only a limited delay. An address is unusable
+//! if the agent has no route to it or its policy denies it. The lookup then keeps waiting, because
+//! the check could not reach a healthy target otherwise.
 
 use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
@@ -17,6 +17,9 @@ use super::Resolver;
 
 /// The port for route lookups, which send nothing.
 const DISCARD_PORT: u16 = 9;
+/// How long to wait for A after AAAA. It is longer than the reverse, because many servers with an
+/// AAAA record accept only IPv4, whereas some resolvers never answer AAAA queries.
+const A_DELAY: Duration = Duration::from_secs(1);
 
 /// The address families of one lookup.
 pub(super) struct Families<'a> {
@@ -54,13 +57,16 @@ impl Families<'_> {
     where
         F: Future<Output = Result<Vec<IpAddr>, E>>,
     {
+        let delay = self.resolver.resolution_delay;
         tokio::select! {
             found = &mut v6 => {
-                let other = self.second(found.as_deref().unwrap_or_default(), v4).await;
+                let first = found.as_deref().unwrap_or_default();
+                let other = self.second(first, v4, delay.max(A_DELAY)).await;
                 (found, other)
             }
             found = &mut v4 => {
-                let other = self.second(found.as_deref().unwrap_or_default(), v6).await;
+                let first = found.as_deref().unwrap_or_default();
+                let other = self.second(first, v6, delay).await;
                 (other, found)
             }
         }
@@ -70,13 +76,12 @@ impl Families<'_> {
         &self,
         first: &[IpAddr],
         mut lookup: Pin<&mut impl Future<Output = Result<Vec<IpAddr>, E>>>,
+        delay: Duration,
     ) -> Result<Vec<IpAddr>, E> {
         if first.is_empty() {
             return lookup.await;
         }
-        let soon = self
-            .deadline
-            .min(clock::by_timers() + self.resolver.resolution_delay);
+        let soon = self.deadline.min(clock::by_timers() + delay);
         let mut found = timeout_at(soon, &mut lookup).await;
         // A route lookup costs system calls, so it is made only for a late response.
         if found.is_err() && !first.iter().any(|&ip| self.is_usable(ip)) {
@@ -101,6 +106,7 @@ mod tests {
 
     const TIME_LIMIT: Duration = Duration::from_secs(10);
     const LATE: Duration = Duration::from_millis(150);
+    const VERY_LATE: Duration = Duration::from_millis(1050);
     const V4: &str = "192.0.2.1";
     const V6: &str = "2001:db8::1";
 
@@ -132,11 +138,20 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_late_family_is_awaited_only_without_a_usable_address() {
-        assert_eq!(found(V6, LATE, &[V4, V6], |it| it.is_ipv4()).await, 2);
+        assert_eq!(found(V6, VERY_LATE, &[V4, V6], |it| it.is_ipv4()).await, 2);
         assert_eq!(found(V4, LATE, &[V4, V6], |it| it.is_ipv6()).await, 2);
         for (early, late) in [(V4, V6), (V6, V4)] {
-            assert_eq!(found(early, LATE, &[late], |_| true).await, 2);
-            assert_eq!(found(early, LATE, &[early, late], |_| true).await, 1);
+            assert_eq!(found(early, VERY_LATE, &[late], |_| true).await, 2);
+            assert_eq!(found(early, VERY_LATE, &[early, late], |_| true).await, 1);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_late_a_answer_is_awaited_longer_than_a_late_aaaa_answer() {
+        for millis in [150, 950] {
+            let delay = Duration::from_millis(millis);
+            assert_eq!(found(V6, delay, &[V4, V6], |_| true).await, 2);
+            assert_eq!(found(V4, delay, &[V4, V6], |_| true).await, 1);
         }
     }
 
