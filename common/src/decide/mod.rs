@@ -412,7 +412,7 @@ impl MonitorState {
             .as_ref()
             .filter(|_| now < started + window)
         {
-            self.expiry_seen(index, expiry, now, effects);
+            self.expiry_seen(index, expiry, &result.outcome, now, effects);
             if let Outcome::Degraded(reason) = &result.outcome {
                 self.warn_of_renewal(expiry, reason, now, effects);
             }

@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use vigilmon_model::certificate::Expiry;
 use vigilmon_model::id::{ChannelId, WarningId};
-use vigilmon_model::outcome::{Reason, ReasonCode};
+use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_model::time::Time;
 use vigilmon_model::{certificate, duration, identity};
 
@@ -208,6 +208,7 @@ impl MonitorState {
         &mut self,
         voter: usize,
         expiry: &Expiry,
+        outcome: &Outcome,
         now: Time,
         effects: &mut Vec<Effect>,
     ) {
@@ -225,10 +226,17 @@ impl MonitorState {
         let Some(warnings) = &self.rules.expiry_warnings else {
             return;
         };
+        let expires_at = period.not_after;
+        // A warning would repeat the incident. The reason counts too, because clocks differ.
+        let is_rejected = outcome.reason().map(|it| it.code) == Some(ReasonCode::TlsExpired);
+        let has_passed = matches!(outcome, Outcome::Up | Outcome::Degraded(_));
+        if is_rejected || (expires_at <= now && !has_passed) {
+            voter.expiry_due = now;
+            return;
+        }
         if let Some(next) = warnings.next(period, now) {
             voter.expiry_due = next;
         }
-        let expires_at = period.not_after;
         let Some(threshold) = warnings.reached(period, now) else {
             return;
         };

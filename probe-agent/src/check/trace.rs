@@ -33,7 +33,7 @@ pub(super) struct Trace {
     /// Whether the address policy denied the host, and all its addresses are loopback addresses.
     pub(super) is_denied_loopback: bool,
     pub(super) certificate: Option<CertificateDer<'static>>,
-    /// The earliest expiry among the accepted certificates of all hops.
+    /// The earliest expiry among the accepted or expired certificates of all hops.
     pub(super) expiry: Option<Expiry>,
     pub(super) client_auth: Option<Arc<tls::ClientAuth>>,
     pub(super) status: Option<u16>,

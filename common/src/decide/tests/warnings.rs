@@ -342,6 +342,38 @@ fn an_insecure_monitor_with_thresholds_warns_once_of_an_expired_certificate() {
     assert_eq!(warnings[0].reason.text, "the certificate has expired");
 }
 
+#[test]
+fn a_rejected_certificate_replaces_the_date_and_causes_no_warning() {
+    let rejected = Outcome::Down(Reason::new(ReasonCode::TlsExpired, "certificate expired"));
+    let stalled = Outcome::Inconclusive(Reason::new(ReasonCode::AgentOverload, "stalled"));
+    // In the last case, the agents' clocks are ahead.
+    for (outcome, has_expired) in [(&rejected, true), (&stalled, true), (&rejected, false)] {
+        let mut monitor = monitor(3);
+        let mut http = monitor.spec.kind.http().unwrap().clone();
+        http.cert_warn = vigilmon_model::certificate::ExpiryWarnings::check(
+            "cert_warn",
+            Some(&[DAY * 7]),
+            &mut vigilmon_model::problem::Problems::none(),
+        );
+        monitor.spec.kind = Kind::Http(Box::new(http));
+        let mut world = World::up(monitor);
+        world.certificate = Some(certificate(299));
+        assert_eq!(world.warnings_during(60, &Outcome::Up), []);
+
+        let not_after = match has_expired {
+            true => world.now - DAY,
+            false => world.now + secs(30),
+        };
+        world.certificate = Some(Validity {
+            not_after,
+            not_before: not_after - DAY * 90,
+        });
+        assert_eq!(world.warnings_during(60, outcome), []);
+        let view = world.state.view(world.now);
+        assert_eq!(view.certificate_expires_at, Some(not_after));
+    }
+}
+
 fn domain_monitor(expiry_warn: &[Duration]) -> Monitor {
     let draft = DomainDraft {
         name: Some("example.com".to_owned()),

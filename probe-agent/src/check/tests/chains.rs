@@ -84,6 +84,11 @@ async fn check_trusting(server: SocketAddr, cas: &[&Issuer]) -> Checked {
 #[track_caller]
 fn earliest(checked: &Checked) -> (i32, Option<&str>) {
     assert_eq!(checked.outcome, Outcome::Up, "{checked:?}");
+    expiry(checked)
+}
+
+#[track_caller]
+fn expiry(checked: &Checked) -> (i32, Option<&str>) {
     let expiry = checked.certificate.as_ref().unwrap();
     let year = expiry.validity.not_after.to_rfc3339()[..4].parse().unwrap();
     (year, expiry.name())
@@ -157,6 +162,30 @@ async fn an_expired_ca_is_named() {
         let text = format!("the certificate of {name} expired on 2020-01-01");
         assert_eq!(down(&checked), (ReasonCode::TlsExpired, text.as_str()));
         assert!(hint(&checked).contains(fix), "{checked:?}");
+        let name = format!("{name} for localhost");
+        assert_eq!(expiry(&checked), (2020, Some(name.as_str())));
+    }
+}
+
+#[tokio::test]
+async fn an_expired_certificate_reports_its_date_also_behind_a_redirect() {
+    let root = ca("Root", 2300, None);
+    // The second period ends before it starts.
+    for start in [2019, 2021] {
+        let expired = identity(&root, "localhost", |params| {
+            params.not_before = date_time_ymd(start, 1, 1);
+            params.not_after = date_time_ymd(2020, 1, 1);
+        });
+        let server = serve_chain(expired, &[]);
+        let checked = check_trusting(server, &[&root]).await;
+        assert_eq!(down(&checked).0, ReasonCode::TlsExpired);
+        assert_eq!(expiry(&checked), (2020, None));
+
+        let name = format!("localhost:{}", server.port());
+        let location = format!("location: https://{name}/");
+        let (first, _) = serve_response(response("302 Found", &[location.as_str()], b""));
+        let checked = check(&format!("http://{first}/"), trusting(root.pem())).await;
+        assert_eq!(expiry(&checked), (2020, Some(name.as_str())));
     }
 }
 

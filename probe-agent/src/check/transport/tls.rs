@@ -155,21 +155,27 @@ impl Tls {
             .connect(name, stream)
             .await;
         trace.certificate = verifier.leaf.get().cloned();
-        let stream = connected.map_err(|error| {
+        let connected = connected.map_err(|error| {
             let rejection = verifier.rejection.get().cloned();
             rejection.unwrap_or_else(|| {
                 handshake_error::failed(&error, bare, client_auth.was_requested())
             })
-        })?;
-        let expiry = verifier
-            .earliest
-            .get()
-            .map(|earliest| expiry(earliest, host, trace));
-        let all = trace.expiry.take().into_iter().chain(expiry);
-        trace.expiry = all.min_by_key(|expiry| expiry.validity.not_after);
+        });
+        if connected.as_ref().err().is_none_or(is_expired) {
+            let earliest = verifier.earliest.get();
+            let expiry = earliest.map(|earliest| expiry(earliest, host, trace));
+            let all = trace.expiry.take().into_iter().chain(expiry);
+            trace.expiry = all.min_by_key(|expiry| expiry.validity.not_after);
+        }
+        let stream = connected?;
         trace.leave();
         Ok(stream)
     }
+}
+
+fn is_expired(failure: &Failure) -> bool {
+    let reason = failure.outcome.reason();
+    reason.is_some_and(|reason| reason.code == ReasonCode::TlsExpired)
 }
 
 /// Names the certificate, unless it is the server certificate of the monitor's own target.

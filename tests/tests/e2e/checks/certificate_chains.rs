@@ -126,6 +126,20 @@ fn a_warning_names_the_intermediate_or_the_redirect_target_that_expires() {
 }
 
 #[test]
+fn a_monitor_shows_the_date_of_the_expired_certificate_that_fails_it() {
+    let pki = Pki::new();
+    pki.issue("expired", "P-256", "root", -1, SERVER);
+    let (_nginx, port) = pki.serve("expired", "");
+    let fixture = Fixture::with_email();
+    let (url, root) = (url(port), pki.path("root.pem"));
+    let add = ["monitor", "add", "old", "--every", "1s", "--http", &url];
+    fixture.cli.ok(&[&add[..], &["--tls-ca", &root]].concat());
+    fixture.wait_for_status("old", "down");
+    let shown = fixture.monitor("old");
+    assert!(shown["certificate"].is_object(), "{shown}");
+}
+
+#[test]
 fn p521_works_for_certificates_and_for_key_exchange() {
     let pki = Pki::new();
     pki.issue("large", "P-521", "root", 200, SERVER);

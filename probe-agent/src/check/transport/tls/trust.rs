@@ -38,12 +38,28 @@ pub(super) struct Trust {
     pub(super) provider: Arc<CryptoProvider>,
 }
 
-/// The certificate that expires first on a verified path.
+/// The certificate that expires first on a verified path, or the one that has expired.
 #[derive(Debug)]
 pub(super) struct Earliest {
     pub(super) validity: Validity,
     /// Such as `intermediate CA R3`. `None` for the server's certificate.
     pub(super) ca: Option<String>,
+}
+
+/// Why a server's certificate was not accepted.
+#[derive(Debug)]
+pub(super) struct Rejection {
+    pub(super) failure: Failure,
+    pub(super) expired: Option<Box<Earliest>>,
+}
+
+impl From<Failure> for Rejection {
+    fn from(failure: Failure) -> Self {
+        Self {
+            failure,
+            expired: None,
+        }
+    }
 }
 
 impl Trust {
@@ -80,11 +96,11 @@ impl Trust {
         intermediates: &[CertificateDer<'_>],
         name: Option<&ServerName<'_>>,
         now: UnixTime,
-    ) -> Result<Earliest, Failure> {
+    ) -> Result<Earliest, Rejection> {
         let leaf = certificate::skim(der).ok_or_else(unverified::unparsable)?;
         let rejected = |error| {
             let Some(leaf) = certificate::read(der) else {
-                return unverified::unparsable();
+                return unverified::unparsable().into();
             };
             let sent: Vec<_> = intermediates.iter().filter_map(certificate::read).collect();
             let trusted = self.issuers_of(std::iter::once(&leaf).chain(&sent));
@@ -110,10 +126,9 @@ impl Trust {
         };
         match matches {
             true => Ok(earliest),
-            false => Err(unverified::wrong_host(
-                &certificate::read(der).unwrap_or(leaf),
-                &host,
-            )),
+            false => {
+                Err(unverified::wrong_host(&certificate::read(der).unwrap_or(leaf), &host).into())
+            }
         }
     }
 
@@ -300,7 +315,9 @@ mod tests {
                 let now = unix(Time::from_secs(at));
                 let verified =
                     trust.verify(leaf.der(), std::slice::from_ref(issuing.der()), None, now);
-                let code = verified.err().map(|it| it.outcome.reason().unwrap().code);
+                let code = verified
+                    .err()
+                    .map(|it| it.failure.outcome.reason().unwrap().code);
                 assert_eq!(code, expected, "{short_lived} at {at}");
             }
         }

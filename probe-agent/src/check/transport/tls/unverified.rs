@@ -1,5 +1,6 @@
 //! Explains why a server's certificate was rejected: which certificate is at fault, and the fix.
 
+use vigilmon_model::certificate::Validity;
 use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::time::Time;
 use webpki::Error;
@@ -9,6 +10,7 @@ use super::certificate::{
     Parsed, alt_names, ca_name, common_name, common_name_matches, display_name, has_alt_names,
     is_self_issued, period, printable, time, unsupported_key_size,
 };
+use super::trust::{Earliest, Rejection};
 use crate::check::failure::Failure;
 
 const SKIP_VERIFICATION: &str = "to skip verification, use --insecure";
@@ -69,18 +71,20 @@ pub(super) fn chain<'a>(
     leaf: &Parsed<'a>,
     sent: &[Parsed<'a>],
     trusted: &[Parsed<'a>],
-) -> Failure {
+) -> Rejection {
     let chain = Chain::new(leaf, sent, trusted);
     match error {
         Error::CertExpired { not_after, .. } => chain.expired(time(*not_after)),
-        Error::CertNotValidYet { not_before, .. } => chain.not_yet_valid(time(*not_before)),
+        Error::CertNotValidYet { not_before, .. } => chain.not_yet_valid(time(*not_before)).into(),
         // The validity period ends before it starts, as with `openssl x509 -days -1`.
         Error::InvalidCertValidity => {
             let mut periods = std::iter::once(leaf).chain(chain.cas()).map(period);
             let empty = periods.find(|period| period.not_after < period.not_before);
             chain.expired(empty.unwrap_or_else(|| period(leaf)).not_after)
         }
-        _ => key_size(leaf).unwrap_or_else(|| chain.untrusted(error)),
+        _ => key_size(leaf)
+            .unwrap_or_else(|| chain.untrusted(error))
+            .into(),
     }
 }
 
@@ -131,13 +135,26 @@ impl<'a> Chain<'a> {
         )
     }
 
-    fn expired(&self, at: Time) -> Failure {
-        let (name, fix) = self.culprit(|one| period(one).not_after == at);
-        Failure::down(
-            ReasonCode::TlsExpired,
-            format!("{name} expired on {}", at.to_date()),
-        )
-        .with_hint(fix)
+    fn expired(&self, at: Time) -> Rejection {
+        let is_expired = |one: &Parsed<'_>| period(one).not_after == at;
+        let (name, fix) = self.culprit(is_expired);
+        let text = format!("{name} expired on {}", at.to_date());
+        let mut cas = self.trusted.iter().chain(&self.sent);
+        let (validity, ca) = match cas.find(|ca| is_expired(ca)) {
+            _ if is_expired(self.leaf) => (period(self.leaf), None),
+            Some(ca) => (period(ca), Some(ca_name(ca))),
+            None => {
+                let validity = Validity {
+                    not_after: at,
+                    not_before: Time::EPOCH,
+                };
+                (validity, Some("a CA".to_owned()))
+            }
+        };
+        Rejection {
+            failure: Failure::down(ReasonCode::TlsExpired, text).with_hint(fix),
+            expired: Some(Box::new(Earliest { validity, ca })),
+        }
     }
 
     fn not_yet_valid(&self, at: Time) -> Failure {

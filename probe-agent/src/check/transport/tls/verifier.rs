@@ -121,7 +121,12 @@ impl ServerCertVerifier for Verifier {
         } else {
             let name = (!self.any_name).then_some(server_name);
             let verified = self.trust.verify(leaf, intermediates, name, now);
-            Some(verified.map_err(|failure| self.reject(failure))?)
+            Some(verified.map_err(|rejection| {
+                if let Some(expired) = rejection.expired {
+                    let _ = self.earliest.set(*expired);
+                }
+                self.reject(rejection.failure)
+            })?)
         };
         if let Some(earliest) = earliest {
             let _ = self.earliest.set(earliest);
