@@ -65,7 +65,7 @@ pub(crate) async fn check<'a>(
         .await;
         checked.took.get_or_insert(watch.elapsed());
         let status = checked.trace.as_ref().and_then(|trace| trace.status);
-        if !checked.outcome.is_down() || status != Some(StatusCode::UNAUTHORIZED.as_u16()) {
+        if !checked.outcome.is_down() || !status.is_some_and(is_rejection) {
             return checked;
         }
         oauth.cache.discard(&token);
@@ -73,6 +73,12 @@ pub(crate) async fn check<'a>(
             return with_rejection_hint(checked);
         }
     }
+}
+
+/// Some gateways return 403 for a revoked token. So does a server for a token that was issued before
+/// the client was granted a permission.
+fn is_rejection(status: u16) -> bool {
+    status == StatusCode::UNAUTHORIZED || status == StatusCode::FORBIDDEN
 }
 
 fn monotonic_now() -> Duration {

@@ -76,16 +76,18 @@ async fn a_token_is_reused_only_by_its_own_monitor_and_until_it_expires() {
 }
 
 #[tokio::test]
-async fn a_cached_token_that_gets_a_401_is_replaced_within_the_check() {
-    let (target, requests) = target(&["200 OK", "401 Unauthorized"]);
-    let (spec, checker) = (monitor(target, endpoint(3600.0)), checker());
-    for _ in 0..3 {
-        assert_eq!(
-            checker.check(&spec, TEST_TIMEOUT).await.outcome,
-            Outcome::Up
-        );
+async fn a_cached_token_that_is_rejected_is_replaced_within_the_check() {
+    for statuses in [&["200 OK", "401 No"], &["200 OK", "403 No"]] {
+        let (target, requests) = target(statuses);
+        let (spec, checker) = (monitor(target, endpoint(3600.0)), checker());
+        for _ in 0..3 {
+            assert_eq!(
+                checker.check(&spec, TEST_TIMEOUT).await.outcome,
+                Outcome::Up
+            );
+        }
+        assert_eq!(tokens(&requests, 4), "1 1 2 2");
     }
-    assert_eq!(tokens(&requests, 4), "1 1 2 2");
 }
 
 #[tokio::test]
