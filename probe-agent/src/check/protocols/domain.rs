@@ -113,6 +113,20 @@ impl Rdap {
     }
 }
 
+#[cfg(test)]
+impl Rdap {
+    pub(in crate::check) fn insert_outdated_bootstrap(&self, json: &str) {
+        let response = Response {
+            status: 200,
+            retry_after: None,
+            body: json.as_bytes(),
+            truncated: false,
+        };
+        let bootstrap = Bootstrap::parse(&response, Time::EPOCH);
+        lock(&self.trusted.bootstrap.cached).record(bootstrap, Time::EPOCH);
+    }
+}
+
 impl Default for Rdap {
     fn default() -> Self {
         Self::new(Url::parse(BOOTSTRAP_URL).expect("a constant URL"))
@@ -128,20 +142,37 @@ impl<T> Default for Entry<T> {
     }
 }
 
+impl<T: Resource> Entry<T> {
+    fn has_response(&self) -> bool {
+        lock(&self.cached).current(now()).is_ok()
+    }
+}
+
 impl Lookup<'_> {
     async fn registration(&self, spec: &DomainSpec) -> Result<Current<Registration>, LookupError> {
         let cache = self.cache;
         let request = match &spec.rdap_url {
             Some(base) => spec.request(base),
             None => {
-                let request = HttpSpec::to(self.checker.rdap.bootstrap_url.clone());
-                let bootstrap = self.get(&cache.bootstrap, &request).await?.value;
+                let bootstrap = self.bootstrap().await?.value;
                 spec.request(bootstrap.base_url(&spec.name)?)
             }
         };
         let entry = lock(&cache.domains).get(&DomainSpec::cache_key(&request), now());
         let entry = entry.ok_or_else(cache_full)?;
         self.get(&entry, &request).await
+    }
+
+    /// An update gets only half of the time, so that the RDAP server can be queried while IANA's
+    /// server does not respond.
+    async fn bootstrap(&self) -> Result<Current<Bootstrap>, LookupError> {
+        let entry = &self.cache.bootstrap;
+        let deadline = match entry.has_response() {
+            true => self.deadline - self.timeout / 2,
+            false => self.deadline,
+        };
+        let request = HttpSpec::to(self.checker.rdap.bootstrap_url.clone());
+        Self { deadline, ..*self }.get(entry, &request).await
     }
 
     /// Returns the entry's response, after requesting it if that is due. Unless the result comes
@@ -164,7 +195,7 @@ impl Lookup<'_> {
             was_requested = paused.is_none();
             let result = match paused {
                 Some(error) => Err(error),
-                None => self.request::<T>(request).await.inspect_err(|error| {
+                None => self.request(entry, request).await.inspect_err(|error| {
                     tracing::warn!(url = %request.url, reason = %error.reason, "domain lookup failed");
                     lock(&limit).record(error, now());
                 }),
@@ -186,10 +217,22 @@ impl Lookup<'_> {
         }
     }
 
-    async fn request<T: Resource>(&self, request: &HttpSpec) -> Result<T, LookupError> {
+    async fn request<T: Resource>(
+        &self,
+        entry: &Entry<T>,
+        request: &HttpSpec,
+    ) -> Result<T, LookupError> {
         let left = self.deadline.saturating_duration_since(clock::by_timers());
         let page = Box::pin(fetch(self.checker, request, SentSecrets::default(), left)).await;
-        let page = page.map_err(|checked| self.request_failed(T::SERVER, *checked))?;
+        let page = page.map_err(|checked| {
+            // Such a request counts against no rate limit, and checks have no result until the next.
+            let is_urgent = !reached_server(&checked) && !entry.has_response();
+            let mut error = self.request_failed(T::SERVER, *checked);
+            if is_urgent {
+                error.retry_after.get_or_insert(Duration::ZERO);
+            }
+            error
+        })?;
         let retry_after = page.headers.get(RETRY_AFTER);
         let response = Response {
             status: page.status.as_u16(),
@@ -219,6 +262,11 @@ impl Lookup<'_> {
         }
         error
     }
+}
+
+fn reached_server(checked: &Checked) -> bool {
+    let was_redirected = checked.trace.as_ref().is_some_and(|it| it.redirects > 0);
+    was_redirected || checked.phases.connect.is_some()
 }
 
 fn cache_full() -> LookupError {

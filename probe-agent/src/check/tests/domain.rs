@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use tokio::net::TcpSocket;
 use vigilmon_model::certificate::Expiry;
 use vigilmon_model::monitor::{DomainDraft, OptionsDraft};
 use vigilmon_model::outcome::{Outcome, ReasonCode};
@@ -163,6 +164,48 @@ async fn a_failed_bootstrap_request_is_not_repeated_for_each_domain() {
         );
     }
     assert_eq!(bootstrap.paths().len(), 1);
+}
+
+#[tokio::test]
+async fn a_request_that_reached_no_server_is_repeated_by_the_next_check() {
+    // The port refuses connections until it listens.
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let (checker, spec) = (checker(), spec_at(socket.local_addr().unwrap()));
+    let refused = checker.check(&spec, TEST_TIMEOUT).await;
+    assert!(inconclusive(&refused).1.contains("refused"), "{refused:?}");
+
+    let listener = socket.listen(1).unwrap().into_std().unwrap();
+    listener.set_nonblocking(false).unwrap();
+    std::thread::spawn(move || {
+        let (mut stream, _) = listener.accept().unwrap();
+        read_request(&mut stream);
+        stream.write_all(&domain_object(FUTURE)).unwrap();
+    });
+    // The shortest interval of a monitor.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let checked = checker.check(&spec, TEST_TIMEOUT).await;
+    assert_eq!(checked.outcome, Outcome::Up);
+}
+
+#[tokio::test]
+async fn an_unresponsive_bootstrap_registry_leaves_time_for_a_known_rdap_server() {
+    let registry = Server::start(|_| domain_object(FUTURE));
+    let silent = scripted(|peer| peer.drain());
+    let rdap = Rdap::new(format!("http://{}/", silent.address).parse().unwrap());
+    let services = format!(
+        r#"{{"services": [[["com"], ["http://{}/"]]]}}"#,
+        registry.address
+    );
+    rdap.insert_outdated_bootstrap(&services);
+    let checker = Checker {
+        rdap: Arc::new(rdap),
+        ..checker()
+    };
+    let spec = spec_of(draft("example.com", None));
+    let checked = checker.check(&spec, Duration::from_secs(6)).await;
+    assert_eq!(checked.outcome, Outcome::Up);
+    assert!(silent.received().starts_with(b"GET"));
 }
 
 #[tokio::test]
