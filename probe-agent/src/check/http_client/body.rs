@@ -142,6 +142,8 @@ fn decoders(headers: &HeaderMap, max: usize) -> Result<Vec<Decoder>, UnknownEnco
         for name in names.split(',').map(str::trim) {
             let kind = match name.to_ascii_lowercase().as_str() {
                 "" | "identity" | "none" | "binary" | "7bit" | "8bit" => continue,
+                // S3-compatible servers repeat the encoding of the upload, but return plain data.
+                "aws-chunked" => continue,
                 "gzip" | "x-gzip" => Kind::Gzip(None),
                 "deflate" => Kind::Deflate(None),
                 // Some servers put a charset in this header. The body is not compressed.

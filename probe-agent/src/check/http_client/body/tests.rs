@@ -154,7 +154,7 @@ fn an_empty_body_needs_no_decoding() {
 
 #[test]
 fn identity_encodings_leave_the_body_unchanged() {
-    for name in ["none", "UTF-8", "iso-8859-1", "8bit", ""] {
+    for name in ["none", "UTF-8", "iso-8859-1", "8bit", "aws-chunked", ""] {
         assert_eq!(decode(&[name], b"fine", 1).unwrap().bytes(), b"fine");
     }
 }
