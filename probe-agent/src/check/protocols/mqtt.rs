@@ -244,7 +244,9 @@ fn no_message(session: &Session<'_>, subscription: &Subscription, has_skipped: b
     );
     let hint = match has_skipped {
         true => "only retained messages arrived; check the publisher, or increase --timeout",
-        false => "check the publisher, the topic and the broker's access rules",
+        false => {
+            "check the publisher, the topic and the broker's access rules, or increase --timeout"
+        }
     };
     Failure::down(ReasonCode::Timeout, text).with_hint(hint)
 }

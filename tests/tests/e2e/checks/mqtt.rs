@@ -34,7 +34,7 @@ fn mqtt_brokers_are_checked_from_flags_and_files() {
         Case::up(&["--mqtt", &open, "--topic", status, "--expect", "online"]),
         Case::up(&["--mqtt", &open, "--topic", "$SYS/broker/uptime", "--ignore-retained", "--expect", "seconds"]),
         Case::down(&["--mqtt", &open, "--topic", status, "--ignore-retained", "--timeout", "1s"], "timeout"),
-        Case::down(&["--mqtt", &open, "--topic", "unused/#", "--timeout", "1s"], "timeout"),
+        Case::down(&["--mqtt", &open, "--topic", "unused/#", "--timeout", "1s"], "timeout").containing("increase --timeout"),
         Case::down(&["--mqtt", &open, "--topic", status, "--expect", "idle"], "reply_mismatch").containing("`online`"),
         Case::down(&["--mqtt", &open, "--topic", "fan/+/status", "--expect", "online"], "reply_mismatch").containing("fan/2/status"),
         Case::down(&["--mqtt", &login("")], "auth_failed"),
