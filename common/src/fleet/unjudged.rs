@@ -25,8 +25,6 @@ use crate::decide::{RegionView, View, is_fault};
 use crate::incident::VoteState;
 
 #[doc(hidden)]
-pub mod backoff;
-#[doc(hidden)]
 pub mod groups;
 #[doc(hidden)]
 pub mod hold;
@@ -257,8 +255,6 @@ pub struct Watch {
     pub outages: outages::Outages,
     #[doc(hidden)]
     pub groups: groups::Groups,
-    #[doc(hidden)]
-    pub backoffs: backoff::Backoffs,
     started: Time,
     lacking: BTreeMap<MonitorId, MissingVerdict>,
     /// For each set of regions that were lost or blind together, when one of them last returned.
@@ -280,7 +276,6 @@ impl Watch {
         Self {
             outages: outages::Outages::new(now),
             groups: groups::Groups::new(),
-            backoffs: backoff::Backoffs::new(),
             started: now,
             lacking: BTreeMap::new(),
             returned: BTreeMap::new(),
@@ -292,14 +287,12 @@ impl Watch {
         let Self {
             outages,
             groups,
-            backoffs,
             started,
             lacking,
             returned,
         } = self;
         outages.clock_set(by_millis);
         groups.clock_set(by_millis);
-        backoffs.clock_set(by_millis);
         for at in returned.values_mut().chain([started]) {
             *at = at.moved(by_millis);
         }

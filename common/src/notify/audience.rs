@@ -23,6 +23,10 @@ use crate::notify::row::OutboxEntry;
 use crate::notify::silenced::postpone;
 use crate::notify::system::has_entry;
 
+mod backoff;
+
+pub use backoff::Backoffs;
+
 /// The maximum number of incidents that one review opens. Each is a commit that delays the fleet owner's other work.
 pub const OPENED_MAX: usize = 50;
 /// How long an entry waits if all monitors are passing, but not yet long enough to resolve the
@@ -60,7 +64,7 @@ impl Audience {
     }
 
     /// The same audience at a time without silences.
-    pub(crate) fn without_silences(self) -> Self {
+    fn without_silences(self) -> Self {
         let silenced = BTreeSet::new();
         Self { silenced, ..self }
     }

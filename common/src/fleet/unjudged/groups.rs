@@ -5,7 +5,7 @@
 //! owners. That incident does not cover a later outage.
 //!
 //! An open incident never absorbs a monitor, because that would notify nobody. The monitors of an audience that are
-//! due share the next incident instead, and a [backoff](super::backoff) limits how often one opens. An incident is
+//! due share the next incident instead, and a backoff limits how often one opens. An incident is
 //! resolved when its last monitor has left it.
 
 use std::collections::BTreeMap;

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use vigilmon_model::time::Time;
 
-use crate::notify::dependencies::INTERRUPTIONS_MAX;
-
+/// How often an ancestor that fails again can restart the hold, as for an ordinary incident.
+const INTERRUPTIONS_MAX: u32 = 2;
 const RECHECK_DELAY: Duration = Duration::from_secs(60);
 
 /// Why a monitor is not reported.

@@ -13,6 +13,7 @@ use vigilmon_common::fleet::unjudged::Watch;
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::name::Region;
+use vigilmon_common::notify::audience::Backoffs;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::session::agent::MONITORS_MAX;
 use vigilmon_common::time::Time;
@@ -51,6 +52,7 @@ pub(super) struct ProjectHealth {
     /// The blind or quarantined shared regions that were reported to it.
     pub(super) reported: BTreeMap<Region, Reported>,
     pub(super) unjudged: Watch,
+    pub(super) backoffs: Backoffs,
     /// The monotonic time until which a `clock_off` incident from before the start stays open.
     pub(super) skew_unknown_until: Duration,
     /// Since when at least one of its agents has been overloaded.
@@ -117,12 +119,14 @@ impl Health {
                 // These times are those of published incidents.
                 reported: _,
                 unjudged,
+                backoffs,
                 skew_unknown_until: _,
                 // This is compared with the published times of incidents.
                 overloaded_since: _,
             } = health;
             presence.clock_set(by_millis);
             unjudged.clock_set(by_millis);
+            backoffs.clock_set(by_millis);
         }
     }
 }
@@ -142,6 +146,7 @@ impl ProjectHealth {
             quarantine: Quarantine::new(thresholds, own.values().map(Arc::as_ref)),
             reported: shared.into_iter().map(reported).collect(),
             unjudged: Watch::new(started),
+            backoffs: Backoffs::default(),
             skew_unknown_until: Duration::ZERO,
             overloaded_since: None,
         }

@@ -185,10 +185,10 @@ impl ProjectFleet<'_> {
             self.context.constants.unjudged_spacing,
         );
         let is_open = |id| project.incidents.get(id).is_some_and(|it| it.is_open());
-        self.health().unjudged.backoffs.expire(is_open, now);
+        self.health().backoffs.expire(is_open, now);
         let mut opened = 0;
         for (audience, Group { mut due, imminent }) in groups {
-            let (audience, backoffs) = (audience.as_ref(), &mut self.health().unjudged.backoffs);
+            let (audience, backoffs) = (audience.as_ref(), &mut self.health().backoffs);
             if due.is_empty()
                 || !backoffs.allows(audience, &due, spacing, now)
                 || opened == OPENED_MAX
@@ -204,12 +204,12 @@ impl ProjectFleet<'_> {
             };
             let address = |it: &mut Incident| audience.into_iter().for_each(|to| to.address(it));
             let (incident, first) = self.begin_system(cause, now, address);
-            let watch = &mut self.health().unjudged;
-            watch
+            let health = self.health();
+            health
                 .backoffs
                 .opened(audience, (incident.id, &due), spacing, now);
             due.into_iter()
-                .for_each(|id| watch.groups.add(&incident, id));
+                .for_each(|id| health.unjudged.groups.add(&incident, id));
             self.system_changed(incident, first, now).await?;
         }
         Ok(())

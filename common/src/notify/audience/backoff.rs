@@ -10,13 +10,13 @@ use std::time::Duration;
 use vigilmon_model::id::{IncidentId, MonitorId};
 use vigilmon_model::time::Time;
 
-use crate::notify::audience::Audience;
+use super::Audience;
 
-/// The limit of the backoff, and the quiet time that resets it.
+/// The limit of the backoff, and the time without an incident that resets it.
 const SPACING_MAX: Duration = Duration::from_hours(1);
 
 /// The backoff of each audience of a project. `None` stands for the monitors that a region still passes.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Backoffs(BTreeMap<Option<Audience>, Backoff>);
 
 #[derive(Debug)]
@@ -37,11 +37,8 @@ fn key(audience: Option<&Audience>) -> Option<Audience> {
 }
 
 impl Backoffs {
-    pub(super) const fn new() -> Self {
-        Self(BTreeMap::new())
-    }
-
-    pub(super) fn clock_set(&mut self, by_millis: i64) {
+    /// Shifts all timestamps after a wall clock step.
+    pub fn clock_set(&mut self, by_millis: i64) {
         for backoff in self.0.values_mut() {
             let Backoff {
                 opened_at,
@@ -56,7 +53,7 @@ impl Backoffs {
         }
     }
 
-    /// Forgets resolved incidents, and resets the audiences that were quiet for an hour. Call it before every review.
+    /// Forgets resolved incidents, and resets the audiences that had none for an hour. Call it before every review.
     pub fn expire(&mut self, is_open: impl Fn(IncidentId) -> bool, now: Time) {
         let is_recent = |at: Time| now.since(at) < SPACING_MAX;
         self.0.retain(|_, it| {
@@ -119,7 +116,7 @@ mod tests {
 
     /// The minutes at which incidents open. `due` returns the monitor that is due, if any.
     fn openings(minutes: i64, stay_open: bool, due: fn(i64) -> Option<u8>) -> Vec<i64> {
-        let mut backoffs = Backoffs::new();
+        let mut backoffs = Backoffs::default();
         let opens = |&minute: &i64| {
             let now = Time::from_secs(minute * 60);
             backoffs.expire(|_| stay_open, now);
@@ -143,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn a_quiet_hour_resets_the_backoff() {
+    fn an_hour_without_an_incident_resets_the_backoff() {
         assert_eq!(
             openings(80, false, |at| (!(16..75).contains(&at)).then_some(1)),
             [0, 1, 3, 7, 15, 75, 76, 78]
