@@ -9,7 +9,7 @@ use vigilmon_common::redact::Secret;
 use vigilmon_common::server_settings::{StoredSettings, StoredSmtp, parse_public_url};
 use vigilmon_store::secret::SecretKey;
 
-use crate::smtp::{Sessions, Smtp, URL_FIELD};
+use crate::smtp::{Authorities, Hello, Sessions, Smtp, URL_FIELD};
 
 /// The maximum length of the SMTP URL and of the sender, in bytes.
 const SMTP_TEXT_MAX: usize = 2048;
@@ -21,6 +21,9 @@ pub struct Configured {
     /// The URL of the HTTP listener.
     pub default_url: Url,
     pub smtp: Option<Smtp>,
+    /// `--smtp-hello` and `--smtp-ca-file`, for a stored SMTP server. `smtp` already has them.
+    pub smtp_hello: Option<Hello>,
+    pub smtp_authorities: Authorities,
     /// The networks of `--allow-net`.
     pub allow_net: Option<AddressPolicy>,
     /// Whether private networks are allowed if nothing is stored.
@@ -142,6 +145,10 @@ impl Configured {
     }
 
     fn combine(&self, stored: &StoredSettings, stored_smtp: Option<Smtp>) -> Effective {
+        let stored_smtp = stored_smtp.map(|smtp| {
+            smtp.greet_as(self.smtp_hello.clone())
+                .trust(self.smtp_authorities.clone())
+        });
         let smtp = self.smtp.clone().or(stored_smtp);
         // `--allow-net` replaces a stored permission, but does not restore a default that was disabled.
         let stored_private = stored

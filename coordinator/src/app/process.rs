@@ -93,7 +93,7 @@ impl Process {
         }
         let listeners = listen(&options)?;
         let (http, grpc) = (listeners.http.local_addr()?, listeners.grpc.local_addr()?);
-        let from_flags = configured_settings(&options, extra, &local, http)?;
+        let from_flags = configured_settings(&options, &extra, &local, http)?;
         let settings = from_flags.defaults();
         let public_url = settings.public_url.clone();
         for doubt in public_url::doubts(&public_url).as_slice() {
@@ -323,7 +323,7 @@ async fn serve_demo(servers: &Supervisor) -> anyhow::Result<(DemoSite, SocketAdd
 
 fn configured_settings(
     options: &Options,
-    extra: ExtraOptions,
+    extra: &ExtraOptions,
     local: &Local,
     http: SocketAddr,
 ) -> Result<Configured, url::ParseError> {
@@ -338,6 +338,8 @@ fn configured_settings(
         public_url: options.public_url.clone(),
         default_url: Url::parse(&format!("{scheme}://{host}"))?,
         smtp: options.smtp.clone(),
+        smtp_hello: extra.smtp_hello.clone(),
+        smtp_authorities: extra.smtp_authorities.clone(),
         allow_net: allow_net.map(AddressPolicy::new),
         // No remote user can configure `vigilmon up` while it listens only on loopback.
         private_by_default: local.probe_addresses.is_some() && options.is_local(),

@@ -108,6 +108,16 @@ fn settings(
     let problems_before_smtp = problems.as_slice().len();
     let smtp = smtp(daemon, &mut file, &mut problems);
     let lacks_smtp = smtp.is_none() && problems.as_slice().len() == problems_before_smtp;
+    let hello = file.text_under("--smtp-hello", &flags.smtp_hello, "smtp.hello");
+    let smtp_hello = hello.and_then(|it| relay_hello(it, &mut problems));
+    let ca_file = file.path_under("--smtp-ca-file", &flags.smtp_ca_file, "smtp.ca_file");
+    let smtp_authorities = ca_file
+        .and_then(|it| read_authorities(it, "SMTP server", &mut problems))
+        .unwrap_or_default();
+    let smtp = smtp.map(|it| {
+        it.greet_as(smtp_hello.clone())
+            .trust(smtp_authorities.clone())
+    });
     let sign_up = sign_up(flags, lacks_smtp, &mut file, &mut problems);
     let oidc = oidc::check(&flags.oidc, &mut file, &mut problems);
     let store = store(flags, &mut file).map_err(|found| problems.extend(found));
@@ -127,6 +137,11 @@ fn settings(
         &mut file,
         &mut problems,
     );
+    let extra = ExtraOptions {
+        smtp_hello,
+        smtp_authorities,
+        ..extra
+    };
     on_damage(&mut file, &mut problems);
     let logging = logging(daemon, &mut file, &mut problems);
     let owners = owners(flags.owners, &mut problems);
@@ -337,8 +352,6 @@ fn certificate(
 fn smtp(daemon: &DaemonFlags, file: &mut Settings, problems: &mut Problems) -> Option<Smtp> {
     let flags = &daemon.flags;
     let from = file.text_under("--smtp-from", &flags.smtp_from, "smtp.from");
-    let hello = file.text_under("--smtp-hello", &flags.smtp_hello, "smtp.hello");
-    let authorities = file.path_under("--smtp-ca-file", &flags.smtp_ca_file, "smtp.ca_file");
     let setting = ("--smtp-url", &flags.smtp_url, &daemon.smtp_url_file);
     let url = match secret_url("smtp", "SMTP server", setting, file) {
         Ok(Some(url)) => url,
@@ -347,23 +360,17 @@ fn smtp(daemon: &DaemonFlags, file: &mut Settings, problems: &mut Problems) -> O
             return None;
         }
         Ok(None) => {
-            let from = from.map(|from| (from.place, "requires an SMTP server"));
-            let hello = hello.map(|hello| (hello.place, "requires an SMTP server"));
-            let authorities = authorities.map(|file| (file.place, "requires an SMTP server"));
-            for (place, message) in [from, hello, authorities].into_iter().flatten() {
-                let remedy = "also specify the SMTP server URL, or remove this setting";
-                problems.add(place, message, remedy);
+            if let Some(from) = from {
+                let remedy = "also specify the SMTP server URL, or remove this setting; for a \
+                    stored server, run `vigilmon settings set --smtp-from ADDRESS`";
+                problems.add(from.place, "requires an SMTP server", remedy);
             }
             return None;
         }
     };
     let sender = from.as_ref().map(|from| from.value.as_str());
-    let parsed = Smtp::parse(&Secret::new(url.value), sender.unwrap_or_default());
-    // Validate these even if the URL is invalid, to report all errors together.
-    let authorities = authorities.and_then(|file| read_authorities(file, "SMTP server", problems));
-    let hello = hello.and_then(|hello| relay_hello(hello, problems));
-    match parsed {
-        Ok(smtp) => Some(smtp.greet_as(hello).trust(authorities.unwrap_or_default())),
+    match Smtp::parse(&Secret::new(url.value), sender.unwrap_or_default()) {
+        Ok(smtp) => Some(smtp),
         Err(found) => {
             let sender_source = from.map_or_else(|| "--smtp-from".to_owned(), |from| from.place);
             for Problem {
@@ -399,7 +406,8 @@ fn sign_up(
         problems.add(
             place,
             "requires an SMTP server to verify email addresses",
-            "also specify --smtp-url and --smtp-from, or disable sign-up",
+            "also specify --smtp-url and --smtp-from; to use a stored server, remove this setting \
+             and run `vigilmon settings set --sign-up true`",
         );
     }
     Some(value)

@@ -4,6 +4,7 @@
 use clap::Args;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::storage::retention::{self, Retention};
+use vigilmon_engine::smtp::{Authorities, Hello};
 use vigilmon_runtime::settings::{Settings, Sourced};
 
 // A doc comment would replace the description of the command.
@@ -25,7 +26,7 @@ pub struct StorageFlags {
 }
 
 /// The validated [`StorageFlags`], and which values of `Options` are defaults.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct ExtraOptions {
     pub(crate) recover: bool,
     pub(crate) retention: Retention,
@@ -35,13 +36,16 @@ pub struct ExtraOptions {
     pub(crate) locks_sign_up: bool,
     /// Whether the agents of `regions` run in this process.
     pub(crate) has_built_in_agents: bool,
+    /// These also apply to a stored SMTP server, which `Options` does not contain.
+    pub(crate) smtp_hello: Option<Hello>,
+    pub(crate) smtp_authorities: Authorities,
 }
 
 impl ExtraOptions {
     /// Declares that the agents of the configured regions run in this process.
     #[doc(hidden)]
     #[must_use]
-    pub const fn with_built_in_agents(self) -> Self {
+    pub fn with_built_in_agents(self) -> Self {
         Self {
             has_built_in_agents: true,
             ..self
@@ -79,7 +83,7 @@ impl StorageFlags {
             retention,
             has_default_min_free,
             locks_sign_up,
-            has_built_in_agents: false,
+            ..ExtraOptions::default()
         }
     }
 }

@@ -106,6 +106,21 @@ fn sign_up_is_disabled_by_default_and_requires_an_smtp_server() {
 }
 
 #[test]
+fn smtp_settings_without_a_url_apply_to_the_stored_server_or_name_its_command() {
+    let hello = storage("[smtp]\nhello = 'mon.example.org'").unwrap();
+    assert!(hello.smtp_hello.is_some());
+    for (text, expected) in [
+        ("[smtp]\nhello = 'a b'", "is not a valid hostname"),
+        ("[smtp]\nca_file = '/nowhere'", "specify the PEM file"),
+        ("[smtp]\nfrom = 'a@example.org'", "settings set --smtp-from"),
+        ("[accounts]\nsign_up = true", "settings set --sign-up"),
+    ] {
+        let problems = storage(text).unwrap_err().to_string();
+        assert!(problems.contains(expected), "{problems}");
+    }
+}
+
+#[test]
 fn a_complete_config_file_is_parsed() {
     let text = r#"
         data_dir = "/var/lib/vigilmon"

@@ -11,6 +11,8 @@ fn configured() -> Configured {
         public_url: None,
         default_url: Url::parse("http://localhost:8440").unwrap(),
         smtp: None,
+        smtp_hello: None,
+        smtp_authorities: Authorities::default(),
         allow_net: None,
         private_by_default: false,
         sign_up: None,

@@ -121,6 +121,31 @@ fn an_smtp_server_with_an_untrusted_ca_receives_nothing() {
 }
 
 #[test]
+fn the_ca_file_and_the_ehlo_name_apply_to_a_stored_server() {
+    let smtp = MailServer::start_with(Protection::StartTls, None);
+    let (options, url) = (Options::coordinator(), smtp.url_for(None));
+    let mut up = Up::start(&options);
+    let cli = up.cli();
+    let save = |from| cli.ok(&["settings", "set", "--smtp-url", &url, "--smtp-from", from]);
+    save("old@example.com");
+    let test = ["settings", "test-email", "ops@example.com"];
+    let done = cli.run(&test);
+    assert!(done.err.contains("--smtp-ca-file"), "{done:#?}");
+
+    let ca_file = smtp.authority().unwrap();
+    let options = options
+        .args(&["--smtp-ca-file", ca_file.to_str().unwrap()])
+        .args(&["--smtp-hello", "monitor.example.com"]);
+    up.start_again(&options);
+    cli.ok(&test);
+    save("new@example.com");
+    cli.ok(&["channel", "add", "mail", "--email", "ops@example.com"]);
+    cli.ok(&["channel", "test", "mail"]);
+    let names: Vec<_> = smtp.messages().into_iter().map(|it| it.hello).collect();
+    assert_eq!(names, ["monitor.example.com"; 2]);
+}
+
+#[test]
 fn plaintext_smtp_is_used_only_if_allowed() {
     let smtp = MailServer::start();
     let required = smtp.url().replace("tls=none", "tls=required");
