@@ -89,10 +89,7 @@ impl Checker {
         } else if let Err(denied) = check_host(&self.addresses, &url) {
             let remedy = match self.addresses.is_public_only() {
                 true => PUBLIC_URL_REMEDY.to_owned(),
-                false => format!(
-                    "{}; in coordinator.toml, the key is `[addresses] allow`",
-                    denied.remedy_for("the coordinator")
-                ),
+                false => denied.remedy_for("the coordinator"),
             };
             problems.add(&field, denied.to_string(), remedy);
         }

@@ -16,6 +16,16 @@ use ipnet::IpNet;
 pub const PUBLIC_ONLY_REMEDY: &str = "an untrusted project can reach only public addresses from \
     shared regions; use a public address, or select only the project's own regions";
 
+/// The sources of an allow list. Each replaces the next, so a hint must ask to add to the list.
+#[doc(hidden)]
+pub const ALLOW_LIST: &str = "--allow-net (VIGILMON_ALLOW_NET or `[addresses] allow`)";
+
+/// What to keep when an allow list takes the place of the server setting. It omits the networks
+/// that are allowed now, because viewers can read hints.
+#[doc(hidden)]
+pub const REPLACES_SETTING: &str = "the flag replaces \"Allow private networks\", which equals \
+    private,127.0.0.0/8,::1/128,100.64.0.0/10";
+
 /// Domains that are reserved for local networks (RFC 6761, 6762 and 8375, and ICANN's `internal`), and
 /// `lan`, the default of many routers.
 const LOCAL_DOMAINS: [&str; 6] = [
@@ -72,26 +82,32 @@ impl Denied {
     #[must_use]
     pub fn remedy_for(&self, component: &str) -> String {
         let network = IpNet::from(self.ip);
-        let setting = match AddressPolicy::local().check(self.ip) {
-            Ok(()) => {
-                "select \"Allow private networks\" under Settings (except for remote agents), "
-            }
-            Err(_) => "",
-        };
-        let flag = format!("to allow it, {setting}start {component} with --allow-net {network}");
-        match self.class {
-            AddressClass::Multicast | AddressClass::Unspecified => {
-                "use the address of a single host".to_owned()
-            }
-            AddressClass::Private if PRIVATE.iter().any(|net| net.contains(&self.ip)) => {
-                format!("{flag}, or set VIGILMON_ALLOW_NET=private for all private networks")
-            }
-            AddressClass::Loopback
-            | AddressClass::Private
-            | AddressClass::LinkLocal
-            | AddressClass::Metadata
-            | AddressClass::Reserved => format!("{flag}, or set VIGILMON_ALLOW_NET={network}"),
+        if matches!(
+            self.class,
+            AddressClass::Multicast | AddressClass::Unspecified
+        ) {
+            return "use the address of a single host".to_owned();
         }
+        if !self.is_covered_by_setting() {
+            return format!(
+                "to allow it, add {network} to {ALLOW_LIST} on {component}; {REPLACES_SETTING}"
+            );
+        }
+        let keyword = match PRIVATE.iter().any(|net| net.contains(&self.ip)) {
+            true => " or `private`",
+            false => "",
+        };
+        format!(
+            "to allow it, select \"Allow private networks\" under Settings (except for remote \
+             agents), or add {network}{keyword} to {ALLOW_LIST} on {component}"
+        )
+    }
+
+    /// Whether the server setting "Allow private networks" would allow the address.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_covered_by_setting(&self) -> bool {
+        AddressPolicy::local().check(self.ip).is_ok()
     }
 }
 

@@ -175,7 +175,6 @@ fn hints_match_their_sources_and_leave_no_cli_syntax() {
         // In warnings, which are returned unchanged.
         "`vigilmon --project ",
         "--smtp-url",
-        "--allow-net CIDR",
         "--public-url",
         "--oidc-join",
         "--scripts",

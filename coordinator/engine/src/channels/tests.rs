@@ -48,7 +48,7 @@ fn invalid_webhook_urls_are_rejected_with_a_remedy() {
         ("http://127.0.0.1/x", "a loopback address"),
         ("http://localhost:9000/x", "a loopback address"),
         ("http://[::1]/x", "a loopback address"),
-        ("http://10.1.2.3/x", "--allow-net 10.1.2.3/32"),
+        ("http://10.1.2.3/x", "add 10.1.2.3/32"),
         ("http://169.254.169.254/latest", "metadata"),
     ] {
         let error = error_text(checker().url("webhook", url));

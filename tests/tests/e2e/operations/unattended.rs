@@ -183,7 +183,10 @@ fn a_container_stops_on_sigterm_and_checks_private_targets_only_if_allowed() {
     fs::write(container.folder.path().join("eu.token"), "invalid").unwrap();
     stdout(&container.exec("up --health --provision /var/lib"));
     let add = |host: &str| container.exec(&format!("monitor add own --tcp {host}:8440"));
-    assert_contains(&stderr(&add("10.77.0.1")), &["VIGILMON_ALLOW_NET=private"]);
+    assert_contains(
+        &stderr(&add("10.77.0.1")),
+        &["`private` to --allow-net (VIGILMON_ALLOW_NET"],
+    );
 
     let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", server.id()));
     let pid_1 = Pid::from_raw(children.unwrap().trim().parse().unwrap());

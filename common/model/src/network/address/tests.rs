@@ -187,7 +187,9 @@ fn a_denial_explains_how_to_allow_the_address() {
     let error = AddressPolicy::default().check(ip("10.0.0.7")).unwrap_err();
     assert_eq!(error.to_string(), "10.0.0.7 is a private address");
     assert!(
-        error.remedy().contains("--allow-net 10.0.0.7/32"),
+        error
+            .remedy()
+            .contains("add 10.0.0.7/32 or `private` to --allow-net"),
         "{}",
         error.remedy()
     );
@@ -230,8 +232,8 @@ fn network_entries_ignore_case_whitespace_and_quotes() {
 #[test]
 fn a_hint_suggests_the_private_keyword_only_where_it_helps() {
     for (address, value) in [
-        ("192.168.1.5", "private"),
-        ("fd12::1", "private"),
+        ("192.168.1.5", "192.168.1.5/32 or `private`"),
+        ("fd12::1", "fd12::1/128 or `private`"),
         ("100.64.0.1", "100.64.0.1/32"),
         ("127.0.0.1", "127.0.0.1/32"),
         ("fd00:ec2::254", "fd00:ec2::254/128"),
@@ -241,9 +243,34 @@ fn a_hint_suggests_the_private_keyword_only_where_it_helps() {
             .unwrap_err()
             .remedy();
         assert!(
-            hint.contains(&format!("VIGILMON_ALLOW_NET={value}")),
+            hint.contains(&format!("add {value} to --allow-net (VIGILMON_ALLOW_NET")),
             "{hint}"
         );
+    }
+}
+
+#[test]
+fn a_hint_lists_what_the_flag_replaces_unless_the_setting_is_enough() {
+    let (_, list) = REPLACES_SETTING.rsplit_once(' ').unwrap();
+    let mut listed: Vec<_> = list.split(',').flat_map(parse_networks).flatten().collect();
+    let mut setting = AddressPolicy::local().allowed().to_vec();
+    listed.sort();
+    setting.sort();
+    assert_eq!(listed, setting);
+    for (address, is_covered) in [
+        ("100.64.0.1", true),
+        ("fdff:ffff:ffff:ffff:ffff:ffff:ffff:ffff", true),
+        ("198.18.0.7", false),
+        ("100.100.100.200", false),
+        ("fec0::1", false),
+        ("fe80:ffff:ffff:ffff:ffff:ffff:ffff:ffff", false),
+    ] {
+        let denied = AddressPolicy::default().check(ip(address)).unwrap_err();
+        let text = format!("{denied}; {}", denied.remedy());
+        assert_eq!(text.contains("under Settings"), is_covered, "{text}");
+        assert_eq!(text.ends_with(list), !is_covered, "{text}");
+        // An agent reports this text as a reason, and a truncated list would remove access.
+        assert!(text.len() <= crate::outcome::REASON_TEXT_MAX, "{text}");
     }
 }
 

@@ -48,13 +48,14 @@ pub(super) fn channels(
         };
         let (problem, remedy) = blocked_channels::explain(&channel.cause);
         let text = format!("{} {problem}", blocked_channels::name(channel));
-        finding("channels", level, text, remedy)
+        finding("channels", level, text, &remedy)
     });
     let disabled = all.values().filter_map(|channel| {
         let reason = channel.disabled.as_ref()?;
         let text = format!("{} is disabled: {reason}", channel.name);
-        let remedy = "fix the cause, then enable it with `vigilmon channel edit`";
-        Some(finding("channels", FindingLevel::Fail, text, remedy))
+        let name = shell_word(channel.name.as_str());
+        let remedy = format!("fix the cause, then enable it with `vigilmon channel edit {name}`");
+        Some(finding("channels", FindingLevel::Fail, text, &remedy))
     });
     let failed = outbox
         .iter()
@@ -162,8 +163,10 @@ pub(super) fn routes(directory: &Directory) -> Vec<Finding> {
                 "route {} matches nothing after the removal of {removed}",
                 route.name
             );
-            let remedy = "specify other monitors with `vigilmon route edit`, or remove the route";
-            finding("routes", FindingLevel::Warn, text, remedy)
+            let name = shell_word(route.name.as_str());
+            let remedy =
+                format!("run `vigilmon route edit {name} --monitor NAME`, or remove the route");
+            finding("routes", FindingLevel::Warn, text, &remedy)
         });
     found.take(FINDINGS_MAX).collect()
 }

@@ -120,8 +120,8 @@ fn local_regions(regions: &[Region]) -> String {
 
 fn reaches(addresses: &AddressPolicy) -> String {
     match addresses.allowed() {
-        [] => "public addresses only; to allow private networks, use Settings in the dashboard or set \
-               VIGILMON_ALLOW_NET=private"
+        [] => "public addresses only; to allow private networks, use Settings in the dashboard or add \
+               `private` to --allow-net (VIGILMON_ALLOW_NET)"
             .to_owned(),
         nets => {
             let nets: Vec<String> = nets.iter().map(ToString::to_string).collect();

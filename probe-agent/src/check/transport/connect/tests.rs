@@ -61,7 +61,7 @@ fn denied_addresses_are_skipped_and_fail_only_if_none_remain() {
         reason.text,
         "10.0.0.1 is a private address, which this agent is not allowed to connect to"
     );
-    assert!(denied.hint.contains("--allow-net 10.0.0.1/32"));
+    assert!(denied.hint.contains("add 10.0.0.1/32"));
 }
 
 #[test]

@@ -205,7 +205,7 @@ fn a_backend_obeys_the_address_policy_and_the_family() {
         error.starts_with("http.connect_to: 127.0.0.1 is a loopback address"),
         "{error}"
     );
-    assert!(error.contains("--allow-net 127.0.0.1/32"), "{error}");
+    assert!(error.contains("add 127.0.0.1/32 to --allow-net"), "{error}");
     let other_family = http(HttpDraft {
         connect_to: Some("1.1.1.1".into()),
         ip: Some("6".into()),
