@@ -32,7 +32,7 @@ use crate::notify::steps;
 const ADD_CHANNEL: &str = "add a channel with `vigilmon channel add`";
 /// The fix if every channel is disabled.
 const ALL_DISABLED: &str = "all channels are disabled; run `vigilmon channel list` to see why";
-/// The fix if no route matches. An example command is appended.
+/// The fix if no route matches. A command that assigns a channel is appended.
 const ADD_ROUTE: &str = "add a catch-all route with `vigilmon route add NAME --to CHANNEL`, or \
     assign a channel directly with ";
 
@@ -142,6 +142,13 @@ fn of<'a>(found: impl Iterator<Item = Watched<'a>>, routing: &Routing) -> Unrout
             format!("all channels are limited to reports; {ADD_CHANNEL}")
         }
         Some(_) if channels.all(|channel| channel.disabled.is_some()) => ALL_DISABLED.to_owned(),
+        // The first route would turn off default routing for all other monitors.
+        Some(first) if routing.routes.is_empty() => {
+            format!(
+                "assign an enabled channel with {}",
+                assign_channel_command(first)
+            )
+        }
         Some(first) => format!("{ADD_ROUTE}{}", assign_channel_command(first)),
     };
     let names = found.iter().map(|monitor| monitor.name.clone()).collect();
@@ -151,7 +158,7 @@ fn of<'a>(found: impl Iterator<Item = Watched<'a>>, routing: &Routing) -> Unrout
 /// The shell command that assigns a channel directly.
 fn assign_channel_command(monitor: &Watched<'_>) -> String {
     let (command, name) = (monitor.command, shell_word(monitor.name.as_str()));
-    format!("`vigilmon {command} edit {name} --notify CHANNEL`")
+    format!("`vigilmon {command} edit {name} --add-notify CHANNEL`")
 }
 
 fn find_unrouted<'a>(
@@ -321,7 +328,7 @@ mod tests {
         let after = routing(&[1], vec![of_team(route(1, &[1]), "web")]);
         let reported = silenced((watched(), &before), (watched(), &after));
         assert_eq!(names(&reported), ["m-2", "m-3"]);
-        let command = "`vigilmon monitor edit m-2 --notify CHANNEL`";
+        let command = "`vigilmon monitor edit m-2 --add-notify CHANNEL`";
         assert_eq!(reported.remedy, format!("{ADD_ROUTE}{command}"));
         let again = silenced((watched(), &after), (watched(), &after));
         assert_eq!(
@@ -331,6 +338,18 @@ mod tests {
         );
         let added = silenced((watched().take(2), &after), (watched(), &after));
         assert_eq!(names(&added), ["m-3"], "a new unrouted monitor is reported");
+    }
+
+    #[test]
+    fn the_remedy_keeps_default_routing_and_the_notify_list() {
+        let (mut m, mut routing) = (one(1, "web"), routing(&[1, 2], Vec::new()));
+        m.notify = vec![channel_id(1)];
+        let first = routing.channels.get_mut(&channel_id(1)).unwrap();
+        first.disabled = Some("410".to_owned());
+        assert_eq!(
+            unheard([m.watched()], &routing).remedy,
+            "assign an enabled channel with `vigilmon monitor edit m-1 --add-notify CHANNEL`"
+        );
     }
 
     #[test]
@@ -344,7 +363,7 @@ mod tests {
         let reported = assign_channel_command(&watched);
         assert_eq!(
             reported,
-            "`vigilmon heartbeat edit 'Mom'\\''s R&D' --notify CHANNEL`"
+            "`vigilmon heartbeat edit 'Mom'\\''s R&D' --add-notify CHANNEL`"
         );
     }
 

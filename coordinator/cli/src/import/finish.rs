@@ -175,8 +175,9 @@ impl Import {
         }
         self.note("history is not imported, so uptime figures start over");
         self.note(
-            "monitors run from all regions; to reach a private target, start an agent with \
-             --allow-net and set `regions` to its region",
+            "monitors run from all regions; to reach a private target, allow private networks under \
+             Settings, or add its network to a remote agent's --allow-net and set `regions` to that \
+             agent's region",
         );
         if types.contains("http") || types.contains("multistep") {
             self.note("requests have Vigilmon's User-Agent; update firewall rules that match it");
@@ -192,8 +193,8 @@ impl Import {
         }
         if types.contains("email") {
             self.note(
-                "`apply` accepts email channels only if the coordinator has an SMTP server; start \
-                 it with VIGILMON_SMTP_URL and VIGILMON_SMTP_FROM",
+                "`apply` accepts email channels only if the coordinator has an SMTP server; if it has \
+                 none, run `vigilmon settings set --smtp-url URL --smtp-from ADDRESS`",
             );
         }
         if !names.is_empty() {

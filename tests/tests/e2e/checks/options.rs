@@ -164,7 +164,8 @@ fn a_proxys_cached_page_or_denial_is_not_taken_for_the_targets_response() {
         fixture.cli.run(&command).err
     };
     assert!(warnings(&["--header", "Host: a.test"]).contains("replaces the Host header"));
-    assert!(warnings(&["--body", "{}"]).contains("no Content-Type header"));
+    let untyped = warnings(&["--body", "{}"]);
+    assert!(untyped.contains("no Content-Type header") && untyped.contains("any other headers"));
     let typed = ["--body", "{}", "--header", "content-type: text/plain"];
     assert!(!warnings(&typed).contains("warning"));
     let route = format!("{page}#/health");

@@ -332,9 +332,10 @@ impl Check for HttpSpec {
         let proxy = self.extras().proxy.as_ref();
         let is_forwarded = self.url.scheme() == "http"
             && proxy.is_some_and(|proxy| proxy.protocol == ProxyProtocol::Http);
+        // In an edit, the flag replaces all headers.
         let untyped = (self.body.is_some() && !has("content-type")).then_some(
-            "the body has no Content-Type header, so the server may ignore it; add one, such as \
-             --header 'Content-Type: application/json'",
+            "the body has no Content-Type header, so the server may ignore it; specify one \
+             together with any other headers, such as --header 'Content-Type: application/json'",
         );
         let replaced = (is_forwarded && has("host")).then_some(
             "an HTTP proxy replaces the Host header of an http:// request; put the hostname in \

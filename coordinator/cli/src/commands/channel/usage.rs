@@ -138,7 +138,8 @@ impl Uses {
             };
             clauses.push(format!(
                 "no route uses {0}, so it receives no {other}notifications until you add it to a \
-                 route (`vigilmon route add NAME --to {1}`) or a monitor (`--notify {1}`)",
+                 route (`vigilmon route add NAME --to {1}`) or a monitor \
+                 (`vigilmon monitor edit NAME --add-notify {1}`)",
                 channel.name,
                 shell_word(&channel.name)
             ));
@@ -261,6 +262,7 @@ mod tests {
             clauses.starts_with("no route uses ops, so it receives no notifications until you add"),
             "{clauses}"
         );
+        assert!(clauses.contains("--add-notify ops"), "{clauses}");
         let clauses = sentence(&ops, &[], &[], &[]);
         assert!(
             clauses.starts_with("no routes exist yet, so ops is notified"),

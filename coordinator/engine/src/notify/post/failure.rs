@@ -14,8 +14,8 @@ use crate::channels::PUBLIC_URL_REMEDY;
 
 const NETWORK: &str =
     "check the URL, and that the server is running and reachable from the coordinator";
-const TRUST_REMEDY: &str = "to trust it, start the coordinator with --channel-ca-file FILE, where \
-    FILE is the PEM certificate of the CA or the self-signed certificate";
+const TRUST_REMEDY: &str = "to trust it, add the PEM certificate of the CA, or the self-signed \
+    certificate, to the file in --channel-ca-file, and restart the coordinator";
 
 /// Why a hostname has no address that a request can use.
 #[derive(Debug, thiserror::Error)]

@@ -75,7 +75,10 @@ async fn expect(server: &Identity, trusted: &[CertificateDer<'static>], parts: &
     }
 }
 
-const UNTRUSTED: [&str; 2] = ["certificate is not trusted", "--channel-ca-file"];
+const UNTRUSTED: [&str; 2] = [
+    "certificate is not trusted",
+    "to the file in --channel-ca-file",
+];
 
 #[tokio::test]
 async fn a_private_ca_is_trusted_only_if_it_is_configured() {
