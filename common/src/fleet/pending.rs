@@ -54,8 +54,8 @@ impl DefaultRegions {
         let has_others = self.established.iter().all(|it| regions.contains(it));
         has_others.then(|| {
             format!(
-                "the default regions omit {}, where no agent has connected yet; once one has, run \
-                 `vigilmon region assign {argument}`",
+                "the default regions omit {}, where no agent has connected yet; once one has, and if \
+                 it can reach the targets, run `vigilmon region assign {argument}`",
                 abbreviated(omitted.iter().copied())
             )
         })

@@ -39,7 +39,7 @@ pub async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseR
             ctx.built_in_regions(),
             outvoted,
         ));
-        findings.extend(fleet::agents(&directory, now));
+        findings.extend(fleet::agents(&directory, ctx.built_in_regions(), now));
         findings.extend(fleet::capacity(&directory));
         findings.extend(fleet::agent_tokens(&directory, now));
         findings.extend(fleet::duplicates(&directory, now));

@@ -148,7 +148,11 @@ async fn an_idle_region_is_reported_until_it_is_assigned() {
     );
     let _b = fixture.agent("b").await;
     let findings = region_findings(&fixture).await;
-    assert!(findings[0].remedy.contains(command), "{findings:?}");
+    let remedy = &findings[0].remedy;
+    assert!(
+        remedy.starts_with("if that agent can reach") && remedy.contains(command),
+        "{remedy}"
+    );
 
     let planned = reassign(&fixture, ("", "b"), true).await.unwrap();
     assert_eq!(regions(&fixture, "api"), "a");

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::command_line::{json, ok};
+use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::{background, wait};
@@ -23,6 +24,62 @@ fn warnings(cli: &Cli, check: &str) -> Vec<String> {
     found
         .map(|it| it["text"].as_str().unwrap().to_owned())
         .collect()
+}
+
+/// The remedy of the first finding whose text starts with `start`, once there is one.
+fn remedy(cli: &Cli, start: &str) -> String {
+    let find = || {
+        let all = cli.run(&["doctor", "-o", "json"]).out;
+        let all: Vec<Value> = serde_json::from_str(&all).unwrap();
+        let mut all = all.into_iter();
+        let found = all.find(|it| it["text"].as_str().unwrap().starts_with(start))?;
+        Some(found["remedy"].as_str().unwrap().to_owned())
+    };
+    wait::until_true_slow(start, WAIT_TIMEOUT, || find().is_some());
+    find().unwrap()
+}
+
+/// Runs the last command of a remedy, with `name` in place of `NAME`.
+#[track_caller]
+fn follow(cli: &Cli, remedy: &str, name: &str) {
+    let (_, rest) = remedy.rsplit_once("`vigilmon ").unwrap();
+    ok(cli, &rest.split_once('`').unwrap().0.replace("NAME", name));
+}
+
+#[test]
+fn the_remedies_for_built_in_agents_work_as_written() {
+    let with = |regions| Options::new().args(&["--regions", regions]);
+    let (mut up, site) = (Up::start(&with("kept,dropped")), Target::start());
+    let cli = up.cli();
+    for name in ["site", "removed"] {
+        ok(&cli, &format!("monitor add {name} {}", site.url()));
+    }
+    up.start_again(&with("kept"));
+    let lost = remedy(&cli, "dropped has lost its agent");
+    assert!(lost.contains("--regions dropped,kept,"), "{lost}");
+    follow(&cli, &lost, "");
+    follow(&cli, &remedy(&cli, "dropped-1 in dropped has been"), "");
+    let idle = remedy(&cli, "dropped has no agent and no monitors");
+    assert!(idle.contains("revoke its tokens"), "{idle}");
+    let tokens = cli.rows(&["agent", "token", "list"]);
+    let token = tokens.iter().find(|it| it["region"] == "dropped").unwrap();
+    cli.ok(&["agent", "token", "revoke", token["id"].as_str().unwrap()]);
+    follow(&cli, &idle, "");
+
+    let add = format!("channel add hook --webhook {}", site.url());
+    ok(&cli, &add);
+    ok(&cli, "route add narrow --monitor removed --to hook");
+    ok(&cli, "monitor remove removed");
+    let unrouted = remedy(&cli, "no channel is notified").replace("CHANNEL", "hook");
+    follow(&cli, &unrouted, "");
+    follow(&cli, &remedy(&cli, "route narrow matches nothing"), "site");
+
+    ok(&cli, "settings set --private-networks false");
+    let denied = remedy(&cli, "kept-1 in kept cannot check");
+    assert!(
+        denied.contains("under Settings") && denied.contains("the flag replaces"),
+        "{denied}"
+    );
 }
 
 #[test]

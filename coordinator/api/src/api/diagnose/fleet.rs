@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use vigilmon_common::address::{ALLOW_LIST, REPLACES_SETTING};
 use vigilmon_common::fleet::capacity::Level;
 use vigilmon_common::fleet::{outdated, overload};
 use vigilmon_common::id::TokenId;
@@ -16,8 +17,9 @@ use vigilmon_engine::engine::{AgentView, Directory, ProjectSummary};
 use vigilmon_proto::v1::{Finding, FindingLevel};
 
 use super::{FINDINGS_MAX, finding, limited, or_ok};
+use crate::api::fleet::BUILT_IN_LABEL;
 
-/// The remedy for a disconnected agent. The systemd unit has the same name in every package.
+/// The remedy for a disconnected remote agent. The systemd unit has the same name in every package.
 const RESTART_REMEDY: &str = "restart the agent on its host (`systemctl restart vigilmon-agent`) and check its log \
      (`journalctl -u vigilmon-agent`)";
 /// How long before an agent token expires `doctor` starts to warn.
@@ -43,13 +45,20 @@ pub(super) fn regions(
         .iter()
         .filter(|(region, _)| directory.connected_agent(region).is_none());
     let empty = empty.map(|(region, count)| {
-        let agents = directory.agents().values().map(|agent| &agent.record);
-        let mut disconnected =
-            agents.filter(|agent| agent.region == **region && agent.revoked_at.is_none());
+        let mut disconnected = directory
+            .agents()
+            .values()
+            .filter(|agent| agent.record.region == **region && agent.record.revoked_at.is_none());
         let (text, remedy) = match disconnected.next() {
             Some(agent) => (
-                format!("{region} has lost its agent {}", agent.name),
-                RESTART_REMEDY.to_owned(),
+                format!("{region} has lost its agent {}", agent.record.name),
+                match built_in.iter().find(|it| it != region) {
+                    Some(other) if is_built_in(directory, agent) => format!(
+                        "{}, or run `vigilmon region replace {region} {other}`",
+                        restart_remedy(directory, agent, built_in)
+                    ),
+                    Some(_) | None => restart_remedy(directory, agent, built_in),
+                },
             ),
             None => (
                 format!("{region} has no agent"),
@@ -83,7 +92,7 @@ pub(super) fn regions(
     )
 }
 
-pub(super) fn agents(directory: &Directory, now: Time) -> Vec<Finding> {
+pub(super) fn agents(directory: &Directory, built_in: &[Region], now: Time) -> Vec<Finding> {
     let active = directory.agents().values();
     let active: Vec<_> = active
         .filter(|agent| agent.record.revoked_at.is_none())
@@ -100,7 +109,7 @@ pub(super) fn agents(directory: &Directory, now: Time) -> Vec<Finding> {
     }
     let found = active
         .iter()
-        .flat_map(|agent| agent_findings(directory, agent, now))
+        .flat_map(|agent| agent_findings(directory, agent, built_in, now))
         .collect();
     or_ok(
         "agents",
@@ -155,8 +164,8 @@ pub(super) fn agent_tokens(directory: &Directory, now: Time) -> Vec<Finding> {
         };
         let text = format!("the token of {who} in {region} {expiry}");
         let remedy = format!(
-            "run `vigilmon agent token add --region {region} --join`, restart each agent with the \
-             new token, then run `vigilmon agent token revoke {id}`"
+            "run `vigilmon agent token add --region {region} --join` with any --address that the old \
+             token had, restart each agent with the new token, then run `vigilmon agent token revoke {id}`"
         );
         Some(finding("agents", FindingLevel::Warn, text, &remedy))
     });
@@ -181,7 +190,9 @@ pub(super) fn duplicates(directory: &Directory, now: Time) -> Vec<Finding> {
                     "several processes run as {name} in {region} with the same token and keep \
                      disconnecting each other, most recently {ago} ago"
                 ),
-                remedy: "give each agent a unique --name, or stop the duplicate".to_owned(),
+                remedy: "stop the duplicate, or give each agent a unique --name; if the token was created \
+                         with --name, create one for each agent"
+                    .to_owned(),
             })
         })
         .take(FINDINGS_MAX)
@@ -203,19 +214,24 @@ fn idle_regions<'a>(
         if used.contains(region) {
             return None;
         }
+        let remove = format!(
+            "revoke its tokens (see `vigilmon agent token list`), and run \
+             `vigilmon region remove {region}`"
+        );
         let (text, remedy) = match directory.connected_agent(region) {
             Some(_) if !has_monitors => return None,
             // Assigning it could let the built-in regions outvote the others.
             Some(_) if built_in.contains(region) && built_in.iter().any(|it| used.contains(it)) => (
                 format!("no monitor uses the built-in region {region}, but new ones use it by default"),
-                format!(
-                    "restart `vigilmon up` with --regions that omit it, revoke its token, and run \
-                     `vigilmon region remove {region}`"
-                ),
+                format!("restart `vigilmon up` with --regions that omit it, {remove}"),
             ),
             Some(_) => (
                 format!("{region} has an agent, but no monitor uses it"),
-                format!("run `vigilmon region assign {region}` to add it to all monitors"),
+                format!(
+                    "if that agent can reach the targets of all monitors, run \
+                     `vigilmon region assign {region}`; otherwise, add the region only to those \
+                     that it can reach, if any"
+                ),
             ),
             None => (
                 match pending.contains(region) {
@@ -226,22 +242,52 @@ fn idle_regions<'a>(
                         "{region} has no agent and no monitors; new monitors use it by default"
                     ),
                 },
-                format!("start an agent there, or run `vigilmon region remove {region}`"),
+                format!("start an agent there, or {remove}"),
             ),
         };
         Some(finding("regions", FindingLevel::Warn, text, &remedy))
     })
 }
 
-fn agent_findings(directory: &Directory, agent: &AgentView, now: Time) -> Vec<Finding> {
+/// Whether `vigilmon up` runs or ran the agent, which then has no service or flags of its own.
+fn is_built_in(directory: &Directory, agent: &AgentView) -> bool {
+    let token = directory.agent_token_by_id(agent.record.token);
+    token.is_some_and(|token| token.label == BUILT_IN_LABEL)
+}
+
+fn restart_remedy(directory: &Directory, agent: &AgentView, built_in: &[Region]) -> String {
+    if built_in.is_empty() || !is_built_in(directory, agent) {
+        return RESTART_REMEDY.to_owned();
+    }
+    // The flag replaces the list, so it must include every other built-in region.
+    let all = directory.agents().values();
+    let regions: BTreeSet<&str> = all
+        .filter(|it| it.record.revoked_at.is_none() && is_built_in(directory, it))
+        .map(|it| &it.record.region)
+        .chain(built_in)
+        .map(Region::as_str)
+        .collect();
+    let regions = Vec::from_iter(regions).join(",");
+    format!("restart `vigilmon up` with --regions {regions}")
+}
+
+fn agent_findings(
+    directory: &Directory,
+    agent: &AgentView,
+    built_in: &[Region],
+    now: Time,
+) -> Vec<Finding> {
+    // Names are not unique.
+    let id = agent.record.id;
     let warn = |text, remedy: &str| finding("agents", FindingLevel::Warn, text, remedy);
     let name = format!("{} in {}", agent.record.name, agent.record.region);
     if agent.session.is_none() {
         let downtime = Duration::from_secs(now.since(agent.since).as_secs());
         let downtime = vigilmon_common::duration::format(downtime);
         let remedy = format!(
-            "if another agent replaced it, it is removed after a day; otherwise {RESTART_REMEDY}, or run \
-             `vigilmon agent revoke`"
+            "if another agent replaced it, it is removed after a day; otherwise {}, or run \
+             `vigilmon agent revoke {id}`",
+            restart_remedy(directory, agent, built_in)
         );
         return vec![warn(
             format!("{name} has been disconnected for {downtime}"),
@@ -282,19 +328,28 @@ fn agent_findings(directory: &Directory, agent: &AgentView, now: Time) -> Vec<Fi
     if denied > 0 {
         let denied = counted(denied, "monitor");
         let text = format!("{name} cannot check {denied}: the address is not allowed");
-        found.push(warn(
-            text,
-            "if the targets are in another network, remove the region from these monitors; otherwise, \
-             allow the network on the agent with --allow-net CIDR, VIGILMON_ALLOW_NET or \
-             `[addresses] allow`; the value `private` covers all private networks, but not \
-             loopback or link-local addresses",
-        ));
+        let allow = match !built_in.is_empty() && is_built_in(directory, agent) {
+            true => format!(
+                "select \"Allow private networks\" under Settings, or add their network to \
+                 --allow-net (VIGILMON_ALLOW_NET) of `vigilmon up`; {REPLACES_SETTING}"
+            ),
+            false => format!(
+                "add their network to {ALLOW_LIST} on the agent; the value `private` covers all \
+                 private networks, but not loopback or link-local addresses"
+            ),
+        };
+        let remedy = format!(
+            "if the targets are in another network, remove the region from these monitors; \
+             otherwise, {allow}"
+        );
+        found.push(warn(text, &remedy));
     }
     let others = rejected.len() - denied;
     if others > 0 {
         let others = counted(others, "monitor");
         let text = format!("{name} cannot check {others}");
-        found.push(warn(text, "run `vigilmon agent show` for details"));
+        let remedy = format!("run `vigilmon agent show {id}` for details");
+        found.push(warn(text, &remedy));
     }
     found
 }
@@ -305,7 +360,7 @@ mod tests {
 
     #[test]
     fn a_coordinator_without_agents_is_not_reported_as_healthy() {
-        let found = agents(&Directory::default(), Time::EPOCH);
+        let found = agents(&Directory::default(), &[], Time::EPOCH);
         assert_eq!(found.len(), 1);
         assert_eq!(found[0].level(), FindingLevel::Warn);
         assert!(found[0].remedy.contains("agent token add"), "{found:?}");

@@ -4,6 +4,7 @@ use vigilmon_common::project::DEFAULT_PROJECT;
 use vigilmon_proto::v1::{Finding, FindingLevel};
 
 use super::{FINDINGS_MAX, Operator, finding};
+use crate::api::blocked_channels::SET_SMTP;
 
 /// The pages whose emails cannot be sent.
 pub(super) fn stalled(ctx: &Operator) -> Vec<Finding> {
@@ -22,7 +23,7 @@ pub(super) fn stalled(ctx: &Operator) -> Vec<Finding> {
             ),
             false => (
                 "no SMTP server is configured",
-                "set VIGILMON_SMTP_URL, or disable the page's subscriptions".to_owned(),
+                format!("{SET_SMTP}, or disable the page's subscriptions"),
             ),
         };
         let text = format!("status page {slug} cannot email its subscribers: {cause}");
