@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
+use rcgen::DnType;
 use tempfile::TempDir;
 use vigilmon_tests::authority::Authority;
 use vigilmon_tests::nginx::Nginx;
@@ -19,7 +20,10 @@ struct Fixture {
 impl Fixture {
     fn start() -> Self {
         let (tls, authority) = (TempDir::new().unwrap(), Authority::new());
-        let identity = authority.issue(tls.path(), |_| {});
+        // curl considers a certificate self-signed if it has the name of its CA.
+        let identity = authority.issue(tls.path(), |it| {
+            it.distinguished_name.push(DnType::CommonName, "proxy");
+        });
         let system_ca = tls.path().join("system-ca.pem");
         fs::write(&system_ca, authority.pem()).unwrap();
         let shared = SharedPort::start(&system_ca);
