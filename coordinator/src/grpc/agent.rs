@@ -98,7 +98,8 @@ impl Service {
             .ok_or_else(|| {
                 error::unauthenticated(
                     "this agent token is unknown, expired or revoked; if it is not waiting to be \
-                     provisioned, create a new one with `vigilmon agent token add --join`",
+                     provisioned, create a new one with \
+                     `vigilmon agent token add --region R --join`",
                 )
             })
     }

@@ -183,7 +183,7 @@ impl<P: Probe> Runner<P> {
             ),
             CloseReason::Revoked => error!(
                 "this agent or its token was revoked; to reconnect, start it with a new token from \
-                 `vigilmon agent token add --join`"
+                 `vigilmon agent token add --region R --join`"
             ),
         }
         self.status.send_modify(|status| status.left = Some(reason));

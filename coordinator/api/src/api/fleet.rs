@@ -239,8 +239,8 @@ fn idle_warning(ctx: &Viewer, region: &Region) -> String {
         return String::new();
     }
     format!(
-        "no existing monitor uses {region}; after its agent has connected, run \
-         `vigilmon region assign {region}`"
+        "no existing monitor uses {region}; after its agent has connected, and if it can reach \
+         the targets, run `vigilmon region assign {region}`"
     )
 }
 

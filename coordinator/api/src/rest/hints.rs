@@ -17,7 +17,6 @@ pub(super) const ENDINGS: &[(&str, &str)] = &[
 #[rustfmt::skip]
 pub(super) const PHRASES: &[(&str, &str)] = &[
     ("`vigilmon agent token add --region R --join`", "`POST /api/v1/agent-tokens`"),
-    ("`vigilmon agent token add --join`", "`POST /api/v1/agent-tokens`"),
     ("`vigilmon apply`", "`POST /api/v1/config/apply`"),
     ("`vigilmon channel add`", "`POST /api/v1/channels`"),
     ("`vigilmon channel edit --report`", "`report` in `PATCH /api/v1/channels/{ref}`"),

@@ -39,6 +39,8 @@ use crate::output;
 
 pub(super) mod daemons;
 mod demo;
+#[cfg(test)]
+mod hints;
 mod output_target;
 mod setup;
 mod welcome;

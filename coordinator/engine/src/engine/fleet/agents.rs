@@ -73,7 +73,8 @@ impl ProjectFleet<'_> {
         if revoked {
             return Err(CommandError::Refused {
                 message: "the agent's token was revoked".to_owned(),
-                hint: "create a new token with `vigilmon agent token add --join`".to_owned(),
+                hint: "create a new token with `vigilmon agent token add --region R --join`"
+                    .to_owned(),
             }
             .into());
         }
