@@ -21,6 +21,9 @@ use crate::probe::Checked;
 
 /// Maximum length of a quoted error from the token endpoint, in characters.
 const QUOTED_MAX: usize = 120;
+/// How long a new token that gets a 403 is kept. The cause is usually a firewall, and a token for
+/// every check could use up a quota that production shares.
+const KEPT_AFTER_403: Duration = Duration::from_mins(5);
 
 /// One request to the target.
 pub(crate) struct Attempt {
@@ -65,7 +68,15 @@ pub(crate) async fn check<'a>(
         .await;
         checked.took.get_or_insert(watch.elapsed());
         let status = checked.trace.as_ref().and_then(|trace| trace.status);
-        if !checked.outcome.is_down() || !status.is_some_and(is_rejection) {
+        let is_forbidden = status == Some(StatusCode::FORBIDDEN.as_u16());
+        if !checked.outcome.is_down()
+            || !status.is_some_and(is_rejection)
+            || (is_forbidden && !is_new && oauth.cache.is_kept(monotonic_now()))
+        {
+            return checked;
+        }
+        if is_forbidden && is_new {
+            oauth.cache.keep_until(monotonic_now() + KEPT_AFTER_403);
             return checked;
         }
         oauth.cache.discard(&token);

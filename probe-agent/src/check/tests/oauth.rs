@@ -76,6 +76,17 @@ async fn a_token_is_reused_only_by_its_own_monitor_and_until_it_expires() {
 }
 
 #[tokio::test]
+async fn a_lasting_403_does_not_request_a_token_for_every_check() {
+    let (target, requests) = target(&["200 OK", "403 No", "403 No", "403 No"]);
+    let (spec, checker) = (monitor(target, endpoint(3600.0)), checker());
+    for is_down in [false, true, true, false] {
+        let outcome = checker.check(&spec, TEST_TIMEOUT).await.outcome;
+        assert_eq!(outcome.is_down(), is_down);
+    }
+    assert_eq!(tokens(&requests, 5), "1 1 2 2 2");
+}
+
+#[tokio::test]
 async fn a_cached_token_that_is_rejected_is_replaced_within_the_check() {
     for statuses in [&["200 OK", "401 No"], &["200 OK", "403 No"]] {
         let (target, requests) = target(statuses);

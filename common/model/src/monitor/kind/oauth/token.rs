@@ -102,6 +102,8 @@ pub struct TokenCache(Mutex<Option<Cached>>);
 struct Cached {
     token: Secret,
     until: Duration,
+    /// Until when a 403 is not attributed to this token.
+    kept_until: Duration,
 }
 
 impl TokenCache {
@@ -118,12 +120,27 @@ impl TokenCache {
         *self.lock() = Some(Cached {
             token: token.value.clone(),
             until: requested_at.saturating_add(token.reuse_for),
+            kept_until: Duration::ZERO,
         });
     }
 
     /// Removes a token that the target rejected, unless a concurrent check has replaced it.
     pub fn discard(&self, rejected: &Secret) {
         self.lock().take_if(|cached| cached.token == *rejected);
+    }
+
+    /// Records that replacing the token did not end a 403, so that [`Self::is_kept`] holds until then.
+    #[doc(hidden)]
+    pub fn keep_until(&self, until: Duration) {
+        if let Some(cached) = &mut *self.lock() {
+            cached.kept_until = until;
+        }
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_kept(&self, now: Duration) -> bool {
+        self.lock().as_ref().is_some_and(|it| now < it.kept_until)
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Cached>> {
