@@ -61,7 +61,9 @@ impl Families<'_> {
         tokio::select! {
             found = &mut v6 => {
                 let first = found.as_deref().unwrap_or_default();
-                let other = self.second(first, v4, delay.max(A_DELAY)).await;
+                // A lost A answer must leave a healthy IPv6 host time to respond.
+                let remaining = self.deadline.saturating_duration_since(clock::by_timers());
+                let other = self.second(first, v4, delay.max(A_DELAY.min(remaining * 2 / 3))).await;
                 (found, other)
             }
             found = &mut v4 => {
@@ -153,6 +155,22 @@ mod tests {
             assert_eq!(found(V6, delay, &[V4, V6], |_| true).await, 2);
             assert_eq!(found(V4, delay, &[V4, V6], |_| true).await, 1);
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_wait_for_a_leaves_time_to_connect_within_a_short_timeout() {
+        let resolver = Resolver {
+            has_route: |_| true,
+            ..Resolver::of(Source::default(), RESOLUTION_DELAY)
+        };
+        let lookup = async |delay| {
+            tokio::time::sleep(delay).await;
+            Ok::<_, ()>(vec![V6.parse::<IpAddr>().unwrap()])
+        };
+        let families = resolver.families(IpFamily::Any, None, Duration::from_secs(1));
+        let (v6, v4) = (pin!(lookup(Duration::ZERO)), pin!(lookup(TIME_LIMIT)));
+        let both = tokio::time::timeout(Duration::from_millis(650), families.both(v6, v4));
+        assert_eq!(both.await.unwrap().0.unwrap().len(), 1);
     }
 
     #[tokio::test(start_paused = true)]
