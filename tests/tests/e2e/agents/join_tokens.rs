@@ -208,6 +208,8 @@ fn invalid_options_are_reported_together_and_create_nothing() {
         format!("https://[fd00::1]{port}"),
     ]);
     assert_eq!(cli.json(&add(&good))["addresses"], expected);
+    let proxied = cli.json(&add(&["--join", "--system-ca", "--address", "a.test"]));
+    assert_eq!(proxied["addresses"], json!(["https://a.test:443"]));
 }
 
 #[test]

@@ -14,6 +14,9 @@ use vigilmon_proto::v1;
 
 use crate::api::{Admin, ApiError, Enrollment, Result, error, token};
 
+/// The default port of a reverse proxy.
+const HTTPS_PORT: u16 = 443;
+
 /// A valid request for an agent token.
 pub(super) struct TokenRequest {
     pub(super) region: Region,
@@ -124,8 +127,13 @@ impl Join {
         let enrollment = ctx.surroundings().enrollment.as_ref();
         let Enrollment { listen, ca } = enrollment
             .ok_or_else(|| cannot_create("ca.pem does not contain the certificate for ca.key"))?;
+        let default_port = if request.system_ca {
+            HTTPS_PORT
+        } else {
+            listen.port()
+        };
         let requested =
-            match join_token::parse_addresses(&request.addresses, listen.port(), "addresses") {
+            match join_token::parse_addresses(&request.addresses, default_port, "addresses") {
                 Ok(requested) => requested,
                 Err(invalid) => {
                     problems.extend(invalid);
