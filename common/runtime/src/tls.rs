@@ -19,7 +19,7 @@ pub fn install_provider() {
 /// The hint for a hostname mismatch found by [`refused_name`].
 pub const NAME_REMEDY: &str = "add the name to `names` in the [grpc] section of the coordinator's config file (or to \
      VIGILMON_GRPC_NAMES) and restart the coordinator, or connect using a name that is in its \
-     certificate";
+     certificate (behind a proxy, in the proxy's certificate)";
 
 /// The hint for a coordinator connection error that matches [`is_plain`].
 pub const PLAIN_REMEDY: &str =

@@ -65,8 +65,9 @@ pub(super) fn exhausted(error: &io::Error) -> Option<Failure> {
 
 fn no_memory() -> Failure {
     let text = "the agent's host ran out of memory for connections";
-    Failure::inconclusive(ReasonCode::AgentOverload, text)
-        .with_hint("add memory, or reduce the number of concurrent checks (--checks)")
+    Failure::inconclusive(ReasonCode::AgentOverload, text).with_hint(
+        "add memory, or reduce the number of concurrent checks (--checks of vigilmon-agent)",
+    )
 }
 
 /// The host's routing table, injected so that tests do not depend on the network.

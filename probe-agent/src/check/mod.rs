@@ -96,8 +96,8 @@ impl Default for TimeLimits {
 pub struct CheckerError(#[from] rustls::Error);
 
 impl Checker {
-    /// Loads the system's CAs and resolver configuration, and finds the ICMP sockets. Call this on
-    /// the runtime that runs the checks.
+    /// Loads the system's CAs and resolver configuration, and detects which type of ICMP socket is
+    /// permitted. Call this on the runtime that runs the checks.
     pub fn new(options: Options) -> Result<Self, CheckerError> {
         Ok(Self {
             addresses: options.addresses,

@@ -33,7 +33,7 @@ pub(crate) fn of(
         400 | 415 | 422
             if hop.with_body && !spec.headers.iter().any(|own| own.name == "content-type") =>
         {
-            Some("the request body has no Content-Type; set it with --header".to_owned())
+            Some("the request body has no Content-Type; add it to the --header list".to_owned())
         }
         401 => {
             Some(unauthorized(spec, hop, &page.headers, secrets)).filter(|hint| !hint.is_empty())

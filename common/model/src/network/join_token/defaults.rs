@@ -77,9 +77,9 @@ impl Reachability {
             };
             Some(format!(
                 "the coordinator listens only on the loopback address {}; for agents on other \
-                 hosts, restart it with --grpc 0.0.0.0:{port}{then}; `vigilmon up` then also needs \
+                 hosts, restart it with --grpc 0.0.0.0:{port}{then}; for `vigilmon up`, also add \
                  --allow-net private,127.0.0.0/8,::1/128,100.64.0.0/10 to keep reaching local \
-                 targets and channels",
+                 targets and channels; behind a reverse proxy, create the token with --system-ca instead",
                 self.listen
             ))
         } else if are_local {

@@ -164,8 +164,8 @@ pub(super) fn agent_tokens(directory: &Directory, now: Time) -> Vec<Finding> {
         };
         let text = format!("the token of {who} in {region} {expiry}");
         let remedy = format!(
-            "run `vigilmon agent token add --region {region} --join` with any --address that the old \
-             token had, restart each agent with the new token, then run `vigilmon agent token revoke {id}`"
+            "run `vigilmon agent token add --region {region} --join` with the old token's --address, \
+             --system-ca and --name, restart each agent with the new token, then run `vigilmon agent token revoke {id}`"
         );
         Some(finding("agents", FindingLevel::Warn, text, &remedy))
     });
