@@ -121,7 +121,8 @@ async fn each_customer_gets_one_incident_with_only_its_monitors_also_across_a_re
             false => Outcome::Up,
         }
     };
-    world.report(5, failing(|_| false)).await;
+    // The unknown status is not stored during the warm-up of a new monitor.
+    world.report(90, failing(|_| false)).await;
     world.report(80, failing(|it| it >= "x")).await;
     assert_eq!(reports(&world).len(), 2);
     let mut world = world.restart().await;
