@@ -32,8 +32,8 @@ const PONG_TIMEOUT: Duration = Duration::from_secs(10);
 const MESSAGE_MAX: usize = 4 * 1024 * 1024;
 
 /// The hint for a certificate from an untrusted CA.
-const CA_REMEDY: &str = "if a proxy terminates TLS, set --ca-file to its CA, and otherwise to \
-    `ca.pem` from the coordinator's data directory";
+const CA_REMEDY: &str = "set --ca-file to `ca.pem` from the coordinator's data directory, unless a \
+    proxy terminates TLS: then set it to the proxy's CA";
 /// The same, if the CA comes from a join token.
 const JOIN_CA_REMEDY: &str =
     "if a proxy terminates TLS, create the token with --system-ca, or set --ca-file";
