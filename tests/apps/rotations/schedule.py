@@ -12,7 +12,6 @@ from itertools import groupby
 from zoneinfo import ZoneInfo
 
 STEP = 900
-DAY = 86400
 WEEKDAYS = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"]
 
 
@@ -49,8 +48,8 @@ def main() -> None:
             return "night"
         return names[turn(at, datetime.fromisoformat(start), shift, zone) % len(names)]
 
-    first = instant(datetime.fromisoformat(since), zone)
-    for channel, group in groupby(range(first, first + int(days) * DAY, STEP), on_duty):
+    first, end = (instant(datetime.fromisoformat(since) + timedelta(days=n), zone) for n in (0, int(days)))
+    for channel, group in groupby(range(first, end, STEP), on_duty):
         steps = list(group)
         print(steps[0], steps[-1] + STEP, channel)
 
