@@ -1,7 +1,5 @@
 //! Resolver tests against scripted name servers.
 
-mod isolation;
-
 use std::fs;
 use std::net::{SocketAddr, UdpSocket};
 use std::path::Path;
