@@ -23,6 +23,18 @@ fn there_are_no_doctests() {
     );
 }
 
+#[test]
+fn debug_assertions_are_used_only_where_they_are_enabled() {
+    let allowed = ["common/model/", "common/runtime/", file!()];
+    let findings = files::rust().filter(|file| {
+        file.text.contains("debug_assert") && !allowed.iter().any(|it| file.path.starts_with(it))
+    });
+    assert_no_findings(
+        "these crates have no debug assertions; use `vigilmon_runtime::IS_DEV_BUILD`:",
+        &Vec::from_iter(findings.map(|file| file.path)),
+    );
+}
+
 /// The external crates of a build, each with its features.
 fn features(selection: &[&str]) -> BTreeSet<String> {
     let arguments = ["tree", "--locked", "--prefix=none", "--format={p} {f}"];

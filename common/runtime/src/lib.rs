@@ -21,3 +21,7 @@ pub mod terminal;
 pub mod tls;
 pub mod tls_failure;
 pub mod volume;
+
+/// Whether this is the unoptimized `dev` profile. Most crates have no debug assertions in any profile.
+#[doc(hidden)]
+pub const IS_DEV_BUILD: bool = cfg!(debug_assertions);

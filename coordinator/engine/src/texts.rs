@@ -25,7 +25,7 @@ macro_rules! texts {
                 for (name, text) in [$((stringify!($name), &mut texts.$name),)*] {
                     *text = table.remove(name).expect("the table contains every text");
                 }
-                debug_assert!(table.is_empty(), "unused texts: {table:?}");
+                assert!(table.is_empty(), "unused texts: {table:?}");
                 texts
             }
         }

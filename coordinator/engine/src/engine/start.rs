@@ -392,10 +392,10 @@ async fn send_initial_inputs(
 ) -> anyhow::Result<()> {
     let mut changes: Vec<Vec<AgentStatusChange>> = senders.iter().map(|_| Vec::new()).collect();
     for change in statuses {
-        debug_assert!(matches!(
-            change.status,
-            AgentStatus::Lost(_) | AgentStatus::Revoked
-        ));
+        assert!(
+            !vigilmon_runtime::IS_DEV_BUILD
+                || matches!(change.status, AgentStatus::Lost(_) | AgentStatus::Revoked)
+        );
         changes[owner_of(change.monitor, senders.len())].push(change);
     }
     for (owner, changes) in senders.iter().zip(changes) {

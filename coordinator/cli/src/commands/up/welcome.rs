@@ -51,7 +51,7 @@ pub(super) fn print(app: &App, regions: &[Region], addresses: &AddressPolicy, se
     lines.extend(row("Can reach", &reaches(addresses)));
     lines.extend(row("Data directory", &app.data.display().to_string()));
     lines.push(String::new());
-    if cfg!(debug_assertions) && app.demo.is_none() {
+    if vigilmon_runtime::IS_DEV_BUILD && app.demo.is_none() {
         lines.extend([UNOPTIMIZED.to_owned(), String::new()]);
     }
     lines.extend(next_steps(&app.context, target));

@@ -345,12 +345,10 @@ impl ProjectFleet<'_> {
     /// Assigns the audit entries to this project, and adds and returns its maintenance log changes.
     /// Also removes the overrides of a rotation that changes its type.
     fn attribute(&self, changes: &mut Vec<Change>) -> Vec<LogChange> {
-        debug_assert!(
-            changes
-                .iter()
-                .filter_map(Change::resource_owner)
-                .all(|owner| owner == self.project.id)
-        );
+        if vigilmon_runtime::IS_DEV_BUILD {
+            let mut owners = changes.iter().filter_map(Change::resource_owner);
+            assert!(owners.all(|owner| owner == self.project.id));
+        }
         audit::assign(changes, self.project.id);
         self.remove_orphaned_overrides(changes);
         self.update_failing(changes);
