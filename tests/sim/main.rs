@@ -32,6 +32,10 @@ use mutants::{MUTANTS, Mutant};
 use simulation::{Counts, Report};
 use world::World;
 
+/// The coordinator's allocator, which is faster than glibc's.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 const DEFAULT_SEEDS: u64 = 2500;
 /// `--sample` runs every third default seed. A shorter range would omit whole scenarios, which depend
 /// on a seed's size and last three digits.
