@@ -12,6 +12,7 @@
 mod custom;
 mod families;
 pub(in crate::check) mod liveness;
+mod name_server;
 mod public;
 pub(in crate::check) mod root;
 mod search;
@@ -39,7 +40,7 @@ use crate::check::failure::{Failure, Routes, SystemRoutes};
 
 /// How long a lookup may take before the resolver's liveness is tested.
 const LIVENESS_PROBE_DELAY: Duration = Duration::from_secs(1);
-/// How long to wait for the second address family after the first resolves (RFC 8305).
+/// How long to wait for the AAAA answer after the A answer (RFC 8305).
 const RESOLUTION_DELAY: Duration = Duration::from_millis(50);
 /// Describes a resolver whose SERVFAIL is no evidence about the target.
 const BROKEN: &str = "returned SERVFAIL and cannot resolve the root zone either";

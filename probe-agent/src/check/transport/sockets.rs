@@ -3,11 +3,13 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use hickory_resolver::net::runtime::iocompat::AsyncIoTokioAsStd;
-use hickory_resolver::net::runtime::{RuntimeProvider, TokioHandle, TokioTime};
+use hickory_resolver::net::runtime::{DnsUdpSocket, RuntimeProvider, TokioHandle, TokioTime};
 use tokio::net::{TcpSocket, TcpStream, UdpSocket};
 use vigilmon_runtime::descriptors::admit_check_socket;
 
@@ -36,18 +38,47 @@ fn count_shortage(error: &io::Error) {
     }
 }
 
-/// Makes the DNS resolver use these sockets. It opens one for every query and retransmission.
+/// Provides the resolver library with the sockets for one DNS query at a time.
 #[derive(Clone, Default)]
-pub(crate) struct ResolverRuntime(TokioHandle);
+pub(crate) struct ResolverRuntime {
+    tasks: TokioHandle,
+    /// The library requests another socket for each retransmission, and gets this one again.
+    /// Otherwise, a descriptor shortage would end all unanswered lookups together, and the scheduler
+    /// would reduce the agent's capacity once for each of them.
+    udp: Arc<Mutex<Weak<UdpSocket>>>,
+}
+
+pub(crate) struct QuerySocket(Arc<UdpSocket>);
+
+impl DnsUdpSocket for QuerySocket {
+    type Time = TokioTime;
+
+    fn poll_recv_from(
+        &self,
+        cx: &mut Context<'_>,
+        buffer: &mut [u8],
+    ) -> Poll<io::Result<(usize, SocketAddr)>> {
+        DnsUdpSocket::poll_recv_from(&*self.0, cx, buffer)
+    }
+
+    fn poll_send_to(
+        &self,
+        cx: &mut Context<'_>,
+        buffer: &[u8],
+        target: SocketAddr,
+    ) -> Poll<io::Result<usize>> {
+        self.0.poll_send_to(cx, buffer, target)
+    }
+}
 
 impl RuntimeProvider for ResolverRuntime {
     type Handle = TokioHandle;
     type Timer = TokioTime;
-    type Udp = UdpSocket;
+    type Udp = QuerySocket;
     type Tcp = AsyncIoTokioAsStd<TcpStream>;
 
     fn create_handle(&self) -> TokioHandle {
-        self.0.clone()
+        self.tasks.clone()
     }
 
     fn connect_tcp(
@@ -70,7 +101,16 @@ impl RuntimeProvider for ResolverRuntime {
         &self,
         local: SocketAddr,
         _: SocketAddr,
-    ) -> BoxFuture<'static, io::Result<UdpSocket>> {
-        Box::pin(async move { bind_udp(local).await.inspect_err(count_shortage) })
+    ) -> BoxFuture<'static, io::Result<QuerySocket>> {
+        let udp = Arc::clone(&self.udp);
+        Box::pin(async move {
+            let current = || udp.lock().unwrap_or_else(PoisonError::into_inner);
+            if let Some(socket) = current().upgrade() {
+                return Ok(QuerySocket(socket));
+            }
+            let socket = Arc::new(bind_udp(local).await.inspect_err(count_shortage)?);
+            *current() = Arc::downgrade(&socket);
+            Ok(QuerySocket(socket))
+        })
     }
 }

@@ -9,9 +9,9 @@
 //! count while an earlier server may still respond.
 
 use std::fs::{self, File};
-use std::io::{self, Read};
+use std::io::Read;
 use std::net::{IpAddr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, SystemTime};
@@ -19,22 +19,14 @@ use std::time::{Duration, SystemTime};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use hickory_resolver::Hosts;
-use hickory_resolver::config::{
-    ConnectionConfig, NameServerConfig, ResolveHosts, ResolverConfig, ResolverOpts,
-};
 use hickory_resolver::net::NetError;
 use hickory_resolver::proto::rr::{Name, RecordType};
 use resolv_conf::Config as ResolvConf;
 use tracing::{info, warn};
 use vigilmon_runtime::clock::Stopwatch;
 
-use crate::check::transport::sockets::{ResolverRuntime, resolver_shortages};
+use super::name_server::NameServer;
 
-type Server = hickory_resolver::Resolver<ResolverRuntime>;
-
-/// Maximum number of pending queries on one TCP connection: half of all message IDs. Over UDP, each
-/// query has its own socket.
-const PENDING_QUERIES_MAX: usize = 32_768;
 /// The maximum number of name servers used. The system resolver uses three.
 const SERVERS_MAX: usize = 8;
 /// The maximum number of search domains used.
@@ -98,8 +90,10 @@ pub(super) struct System {
 
 impl System {
     pub(super) fn read(source: Source) -> Self {
+        let names = DnsConfig::read(&source);
+        names.warn_if_unusable(&source);
         Self {
-            current: RwLock::new(Arc::new(DnsConfig::read(&source))),
+            current: RwLock::new(Arc::new(names)),
             source,
             since: Stopwatch::start(),
             polled_at: AtomicU64::new(0),
@@ -115,7 +109,11 @@ impl System {
         let source = self.source.clone();
         // The files may be large, and reading them must not block other checks.
         let read = tokio::task::spawn_blocking(move || DnsConfig::read(&source)).await;
-        if let Ok(read) = read {
+        // The versions are the same if a file is still unreadable.
+        if let Ok(read) = read
+            && read.versions != names.versions
+        {
+            read.warn_if_unusable(&self.source);
             info!(
                 servers = read.servers.len(),
                 "system DNS configuration changed"
@@ -153,7 +151,7 @@ impl System {
 pub(super) struct DnsConfig {
     versions: [Version; 2],
     /// In file order. May be empty.
-    servers: Vec<Server>,
+    servers: Vec<NameServer>,
     /// The addresses of the name servers.
     pub(super) addresses: Vec<SocketAddr>,
     next_server: Duration,
@@ -169,22 +167,17 @@ pub(super) type Found = Result<Vec<IpAddr>, NetError>;
 impl DnsConfig {
     fn read(source: &Source) -> Self {
         // Record the versions first, so that the next poll detects a concurrent change.
-        let versions = source.versions();
-        let text = content(&source.resolv_conf).unwrap_or_default();
+        let mut versions = source.versions();
+        let text = content(&source.resolv_conf, &mut versions[0]);
         let (conf, _) = ResolvConf::parse_with_errors(&text);
         let ips = conf.nameservers.iter().take(SERVERS_MAX).map(IpAddr::from);
-        let addresses = ips.clone().map(|ip| SocketAddr::new(ip, source.port));
-        let servers: Vec<Server> = ips
-            .filter_map(|ip| {
-                let built = server(ip, source, conf.edns0);
-                let log_error = |error: &NetError| warn!(%ip, %error, "cannot use DNS server");
-                built.inspect_err(log_error).ok()
-            })
-            .collect();
-        if servers.is_empty() {
-            let path = source.resolv_conf.display();
-            warn!(%path, "no DNS server is configured, hostnames will not resolve");
-        }
+        let addresses = ips.map(|ip| SocketAddr::new(ip, source.port));
+        let servers = addresses.clone().filter_map(|address| {
+            let built = NameServer::new(address, source, conf.edns0);
+            let log_error = |error: &NetError| warn!(%address, %error, "cannot use DNS server");
+            built.inspect_err(log_error).ok()
+        });
+        let servers = servers.collect();
         let mut search: Vec<Name> = Vec::new();
         let domains = conf.get_last_search_or_domain().map(ToOwned::to_owned);
         let mut domains: Vec<String> = domains.take(SEARCH_MAX).collect();
@@ -197,10 +190,8 @@ impl DnsConfig {
             search.extend(domain.filter(|domain| !domain.is_root() && !search.contains(domain)));
         }
         let mut hosts = Hosts::default();
-        if let Ok(file) = File::open(&source.hosts) {
-            // On a read error, keep the lines parsed so far.
-            let _ = hosts.read_hosts_conf(file.take(FILE_MAX));
-        }
+        // On an error, keep the lines parsed so far.
+        let _ = hosts.read_hosts_conf(&content(&source.hosts, &mut versions[1])[..]);
         Self {
             versions,
             servers,
@@ -209,6 +200,13 @@ impl DnsConfig {
             search,
             ndots: usize::try_from(conf.ndots).map_or(NDOTS_MAX, |ndots| ndots.min(NDOTS_MAX)),
             hosts,
+        }
+    }
+
+    fn warn_if_unusable(&self, source: &Source) {
+        if !self.has_servers() {
+            let path = source.resolv_conf.display();
+            warn!(%path, "no DNS server is configured, hostnames will not resolve");
         }
     }
 
@@ -250,7 +248,7 @@ impl DnsConfig {
         let mut running = FuturesUnordered::new();
         loop {
             if let Some((index, server)) = waiting.next() {
-                running.push(async move { (index, lookup(server, name, record).await) });
+                running.push(async move { (index, server.lookup(name, record).await) });
             }
             let next = running.next();
             let ended = if waiting.len() == 0 {
@@ -274,43 +272,14 @@ impl DnsConfig {
     }
 }
 
-fn content(path: &PathBuf) -> io::Result<Vec<u8>> {
+/// A file's content. If it cannot be read, its version is cleared, so that the next poll tries again.
+fn content(path: &Path, version: &mut Version) -> Vec<u8> {
     let mut content = Vec::new();
-    File::open(path)?.take(FILE_MAX).read_to_end(&mut content)?;
-    Ok(content)
-}
-
-fn server(ip: IpAddr, source: &Source, edns0: bool) -> Result<Server, NetError> {
-    let connections = [ConnectionConfig::udp(), ConnectionConfig::tcp()].map(|mut connection| {
-        connection.port = source.port;
-        connection
-    });
-    let server = NameServerConfig::new(ip, true, connections.into());
-    let config = ResolverConfig::from_parts(None, Vec::new(), vec![server]);
-    let mut options = ResolverOpts::default();
-    options.cache_size = 0;
-    options.use_hosts_file = ResolveHosts::Never;
-    options.timeout = source.query_timeout;
-    options.attempts = source.retries;
-    options.max_active_requests = PENDING_QUERIES_MAX;
-    options.edns0 = edns0;
-    let builder = Server::builder_with_config(config, ResolverRuntime::default());
-    builder.with_options(options).build()
-}
-
-async fn lookup(server: &Server, name: &Name, record: RecordType) -> Found {
-    let shortages = resolver_shortages();
-    match server.lookup(name.clone(), record).await {
-        Err(NetError::NoConnections) if resolver_shortages() != shortages => {
-            Err(io::Error::from_raw_os_error(crate::check::failure::EMFILE).into())
-        }
-        Ok(found) => {
-            let answers = found.answers().iter();
-            Ok(answers.filter_map(|r| r.data.ip_addr()).collect())
-        }
-        Err(error) if error.is_no_records_found() && !error.is_nx_domain() => Ok(Vec::new()),
-        Err(error) => Err(error),
+    let read = File::open(path).and_then(|file| file.take(FILE_MAX).read_to_end(&mut content));
+    if read.is_err() {
+        *version = None;
     }
+    content
 }
 
 /// The negative answer of the first server that did not fail. `None` while an earlier server may

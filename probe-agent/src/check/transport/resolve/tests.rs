@@ -1,5 +1,7 @@
 //! Resolver tests against scripted name servers.
 
+mod isolation;
+
 use std::fs;
 use std::net::{SocketAddr, UdpSocket};
 use std::path::Path;
