@@ -23,8 +23,14 @@ pub const ALLOW_LIST: &str = "--allow-net (VIGILMON_ALLOW_NET or `[addresses] al
 /// What to keep when an allow list takes the place of the server setting. It omits the networks
 /// that are allowed now, because viewers can read hints.
 #[doc(hidden)]
-pub const REPLACES_SETTING: &str = "the flag replaces \"Allow private networks\", which equals \
-    private,127.0.0.0/8,::1/128,100.64.0.0/10";
+pub const REPLACES_SETTING: &str = "the flag replaces \"Allow private networks\", so if that is on, \
+    also add private,127.0.0.0/8,::1/128,100.64.0.0/10";
+
+/// Follows a hint to listen on another address, which ends the private access of a loopback-only `up`.
+#[doc(hidden)]
+pub const KEEP_LOCAL_ACCESS: &str = "for `vigilmon up`, also add \
+    private,127.0.0.0/8,::1/128,100.64.0.0/10 to --allow-net to keep reaching local targets and \
+    channels";
 
 /// Domains that are reserved for local networks (RFC 6761, 6762 and 8375, and ICANN's `internal`), and
 /// `lan`, the default of many routers.
@@ -89,17 +95,15 @@ impl Denied {
             return "use the address of a single host".to_owned();
         }
         if !self.is_covered_by_setting() {
-            return format!(
-                "to allow it, add {network} to {ALLOW_LIST} on {component}; {REPLACES_SETTING}"
-            );
+            return format!("add {network} to {ALLOW_LIST} on {component}; {REPLACES_SETTING}");
         }
         let keyword = match PRIVATE.iter().any(|net| net.contains(&self.ip)) {
             true => " or `private`",
             false => "",
         };
         format!(
-            "to allow it, select \"Allow private networks\" under Settings (except for remote \
-             agents), or add {network}{keyword} to {ALLOW_LIST} on {component}"
+            "to allow it, select \"Allow private networks\" under Settings; if that is locked, or \
+             for remote agents, add {network}{keyword} to {ALLOW_LIST} on {component}"
         )
     }
 

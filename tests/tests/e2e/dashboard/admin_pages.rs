@@ -55,7 +55,7 @@ fn the_displayed_commands_start_agents_that_can_then_be_revoked() {
     let mut up = Up::start(&Options::coordinator());
     let (cli, admin) = (up.cli(), Visitor::operator(&up));
     let form = admin.get("/new/agent").shows("--grpc 0.0.0.0:");
-    let form = form.shows("--allow-net private,127.0.0.0/8,::1/128,100.64.0.0/10");
+    let form = form.shows("add private,127.0.0.0/8,::1/128,100.64.0.0/10 to --allow-net");
     assert!(!form.body.contains("another token"));
 
     let (path, page) = add_agent(&admin, &[("region", " EU "), ("agent_name", "rack 1")]);

@@ -9,7 +9,7 @@ use url::Url;
 
 use super::address::{class, is_local_only};
 use super::{ADDRESSES_MAX, parse_address};
-use crate::address::AddressClass;
+use crate::address::{AddressClass, KEEP_LOCAL_ACCESS};
 
 /// The maximum number of interface addresses in a token.
 const INTERFACES_MAX: usize = 4;
@@ -77,9 +77,8 @@ impl Reachability {
             };
             Some(format!(
                 "the coordinator listens only on the loopback address {}; for agents on other \
-                 hosts, restart it with --grpc 0.0.0.0:{port}{then}; for `vigilmon up`, also add \
-                 --allow-net private,127.0.0.0/8,::1/128,100.64.0.0/10 to keep reaching local \
-                 targets and channels; behind a reverse proxy, create the token with --system-ca instead",
+                 hosts, restart it with --grpc 0.0.0.0:{port}{then}; {KEEP_LOCAL_ACCESS}; behind a \
+                 reverse proxy, create the token with --system-ca instead",
                 self.listen
             ))
         } else if are_local {

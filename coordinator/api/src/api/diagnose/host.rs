@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use vigilmon_common::address::KEEP_LOCAL_ACCESS;
 use vigilmon_common::cluster::{Concern, Identity, Listed};
 use vigilmon_common::storage::disk::{Level, MinFree};
 use vigilmon_proto::v1::{Finding, FindingLevel};
@@ -20,17 +21,21 @@ pub(super) async fn coordinators(surroundings: &Surroundings) -> Result<Vec<Find
         return Ok(Vec::new());
     };
     let unreachable = join_all(all.iter().map(|one| unreachable(surroundings, one))).await;
+    let listen_remedy = format!(
+        "if it is running, set --grpc to an address that the other coordinators can reach, and set \
+         --advertise to that address; {KEEP_LOCAL_ACCESS}"
+    );
     let mut found = Vec::new();
     for (one, unreachable) in all.iter().zip(unreachable) {
         let Identity { name, address } = &one.member.identity;
         let unreachable = unreachable.map(|error| {
             (
                 format!("cannot be reached: {error:#}"),
-                "if it is running, set --grpc to an address that the other coordinators can \
-                 reach, and set --advertise to that address",
+                listen_remedy.as_str(),
             )
         });
-        let concerns = one.concerns(&leader.member).into_iter().map(concern);
+        let concerns = one.concerns(&leader.member).into_iter();
+        let concerns = concerns.map(|found| -> (String, &str) { concern(found) });
         found.extend(
             unreachable
                 .into_iter()

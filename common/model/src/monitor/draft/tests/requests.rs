@@ -70,7 +70,8 @@ fn a_denied_address_is_rejected_during_validation() {
     ] {
         let shown = problem(&url(denied));
         assert!(
-            shown.contains("agents are not allowed to connect to; to allow it"),
+            shown.contains("agents are not allowed to connect to; ")
+                && shown.contains("to --allow-net"),
             "{denied}: {shown}"
         );
     }
