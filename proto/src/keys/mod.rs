@@ -240,7 +240,8 @@ pub fn without_flags(text: &str) -> String {
         in_monitors || CHANNEL.has_flag(id) || ROUTE.has_flag(id)
     };
     let mut output = String::new();
-    let mut rest = text;
+    let text = without_edit_note(text);
+    let mut rest = text.as_str();
     while let Some((before, after)) = rest.split_once("--") {
         let end = after.find(|c: char| !c.is_ascii_lowercase() && c != '-');
         let (id, after) = after.split_at(end.unwrap_or(after.len()));
@@ -252,6 +253,14 @@ pub fn without_flags(text: &str) -> String {
         rest = after;
     }
     output + rest
+}
+
+/// Removes the note on the flags that change single entries of a list, which only the CLI has.
+fn without_edit_note(text: &str) -> String {
+    let (before, note) = text
+        .split_once(" (in an edit, use --")
+        .unwrap_or((text, ""));
+    [before, note.split_once(')').map_or("", |(_, after)| after)].concat()
 }
 
 /// A remedy without its closing note on the flag that clears a stored value. `None` if it has none.
@@ -462,6 +471,10 @@ mod tests {
             (
                 "use --json '$.a == 1' instead",
                 "use json '$.a == 1' instead",
+            ),
+            (
+                "set it with --header (in an edit, use --add-header).",
+                "set it with header.",
             ),
             ("add --connect-to 10.0.0.1", "add connect_to 10.0.0.1"),
             (

@@ -8,6 +8,9 @@ use serde_json::Value;
 
 use crate::redact::SentSecrets;
 
+/// In an edit, `--json` would replace the other assertions and keep the keyword.
+const EDIT_NOTE: &str = "(in an edit, use --add-json and --remove-contains)";
+
 /// Whether `text` contains `keyword`, ignoring whitespace in both.
 pub(super) fn contains_ignoring_whitespace(text: &str, keyword: &str) -> bool {
     let bare = |text: &str| -> String { text.chars().filter(|c| !c.is_whitespace()).collect() };
@@ -25,11 +28,13 @@ pub(super) fn hint(document: &Value, keyword: &str, secrets: &SentSecrets) -> St
     });
     match (path, pair) {
         (Some(path), Some((_, value))) => format!(
-            "the keyword and the body differ in whitespace; use --json '{}' instead",
+            "the keyword and the body differ in whitespace; use --json '{}' instead {EDIT_NOTE}",
             format!("{path} == {value}").replace('\'', r"'\''")
         ),
         _ => {
-            "the keyword and the body differ in whitespace; use --json, which ignores it".to_owned()
+            format!(
+                "the keyword and the body differ in whitespace; use --json, which ignores it {EDIT_NOTE}"
+            )
         }
     }
 }

@@ -33,7 +33,7 @@ pub(crate) fn of(
         400 | 415 | 422
             if hop.with_body && !spec.headers.iter().any(|own| own.name == "content-type") =>
         {
-            Some("the request body has no Content-Type; add it to the --header list".to_owned())
+            Some("the request body has no Content-Type; set it with --header (in an edit, use --add-header)".to_owned())
         }
         401 => {
             Some(unauthorized(spec, hop, &page.headers, secrets)).filter(|hint| !hint.is_empty())
@@ -86,7 +86,7 @@ fn unauthorized(spec: &HttpSpec, hop: &Hop, headers: &HeaderMap, secrets: &SentS
             .collect();
         let alternative = match schemes.iter().all(|scheme| is_challenge(scheme)) {
             true => "",
-            false => ", or send the credentials with --header",
+            false => ", or send the credentials with --header (in an edit, use --add-header)",
         };
         return format!(
             "the server offers only {} authentication, which checks do not support; to check that it responds, use --expect-status 401{alternative}",

@@ -255,7 +255,8 @@ fn status_failure(status: &Status, spec: &GrpcSpec, secrets: &SentSecrets) -> Fa
             };
             let hint = match code {
                 Code::Unauthenticated | Code::PermissionDenied => {
-                    "set valid credentials with --bearer, --header or --client-cert"
+                    "set valid credentials with --bearer, --client-cert or --header (in an edit, \
+                     use --add-header)"
                 }
                 _ => "check the server's logs",
             };

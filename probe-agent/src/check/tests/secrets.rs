@@ -128,5 +128,5 @@ async fn a_hint_does_not_suggest_a_path_that_contains_a_secret() {
     let url = format!("http://{address}/");
     let checked = check(&url, with_token(contains(r#""a":1"#))).await;
     let hint = checked.observation.unwrap().hint;
-    assert!(hint.ends_with("use --json, which ignores it"), "{hint}");
+    assert!(hint.contains("use --json, which ignores it"), "{hint}");
 }

@@ -147,9 +147,15 @@ fn the_notification_explains_a_whitespace_mismatch() {
     let mail = fixture.wait_for_mail("DOWN: ", "/health");
     assert!(mail.text.unwrap().contains("only the whitespace differs"));
 
-    fixture
-        .cli
-        .ok(&["monitor", "edit", "flask", "--contains", "", "--json", JSON]);
+    fixture.cli.ok(&[
+        "monitor",
+        "edit",
+        "flask",
+        "--remove-contains",
+        SPACED,
+        "--add-json",
+        JSON,
+    ]);
     vigilmon_tests::wait::until_true_slow("flask is up", WAIT_TIMEOUT, || {
         fixture.monitor("flask")["status"] == "up"
     });

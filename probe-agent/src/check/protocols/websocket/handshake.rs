@@ -174,7 +174,9 @@ fn rejection(session: &Session<'_>, response: &Response) -> (String, String) {
         (400, _) if !session.is_tls() && status_hint::asks_for_tls(&response.rest) => {
             ENABLE_TLS.to_owned()
         }
-        (401, _) => "check the credentials: --basic, --bearer or --header".to_owned(),
+        (401, _) => "check the credentials: --basic, --bearer or --header (in an edit, use \
+                     --add-header)"
+            .to_owned(),
         (403, _) => "check the credentials; some servers also require an Origin header".to_owned(),
         (200..300 | 400 | 404 | 426, _) => CHECK_PROXY.to_owned(),
         _ => String::new(),
