@@ -4,10 +4,12 @@
 //! do the same among themselves. Notices are derived from the remaining posts, so deleting a
 //! resolution reopens its notice, or merges it with the next one of that title.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use vigilmon_model::id::MonitorId;
 use vigilmon_model::name::composed;
 use vigilmon_model::problem::Problems;
+use vigilmon_model::time::Time;
 
 use super::{POSTS_MAX, Post, PostStatus};
 
@@ -22,16 +24,22 @@ const OPEN_TITLES_MAX: usize = 20;
 pub struct PageDetails {
     /// The HTTP or HTTPS URL that the logo and title link to. Empty if there is none.
     pub website: String,
+    /// Plain text below the page. Empty if there is none.
+    pub footer: String,
     /// By post number. Posts of earlier versions have no entry.
     pub posts: BTreeMap<u64, PostDetails>,
 }
 
-/// The notice that a post joined when it was published.
-#[derive(Clone, Debug, Eq, PartialEq)]
+/// The data of a post for which the released [`Post`] has no fields.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct PostDetails {
-    /// The notice's number, which keeps its URL valid after its first post is deleted.
+    /// The notice that it joined, whose URL stays valid after its first post is deleted.
     pub notice: u64,
     pub title: Option<String>,
+    /// The entries that are at least degraded while the notice is open.
+    pub affects: BTreeSet<MonitorId>,
+    /// The last correction of its text or title.
+    pub edited_at: Option<Time>,
 }
 
 /// The posts about one problem.
@@ -187,6 +195,7 @@ impl PageDetails {
             return Ok(PostDetails {
                 notice: notice.number,
                 title: notice.title.map(str::to_owned),
+                ..PostDetails::default()
             });
         }
         let mut problems = Problems::none();
@@ -204,7 +213,11 @@ impl PageDetails {
             }
         }
         let notice = post.number;
-        problems.or(PostDetails { notice, title })
+        problems.or(PostDetails {
+            notice,
+            title,
+            ..PostDetails::default()
+        })
     }
 
     /// The number that the post's notice had when it was published.

@@ -64,6 +64,7 @@ fn set_title(email: &mut SubscriberEmail, number: u64, title: &str) {
     let details = PostDetails {
         notice: number,
         title: Some(title.to_owned()),
+        ..PostDetails::default()
     };
     Arc::make_mut(&mut email.details)
         .posts

@@ -95,22 +95,36 @@ impl Stored for (StatusPageId, PageDetails) {
             number: *number,
             notice: post.notice,
             title: post.title.clone(),
+            affects: post.affects.iter().map(|id| raw(id.as_bytes())).collect(),
+            edited_ms: post.edited_at.map(|at| at.as_millis()),
         };
         pb::PageDetails {
             page: raw(page.as_bytes()),
             website: details.website.clone(),
+            footer: details.footer.clone(),
             posts: details.posts.iter().map(post).collect(),
         }
     }
 
     fn from_message(m: pb::PageDetails) -> Result<Self, Invalid> {
         let post = |m: pb::PostDetails| {
-            let (notice, title) = (m.notice, m.title);
-            (m.number, PostDetails { notice, title })
+            let affects = m.affects.iter().map(|raw| id(raw, MonitorId::from_bytes));
+            let details = PostDetails {
+                notice: m.notice,
+                title: m.title,
+                affects: affects.collect::<Result<_, _>>()?,
+                edited_at: m.edited_ms.map(time),
+            };
+            Ok((m.number, details))
         };
         let details = PageDetails {
             website: m.website,
-            posts: m.posts.into_iter().map(post).collect(),
+            footer: m.footer,
+            posts: m
+                .posts
+                .into_iter()
+                .map(post)
+                .collect::<Result<_, Invalid>>()?,
         };
         Ok((id(&m.page, StatusPageId::from_bytes)?, details))
     }

@@ -46,10 +46,16 @@ async fn a_new_store_is_empty_and_has_its_epoch(fixture: &mut Fixture) {
 async fn records_persist_until_removed(fixture: &mut Fixture) {
     let incident = samples::incident(1, 10);
     let [revision, identity] = samples::maintenance_records();
-    let (notice, title) = (1, Some("Orders".to_owned()));
+    let post = PostDetails {
+        notice: 1,
+        title: Some("Orders".to_owned()),
+        affects: [samples::monitor(1).id].into(),
+        edited_at: Some(incident.started_at),
+    };
     let details = PageDetails {
         website: "https://example.com".to_owned(),
-        posts: [(2, PostDetails { notice, title })].into(),
+        footer: "Support".to_owned(),
+        posts: [(2, post)].into(),
     };
     let puts = vec![
         Change::PutMonitor(Box::new(samples::monitor(1))),
