@@ -12,14 +12,18 @@ use vigilmon_model::public_url::{BasePath, is_served};
 use vigilmon_model::time::Time;
 use vigilmon_model::{duration, server_names};
 
+use super::notice::PageDetails;
 use super::{
     Accent, Language, Logo, NOTIFY_AFTER_DEFAULT, PageEntry, PasswordHash, Slug, StatusPage,
+    public_text,
 };
 
 /// The maximum number of entries on a page.
 pub const ENTRIES_MAX: usize = 200;
 /// Longest title, group and public name, in characters.
 const TEXT_MAX: usize = 100;
+/// Longest footer, in characters.
+const FOOTER_MAX: usize = 1_000;
 const NOTIFY_AFTER_MAX: Duration = Duration::from_hours(24);
 /// The path prefix of status pages, which may also be the coordinator's base path.
 const PAGES_PREFIX: &str = "/status";
@@ -51,6 +55,9 @@ pub struct StatusPageDraft {
     /// The URL that the logo and title link to. `None` keeps the stored one, and an empty string
     /// removes it.
     pub website: Option<String>,
+    /// Plain text below the page. `None` keeps the stored one, and an empty string removes it.
+    #[doc(hidden)]
+    pub footer: Option<String>,
 }
 
 /// The parts of an entry, `[GROUP/]NAME[=PUBLIC NAME]`.
@@ -111,6 +118,14 @@ impl StatusPageDraft {
             let example = "use a URL such as https://www.example.com";
             check_link("website", website, example, &mut problems);
         }
+        let footer = self.footer.as_deref().and_then(non_empty);
+        let footer = footer.map(|text| public_text(text, FOOTER_MAX));
+        ok_or_record(
+            "footer",
+            footer,
+            "enter plain text of at most 1,000 characters",
+            &mut problems,
+        );
         let notify_after = self.notify_after.unwrap_or(NOTIFY_AFTER_DEFAULT);
         if notify_after > NOTIFY_AFTER_MAX {
             let message = format!("{} is too long", duration::format(notify_after));
@@ -142,13 +157,19 @@ impl StatusPageDraft {
         })
     }
 
-    /// The website to save in place of `stored`, or `None` if it does not change. Valid only if
+    /// `stored` with the draft's website and footer, or `None` if neither changes. Valid only if
     /// [`Self::check`] passed.
     #[doc(hidden)]
     #[must_use]
-    pub fn changed_website(&self, stored: &str) -> Option<String> {
-        let website = self.website.as_deref()?.trim();
-        (website != stored).then(|| website.to_owned())
+    pub fn changed_details(&self, stored: &PageDetails) -> Option<PageDetails> {
+        let mut details = stored.clone();
+        if let Some(website) = &self.website {
+            website.trim().clone_into(&mut details.website);
+        }
+        if let Some(footer) = &self.footer {
+            details.footer = public_text(footer, FOOTER_MAX).unwrap_or_default();
+        }
+        (details != *stored).then_some(details)
     }
 
     fn slug(&self, public_url: Option<&Url>, problems: &mut Problems) -> Option<Slug> {

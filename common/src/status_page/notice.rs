@@ -76,6 +76,16 @@ impl PageDetails {
         Some(self.website.as_str()).filter(|url| !url.is_empty())
     }
 
+    /// The part that is configuration.
+    #[must_use]
+    pub fn without_posts(&self) -> Self {
+        Self {
+            website: self.website.clone(),
+            footer: self.footer.clone(),
+            posts: BTreeMap::new(),
+        }
+    }
+
     /// The title of the post with this number.
     #[must_use]
     pub fn title(&self, post: u64) -> Option<&str> {

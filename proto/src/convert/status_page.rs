@@ -12,11 +12,12 @@ use super::{duration, timestamp};
 use crate::v1;
 
 impl v1::StatusPage {
-    /// Replaces an unset website and unset subscription settings with their defaults, because an unset
+    /// Replaces an unset website, footer or subscription setting with its default, because an unset
     /// one keeps the stored value. For callers that specify the complete settings.
     #[must_use]
     pub fn with_explicit_subscriptions(mut self) -> Self {
         self.website.get_or_insert_default();
+        self.footer.get_or_insert_default();
         self.subscriptions.get_or_insert_default();
         self.notify_after
             .get_or_insert(duration(NOTIFY_AFTER_DEFAULT));
@@ -45,6 +46,7 @@ pub fn updated(
         "subscriptions",
         "notify_after",
         "website",
+        "footer",
     ];
     let mut merged = super::mask::merge_flat(
         ("vigilmon.v1.StatusPage", FIELDS),
@@ -86,11 +88,12 @@ pub fn draft_from_wire(wire: v1::StatusPage, problems: &mut Problems) -> StatusP
         notify_after: optional_span("notify_after", wire.notify_after.as_ref(), problems),
         password: None,
         website: wire.website,
+        footer: wire.footer,
     }
 }
 
 /// A page for a response, with the current names of its monitors and heartbeats. The caller fills
-/// in the URL, website and posts.
+/// in the URL, website, footer and posts.
 #[must_use]
 pub fn status_page_to_wire(
     page: &StatusPage,
@@ -124,6 +127,7 @@ pub fn status_page_to_wire(
         posts: Vec::new(),
         mailings: None,
         website: None,
+        footer: None,
     }
 }
 

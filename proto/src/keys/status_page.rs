@@ -29,6 +29,8 @@ pub static STATUS_PAGE: Table<v1::StatusPage> = Table {
             .flag("--accent <#RRGGBB>"),
         key("website", Text(page!(website)), "HTTP or HTTPS URL that the logo and title link to")
             .flag("--website <URL>"),
+        key("footer", Text(page!(footer)), "Text below the page, at most 1,000 characters; URLs become links")
+            .flag("--footer <TEXT>"),
         key("language", Word(&LANGUAGES, page!(language)), "Language of the built-in text: en, de, fr, es or zh")
             .default(|_| "en")
             .flag("--language <CODE>"),

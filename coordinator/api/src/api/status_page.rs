@@ -183,9 +183,11 @@ pub async fn delete_post(
 
 pub fn to_wire(ctx: &Viewer, page: &StatusPage) -> v1::StatusPage {
     let directory = ctx.directory();
+    let details = directory.page_details(page.id);
     v1::StatusPage {
         url: page.url(ctx.public_url()),
-        website: Some(directory.page_details(page.id).website.clone()),
+        website: Some(details.website.clone()),
+        footer: Some(details.footer.clone()),
         ..status_page_to_wire(page, ctx.project(), &|id| directory.watched_name(id))
     }
 }

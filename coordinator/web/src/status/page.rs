@@ -15,7 +15,7 @@ use sha2::{Digest, Sha256};
 use vigilmon_api::api::access::status_page::PublicPage;
 use vigilmon_api::texts::{Texts, utc};
 use vigilmon_common::status_page::notice::Notice;
-use vigilmon_common::status_page::{PostStatus, PublicStatus, StatusPage};
+use vigilmon_common::status_page::{PostStatus, PublicStatus, StatusPage, Text, parts};
 
 use super::bar::date;
 use super::document::{CACHING, Document};
@@ -75,6 +75,7 @@ struct Page<'a> {
     /// Its URL contains a digest, so that an open page loads a new logo.
     logo: Option<String>,
     website: Option<&'a str>,
+    footer: Vec<Text<'a>>,
     has_accent: bool,
     subscriptions: bool,
     /// On the page of one notice, it replaces the banner and the lists.
@@ -168,6 +169,7 @@ pub(super) fn page(
             .as_ref()
             .map(|logo| format!("{below}logo?v={}", short_digest(&logo.bytes))),
         website: view.details.website(),
+        footer: parts(&view.details.footer),
         has_accent: page.accent.is_some(),
         subscriptions: page.subscriptions,
         notice,

@@ -100,6 +100,7 @@ fn a_page_is_created_edited_and_removed_with_flags() {
         "language": "de",
         "host": null,
         "website": null,
+        "footer": null,
         "password_protected": false,
         "subscriptions": false,
         "notify_after_seconds": 300,
@@ -330,6 +331,7 @@ fn a_page_in_a_file_is_applied_exported_and_the_same_on_another_coordinator() {
     language: fr
     host: status.example.com
     website: https://example.com/about
+    footer: \"Support: https://example.com/help\\nImprint\"
 ";
     write(
         &page

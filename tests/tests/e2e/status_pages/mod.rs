@@ -2,6 +2,7 @@
 
 mod mailings;
 mod managing_status_pages;
+mod notices;
 mod private_pages;
 mod public_pages;
 mod subscribers;

@@ -57,7 +57,7 @@ impl StatusPageAccess {
         directory.status_pages().contains_key(&id)
     }
 
-    /// The page's website, and the titles of its posts.
+    /// The page's website and footer, and the details of its posts.
     pub fn details(&self, public: &PublicPage) -> Arc<PageDetails> {
         let engine = self.project_of(public);
         let directory = engine.directory().read();

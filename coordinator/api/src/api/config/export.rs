@@ -133,7 +133,10 @@ impl Export<'_> {
                 continue;
             }
             let mut wire = status_page_to_wire(page, self.project, &|id| watched.get(&id).cloned());
-            wire.website = self.current.websites.get(&page.id).cloned();
+            if let Some(details) = self.current.page_details.get(&page.id) {
+                wire.website = Some(details.website.clone());
+                wire.footer = Some(details.footer.clone());
+            }
             parts.part_for(&wire).status_pages.push(wire);
         }
     }

@@ -157,7 +157,10 @@ impl ChangeList {
             let mut changes = self.changes(save, Self::status_page);
             if let Some(details) = plan.page_details.get(&save.now.id) {
                 changes.extend(self.changes(details, |_, it| {
-                    vec![Field::new("website", it.website.clone())]
+                    vec![
+                        Field::new("website", it.website.clone()),
+                        Field::new("footer", it.footer.clone()),
+                    ]
                 }));
             }
             steps.push(step(Object::StatusPage, &save.now.slug, save, changes));

@@ -59,6 +59,9 @@ pub(super) fn lines(page: &v1::StatusPage) -> Vec<String> {
     if !page.website().is_empty() {
         add_field("Website", page.website());
     }
+    for (index, line) in page.footer().lines().enumerate() {
+        add_field(if index == 0 { "Footer" } else { "" }, line);
+    }
     add_field("Language", &setting(page, "language"));
     if !page.host.is_empty() {
         add_field("Custom domain", &page.host);
@@ -112,6 +115,7 @@ pub(super) fn to_json(page: &v1::StatusPage) -> Value {
         })),
         "accent": format::text(&page.accent),
         "website": format::text(page.website()),
+        "footer": format::text(page.footer()),
         "language": setting(page, "language"),
         "host": format::text(&page.host),
         "password_protected": !page.password().is_empty(),

@@ -22,6 +22,7 @@ use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::report::{ReportSettings, ReportUpdate, only_channels, save_warnings};
 use vigilmon_common::rotation::{Calendar, Overrides, RotationDraft};
 use vigilmon_common::silence::{Silence, SilenceDraft};
+use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
 use vigilmon_store::RegionRecord;
 
@@ -58,9 +59,9 @@ pub struct ConfigurationOf<M> {
     /// Silences and maintenance windows, including those that have ended. Oldest first.
     pub silences: Vec<Silence>,
     pub status_pages: BTreeMap<StatusPageId, StatusPage>,
-    /// The website of each status page. An empty or missing one means none.
+    /// The website and footer of each status page, without its posts.
     #[doc(hidden)]
-    pub websites: BTreeMap<StatusPageId, String>,
+    pub page_details: BTreeMap<StatusPageId, PageDetails>,
     /// The project's own regions.
     pub regions: BTreeMap<Region, RegionRecord>,
     /// The regions of `default` that this project can use.
@@ -81,7 +82,7 @@ impl Default for CompactConfiguration {
             routes: BTreeMap::new(),
             silences: Vec::new(),
             status_pages: BTreeMap::new(),
-            websites: BTreeMap::new(),
+            page_details: BTreeMap::new(),
             regions: BTreeMap::new(),
             shared_regions: Vec::new(),
             project: ProjectId::DEFAULT,
@@ -144,7 +145,7 @@ impl CompactConfiguration {
             after.status_pages.insert(save.now.id, save.now.clone());
         }
         for (id, save) in &plan.page_details {
-            after.websites.insert(*id, save.now.website.clone());
+            after.page_details.insert(*id, save.now.without_posts());
         }
         let is_replaced = |id| {
             plan.evicted_silences.contains(&id)
@@ -356,10 +357,10 @@ impl Directory {
                 .values()
                 .map(|one| (one.page.id, one.page.clone()))
                 .collect(),
-            websites: self
+            page_details: self
                 .status_pages()
                 .keys()
-                .map(|id| (*id, self.page_details(*id).website.clone()))
+                .map(|id| (*id, self.page_details(*id).without_posts()))
                 .collect(),
             regions: self.regions().clone(),
             shared_regions: self.shared_region_ids(),

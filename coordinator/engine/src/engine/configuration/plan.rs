@@ -73,7 +73,7 @@ pub struct PlanOf<M> {
     /// Heartbeats to remove.
     pub gone_heartbeats: Vec<Arc<Heartbeat>>,
     pub status_pages: Vec<Save<StatusPage>>,
-    /// Those of `status_pages` whose website changes. The posts are added when the plan is applied.
+    /// Those of `status_pages` whose website or footer changes. Applying the plan adds the posts.
     #[doc(hidden)]
     pub page_details: BTreeMap<StatusPageId, Save<PageDetails>>,
     /// Silences and maintenance windows to save.

@@ -100,7 +100,7 @@ impl<M> ConfigurationOf<M> {
             silences: self.silences,
             status_pages: self.status_pages,
             regions: self.regions,
-            websites: self.websites,
+            page_details: self.page_details,
             shared_regions: self.shared_regions,
             project: self.project,
         }

@@ -106,7 +106,7 @@ impl Directory {
         &self.status_pages.pages
     }
 
-    /// The website of a page, and the titles of its posts.
+    /// The website and footer of a page, and the details of its posts.
     #[doc(hidden)]
     #[must_use]
     pub fn page_details(&self, id: StatusPageId) -> Arc<PageDetails> {

@@ -73,8 +73,8 @@ impl ProjectFleet<'_> {
             self.page_audit_entry(by, action, &page),
         ];
         let mut details = self.page_details(page.id);
-        if let Some(website) = draft.changed_website(&details.website) {
-            details.website = website;
+        if let Some(changed) = draft.changed_details(&details) {
+            details = changed;
             changes.push(Change::PutPageDetails(page.id, Box::new(details.clone())));
         }
         self.commit(changes).await?;

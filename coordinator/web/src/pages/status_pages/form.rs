@@ -52,6 +52,9 @@ static LAYOUT: Layout = Layout {
                 field_layout("website", "Website")
                     .placeholder("https://example.com")
                     .hint("The logo and title link to this URL."),
+                field_layout("footer", "Footer")
+                    .multiline()
+                    .hint("Text below the page, such as a support or legal link. URLs become links."),
                 field_layout("language", "Language")
                     .option_labels(&[
                         ("en", "English"),

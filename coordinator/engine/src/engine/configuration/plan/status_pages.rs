@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use vigilmon_common::id::StatusPageId;
-use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::{Known, StatusPage, StatusPageDraft, host_taken};
 
 use super::{Planner, Save, Watched};
@@ -57,16 +56,12 @@ impl Planner<'_> {
                 self.add_nested_problems(&format!("status_pages[{index}]"), taken.into());
             }
             let former = self.input.current.status_pages.get(&page.id).cloned();
-            let stored = self.input.current.websites.get(&page.id);
-            let stored = stored.map_or("", String::as_str);
-            if let Some(website) = desired[index].changed_website(stored) {
-                let with = |website: String| PageDetails {
-                    website,
-                    ..PageDetails::default()
-                };
+            let stored = self.input.current.page_details.get(&page.id);
+            let stored = stored.cloned().unwrap_or_default();
+            if let Some(now) = desired[index].changed_details(&stored) {
                 let save = Save {
-                    former: former.as_ref().map(|_| with(stored.to_owned())),
-                    now: with(website),
+                    former: former.is_some().then_some(stored),
+                    now,
                 };
                 self.out.page_details.insert(page.id, save);
             } else if former.as_ref() == Some(&page) {
