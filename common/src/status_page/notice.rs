@@ -13,6 +13,8 @@ use vigilmon_model::time::Time;
 
 use super::{POSTS_MAX, Post, PostStatus};
 
+mod correction;
+
 /// Longest title of a notice, in characters.
 pub const TITLE_MAX: usize = 100;
 /// The maximum number of open notices with a title. Each keeps its latest post, so this must stay
@@ -210,16 +212,14 @@ impl PageDetails {
         }
         let mut problems = Problems::none();
         if let Some(title) = &title {
-            let titled = open.iter().filter(|it| it.title.is_some()).count();
             // Probably a typo, which would announce a resolution and leave the real notice open.
             // With nothing open, it is a report of a past problem.
             if post.status == PostStatus::Resolved && !open.is_empty() {
                 let message = format!("no open notice has the title `{title}`");
                 let remedy = format!("resolve one of the open notices: {}", listed(&open));
                 problems.add("title", message, remedy);
-            } else if titled >= OPEN_TITLES_MAX {
-                let message = format!("the page already has {titled} open notices with a title");
-                problems.add("title", message, "resolve one of them first");
+            } else {
+                check_open_titles(&open, &mut problems);
             }
         }
         let notice = post.number;
@@ -256,6 +256,15 @@ pub fn title(input: &str, problems: &mut Problems) -> Option<String> {
     let remedy = format!("use at most {TITLE_MAX} characters on a single line");
     problems.add("title", message, remedy);
     None
+}
+
+/// Adds a problem if no further open notice can have a title.
+fn check_open_titles(open: &[Notice<'_>], problems: &mut Problems) {
+    let titled = open.iter().filter(|it| it.title.is_some()).count();
+    if titled >= OPEN_TITLES_MAX {
+        let message = format!("the page already has {titled} open notices with a title");
+        problems.add("title", message, "resolve one of them first");
+    }
 }
 
 /// The form in which titles are compared. Uppercase also equates `ß` with `ss`, and `ς` with `σ`.

@@ -28,6 +28,11 @@ impl Page {
         removed.map_err(|all| all.to_string())
     }
 
+    fn retitle(&mut self, number: u64, title: Option<&str>) -> Result<(), Problems> {
+        self.details
+            .correct_title(&self.posts, number, title, Time::EPOCH)
+    }
+
     fn with(posts: &[(PostStatus, &str)]) -> Self {
         let mut page = Self::default();
         for (status, title) in posts {
@@ -96,6 +101,8 @@ fn titles_and_open_notices_are_limited() {
     assert!(page.post(Investigating, "More").is_err());
     page.post(Identified, "0").unwrap();
     page.post(Investigating, "").unwrap();
+    assert!(page.retitle(page.posted, Some("More")).is_err());
+    page.retitle(1, Some("More")).unwrap();
 }
 
 #[test]
@@ -120,4 +127,49 @@ fn deleting_a_resolution_never_leaves_two_open_notices_with_one_title() {
     assert_eq!(page.notices(), ["1 A [1, 3] open"]);
     let notice = page.details.notice(&page.posts, 3).unwrap();
     assert_eq!(notice.url("https://a.test/"), "https://a.test/notices/1");
+}
+
+#[test]
+fn a_corrected_title_applies_to_the_whole_notice_and_no_other() {
+    let mut page = Page::with(&[(Resolved, "A"), (Investigating, ""), (Identified, "")]);
+    // As an earlier version stored it.
+    page.details.posts.remove(&2);
+    page.retitle(3, Some("a")).unwrap();
+    page.retitle(2, Some("A")).unwrap();
+    page.post(Resolved, "A").unwrap();
+    assert_eq!(
+        page.notices(),
+        ["2 A [2, 3, 4] resolved", "1 A [1] resolved"]
+    );
+    let is_edited = page
+        .posts
+        .iter()
+        .map(|post| page.details.updated_at(post) > post.at);
+    assert_eq!(Vec::from_iter(is_edited), [false, true, true, false]);
+}
+
+#[test]
+fn a_title_that_would_merge_or_regroup_notices_is_rejected() {
+    for (posts, title) in [
+        (&[(Investigating, "A"), (Investigating, "B")][..], Some("b")),
+        (&[(Investigating, "A"), (Investigating, "")], None),
+        (
+            &[(Investigating, "A"), (Identified, "B"), (Resolved, "B")],
+            Some("B"),
+        ),
+        (
+            &[
+                (Investigating, "A"),
+                (Identified, "B"),
+                (Resolved, "A"),
+                (Resolved, "B"),
+            ],
+            Some("B"),
+        ),
+    ] {
+        let mut page = Page::with(posts);
+        let before = page.details.clone();
+        assert!(page.retitle(1, title).is_err(), "{posts:?}");
+        assert_eq!(page.details, before);
+    }
 }

@@ -134,8 +134,9 @@ pub async fn update_post(
     ctx: &Editor,
     request: v1::UpdatePostRequest,
 ) -> Result<v1::StatusPagePost> {
+    let text = Some(request.text).filter(|text| !text.is_empty() || request.title.is_none());
     let post = ctx
-        .update_post(&request.r#ref, request.number, request.text)
+        .update_post(&request.r#ref, request.number, request.title, text)
         .await?;
     Ok(saved_post(ctx, &request.r#ref, &post))
 }

@@ -587,7 +587,9 @@ async fn each_notice_has_its_own_page_even_if_it_is_no_longer_listed() {
     let path = "/status/acme/notices/14";
     let before = fixture.get("x", path).await;
     let (actor, text) = (Actor::coordinator(), "Corrected".to_owned());
-    let edited = fixture.engine.update_post(actor, "acme", 14, text);
+    let edited = fixture
+        .engine
+        .update_post(actor, "acme", 14, None, Some(text));
     edited.await.unwrap();
     let after = fixture.get("x", path).await;
     assert!(after.body.contains("Corrected"));

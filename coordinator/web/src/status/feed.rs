@@ -37,6 +37,8 @@ struct Feed<'a> {
 /// One update. Its content is not revised by later updates, because many readers only show new IDs.
 struct Item {
     at: Time,
+    /// Later than `at` if a post was corrected.
+    updated: Time,
     id: String,
     title: String,
     text: String,
@@ -52,7 +54,17 @@ pub(super) fn feed(public: &PublicPage, view: &View, url: &str) -> Option<Docume
     let mut posts = Vec::new();
     for notice in view.details.notices(&public.posts) {
         for post in &notice.posts {
-            posts.push((post.number, of_post(post, &notice, url, texts, page.id)));
+            posts.push((
+                post.number,
+                of_post(
+                    post,
+                    view.details.updated_at(post),
+                    &notice,
+                    url,
+                    texts,
+                    page.id,
+                ),
+            ));
         }
     }
     posts.sort_by_key(|(number, _)| *number);
@@ -70,14 +82,14 @@ pub(super) fn feed(public: &PublicPage, view: &View, url: &str) -> Option<Docume
     items.sort_by_key(|item| item.at);
     items.reverse();
     items.truncate(ITEMS_MAX);
-    let newest = items.first().map_or(page.created_at, |item| item.at);
+    let newest = items.iter().map(|item| item.updated).max();
     let feed = Feed {
         lang: page.language.as_str(),
         id: format!("urn:uuid:{}", page.id),
         url,
         own: join_url(url, "feed.atom"),
         title: &page.title,
-        updated: newest.to_rfc3339(),
+        updated: newest.unwrap_or(page.created_at).to_rfc3339(),
         items,
     };
     let kind = "application/atom+xml; charset=utf-8";
@@ -109,6 +121,7 @@ fn window_update(window: &PublicWindow, event: &str) -> String {
 fn of_windows(view: &View, texts: &Texts, page: StatusPageId) -> Vec<Item> {
     let item = |window: &PublicWindow, event: &str, at, (title, text)| Item {
         at,
+        updated: at,
         id: id(page, &window_update(window, event)),
         title,
         text,
@@ -136,7 +149,14 @@ fn join_url(url: &str, path: &str) -> String {
     format!("{}/{path}", url.trim_end_matches('/'))
 }
 
-fn of_post(post: &Post, notice: &Notice<'_>, url: &str, texts: &Texts, page: StatusPageId) -> Item {
+fn of_post(
+    post: &Post,
+    updated: Time,
+    notice: &Notice<'_>,
+    url: &str,
+    texts: &Texts,
+    page: StatusPageId,
+) -> Item {
     let first = notice.title.or_else(|| post.text.lines().next());
     let mut first = first.unwrap_or_default().to_owned();
     if let Some((end, _)) = first.char_indices().nth(TITLE_MAX) {
@@ -144,6 +164,7 @@ fn of_post(post: &Post, notice: &Notice<'_>, url: &str, texts: &Texts, page: Sta
     }
     Item {
         at: post.at,
+        updated,
         id: id(page, &format!("post {}", post.number)),
         title: format!("{}{}{first}", texts.post(post.status), texts.colon),
         text: post.text.clone(),
@@ -160,6 +181,7 @@ fn of_entry(entry: &Entry, texts: &Texts, page: StatusPageId) -> Vec<Item> {
     for (index, period) in periods.iter().enumerate().skip(skipped) {
         let item = |event: &str, at, (title, text)| Item {
             at,
+            updated: at,
             id: id(
                 page,
                 &format!("outage {} {} {event}", period.incident, period.number),

@@ -10,7 +10,7 @@
 <id>{{ item.id }}</id>
 <title>{{ item.title }}</title>
 <published>{{ item.at.to_rfc3339() }}</published>
-<updated>{{ item.at.to_rfc3339() }}</updated>
+<updated>{{ item.updated.to_rfc3339() }}</updated>
 <link href="{% if let Some(link) = item.link %}{{ link }}{% else %}{{ url }}{% endif %}"/>
 <content type="text">{{ item.text }}</content>
 </entry>

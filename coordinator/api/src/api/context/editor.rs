@@ -115,7 +115,7 @@ impl Editor {
         save_status_page(draft: StatusPageDraft, replaces: Option<(StatusPageId, Option<u64>)>) -> StatusPage;
         remove_status_page(reference: &str, etag: Option<u64>) -> ();
         post_titled(reference: &str, status: PostStatus, title: String, text: String) -> Post;
-        update_post(reference: &str, number: u64, text: String) -> Post;
+        update_post(reference: &str, number: u64, title: Option<String>, text: Option<String>) -> Post;
         remove_post(reference: &str, number: u64) -> ();
         remove_subscriber(reference: &str, email: Email) -> ();
 

@@ -2,10 +2,11 @@
 
 use std::io::Read;
 
-use clap::Args;
 use clap::builder::PossibleValuesParser;
+use clap::{ArgGroup, Args};
 use serde_json::{Value, json};
-use vigilmon_common::status_page::PostStatus;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::status_page::{PostStatus, notice};
 use vigilmon_common::text;
 use vigilmon_proto::v1;
 
@@ -21,6 +22,7 @@ const STDIN: &str = "-";
 const READ_MAX: u64 = 1024 * 1024;
 
 #[derive(Args, Debug)]
+#[command(group = ArgGroup::new("correction").args(["title", "text"]).multiple(true))]
 pub(crate) struct PostArgs {
     /// Status page name or ID
     #[arg(value_name = "SLUG")]
@@ -43,12 +45,18 @@ pub(crate) struct PostArgs {
     #[arg(
         long,
         value_name = "TEXT",
-        required_unless_present = "remove",
+        required_unless_present_any = ["edit", "remove"],
         allow_hyphen_values = true
     )]
     text: Option<String>,
-    /// Replace the text of the post with this number, without emailing subscribers
-    #[arg(long, value_name = "NUMBER", conflicts_with_all = ["title", "status"])]
+    /// Correct the --text of the post with this number, or the --title of its notice, without
+    /// emailing subscribers
+    #[arg(
+        long,
+        value_name = "NUMBER",
+        conflicts_with = "status",
+        requires = "correction"
+    )]
     edit: Option<u64>,
     /// Remove the post with this number, as listed by `status-page show`
     #[arg(long, value_name = "NUMBER", conflicts_with_all = ["title", "status", "text", "edit"])]
@@ -110,13 +118,24 @@ async fn edit(
     client: &Client,
     format: Format,
 ) -> Result<u8, Failure> {
+    let text = args.text.as_deref().map(read).transpose()?;
     let request = v1::UpdatePostRequest {
         project: client.project.clone(),
         r#ref: args.name.clone(),
         number,
-        text: read(args.text.as_deref().unwrap_or_default())?,
+        // With a title, the API would accept an empty text and keep the stored one.
+        title: args.title.clone().filter(|_| text.as_deref() != Some("")),
+        text: text.unwrap_or_default(),
     };
     let saved = client.status_pages().update_post(request).await?;
+    // An older coordinator ignores the field.
+    let title = args
+        .title
+        .as_ref()
+        .and_then(|title| notice::title(title, &mut Problems::none()));
+    if title.is_some_and(|title| title != saved.get_ref().title) {
+        output::note("warning: the title is unchanged; upgrade the coordinator to correct it");
+    }
     let text = format!("saved post {number} on {}", args.name);
     Ok(done(format, &text, &to_json(saved.get_ref())))
 }

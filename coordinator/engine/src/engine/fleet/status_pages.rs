@@ -158,29 +158,35 @@ impl ProjectFleet<'_> {
         Ok(post)
     }
 
-    /// Replaces the text of a post. Mailings announce only new numbers, so no email is queued.
+    /// Corrects a post. Mailings announce only new numbers, so no email is queued.
     pub(crate) async fn update_post(
         &mut self,
         by: &Actor,
         reference: &str,
         number: u64,
-        text: &str,
+        title: Option<&str>,
+        text: Option<&str>,
     ) -> Result<Post, Failure> {
         let mut problems = Problems::none();
-        let text = status_page::post_text(text, &mut problems);
-        let text = problems.or(text)?;
+        let title = title.map(|title| notice::title(title, &mut problems));
+        let text = text.map(|text| status_page::post_text(text, &mut problems));
+        problems.or(())?;
         let mut public = PublicPage::clone(&*self.find_status_page(reference)?);
         let post = public.posts.iter_mut().find(|post| post.number == number);
         let post = post.ok_or_else(|| not_found(Object::Post, &number.to_string()))?;
-        post.text = text;
+        let (mut details, now) = (self.page_details(public.page.id), self.context.clock.now());
+        if let Some(text) = text {
+            details.correct_text(post, text, now);
+        }
         let post = post.clone();
+        if let Some(title) = title {
+            details.correct_title(&public.posts, number, title.as_deref(), now)?;
+        }
         let changes = vec![
             Change::PutPost(public.page.id, Box::new(post.clone())),
             self.page_audit_entry(by, "status_page.update_post", &public.page),
         ];
-        self.commit(changes).await?;
-        self.directory.write().put_public_page(public);
-        self.changed();
+        self.commit_posts(changes, public, details).await?;
         Ok(post)
     }
 

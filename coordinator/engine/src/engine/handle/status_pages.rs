@@ -107,13 +107,13 @@ fleet_commands! {
     pub fn post_titled(by: Actor, reference: &str, status: PostStatus, title: String, text: String) -> Post
         = post(&by, &reference, status, &title, &text), cloning reference;
 
-    /// Replaces the text of a post.
+    /// Replaces the title of a post's notice, the post's text, or both.
     ///
     /// # Errors
-    /// There is no such page or post, or the text is invalid.
+    /// There is no such page or post, or the title or text is rejected.
     #[doc(hidden)]
-    pub fn update_post(by: Actor, reference: &str, number: u64, text: String) -> Post
-        = update_post(&by, &reference, number, &text), cloning reference;
+    pub fn update_post(by: Actor, reference: &str, number: u64, title: Option<String>, text: Option<String>) -> Post
+        = update_post(&by, &reference, number, title.as_deref(), text.as_deref()), cloning reference;
 
     /// Deletes a post.
     ///

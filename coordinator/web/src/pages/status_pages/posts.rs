@@ -116,22 +116,33 @@ impl PostForm {
     }
 
     pub(super) fn field_error(&self, field: &str) -> String {
-        let all = self.problems.as_slice().iter();
-        let own = all.filter(|one| one.field == field).map(format_problem);
-        own.collect::<Vec<_>>().join("\n")
+        field_error(&self.problems, field)
     }
 }
 
-/// The input and error of the form that corrects a post.
+/// The input and errors of the form that corrects a post.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct EditForm {
     /// The post's number, or 0 if none is being edited.
     #[serde(skip)]
     pub(super) number: u64,
+    /// `None` keeps the title of the notice.
+    pub(super) title: Option<String>,
     pub(super) text: String,
     #[serde(skip)]
-    pub(super) error: String,
+    problems: Problems,
+}
+
+impl EditForm {
+    pub(super) fn field_error(&self, field: &str) -> String {
+        field_error(&self.problems, field)
+    }
+}
+
+fn field_error(problems: &Problems, field: &str) -> String {
+    let own = problems.as_slice().iter().filter(|one| one.field == field);
+    own.map(format_problem).collect::<Vec<_>>().join("\n")
 }
 
 /// A link from an incident to the form for a new post.
@@ -219,7 +230,7 @@ pub(crate) async fn edit(
     let form = post.map_or_else(EditForm::default, |post| EditForm {
         number,
         text: post.text.clone(),
-        error: String::new(),
+        ..EditForm::default()
     });
     respond(
         &pages,
@@ -236,23 +247,20 @@ pub(crate) async fn save(
     ctx: Editor,
     render_mode: RenderMode,
     Path((reference, number)): Path<(String, u64)>,
-    Form(EditForm { text, .. }): Form<EditForm>,
+    Form(mut form): Form<EditForm>,
 ) -> PageResult {
     let one = ctx.status_page(&reference)?;
     let request = request!(UpdatePostRequest {
         r#ref: one.page.id.to_string(),
         number,
-        text: text.clone()
+        // With a title, the API would accept an empty text and keep the stored one.
+        title: form.title.clone().filter(|_| !form.text.is_empty()),
+        text: form.text.clone()
     });
-    let problems = match api::status_page::update_post(&ctx, request).await {
+    form.number = number;
+    form.problems = match api::status_page::update_post(&ctx, request).await {
         Ok(_) => return Ok(see_other(&post_path(&one, number))),
         Err(error) => field_problems(error)?,
-    };
-    let errors: Vec<_> = problems.as_slice().iter().map(format_problem).collect();
-    let form = EditForm {
-        number,
-        text,
-        error: errors.join("\n"),
     };
     let page = respond(
         &pages,
