@@ -361,7 +361,7 @@ fn ok_or_record<T, E: ToString>(
 }
 
 /// The start of a rejected value for an error message, with control characters escaped.
-fn excerpt(text: &str) -> String {
+pub(super) fn excerpt(text: &str) -> String {
     let escaped = |c: char| match c.is_control() {
         true => c.escape_default().to_string(),
         false => c.to_string(),

@@ -13,7 +13,10 @@ use vigilmon_model::time::Time;
 
 use super::{POSTS_MAX, Post, PostStatus};
 
+mod affected;
 mod correction;
+
+pub use affected::{Affected, affected_entries};
 
 /// Longest title of a notice, in characters.
 pub const TITLE_MAX: usize = 100;
@@ -42,6 +45,16 @@ pub struct PostDetails {
     pub affects: BTreeSet<MonitorId>,
     /// The last correction of its text or title.
     pub edited_at: Option<Time>,
+}
+
+/// An unvalidated post.
+#[derive(Clone, Debug, Default)]
+pub struct PostDraft {
+    /// Empty if it has none.
+    pub title: String,
+    pub text: String,
+    /// The input of [`affected_entries`].
+    pub affects: Vec<String>,
 }
 
 /// The posts about one problem.
@@ -154,9 +167,11 @@ impl PageDetails {
         posts: &mut Vec<Post>,
         post: Post,
         title: Option<String>,
+        affects: BTreeSet<MonitorId>,
     ) -> Result<Vec<u64>, Problems> {
         let details = self.place(posts, &post, title)?;
-        self.posts.insert(post.number, details);
+        self.posts
+            .insert(post.number, PostDetails { affects, ..details });
         posts.push(post);
         // The oldest go first, so a resolution always outlasts the other posts of its notice.
         let open = self.open_notices(posts);
@@ -167,6 +182,7 @@ impl PageDetails {
             .take(posts.len().saturating_sub(POSTS_MAX))
             .collect();
         for number in &removed {
+            self.pass_on_affected(posts, *number);
             self.remove(posts, *number);
         }
         Ok(removed)

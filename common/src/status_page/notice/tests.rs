@@ -4,12 +4,15 @@ use vigilmon_model::time::Time;
 
 use super::PostStatus::{Identified, Investigating, Resolved};
 use super::*;
+use crate::status_page::{EntryStatus, PageEntryStatus, PublicStatus};
 
 #[derive(Default)]
 struct Page {
     details: PageDetails,
     posts: Vec<Post>,
     posted: u64,
+    /// The entries of the next post.
+    affects: BTreeSet<MonitorId>,
 }
 
 impl Page {
@@ -23,7 +26,8 @@ impl Page {
             status,
             text: "Text".to_owned(),
         };
-        let removed = self.details.publish(&mut self.posts, post, title);
+        let affects = std::mem::take(&mut self.affects);
+        let removed = self.details.publish(&mut self.posts, post, title, affects);
         self.posted += u64::from(removed.is_ok());
         removed.map_err(|all| all.to_string())
     }
@@ -172,4 +176,41 @@ fn a_title_that_would_merge_or_regroup_notices_is_rejected() {
         assert!(page.retitle(1, title).is_err(), "{posts:?}");
         assert_eq!(page.details, before);
     }
+}
+
+#[test]
+fn an_entry_is_at_least_degraded_until_all_its_notices_are_resolved() {
+    use PublicStatus::{Degraded, Down, Maintenance, Unknown, Up};
+    let id = MonitorId::from_bytes([1; 16]);
+    let shown = |page: &Page| {
+        [Up, Unknown, Maintenance, Down].map(|status| {
+            let standing = PageEntryStatus {
+                status,
+                since: Time::EPOCH,
+            };
+            let measured = EntryStatus {
+                standing,
+                inactivity: None,
+            };
+            page.details
+                .affected(&page.posts)
+                .status(id, measured)
+                .standing
+                .status
+        })
+    };
+    let mut page = Page::default();
+    for title in ["A", "B"] {
+        page.affects.insert(id);
+        page.post(Investigating, title).unwrap();
+    }
+    page.post(Resolved, "B").unwrap();
+    // The post that listed the entry exceeds the limit.
+    for _ in 0..POSTS_MAX + 2 {
+        page.post(Identified, "A").unwrap();
+    }
+    assert_eq!(shown(&page), [Degraded, Degraded, Degraded, Down]);
+    page.post(Resolved, "A").unwrap();
+    page.post(Investigating, "A").unwrap();
+    assert_eq!(shown(&page), [Up, Unknown, Maintenance, Down]);
 }

@@ -1,7 +1,7 @@
 //! The API methods for status pages and their posts.
 
 use vigilmon_common::problem::Problems;
-use vigilmon_common::status_page::notice::{self, Notice};
+use vigilmon_common::status_page::notice::{self, Notice, PageDetails, PostDraft};
 use vigilmon_common::status_page::{self, Known, Post, PostStatus, StatusPage, StatusPageDraft};
 use vigilmon_proto::convert::status_page::{
     post_status, post_to_wire, status_page_to_wire, updated,
@@ -95,11 +95,9 @@ pub async fn create_post(
     ctx: &Editor,
     request: v1::CreatePostRequest,
 ) -> Result<v1::StatusPagePost> {
-    let (status, post) = new_post(request.post)?;
     let reference = &request.r#ref;
-    let post = ctx
-        .post_titled(reference, status, post.title, post.text)
-        .await?;
+    let (status, draft) = new_post(ctx, reference, request.post)?;
+    let post = ctx.publish_post(reference, status, draft).await?;
     let warning = ctx.status_page(reference).ok().and_then(|public| {
         let details = ctx.directory().page_details(public.page.id);
         details.warning(&public.posts, post.number)
@@ -110,11 +108,15 @@ pub async fn create_post(
     })
 }
 
-pub(crate) async fn validate_post(_: &Editor, request: v1::CreatePostRequest) -> Result<()> {
-    new_post(request.post).map(drop)
+pub(crate) async fn validate_post(ctx: &Editor, request: v1::CreatePostRequest) -> Result<()> {
+    new_post(ctx, &request.r#ref, request.post).map(drop)
 }
 
-fn new_post(post: Option<v1::StatusPagePost>) -> Result<(PostStatus, v1::StatusPagePost)> {
+fn new_post(
+    ctx: &Editor,
+    reference: &str,
+    post: Option<v1::StatusPagePost>,
+) -> Result<(PostStatus, PostDraft)> {
     let post = error::required(post, "post")?;
     let mut problems = Problems::none();
     let status = post_status(post.status);
@@ -124,8 +126,16 @@ fn new_post(post: Option<v1::StatusPagePost>) -> Result<(PostStatus, v1::StatusP
     }
     status_page::post_text(&post.text, &mut problems);
     notice::title(&post.title, &mut problems);
+    if let Ok(public) = ctx.status_page(reference) {
+        notice::affected_entries(&public.page, &post.affects, &mut problems);
+    }
+    let draft = PostDraft {
+        title: post.title,
+        text: post.text,
+        affects: post.affects,
+    };
     match status {
-        Some(status) if problems.is_empty() => Ok((status, post)),
+        Some(status) if problems.is_empty() => Ok((status, draft)),
         _ => Err(problems.into()),
     }
 }
@@ -147,7 +157,13 @@ fn saved_post(ctx: &Viewer, reference: &str, post: &Post) -> v1::StatusPagePost 
         let details = ctx.directory().page_details(public.page.id);
         let notice = details.notice(&public.posts, post.number)?;
         let page_url = public.page.url(ctx.public_url());
-        Some(notice_post(&notice, post, &page_url))
+        Some(notice_post(
+            &public.page,
+            &details,
+            &notice,
+            post,
+            &page_url,
+        ))
     });
     in_notice.unwrap_or_else(|| post_to_wire(post))
 }
@@ -159,16 +175,25 @@ fn posts_to_wire(ctx: &Viewer, public: &PublicPage) -> Vec<v1::StatusPagePost> {
     let mut posts = Vec::new();
     for notice in details.notices(&public.posts) {
         let of_notice = notice.posts.iter();
-        posts.extend(of_notice.map(|post| notice_post(&notice, post, &page_url)));
+        posts.extend(
+            of_notice.map(|post| notice_post(&public.page, &details, &notice, post, &page_url)),
+        );
     }
     posts.sort_by_key(|post| std::cmp::Reverse(post.number));
     posts
 }
 
-fn notice_post(notice: &Notice<'_>, post: &Post, page_url: &str) -> v1::StatusPagePost {
+fn notice_post(
+    page: &StatusPage,
+    details: &PageDetails,
+    notice: &Notice<'_>,
+    post: &Post,
+    page_url: &str,
+) -> v1::StatusPagePost {
     v1::StatusPagePost {
         title: notice.title.unwrap_or_default().to_owned(),
         url: notice.url(page_url),
+        affects: details.affected_names(page, post.number),
         notice_open: notice.is_open(),
         ..post_to_wire(post)
     }

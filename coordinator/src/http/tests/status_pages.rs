@@ -8,6 +8,7 @@ use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::monitor::draft::{HttpDraft, MonitorDraft};
 use vigilmon_common::name::Region;
+use vigilmon_common::status_page::notice::PostDraft;
 use vigilmon_common::status_page::{Language, PostStatus, StatusPage, StatusPageDraft};
 use vigilmon_engine::engine::Actor;
 use vigilmon_web::hosts::Hosts;
@@ -547,10 +548,14 @@ async fn each_notice_has_its_own_page_even_if_it_is_no_longer_listed() {
     fixture.heartbeat("import").await;
     page(&fixture, &["import".to_owned()], "Acme").await;
     let post = async |status: PostStatus, title: &str| {
-        let (actor, title, text) = (Actor::coordinator(), title.to_owned(), "Tpyo".to_owned());
+        let draft = PostDraft {
+            title: title.to_owned(),
+            text: "Tpyo".to_owned(),
+            affects: Vec::new(),
+        };
         let posted = fixture
             .engine
-            .post_titled(actor, "acme", status, title, text);
+            .publish_post(Actor::coordinator(), "acme", status, draft);
         posted.await.unwrap();
     };
     post(PostStatus::Investigating, "Orders <i>").await;

@@ -18,7 +18,7 @@ const COMPLETED_DAYS: u32 = 30;
 pub(super) struct View {
     pub(super) now: Time,
     pub(super) details: Arc<PageDetails>,
-    /// The combined status of the active entries, if there are any.
+    /// The combined status of the active entries, if there are any, regardless of notices.
     pub(super) measured: Option<PublicStatus>,
     /// The overall status, which also reflects an open notice.
     pub(super) status: PublicStatus,
@@ -58,9 +58,13 @@ impl View {
                 daily: daily?,
             })
         });
-        let entries: Vec<Entry> = entries.collect();
+        let mut entries: Vec<Entry> = entries.collect();
         let all = Vec::from_iter(entries.iter().filter_map(|one| one.status.measured()));
         let details = access.details(one);
+        let affected = details.affected(&one.posts);
+        for entry in &mut entries {
+            entry.status = affected.status(entry.watched, entry.status);
+        }
         Self {
             now: access.clock().now(),
             measured: (!all.is_empty()).then(|| PublicStatus::of_all(&all, false)),

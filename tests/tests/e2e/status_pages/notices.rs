@@ -102,3 +102,42 @@ fn a_correction_advances_the_feed_entry_and_keeps_its_id_link_and_publication_ti
         .data(200);
     assert_eq!([&saved["title"], &saved["text"]], ["Orders", "Slow"]);
 }
+
+#[test]
+fn an_affected_entry_stays_degraded_across_renames_and_restarts_until_the_resolution() {
+    let (mut up, visitor) = start();
+    let cli = up.cli();
+    let statuses = || {
+        let summary = visitor.get("/status/acme/summary.json").body;
+        let summary: serde_json::Value = serde_json::from_str(&summary).unwrap();
+        [0, 1].map(|index| summary["entries"][index]["status"].clone())
+    };
+    let post = |flags: &str| format!("status-page post acme --title Cards --text Declined {flags}");
+    let error = fails(
+        &cli,
+        &post("--status identified --affects pay --affects Nope"),
+        1,
+    );
+    for expected in ["--affects", "`pay`", "`Nope`", "`Payments`", "`Search`"] {
+        assert!(error.contains(expected), "{error}");
+    }
+    ok(&cli, &post("--status identified --affects PAYMENTS"));
+    ok(&cli, &post("--status monitoring"));
+    ok(
+        &cli,
+        "status-page edit acme --monitors EU/pay=API,US/find=API",
+    );
+    up.start_again(&Options::coordinator());
+    assert_eq!(statuses(), ["degraded", "up"]);
+    visitor
+        .get("/status/acme/badge/API.svg?group=EU")
+        .shows("Degraded");
+    assert!(ok(&cli, "status-page show acme").contains("Affects: EU / API"));
+
+    assert!(fails(&cli, &post("--status identified --affects API"), 1).contains("several entries"));
+    ok(&cli, &post("--status identified --affects us/api"));
+    assert_eq!(statuses(), ["degraded", "degraded"]);
+    ok(&cli, &post("--status resolved"));
+    assert_eq!(statuses(), ["up", "up"]);
+    assert!(cli.rows(&["incident", "list"]).is_empty());
+}

@@ -17,6 +17,7 @@ use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::rotation::Override;
 use vigilmon_common::silence::{Silence, SilenceDraft, SilenceEdit};
+use vigilmon_common::status_page::notice::PostDraft;
 use vigilmon_common::status_page::{Post, PostStatus, StatusPage, StatusPageDraft};
 use vigilmon_common::time::Time;
 use vigilmon_engine::channels::Checker;
@@ -114,7 +115,7 @@ impl Editor {
 
         save_status_page(draft: StatusPageDraft, replaces: Option<(StatusPageId, Option<u64>)>) -> StatusPage;
         remove_status_page(reference: &str, etag: Option<u64>) -> ();
-        post_titled(reference: &str, status: PostStatus, title: String, text: String) -> Post;
+        publish_post(reference: &str, status: PostStatus, draft: PostDraft) -> Post;
         update_post(reference: &str, number: u64, title: Option<String>, text: Option<String>) -> Post;
         remove_post(reference: &str, number: u64) -> ();
         remove_subscriber(reference: &str, email: Email) -> ();

@@ -49,6 +49,9 @@ pub(crate) struct PostArgs {
         allow_hyphen_values = true
     )]
     text: Option<String>,
+    /// Entry to show as degraded until the notice is resolved (repeatable)
+    #[arg(long, value_name = "PUBLIC_NAME", conflicts_with_all = ["edit", "remove"])]
+    affects: Vec<String>,
     /// Correct the --text of the post with this number, or the --title of its notice, without
     /// emailing subscribers
     #[arg(
@@ -83,6 +86,7 @@ async fn post(args: &PostArgs, client: &Client, format: Format) -> Result<u8, Fa
             status: status.map_or(0, |status| v1::PostStatus::from(status).into()),
             text: read(args.text.as_deref().unwrap_or_default())?,
             title: args.title.clone().unwrap_or_default(),
+            affects: args.affects.clone(),
             ..Default::default()
         }),
     };
@@ -94,7 +98,12 @@ async fn post(args: &PostArgs, client: &Client, format: Format) -> Result<u8, Fa
     if !created.warning.is_empty() {
         output::note(&format!("warning: {}", created.warning));
     }
-    // An older coordinator ignores the field.
+    // An older coordinator ignores these fields.
+    if !args.affects.is_empty() && created.affects.is_empty() {
+        output::note(
+            "warning: the post affects no entry; upgrade the coordinator to use --affects",
+        );
+    }
     if args.title.is_some() && created.title.is_empty() {
         output::note("warning: the post has no title; upgrade the coordinator to use --title");
     }
@@ -192,6 +201,12 @@ pub(super) fn lines(post: &v1::StatusPagePost) -> Vec<String> {
     if !post.title.is_empty() {
         lines.extend(format::wrapped("         Title: ", &post.title));
     }
+    if !post.affects.is_empty() {
+        lines.extend(format::wrapped(
+            "         Affects: ",
+            &post.affects.join(", "),
+        ));
+    }
     let text = post
         .text
         .lines()
@@ -207,6 +222,7 @@ pub(super) fn to_json(post: &v1::StatusPagePost) -> Value {
         "status": status_word(post),
         "title": format::text(&post.title),
         "text": post.text,
+        "affects": post.affects,
         "url": post.url,
         "notice_open": post.notice_open,
     })

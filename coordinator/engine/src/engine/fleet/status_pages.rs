@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use vigilmon_common::id::StatusPageId;
 use vigilmon_common::problem::Problems;
-use vigilmon_common::status_page::notice::{self, PageDetails};
+use vigilmon_common::status_page::notice::{self, PageDetails, PostDraft};
 use vigilmon_common::status_page::{
     self, Known, Post, PostStatus, StatusPage, StatusPageDraft, host_taken,
 };
@@ -125,20 +125,20 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
-    /// Publishes a post, and deletes old posts beyond the limit. An empty title means none.
+    /// Publishes a post, and deletes old posts beyond the limit.
     pub(crate) async fn post(
         &mut self,
         by: &Actor,
         reference: &str,
         status: PostStatus,
-        title: &str,
-        text: &str,
+        draft: PostDraft,
     ) -> Result<Post, Failure> {
         let mut problems = Problems::none();
-        let text = status_page::post_text(text, &mut problems);
-        let title = notice::title(title, &mut problems);
-        let text = problems.or(text)?;
+        let text = status_page::post_text(&draft.text, &mut problems);
+        let title = notice::title(&draft.title, &mut problems);
         let mut public = PublicPage::clone(&*self.find_status_page(reference)?);
+        let affects = notice::affected_entries(&public.page, &draft.affects, &mut problems);
+        problems.or(())?;
         public.page.posted += 1;
         let post = Post {
             number: public.page.posted,
@@ -148,7 +148,7 @@ impl ProjectFleet<'_> {
         };
         let id = public.page.id;
         let mut details = self.page_details(id);
-        let old = details.publish(&mut public.posts, post.clone(), title)?;
+        let old = details.publish(&mut public.posts, post.clone(), title, affects)?;
         let old = old.into_iter();
         let mut changes: Vec<Change> = old.map(|old| Change::RemovePost(id, old)).collect();
         changes.push(Change::PutPost(id, Box::new(post.clone())));
@@ -208,7 +208,7 @@ impl ProjectFleet<'_> {
         self.commit_posts(changes, public, details).await
     }
 
-    /// Commits `changes` of a page's posts together with their titles.
+    /// Commits `changes` of a page's posts together with their details.
     async fn commit_posts(
         &mut self,
         mut changes: Vec<Change>,

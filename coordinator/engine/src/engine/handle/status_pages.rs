@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use vigilmon_common::id::{MonitorId, StatusPageId};
 use vigilmon_common::maintenance::{LISTED_AHEAD, PublicWindow};
+use vigilmon_common::status_page::notice::PostDraft;
 use vigilmon_common::status_page::{
     EntryStatus, PageEntryStatus, Post, PostStatus, StatusPage, StatusPageDraft,
 };
@@ -97,15 +98,15 @@ fleet_commands! {
     /// # Errors
     /// The page does not exist, or the text is invalid.
     pub fn post(by: Actor, reference: &str, status: PostStatus, text: String) -> Post
-        = post(&by, &reference, status, "", &text), cloning reference;
+        = post(&by, &reference, status, PostDraft { text, ..PostDraft::default() }), cloning reference;
 
-    /// Publishes a post in the notice with this title. An empty title means none.
+    /// Publishes a post in the notice with the draft's title.
     ///
     /// # Errors
-    /// The page does not exist, or the title or text is rejected.
+    /// The page does not exist, or the draft is rejected.
     #[doc(hidden)]
-    pub fn post_titled(by: Actor, reference: &str, status: PostStatus, title: String, text: String) -> Post
-        = post(&by, &reference, status, &title, &text), cloning reference;
+    pub fn publish_post(by: Actor, reference: &str, status: PostStatus, draft: PostDraft) -> Post
+        = post(&by, &reference, status, draft), cloning reference;
 
     /// Replaces the title of a post's notice, the post's text, or both.
     ///

@@ -20,6 +20,9 @@ use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unconfirmed}
 
 /// A monitor or heartbeat on the page.
 struct Entry {
+    id: String,
+    /// The public name, with the group if it is ambiguous.
+    label: String,
     group: String,
     /// The public name.
     name: String,
@@ -149,10 +152,14 @@ fn entries(ctx: &Viewer, one: &PublicPage) -> Vec<Entry> {
     let entries = &one.page.entries;
     let statuses = ctx.entry_statuses(&one.page.watched());
     let directory = ctx.resources();
+    let affected = directory.page_details(one.page.id).affected(&one.posts);
     let entry = |(entry, status): (&PageEntry, Option<EntryStatus>)| {
         let id = entry.watched;
         let name = directory.watched_name(id)?;
+        let status = status.map(|measured| affected.status(id, measured));
         Some(Entry {
+            id: id.to_string(),
+            label: one.page.label(entry),
             group: entry.group.clone(),
             name: entry.name.clone(),
             inner: Some(name.to_string()).filter(|name| *name != entry.name),

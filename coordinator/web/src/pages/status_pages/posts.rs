@@ -17,7 +17,7 @@ use super::one::respond;
 use super::{LIST, path};
 use crate::pages::components::format::HtmlTime;
 use crate::pages::components::params::link;
-use crate::pages::forms::fields::format_problem;
+use crate::pages::forms::fields::{FormValues, format_problem};
 use crate::pages::forms::form_page::field_problems;
 use crate::pages::{PageResult, Pages, RenderMode, see_other};
 
@@ -56,7 +56,7 @@ impl NoticeRow {
                     .iter()
                     .copied()
                     .rev()
-                    .map(PostRow::of)
+                    .map(|post| PostRow::of(post, details.affected_names(&one.page, post.number)))
                     .collect(),
             }
         };
@@ -75,12 +75,14 @@ pub(super) struct PostRow {
     pub(super) number: u64,
     pub(super) at: HtmlTime,
     pub(super) status: &'static str,
+    pub(super) affects: Vec<String>,
     text: String,
 }
 
 impl PostRow {
-    fn of(post: &Post) -> Self {
+    fn of(post: &Post, affects: Vec<String>) -> Self {
         Self {
+            affects,
             number: post.number,
             at: HtmlTime::at(post.at),
             status: post.status.as_str(),
@@ -94,13 +96,13 @@ impl PostRow {
 }
 
 /// The input and errors of the form for a new post.
-#[derive(Default, Deserialize)]
-#[serde(default)]
+#[derive(Default)]
 pub(crate) struct PostForm {
     pub(super) title: String,
     pub(super) status: String,
     pub(super) text: String,
-    #[serde(skip)]
+    /// The IDs of the selected entries.
+    pub(super) affects: Vec<String>,
     pub(super) problems: Problems,
 }
 
@@ -187,8 +189,15 @@ pub(crate) async fn add(
     ctx: Editor,
     render_mode: RenderMode,
     Path(reference): Path<String>,
-    Form(mut form): Form<PostForm>,
+    values: FormValues,
 ) -> PageResult {
+    let mut form = PostForm {
+        title: values.one("title").to_owned(),
+        status: values.one("status").to_owned(),
+        text: values.one("text").to_owned(),
+        affects: values.lines("affects"),
+        problems: Problems::none(),
+    };
     let one = ctx.status_page(&reference)?;
     let mut known = PostStatus::ALL.into_iter();
     let status = known.find(|status| status.as_str() == form.status);
@@ -197,6 +206,7 @@ pub(crate) async fn add(
         status: status.map_or(0, |status| v1::PostStatus::from(status).into()),
         title: form.title.clone(),
         text: form.text.clone(),
+        affects: form.affects.clone(),
         ..Default::default()
     };
     let request = request!(CreatePostRequest {
