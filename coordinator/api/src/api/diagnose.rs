@@ -21,17 +21,51 @@ mod votes;
 /// The maximum number of findings per check.
 const FINDINGS_MAX: usize = 50;
 
+/// The checks whose problems could stop an alert.
+const ALERTING_CHECKS: [&str; 8] = [
+    "agents",
+    "alarms",
+    "capacity",
+    "channels",
+    "heartbeats",
+    "monitors",
+    "regions",
+    "rotations",
+];
+
 pub async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseResponse> {
-    let (now, stores, surroundings) = (ctx.now(), ctx.stores(), ctx.surroundings());
-    // A store failure is reported below.
-    let outbox = stores.state.rows().await.unwrap_or_default();
+    let mut findings = check_configuration(ctx).await?;
+    findings.extend(check_host(ctx).await?);
+    findings.extend(check_monitoring(ctx).await?);
+    Ok(v1::DiagnoseResponse {
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        time: Some(timestamp(ctx.now())),
+        findings,
+    })
+}
+
+/// The findings of [`run`] that need no connection to the SMTP server or another coordinator.
+pub async fn run_locally(ctx: &Operator) -> Result<Vec<Finding>> {
+    let mut findings = check_configuration(ctx).await?;
+    findings.extend(check_monitoring(ctx).await?);
+    Ok(findings)
+}
+
+pub fn could_stop_alert(finding: &Finding) -> bool {
+    finding.level() != FindingLevel::Ok && ALERTING_CHECKS.contains(&finding.check.as_str())
+}
+
+async fn check_configuration(ctx: &Operator) -> Result<Vec<Finding>> {
+    let now = ctx.now();
+    // `check_host` reports a store failure.
+    let outbox = ctx.stores().state.rows().await.unwrap_or_default();
     let (configuration, routing) = (ctx.compact_configuration(), ctx.effective_routing());
     let others = ctx.other_projects();
     let blocked = ctx.server_settings().map(ServerSettings::blocked_channels);
     let blocked = blocked.unwrap_or_default();
     let outvoted = super::fleet::outvoted_regions(ctx).await?;
     let mut findings = Vec::new();
-    let monitors = {
+    {
         let directory = ctx.directory();
         findings.extend(fleet::regions(
             &directory,
@@ -47,14 +81,18 @@ pub async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseR
         findings.extend(alerting::links(&directory, ctx.public_url()));
         findings.extend(alerting::status_pages(&directory));
         findings.extend(alerting::routes(&directory));
-        directory.monitor_count()
-    };
+    }
     findings.extend(alerting::alarms(&configuration));
     findings.extend(reports::undelivered(ctx, &routing).await);
     let overrides = ctx.directory().overrides().clone();
     findings.extend(alerting::rotations(&routing, &overrides, now));
     findings.extend(alerting::silences(&routing, &ctx.directory(), now));
-    findings.extend(host::mail(surroundings).await);
+    Ok(findings)
+}
+
+async fn check_host(ctx: &Operator) -> Result<Vec<Finding>> {
+    let (stores, surroundings) = (ctx.stores(), ctx.surroundings());
+    let mut findings = Vec::from_iter(host::mail(surroundings).await);
     findings.extend(mailings::stalled(ctx));
     findings.extend(host::coordinators(surroundings).await?);
     let (Ok(state), Ok(history)) = (stores.state.size().await, stores.history.size().await) else {
@@ -71,19 +109,24 @@ pub async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseR
     };
     let size = size.unwrap_or(state + history);
     findings.push(host::store(size, disk, surroundings.min_free_space));
+    Ok(findings)
+}
+
+async fn check_monitoring(ctx: &Operator) -> Result<Vec<Finding>> {
+    let monitors = ctx.directory().monitor_count();
     let open = ctx.incidents(true);
     let unreachable = incidents::with_unreachable_quorum(ctx, &open).await;
     let issues = votes::agent_issues(ctx).await?;
-    findings.extend(incidents::monitors(&open, &unreachable, issues, monitors));
+    let mut findings = incidents::monitors(&open, &unreachable, issues, monitors);
     findings.extend(heartbeats::never_pinged(ctx).await);
-    findings.extend(incidents::incidents(&open, &routing, now));
+    findings.extend(incidents::incidents(
+        &open,
+        &ctx.effective_routing(),
+        ctx.now(),
+    ));
     findings.extend(incidents::resolved_while_down(ctx));
-    findings.extend(projects::system_incidents(&others));
-    Ok(v1::DiagnoseResponse {
-        version: env!("CARGO_PKG_VERSION").to_owned(),
-        time: Some(timestamp(ctx.now())),
-        findings,
-    })
+    findings.extend(projects::system_incidents(&ctx.other_projects()));
+    Ok(findings)
 }
 
 fn finding(check: &str, level: FindingLevel, text: String, remedy: &str) -> Finding {

@@ -43,7 +43,11 @@ pub(super) struct Since {
 /// The current change marker.
 pub(super) fn mark(pages: &Pages, ctx: &Viewer) -> String {
     let number = *ctx.changes().borrow();
-    format!("{}-{number}", pages.boot_id)
+    format!(
+        "{}-{number}{}",
+        pages.boot_id,
+        pages.alert_problems.mark(ctx)
+    )
 }
 
 /// The number of monitors and heartbeats that are down.

@@ -67,6 +67,7 @@ mod settings;
 mod status_pages;
 
 use auth::{account, guard, oidc, sign_in};
+use components::alert_problems::AlertProblems;
 use components::{response_times, switcher};
 use forms::fields;
 
@@ -90,6 +91,7 @@ pub(crate) struct Pages {
     streams: Arc<Semaphore>,
     join_tokens: agents::JoinTokens,
     charts: response_times::Charts,
+    alert_problems: AlertProblems,
     /// A random ID that changes with each restart.
     boot_id: Arc<str>,
 }
@@ -118,6 +120,7 @@ pub fn router(
         gateway,
         streams: Arc::new(Semaphore::new(live::STREAMS_MAX)),
         charts: response_times::Charts::default(),
+        alert_problems: AlertProblems::default(),
         join_tokens: agents::JoinTokens::default(),
         boot_id: format!("{:x}", random::number()).into(),
     };

@@ -1,6 +1,7 @@
 //! The dashboard, without a browser.
 
 mod admin_pages;
+mod alert_delivery;
 mod bulk_actions;
 mod demo;
 mod forms;

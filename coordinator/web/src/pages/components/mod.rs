@@ -1,5 +1,6 @@
 //! Parts and formats that several pages share.
 
+pub(crate) mod alert_problems;
 pub(crate) mod code_spans;
 pub(crate) mod dependencies;
 pub(crate) mod failure;

@@ -57,6 +57,8 @@ struct OverviewPage {
     silences: Silences,
     system: SystemIncidents,
     on_call: OnCall,
+    /// The number of diagnostic findings that could stop an alert.
+    problems: usize,
     verdict: (&'static str, String),
     /// `None` if there are no heartbeats.
     heartbeats: Option<Summary>,
@@ -100,7 +102,13 @@ pub(crate) async fn page(
             let noun = format!("{matching}monitor");
             verdict(counts, list_controls.unfiltered_count, &noun, failing)
         });
+    let is_empty = list_controls.unfiltered_count == 0 && ctx.resources().heartbeat_count() == 0;
     let page = OverviewPage {
+        problems: if is_empty {
+            0
+        } else {
+            pages.alert_problems.count(&ctx)
+        },
         silences: Silences::active(&ctx, None),
         system: SystemIncidents::open(&ctx),
         on_call: OnCall::of(&ctx),

@@ -54,7 +54,7 @@ pub(crate) async fn page(
     let frame = Frame::new(&pages, &ctx, NAV_ITEM, "Diagnostics");
     let report = match render_mode.part {
         true => None,
-        false => Some(Report::run(ctx).await?),
+        false => Some(Report::run(&pages, ctx).await?),
     };
     let page = DiagnosticsPage { frame, report };
     Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
@@ -62,9 +62,11 @@ pub(crate) async fn page(
 
 impl Report {
     /// The report is about the installation, whichever project is selected.
-    async fn run(ctx: Viewer) -> api::Result<Self> {
+    async fn run(pages: &Pages, ctx: Viewer) -> api::Result<Self> {
         let ctx = Operator::try_from(&ctx.in_project(DEFAULT_PROJECT)?)?;
+        let record = pages.alert_problems.start_diagnosis();
         let response = api::diagnose::run(&ctx, v1::DiagnoseRequest {}).await?;
+        record(&response.findings);
         let mut rows: Vec<Row> = response.findings.into_iter().map(Row::of).collect();
         rows.sort_by_key(|row| row.rank);
         let count = |level: &str| rows.iter().filter(|row| row.level == level).count();
