@@ -3,6 +3,7 @@
 mod accounts;
 mod ack;
 mod agents;
+mod alert_problems;
 mod api_reference;
 mod below_a_path;
 mod bulk_and_wall;

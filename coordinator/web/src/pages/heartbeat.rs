@@ -26,6 +26,7 @@ use crate::pages::components::dependencies::Dependencies;
 use crate::pages::components::format::{HtmlTime, format_run_time};
 use crate::pages::components::maintenance::NextMaintenance;
 use crate::pages::components::phases::Bars;
+use crate::pages::components::recipients::recipients;
 use crate::pages::components::uptime::Figure;
 use crate::pages::components::{schedule, uptime};
 
@@ -91,6 +92,7 @@ struct HeartbeatPage {
     labels: Vec<String>,
     annotations: Annotations,
     dependencies: Dependencies,
+    recipients: Vec<String>,
     uptime: Vec<Figure>,
     runs: Vec<Run>,
     /// Runs in progress that are not listed.
@@ -138,6 +140,7 @@ pub(super) async fn page(
     let page = HeartbeatPage {
         silences: Silences::active(&ctx, Some((&*heartbeat).into())),
         next_maintenance: NextMaintenance::of(&ctx, (&*heartbeat).into()),
+        recipients: recipients(&ctx, heartbeat.id),
         dependencies: Dependencies::of(&ctx, heartbeat.id),
         ..build_page(frame, &heartbeat, secret, data, now)
     };
@@ -240,6 +243,7 @@ fn build_page(
         labels: labels.collect(),
         annotations: spec.annotations.clone(),
         dependencies: Dependencies::default(),
+        recipients: Vec::new(),
         uptime: data.uptime,
         runs: view.runs.iter().take(RUNS_MAX).map(Run::of).collect(),
         more_runs: view.runs.len().saturating_sub(RUNS_MAX),

@@ -29,3 +29,26 @@ fn only_operators_in_the_default_project_see_the_number_of_problems() {
     ok(&cli, "heartbeat remove job");
     assert!(!operator.get("/").body.contains(LINE));
 }
+
+#[test]
+fn a_page_lists_its_own_recipients_and_its_form_lists_none() {
+    let up = Up::start(&Options::coordinator());
+    let (cli, operator) = (up.cli(), Visitor::operator(&up));
+    for line in [
+        "channel add pager --webhook http://127.0.0.1:9/a",
+        "channel add lead --webhook http://127.0.0.1:9/b",
+        "channel add primary --rotation pager",
+        "route add urgent --severity critical --to primary --then 15m=lead",
+        "heartbeat add backup --every 1h",
+        "heartbeat add cleanup --every 1h --severity warning",
+    ] {
+        ok(&cli, line);
+    }
+    operator
+        .get("/heartbeats/backup")
+        .shows(">pager (on call for primary), lead (after 15m)<");
+    operator.get("/heartbeats/cleanup").shows(">No channel<");
+    operator
+        .get("/heartbeats/cleanup/edit")
+        .shows(">If a route matches, its channels are also notified.<");
+}

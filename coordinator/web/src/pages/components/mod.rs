@@ -12,6 +12,7 @@ pub(crate) mod local_times;
 pub(crate) mod maintenance;
 pub(crate) mod params;
 pub(crate) mod phases;
+pub(crate) mod recipients;
 pub(crate) mod response_times;
 pub(crate) mod schedule;
 pub(crate) mod steps;

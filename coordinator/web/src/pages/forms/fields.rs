@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 use askama::Template;
 use askama::filters::HtmlSafe;
 use vigilmon_api::api::Resources;
-use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::heartbeat::Spelling;
 use vigilmon_common::monitor::ServerUrl;
 use vigilmon_common::notify::service::Service;
@@ -64,7 +63,7 @@ struct Leaf<M: 'static> {
 
 #[derive(Default)]
 pub(crate) struct FormOptions {
-    notify_hint: String,
+    notify_hint: &'static str,
     /// Pairs of ID and name.
     channels: Vec<(String, String)>,
     /// The IDs of the channels that are limited to reports, which are not offered as a fallback.
@@ -257,17 +256,11 @@ impl Fields {
 }
 
 /// Describes which channels are notified in addition to those selected under [`NOTIFY`].
-fn notify_hint(directory: &Resources) -> String {
-    let routed: BTreeSet<_> = directory.routes().values().flat_map(|it| &it.to).collect();
-    let names = routed
-        .iter()
-        .filter_map(|id| Some(directory.channels().get(id)?.name.as_str()));
-    match routed.is_empty() {
-        true => "Only the selected channels are notified. Select none to notify all.".to_owned(),
-        false => format!(
-            "Matching routes also notify their channels: {}.",
-            abbreviated(names.collect::<BTreeSet<_>>().into_iter())
-        ),
+fn notify_hint(directory: &Resources) -> &'static str {
+    if directory.routes().is_empty() {
+        "Only the selected channels are notified. Select none to notify all."
+    } else {
+        "If a route matches, its channels are also notified."
     }
 }
 
@@ -583,7 +576,7 @@ impl<M: Default + 'static> Form<M> {
             hint: field_layout
                 .and_then(|field| field.new_hint.filter(|_| lists.is_new).or(field.hint))
                 .unwrap_or(if leaf.path == NOTIFY.path {
-                    &lists.notify_hint
+                    lists.notify_hint
                 } else {
                     leaf.key.help
                 })

@@ -31,6 +31,7 @@ use crate::pages::components::format::{
 use crate::pages::components::history_bar::{HistoryBar, HistoryBars};
 use crate::pages::components::maintenance::NextMaintenance;
 use crate::pages::components::phases::{Bars, Timing};
+use crate::pages::components::recipients::recipients;
 use crate::pages::components::response_times::{PeriodQuery, Rendered};
 use crate::pages::components::steps::{StepRow, step_rows};
 use crate::pages::components::uptime;
@@ -157,6 +158,7 @@ struct MonitorPage {
     steps: Option<LatestSteps>,
     /// Whether no channel is notified when the monitor is down.
     is_unrouted: bool,
+    recipients: Vec<String>,
     /// The open incident.
     incident: Option<String>,
     rule: String,
@@ -219,6 +221,7 @@ async fn build_page(
     let uptimes = ctx.uptime_lately(&[monitor.id]);
     let silences = Silences::active(ctx, Some(monitor.into()));
     let next_maintenance = NextMaintenance::of(ctx, monitor.into());
+    let recipients = recipients(ctx, monitor.id);
     let dependencies = Dependencies::of(ctx, monitor.id);
     let directory = ctx.resources();
     let spec = &monitor.spec;
@@ -254,6 +257,7 @@ async fn build_page(
         why: why(&view, &results, &directory),
         failure: LatestFailure::of(monitor, failing.clone()),
         steps: LatestSteps::of(failing.chain(&results), &directory),
+        recipients,
         is_unrouted: !unheard([monitor.into()], &ctx.routing()).names.is_empty(),
         incident: view.incident.map(|id| id.to_string()),
         rule,
