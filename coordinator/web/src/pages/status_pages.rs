@@ -7,10 +7,11 @@ use std::sync::Arc;
 use askama::Template;
 use axum::extract::State;
 use axum::response::Response;
-use vigilmon_api::api::{PublicPage, Viewer};
+use vigilmon_api::api::{PublicPage, Resources, Viewer};
 use vigilmon_common::plural::counted;
 use vigilmon_common::status_page::{EntryStatus, PublicStatus};
 
+use super::forms::form_page::Link;
 use super::{Frame, Pages, RenderMode};
 
 pub(super) mod form;
@@ -28,6 +29,7 @@ struct Row {
     url: String,
     status: &'static str,
     is_private: bool,
+    open_notices: usize,
     /// A summary such as `12 entries, 1 down`.
     entries: String,
 }
@@ -39,12 +41,13 @@ impl Row {
         let statuses: Vec<_> = all.iter().map(|one| one.standing.status).collect();
         let measured: Vec<_> = all.iter().filter_map(EntryStatus::measured).collect();
         let details = ctx.resources().page_details(page.id);
-        let has_open_notice = details.has_open_notice(&one.posts);
+        let open_notices = details.open_notices(&one.posts).len();
         Self {
             path: path(page.id),
             title: page.title.clone(),
             url: page.url(ctx.public_url()),
-            status: PublicStatus::of_all(&measured, has_open_notice).as_str(),
+            status: PublicStatus::of_all(&measured, open_notices > 0).as_str(),
+            open_notices,
             is_private: page.password.is_some(),
             entries: entries(&statuses),
         }
@@ -72,6 +75,25 @@ pub(super) async fn page(
     rows.sort_by(|a, b| a.title.cmp(&b.title));
     let page = StatusPagesPage { frame, rows };
     render_mode.respond(&page.frame, &page, &page.as_main())
+}
+
+/// The overview's link to the open notices of the project, if there are any.
+pub(super) fn open_notices(directory: &Resources) -> Option<Link> {
+    let open = directory.status_pages().values().filter_map(|one| {
+        let count = directory
+            .page_details(one.page.id)
+            .open_notices(&one.posts)
+            .len();
+        (count > 0).then_some((&one.page, count))
+    });
+    let (pages, counts): (Vec<_>, Vec<usize>) = open.unzip();
+    let (path, place) = match pages.as_slice() {
+        [] => return None,
+        [page] => (path(page.id), page.title.clone()),
+        _ => (LIST.to_owned(), counted(pages.len(), "status page")),
+    };
+    let notices = counted(counts.iter().sum::<usize>(), "open notice");
+    Some(Link::to(path, format!("{notices} on {place}")))
 }
 
 /// `12 entries, 1 down`.

@@ -141,3 +141,41 @@ fn an_affected_entry_stays_degraded_across_renames_and_restarts_until_the_resolu
     assert_eq!(statuses(), ["up", "up"]);
     assert!(cli.rows(&["incident", "list"]).is_empty());
 }
+
+#[test]
+fn a_notice_that_outlasts_its_incident_stays_reachable_from_the_overview_and_the_incident() {
+    let (up, _) = start();
+    let (cli, operator) = (up.cli(), Visitor::operator(&up));
+    let url = cli.json(&["heartbeat", "show", "pay"])["ping_url"].clone();
+    for suffix in ["/fail", ""] {
+        vigilmon_tests::background::get(&format!("{}{suffix}", url.as_str().unwrap())).unwrap();
+    }
+    let incident = cli.rows(&["incident", "list"]).remove(0);
+    assert_eq!(incident["status"], "resolved");
+    operator
+        .get(&format!("/incidents/{}", incident["id"].as_str().unwrap()))
+        .shows("status=resolved#new-post\">Post to status page");
+
+    ok(&cli, "status-page add other --title Other --monitors pay");
+    for (page, line) in [
+        ("acme", "1 open notice on Acme"),
+        ("other", "2 open notices on 2 status pages"),
+    ] {
+        ok(
+            &cli,
+            &format!("status-page post {page} --status investigating --text Down"),
+        );
+        operator.get("/").shows(line);
+    }
+    operator
+        .get("/publish/pages")
+        .shows("2 entries · 1 open notice");
+    ok(&cli, "project add tenant");
+    assert!(
+        !operator
+            .open("/projects/tenant/")
+            .expect(200)
+            .body
+            .contains("open notice")
+    );
+}

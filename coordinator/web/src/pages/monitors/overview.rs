@@ -19,8 +19,9 @@ use crate::pages::components::list::{ListControls, count_phrase};
 use crate::pages::components::params::Params;
 use crate::pages::components::system_incidents::SystemIncidents;
 use crate::pages::components::uptime;
+use crate::pages::forms::form_page::Link;
 use crate::pages::heartbeats::Summary;
-use crate::pages::{Frame, PageResult, Pages, RenderMode, heartbeats};
+use crate::pages::{Frame, PageResult, Pages, RenderMode, heartbeats, status_pages};
 
 mod causes;
 mod controls;
@@ -59,6 +60,7 @@ struct OverviewPage {
     on_call: OnCall,
     /// The number of diagnostic findings that could stop an alert.
     problems: usize,
+    open_notices: Option<Link>,
     verdict: (&'static str, String),
     /// `None` if there are no heartbeats.
     heartbeats: Option<Summary>,
@@ -103,7 +105,9 @@ pub(crate) async fn page(
             verdict(counts, list_controls.unfiltered_count, &noun, failing)
         });
     let is_empty = list_controls.unfiltered_count == 0 && ctx.resources().heartbeat_count() == 0;
+    let open_notices = status_pages::open_notices(&ctx.resources());
     let page = OverviewPage {
+        open_notices,
         problems: if is_empty {
             0
         } else {

@@ -156,13 +156,18 @@ pub(crate) struct PostLink {
 
 /// A link for each status page that shows the monitor or heartbeat, with its public name as the
 /// post's title. If none shows it, the link leads to the only page or to the list.
-pub(crate) fn post_links(id: MonitorId, directory: &Resources) -> Vec<PostLink> {
+pub(crate) fn post_links(id: MonitorId, is_resolved: bool, directory: &Resources) -> Vec<PostLink> {
+    let status = if is_resolved {
+        PostStatus::Resolved.as_str()
+    } else {
+        ""
+    };
     let all = directory.status_pages();
     let showing = all.values().filter_map(|one| {
         let entry = one.page.entries.iter().find(|it| it.watched == id)?;
         Some(PostLink {
             page: one.page.title.clone(),
-            path: form_path(&path(one.page.id), &one.page.label(entry), ""),
+            path: form_path(&path(one.page.id), &one.page.label(entry), status),
         })
     });
     let mut links: Vec<_> = showing.collect();
@@ -171,7 +176,7 @@ pub(crate) fn post_links(id: MonitorId, directory: &Resources) -> Vec<PostLink> 
         links.push(PostLink {
             page: String::new(),
             path: match all.len() {
-                1 => form_path(&path(first.page.id), "", ""),
+                1 => form_path(&path(first.page.id), "", status),
                 _ => LIST.to_owned(),
             },
         });
