@@ -68,6 +68,9 @@ document.addEventListener("keydown", (event) => {
     event.preventDefault();
     document.getElementById("select-all")?.focus();
   }
+  if (key === "Enter" && !event.isComposing && target === document.getElementById("entry-group")) {
+    document.getElementById("publish-selection")?.click();
+  }
   // In a field, a tooltip or the project switcher, Escape has its own meaning.
   const isOurs = isCheckbox(target) || !(target instanceof Element && target.closest("input, select, .switcher, .history-bar"));
   if (key === "Escape" && isOurs && !event.defaultPrevented) selectAll(false);

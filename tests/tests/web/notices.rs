@@ -5,12 +5,14 @@ use serde_json::json;
 use vigilmon_tests::browser::Browser;
 use vigilmon_tests::command_line::{json, ok};
 use vigilmon_tests::mail::{Mail, MailServer};
+use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{background, wait};
 
 use crate::dashboard::{
     WAIT_TIMEOUT, assert_responsive_and_accessible, sign_in, wait_for, wait_for_text,
 };
+use crate::forms::wait_for_heading;
 use crate::heartbeats::fill;
 
 const ORDERS: &str = "Orders & <b>carts</b>";
@@ -127,4 +129,77 @@ fn two_notices_are_resolved_and_corrected_separately() {
     assert!(resolution.text.unwrap().contains("still open"));
     assert!(!resolution.html.unwrap().contains("<b>"));
     assert!(!last.text.unwrap().contains("still open"));
+}
+
+#[test]
+fn a_page_is_built_from_the_overview_and_a_notice_degrades_one_entry() {
+    const GROUPS: [(&str, usize); 3] = [("Shop", 8), ("Billing", 7), ("Media", 5)];
+    let site = Target::start();
+    let up = Up::start(&Options::new().args(&["--regions", "local"]));
+    let mut monitors = Vec::new();
+    for (group, count) in GROUPS.into_iter().chain([("Internal", 2)]) {
+        monitors.extend((0..count).map(
+            |n| json!({"name": format!("{group}-{n}"), "http": {"url": site.url()}, "every": "5s"}),
+        ));
+    }
+    std::fs::write(
+        up.folder().join("all.yaml"),
+        json!({"monitors": monitors}).to_string(),
+    )
+    .unwrap();
+    ok(&up.cli(), "apply -f all.yaml");
+    let browser = Browser::start();
+    sign_in(&up, &browser, &[]);
+    for (index, (group, _)) in GROUPS.into_iter().enumerate() {
+        browser.open(&up.url(&format!("/?q={group}")));
+        wait_for_text(&browser, "h1", "are up");
+        for control in [
+            "input.select",
+            "#select-all",
+            "#publish summary",
+            "#entry-group",
+        ] {
+            browser.press(control);
+        }
+        browser.type_keys(&format!("{group}\u{e007}"));
+        if index == 0 {
+            wait_for_heading(&browser, "New status page");
+            fill(&browser, &[("title", "Acme"), ("name", "acme")]);
+        } else {
+            wait_for_heading(&browser, "Edit acme");
+        }
+        browser.press("#form button.main");
+        wait_for_heading(&browser, "Acme");
+    }
+
+    fill(&browser, &[("notice-title", "Slow ordrs")]);
+    browser.press("#affects summary");
+    browser.press("#affects label:nth-of-type(9) input");
+    post(&browser, 1, "All card payments are declined.");
+    browser.press("#post-1 a[href$='/edit']");
+    wait_for_value(&browser, "#edited-title", "Slow ordrs");
+    fill(&browser, &[("edited-title", ORDERS)]);
+    browser.press("#edit-post button");
+    wait_for_text(&browser, "#open-notices h3", ORDERS);
+
+    let not_up =
+        "[...document.querySelectorAll('.entries > li:not(:has(.up)) h3')].map(it => it.innerText)";
+    browser.open(&up.url("/status/acme"));
+    let groups = "[...document.querySelectorAll('.group')].map(it => [it.querySelector('h2').innerText, it.querySelectorAll('h3').length])";
+    assert_eq!(browser.eval(groups), json!(GROUPS));
+    assert_eq!(browser.eval(not_up), json!(["Billing-0"]));
+    assert_eq!(browser.text("#current h3").trim(), ORDERS);
+
+    browser.open(&up.url("/"));
+    browser.press("#open-notices a");
+    wait_for_heading(&browser, "Acme");
+    browser.press("#notice-1 .resolve");
+    wait_for_value(&browser, "#post input:checked", "resolved");
+    post(&browser, 2, "Payments work again.");
+    browser.open(&up.url("/"));
+    assert_eq!(browser.text("#open-notices"), "");
+    // The browser caches the first URL for two seconds.
+    browser.open(&up.url("/status/acme?resolved"));
+    assert_eq!(browser.text("h1"), "All systems operational");
+    assert_eq!(browser.eval(not_up), json!([]));
 }

@@ -17,6 +17,7 @@ use super::{Frame, Pages, RenderMode};
 pub(super) mod form;
 pub(super) mod one;
 pub(super) mod posts;
+pub(super) mod selection;
 pub(super) mod subscribers;
 
 const LIST: &str = "/publish/pages";

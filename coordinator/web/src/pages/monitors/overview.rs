@@ -61,6 +61,8 @@ struct OverviewPage {
     /// The number of diagnostic findings that could stop an alert.
     problems: usize,
     open_notices: Option<Link>,
+    /// The ID and title of the status pages to which a selection can be added.
+    offered_pages: Vec<(String, String)>,
     verdict: (&'static str, String),
     /// `None` if there are no heartbeats.
     heartbeats: Option<Summary>,
@@ -106,7 +108,9 @@ pub(crate) async fn page(
         });
     let is_empty = list_controls.unfiltered_count == 0 && ctx.resources().heartbeat_count() == 0;
     let open_notices = status_pages::open_notices(&ctx.resources());
+    let offered_pages = status_pages::selection::offered_pages(&ctx.resources());
     let page = OverviewPage {
+        offered_pages,
         open_notices,
         problems: if is_empty {
             0

@@ -1,7 +1,6 @@
 //! The form for creating and editing a status page.
 
 use axum::extract::{Path, State};
-use axum::response::Response;
 use vigilmon_api::api;
 use vigilmon_api::api::status_page::{create, update, validate_create, validate_update};
 use vigilmon_api::api::{Editor, Resources, Viewer};
@@ -9,7 +8,9 @@ use vigilmon_common::problem::Problems;
 use vigilmon_proto::keys::STATUS_PAGE;
 use vigilmon_proto::v1;
 
+use super::selection::add_selected;
 use super::{LIST, path};
+use crate::pages::components::params::Params;
 use crate::pages::forms::fields::{Form, FormValues, Group, Layout, field_layout, watched_names};
 use crate::pages::forms::form_page::{FormMode, FormRequest, Link, Stored, submit, version};
 use crate::pages::{PageResult, Pages, RenderMode, see_other};
@@ -90,14 +91,28 @@ static LAYOUT: Layout = Layout {
     ],
 };
 
-/// The form for a new page, prefilled with the monitors and heartbeats.
+/// The form for a new page. A selection from the overview prefills it, or that of the page in the query.
 pub(crate) async fn new(
     State(pages): State<Pages>,
     ctx: Editor,
     render_mode: RenderMode,
-) -> Response {
-    let proposal = proposal(&ctx.resources());
-    form_request(&pages, &ctx, render_mode, None).prefilled_response(&proposal)
+    params: Params,
+) -> PageResult {
+    let edited = params.all("status_page").last().map(|id| load(&ctx, id));
+    let request = form_request(&pages, &ctx, render_mode, edited.transpose()?);
+    let mut values = match &request.mode {
+        FormMode::Edited(stored) => request.filled(stored),
+        FormMode::New { .. } if params.one("monitor").is_empty() => proposal(&ctx.resources()),
+        FormMode::New { .. } => FormValues::default(),
+    };
+    let mut entries = values.lines(ENTRIES);
+    let problems = add_selected(&mut entries, &params, &ctx.resources());
+    values.set_lines(ENTRIES, entries);
+    Ok(if problems.is_empty() {
+        request.prefilled_response(&values)
+    } else {
+        request.respond(&values, &problems)
+    })
 }
 
 fn proposal(directory: &Resources) -> FormValues {
