@@ -16,6 +16,7 @@ use vigilmon_model::trace::{CheckTrace, ServerCertificate};
 
 use super::{Incident, MonitorFacts, Subject, Transition, TransitionKind};
 
+pub mod changed_settings;
 mod concurrent;
 mod edit;
 #[cfg(test)]

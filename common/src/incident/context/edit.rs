@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use vigilmon_model::time::Time;
 
-use super::facts;
+use super::{changed_settings, facts};
 use crate::incident::Incident;
 
 /// How long before the first failure an edit is reported.
@@ -21,6 +21,8 @@ pub struct AuditRecord<'a> {
     pub action: &'a str,
     /// The type and ID of the affected object.
     pub object: &'a str,
+    /// It can end with the changed settings.
+    pub detail: &'a str,
 }
 
 /// What happened to the monitor or heartbeat.
@@ -45,6 +47,8 @@ pub struct Edit {
     pub lead: Duration,
     /// The author, if known and the reader may read the audit log.
     pub by: Option<String>,
+    /// The names of the changed settings, if known.
+    pub settings: Option<String>,
 }
 
 impl EditKind {
@@ -78,6 +82,7 @@ impl Edit {
             };
             Some(Self {
                 by: shows_author.then(|| entry.actor.to_owned()),
+                settings: changed_settings::decode(entry.detail).map(str::to_owned),
                 ..Self::new(incident, kind, entry.at)?
             })
         })
@@ -104,7 +109,9 @@ impl Edit {
         };
         let by = self.by.as_ref().map(|by| format!(", by {by}"));
         let by = by.unwrap_or_default();
-        format!("{action} {lead} before the first failure{by}")
+        let settings = self.settings.as_ref().map(|names| format!(": {names}"));
+        let settings = settings.unwrap_or_default();
+        format!("{action} {lead} before the first failure{by}{settings}")
     }
 
     fn new(incident: &Incident, kind: EditKind, at: Time) -> Option<Self> {
@@ -116,6 +123,7 @@ impl Edit {
                 at,
                 lead: started.since(at),
                 by: None,
+                settings: None,
             })
     }
 }

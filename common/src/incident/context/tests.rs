@@ -58,6 +58,7 @@ fn the_last_edit_in_the_hour_before_the_failure_is_selected() {
             actor: "ops",
             action: it.1,
             object: it.2,
+            detail: "apply",
         });
         Edit::from_audit(&own(), entries, shows_author).map(|it| it.summary())
     };

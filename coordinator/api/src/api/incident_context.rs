@@ -101,6 +101,7 @@ async fn edit(ctx: &Viewer, incident: &Incident, monitor: MonitorId) -> Option<E
             actor: &entry.actor,
             action: &entry.action,
             object: &entry.object,
+            detail: &entry.detail,
         });
         let found = Edit::from_audit(incident, records, shows_author);
         let is_complete = entries.get(limit - 1).is_none_or(|last| last.at < since);

@@ -1,8 +1,10 @@
 //! Builds audit log entries, which are committed together with the change that they record.
 
 use vigilmon_common::heartbeat::Heartbeat;
-use vigilmon_common::id::ProjectId;
+use vigilmon_common::id::{MonitorId, ProjectId};
+use vigilmon_common::incident::context::changed_settings;
 use vigilmon_common::monitor::Monitor;
+use vigilmon_common::name::Name;
 use vigilmon_common::time::Time;
 use vigilmon_store::{AuditEntry, Change, HistoryRecord, PendingId};
 
@@ -17,29 +19,79 @@ pub(crate) fn assign(changes: &mut [Change], project: ProjectId) {
     }
 }
 
-/// The actions that turn `former` into `monitor`, without the `monitor.` prefix.
-pub(crate) fn monitor_actions(former: Option<&Monitor>, monitor: &Monitor) -> Vec<&'static str> {
-    former.map_or_else(
+/// The entries for the actions that turn `former` into `monitor`.
+pub(crate) fn of_monitor(
+    by: &Actor,
+    former: Option<&Monitor>,
+    monitor: &Monitor,
+    detail: &str,
+    now: Time,
+) -> Vec<Change> {
+    let actions = former.map_or_else(
         || vec!["create"],
         |former| edit_actions(former.spec != monitor.spec, former.paused, monitor.paused),
+    );
+    let changed = changed_settings::of_monitor(former.map(|it| &it.spec), &monitor.spec);
+    entries(
+        by,
+        ("monitor", monitor.id, &monitor.spec.name),
+        &actions,
+        &changed,
+        detail,
+        now,
     )
 }
 
-/// The actions that turn `former` into `heartbeat`, without the `heartbeat.` prefix.
-pub(crate) fn heartbeat_actions(
+/// The entries for the actions that turn `former` into `heartbeat`.
+pub(crate) fn of_heartbeat(
+    by: &Actor,
     former: Option<&Heartbeat>,
     heartbeat: &Heartbeat,
-) -> Vec<&'static str> {
-    let Some(former) = former else {
-        return vec!["create"];
-    };
-    let mut actions = edit_actions(
-        former.spec != heartbeat.spec,
-        former.paused,
-        heartbeat.paused,
+    detail: &str,
+    now: Time,
+) -> Vec<Change> {
+    let mut actions = former.map_or_else(
+        || vec!["create"],
+        |former| {
+            edit_actions(
+                former.spec != heartbeat.spec,
+                former.paused,
+                heartbeat.paused,
+            )
+        },
     );
-    actions.extend(heartbeat.replaces_token_of(former).then_some("rotate"));
-    actions
+    if former.is_some_and(|former| heartbeat.replaces_token_of(former)) {
+        actions.push("rotate");
+    }
+    let changed = changed_settings::of_heartbeat(former.map(|it| &it.spec), &heartbeat.spec);
+    entries(
+        by,
+        ("heartbeat", heartbeat.id, &heartbeat.spec.name),
+        &actions,
+        &changed,
+        detail,
+        now,
+    )
+}
+
+fn entries(
+    by: &Actor,
+    (kind, id, name): (&str, MonitorId, &Name),
+    actions: &[&str],
+    changed: &[&str],
+    detail: &str,
+    now: Time,
+) -> Vec<Change> {
+    let object = format!("{kind} {id}");
+    let of_action = |&action: &&str| {
+        let changed = if action == "update" { changed } else { &[] };
+        let (action, detail) = (
+            format!("{kind}.{action}"),
+            changed_settings::encode(detail, changed),
+        );
+        entry(by, &action, &object, name.as_str(), &detail, now)
+    };
+    actions.iter().map(of_action).collect()
 }
 
 fn edit_actions(is_updated: bool, was_paused: bool, is_paused: bool) -> Vec<&'static str> {

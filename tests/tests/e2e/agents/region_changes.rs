@@ -74,7 +74,8 @@ fn a_region_is_changed_in_the_selected_monitors_and_audited() {
     );
     wait::until_true_slow("the change is audited", WAIT_TIMEOUT, || {
         fixture.cli.rows(&["audit"]).iter().any(|entry| {
-            entry["name"] == "single" && entry["detail"] == "region replace us-east eu-west"
+            entry["name"] == "single"
+                && entry["detail"] == "region replace us-east eu-west; changed: regions"
         })
     });
 }

@@ -2,14 +2,14 @@
 
 use serde_json::Value;
 use vigilmon_tests::cli::Cli;
-use vigilmon_tests::command_line::words;
+use vigilmon_tests::command_line::{ok, words};
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
-use crate::fixture::WAIT_TIMEOUT;
+use crate::fixture::{Fixture, WAIT_TIMEOUT};
 
 /// The output of `incident why` without the section that is computed when it is read.
 pub(crate) fn without_context(why: &str) -> String {
@@ -103,4 +103,29 @@ fn an_incident_shows_its_edit_its_neighbors_and_its_predecessor_within_its_proje
         assert_eq!(page.body.contains("first failure, by"), sees_author);
         assert!(page.body.contains("typo") && !page.body.contains("<b>typo"));
     }
+}
+
+#[test]
+fn an_edit_lists_up_to_five_changed_settings_without_their_values() {
+    let (fixture, site) = (Fixture::start(), Target::start());
+    fixture.add_monitor("shop", &site.url(), &[]);
+    for line in [
+        "heartbeat add job --every 1h",
+        "heartbeat edit job --every 2h --grace 7m --max-run 1m --severity info --label a=b --depends-on shop",
+        "monitor edit shop --label a=canary --contains absent --header X-Key:canary",
+    ] {
+        ok(&fixture.cli, line);
+    }
+    fixture.wait_for("incident.opened", "shop");
+    let why = ok(&fixture.cli, "incident why shop -o json");
+    assert!(
+        why.contains(": http.header, http.contains, labels\""),
+        "{why}"
+    );
+    let audit = ok(&fixture.cli, "audit -o json");
+    assert!(
+        audit.contains("\"changed: every, grace, max_run, severity, labels and 1 more\""),
+        "{audit}"
+    );
+    assert!(!audit.contains("canary"), "{audit}");
 }

@@ -230,25 +230,24 @@ impl ProjectFleet<'_> {
 /// The plan's store changes, each object with its audit entries.
 pub(crate) fn plan_changes<'a>(by: &'a Actor, plan: &'a CompactPlan, now: Time) -> Changes<'a> {
     let detail = plan.audit_detail.as_deref().unwrap_or("apply");
-    let audited = move |change: Change, kind: &str, actions: &[&str], id: String, name: &str| {
-        let object = format!("{kind} {id}");
-        let entry =
-            |action| audit::entry(by, &format!("{kind}.{action}"), &object, name, detail, now);
-        let mut changes = vec![change];
-        changes.extend(actions.iter().map(entry));
-        changes
+    let audited = move |change: Change, kind: &str, action: &str, id: String, name: &str| {
+        let (action, object) = (format!("{kind}.{action}"), format!("{kind} {id}"));
+        vec![
+            change,
+            audit::entry(by, &action, &object, name, detail, now),
+        ]
     };
     let lists: [Changes<'a>; 11] = [
         each(&plan.regions, move |save| {
             let id = save.now.region.to_string();
             let verb = if save.former.is_some() { "set" } else { "add" };
             let change = Change::PutRegion(save.now.clone());
-            audited(change, "region", &[verb], id.clone(), &id)
+            audited(change, "region", verb, id.clone(), &id)
         }),
         each(&plan.channels, move |save| {
             let (id, name) = (save.now.id.to_string(), save.now.name.as_str());
             let change = Change::PutChannel(Box::new(save.now.clone()));
-            let mut changes = audited(change, "channel", &[action(save)], id, name);
+            let mut changes = audited(change, "channel", action(save), id, name);
             let notify_shifts = plan.notify_shifts.get(&save.now.id);
             changes.extend(notify_shifts.map(|it| notify_shifts_change(save.now.id, *it)));
             changes
@@ -256,36 +255,40 @@ pub(crate) fn plan_changes<'a>(by: &'a Actor, plan: &'a CompactPlan, now: Time) 
         each(&plan.routes, move |save| {
             let (id, name) = (save.now.id.to_string(), save.now.name.as_str());
             let change = Change::PutRoute(Box::new(save.now.clone()));
-            audited(change, "route", &[action(save)], id, name)
+            audited(change, "route", action(save), id, name)
         }),
         each(&plan.monitors, move |save| {
-            let (id, name) = (save.now.id.to_string(), save.now.spec.name.as_str());
             let former = save.former.as_deref().map(CompactMonitor::expand);
             let monitor = save.now.expand();
-            let actions = audit::monitor_actions(former.as_ref(), &monitor);
-            let change = Change::PutMonitor(Box::new(monitor));
-            audited(change, "monitor", &actions, id, name)
+            let mut changes = audit::of_monitor(by, former.as_ref(), &monitor, detail, now);
+            changes.insert(0, Change::PutMonitor(Box::new(monitor)));
+            changes
         }),
         each(&plan.gone, move |to_remove| {
             let (id, name) = (to_remove.id.to_string(), to_remove.spec.name.as_str());
             let change = Change::RemoveMonitor(to_remove.id);
-            audited(change, "monitor", &["remove"], id, name)
+            audited(change, "monitor", "remove", id, name)
         }),
         each(&plan.heartbeats, move |save| {
-            let (id, name) = (save.now.id.to_string(), save.now.spec.name.as_str());
-            let change = Change::PutHeartbeat(Box::new(Heartbeat::clone(&save.now)));
-            let actions = audit::heartbeat_actions(save.former.as_deref(), &save.now);
-            audited(change, "heartbeat", &actions, id, name)
+            let mut changes = vec![Change::PutHeartbeat(Box::new(Heartbeat::clone(&save.now)))];
+            changes.extend(audit::of_heartbeat(
+                by,
+                save.former.as_deref(),
+                &save.now,
+                detail,
+                now,
+            ));
+            changes
         }),
         each(&plan.gone_heartbeats, move |to_remove| {
             let (id, name) = (to_remove.id.to_string(), to_remove.spec.name.as_str());
             let change = Change::RemoveHeartbeat(to_remove.id);
-            audited(change, "heartbeat", &["remove"], id, name)
+            audited(change, "heartbeat", "remove", id, name)
         }),
         each(&plan.status_pages, move |save| {
             let (id, name) = (save.now.id.to_string(), save.now.slug.as_str());
             let change = Change::PutStatusPage(Box::new(save.now.clone()));
-            let mut changes = audited(change, "status_page", &[action(save)], id, name);
+            let mut changes = audited(change, "status_page", action(save), id, name);
             if let Some(details) = plan.page_details.get(&save.now.id) {
                 let details = Box::new(details.now.clone());
                 changes.push(Change::PutPageDetails(save.now.id, details));
@@ -295,7 +298,7 @@ pub(crate) fn plan_changes<'a>(by: &'a Actor, plan: &'a CompactPlan, now: Time) 
         each(&plan.silences, move |save| {
             let (id, name) = (save.now.id.to_string(), save.now.name());
             let change = Change::PutSilence(Box::new(save.now.clone()));
-            audited(change, save.now.kind(), &[action(save)], id, &name)
+            audited(change, save.now.kind(), action(save), id, &name)
         }),
         each(&plan.evicted_silences, |id| {
             vec![Change::RemoveSilence(*id)]

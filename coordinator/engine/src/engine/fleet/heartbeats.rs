@@ -174,19 +174,8 @@ impl ProjectFleet<'_> {
         heartbeat: Heartbeat,
         now: Time,
     ) -> Result<Arc<Heartbeat>, Failure> {
-        let object = format!("heartbeat {}", heartbeat.id);
-        let name = heartbeat.spec.name.as_str();
         let mut changes = vec![Change::PutHeartbeat(Box::new(heartbeat.clone()))];
-        for action in audit::heartbeat_actions(former, &heartbeat) {
-            changes.push(audit::entry(
-                by,
-                &format!("heartbeat.{action}"),
-                &object,
-                name,
-                "",
-                now,
-            ));
-        }
+        changes.extend(audit::of_heartbeat(by, former, &heartbeat, "", now));
         let names = (former.map(|former| &former.spec.name), &heartbeat.spec.name);
         let renamed = self.follow_rename(by, names, &mut changes, now);
         self.commit(changes).await?;

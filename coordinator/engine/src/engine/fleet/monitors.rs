@@ -122,15 +122,7 @@ impl ProjectFleet<'_> {
         self.check_quotas(&changes)?;
         let (compact, monitor) = (CompactMonitor::shared(&monitor), Arc::new(monitor));
         let reassigned = self.assignments.reassign([&compact], &[], now);
-        let object = format!("monitor {}", monitor.id);
-        let name = monitor.spec.name.as_str();
-        changes.extend(
-            audit::monitor_actions(former, &monitor)
-                .iter()
-                .map(|action| {
-                    audit::entry(by, &format!("monitor.{action}"), &object, name, "", now)
-                }),
-        );
+        changes.extend(audit::of_monitor(by, former, &monitor, "", now));
         changes.extend(reassigned.changes.iter().cloned());
         let names = (former.map(|former| &former.spec.name), &monitor.spec.name);
         let renamed = self.follow_rename(by, names, &mut changes, now);
