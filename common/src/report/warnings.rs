@@ -70,11 +70,11 @@ fn exposure(
         }
         Some(_) if was_only => Some(
             "this channel is no longer limited to reports, so it can receive alerts about other \
-             monitors; to prevent that, enable the report's `only` setting",
+             monitors; to prevent that, enable \"Reports only\" (--report-only)",
         ),
         Some(after) => (!after.labels.is_empty()).then_some(
             "this channel has report labels but is not limited to reports, so it can receive \
-             alerts about other monitors; to prevent that, enable the report's `only` setting",
+             alerts about other monitors; to prevent that, enable \"Reports only\" (--report-only)",
         ),
     }
 }
@@ -116,8 +116,12 @@ mod tests {
         let (all, only) = (report(true, &[]), report(true, &["a"]));
         let narrow = report(true, &["a", "b"]);
         for (before, after, expected) in [
-            (None, Some(&labeled), "`only` setting"),
-            (Some(&only), Some(&plain), "`only` setting"),
+            (None, Some(&labeled), "\"Reports only\" (--report-only)"),
+            (
+                Some(&only),
+                Some(&plain),
+                "\"Reports only\" (--report-only)",
+            ),
             (Some(&only), None, "delete the channel"),
             (Some(&only), Some(&all), "add a report label"),
             (Some(&narrow), Some(&only), "check the remaining labels"),

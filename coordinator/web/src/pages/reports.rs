@@ -150,6 +150,22 @@ impl View {
         link("/incidents", &params)
     }
 
+    /// The form for a channel that receives this report every month.
+    fn channel_form(&self) -> String {
+        let labels = self
+            .labels
+            .iter()
+            .map(|(key, value)| format!("{key}={value}"));
+        let labels = Vec::from_iter(labels).join("\n");
+        let params = [
+            ("report.every", "monthly"),
+            ("report.labels", &labels),
+            ("report.only", "true"),
+            ("tz", &self.tz),
+        ];
+        link("/new/channel/email", &params)
+    }
+
     fn is_filtered(&self) -> bool {
         !self.label.is_empty() || !self.search.is_empty()
     }

@@ -173,7 +173,7 @@ fn the_report_of_a_channel_is_set_by_flag_file_and_form_and_survives_a_restart()
         editor
             .get("/alerts/channels/ops/edit")
             .body
-            .contains(">acme</option>")
+            .contains(">acme (reports only)</option>")
     };
     assert!(!offers_acme());
     let warned = run("channel edit ops --fallback acme").err;

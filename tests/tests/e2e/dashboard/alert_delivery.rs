@@ -52,3 +52,40 @@ fn a_page_lists_its_own_recipients_and_its_form_lists_none() {
         .get("/heartbeats/cleanup/edit")
         .shows(">If a route matches, its channels are also notified.<");
 }
+
+#[test]
+fn a_report_links_to_a_prefilled_channel_that_lists_and_pickers_mark() {
+    let up = Up::start(&Options::coordinator());
+    let (cli, operator) = (up.cli(), Visitor::operator(&up));
+    let report = operator
+        .get("/reports/uptime?label=customer=acme,env=prod")
+        .body;
+    assert!(
+        !operator
+            .get("/reports/uptime?q=acme")
+            .body
+            .contains("Send monthly")
+    );
+    let (before, _) = report.split_once("\">Send monthly").unwrap();
+    let link = before.rsplit('"').next().unwrap().replace("&#38;", "&");
+    operator
+        .get(&link)
+        .shows("value=\"monthly\" selected")
+        .shows(">customer=acme\nenv=prod<")
+        .shows("checked> Reports only");
+
+    ok(
+        &cli,
+        "channel add acme --webhook http://127.0.0.1:9/a --report monthly --report-only",
+    );
+    operator.get("/alerts/channels").shows(">Reports only<");
+    for form in [
+        "/new/route",
+        "/new/monitor/http",
+        "/heartbeats/new",
+        "/new/silence",
+    ] {
+        let page = operator.get(form).shows("> acme (reports only)<");
+        assert!(!page.body.contains("> acme<"), "{form}");
+    }
+}

@@ -29,6 +29,7 @@ struct Row {
     /// The channels on call, if this is a rotation.
     on_call: Option<String>,
     fallback: Option<String>,
+    is_report_only: bool,
     disabled: Option<String>,
     /// The open incident, if deliveries are failing.
     failing: Option<SystemIncident>,
@@ -60,6 +61,7 @@ impl Row {
             target,
             on_call,
             fallback: fallback.map(|fallback| fallback.name.to_string()),
+            is_report_only: directory.is_report_only(channel.id),
             disabled: channel.disabled.clone(),
             failing: incidents.of_channel(channel.name.as_str()).cloned(),
         }
@@ -104,6 +106,16 @@ pub(crate) async fn page(
         rows,
     };
     render_mode.respond(&page.frame, &page, &page.as_main())
+}
+
+/// A channel's name in a list of choices.
+pub(crate) fn choice_label(name: &str, is_report_only: bool) -> String {
+    let note = if is_report_only {
+        " (reports only)"
+    } else {
+        ""
+    };
+    format!("{name}{note}")
 }
 
 fn path(id: impl Display) -> String {

@@ -22,6 +22,7 @@ use vigilmon_common::{dependency, duration, scalar};
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{self, Key, Syntax, Table, ValueType};
 
+use crate::pages::alerts::channels::choice_label;
 use crate::pages::components::code_spans::CodeSpans;
 
 mod cases;
@@ -66,7 +67,7 @@ pub(crate) struct FormOptions {
     notify_hint: &'static str,
     /// Pairs of ID and name.
     channels: Vec<(String, String)>,
-    /// The IDs of the channels that are limited to reports, which are not offered as a fallback.
+    /// The IDs of the channels that are limited to reports, which are not offered as a fallback or member.
     report_only: Vec<String>,
     /// The IDs of the channels that are rotations.
     rotations: BTreeSet<String>,
@@ -329,6 +330,14 @@ impl FormOptions {
         self.channels
             .iter()
             .filter(|(id, _)| !self.rotations.contains(id))
+    }
+
+    /// The ID and label of a channel, given its ID and name.
+    fn channel_choice(&self, (id, name): &(String, String)) -> (String, String) {
+        (
+            id.clone(),
+            choice_label(name, self.report_only.contains(id)),
+        )
     }
 
     /// Replaces the channel IDs in `text` with names.
@@ -647,7 +656,10 @@ impl<M: Default + 'static> Form<M> {
                     .split(['+', '\n'])
                     .map(|name| name.trim().to_owned())
                     .collect();
-                let names = lists.ordinary_channels().map(|(_, name)| name.clone());
+                let members = lists
+                    .ordinary_channels()
+                    .filter(|(id, _)| !lists.report_only.contains(id));
+                let names = members.map(|(_, name)| name.clone());
                 Input::Names(line(), offered_names(&listed, &names.collect::<Vec<_>>()))
             }
             Widget::Lines => Input::Lines(
@@ -657,7 +669,8 @@ impl<M: Default + 'static> Form<M> {
             Widget::Checkbox => Input::Checkbox(scalar::truth(&line()) == Ok(true)),
             Widget::Steps => {
                 let names = lists.channels.iter();
-                let names = names.map(|(_, name)| (name.clone(), name.clone()));
+                let names =
+                    names.map(|channel| (channel.1.clone(), lists.channel_choice(channel).1));
                 let mut steps = values.steps(path);
                 steps.resize(steps.len() + SPARE_STEPS, Default::default());
                 let rows = steps
@@ -991,12 +1004,15 @@ fn offered<M>(
         ValueType::Regions(_) => lists.regions.clone(),
         ValueType::Word(all, _) | ValueType::Words(all, _) => words(&all.list()),
         ValueType::Events(_) => words(&vigilmon_common::notify::channel::event::ALL),
-        _ if field_layout.is_some_and(|field| field.omits_rotations) => {
-            lists.ordinary_channels().cloned().collect()
-        }
-        _ if field_layout.is_some_and(|field| field.values == Values::Channels) => {
-            lists.channels.clone()
-        }
+        _ if field_layout.is_some_and(|field| field.omits_rotations) => lists
+            .ordinary_channels()
+            .map(|it| lists.channel_choice(it))
+            .collect(),
+        _ if field_layout.is_some_and(|field| field.values == Values::Channels) => lists
+            .channels
+            .iter()
+            .map(|it| lists.channel_choice(it))
+            .collect(),
         _ => labels.iter().map(|(value, _)| word(value)).collect(),
     }
 }

@@ -22,6 +22,7 @@ use vigilmon_proto::keys::CHANNEL;
 use vigilmon_proto::v1;
 
 use super::{LIST, path};
+use crate::pages::components::params::Params;
 use crate::pages::forms::fields::{
     FieldLayout, Form, FormValues, Group, Layout, field_layout, title,
 };
@@ -157,10 +158,18 @@ pub(crate) async fn new(
     ctx: Editor,
     render_mode: RenderMode,
     Path(kind): Path<String>,
+    params: Params,
 ) -> Response {
     match kinds().find(|known| *known == kind) {
         Some(kind) => {
-            let proposal = rotation::with_proposal(kind, FormValues::default(), ctx.now());
+            let mut values = FormValues::default();
+            // A link can prefill the report, but not a recipient.
+            for field in REPORT.iter().chain([&TIME_ZONE]) {
+                if let Some(value) = params.all(field.path).last() {
+                    values.set(field.path, value);
+                }
+            }
+            let proposal = rotation::with_proposal(kind, values, ctx.now());
             channel_form(&pages, &ctx, render_mode, kind, None).prefilled_response(&proposal)
         }
         None => unknown("channel type"),

@@ -65,7 +65,6 @@ struct ChannelPage {
     settings: Vec<(&'static str, String)>,
     time_zone: String,
     report: Option<Report>,
-    is_report_only: bool,
     /// The objects that refer to the channel, and the number of unlisted ones.
     users: (Vec<String>, usize),
     /// Without routes, every channel receives every notification.
@@ -91,7 +90,6 @@ pub(crate) async fn page(
     let deliveries = deliveries(&ctx, &channel).await?;
     let incidents = SystemIncidents::open(&ctx);
     let report = api::channel::report(&ctx, channel.id);
-    let is_report_only = report.as_ref().is_some_and(|it| it.only);
     let report = report.map(|it| Report::of(&ctx, &channel, &it));
     let directory = ctx.resources();
     let page = ChannelPage {
@@ -100,7 +98,6 @@ pub(crate) async fn page(
         settings: plain_settings(&channel.kind),
         time_zone: channel.time_zone.name().unwrap_or("UTC").to_owned(),
         report,
-        is_report_only,
         users: users(&directory, channel.id, now),
         has_no_routes: directory.routes().is_empty(),
         deliveries,

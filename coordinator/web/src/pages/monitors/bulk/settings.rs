@@ -14,6 +14,7 @@ use vigilmon_proto::convert::monitor::{bulk, spec_to_edit};
 use vigilmon_proto::{convert, v1};
 
 use super::Outcome;
+use crate::pages::alerts::channels::choice_label;
 use crate::pages::forms::fields::FormValues;
 
 /// The fields of the form.
@@ -160,6 +161,7 @@ pub(super) struct DurationField {
 
 pub(super) struct Choice {
     pub(super) value: String,
+    pub(super) label: String,
     pub(super) is_selected: bool,
 }
 
@@ -183,9 +185,10 @@ impl Form {
         };
         let choice = |field: &str, value: &str| Choice {
             value: value.to_owned(),
+            label: value.to_owned(),
             is_selected: values.lines(field).iter().any(|it| it == value),
         };
-        let channels = ctx.resources().channel_names();
+        let directory = ctx.resources();
         let severities = Severity::ALL.into_iter().rev();
         Self {
             durations: [
@@ -204,9 +207,13 @@ impl Form {
                 .map(|it| choice("severity", it.as_str()))
                 .collect(),
             current_severity: current(|spec| spec.severity.as_str().to_owned()),
-            channels: channels
-                .keys()
-                .map(|it| choice("notify", it.as_str()))
+            channels: directory
+                .channel_names()
+                .iter()
+                .map(|(name, id)| Choice {
+                    label: choice_label(name.as_str(), directory.is_report_only(*id)),
+                    ..choice("notify", name.as_str())
+                })
                 .collect(),
             clears_channels: values.one("no_channels") == "yes",
         }

@@ -6,6 +6,7 @@ use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::rotation::Rotation;
 
+use crate::pages::alerts::channels::choice_label;
 use crate::pages::components::code_spans::CodeSpans;
 use crate::pages::forms::fields::{FormValues, format_problem};
 
@@ -70,7 +71,7 @@ impl OverrideForm {
         let chosen = values.lines("to");
         let choices = channels.into_iter().map(|channel| Choice {
             id: channel.id.to_string(),
-            name: channel.name.to_string(),
+            name: choice_label(channel.name.as_str(), directory.is_report_only(channel.id)),
             is_chosen: chosen.contains(&channel.id.to_string()),
         });
         Self {
