@@ -3,6 +3,7 @@
 use vigilmon_model::plural::counted;
 
 use super::{Marker, Message, span};
+use crate::notify::zone::Zone;
 use crate::report::{MonitorFigures, Summary};
 
 /// The number of monitors that one fact lists.
@@ -14,7 +15,7 @@ pub struct Row {
     pub name: String,
     /// A percentage, or `not observed`.
     pub uptime: String,
-    /// Downtime, outages and gaps. Empty if there were none.
+    /// A late start, downtime, outages and gaps. Empty if there were none.
     pub detail: String,
     pub is_below_target: bool,
 }
@@ -30,7 +31,7 @@ pub(super) fn of_report(report: &Summary) -> Message {
     message.link.clone_from(&report.url);
     message.link_to = "report";
     let monitors = match (report.total, report.outages) {
-        (0, _) => "none match this report".to_owned(),
+        (0, _) => "none match this report in this period".to_owned(),
         (total, _) if report.uptime_percent.is_none() => total.to_string(),
         (total, 0) => format!("{total}, with no outages"),
         (total, outages) => format!("{total}, with {}", counted(outages, "outage")),
@@ -57,6 +58,11 @@ pub(super) fn of_report(report: &Summary) -> Message {
             message.add_fact("Downtime", affected);
         }
     }
+    let added = report
+        .monitors
+        .iter()
+        .filter_map(|it| Some(format!("{} ({})", it.name, late_start(it, report)?)));
+    message.add_fact("Added", list(added.clone(), added.count()));
     message.add_fact("Down now", list(report.down.iter().cloned(), counts.down));
     let not_observed = report.not_observed.iter().cloned();
     message.add_fact("Not observed", list(not_observed, counts.not_observed));
@@ -69,6 +75,7 @@ pub fn rows(report: &Summary) -> Vec<Row> {
     let row = |monitor: &MonitorFigures| {
         let (down, maintenance) = (monitor.down_seconds.0, monitor.maintenance_seconds.0);
         let details = [
+            late_start(monitor, report),
             (!down.is_zero()).then(|| format!("{} down", span(down))),
             (monitor.outages > 0).then(|| counted(monitor.outages, "outage")),
             (!maintenance.is_zero()).then(|| format!("{} maintenance", span(maintenance))),
@@ -123,6 +130,13 @@ fn uptime(monitor: &MonitorFigures) -> String {
 /// The observed share behind an uptime figure, unless it is 100%. It may be rounded down to zero.
 fn partial_coverage(uptime: Option<f64>, coverage: Option<f64>) -> Option<String> {
     uptime.and(coverage).filter(|it| *it < 100.0).map(percent)
+}
+
+/// Such as `since 2027-01-31`, if the monitor was created within the period.
+fn late_start(monitor: &MonitorFigures, report: &Summary) -> Option<String> {
+    let since = Some(monitor.since).filter(|since| *since > report.since)?;
+    let local = Zone::from_stored(Some(report.tz.clone())).format(since);
+    Some(format!("since {}", local.split(' ').next()?))
 }
 
 fn with_figures(monitor: &MonitorFigures) -> String {
@@ -182,6 +196,22 @@ mod tests {
         ] {
             let text = email_text(&of_report(&report), &report);
             assert!(text.contains(expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_monitor_from_within_the_period_shows_its_local_start_date() {
+        let mut report = sample(None, &[("store", 30, 0)]);
+        report.monitors[0].since = report.until - std::time::Duration::from_hours(25);
+        for (zone, date) in [("UTC", "2026-11-29"), ("Asia/Tokyo", "2026-11-30")] {
+            zone.clone_into(&mut report.tz);
+            let text = email_text(&of_report(&report), &report);
+            for start in ["Added: store", "- store: 100%"] {
+                assert!(
+                    text.contains(&format!("{start} (since {date})\n")),
+                    "{text}"
+                );
+            }
         }
     }
 }

@@ -127,7 +127,8 @@ impl Handle {
     /// The serialized event. All of it is derived from the monitors that have the report's labels.
     async fn report_body(&self, basis: &Basis, period: &Period) -> Result<String, CommandError> {
         let settings = &basis.report.settings;
-        let watched = self.watched_with_labels(&settings.labels);
+        let mut watched = self.watched_with_labels(&settings.labels);
+        watched.retain(|one| one.created_at < period.span.to);
         let down = self.currently_down();
         let mut covered = Vec::with_capacity(watched.len());
         for batch in watched.chunks(BATCH) {

@@ -210,9 +210,7 @@ impl Row {
         } else {
             "monitors"
         };
-        let note = if row.created_at >= view.span.to {
-            "Added after this month".to_owned()
-        } else if uptime.uptime().is_none() {
+        let note = if uptime.uptime().is_none() {
             "Not observed".to_owned()
         } else if row.created_at > view.span.from {
             let created = date_at(row.created_at, &view.zone);
@@ -368,8 +366,8 @@ pub(super) async fn page(
     } else if rows.is_empty() {
         Some(Empty::NoMatches)
     } else {
-        let is_later = |row: &ReportRow| row.created_at >= view.span.to;
-        rows.iter().all(is_later).then_some(Empty::NotCreatedYet)
+        rows.retain(|row| row.created_at < view.span.to);
+        rows.is_empty().then_some(Empty::NotCreatedYet)
     };
     let window = Window::new(params.page(), LONG_PAGE, rows.len());
     let pager = window.pager(|page| view.link(PATH, month, &page.to_string()));

@@ -107,10 +107,16 @@ async fn a_report_has_only_the_monitors_of_the_current_labels() {
     committed.await.unwrap();
 
     fixture.clock.advance(DAY);
+    let draft = HeartbeatDraft {
+        labels: Some(customer("acme")),
+        ..every(3_600)
+    };
+    fixture.create("added-after-the-period", draft).await;
     let sent = reports(&fixture).await;
     assert_eq!((sent.len(), sent[0].fallback), (1, None));
     assert!(!sent[0].body.contains("vault"), "{}", sent[0].body);
     let report = Body::from_json(&sent[0].body).unwrap().data.report.unwrap();
+    assert!(report.monitors[0].since > report.since);
     assert_eq!(report.down, ["shop"]);
     assert_eq!((report.total, report.url.as_deref()), (1, None));
     fixture.stop().await;
