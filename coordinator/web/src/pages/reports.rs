@@ -397,7 +397,7 @@ pub(super) async fn page(
     Ok(render_mode.versioned(response, version.as_deref()))
 }
 
-/// All matching rows, exactly as `vigilmon uptime --month MONTH --tz ZONE -o csv` prints them.
+/// All matching rows, as `vigilmon uptime --month MONTH --tz ZONE -o csv` prints them.
 pub(super) async fn csv(ctx: Viewer, params: Params) -> PageResult {
     let view = View::read(&params, ctx.now());
     if !view.errors.0.is_empty() {
@@ -413,7 +413,8 @@ pub(super) async fn csv(ctx: Viewer, params: Params) -> PageResult {
             format!("attachment; filename=\"uptime-{}.csv\"", view.month),
         ),
     ];
-    Ok((headers, uptimes_to_csv(&uptimes)).into_response())
+    // Without a byte order mark, Excel does not read the file as UTF-8.
+    Ok((headers, format!("\u{feff}{}", uptimes_to_csv(&uptimes))).into_response())
 }
 
 #[cfg(test)]

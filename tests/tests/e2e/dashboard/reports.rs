@@ -221,7 +221,12 @@ fn the_uptime_report_ranks_outages_first_and_explains_months_without_data() {
     report("2026-13".to_owned()).shows("“2026-13” is not a valid month");
 
     let download = |month: &str| visitor.get(&format!("/reports/uptime.csv?month={month}"));
-    let printed = |month: &str| cli.ok(&["uptime", "--month", month, "-o", "csv"]);
+    let printed = |month: &str| {
+        format!(
+            "\u{feff}{}",
+            cli.ok(&["uptime", "--month", month, "-o", "csv"])
+        )
+    };
     let csv = download(&earlier.to_string()).expect(200);
     assert_eq!(csv.body, printed(&earlier.to_string()));
     let disposition = format!("attachment; filename=\"uptime-{earlier}.csv\"");
@@ -244,7 +249,10 @@ fn the_uptime_report_ranks_outages_first_and_explains_months_without_data() {
     // The page, its links and the download use the zone in the URL.
     let local = format!("{earlier}&tz=Asia/Kathmandu");
     let line = format!("uptime --month {earlier} --tz Asia/Kathmandu -o csv");
-    assert_eq!(download(&local).body, cli.ok(&words(&line)));
+    assert_eq!(
+        download(&local).body,
+        format!("\u{feff}{}", cli.ok(&words(&line)))
+    );
     assert_ne!(download(&local).body, csv.body);
     let page = report(local).shows("Month (Asia/Kathmandu)");
     let links = between(&page, "href=\"/reports/uptime?", "\"");
