@@ -40,7 +40,7 @@ pub(crate) use layout::{
 use password::PasswordInput;
 
 /// The group for keys that a layout does not list.
-const ADVANCED_GROUP: &str = "Advanced";
+pub(crate) const ADVANCED_GROUP: &str = "Advanced";
 /// The number of empty rows for new escalation steps.
 const SPARE_STEPS: usize = 2;
 /// The maximum number of names suggested below a list.

@@ -210,7 +210,21 @@ impl<M: Default + 'static> FormRequest<'_, M> {
         let project = self.ctx.project_settings();
         fields.show_minimum_interval(self.form.layout, &project);
         fields.show_recipient_restriction(&project);
-        if self.ctx.resources().usable_region_ids().len() == 1 {
+        let regions = self.ctx.resources().usable_region_ids();
+        if let [only] = regions.as_slice() {
+            let selected = values.lines("regions");
+            let is_valid = problems
+                .as_slice()
+                .iter()
+                .all(|it| !it.field.starts_with("regions"));
+            // A script monitor has no default regions.
+            if is_valid
+                && self.form.kind != "script"
+                && selected.iter().all(|id| id == only.as_str())
+            {
+                fields.remove("regions");
+                hidden.extend(selected.into_iter().map(|id| ("regions", id)));
+            }
             // These have no effect with one region. A stored or invalid value stays visible.
             let regional_after = duration::format(REGIONAL_AFTER_DEFAULT);
             for (name, default) in [("quorum", "majority"), ("regional_after", &regional_after)] {

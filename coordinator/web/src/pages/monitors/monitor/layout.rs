@@ -8,8 +8,8 @@ use vigilmon_proto::keys::ValueType;
 use vigilmon_proto::keys::check::{CONNECTION, CheckType, SpecKey};
 
 use crate::pages::forms::fields::{
-    ANNOTATIONS, DEPENDENCIES, FieldLayout, Group, LABELS, Layout, NOTIFY, field_layout, sentences,
-    title,
+    ADVANCED_GROUP, ANNOTATIONS, DEPENDENCIES, FieldLayout, Group, LABELS, Layout, NOTIFY,
+    field_layout, sentences, title,
 };
 
 /// The name of the HTTP form that has the assertions on the body at the top.
@@ -18,40 +18,31 @@ pub(super) const KEYWORD: &str = "keyword";
 /// The section whose fields keep their order, which groups them by authentication method.
 const AUTHENTICATION: &str = "Authentication";
 
-const RETRIES: Group = Group {
-    title: "Timeout and retries",
-    fields: &[
-        field_layout("failures", "Consecutive failures")
-            .hint("Failed checks, one second apart, before a region votes down."),
-        field_layout("successes", "Consecutive successes")
-            .hint("Successful checks before a region votes up again."),
-        field_layout("timeout", "Timeout")
-            .placeholder("10s")
-            .in_seconds()
-            .hint("Time limit for the entire check."),
-    ],
-};
+const RETRIES: &[FieldLayout] = &[
+    field_layout("failures", "Consecutive failures")
+        .hint("Failed checks, one second apart, before a region votes down."),
+    field_layout("successes", "Consecutive successes")
+        .hint("Successful checks before a region votes up again."),
+    field_layout("timeout", "Timeout")
+        .placeholder("10s")
+        .in_seconds()
+        .hint("Time limit for the entire check."),
+];
 
-const REGIONS: Group = Group {
-    title: "Regions",
-    fields: &[
-        field_layout("regions", "Regions")
-            .hint("Select none to use all, except new regions that wait for their first agent."),
-        field_layout("quorum", "Quorum")
-            .short()
-            .hint("Regions that must agree: majority, any, all or a number."),
-        field_layout("regional_after", "Regional incident delay")
-            .in_seconds()
-            .hint("Open an incident if a single region fails for this long. Use 0s to disable."),
-    ],
-};
+const REGIONS: &[FieldLayout] = &[
+    field_layout("regions", "Regions")
+        .hint("Select none to use all, except new regions that wait for their first agent."),
+    field_layout("quorum", "Quorum")
+        .short()
+        .hint("Regions that must agree: majority, any, all or a number."),
+    field_layout("regional_after", "Regional incident delay")
+        .in_seconds()
+        .hint("Open an incident if a single region fails for this long. Use 0s to disable."),
+];
 
-const ADVANCED: Group = Group {
-    title: "Advanced",
-    fields: &[field_layout("invert", "Invert the result").hint(
-        "The monitor is down while the check succeeds. Use this for a port that must stay closed.",
-    )],
-};
+const INVERT: &[FieldLayout] = &[field_layout("invert", "Invert the result").hint(
+    "The monitor is down while the check succeeds. Use this for a port that must stay closed.",
+)];
 
 /// The layout of a check type, or of [`KEYWORD`].
 pub(super) fn of(name: &str) -> &'static Layout {
@@ -114,10 +105,7 @@ fn layout(check_type: CheckType, promoted: &[&str]) -> Layout {
     if is_script {
         let hint = "Select the regions whose agents have the script.";
         first.push(field_layout("regions", "Regions").hint(hint));
-        regions = Group {
-            title: "Quorum",
-            fields: &REGIONS.fields[1..],
-        };
+        regions = &REGIONS[1..];
     }
     first.extend([
         field_layout("every", "Interval")
@@ -147,7 +135,17 @@ fn layout(check_type: CheckType, promoted: &[&str]) -> Layout {
         }
     }
     groups.sort_by_key(|group| group.title == CONNECTION);
-    groups.extend([RETRIES, regions, DEPENDENCIES, ANNOTATIONS, ADVANCED]);
+    let advanced = [
+        RETRIES,
+        regions,
+        DEPENDENCIES.fields,
+        ANNOTATIONS.fields,
+        INVERT,
+    ];
+    groups.push(Group {
+        title: ADVANCED_GROUP,
+        fields: advanced.concat().leak(),
+    });
     Layout {
         groups: groups.leak(),
     }
