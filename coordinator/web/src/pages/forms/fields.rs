@@ -850,6 +850,14 @@ impl Field {
         format!("{text}{} name=\"{}\"", self.described(), self.name)
     }
 
+    /// Whether an error below the input could be off screen.
+    const fn is_tall(&self) -> bool {
+        matches!(
+            self.input,
+            Input::Steps(_) | Input::TextArea(_) | Input::Code(_) | Input::Names(..)
+        )
+    }
+
     fn described(&self) -> String {
         let id = &self.id;
         match (self.error.is_empty(), self.hint.is_empty()) {
