@@ -44,7 +44,7 @@ pub(super) struct SelectedGroup {
 /// A monitor's sort value. Smaller values need more attention.
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
 enum Value {
-    /// The rank, the severity, and the time of the last change unless the monitor is up or paused.
+    /// The rank, the severity and the time of the last change. Up and paused monitors differ only in rank.
     State(usize, Reverse<Severity>, Reverse<Option<Time>>),
     Uptime(Percent),
     ResponseTime(Reverse<Duration>),
@@ -138,7 +138,7 @@ fn set_sort_values(ctx: &Viewer, query: &OverviewQuery, entries: &mut [Entry<'_>
             for entry in entries {
                 let rank = rank(&entry.summary);
                 let since = (rank < HEALTHY).then_some(entry.summary.since);
-                let severity = entry.listed.monitor.spec.severity;
+                let severity = since.map_or(Severity::Info, |_| entry.listed.monitor.spec.severity);
                 entry.value = Some(Value::State(rank, Reverse(severity), Reverse(since)));
             }
         }
