@@ -172,7 +172,9 @@ impl View {
 
     async fn report(&self, ctx: &Viewer, lists_outages: bool) -> api::Result<Report> {
         let matches = |one: &Watched<'_>| {
-            has_labels(one.labels, &self.labels) && contains(one.name.as_str(), &self.search)
+            let mut words = self.search.split_whitespace();
+            has_labels(one.labels, &self.labels)
+                && words.all(|word| contains(one.name.as_str(), word))
         };
         report(ctx, self.month, self.span, matches, lists_outages).await
     }

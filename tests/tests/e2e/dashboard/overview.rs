@@ -214,3 +214,31 @@ fn groups_are_paged_and_count_all_their_monitors() {
     }
     assert_eq!(seen, (0..130).collect::<Vec<_>>());
 }
+
+#[test]
+fn healthy_monitors_are_sorted_by_name_and_a_search_matches_each_word() {
+    let (up, site) = (
+        Up::start(&Options::new().args(&["--regions", "local"])),
+        Target::start(),
+    );
+    let monitors = [
+        ("blog", "info"),
+        ("shop", "critical"),
+        ("staging shop", "warning"),
+    ]
+    .map(|(name, severity)| {
+        json!({
+            "name": name, "severity": severity, "labels": {"team": "web"},
+            "regions": ["local"], "every": "1s", "http": {"url": site.url()},
+        })
+    });
+    apply(&up, &monitors);
+    let visitor = Visitor::operator(&up);
+    let found = |query: &str| names(&visitor.get(&format!("/?{query}")).body).join(", ");
+    wait::until_true_slow("all monitors are up and sorted", WAIT_TIMEOUT, || {
+        found("status=up") == "blog, shop, staging shop"
+    });
+    assert_eq!(found("q=SHOP++staging"), "staging shop");
+    assert_eq!(found("q=team=web+127.0+blog"), "blog");
+    assert_eq!(found("q=blog+shop"), "");
+}

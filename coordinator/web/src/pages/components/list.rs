@@ -75,11 +75,10 @@ impl Filter {
     }
 
     /// Whether any of `texts` matches the search. They are computed only if there is search text.
-    pub(crate) fn matches_search<I: Iterator<Item = String>>(
-        &self,
-        texts: impl FnOnce() -> I,
-    ) -> bool {
-        self.text.is_empty() || texts().any(|text| contains(&text, &self.text))
+    pub(crate) fn matches_search<I: Iterator<Item = String>>(&self, texts: impl Fn() -> I) -> bool {
+        self.text
+            .split_whitespace()
+            .all(|word| texts().any(|text| contains(&text, word)))
     }
 
     /// The link to this list with another status and page.

@@ -83,6 +83,8 @@ pub(crate) fn label<'a>(labels: &'a BTreeMap<String, String>, key: &str) -> Opti
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct OverviewQuery {
     pub(super) text: String,
+    /// The words of `text`, each of which must match.
+    words: Vec<String>,
     /// An index into [`STATUSES`].
     pub(crate) status: Option<usize>,
     pub(super) labels: Vec<LabelFilter>,
@@ -117,6 +119,7 @@ impl OverviewQuery {
             .position(|(word, _)| word.eq_ignore_ascii_case(period));
         let filter = Filter::of(&LIST, params);
         Self {
+            words: filter.text.split_whitespace().map(str::to_owned).collect(),
             text: filter.text,
             status: filter.status,
             labels: distinct(labels, LABEL_FILTERS_MAX),
@@ -178,6 +181,7 @@ impl OverviewQuery {
     pub(super) fn unfiltered_link(&self) -> String {
         self.link_with(|view| {
             view.text.clear();
+            view.words.clear();
             view.labels.clear();
             (view.status, view.kind, view.region) = (None, None, None);
         })
@@ -210,8 +214,10 @@ impl OverviewQuery {
         self.kind.as_deref().is_none_or(is_kind)
             && self.region.as_deref().is_none_or(has_region)
             && self.labels.iter().all(|label| label.matches(&spec.labels))
-            && (self.matches_text(spec.name.as_str(), &spec.labels)
-                || contains(&spec.kind.target(), &self.text))
+            && self.words.iter().all(|word| {
+                matches_word(word, spec.name.as_str(), &spec.labels)
+                    || contains(&spec.kind.target(), word)
+            })
     }
 
     /// Like [`Self::matches`]. A heartbeat has no type, region or target.
@@ -220,19 +226,21 @@ impl OverviewQuery {
         self.kind.is_none()
             && self.region.is_none()
             && self.labels.iter().all(|label| label.matches(&spec.labels))
-            && self.matches_text(spec.name.as_str(), &spec.labels)
+            && self
+                .words
+                .iter()
+                .all(|word| matches_word(word, spec.name.as_str(), &spec.labels))
     }
+}
 
-    /// Searches the name, and the labels as `key=value`.
-    fn matches_text(&self, name: &str, labels: &BTreeMap<String, String>) -> bool {
-        let text = self.text.as_str();
-        let spans_key_and_value = text.contains('=');
-        let in_label = |(key, value): (&String, &String)| match spans_key_and_value {
-            true => contains(&[key.as_str(), value.as_str()].join("="), text),
-            false => contains(key, text) || contains(value, text),
-        };
-        text.is_empty() || contains(name, text) || labels.iter().any(in_label)
-    }
+/// Searches the name, and the labels as `key=value`.
+fn matches_word(word: &str, name: &str, labels: &BTreeMap<String, String>) -> bool {
+    let spans_key_and_value = word.contains('=');
+    let in_label = |(key, value): (&String, &String)| match spans_key_and_value {
+        true => contains(&[key.as_str(), value.as_str()].join("="), word),
+        false => contains(key, word) || contains(value, word),
+    };
+    contains(name, word) || labels.iter().any(in_label)
 }
 
 fn truncated(value: &str) -> String {
