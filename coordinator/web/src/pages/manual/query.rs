@@ -14,6 +14,17 @@ const STEM_MIN: usize = 3;
 const PREFIX_MIN: usize = 4;
 /// English endings, each before its own suffixes.
 const ENDINGS: [&str; 9] = ["ies", "ied", "ing", "ed", "es", "ly", "s", "y", "e"];
+/// A word that users search for, and the start of the manual's term for it.
+const SYNONYMS: [(&str, &str); 8] = [
+    ("2fa", "totp"),
+    ("alarm", "alert"),
+    ("alert", "notification"),
+    ("k8s", "kubernetes"),
+    ("mfa", "totp"),
+    ("mute", "silence"),
+    ("ssl", "certificate"),
+    ("sso", "oidc"),
+];
 /// Words of questions that an answer need not contain.
 const STOP_WORDS: &str = "a an and are but can did do does for get how i in is it my of the to \
                           what when where why with";
@@ -27,6 +38,7 @@ pub(super) struct Query<'a> {
 
 pub(super) struct Term {
     stem: String,
+    synonym: Option<&'static str>,
     /// Whether it must directly follow the previous term, as `after` does in `down_after`.
     is_joined: bool,
     /// False for a stop word, which counts only as part of a phrase.
@@ -57,6 +69,7 @@ impl<'a> Query<'a> {
                 let word = lowercase(&token[bytes]).collect::<String>();
                 terms.push(Term {
                     stem: stem(&word).to_owned(),
+                    synonym: synonym(&word),
                     is_joined: index > 0,
                     is_required: index > 0 || !STOP_WORDS.split(' ').any(|stop| stop == word),
                 });
@@ -109,8 +122,10 @@ impl Term {
     fn weight(&self, word: &str) -> Option<usize> {
         let stem = self.stem.as_str();
         let Some(rest) = word.strip_prefix(stem) else {
-            // Users search for alerts, which the manual mostly calls notifications.
-            return (stem == "alert" && word.starts_with("notification")).then_some(1);
+            return self
+                .synonym
+                .is_some_and(|it| word.starts_with(it))
+                .then_some(1);
         };
         // The last letter can double, as in "running". The stem of "killed" is therefore "kil".
         let undoubled = rest.strip_prefix(|c: char| stem.ends_with(c));
@@ -138,6 +153,11 @@ pub(super) fn words(text: &str) -> impl Iterator<Item = Range<usize>> {
 
 fn lowercase(word: &str) -> impl Iterator<Item = char> {
     word.chars().flat_map(char::to_lowercase)
+}
+
+fn synonym(word: &str) -> Option<&'static str> {
+    let found = SYNONYMS.iter().find(|(known, _)| stem(known) == stem(word));
+    found.map(|(_, term)| *term)
 }
 
 fn stem(word: &str) -> &str {

@@ -156,3 +156,18 @@ fn only_long_pages_have_a_table_of_contents() {
     assert!(page(4).contains("<a href=\"#a\">A</a>"));
     assert!(!page(4).contains("#b"));
 }
+
+#[test]
+fn common_synonyms_find_the_terms_of_the_manual() {
+    for (query, page) in [
+        ("ssl expiry", "tls-certificates"),
+        ("2FA", "access-control"),
+        ("muting", "silences"),
+    ] {
+        let html = render(MANUAL, query);
+        assert!(
+            html.contains(page) && !html.contains("No section"),
+            "{query}"
+        );
+    }
+}
