@@ -22,7 +22,8 @@ macro_rules! handler {
         |viewer, request| {
             Box::pin(async move {
                 let (ctx, request) = super::method::decode::<super::$role, _>(viewer, request)?;
-                $function(&ctx, request).await.map(super::Reply::from)
+                let reply = $function(&ctx, request).await.map(super::Reply::from);
+                super::names::with_suggestion(&ctx, reply)
             })
         }
     };

@@ -1,12 +1,12 @@
-//! Reports a name that is in use as a field error, so that validators can list it with the others. When a
-//! change is committed, the engine reports it as a conflict instead.
+//! Errors about names: one that is in use, and one that exists only in another case.
 
 use vigilmon_common::name::Region;
 use vigilmon_common::problem::Problems;
 
-use super::{Object, Viewer};
+use super::{ApiError, Object, Result, Viewer};
 
 /// A problem if `name` belongs to another resource than `own`, which is empty for a new resource.
+/// Validators list it with the others. When a change is committed, the engine reports a conflict instead.
 pub(super) fn in_use(ctx: &Viewer, object: Object, name: &str, own: &str) -> Problems {
     let id = |reference: &str| match object {
         Object::Channel => Some(ctx.directory().channel(reference)?.id.to_string()),
@@ -31,4 +31,42 @@ pub(super) fn in_use(ctx: &Viewer, object: Object, name: &str, own: &str) -> Pro
         );
     }
     problems
+}
+
+/// Adds a name that differs only in case to the error about an unknown one.
+pub(super) fn with_suggestion<T>(ctx: &Viewer, result: Result<T>) -> Result<T> {
+    result.map_err(|error| {
+        if let ApiError::NotFound {
+            object, reference, ..
+        } = &error
+            && let Some(name) = in_other_case(ctx, *object, reference)
+        {
+            return error.with_hint(&format!("did you mean `{name}`?"));
+        }
+        error
+    })
+}
+
+fn in_other_case(ctx: &Viewer, object: Object, reference: &str) -> Option<String> {
+    let directory = ctx.directory();
+    let mut names: Box<dyn Iterator<Item = &str>> = match object {
+        Object::Monitor | Object::Heartbeat => {
+            let monitors = directory.compact_monitors().map(|it| it.spec.name.as_str());
+            Box::new(monitors.chain(directory.heartbeats().map(|it| it.spec.name.as_str())))
+        }
+        Object::Channel => Box::new(directory.channels().values().map(|it| it.name.as_str())),
+        Object::Route => Box::new(directory.routes().values().map(|it| it.name.as_str())),
+        Object::StatusPage => Box::new(
+            directory
+                .status_pages()
+                .values()
+                .map(|it| it.page.slug.as_str()),
+        ),
+        _ => return None,
+    };
+    let wanted = reference.chars().flat_map(char::to_lowercase);
+    let found = names.find(|name| {
+        *name != reference && name.chars().flat_map(char::to_lowercase).eq(wanted.clone())
+    });
+    found.map(str::to_owned)
 }

@@ -5,6 +5,7 @@ use std::net::TcpStream;
 
 use http::{HeaderMap, HeaderValue, Method, header};
 use vigilmon_tests::background::{ask, get, post};
+use vigilmon_tests::command_line::{fails, ok};
 use vigilmon_tests::receiver;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
@@ -184,4 +185,25 @@ fn session_cookie(up: &Up) -> String {
     let response = post(link.trim(), &headers, b"to=%2F").unwrap();
     let cookie = response.headers["set-cookie"].to_str().unwrap();
     cookie.split(';').next().unwrap().to_owned()
+}
+
+#[test]
+fn a_name_in_another_case_is_suggested_within_the_project() {
+    let up = Up::start(&Options::new().args(&["--regions", "local"]));
+    let cli = up.cli();
+    ok(&cli, "project add other");
+    for (kind, name, flags) in [
+        ("monitor", "Website", "http://127.0.0.1:9/"),
+        ("heartbeat", "Übertrag", "--every 1h"),
+        ("channel", "Pager", "--webhook http://127.0.0.1:9/"),
+    ] {
+        ok(&cli, &format!("{kind} add {name} {flags}"));
+        let show = format!("{kind} show {}", name.to_lowercase());
+        let error = fails(&cli, &show, 3);
+        assert!(
+            error.contains(&format!("did you mean `{name}`?")),
+            "{error}"
+        );
+        assert!(!fails(&cli, &format!("{show} --project other"), 3).contains(name));
+    }
 }
