@@ -4,11 +4,9 @@
 //! as in a distributed deployment.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use anyhow::Context as _;
 use clap::Args;
 use tokio_util::sync::CancellationToken;
 use vigilmon_agent::check::references;
@@ -21,8 +19,6 @@ use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::Secret;
 use vigilmon_common::schedule::Limits;
 use vigilmon_coordinator::app::{App, Coordinator, Local};
-use vigilmon_coordinator::context::{AGENTS_FILE, write_private};
-use vigilmon_coordinator::engine::{Actor, Handle};
 use vigilmon_coordinator::health;
 use vigilmon_coordinator::options::{DaemonFlags, ExtraOptions, Flags, Options, StorageFlags};
 use vigilmon_runtime::clock::{SharedClock, SystemClock};
@@ -42,12 +38,9 @@ mod demo;
 #[cfg(test)]
 mod hints;
 mod output_target;
+mod regions;
 mod setup;
 mod welcome;
-
-const DEFAULT_REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
-/// The key in [`AGENTS_FILE`] that lists the regions of the last start. It is not a valid region ID.
-const LAST_REGIONS: &str = "_regions";
 
 /// Run a coordinator and one agent per region in a single process
 #[derive(Args, Debug)]
@@ -161,7 +154,7 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
         }
     };
     if args.regions.is_empty() {
-        options.regions = default_regions(&read_agents_file(&options.data.join(AGENTS_FILE))?);
+        options.regions = regions::defaults(&options.data)?;
     }
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
@@ -248,7 +241,7 @@ async fn serve(
     let Some(app) = coordinator.once_leading(&stop).await? else {
         return Ok(None);
     };
-    let tokens = tokens(&app.data, &regions, &app.engine).await?;
+    let tokens = regions::tokens(&app.data, &regions, &app.engine).await?;
     let threads = vigilmon_agent::Threads::of_runtime();
     let start_agents = |addresses: &AddressPolicy| -> anyhow::Result<Vec<Agent>> {
         let start = |region| {
@@ -341,62 +334,6 @@ fn agent_options(
 /// Stops the agents concurrently, so that their timeouts do not add up.
 async fn stop_agents(agents: Vec<Agent>) {
     futures_util::future::join_all(agents.into_iter().map(Agent::stop)).await;
-}
-
-fn read_agents_file(path: &Path) -> anyhow::Result<BTreeMap<String, String>> {
-    match fs::read_to_string(path) {
-        Ok(text) => toml::from_str(&text).with_context(|| {
-            format!(
-                "{} is corrupt; remove it to generate new agent tokens",
-                path.display()
-            )
-        }),
-        Err(_) => Ok(BTreeMap::new()),
-    }
-}
-
-/// The regions to run without `--regions`.
-fn default_regions(saved: &BTreeMap<String, String>) -> Vec<Region> {
-    let has_defaults = DEFAULT_REGIONS.iter().all(|id| saved.contains_key(*id));
-    let ids: Vec<&str> = match saved.get(LAST_REGIONS) {
-        Some(ids) => ids.split(',').collect(),
-        None if saved.is_empty() || has_defaults => DEFAULT_REGIONS.into(),
-        // Older versions saved only a token for each region that they ever ran.
-        None => saved.keys().map(String::as_str).collect(),
-    };
-    ids.into_iter().flat_map(Region::parse).collect()
-}
-
-/// Returns the tokens of the local agents, replacing missing or revoked ones. They are saved so
-/// that the agents keep their identity across restarts.
-async fn tokens(
-    data: &Path,
-    regions: &[Region],
-    engine: &Handle,
-) -> anyhow::Result<BTreeMap<String, String>> {
-    let path = data.join(AGENTS_FILE);
-    let saved = read_agents_file(&path)?;
-    let mut tokens = saved.clone();
-    let ids: Vec<&str> = regions.iter().map(Region::as_str).collect();
-    tokens.insert(LAST_REGIONS.to_owned(), ids.join(","));
-    for region in regions {
-        let known = tokens
-            .get(region.as_str())
-            .and_then(|token| engine.agent_token(token));
-        if known.is_some_and(|record| record.region == *region) {
-            continue;
-        }
-        let label = "vigilmon up".to_owned();
-        let created = engine
-            .create_agent_token(Actor::coordinator(), region.clone(), label, None)
-            .await?;
-        tokens.insert(region.as_str().to_owned(), created.1);
-    }
-    if tokens != saved {
-        write_private(&path, &toml::to_string(&tokens)?)
-            .with_context(|| format!("cannot write {}", path.display()))?;
-    }
-    Ok(tokens)
 }
 
 /// Waits until every agent has a session.

@@ -1,0 +1,77 @@
+//! The built-in regions and their agent tokens, which the data directory keeps between starts.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use anyhow::Context as _;
+use vigilmon_common::name::Region;
+use vigilmon_coordinator::context::{AGENTS_FILE, write_private};
+use vigilmon_coordinator::engine::{Actor, Handle};
+
+const DEFAULT_REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
+/// The key in [`AGENTS_FILE`] that lists the regions of the last start. It is not a valid region ID.
+const LAST_REGIONS: &str = "_regions";
+
+/// The regions to run without `--regions`.
+pub(super) fn defaults(data: &Path) -> anyhow::Result<Vec<Region>> {
+    Ok(previous_regions(&read_agents_file(
+        &data.join(AGENTS_FILE),
+    )?))
+}
+
+fn read_agents_file(path: &Path) -> anyhow::Result<BTreeMap<String, String>> {
+    match fs::read_to_string(path) {
+        Ok(text) => toml::from_str(&text).with_context(|| {
+            format!(
+                "{} is corrupt; remove it to generate new agent tokens",
+                path.display()
+            )
+        }),
+        Err(_) => Ok(BTreeMap::new()),
+    }
+}
+
+/// The regions of the previous start, or the default ones before the first.
+fn previous_regions(saved: &BTreeMap<String, String>) -> Vec<Region> {
+    let has_defaults = DEFAULT_REGIONS.iter().all(|id| saved.contains_key(*id));
+    let ids: Vec<&str> = match saved.get(LAST_REGIONS) {
+        Some(ids) => ids.split(',').collect(),
+        None if saved.is_empty() || has_defaults => DEFAULT_REGIONS.into(),
+        // Older versions saved only a token for each region that they ever ran.
+        None => saved.keys().map(String::as_str).collect(),
+    };
+    ids.into_iter().flat_map(Region::parse).collect()
+}
+
+/// Returns the tokens of the local agents, replacing missing or revoked ones. They are saved so
+/// that the agents keep their identity across restarts.
+pub(super) async fn tokens(
+    data: &Path,
+    regions: &[Region],
+    engine: &Handle,
+) -> anyhow::Result<BTreeMap<String, String>> {
+    let path = data.join(AGENTS_FILE);
+    let saved = read_agents_file(&path)?;
+    let mut tokens = saved.clone();
+    let ids: Vec<&str> = regions.iter().map(Region::as_str).collect();
+    tokens.insert(LAST_REGIONS.to_owned(), ids.join(","));
+    for region in regions {
+        let known = tokens
+            .get(region.as_str())
+            .and_then(|token| engine.agent_token(token));
+        if known.is_some_and(|record| record.region == *region) {
+            continue;
+        }
+        let label = "vigilmon up".to_owned();
+        let created = engine
+            .create_agent_token(Actor::coordinator(), region.clone(), label, None)
+            .await?;
+        tokens.insert(region.as_str().to_owned(), created.1);
+    }
+    if tokens != saved {
+        write_private(&path, &toml::to_string(&tokens)?)
+            .with_context(|| format!("cannot write {}", path.display()))?;
+    }
+    Ok(tokens)
+}
