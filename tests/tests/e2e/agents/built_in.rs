@@ -3,7 +3,7 @@
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::command_line::{ok, words};
 use vigilmon_tests::target::{Behaviour, Target};
-use vigilmon_tests::up::REGIONS;
+use vigilmon_tests::up::{Options, REGIONS, Up};
 use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
@@ -82,4 +82,45 @@ fn a_token_for_a_built_in_region_causes_a_warning() {
         .shows("Avoid the built-in regions");
     let created = operator.post("/new/agent", &[("region", "eu-west")]);
     operator.follow(created).shows(WARNING);
+}
+
+#[test]
+fn a_region_of_the_previous_start_is_removed_unless_it_is_in_use() {
+    let running = |regions| Options::new().args(&["--regions", regions]);
+    let mut up = Up::start(&running("own,remote,tenant,unused"));
+    let (cli, site) = (up.cli(), Target::start());
+    ok(&cli, "project add acme --trusted");
+    ok(&cli, "agent token add --region remote");
+    ok(&cli, &format!("monitor add a {} --regions own", site.url()));
+    ok(
+        &cli,
+        &format!(
+            "--project acme monitor add b {} --regions tenant",
+            site.url()
+        ),
+    );
+    up.start_again(&running("local"));
+    assert_eq!(
+        up.process()
+            .log()
+            .matches("removed the unused region")
+            .count(),
+        1
+    );
+    assert!(!ok(&cli, "region list").contains("unused"));
+    let mut revoked = cli.rows(&words("agent token list"));
+    revoked.retain(|token| !token["revoked_at"].is_null());
+    assert_eq!(
+        Vec::from_iter(revoked.iter().map(|it| &it["region"])),
+        ["unused"]
+    );
+
+    ok(&cli, "monitor remove a");
+    // The server is ready only when the region's agent has connected again.
+    up.start_again(&running("unused"));
+    let listed = ok(&cli, "region list");
+    assert!(
+        !listed.contains("local") && !listed.contains("\nown "),
+        "{listed}"
+    );
 }

@@ -7,7 +7,9 @@ use std::path::Path;
 use anyhow::Context as _;
 use vigilmon_common::name::Region;
 use vigilmon_coordinator::context::{AGENTS_FILE, write_private};
-use vigilmon_coordinator::engine::{Actor, Handle};
+use vigilmon_coordinator::engine::{Actor, CommandError, Handle};
+
+use crate::output;
 
 const DEFAULT_REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
 /// The key in [`AGENTS_FILE`] that lists the regions of the last start. It is not a valid region ID.
@@ -45,7 +47,7 @@ fn previous_regions(saved: &BTreeMap<String, String>) -> Vec<Region> {
 }
 
 /// Returns the tokens of the local agents, replacing missing or revoked ones. They are saved so
-/// that the agents keep their identity across restarts.
+/// that the agents keep their identity across restarts. Unused regions of earlier starts are removed.
 pub(super) async fn tokens(
     data: &Path,
     regions: &[Region],
@@ -69,9 +71,35 @@ pub(super) async fn tokens(
             .await?;
         tokens.insert(region.as_str().to_owned(), created.1);
     }
+    for (id, token) in &saved {
+        if let Ok(region) = Region::parse(id)
+            && !regions.contains(&region)
+            && retire(engine, &region, token).await?
+        {
+            tokens.remove(region.as_str());
+        }
+    }
     if tokens != saved {
         write_private(&path, &toml::to_string(&tokens)?)
             .with_context(|| format!("cannot write {}", path.display()))?;
     }
     Ok(tokens)
+}
+
+/// Removes a region that no longer runs, because new monitors would wait for its vote. Returns false if
+/// it is still in use.
+async fn retire(engine: &Handle, region: &Region, token: &str) -> Result<bool, CommandError> {
+    let token = engine.agent_token(token).filter(|it| it.region == *region);
+    match engine
+        .retire_region(Actor::coordinator(), region.clone(), token.map(|it| it.id))
+        .await
+    {
+        Ok(()) => output::note(&format!(
+            "note: removed the unused region {region} and its agent token"
+        )),
+        Err(CommandError::NotFound { .. }) => {}
+        Err(CommandError::Refused { .. }) => return Ok(false),
+        Err(error) => return Err(error),
+    }
+    Ok(true)
 }

@@ -3,6 +3,7 @@
 //! A region belongs to the project that created it, and its ID is unique across all projects. It can be
 //! removed only when no monitor, agent or agent token uses it.
 
+use vigilmon_common::id::TokenId;
 use vigilmon_common::name::Region;
 use vigilmon_common::plural::counted;
 use vigilmon_common::time::Time;
@@ -107,7 +108,7 @@ impl ProjectFleet<'_> {
     ) -> Result<(), Failure> {
         self.known_region(region)?;
         let now = self.context.clock.now();
-        self.check_region_unused(region, now)?;
+        self.check_region_unused(region, None, now)?;
         let object = format!("region {region}");
         let changes = vec![
             Change::RemoveRegion(region.clone()),
@@ -117,6 +118,19 @@ impl ProjectFleet<'_> {
         self.directory.write().remove_region(region);
         self.publish_regions();
         Ok(())
+    }
+
+    pub(crate) async fn retire_region(
+        &mut self,
+        by: &Actor,
+        region: &Region,
+        token: Option<TokenId>,
+    ) -> Result<(), Failure> {
+        self.check_region_unused(region, token, self.context.clock.now())?;
+        if let Some(token) = token {
+            self.revoke_agent_token(by, &token.to_string()).await?;
+        }
+        self.remove_region(by, region).await
     }
 
     pub(super) fn known_region(&self, region: &Region) -> Result<RegionRecord, CommandError> {
@@ -177,8 +191,13 @@ impl ProjectFleet<'_> {
         })
     }
 
-    /// Fails with a list of everything that uses the region.
-    fn check_region_unused(&self, region: &Region, now: Time) -> Result<(), CommandError> {
+    /// Fails with a list of everything that uses the region, apart from the token `except` and its agents.
+    fn check_region_unused(
+        &self,
+        region: &Region,
+        except: Option<TokenId>,
+        now: Time,
+    ) -> Result<(), CommandError> {
         let elsewhere = self.use_by_other_projects(region);
         let directory = self.directory.read();
         let monitors = directory
@@ -187,9 +206,11 @@ impl ProjectFleet<'_> {
         let monitors: Vec<String> = monitors.map(|m| m.spec.name.to_string()).collect();
         let agents = directory.agents().values();
         let agents = agents.filter(|a| a.record.region == *region && a.record.revoked_at.is_none());
+        let agents = agents.filter(|a| Some(a.record.token) != except);
         let agents: Vec<String> = agents.map(|a| a.record.name.to_string()).collect();
         let tokens = directory.agent_tokens().into_iter();
-        let tokens = tokens.filter(|t| t.region == *region && t.is_good(now));
+        let tokens =
+            tokens.filter(|t| t.region == *region && t.is_good(now) && Some(t.id) != except);
         let tokens: Vec<String> = tokens.map(|t| t.id.to_string()).collect();
         let users = [
             (

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use vigilmon_common::id::TokenId;
 use vigilmon_common::name::{Name, Region};
 use vigilmon_store::{AgentTokenRecord, ApiTokenRecord, RegionRecord};
 
@@ -91,6 +92,14 @@ fleet_commands! {
     /// # Errors
     /// The region does not exist or is in use.
     pub fn remove_region(by: Actor, region: Region) -> () = remove_region(&by, &region);
+
+    /// Revokes a region's only agent token, and removes the region.
+    ///
+    /// # Errors
+    /// There is no such region, or something else uses it. Nothing is changed then.
+    #[doc(hidden)]
+    pub fn retire_region(by: Actor, region: Region, token: Option<TokenId>) -> ()
+        = retire_region(&by, &region, token);
 
     /// Revokes an agent, which closes its session, discards its votes and prevents reconnection.
     ///
