@@ -18,6 +18,7 @@ mod manual;
 mod monitor_page;
 mod notices;
 mod overview;
+mod quick_start;
 mod reports;
 mod rotations;
 mod sign_up;

@@ -69,6 +69,11 @@ pub(super) async fn prepare(app: &App, demo: &Demo) -> anyhow::Result<Option<Dem
     DemoJob::new(format!("http://{}", demo.site_address), ping_url).map(Some)
 }
 
+/// Whether the server runs without the demo on data that the demo has created.
+pub(super) fn has_leftovers(app: &App) -> bool {
+    app.demo.is_none() && app.engine.directory().read().channel(CHANNEL).is_some()
+}
+
 /// The public URL of the demo's status page, if it has one.
 pub(super) fn status_page_url(app: &App) -> Option<String> {
     let id = app.demo.as_ref()?.status_page.get()?;

@@ -19,6 +19,11 @@ const WIDTH: usize = 80;
 const UNOPTIMIZED: &str =
     "Unoptimized build. For real use: cargo install --locked --path coordinator/cli";
 
+const DEMO_DATA: [&str; 3] = [
+    "This data directory holds demo data. For a real installation, start Vigilmon in",
+    "an empty directory, or select another data directory with --data.",
+    "",
+];
 const EXAMPLES: [&str; 2] = [
     "monitor add my-site --http https://example.com",
     "monitor list",
@@ -53,6 +58,9 @@ pub(super) fn print(app: &App, regions: &[Region], addresses: &AddressPolicy, se
     lines.push(String::new());
     if vigilmon_runtime::IS_DEV_BUILD && app.demo.is_none() {
         lines.extend([UNOPTIMIZED.to_owned(), String::new()]);
+    }
+    if super::demo::has_leftovers(app) {
+        lines.extend(DEMO_DATA.map(str::to_owned));
     }
     lines.extend(next_steps(&app.context, target));
     output::lines(&lines);
