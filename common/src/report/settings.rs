@@ -8,6 +8,7 @@ use jiff::civil;
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::monitor::draft::common::labels;
 use vigilmon_model::problem::Problems;
+use vigilmon_model::text::excerpt;
 use vigilmon_model::time::Time;
 
 use super::{Date, Schedule};
@@ -264,10 +265,6 @@ fn time_of_day(text: &str) -> Option<civil::Time> {
 
 fn is_digits(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_digit())
-}
-
-fn excerpt(text: &str) -> String {
-    text.escape_debug().take(60).collect()
 }
 
 #[cfg(test)]

@@ -5,9 +5,9 @@ use std::time::Duration;
 use jiff::Timestamp;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::{Offset, TimeZone};
+use vigilmon_model::text::excerpt;
 use vigilmon_model::time::Time;
 
-use super::excerpt;
 use crate::notify::zone::Zone;
 
 pub(super) const DAY_MILLIS: i64 = 86_400_000;
@@ -41,7 +41,7 @@ pub fn parse_time(text: &str) -> Result<DateTime, String> {
     parse().ok_or_else(|| {
         format!(
             "`{}` is not a valid time; use YYYY-MM-DD HH:MM in the rotation's time zone",
-            excerpt(text)
+            excerpt(text.trim())
         )
     })
 }

@@ -3,10 +3,10 @@
 use std::fmt;
 use std::ops::Range;
 
+use vigilmon_model::text::excerpt;
 use vigilmon_model::time::Time;
 
 use super::clock::{Clock, DAY_MILLIS, digits};
-use super::excerpt;
 
 const DAYS: [&str; 7] = [
     "monday",
@@ -36,7 +36,7 @@ impl Hours {
     /// # Errors
     /// A message with the cause and the fix.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let invalid = |cause: &str| format!("`{}` {cause}", excerpt(text));
+        let invalid = |cause: &str| format!("`{}` {cause}", excerpt(text.trim()));
         let malformed = || invalid("is not valid; use days and times, as in mon-fri 09:00-17:00");
         let lower = text.to_lowercase().replace('–', "-");
         let (rest, until) = lower.rsplit_once('-').ok_or_else(malformed)?;

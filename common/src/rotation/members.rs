@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::problem::Problems;
+use vigilmon_model::text::excerpt;
 
-use super::{MEMBER_CHANNELS_MAX, excerpt};
+use super::MEMBER_CHANNELS_MAX;
 use crate::notify::channel::Channel;
 
 /// Looks up a channel by name or ID.
@@ -34,7 +35,7 @@ pub(super) fn resolve_member(
     find: FindChannel<'_>,
     problems: &mut Problems,
 ) -> Vec<ChannelId> {
-    let (names, quoted) = (split_member(text), excerpt(text));
+    let (names, quoted) = (split_member(text), excerpt(text.trim()));
     if names.iter().any(String::is_empty) {
         let message = match quoted.is_empty() {
             true => "a channel name is missing".to_owned(),

@@ -24,6 +24,7 @@ pub use members::{FindChannel, member_text, split_member};
 pub use notices::{ShiftNotices, ShiftReview, shift_entry};
 pub use overrides::{Override, OverrideDraft, Overrides};
 use vigilmon_model::id::ChannelId;
+use vigilmon_model::text::excerpt;
 
 /// The name of the channel type in all interfaces.
 pub const TYPE: &str = "rotation";
@@ -78,14 +79,9 @@ impl Rotation {
 /// A message with the cause and the fix.
 pub fn parse_shift(text: &str) -> Result<Duration, String> {
     vigilmon_model::duration::parse(text).map_err(|_| {
-        let text = excerpt(text);
+        let text = excerpt(text.trim());
         format!("`{text}` is not a valid duration; use hours or days, such as 12h or 7d")
     })
-}
-
-/// User input as an error quotes it.
-fn excerpt(text: &str) -> String {
-    text.trim().escape_debug().take(60).collect()
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use vigilmon_model::problem::InvalidWord;
+use vigilmon_model::text::excerpt;
 
 /// Largest logo, in bytes.
 pub const LOGO_MAX: usize = 100_000;
@@ -112,7 +113,7 @@ impl Accent {
         match digits.as_deref() {
             Some(&[r, g, b]) => Ok(Self([r * 17, g * 17, b * 17])),
             Some(&[r, s, g, h, b, c]) => Ok(Self([r * 16 + s, g * 16 + h, b * 16 + c])),
-            _ => Err(InvalidAccent::Format(text.chars().take(20).collect())),
+            _ => Err(InvalidAccent::Format(excerpt(text))),
         }
     }
 

@@ -9,6 +9,7 @@ use vigilmon_model::id::{MonitorId, ProjectId, StatusPageId};
 use vigilmon_model::name::{Name, composed};
 use vigilmon_model::problem::{Problem, Problems};
 use vigilmon_model::public_url::{BasePath, is_served};
+use vigilmon_model::text::excerpt;
 use vigilmon_model::time::Time;
 use vigilmon_model::{duration, server_names};
 
@@ -358,13 +359,4 @@ fn ok_or_record<T, E: ToString>(
     parsed
         .map_err(|error| problems.add(field, error.to_string(), remedy))
         .ok()
-}
-
-/// The start of a rejected value for an error message, with control characters escaped.
-pub(super) fn excerpt(text: &str) -> String {
-    let escaped = |c: char| match c.is_control() {
-        true => c.escape_default().to_string(),
-        false => c.to_string(),
-    };
-    text.chars().take(60).map(escaped).collect()
 }

@@ -16,6 +16,7 @@ use vigilmon_common::notify::channel::Sealed;
 use vigilmon_common::notify::email::addresses;
 use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
+use vigilmon_common::text::excerpt;
 use vigilmon_store::secret::SecretKey;
 
 use crate::smtp::{Smtp, address};
@@ -185,7 +186,7 @@ fn check_host(policy: &AddressPolicy, url: &Url) -> Result<(), Denied> {
 /// Parses a channel name, or records a problem and returns `None`.
 pub fn name(text: &str, problems: &mut Problems) -> Option<Name> {
     let report = |error: InvalidName| {
-        let shown: String = text.chars().take(60).collect();
+        let shown = excerpt(text);
         problems.add(
             "name",
             format!("`{shown}` is not a valid name"),

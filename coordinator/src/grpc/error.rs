@@ -8,6 +8,7 @@ use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, FieldViolation, LocalizedMessage, StatusExt};
 use vigilmon_api::api::{ApiError, Object};
 use vigilmon_common::problem::Problems;
+use vigilmon_common::text::truncate;
 
 /// Maximum number of field violations in one status.
 const FIELDS_MAX: usize = 16;
@@ -77,11 +78,11 @@ fn bad_request(problems: &Problems) -> (Code, ErrorDetails) {
         // The CLI prints the remedy on its own line.
         let remedy = (!problem.remedy.is_empty()).then(|| LocalizedMessage {
             locale: "en".to_owned(),
-            message: truncate(&problem.remedy, FIELD_TEXT_MAX),
+            message: truncate(&problem.remedy, FIELD_TEXT_MAX).into_owned(),
         });
         FieldViolation {
-            field: truncate(&problem.field, FIELD_TEXT_MAX),
-            description: truncate(&text, FIELD_TEXT_MAX),
+            field: truncate(&problem.field, FIELD_TEXT_MAX).into_owned(),
+            description: truncate(&text, FIELD_TEXT_MAX).into_owned(),
             reason: String::new(),
             localized_message: remedy,
         }
@@ -97,22 +98,16 @@ fn bad_request(problems: &Problems) -> (Code, ErrorDetails) {
 fn info(reason: &str, metadata: &[(&str, &str)]) -> ErrorDetails {
     let metadata = metadata.iter().filter(|(_, value)| !value.is_empty());
     let metadata: HashMap<_, _> = metadata
-        .map(|(key, value)| ((*key).to_owned(), truncate(value, FIELD_TEXT_MAX)))
+        .map(|(key, value)| {
+            (
+                (*key).to_owned(),
+                truncate(value, FIELD_TEXT_MAX).into_owned(),
+            )
+        })
         .collect();
     ErrorDetails::with_error_info(reason, DOMAIN, metadata)
 }
 
 fn resource(object: Object, reference: &str) -> ErrorDetails {
     ErrorDetails::with_resource_info(object.as_str(), truncate(reference, FIELD_TEXT_MAX), "", "")
-}
-
-fn truncate(text: &str, max: usize) -> String {
-    if text.len() <= max {
-        return text.to_owned();
-    }
-    let mut end = max;
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    format!("{}…", &text[..end])
 }

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use vigilmon_common::monitor::multistep::step_label;
 use vigilmon_common::notify::channel::event;
 use vigilmon_common::rotation::{SHIFT_PATH, parse_shift};
+use vigilmon_common::text::excerpt;
 use vigilmon_common::text::{self, InvalidValue};
 use vigilmon_common::{duration, scalar};
 use vigilmon_proto::keys::{HTTP_STEP, Key, LISTS, OneOf, STEP, Table, ValueType};
@@ -15,9 +16,6 @@ use crate::tree::{Entry, Location, Node, Value};
 
 /// Top-level keys with this prefix are ignored, so they can hold YAML anchors.
 pub const EXTENSION_PREFIX: &str = "x-";
-
-/// The maximum number of characters that an error quotes from a value.
-const SHOWN_MAX: usize = 40;
 
 /// The errors in one object: their locations and messages, and the affected key paths.
 #[derive(Default)]
@@ -398,9 +396,4 @@ fn child_path(path: &str, key: &str) -> String {
     } else {
         format!("{path}.{key}")
     }
-}
-
-fn excerpt(text: &str) -> String {
-    let shown = |c: char| if c.is_control() { '\u{fffd}' } else { c };
-    text.chars().take(SHOWN_MAX).map(shown).collect()
 }

@@ -9,6 +9,7 @@ use prost::Message as _;
 use serde_json::Value;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::mask_tokens;
+use vigilmon_common::text::excerpt;
 use vigilmon_common::{dependency, scalar};
 
 use super::Object;
@@ -17,9 +18,6 @@ use super::wire::{put_bytes, put_varint};
 
 /// Limits the size of an error response and the time spent on suggestions.
 pub(super) const PROBLEMS_MAX: usize = 100;
-
-/// The number of characters of a caller's key that a problem repeats.
-const KEY_SHOWN_MAX: usize = 64;
 
 /// The longest protobuf duration, 10,000 years.
 pub(super) const SECONDS_MAX: u64 = 315_576_000_000;
@@ -136,16 +134,12 @@ impl fmt::Display for Path<'_> {
             Path::Root => f.write_str("body"),
             Path::Object(path, _) => path.fmt(f),
             Path::Key(Path::Root | Path::Object(Path::Root, _), key) => {
-                f.write_str(&shortened(key))
+                f.write_str(&excerpt(&mask_tokens(key)))
             }
-            Path::Key(parent, key) => write!(f, "{parent}.{}", shortened(key)),
+            Path::Key(parent, key) => write!(f, "{parent}.{}", excerpt(&mask_tokens(key))),
             Path::Index(parent, index) => write!(f, "{parent}[{index}]"),
         }
     }
-}
-
-fn shortened(key: &str) -> String {
-    format!("{:.KEY_SHOWN_MAX$}", mask_tokens(key)).replace(char::is_control, "\u{fffd}")
 }
 
 fn is_full(problems: &Problems) -> bool {
@@ -170,7 +164,7 @@ fn unknown_key(
     }
     let mut names = writable_keys(message);
     names.extend(aliases);
-    let provided = shortened(key).to_lowercase();
+    let provided = excerpt(&mask_tokens(key)).to_lowercase();
     let scores = names
         .iter()
         .map(|name| (similarity(&provided, name), *name));

@@ -3,10 +3,10 @@
 //! A selection is applied to encoded messages, so it supports every field of every message type.
 
 use vigilmon_common::problem::Problems;
+use vigilmon_common::text::excerpt;
 
 use super::tables::{Field, Message};
 use super::wire::{Wire, next_field, put_bytes};
-use crate::convert::truncate;
 
 /// The request field with the paths.
 pub const FIELDS: &str = "fields";
@@ -35,7 +35,7 @@ impl Selection {
                 Some(fields) => selection.add(&fields),
                 None if problems.is_empty() => problems.add(
                     FIELDS,
-                    format!("unknown field `{}`", truncate(path.to_owned(), 60)),
+                    format!("unknown field `{}`", excerpt(path)),
                     "use paths such as `name` or `state.status`",
                 ),
                 None => {}

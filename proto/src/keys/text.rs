@@ -4,14 +4,12 @@
 
 use std::collections::HashMap;
 
+use vigilmon_common::text::excerpt;
 use vigilmon_common::{duration, rotation, scalar, text};
 
 use super::check::multistep::describe;
 use super::{Field, Key, Syntax, ValueType, Words};
 use crate::{convert, v1};
-
-/// The maximum number of characters of an invalid value that an error quotes.
-const QUOTED_CHARS_MAX: usize = 40;
 
 /// A parse error for a key's value.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -234,7 +232,7 @@ impl<M: 'static> Key<M> {
             ValueType::Count(field) => {
                 let count = scalar::count(first).ok_or_else(|| {
                     Unreadable::new(
-                        format!("`{}` is not a whole number", truncate(first)),
+                        format!("`{}` is not a whole number", excerpt(first)),
                         "use a number such as 3",
                     )
                 });
@@ -304,7 +302,7 @@ impl<M> ValueParser<'_, M> {
                     continue;
                 }
             };
-            let shown = truncate(key.trim());
+            let shown = excerpt(key.trim());
             let value = if trim { value.trim() } else { &value }.to_owned();
             if labels.insert(key.trim().to_owned(), value).is_some() {
                 let message = format!("`{shown}` is specified twice");
@@ -324,10 +322,6 @@ fn parse_duration(text: &str) -> Result<prost_types::Duration, Unreadable> {
     let span = duration::parse(text.trim());
     let span = span.map_err(|error| Unreadable::new(error.to_string(), ""));
     span.map(convert::duration)
-}
-
-fn truncate(text: &str) -> String {
-    text.chars().take(QUOTED_CHARS_MAX).collect()
 }
 
 #[cfg(test)]

@@ -4,6 +4,8 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
+use crate::text::excerpt;
+
 /// Longest expression, in bytes.
 pub const PATTERN_MAX: usize = 1024;
 /// Largest compiled expression, in bytes; a monitor holds it for as long as it is assigned.
@@ -34,7 +36,7 @@ impl Pattern {
         if text.len() > PATTERN_MAX {
             return Err(InvalidPattern::TooLong);
         }
-        let shown = || text.chars().take(100).collect::<String>();
+        let shown = || excerpt(text);
         regex::RegexBuilder::new(text)
             .size_limit(COMPILED_MAX)
             .dfa_size_limit(CACHE_MAX)

@@ -1,5 +1,5 @@
-//! Decodes text files as editors, shells and spreadsheets save them, and detects confusable
-//! characters.
+//! Decodes text files as editors, shells and spreadsheets save them, detects confusable
+//! characters, and shortens text for messages.
 //!
 //! | Start of the file | Encoding |
 //! |---|---|
@@ -246,6 +246,35 @@ pub fn is_pasted(c: char) -> bool {
     c.is_whitespace() || c.is_control() || QUOTES.contains(c) || INVISIBLE.contains(c)
 }
 
+/// User input as an error quotes it: with control characters escaped, and with `…` if it was cut. Mask
+/// secrets first, because a part of one is no longer recognized.
+#[doc(hidden)]
+#[must_use]
+pub fn excerpt(input: &str) -> String {
+    const CHARS_MAX: usize = 100;
+    let (mut chars, mut shown) = (input.chars(), String::new());
+    for c in chars.by_ref().take(CHARS_MAX) {
+        if c.is_control() {
+            shown.extend(c.escape_default());
+        } else {
+            shown.push(c);
+        }
+    }
+    shown.extend(chars.next().map(|_| '…'));
+    shown
+}
+
+/// `text` in at most `max` bytes, including the `…` that marks a cut.
+#[doc(hidden)]
+#[must_use]
+pub fn truncate(text: &str, max: usize) -> Cow<'_, str> {
+    if text.len() <= max {
+        return text.into();
+    }
+    let end = text.floor_char_boundary(max.saturating_sub('…'.len_utf8()));
+    format!("{}…", &text[..end]).into()
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -360,5 +389,17 @@ mod tests {
         fn utf_8_is_unchanged(text in "[^\\x00\u{feff}]{0,40}") {
             prop_assert_eq!(decode(text.as_bytes()).unwrap(), text.as_str());
         }
+    }
+
+    #[test]
+    fn shortened_text_marks_its_cut() {
+        assert_eq!(excerpt("a\n\u{1b}'"), "a\\n\\u{1b}'");
+        let longest = "é".repeat(100);
+        assert_eq!(excerpt(&longest), longest);
+        assert_eq!(excerpt(&format!("{longest}x")), format!("{longest}…"));
+        assert_eq!(
+            [8, 7, 6].map(|max| truncate("éééé", max)),
+            ["éééé", "éé…", "é…"]
+        );
     }
 }

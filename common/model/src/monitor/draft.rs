@@ -31,9 +31,9 @@ use crate::name::{Name, Region};
 use crate::phrase::NEEDS_CHECK_TYPE;
 use crate::problem::Problems;
 use crate::quorum::Policy;
+use crate::text::excerpt;
 
 pub use super::kind::http::HttpDraft;
-pub(crate) use bounds::cut;
 pub use bounds::default_timeout;
 
 pub const INTERVAL_DEFAULT: Duration = Duration::from_secs(30);
@@ -234,7 +234,7 @@ impl MonitorDraft {
                     regions.push(region);
                 }
                 Err(error) => {
-                    let message = format!("`{}` is not a valid region name", cut(text));
+                    let message = format!("`{}` is not a valid region name", excerpt(text));
                     problems.add("regions", message, error.to_string());
                 }
             }
@@ -262,7 +262,7 @@ impl MonitorDraft {
             }
             Ok(policy) => policy,
             Err(_) => {
-                let message = format!("`{}` is not a valid quorum", cut(text));
+                let message = format!("`{}` is not a valid quorum", excerpt(text));
                 problems.add(
                     "quorum",
                     message,

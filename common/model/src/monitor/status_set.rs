@@ -5,6 +5,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use crate::text::excerpt;
+
 /// The expected HTTP status codes. Never empty.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct StatusSet {
@@ -63,7 +65,7 @@ impl FromStr for StatusSet {
 
 fn range(part: &str) -> Result<(u16, u16), InvalidStatusSet> {
     let part = part.trim();
-    let refused = || InvalidStatusSet(part.chars().take(40).collect());
+    let refused = || InvalidStatusSet(excerpt(part));
     let single = |text: &str| {
         let digits = text.len() == 3 && text.bytes().all(|b| b.is_ascii_digit());
         let status = text.parse::<u16>().ok().filter(|_| digits)?;

@@ -9,6 +9,8 @@
 
 use std::time::Duration;
 
+use crate::text::excerpt;
+
 /// Longest duration that is accepted: ten years. Sums of a few of them cannot overflow.
 pub const DURATION_MAX: Duration = Duration::from_secs(3650 * 86_400);
 
@@ -54,7 +56,7 @@ fn error_message(text: &str) -> String {
 /// The syntax is invalid, or the value exceeds [`DURATION_MAX`].
 pub fn parse(text: &str) -> Result<Duration, InvalidDuration> {
     let text = text.trim();
-    let refused = || InvalidDuration(text.chars().take(40).collect());
+    let refused = || InvalidDuration(excerpt(text));
     let mut rest = text;
     if rest == "0" {
         return Ok(Duration::ZERO);

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use url::Url;
 
-use crate::monitor::draft::cut;
 use crate::problem::Problems;
+use crate::text::excerpt;
 
 /// Longest description, in characters.
 pub const DESCRIPTION_MAX: usize = 1000;
@@ -141,7 +141,7 @@ pub fn check_link(
     // The text before an `@` may be a password.
     let message = match text.contains('@') {
         true => format!("the value {fault}"),
-        false => format!("`{}` {fault}", cut(text)),
+        false => format!("`{}` {fault}", excerpt(text)),
     };
     problems.add(field, message, remedy);
     None

@@ -8,10 +8,11 @@ use std::fmt;
 
 use jiff::tz::TimeZone;
 use vigilmon_model::duration;
+use vigilmon_model::text::excerpt;
 
 use super::super::is_pasted;
 use super::calendars;
-use super::parser::{self, excerpt};
+use super::parser;
 
 /// Common commands in a crontab, which must not be mistaken for a user name.
 const INTERPRETERS: [&str; 16] = [

@@ -22,6 +22,7 @@ use std::time::Duration;
 use jiff::civil::DateTime;
 use jiff::tz::{AmbiguousOffset, TimeZone};
 use vigilmon_model::duration;
+use vigilmon_model::text::excerpt;
 use vigilmon_model::time::Time;
 
 use super::{CRON_GRACE_DEFAULT, EARLY_MAX};
@@ -36,8 +37,6 @@ use fields::Fields;
 
 /// The default time zone of a cron expression.
 pub const TIME_ZONE_DEFAULT: &str = "UTC";
-/// The maximum length of an expression quoted in an error, in characters.
-const QUOTE_MAX: usize = 100;
 
 /// When pings are expected.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -110,11 +109,11 @@ impl Cron {
     /// # Errors
     /// Either is invalid, or the expression matches no date.
     pub fn parse(expression: &str, time_zone: &str) -> Result<Self, InvalidSchedule> {
-        let unknown = |_| InvalidSchedule::TimeZone(time_zone.chars().take(100).collect());
+        let unknown = |_| InvalidSchedule::TimeZone(excerpt(time_zone));
         let zone = TimeZone::get(time_zone).map_err(unknown)?;
         let (expression, fields) =
             parser::read(expression).map_err(|diagnosis| InvalidSchedule::Expression {
-                given: parser::cut(expression, QUOTE_MAX),
+                given: excerpt(expression),
                 cause: diagnosis.cause,
                 spelling: diagnosis.spelling.map(Box::new),
             })?;

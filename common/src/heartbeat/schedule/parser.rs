@@ -6,6 +6,7 @@
 
 use jiff::civil::date;
 use vigilmon_model::plural::counted;
+use vigilmon_model::text::excerpt;
 
 use super::diagnosis::{self, Diagnosis};
 use super::fields::Fields;
@@ -26,9 +27,6 @@ const MONTHS: [&str; 12] = [
 const WEEKDAYS: [&str; 7] = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
 /// Longest expression, in bytes.
 const EXPRESSION_MAX: usize = 500;
-
-/// The maximum length of input quoted in an error, in characters.
-const QUOTE_MAX: usize = 40;
 
 /// One of the five fields.
 struct Field {
@@ -310,19 +308,4 @@ impl Field {
 fn number(text: &str) -> Option<u8> {
     let plain = !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
     plain.then(|| text.parse().ok())?
-}
-
-/// Truncates input for an error message.
-pub(super) fn excerpt(text: &str) -> String {
-    cut(text, QUOTE_MAX)
-}
-
-/// Truncates `text` to one line of `max` characters, and appends `…` if it was longer.
-pub(super) fn cut(text: &str, max: usize) -> String {
-    let plain = |c: char| if c.is_control() { ' ' } else { c };
-    let mut shown: String = text.chars().map(plain).take(max).collect();
-    if text.chars().nth(max).is_some() {
-        shown.push('…');
-    }
-    shown
 }

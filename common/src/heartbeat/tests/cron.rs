@@ -448,7 +448,7 @@ fn crontabs_and_foreign_syntax_are_diagnosed() {
             "{input}"
         );
     }
-    let (why, _) = diagnose(&format!("0 2 * * * /bin/job {}", "x".repeat(50)));
+    let (why, _) = diagnose(&format!("0 2 * * * /bin/job {}", "x".repeat(100)));
     assert!(why.contains("xx…` is a command"), "{why}");
 }
 

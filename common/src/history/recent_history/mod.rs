@@ -121,11 +121,7 @@ impl Causes {
 /// Shortens a reason to at most `max` bytes, including an ellipsis.
 #[must_use]
 pub fn truncate(reason: &str, max: usize) -> Cow<'_, str> {
-    if reason.len() <= max {
-        return reason.into();
-    }
-    let end = reason.floor_char_boundary(max.saturating_sub('…'.len_utf8()));
-    format!("{}…", &reason[..end]).into()
+    vigilmon_model::text::truncate(reason, max)
 }
 
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use vigilmon_model::id::MonitorId;
 use vigilmon_model::name::composed;
 use vigilmon_model::problem::Problems;
+use vigilmon_model::text::excerpt;
 use vigilmon_model::time::Time;
 
 use super::{Notice, PageDetails, Post, title_key};
-use crate::status_page::draft::excerpt;
 use crate::status_page::{
     ENTRIES_MAX, EntryStatus, PageEntry, PageEntryStatus, PublicStatus, StatusPage,
 };

@@ -13,6 +13,7 @@ use vigilmon_model::monitor::HttpSpec;
 use vigilmon_model::outcome::{Outcome, REASON_TEXT_MAX, ReasonCode};
 use vigilmon_model::plural::counted;
 use vigilmon_model::redact::SentSecrets;
+use vigilmon_model::text::truncate;
 
 use crate::check::failure::Failure;
 
@@ -63,7 +64,7 @@ pub(crate) fn too_many(followed: &[String], next: &str) -> Failure {
         0 | 1 => "monitor the final URL, or increase --follow-redirects".to_owned(),
         _ => format!(
             "the redirects form a loop through {}; fix it on the server",
-            shortened(next, URL_MAX)
+            truncate(next, URL_MAX)
         ),
     };
     Failure::down(ReasonCode::HttpRedirects, text).with_hint(hint)
@@ -72,10 +73,7 @@ pub(crate) fn too_many(followed: &[String], next: &str) -> Failure {
 /// The failure for a redirect to a denied loopback address. Unlike a private address, which a VPN
 /// could make reachable, it leads to the visitor's own machine from everywhere.
 pub(crate) fn to_loopback(url: &str) -> Failure {
-    let text = format!(
-        "redirect to a loopback address: {}",
-        shortened(url, URL_MAX)
-    );
+    let text = format!("redirect to a loopback address: {}", truncate(url, URL_MAX));
     Failure::down(ReasonCode::HttpRedirects, text).with_hint(
         "check the application's base URL, and the Host header that its reverse proxy sends",
     )
@@ -96,21 +94,10 @@ pub(crate) fn name_hop(outcome: &mut Outcome, followed: &[String]) {
     }
     let hop = format!(
         " (redirected to {}, hop {})",
-        shortened(url, URL_MAX),
+        truncate(url, URL_MAX),
         followed.len()
     );
-    reason.text = shortened(&reason.text, REASON_TEXT_MAX - hop.len()) + &hop;
-}
-
-/// At most `max` bytes, including the ellipsis.
-fn shortened(text: &str, max: usize) -> String {
-    match text.len() > max {
-        true => format!(
-            "{}…",
-            &text[..text.floor_char_boundary(max - '…'.len_utf8())]
-        ),
-        false => text.to_owned(),
-    }
+    reason.text = truncate(&reason.text, REASON_TEXT_MAX - hop.len()).into_owned() + &hop;
 }
 
 /// One request of a check.

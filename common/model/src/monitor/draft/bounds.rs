@@ -12,6 +12,7 @@ use crate::id::ChannelId;
 use crate::monitor::MonitorSpec;
 use crate::name::{Name, Region};
 use crate::problem::Problems;
+use crate::text::excerpt;
 
 pub(super) fn check_interval(every: Option<Duration>, problems: &mut Problems) -> Duration {
     let every = every.map_or(INTERVAL_DEFAULT, whole_millis);
@@ -107,7 +108,7 @@ pub(super) fn available_channels_hint(channels: Option<&BTreeMap<Name, ChannelId
     if names.is_empty() {
         "create one with `vigilmon channel add`".to_owned()
     } else {
-        cut(&format!("available channels: {}", names.join(", ")))
+        excerpt(&format!("available channels: {}", names.join(", ")))
     }
 }
 
@@ -121,16 +122,4 @@ pub(super) fn sorted(mut regions: Vec<Region>) -> Vec<Region> {
 pub(in crate::monitor) fn whole_millis(span: Duration) -> Duration {
     let millis = u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
     Duration::from_millis(millis).min(duration::DURATION_MAX)
-}
-
-/// Truncates a value and replaces its control characters, for quoting in an error.
-pub(crate) fn cut(text: &str) -> String {
-    /// In characters.
-    const SHOWN_MAX: usize = 100;
-    let clean = |c: char| if c.is_control() { '�' } else { c };
-    let mut shown: String = text.chars().map(clean).take(SHOWN_MAX).collect();
-    if text.chars().nth(SHOWN_MAX).is_some() {
-        shown.push('…');
-    }
-    shown
 }

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::bounds::{available_channels_hint, cut};
+use super::bounds::available_channels_hint;
 use super::{Known, LABELS_MAX};
 use crate::id::ChannelId;
 use crate::monitor::Severity;
 use crate::name::{Name, composed};
 use crate::problem::Problems;
+use crate::text::excerpt;
 
 /// In bytes.
 const LABEL_KEY_MAX: usize = 63;
@@ -23,7 +24,7 @@ pub fn name(input: Option<&String>, what: &str, problems: &mut Problems) -> Opti
     let reject = |error: crate::name::InvalidName| {
         problems.add(
             "name",
-            format!("`{}` is not a valid name", cut(name)),
+            format!("`{}` is not a valid name", excerpt(name)),
             error.to_string(),
         );
     };
@@ -37,7 +38,7 @@ pub fn severity(input: Option<&String>, problems: &mut Problems) -> Severity {
         return Severity::default();
     };
     text.trim().parse().unwrap_or_else(|_| {
-        let message = format!("`{}` is not a valid severity", cut(text));
+        let message = format!("`{}` is not a valid severity", excerpt(text));
         problems.add("severity", message, "use critical, warning or info");
         Severity::default()
     })
@@ -60,13 +61,13 @@ pub fn labels(
             let remedy = format!("use 1 to {LABEL_KEY_MAX} characters from A-Z a-z 0-9 . _ - /");
             problems.add(
                 "labels",
-                format!("`{}` is not a valid label key", cut(key)),
+                format!("`{}` is not a valid label key", excerpt(key)),
                 remedy,
             );
         }
         if value.chars().count() > LABEL_VALUE_MAX || value.chars().any(char::is_control) {
             let remedy = format!("use at most {LABEL_VALUE_MAX} characters on a single line");
-            let message = format!("`{}` is not a valid label value", cut(value));
+            let message = format!("`{}` is not a valid label value", excerpt(value));
             problems.add("labels", message, remedy);
         }
     }
@@ -106,7 +107,7 @@ pub fn notify(
             Some(id) if channels.contains(&id) => {}
             Some(id) => channels.push(id),
             None => {
-                let message = format!("channel `{}` does not exist", cut(text));
+                let message = format!("channel `{}` does not exist", excerpt(text));
                 problems.add_dangling("notify", message, available_channels_hint(known.channels));
             }
         }

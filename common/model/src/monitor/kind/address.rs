@@ -18,10 +18,10 @@ use self::tls_request::{TLS_SCHEMES, TlsRequest, requested_mode};
 use super::options::check_host;
 use super::server_url::parts::is_parameter_name;
 use crate::address::AddressPolicy;
-use crate::monitor::draft::bounds::cut;
 use crate::monitor::{CHECK_TYPES, SslMode};
 use crate::problem::Problems;
 use crate::redact;
+use crate::text::excerpt;
 use crate::text::{Lookalike, is_pasted};
 
 pub(in crate::monitor) mod tls_request;
@@ -175,7 +175,7 @@ impl HostName {
 
     fn parse(host: &str, shown: &str, remedy: &str) -> Result<Self, AddressError> {
         let no_host = |why: &dyn fmt::Display| {
-            let message = format!("`{}` has no valid host: {why}", cut(shown));
+            let message = format!("`{}` has no valid host: {why}", excerpt(shown));
             AddressError::new(message, remedy)
         };
         let host = Host::parse(host).map_err(|error| no_host(&error))?;
@@ -443,7 +443,7 @@ impl<'a> AddressParts<'a> {
                 None => false,
             };
             if !is_used && is_parameter_name(name) {
-                parts.push(format!("the parameter `{}`", cut(name)));
+                parts.push(format!("the parameter `{}`", excerpt(name)));
             } else if !is_used {
                 parts.push("a parameter".to_owned());
             }
@@ -521,7 +521,7 @@ fn no_port(shown: &str, host: &str, usual_port: u16) -> AddressError {
         Some((ip, port)) => format!("use [{ip}]:{port} or {host}:PORT"),
         None => format!("use {host}:PORT, such as {host}:{usual_port}"),
     };
-    AddressError::new(format!("`{shown}` has no port"), cut(&remedy))
+    AddressError::new(format!("`{shown}` has no port"), excerpt(&remedy))
 }
 
 impl fmt::Display for HostPort {

@@ -26,6 +26,7 @@ use crate::monitor::check_hash::CheckHasher;
 use crate::outcome::{Outcome, Reason, ReasonCode};
 use crate::phrase::INSTEAD_OF;
 use crate::problem::InvalidWord;
+use crate::text::excerpt;
 
 mod draft;
 mod explain;
@@ -274,7 +275,7 @@ impl FromStr for Transport {
             "udp" => Ok(Self::Udp),
             "tcp" => Ok(Self::Tcp),
             _ => Err(InvalidWord {
-                value: text.chars().take(40).collect(),
+                value: excerpt(text),
                 allowed: "udp or tcp",
             }),
         }
@@ -317,7 +318,7 @@ impl FromStr for Rcode {
         let is_match = |code: &Self| code.to_string().eq_ignore_ascii_case(text.trim());
         let mut known = (0..).take(Self::NAMES.len()).map(Self);
         known.find(is_match).ok_or_else(|| InvalidWord {
-            value: text.chars().take(40).collect(),
+            value: excerpt(text),
             allowed: "NOERROR, FORMERR, SERVFAIL, NXDOMAIN, NOTIMP or REFUSED",
         })
     }

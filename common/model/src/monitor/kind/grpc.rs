@@ -11,9 +11,9 @@ use crate::address::AddressPolicy;
 use crate::difference::Field;
 use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::destination::Destination;
-use crate::monitor::draft::bounds::cut;
 use crate::problem::Problems;
 use crate::redact::Secret;
+use crate::text::excerpt;
 
 /// The capability to send `--header` and `--bearer` as metadata.
 pub(super) const METADATA: &str = "grpc.metadata";
@@ -75,7 +75,7 @@ impl GrpcDraft {
         let service = self.service.as_deref().unwrap_or_default().trim();
         let is_invalid = |c: char| c.is_control() || c.is_whitespace() || c == '/';
         if service.len() > SERVICE_MAX || service.contains(is_invalid) {
-            let message = format!("`{}` is not a valid service name", cut(service));
+            let message = format!("`{}` is not a valid service name", excerpt(service));
             let remedy = "use the name that the server registers, such as shop.v1.Cart";
             problems.add("service", message, remedy);
         }
@@ -121,7 +121,7 @@ fn check_metadata(Header { name, value }: &Header, has_bearer: bool, problems: &
         ),
         _ => return,
     };
-    problems.add("header", format!("`{}` {problem}", cut(name)), remedy);
+    problems.add("header", format!("`{}` {problem}", excerpt(name)), remedy);
 }
 
 impl ServerCheck for GrpcSpec {

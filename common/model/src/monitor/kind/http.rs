@@ -23,6 +23,7 @@ use crate::monitor::destination::Destination;
 use crate::monitor::misread_login::{MISREAD_LOGIN, has_misread_login};
 use crate::problem::InvalidWord;
 use crate::redact::{self, Secret};
+use crate::text::excerpt;
 
 mod draft;
 mod extras;
@@ -411,7 +412,7 @@ impl FromStr for Method {
             Ok(Self(word))
         } else {
             Err(InvalidWord {
-                value: text.chars().take(40).collect(),
+                value: excerpt(text),
                 allowed: "GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS or another method",
             })
         }

@@ -10,9 +10,9 @@ use super::server_url::{Scheme, ServerUrl, UrlSyntax};
 use crate::address::AddressPolicy;
 use crate::difference::Field;
 use crate::monitor::check_hash::CheckHasher;
-use crate::monitor::draft::bounds::cut;
 use crate::problem::Problems;
 use crate::redact::Secret;
+use crate::text::excerpt;
 
 const SYNTAX: UrlSyntax = UrlSyntax {
     schemes: &[
@@ -125,7 +125,7 @@ impl MqttDraft {
             return None;
         }
         if let Some(remedy) = filter_defect(topic) {
-            let message = format!("`{}` is not a valid topic filter", cut(topic));
+            let message = format!("`{}` is not a valid topic filter", excerpt(topic));
             problems.add("topic", message, remedy);
         }
         Some(Subscription {

@@ -16,6 +16,7 @@ use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::destination::Destination;
 use crate::redact::Secret;
 use crate::result::STEPS_MAX;
+use crate::text::excerpt;
 
 mod capture;
 mod draft;
@@ -92,7 +93,7 @@ pub struct Step {
 pub fn step_label(index: usize, name: &str) -> String {
     match name.trim() {
         "" => format!("step {}", index + 1),
-        name => format!("step {} ({})", index + 1, crate::monitor::draft::cut(name)),
+        name => format!("step {} ({})", index + 1, excerpt(name)),
     }
 }
 

@@ -9,9 +9,9 @@ use super::http::{Basic, Header, HttpSpec, Method};
 use super::web_url::{self, TOKEN_SCHEMES};
 use crate::difference::Field;
 use crate::monitor::check_hash::CheckHasher;
-use crate::monitor::draft::bounds::cut;
 use crate::problem::Problems;
 use crate::redact::{self, Secret};
+use crate::text::excerpt;
 
 mod token;
 
@@ -169,7 +169,7 @@ fn trimmed(text: &Option<String>) -> &str {
 fn parameter(field: &str, value: &str, problems: &mut Problems) -> String {
     if value.len() > VALUE_MAX || value.contains(char::is_control) {
         let remedy = format!("use one line of at most {VALUE_MAX} bytes");
-        problems.add(field, format!("`{}` is not valid", cut(value)), remedy);
+        problems.add(field, format!("`{}` is not valid", excerpt(value)), remedy);
     }
     value.to_owned()
 }

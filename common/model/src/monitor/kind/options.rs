@@ -20,8 +20,9 @@ use crate::difference::Field;
 use crate::duration;
 use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::destination::Destination;
-use crate::monitor::draft::bounds::{cut, whole_millis};
+use crate::monitor::draft::bounds::whole_millis;
 use crate::problem::{InvalidWord, Problems};
+use crate::text::excerpt;
 
 /// Unvalidated options. Empty strings, empty lists and zero durations count as absent.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -410,7 +411,7 @@ pub(super) fn server(
 ) -> Option<ConnectTo> {
     let text = non_empty(input)?;
     let Ok(backend) = text.parse::<ConnectTo>() else {
-        let message = format!("`{}` is not a valid server address", cut(text));
+        let message = format!("`{}` is not a valid server address", excerpt(text));
         problems.add(field, message, remedy);
         return None;
     };
@@ -506,7 +507,7 @@ impl FromStr for ConnectTo {
                 port: Some(address.port()),
             }),
             Ok(_) | Err(_) => Err(InvalidWord {
-                value: text.chars().take(100).collect(),
+                value: excerpt(text),
                 allowed: "an IP address with an optional port",
             }),
         }
@@ -552,7 +553,7 @@ impl FromStr for IpFamily {
             "4" => Ok(Self::V4),
             "6" => Ok(Self::V6),
             _ => Err(InvalidWord {
-                value: text.chars().take(40).collect(),
+                value: excerpt(text),
                 allowed: "any, 4 or 6",
             }),
         }

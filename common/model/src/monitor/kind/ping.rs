@@ -16,10 +16,10 @@ use crate::assertion::{self, Verdict};
 use crate::certificate::ExpiryWarnings;
 use crate::difference::Field;
 use crate::monitor::check_hash::CheckHasher;
-use crate::monitor::draft::bounds::cut;
 use crate::outcome::{Outcome, Reason, ReasonCode};
 use crate::plural::counted;
 use crate::problem::Problems;
+use crate::text::excerpt;
 
 /// The capability to send pings, which the agent's system must permit.
 pub const CAPABILITY: &str = "ping";
@@ -190,7 +190,7 @@ impl PingDraft {
             }
             Some(percent) => return percent,
             None => {
-                let message = format!("`{}` is not a valid percentage", cut(text));
+                let message = format!("`{}` is not a valid percentage", excerpt(text));
                 problems.add(FIELD, message, "use a value such as 50%");
             }
         }

@@ -17,10 +17,10 @@ use crate::difference::Field;
 use crate::duration;
 use crate::monitor::check_hash::CheckHasher;
 use crate::monitor::destination::Destination;
-use crate::monitor::draft::bounds::cut;
 use crate::name::Region;
 use crate::problem::Problems;
 use crate::redact::Secret;
+use crate::text::excerpt;
 
 mod output;
 
@@ -106,7 +106,7 @@ impl ScriptDraft {
         let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
         for (key, value) in &self.params {
             if !is_identifier(key, |c| c.is_ascii_lowercase(), is_allowed) {
-                let message = format!("`{}` is not a valid parameter name", cut(key));
+                let message = format!("`{}` is not a valid parameter name", excerpt(key));
                 let remedy = format!(
                     "use a lowercase letter, then lowercase letters, digits or `_`, up to \
                      {NAME_MAX} characters"

@@ -6,9 +6,9 @@ use std::fmt;
 use super::rules::cycle_problem;
 use super::{FIELD, Graph, PARENTS_MAX};
 use crate::id::MonitorId;
-use crate::monitor::draft::cut;
 use crate::name::Name;
 use crate::problem::Problems;
+use crate::text::excerpt;
 
 /// The maximum number of unknown names reported for one list.
 const UNKNOWN_SHOWN_MAX: usize = 2 * PARENTS_MAX;
@@ -59,7 +59,7 @@ pub fn check_parents(
         } else if let Some(id) = find(text) {
             parents.extend(known.insert(id).then_some(id));
         } else if unknown.insert(text) && unknown.len() <= UNKNOWN_SHOWN_MAX {
-            let message = format!("monitor or heartbeat `{}` does not exist", cut(text));
+            let message = format!("monitor or heartbeat `{}` does not exist", excerpt(text));
             problems.add_dangling(FIELD, message, remedy_for_unknown(text, own, scope));
         }
     }
@@ -97,7 +97,7 @@ fn check_graph(
 }
 
 fn remedy_for_unknown(text: &str, own: Option<&Name>, scope: Option<Scope<'_>>) -> String {
-    let text = cut(text).to_lowercase();
+    let text = excerpt(text).to_lowercase();
     let names = scope.map(|scope| scope.candidates.suggestions());
     let others = names.into_iter().flatten().filter(|it| Some(*it) != own);
     let scores = others.map(|name| {

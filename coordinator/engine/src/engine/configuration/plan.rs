@@ -20,6 +20,7 @@ use vigilmon_common::report::{ReportUpdate, check_channel_type};
 use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::StatusPage;
 use vigilmon_common::status_page::notice::PageDetails;
+use vigilmon_common::text::excerpt;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 use vigilmon_store::RegionRecord;
@@ -252,7 +253,7 @@ impl Planner<'_> {
             let region = match Region::parse(&one.name) {
                 Ok(region) => region,
                 Err(error) => {
-                    let message = format!("`{}` is not a valid region name", truncate(&one.name));
+                    let message = format!("`{}` is not a valid region name", excerpt(&one.name));
                     self.problems
                         .add(format!("{path}.name"), message, error.to_string());
                     continue;
@@ -377,7 +378,7 @@ impl Planner<'_> {
             if !reference.is_empty() && found.is_none() {
                 self.problems.add_dangling(
                     format!("channels[{index}].fallback"),
-                    format!("channel `{}` does not exist", truncate(reference)),
+                    format!("channel `{}` does not exist", excerpt(reference)),
                     "specify an existing channel, or define it in the configuration",
                 );
             }
@@ -503,7 +504,7 @@ impl Planner<'_> {
         match Name::parse(text) {
             Ok(name) => Some(name),
             Err(error) => {
-                let message = format!("`{}` is not a valid name", truncate(text));
+                let message = format!("`{}` is not a valid name", excerpt(text));
                 self.problems
                     .add(format!("{path}.name"), message, error.to_string());
                 None
@@ -531,9 +532,4 @@ impl Planner<'_> {
         let (at, random) = random::for_id(self.input.now);
         make(at, random)
     }
-}
-
-/// Truncates user input for an error message.
-fn truncate(text: &str) -> String {
-    text.chars().take(60).collect()
 }

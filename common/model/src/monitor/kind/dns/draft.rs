@@ -7,11 +7,11 @@ use super::{
     SERVER_REQUIRED_REMEDY,
 };
 use crate::address::AddressPolicy;
-use crate::monitor::draft::bounds::cut;
 use crate::monitor::kind::address::{HostName, HostPort};
 use crate::monitor::kind::options::{self, IpFamily, OptionsDraft, SpeaksTls};
 use crate::problem::{InvalidWord, Problems};
 use crate::redact;
+use crate::text::excerpt;
 
 const ANSWERS_MAX: usize = 32;
 
@@ -101,7 +101,7 @@ impl DnsDraft {
             (None, _) => {
                 // A URL that was entered by mistake can contain a password.
                 let shown = redact::url_like(text);
-                let message = format!("`{}` is not a valid server address", cut(&shown));
+                let message = format!("`{}` is not a valid server address", excerpt(&shown));
                 problems.add(FIELD, message, REMEDY);
             }
         }
@@ -141,7 +141,8 @@ impl DnsDraft {
                 Some(expected) if expected_records.contains(&expected) => {}
                 Some(expected) => expected_records.push(expected),
                 None => {
-                    let message = format!("`{}` is not a valid {record} record value", cut(text));
+                    let message =
+                        format!("`{}` is not a valid {record} record value", excerpt(text));
                     let other = match text.trim().parse::<IpAddr>() {
                         Ok(IpAddr::V6(_)) if record == Record::A => ", or use --record AAAA",
                         Ok(IpAddr::V4(_)) if record == Record::Aaaa => ", or use --record A",

@@ -8,6 +8,7 @@ use std::str::FromStr;
 use url::Host;
 
 use crate::problem::InvalidWord;
+use crate::text::excerpt;
 
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub enum Record {
@@ -122,7 +123,7 @@ impl FromStr for Record {
             .into_iter()
             .find(is_match)
             .ok_or_else(|| InvalidWord {
-                value: text.chars().take(40).collect(),
+                value: excerpt(text),
                 allowed: "A, AAAA, CAA, CNAME, MX, NS, PTR, SOA, SRV or TXT",
             })
     }

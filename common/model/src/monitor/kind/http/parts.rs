@@ -6,10 +6,10 @@ use url::Url;
 use super::{Basic, Header};
 use crate::assertion::Pattern;
 use crate::difference::Field;
-use crate::monitor::draft::bounds::cut;
 use crate::monitor::kind::options::joined;
 use crate::problem::Problems;
 use crate::redact::Secret;
+use crate::text::excerpt;
 
 /// The maximum number of headers, and of assertions of one type.
 const LIST_MAX: usize = 32;
@@ -92,12 +92,12 @@ pub(crate) fn header(text: &str) -> Result<(String, String), String> {
     };
     let (name, value) = (name.trim(), value.trim());
     if name.is_empty() || !name.chars().all(token) {
-        return Err(format!("`{}` is not a valid header name", cut(name)));
+        return Err(format!("`{}` is not a valid header name", excerpt(name)));
     }
     if value.chars().any(|c| c.is_control() && c != '\t') {
         return Err(format!(
             "the value of `{}` contains a line break or control character",
-            cut(name)
+            excerpt(name)
         ));
     }
     Ok((name.to_ascii_lowercase(), value.to_owned()))

@@ -12,7 +12,6 @@ use super::{Capture, MultistepSpec, Step, placeholders, step_label};
 use crate::address::AddressPolicy;
 use crate::assertion::{JsonAssertion, JsonOp};
 use crate::duration;
-use crate::monitor::draft::cut;
 use crate::monitor::kind::http::parts::header;
 use crate::monitor::kind::web_url::{self, HTTP_SCHEMES};
 use crate::monitor::{HttpDraft, HttpSpec, OptionsDraft};
@@ -20,6 +19,7 @@ use crate::problem::{Problem, Problems};
 use crate::redact::{self, Secret};
 use crate::result::{STEP_NAME_MAX, STEPS_MAX};
 use crate::text::Lookalike;
+use crate::text::excerpt;
 
 const SECRETS_MAX: usize = 16;
 /// For all steps together, which limits the memory of a run.
@@ -162,7 +162,7 @@ impl MultistepDraft {
             } else if name == UUID || secrets.insert(name.clone(), value.clone()).is_some() {
                 add_duplicate("secret", name, problems);
             } else if value.is_empty() {
-                let message = format!("secret `{}` is empty", cut(name));
+                let message = format!("secret `{}` is empty", excerpt(name));
                 problems.add("secret", message, "specify a value");
             }
         }
@@ -318,7 +318,7 @@ impl StepDraft {
                 continue;
             }
             for (_, name) in placeholders(&text) {
-                let shown = cut(name);
+                let shown = excerpt(name);
                 if !reported.insert((key, shown.clone())) {
                     continue;
                 }
@@ -341,14 +341,14 @@ impl StepDraft {
         let mut captures = Vec::new();
         for (name, source) in self.capture.iter().take(CAPTURES_MAX) {
             if !is_name(name) {
-                let message = format!("`{}` is not a valid variable name", cut(name));
+                let message = format!("`{}` is not a valid variable name", excerpt(name));
                 problems.add("capture", message, NAME_REMEDY);
             } else if !scope.defined.insert(name) {
                 add_duplicate("capture", name, problems);
             }
             match Capture::parse(name, source) {
                 Ok(capture) => captures.push(capture),
-                Err(error) => problems.add("capture", format!("`{}`: {error}", cut(name)), ""),
+                Err(error) => problems.add("capture", format!("`{}`: {error}", excerpt(name)), ""),
             }
         }
         captures
@@ -407,6 +407,6 @@ fn placement_error(key: &str, text: &str) -> Option<(String, &'static str)> {
 }
 
 fn add_duplicate(key: &str, name: &str, problems: &mut Problems) {
-    let message = format!("variable `{}` is already defined", cut(name));
+    let message = format!("variable `{}` is already defined", excerpt(name));
     problems.add(key, message, "choose another name");
 }

@@ -7,8 +7,8 @@ use url::form_urlencoded;
 
 use super::StepDraft;
 use super::template::{Encoding, Substitution, is_name};
-use crate::monitor::draft::cut;
 use crate::redact::is_credential;
+use crate::text::excerpt;
 
 /// Replaces each variable. A number is valid JSON both inside and outside a string.
 const VARIABLE: &str = "7305918264073";
@@ -37,7 +37,7 @@ impl StepDraft {
             let is_password = name.to_ascii_lowercase().contains("password");
             (is_password || is_credential(name)) && !value.is_empty() && !value.contains(VARIABLE)
         });
-        pairs.iter().map(|(name, _)| cut(name)).collect()
+        pairs.iter().map(|(name, _)| excerpt(name)).collect()
     }
 }
 

@@ -14,6 +14,7 @@ use crate::duration;
 use crate::outcome::{Outcome, REASON_TEXT_MAX, Reason, ReasonCode};
 use crate::redact::SentSecrets;
 use crate::result::{EXCERPT_MAX, Observation};
+use crate::text::truncate;
 
 /// How many bytes are kept of each end of a stream.
 const KEPT_MAX: usize = 8 * 1024;
@@ -143,23 +144,14 @@ impl ScriptSpec {
             Some(last) => {
                 // Each line gets half of the room, and what the other does not need.
                 let room = REASON_TEXT_MAX - status.len() - ": ; ".len();
-                let first = shortened(first, room - last.len().min(room / 2));
-                let last = shortened(last, room - first.len());
+                let first = truncate(first, room - last.len().min(room / 2));
+                let last = truncate(last, room - first.len());
                 format!("{status}: {first}; {last}")
             }
             None => format!("{status}: {first}"),
         };
         text.replace('\t', " ")
     }
-}
-
-/// `line` in at most `limit` bytes.
-fn shortened(line: &str, limit: usize) -> String {
-    if line.len() <= limit {
-        return line.to_owned();
-    }
-    let end = line.floor_char_boundary(limit - '…'.len_utf8());
-    format!("{}…", &line[..end])
 }
 
 /// Adds the password as it appears within Base64 text, such as the `Authorization` header that
