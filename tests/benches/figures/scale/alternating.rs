@@ -7,8 +7,9 @@ use std::time::Duration;
 use vigilmon_tests::programs::Build;
 use vigilmon_tests::up::Up;
 
-use super::{command, table};
+use super::{OVERVIEWS, command, table};
 use crate::installation::Installation;
+use crate::pages;
 use crate::timing::{self, median};
 
 const ROUNDS: usize = 5;
@@ -21,16 +22,20 @@ pub(super) fn print(monitors: usize, mut coordinators: [Up; 2]) {
     let header = ["current", &Build::Baseline.to_string(), "ratio"].map(str::to_owned);
     table::line(&format!("{monitors} monitors"), &header, "goal");
     let rounds = [(); ROUNDS].map(|()| coordinators.each_mut().map(measure));
-    let medians = |time: fn(&Times) -> Duration| {
+    let medians = |time: &dyn Fn(&Times) -> Duration| {
         [0, 1].map(|build| median(&rounds.each_ref().map(|round| time(&round[build]))))
     };
-    table::print_times("start until ready", medians(|it| it.start));
-    table::print_times("monitor list", medians(|it| it.list));
+    table::print_times("start until ready", medians(&|it| it.start));
+    table::print_times("monitor list", medians(&|it| it.list));
+    for (index, path) in OVERVIEWS.iter().enumerate() {
+        table::print_times(&format!("GET {path}"), medians(&|it| it.overviews[index]));
+    }
 }
 
 struct Times {
     start: Duration,
     list: Duration,
+    overviews: [Duration; OVERVIEWS.len()],
 }
 
 fn measure(coordinator: &mut Up) -> Times {
@@ -38,6 +43,11 @@ fn measure(coordinator: &mut Up) -> Times {
     let start = timing::once(|| coordinator.start_again(&options));
     thread::sleep(SETTLE_TIME);
     let list = timing::once(|| command(coordinator, "monitor list"));
+    let overviews = OVERVIEWS.map(|path| pages::median(coordinator, path));
     coordinator.stop();
-    Times { start, list }
+    Times {
+        start,
+        list,
+        overviews,
+    }
 }
