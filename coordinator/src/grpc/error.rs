@@ -14,6 +14,8 @@ use vigilmon_common::text::truncate;
 const FIELDS_MAX: usize = 16;
 /// Maximum length of a field's text, in bytes.
 const FIELD_TEXT_MAX: usize = 300;
+/// A few violations share this many bytes instead, so that a remedy can list the valid values.
+const SHARED_TEXT_MAX: usize = 1500;
 /// Maximum length of a status message, in bytes.
 const MESSAGE_MAX: usize = 1000;
 const DOMAIN: &str = "vigilmon";
@@ -70,6 +72,7 @@ fn bad_request(problems: &Problems) -> (Code, ErrorDetails) {
     } else {
         Code::InvalidArgument
     };
+    let text_max = FIELD_TEXT_MAX.max(SHARED_TEXT_MAX / all.len().max(1));
     let violations = all.iter().take(FIELDS_MAX).map(|problem| {
         let text = match problem.remedy.as_str() {
             "" => problem.message.clone(),
@@ -78,11 +81,11 @@ fn bad_request(problems: &Problems) -> (Code, ErrorDetails) {
         // The CLI prints the remedy on its own line.
         let remedy = (!problem.remedy.is_empty()).then(|| LocalizedMessage {
             locale: "en".to_owned(),
-            message: truncate(&problem.remedy, FIELD_TEXT_MAX).into_owned(),
+            message: truncate(&problem.remedy, text_max).into_owned(),
         });
         FieldViolation {
             field: truncate(&problem.field, FIELD_TEXT_MAX).into_owned(),
-            description: truncate(&text, FIELD_TEXT_MAX).into_owned(),
+            description: truncate(&text, text_max).into_owned(),
             reason: String::new(),
             localized_message: remedy,
         }

@@ -3,7 +3,7 @@
 use reqwest::Method;
 use serde_json::json;
 use vigilmon_tests::browser::Browser;
-use vigilmon_tests::command_line::{json, ok};
+use vigilmon_tests::command_line::{fails, json, ok};
 use vigilmon_tests::mail::{Mail, MailServer};
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
@@ -172,6 +172,15 @@ fn a_page_is_built_from_the_overview_and_a_notice_degrades_one_entry() {
         wait_for_heading(&browser, "Acme");
     }
 
+    let error = fails(
+        &up.cli(),
+        "status-page post acme --status identified --text Down --affects Payments",
+        1,
+    );
+    assert!(
+        error.contains("`Shop-0`") && error.contains("`Media-4`"),
+        "{error}"
+    );
     fill(&browser, &[("notice-title", "Slow ordrs")]);
     browser.press("#affects summary");
     browser.press("#affects label:nth-of-type(9) input");
