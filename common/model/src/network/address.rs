@@ -28,9 +28,8 @@ pub const REPLACES_SETTING: &str = "the flag replaces \"Allow private networks\"
 
 /// Follows a hint to listen on another address, which ends the private access of a loopback-only `up`.
 #[doc(hidden)]
-pub const KEEP_LOCAL_ACCESS: &str = "for `vigilmon up`, also add \
-    private,127.0.0.0/8,::1/128,100.64.0.0/10 to --allow-net to keep reaching local targets and \
-    channels";
+pub const KEEP_LOCAL_ACCESS: &str = "if `vigilmon up` must reach local targets or channels, also \
+    add private,127.0.0.0/8,::1/128,100.64.0.0/10 to --allow-net";
 
 /// Domains that are reserved for local networks (RFC 6761, 6762 and 8375, and ICANN's `internal`), and
 /// `lan`, the default of many routers.
