@@ -6,6 +6,7 @@
 
 mod alerts;
 mod api;
+mod baseline;
 mod burst;
 mod checks;
 mod cores;

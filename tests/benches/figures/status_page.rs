@@ -5,12 +5,12 @@ use std::time::Duration;
 use vigilmon_tests::programs::Build;
 use vigilmon_tests::up::{Options, Up};
 
+use crate::baseline;
 use crate::wrk::Load;
 
 const ENTRIES: usize = 50;
 const CONNECTIONS: u32 = 64;
 const SPAN: Duration = Duration::from_secs(5);
-const BASELINE_ROUNDS: usize = 5;
 const BASELINE_SPAN: Duration = Duration::from_secs(2);
 const PAGE: &str = "/status/acme";
 
@@ -28,26 +28,12 @@ pub(crate) fn print() {
     );
     assert_eq!((live.lost, page.lost), (0, 0), "no request is lost");
     if let Some(build) = Build::baseline() {
-        compare([up, start(build)]);
-    }
-}
-
-/// Loads the current build and the baseline in turn, so that both run at the same machine speed.
-fn compare(mut coordinators: [Up; 2]) {
-    let mut ratios = [(); BASELINE_ROUNDS].map(|()| {
-        let [current, baseline] = coordinators.each_mut().map(|up| {
+        baseline::compare("requests per CPU-second", [up, start(build)], |up| {
             let load = Load::run(up, &[PAGE.to_owned()], CONNECTIONS, BASELINE_SPAN);
             assert_eq!(load.lost, 0, "no request is lost");
             load.per_cpu()
         });
-        current / baseline
-    });
-    ratios.sort_by(f64::total_cmp);
-    println!(
-        "  requests per CPU-second {:.2} of {}   (median of {ratios:.2?})",
-        ratios[BASELINE_ROUNDS / 2],
-        Build::Baseline,
-    );
+    }
 }
 
 fn start(build: Build) -> Up {
