@@ -19,7 +19,7 @@ use vigilmon_tests::up::{Options, Up};
 use crate::burst::{self, Burst};
 use crate::usage::{CpuClock, cpu, peak, resident};
 use crate::wrk::Load;
-use crate::{api, env_number};
+use crate::{api, baseline, env_number};
 
 const HEARTBEATS: u64 = 100_000;
 /// The duration of each load test.
@@ -39,13 +39,14 @@ pub(crate) fn print() {
     // Separate coordinators stay idle during the other measurements, which mostly wait.
     let start_idle = |build| {
         let mut up = Up::start(&Options::coordinator().build(build));
-        add_all(&up, heartbeats);
+        let (daily, _) = add_all(&up, heartbeats);
         let process = up.process().id();
-        (up, thread::spawn(move || measure_idle(process)))
+        (up, daily, thread::spawn(move || measure_idle(process)))
     };
     let idle: Vec<_> = Build::compared().into_iter().map(start_idle).collect();
     measure_pings(heartbeats);
-    for (mut up, shares) in idle {
+    let mut coordinators = Vec::new();
+    for (mut up, daily, shares) in idle {
         let [first, later] = shares.join().expect("the coordinator runs");
         println!(
             "  idle, {:>8}: {later:.2} % of a core   (target < 1), {first:.2} % in the minute \
@@ -53,6 +54,14 @@ pub(crate) fn print() {
             up.build(),
             resident(up.process().id())
         );
+        coordinators.push((up, daily));
+    }
+    if let [current, other] = &mut coordinators[..] {
+        baseline::compare("pings per CPU-second", [current, other], |(up, paths)| {
+            let load = Load::run(up, paths, CONNECTIONS, SPAN);
+            assert_eq!(load.lost, 0, "no ping is lost");
+            load.per_cpu()
+        });
     }
 }
 

@@ -16,9 +16,11 @@ use vigilmon_proto::v1::agent_message::Message as FromAgent;
 use vigilmon_proto::v1::agent_service_client::AgentServiceClient;
 use vigilmon_proto::v1::coordinator_message::Message as ToAgent;
 use vigilmon_tests::background::wait_for;
+use vigilmon_tests::programs::Build;
 use vigilmon_tests::up::{Options, Up};
 
 use crate::api::{self, authorised};
+use crate::baseline;
 use crate::usage::cpu;
 
 const REGION: &str = "load";
@@ -30,17 +32,28 @@ const SPAN: Duration = Duration::from_secs(10);
 const TICK: Duration = Duration::from_millis(2);
 
 pub(crate) fn print() {
-    let mut up = Up::start(&Options::new());
-    let coordinator = up.process().id();
     println!("\nresults through the coordinator ({MONITORS} monitors, batches of {BATCH_MAX}):");
+    if let Some(build) = Build::baseline() {
+        let builds = [Build::Current, build];
+        baseline::compare("results per CPU-second", builds, |build| measure(*build));
+    } else {
+        measure(Build::Current);
+    }
+}
+
+/// Prints and returns the results per CPU-second of a new coordinator.
+fn measure(build: Build) -> f64 {
+    let mut up = Up::start(&Options::new().build(build));
+    let coordinator = up.process().id();
     let mut agent = wait_for(Agent::start(&up));
     let (start, before) = (Instant::now(), cpu(coordinator));
     let acked = wait_for(agent.run(RATE, SPAN)) as f64;
+    let per_cpu = acked / (cpu(coordinator) - before);
     println!(
-        "  {RATE}/s sent, {:.0}/s acknowledged: {:.0} per CPU-second   (target >= 300000)",
+        "  {build}: {RATE}/s sent, {:.0}/s acknowledged: {per_cpu:.0} per CPU-second   (target >= 300000)",
         acked / start.elapsed().as_secs_f64(),
-        acked / (cpu(coordinator) - before),
     );
+    per_cpu
 }
 
 async fn add_monitors(up: &Up, channel: Channel) {
