@@ -2,10 +2,14 @@
 
 use std::time::{Duration, Instant};
 
-/// Calls `action` up to `count` times, but not again after `budget` is used up. Returns the durations.
+/// With this many runs, a slow first one cannot be the median.
+const RUNS_MIN: usize = 3;
+
+/// Calls `action` up to `count` times, and returns the durations. After [`RUNS_MIN`] calls, it stops
+/// when `budget` is used up.
 pub(crate) fn repeat(count: usize, budget: Duration, mut action: impl FnMut()) -> Vec<Duration> {
     let (start, mut times) = (Instant::now(), Vec::new());
-    while times.is_empty() || (times.len() < count && start.elapsed() < budget) {
+    while times.len() < count && (times.len() < RUNS_MIN || start.elapsed() < budget) {
         times.push(once(&mut action));
     }
     times
