@@ -415,6 +415,18 @@ fn the_handoff_warning_has_a_start_that_keeps_the_member_on_call() {
 }
 
 #[test]
+fn the_last_member_stays_on_call_if_the_start_is_the_end_of_their_shift() {
+    const FOUR: &str = "members=a,b,c,d;start=2027-01-04 09:00;tz=Europe/Berlin";
+    // The turn of `d` includes a clock change.
+    let (before, now) = (Project::new(FOUR), utc("2027-03-22 08:00"));
+    for members in ["a,c,d", "b,d", "a,b,c,e,d"] {
+        let after = Project::new(&format!("{FOUR};members={members};start=2027-03-29 09:00"));
+        let warning = handoff_warning(id("r"), &before.calendar(), &after.calendar(), now);
+        assert_eq!(warning, None, "{members}");
+    }
+}
+
+#[test]
 fn an_edit_outside_the_hours_warns_about_the_current_turn() {
     const OFFICE: &str = "start=2027-01-04 09:00;hours=mon-fri 09:00-17:00;otherwise=f";
     let before = Project::new(&format!("{OFFICE};members=a,b,c,d"));
