@@ -166,10 +166,12 @@ fn a_token_for_a_proxy_requires_the_checkbox_and_an_address() {
         let (_, page) = add_agent(&operator, fields);
         let token = JoinToken::parse(&element_text(&page, "made-secret")).unwrap();
         assert_eq!(token.uses_system_ca(), expected);
-        assert_eq!(
-            page.body.contains("listens only on the loopback"),
-            !expected
-        );
+        for text in [
+            "listens only on the loopback",
+            "select “Connect through a proxy”",
+        ] {
+            assert_eq!(page.body.contains(text), !expected, "{text}");
+        }
     }
 }
 

@@ -76,8 +76,8 @@ impl Reachability {
                 false => "",
             };
             Some(format!(
-                "the coordinator listens only on the loopback address {}; for agents on other \
-                 hosts, restart it with --grpc 0.0.0.0:{port}{then}; {KEEP_LOCAL_ACCESS}; behind a \
+                "the coordinator listens only on the loopback address {}. For agents on other \
+                 hosts, restart it with --grpc 0.0.0.0:{port}{then} ({KEEP_LOCAL_ACCESS}). Behind a \
                  reverse proxy, create the token with --system-ca instead",
                 self.listen
             ))

@@ -257,9 +257,14 @@ fn browser_host(headers: &HeaderMap) -> &str {
 
 /// The API's warning, with the form's field in place of the CLI's flag.
 fn address_warning(warning: &str) -> Option<CodeSpans> {
-    let warning = warning.replace(
-        "create a token with --address HOST[:PORT]",
-        "add the agent with a coordinator address that they can reach",
-    );
+    let warning = warning
+        .replace(
+            "create a token with --address HOST[:PORT]",
+            "add the agent with a coordinator address that they can reach",
+        )
+        .replace(
+            "create the token with --system-ca",
+            "select “Connect through a proxy”",
+        );
     (!warning.is_empty()).then(|| CodeSpans::sentence(&warning))
 }
