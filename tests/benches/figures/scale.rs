@@ -28,7 +28,7 @@ use crate::{alerts, env_number, metrics, pages};
 use table::{Column, Value};
 
 const MONITORS: u64 = 100_000;
-const WAIT_SECONDS: u64 = 180;
+const WAIT_SECONDS: u64 = 360;
 const EVERY: &str = "2m";
 /// The first monitors have targets that can fail. Their short interval shortens only the wait for the
 /// first failed check, which is not measured.
@@ -106,19 +106,22 @@ impl Run {
         }
     }
 
-    /// Measures CPU time in the last third of the wait, which by default follows the first checks.
+    /// Measures CPU time after the first third of the wait, which by default has the first checks.
+    /// The timers of monitors that were created together also expire together, every one or two
+    /// intervals, so a shorter span would miss or overstate their cost.
     fn measure_steady_state(&mut self, wait: Duration) {
-        thread::sleep((wait * 2 / 3).saturating_sub(self.applied_at.elapsed()));
+        let span = wait * 2 / 3;
+        thread::sleep((wait / 3).saturating_sub(self.applied_at.elapsed()));
         let before = metrics::successful_checks(&self.installation.coordinator);
         let coordinator = self.installation.coordinator_id();
         let [us, eu, ap] = self.installation.agent_ids();
-        let cpu = CpuClock::measure([coordinator, us, eu, ap], wait / 3);
+        let cpu = CpuClock::measure([coordinator, us, eu, ap], span);
         let results = (metrics::successful_checks(&self.installation.coordinator) - before) as f64;
 
         self.add_memory(wait);
         let column = &mut self.column;
         column.add("successful checks per second", "2500 are due", || {
-            Value::Number(results / (wait / 3).as_secs_f64())
+            Value::Number(results / span.as_secs_f64())
         });
         column.add("results per coordinator CPU-second", "", || {
             Value::Number(results / cpu[0])
