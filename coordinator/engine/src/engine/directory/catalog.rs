@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::monitor::CompactMonitor;
+use vigilmon_common::monitor::{CompactMonitor, Severity};
 use vigilmon_common::time::Time;
 
 /// The cached monitor list of one project.
@@ -27,6 +27,7 @@ pub struct Catalog {
 pub struct CatalogEntry {
     pub id: MonitorId,
     pub created_at: Time,
+    pub severity: Severity,
     pub monitor: Arc<CompactMonitor>,
 }
 
@@ -52,6 +53,7 @@ impl Catalog {
             let entry = CatalogEntry {
                 id: monitor.id,
                 created_at: monitor.created_at,
+                severity: monitor.spec.severity,
                 monitor: Arc::clone(monitor),
             };
             named.push((monitor.spec.name.as_str(), entry));

@@ -138,7 +138,7 @@ fn set_sort_values(ctx: &Viewer, query: &OverviewQuery, entries: &mut [Entry<'_>
             for entry in entries {
                 let rank = rank(&entry.summary);
                 let since = (rank < HEALTHY).then_some(entry.summary.since);
-                let severity = since.map_or(Severity::Info, |_| entry.listed.monitor.spec.severity);
+                let severity = since.map_or(Severity::Info, |_| entry.listed.severity);
                 entry.value = Some(Value::State(rank, Reverse(severity), Reverse(since)));
             }
         }
@@ -182,7 +182,7 @@ fn nest(entries: &mut [Entry<'_>], causes: &Causes, group_key: Option<&str>) {
             continue;
         }
         *count += 1;
-        let severity = Reverse(entry.listed.monitor.spec.severity);
+        let severity = Reverse(entry.listed.severity);
         entry.value = match *count <= NESTED_MAX {
             true => *value,
             false => Some(Value::State(rank(&entry.summary), severity, Reverse(None))),
@@ -198,7 +198,7 @@ fn inherit_severity(entries: &mut [Entry<'_>], causes: &Causes) {
     for entry in entries.iter() {
         if let Some(root) = causes.by_dependent.get(&entry.listed.id) {
             let severity = highest.entry(*root).or_insert(Severity::Info);
-            *severity = (*severity).max(entry.listed.monitor.spec.severity);
+            *severity = (*severity).max(entry.listed.severity);
         }
     }
     for entry in entries {
@@ -299,6 +299,7 @@ mod tests {
         CatalogEntry {
             id,
             created_at,
+            severity: spec.severity,
             monitor: Arc::new((&Monitor::new(id, spec, created_at)).into()),
         }
     }
