@@ -82,7 +82,7 @@ pub use vigilmon_engine::engine::StreamPermit;
 
 pub use vigilmon_engine::engine::{
     AgentView, Catalog, CatalogEntry, CheckRow, IncidentPlace, MonitorHistory, Object, PublicPage,
-    UptimeLately, Waiting, alphabetical,
+    UptimeLately, Waiting, alphabetical, contains_folded,
 };
 pub use vigilmon_store::{DeliveryPlace, DeliveryRecord, DeliveryResult, RegionResult};
 

@@ -44,7 +44,7 @@ mod region_counts;
 mod status_pages;
 mod subscribers;
 
-pub use catalog::{Catalog, CatalogEntry, alphabetical};
+pub use catalog::{Catalog, CatalogEntry, alphabetical, contains_folded};
 pub use heartbeats::{CREATED_BY, PingTarget, SlugRefusal};
 use index::Entries;
 pub(crate) use index::Index;

@@ -54,7 +54,7 @@ pub use configuration::{
 pub use context::{NoopNotifier, Notifier};
 pub use directory::{
     AgentState, AgentView, CREATED_BY, Catalog, CatalogEntry, Directory, Key, Labeled, PingTarget,
-    PublicPage, RegionCount, SharedDirectory, SlugRefusal, alphabetical,
+    PublicPage, RegionCount, SharedDirectory, SlugRefusal, alphabetical, contains_folded,
 };
 pub use dispatch::{SESSION_QUEUE, ToAgent};
 pub use events::{WatchError, Watcher};

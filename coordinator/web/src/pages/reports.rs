@@ -9,8 +9,8 @@ use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use jiff::tz::TimeZone;
 use vigilmon_api::api;
-use vigilmon_api::api::Viewer;
 use vigilmon_api::api::uptime::{Report, ReportRow, report};
+use vigilmon_api::api::{Viewer, contains_folded};
 use vigilmon_common::name::has_labels;
 use vigilmon_common::notify::unheard::Watched;
 use vigilmon_common::plural::counted;
@@ -23,7 +23,7 @@ use vigilmon_proto::convert::uptime::{uptime_to_wire, uptimes_to_csv};
 use self::outages::OutageTable;
 use super::{Frame, PageResult, Pages, RenderMode, see_other, unprocessable};
 use crate::pages::components::format::format_duration;
-use crate::pages::components::list::{LONG_PAGE, Pager, Window, contains};
+use crate::pages::components::list::{LONG_PAGE, Pager, Window};
 use crate::pages::components::params::{Params, link};
 use crate::pages::components::uptime::maintenance;
 use crate::pages::forms::filter_form::{
@@ -174,7 +174,7 @@ impl View {
         let matches = |one: &Watched<'_>| {
             let mut words = self.search.split_whitespace();
             has_labels(one.labels, &self.labels)
-                && words.all(|word| contains(one.name.as_str(), word))
+                && words.all(|word| contains_folded(one.name.as_str(), word))
         };
         report(ctx, self.month, self.span, matches, lists_outages).await
     }

@@ -2,14 +2,21 @@
 //!
 //! The directory builds it on demand and keeps it until a monitor changes. Open pages refresh every few
 //! seconds, and reading every monitor's name and labels would be most of their cost.
+//!
+//! Searches and lookups that run for every monitor are here too, because the `release` profile
+//! optimizes the dashboard for size.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use vigilmon_common::decide::StatusSummary;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::{CompactMonitor, Severity};
+use vigilmon_common::name::composed;
 use vigilmon_common::time::Time;
+
+use crate::engine::statuses::MonitorStatuses;
 
 /// The cached monitor list of one project.
 #[derive(Debug)]
@@ -70,6 +77,26 @@ impl Catalog {
             labels: labels.collect(),
         }
     }
+
+    /// The status of each of [`Self::monitors`].
+    pub fn statuses(&self, cache: &MonitorStatuses) -> Vec<Option<StatusSummary>> {
+        let statuses = cache.read();
+        let status = |entry: &CatalogEntry| statuses.get(&entry.id).copied();
+        self.monitors.iter().map(status).collect()
+    }
+}
+
+/// Substring search that ignores case and Unicode normalization.
+pub fn contains_folded(text: &str, needle: &str) -> bool {
+    if !needle.is_ascii() {
+        let folded = |text: &str| composed(&text.to_lowercase()).into_owned();
+        return !text.is_ascii() && folded(text).contains(&folded(needle));
+    }
+    let (text, needle) = (text.as_bytes(), needle.as_bytes());
+    needle.is_empty()
+        || text
+            .windows(needle.len())
+            .any(|window| window.eq_ignore_ascii_case(needle))
 }
 
 /// Compares texts without regard to case, and numbers in them by value: `svc-2` precedes `svc-10`.
@@ -123,5 +150,14 @@ mod tests {
         let mut names = ["api", "Öl", "Web", "äther", "API"];
         names.sort_by(|a, b| alphabetical(a, b));
         assert_eq!(names, ["API", "api", "Web", "äther", "Öl"]);
+    }
+
+    #[test]
+    fn search_ignores_case() {
+        assert!(contains_folded("API-Gateway", "gate"));
+        assert!(contains_folded("api", ""));
+        assert!(!contains_folded("api", "apis"));
+        assert!(contains_folded("Netz-Störung", "STO\u{308}R"));
+        assert!(!contains_folded("Störung", "stör-"));
     }
 }

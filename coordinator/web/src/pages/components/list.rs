@@ -6,8 +6,8 @@
 use std::cmp::{Ordering, Reverse};
 
 use serde::Deserialize;
+use vigilmon_api::api::contains_folded;
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::name::composed;
 use vigilmon_common::time::Time;
 
 use super::params::{Params, with_query};
@@ -78,7 +78,7 @@ impl Filter {
     pub(crate) fn matches_search<I: Iterator<Item = String>>(&self, texts: impl Fn() -> I) -> bool {
         self.text
             .split_whitespace()
-            .all(|word| texts().any(|text| contains(&text, word)))
+            .all(|word| texts().any(|text| contains_folded(&text, word)))
     }
 
     /// The link to this list with another status and page.
@@ -101,19 +101,6 @@ impl Filter {
         }
         query.finish()
     }
-}
-
-/// Substring search that ignores case and Unicode normalization.
-pub(crate) fn contains(hay: &str, needle: &str) -> bool {
-    if !needle.is_ascii() {
-        let folded = |text: &str| composed(&text.to_lowercase()).into_owned();
-        return !hay.is_ascii() && folded(hay).contains(&folded(needle));
-    }
-    let (hay, needle) = (hay.as_bytes(), needle.as_bytes());
-    needle.is_empty()
-        || hay
-            .windows(needle.len())
-            .any(|w| w.eq_ignore_ascii_case(needle))
 }
 
 /// An item before filtering and pagination.
@@ -312,15 +299,6 @@ mod tests {
     fn parse_filter(q: &str, status: &str, page: &str) -> Filter {
         let query = format!("q={q}&status={status}&page={page}");
         Filter::of(&LISTED, &Params::parse(&query))
-    }
-
-    #[test]
-    fn search_ignores_case() {
-        assert!(contains("API-Gateway", "gate"));
-        assert!(contains("api", ""));
-        assert!(!contains("api", "apis"));
-        assert!(contains("Netz-Störung", "STO\u{308}R"));
-        assert!(!contains("Störung", "stör-"));
     }
 
     #[test]

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use vigilmon_api::api::contains_folded;
 use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::composed;
@@ -12,7 +13,7 @@ use vigilmon_common::uptime::LATELY;
 
 use super::STATUSES;
 use super::order::Sort;
-use crate::pages::components::list::{Filter, ListConfig, contains};
+use crate::pages::components::list::{Filter, ListConfig};
 use crate::pages::components::params::{Params, with_query};
 use crate::pages::components::uptime;
 
@@ -216,7 +217,7 @@ impl OverviewQuery {
             && self.labels.iter().all(|label| label.matches(&spec.labels))
             && self.words.iter().all(|word| {
                 matches_word(word, spec.name.as_str(), &spec.labels)
-                    || contains(&spec.kind.target(), word)
+                    || contains_folded(&spec.kind.target(), word)
             })
     }
 
@@ -237,10 +238,10 @@ impl OverviewQuery {
 fn matches_word(word: &str, name: &str, labels: &BTreeMap<String, String>) -> bool {
     let spans_key_and_value = word.contains('=');
     let in_label = |(key, value): (&String, &String)| match spans_key_and_value {
-        true => contains(&[key.as_str(), value.as_str()].join("="), word),
-        false => contains(key, word) || contains(value, word),
+        true => contains_folded(&[key.as_str(), value.as_str()].join("="), word),
+        false => contains_folded(key, word) || contains_folded(value, word),
     };
-    contains(name, word) || labels.iter().any(in_label)
+    contains_folded(name, word) || labels.iter().any(in_label)
 }
 
 fn truncated(value: &str) -> String {

@@ -72,9 +72,9 @@ impl Entry<'_> {
 pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
     let catalog = ctx.resources().catalog();
     let mut entries = Vec::with_capacity(catalog.monitors.len());
-    let statuses = ctx.statuses().read();
-    for (position, listed) in catalog.monitors.iter().enumerate() {
-        entries.extend(statuses.get(&listed.id).map(|&summary| Entry {
+    let statuses = catalog.statuses(ctx.statuses());
+    for (position, (listed, status)) in catalog.monitors.iter().zip(statuses).enumerate() {
+        entries.extend(status.map(|summary| Entry {
             listed,
             position,
             nested: None,
@@ -82,7 +82,6 @@ pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
             value: None,
         }));
     }
-    drop(statuses);
     let unfiltered_count = entries.len();
     if query.is_filtered() {
         entries.retain(|entry| query.matches(&entry.listed.monitor));
