@@ -72,7 +72,7 @@ impl AgentEnd {
             return;
         };
         let flush_all = up.urgent || up.flush_at.is_some_and(|at| at <= now);
-        if flush_all && self.retained.has_gaps() {
+        if flush_all && self.retained.can_send_gaps() {
             let gaps = self.retained.send_gaps();
             out.extend(gaps.into_iter().map(|g| Effect::Send(AgentMessage::Gap(g))));
         }
@@ -94,7 +94,7 @@ impl AgentEnd {
                 unreadable: Vec::new(),
             })));
         }
-        if self.retained.live.unsent() == 0 && !self.retained.has_gaps() {
+        if self.retained.live.unsent() == 0 && !self.retained.can_send_gaps() {
             up.urgent = false;
             up.flush_at = None;
         } else if flush_all {

@@ -37,6 +37,9 @@ impl Limits {
 pub const KEEP_ACKED: Duration = Duration::from_secs(5 * 60);
 /// Shedding scans the whole buffer, so it frees `1 / SHED_DIVISOR` of the limit each time.
 const SHED_DIVISOR: usize = 16;
+/// Each gap is one message, and every monitor can have one. Sent together, they would overflow the
+/// send queue of every new session.
+pub(super) const GAPS_IN_FLIGHT_MAX: usize = 512;
 
 /// Buffered results and unreported gaps.
 #[derive(Debug)]
@@ -128,13 +131,15 @@ impl Retained {
     /// The gaps to send before the next result.
     pub(super) fn send_gaps(&mut self) -> Vec<Gap> {
         let seq = self.live.next_seq();
-        let gaps: Vec<Gap> = std::mem::take(&mut self.gaps).into_values().collect();
+        let room = GAPS_IN_FLIGHT_MAX - self.gaps_sent.len();
+        let pending = std::iter::from_fn(|| self.gaps.pop_first());
+        let gaps: Vec<Gap> = pending.take(room).map(|(_, gap)| gap).collect();
         self.gaps_sent.extend(gaps.iter().map(|g| (seq, g.clone())));
         gaps
     }
 
-    pub(super) fn has_gaps(&self) -> bool {
-        !self.gaps.is_empty()
+    pub(super) fn can_send_gaps(&self) -> bool {
+        !self.gaps.is_empty() && self.gaps_sent.len() < GAPS_IN_FLIGHT_MAX
     }
 
     /// Applies an acknowledgment from the session stream.

@@ -1,6 +1,8 @@
 //! Result delivery: batches, credits, backfill and gaps.
 
 use super::*;
+use crate::id::MonitorId;
+use crate::session::agent::retained::GAPS_IN_FLIGHT_MAX;
 
 #[test]
 fn changed_outcomes_are_sent_immediately_and_others_are_batched() {
@@ -238,6 +240,46 @@ fn a_gap_in_flight_is_resent_after_a_disconnect() {
     fixture.disconnect(at(13));
     fixture.connect(at(20), welcome(Sync::Resume, 4096));
     assert!(!fixture.produce(1, Outcome::Up, at(21)).contains(&report));
+}
+
+#[test]
+fn the_gaps_of_many_monitors_are_sent_as_acknowledgments_make_room() {
+    let gap = |n: u128| Gap {
+        monitor: MonitorId::from_bytes(n.to_be_bytes()),
+        from: at(1),
+        to: at(1),
+        count: 1,
+        why: GapReason::Missed,
+    };
+    let sent_gaps = |mut effects: Vec<Effect>| {
+        effects.retain(|effect| matches!(effect, Effect::Send(AgentMessage::Gap(_))));
+        effects
+    };
+    let mut fixture = Fixture::connected();
+    let mut expected = Vec::new();
+    for gap in (0..10_000).map(gap) {
+        fixture.on(Input::Missed(gap.clone()), at(1));
+        expected.push(Effect::Send(AgentMessage::Gap(gap)));
+    }
+    let lost = sent_gaps(fixture.on(Input::Tick, at(2)));
+    assert_eq!(lost.len(), GAPS_IN_FLIGHT_MAX);
+    fixture.disconnect(at(3));
+    let mut now = at(10);
+    fixture.connect(now, welcome(Sync::Resume, 4096));
+    for (round, part) in (1..).zip(expected.chunks(GAPS_IN_FLIGHT_MAX)) {
+        let mut effects = fixture.produce(1, Outcome::Up, now);
+        now = now + STEADY_WAIT;
+        effects.extend(fixture.on(Input::Tick, now));
+        assert_eq!(sent_gaps(effects), part);
+
+        // Waiting gaps neither hold back results nor disable their batching.
+        assert_eq!(batches(&fixture.produce(1, Outcome::Up, now)), []);
+        now = now + STEADY_WAIT;
+        let effects = fixture.on(Input::Tick, now);
+        assert_eq!(batches(&effects), [(round * 2, 1)]);
+        assert_eq!(sent_gaps(effects), []);
+        fixture.ack(round * 2, now);
+    }
 }
 
 #[test]
