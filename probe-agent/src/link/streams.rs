@@ -7,6 +7,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::transport::Channel;
 use tonic::{Code, Status, Streaming};
 use vigilmon_model::id::SessionId;
+use vigilmon_model::session::coordinator::CREDITS;
 use vigilmon_model::session::messages::{Ack, CoordinatorMessage};
 use vigilmon_proto::convert::session::{ack_from_wire, coordinator_message_from_wire};
 use vigilmon_proto::proxy::ProxyError;
@@ -16,9 +17,9 @@ use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
 use super::dial::DialTarget;
 
-/// The capacity of the send queue. Credits keep results far below it, and the vote summary of the
-/// largest assignment fits. A stream whose queue fills up is broken.
-const OUTBOUND_MAX: usize = 2048;
+/// The capacity of the send queue. Each credit can be a message with one urgent result. The other half
+/// holds the gaps in flight and the largest vote summary. A stream whose queue fills up is broken.
+const OUTBOUND_MAX: usize = 2 * CREDITS as usize;
 
 /// A stream event for the runner.
 #[derive(Debug)]
