@@ -3,6 +3,7 @@
 use super::*;
 use crate::id::MonitorId;
 use crate::session::agent::retained::GAPS_IN_FLIGHT_MAX;
+use crate::session::coordinator::CREDITS;
 
 #[test]
 fn changed_outcomes_are_sent_immediately_and_others_are_batched() {
@@ -262,6 +263,8 @@ fn the_gaps_of_many_monitors_are_sent_as_acknowledgments_make_room() {
         expected.push(Effect::Send(AgentMessage::Gap(gap)));
     }
     let lost = sent_gaps(fixture.on(Input::Tick, at(2)));
+    // The agent's send queue has this much room in addition to that for results.
+    assert!(lost.len() + MONITORS_MAX.div_ceil(SUMMARY_MAX) < CREDITS as usize);
     assert_eq!(lost.len(), GAPS_IN_FLIGHT_MAX);
     fixture.disconnect(at(3));
     let mut now = at(10);
