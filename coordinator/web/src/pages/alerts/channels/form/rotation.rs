@@ -28,7 +28,7 @@ pub(super) static LAYOUT: Layout = Layout {
                     .hint("One member per line, in the order of their shifts. A member is an existing channel, or several joined by +."),
                 field_layout(START, "First shift")
                     .date_time()
-                    .hint("When the first member's shift starts, in the rotation's time zone. The cycle also extends backward. To change the members without a handoff, list them from the next to the current one, and enter the end of the current shift."),
+                    .hint("When the first member's shift starts, in the rotation's time zone. The cycle also extends backward. To change the members without a handoff, list them from the next to the current one, and enter the next regular handoff. Ignore overrides and office hours."),
                 field_layout("rotation.shift", "Shift length")
                     .suggest(&["8h", "12h", "1d", "7d", "14d"])
                     .hint("From 1h to 366d."),
