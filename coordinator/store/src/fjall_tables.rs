@@ -142,6 +142,9 @@ fn to_cause(error: fjall::Error) -> Cause {
     match error {
         fjall::Error::Io(error) => error.into(),
         fjall::Error::Storage(error) => error.into(),
+        fjall::Error::JournalRecovery(error) => {
+            Cause::new(format!("its journal is damaged ({error:?})"))
+        }
         // fjall does not keep the original error.
         fjall::Error::Poisoned => Cause::new(
             "an earlier write or compaction failed (if a file is damaged, --recover drops it)",

@@ -83,7 +83,7 @@ fn explain(store: &str, cause: &str, data: &Path, backup: Option<&Path>) -> Stri
     let data = data.display();
     let newest = match backup {
         Some(backup) => format!("the newest backup is {}", backup.display()),
-        None => "no backup was found".to_owned(),
+        None => format!("no backup was found in {data}/backups"),
     };
     if cause.starts_with(INCOMPLETE) {
         return format!(
@@ -244,8 +244,8 @@ pub async fn recover(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Resul
         return Ok(());
     }
     let reason = incomplete.as_deref().unwrap_or("damaged history files");
-    tracing::warn!(reason, "recovering the data directory");
     let originals = data.path().join(ORIGINALS).join(fresh.to_string());
+    tracing::warn!(reason, originals = %originals.display(), "recovering the data directory");
     copy_files(&data.state(), &originals.join("state")).map_err(of_state)?;
     let history =
         catch_panic(|| repair_history(&data.history(), broken, &originals)).map_err(of_history)?;
