@@ -168,7 +168,7 @@ fn a_token_for_a_proxy_requires_the_checkbox_and_an_address() {
         assert_eq!(token.uses_system_ca(), expected);
         for text in [
             "listens only on the loopback",
-            "select “Connect through a proxy”",
+            "select “Connect through a reverse proxy”",
         ] {
             assert_eq!(page.body.contains(text), !expected, "{text}");
         }

@@ -264,7 +264,7 @@ fn address_warning(warning: &str) -> Option<CodeSpans> {
         )
         .replace(
             "create the token with --system-ca",
-            "select “Connect through a proxy”",
+            "select “Connect through a reverse proxy”",
         );
     (!warning.is_empty()).then(|| CodeSpans::sentence(&warning))
 }
