@@ -17,7 +17,7 @@ use vigilmon_runtime::supervisor::{Policy, Supervisor};
 
 use super::dial::DialTarget;
 
-/// The capacity of the send queue. Each credit can be a message with one urgent result. The other half
+/// The capacity of the send queue. Half is for results, because each credit can be one message. The rest
 /// holds the gaps in flight and the largest vote summary. A stream whose queue fills up is broken.
 const OUTBOUND_MAX: usize = 2 * CREDITS as usize;
 

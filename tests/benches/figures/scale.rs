@@ -106,7 +106,7 @@ impl Run {
         }
     }
 
-    /// Measures CPU time after the first third of the wait, which by default has the first checks.
+    /// Skips the first third of the wait, which contains the first checks by default.
     /// The timers of monitors that were created together also expire together, every one or two
     /// intervals, so a shorter span would miss or overstate their cost.
     fn measure_steady_state(&mut self, wait: Duration) {
