@@ -2,8 +2,9 @@
 //!
 //! Each directory in `tests/samples` has a data directory and a backup that a release wrote, and what
 //! that release printed about them: `format-1` is from commit `827cbcb`, `format-4` from `c44d56a`,
-//! `format-12` from `0d6d98a`, `format-17` from `56c8854` and `format-22` from `82eaba6`. `format-5` has
-//! agent tokens only, as a data directory and as a PostgreSQL dump. Nothing listens at the addresses in them.
+//! `format-12` from `0d6d98a`, `format-17` from `56c8854`, `format-22` from `82eaba6` and `format-26`
+//! from `7cf6d0c`. `format-5` has agent tokens only, as a data directory and as a PostgreSQL dump.
+//! Nothing listens at the addresses in them.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -33,6 +34,7 @@ const LIVE: &[&str] = &[
     "next",
     "next_expected_at",
     "next_times",
+    "on_call",
     "reason",
     "regions",
     "runs",
@@ -255,14 +257,44 @@ fn a_backup_of_format_4_is_restored_without_loss() {
 }
 
 #[test]
-fn data_directories_and_backups_of_formats_12_to_22_keep_all_projects() {
-    for format in [12, 17, 22] {
+fn data_directories_and_backups_of_formats_12_to_26_keep_all_projects() {
+    for format in [12, 17, 22, 26] {
         for open in [open_and_verify, restore_and_verify] {
             let up = open(format);
             assert_eq!(
                 up.cli().ok(&["--project", "acme", "export"]),
                 recorded_output(format)["acme_export"]
             );
+        }
+    }
+}
+
+#[test]
+fn a_data_directory_and_a_backup_of_format_26_keep_notices_and_system_incidents() {
+    let mut recorded = recorded_output(26);
+    // The URL contains the coordinator's port.
+    let post = recorded["status_page"]["posts"][0].as_object_mut();
+    post.unwrap().remove("url");
+    for open in [open_and_verify, restore_and_verify] {
+        let up = open(26);
+        let page = up.cli().json(&["status-page", "show", "acme"]);
+        assert_same_objects(&json!([recorded["status_page"]]), &[page]);
+
+        let get = |path: &str| background::get(&up.url(path)).unwrap().body;
+        let summary: Value = serde_json::from_str(&get("/status/acme/summary.json")).unwrap();
+        let mut entries = summary["entries"].as_array().unwrap().iter();
+        let affected = entries.find(|entry| entry["name"] == "Exports").unwrap();
+        assert_eq!(affected["status"], "degraded");
+        let feed = get("/status/acme/feed.atom");
+        let edited_at = recorded["post_edited_at"].as_str().unwrap();
+        assert!(feed.contains(edited_at), "{feed}");
+
+        // The incident is open, so its other fields can change.
+        let before = &recorded["system_incident"];
+        let incidents = up.cli().rows(&["incident", "list"]);
+        let now = incidents.iter().find(|it| it["id"] == before["id"]);
+        for field in ["severity", "started_at"] {
+            assert_eq!(now.unwrap()[field], before[field], "{field}");
         }
     }
 }
@@ -278,11 +310,10 @@ async fn stored_results(history: &dyn HistoryStore, query: &ResultQuery) -> Vec<
     lines
 }
 
-/// The sample has the results of 19:00 in a day table and those of 20:00 in an hour table. Its catalog
-/// has the deleted keyspace of 19:00. This reads the store, because a coordinator would expire the results.
-#[test]
-fn a_data_directory_of_format_22_keeps_its_sealed_results() {
-    let recorded = recorded_output(22);
+/// The sample has the results of 19:00 in a day table and those of 20:00 in an hour table. This reads
+/// the store, because a coordinator would expire the results.
+fn assert_same_sealed_results(format: u32) {
+    let recorded = recorded_output(format);
     let mut expected: Vec<String> =
         serde_json::from_value(recorded["sealed_results"].clone()).unwrap();
     expected.sort();
@@ -295,7 +326,7 @@ fn a_data_directory_of_format_22_keeps_its_sealed_results() {
         to: at("20:34"),
         limit: 1000,
     };
-    let folder = unpacked(22);
+    let folder = unpacked(format);
     let path = folder.path().join("data");
     let data = DataDir::open(&path).unwrap();
     let key = Arc::new(SecretKey::open(&path).unwrap());
@@ -308,6 +339,18 @@ fn a_data_directory_of_format_22_keeps_its_sealed_results() {
         history.seal(history.last(), at("22:00")).await.unwrap();
         assert_eq!(stored_results(history, &query).await, expected);
     });
+}
+
+/// The sample's catalog has the deleted keyspace of 19:00.
+#[test]
+fn a_data_directory_of_format_22_keeps_its_sealed_results() {
+    assert_same_sealed_results(22);
+}
+
+/// The tables of 18:00 and 19:00 were dropped, so that later tables could reuse their keyspaces.
+#[test]
+fn a_data_directory_of_format_26_keeps_its_sealed_results() {
+    assert_same_sealed_results(26);
 }
 
 #[test]
