@@ -1,5 +1,5 @@
-//! Warnings: notifications without an incident, about slow responses or an expiring certificate or
-//! domain.
+//! Warnings: notifications without an incident, about slow responses, intermittent failures, or an
+//! expiring certificate or domain.
 //!
 //! They do not affect votes, status or uptime. [`crate::decide`] raises them, and
 //! [`crate::notify::warnings`] routes them.
@@ -34,9 +34,10 @@ pub struct Warning {
 /// The type and details of a warning.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum WarningAbout {
-    /// Responses are slower than the threshold. It is zero for the warning of a Nagios plugin.
+    /// Responses are slower than the threshold. It is zero for the warning of a Nagios plugin, and for
+    /// intermittent failures.
     Degraded { threshold: Duration },
-    /// Response times are back to normal.
+    /// The end of a [`Self::Degraded`] warning.
     DegradedCleared { lasted: Duration },
     /// A certificate expires soon.
     CertificateExpiring {
@@ -89,7 +90,7 @@ pub struct Warned {
     pub certificates: Vec<(Time, Duration)>,
 }
 
-/// An active warning about slow responses.
+/// An active [`WarningAbout::Degraded`] warning.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct DegradedWarning {
     pub id: WarningId,

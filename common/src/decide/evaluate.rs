@@ -41,7 +41,7 @@ impl MonitorState {
         }
         self.outvoted = self.find_outvoted();
         self.update_status(now, effects);
-        self.warn_of_latency(now, effects);
+        self.update_warnings(now, effects);
         if std::mem::take(&mut self.unsaved) {
             effects.push(Effect::Save);
         }
@@ -119,7 +119,8 @@ impl MonitorState {
                 let region = regions.iter().find(|region| region.name == *name);
                 region.is_some_and(|region| !region.is_live_up())
             };
-            self.durable.muted_regions.retain(is_still_failing);
+            let all = std::mem::take(&mut self.durable.muted_regions).into_iter();
+            self.durable.muted_regions = all.filter(is_still_failing).collect();
             self.unsaved |= self.durable.muted_regions.len() != muted;
         }
     }

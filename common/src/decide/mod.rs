@@ -48,6 +48,7 @@ mod flapping;
 mod handover;
 mod inconclusive;
 mod interface;
+mod intermittent;
 mod issues;
 mod last_pass;
 mod local_name;
@@ -156,6 +157,7 @@ pub struct MonitorState {
     steady: bool,
     /// When response times returned to normal, while a degraded warning is still active.
     fast_since: Option<Time>,
+    intermittent: Option<Box<intermittent::IntermittentFailures>>,
     /// The start of the latest conclusive check. Unlike votes, it outlasts a pause or an edit.
     last_checked_at: Option<Time>,
 }
@@ -252,6 +254,7 @@ impl MonitorState {
             wake: now,
             steady: false,
             fast_since: None,
+            intermittent: None,
             last_checked_at: None,
         };
         state
@@ -278,7 +281,7 @@ impl MonitorState {
         let open = state.incident();
         if open.is_some_and(|it| !state.facts.has_target_of(&it.subject)) {
             state.durable.recovered.clear();
-            state.durable.muted_regions.clear();
+            state.durable.muted_regions = Box::default();
             state.durable.pending = None;
             state.unsaved = true;
         }
@@ -424,6 +427,9 @@ impl MonitorState {
             }
         }
         let up = result.outcome == Outcome::Up;
+        if !up || self.intermittent.is_some() {
+            self.sample_result(index, result, now, effects);
+        }
         if self.steady && up && self.voters[index].renew(result, now, window) {
             return;
         }

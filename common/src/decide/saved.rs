@@ -48,6 +48,7 @@ impl MonitorState {
                 self.forget_reachability();
             }
             self.forget_votes();
+            self.reset_intermittent(now);
             self.status_before_restart = None;
             self.backstop = Backstop::new(now);
             self.votes_reset_at = Some(now);

@@ -12,18 +12,21 @@
 //! whichever region reports it. If several thresholds are reached together, only the shortest
 //! warns. A domain that the registry extended, possibly without payment, also warns once.
 //!
-//! Warnings do not affect votes, status or uptime.
+//! [`super::intermittent`] has the rules for intermittent failures. Warnings do not affect votes,
+//! status or uptime.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_model::certificate::Expiry;
 use vigilmon_model::id::{ChannelId, WarningId};
+use vigilmon_model::monitor::Severity;
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_model::time::Time;
 use vigilmon_model::{certificate, duration, identity};
 
 use super::{Activity, Effect, MonitorState, Status};
+use crate::incident::Scope;
 use crate::warning::{DegradedWarning, Warning, WarningAbout};
 
 /// The number of intervals without slow responses that clears a warning.
@@ -37,8 +40,7 @@ impl MonitorState {
     /// Records the channels that received a warning, so that they are notified when it clears. Call
     /// it before committing the warning.
     pub fn warned(&mut self, warning: &Warning, channels: impl IntoIterator<Item = ChannelId>) {
-        let open = self.durable.warned.degraded.as_mut();
-        if let Some(open) = open.filter(|open| open.id == warning.id) {
+        if let Some(open) = self.open_warning(warning.id) {
             open.told.extend(channels);
             open.told.sort_unstable();
             open.told.dedup();
@@ -47,37 +49,57 @@ impl MonitorState {
 
     /// Like `warned`, for a notification that a silence had delayed.
     pub fn warned_late(&mut self, id: WarningId, channel: ChannelId) {
-        let open = self.durable.warned.degraded.as_mut();
-        if let Some(open) = open.filter(|open| open.id == id && !open.told.contains(&channel)) {
+        let open = self.open_warning(id);
+        if let Some(open) = open.filter(|open| !open.told.contains(&channel)) {
             open.told.push(channel);
         }
     }
 
-    /// Whether a warning still applies: about the expiry at `expires_at`, or else about slow responses.
+    /// Whether a warning still applies: about the expiry at `expires_at`, or else a `degraded` one.
     #[must_use]
     pub fn still_warns(&self, (id, seq): (WarningId, u32), expires_at: Option<Time>) -> bool {
-        let slow = self.durable.warned.degraded.as_ref();
+        let slow = self.durable.warned.degraded.iter();
+        let mut open = slow.chain(self.intermittent_warning());
         self.activity == Activity::Active
             && match expires_at {
                 Some(warned_of) => self
                     .earliest_expiry()
                     .is_none_or(|seen| seen.validity.not_after <= warned_of),
-                None => slow.is_some_and(|open| (open.id, open.seq) == (id, seq)),
+                None => open.any(|it| (it.id, it.seq) == (id, seq)),
             }
     }
 
-    /// Raises or clears the warning about slow responses.
-    pub(super) fn warn_of_latency(&mut self, now: Time, effects: &mut Vec<Effect>) {
-        if self.activity != Activity::Active {
-            let (code, text) = match self.activity {
-                Activity::Removed => (ReasonCode::MonitorRemoved, "the monitor was removed"),
-                Activity::Paused | Activity::Active => {
-                    (ReasonCode::MonitorPaused, "the monitor was paused")
-                }
-            };
-            self.clear_degraded(now, Reason::new(code, text), now, effects);
-            return;
+    /// Whether the open incident takes precedence over a `degraded` warning. Few routes match regional
+    /// incidents, and intermittent failures can keep one open indefinitely.
+    pub(crate) fn postpones_warning(&self, id: WarningId) -> bool {
+        match self.intermittent_warning().is_some_and(|it| it.id == id) {
+            true => self.scope() == Some(Scope::Global),
+            false => self.incident().is_some(),
         }
+    }
+
+    fn open_warning(&mut self, id: WarningId) -> Option<&mut DegradedWarning> {
+        let intermittent = self.intermittent.iter_mut().flat_map(|it| &mut it.warning);
+        let mut open = intermittent.chain(&mut self.durable.warned.degraded);
+        open.find(|it| it.id == id)
+    }
+
+    /// Applies the monitor's activity, status and incident to its `degraded` warnings.
+    pub(super) fn update_warnings(&mut self, now: Time, effects: &mut Vec<Effect>) {
+        if self.scope() == Some(Scope::Global) {
+            self.reset_intermittent(now);
+        }
+        let (code, text) = match self.activity {
+            Activity::Active => return self.warn_of_latency(now, effects),
+            Activity::Paused => (ReasonCode::MonitorPaused, "the monitor was paused"),
+            Activity::Removed => (ReasonCode::MonitorRemoved, "the monitor was removed"),
+        };
+        self.clear_degraded(now, Reason::new(code, text), now, effects);
+        self.clear_intermittent(Reason::new(code, text), now, effects);
+    }
+
+    /// Raises or clears the warning about slow responses.
+    fn warn_of_latency(&mut self, now: Time, effects: &mut Vec<Effect>) {
         let has_incident = self.durable.incidents.open.is_some();
         let is_warned = self.durable.warned.degraded.is_some();
         match self.status {
@@ -123,19 +145,7 @@ impl MonitorState {
             (None, None) => return,
         };
         let known = self.durable.warned.degraded.take();
-        let mut open = known.unwrap_or_else(|| DegradedWarning {
-            id: identity::warning_id(
-                self.rules.epoch,
-                self.facts.id(),
-                "degraded",
-                now,
-                Duration::ZERO,
-            ),
-            seq: 0,
-            since: now,
-            severity,
-            told: Vec::new(),
-        });
+        let mut open = known.unwrap_or_else(|| self.new_warning("degraded", severity, now));
         if open.seq == 0 || severity > open.severity {
             open.seq += 1;
             open.severity = severity;
@@ -145,7 +155,7 @@ impl MonitorState {
                 let text = format!("slower than {}", duration::format(threshold));
                 Reason::new(ReasonCode::Latency, text)
             });
-            effects.push(self.latency_warning(&open, about, reason, now));
+            effects.push(self.degraded_event(&open, about, reason, now));
             self.unsaved = true;
         }
         self.durable.warned.degraded = Some(open);
@@ -159,17 +169,42 @@ impl MonitorState {
         effects: &mut Vec<Effect>,
     ) {
         self.fast_since = None;
-        let Some(mut open) = self.durable.warned.degraded.take() else {
-            return;
-        };
-        open.seq += 1;
-        let lasted = ended.since(open.since);
-        let about = WarningAbout::DegradedCleared { lasted };
-        effects.push(self.latency_warning(&open, about, reason, now));
-        self.unsaved = true;
+        if let Some(open) = self.durable.warned.degraded.take() {
+            effects.push(self.cleared_event(open, ended, reason, now));
+            self.unsaved = true;
+        }
     }
 
-    fn latency_warning(
+    /// A warning without events. `cause` makes its ID differ from that of a simultaneous one.
+    pub(super) fn new_warning(
+        &self,
+        cause: &str,
+        severity: Severity,
+        now: Time,
+    ) -> DegradedWarning {
+        let (epoch, monitor) = (self.rules.epoch, self.facts.id());
+        DegradedWarning {
+            id: identity::warning_id(epoch, monitor, cause, now, Duration::ZERO),
+            seq: 0,
+            since: now,
+            severity,
+            told: Vec::new(),
+        }
+    }
+
+    pub(super) fn cleared_event(
+        &self,
+        mut open: DegradedWarning,
+        ended: Time,
+        reason: Reason,
+        now: Time,
+    ) -> Effect {
+        open.seq += 1;
+        let lasted = ended.since(open.since);
+        self.degraded_event(&open, WarningAbout::DegradedCleared { lasted }, reason, now)
+    }
+
+    pub(super) fn degraded_event(
         &self,
         open: &DegradedWarning,
         about: WarningAbout,

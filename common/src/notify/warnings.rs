@@ -4,7 +4,9 @@
 //! - Routes match warnings by their `event` list, and an empty list matches all. A warning counts
 //!   as global and has its own severity. The monitor's `notify` and default routing also apply.
 //! - An expiry warning that matches no route goes to the channels of the monitor's outages.
-//! - The end of a latency warning goes to exactly the channels that received it, regardless of the
+//! - A warning about intermittent failures that matches no route uses the routes that it would match
+//!   with the monitor's own severity.
+//! - The end of a `degraded` warning goes to exactly the channels that received it, regardless of the
 //!   current routes.
 //! - Warnings need no acknowledgment, so they do not escalate.
 
@@ -14,6 +16,7 @@ use std::time::Duration;
 use vigilmon_model::id::{ChannelId, MonitorId};
 use vigilmon_model::identity::notification_key;
 use vigilmon_model::monitor::MonitorSpec;
+use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::time::Time;
 
 use crate::decide::MonitorState;
@@ -71,8 +74,14 @@ pub fn plan(
 #[doc(hidden)]
 #[must_use]
 pub fn direct_channels(warning: &Warning, spec: &MonitorSpec, routing: &Routing) -> Vec<ChannelId> {
-    let inherited = outage_routes(&case(warning), spec, routing).into_iter();
+    let (case, severity) = (case(warning), spec.severity);
+    let is_intermittent = warning.reason.code == ReasonCode::Intermittent;
+    let inherited = match is_intermittent && picks(&case, &[], routing).is_empty() {
+        true => picks(&Case { severity, ..case }, &[], routing),
+        false => outage_routes(&case, spec, routing),
+    };
     inherited
+        .into_iter()
         .map(|(channel, _)| channel)
         .chain(spec.notify.iter().copied())
         .collect()
@@ -147,8 +156,7 @@ pub fn fire(
     let silence_of = |channel| silenced(&case, Some(channel), routing, now);
     match silence_of(entry.channel) {
         Some(by) => Reason::Silence(by).hold(entry, now),
-        // An open incident takes precedence over a latency warning.
-        None if expires_at.is_none() && state.incident().is_some() => {
+        None if expires_at.is_none() && state.postpones_warning(id) => {
             postpone(entry, now + Duration::from_mins(5))
         }
         None => {
@@ -200,8 +208,8 @@ mod tests {
     use crate::notify::channel::{Route, event};
     use crate::notify::testkit::{START, channel_id, incident, route, routing};
     use vigilmon_model::id::{Epoch, WarningId};
-    use vigilmon_model::monitor::Severity;
-    use vigilmon_model::outcome::{Reason, ReasonCode};
+    use vigilmon_model::monitor::{HttpSpec, Kind, Severity};
+    use vigilmon_model::outcome::Reason;
 
     const SLOW: WarningAbout = WarningAbout::Degraded {
         threshold: Duration::from_millis(800),
@@ -295,6 +303,32 @@ mod tests {
             notified_channels(&warning(about, &[]), &[], &routing),
             [1, 3]
         );
+    }
+
+    #[test]
+    fn unrouted_intermittent_failures_use_the_routes_of_the_monitors_severity() {
+        let http = HttpSpec::to("https://api.example.com".parse().unwrap());
+        let spec = MonitorSpec::new("api".parse().unwrap(), Kind::Http(Box::new(http)), vec![]);
+        let critical = |n, events| Route {
+            severity: vec![Severity::Critical],
+            ..route_with_events(n, &[n], events)
+        };
+        let notified = |code, routes: &[Route]| {
+            let routing = routing(&[1, 2, 3], routes.to_vec());
+            let mut warning = warning(SLOW, &[]);
+            warning.reason.code = code;
+            let direct = direct_channels(&warning, &spec, &routing);
+            let direct: Vec<u8> = direct.iter().map(|it| it.as_bytes()[0]).collect();
+            notified_channels(&warning, &direct, &routing)
+        };
+        let routes = [
+            critical(1, &[]),
+            critical(2, &[event::OPENED, event::RESOLVED]),
+            route_with_events(3, &[3], &[event::DEGRADED]),
+        ];
+        assert_eq!(notified(ReasonCode::Intermittent, &routes[..2]), [1]);
+        assert_eq!(notified(ReasonCode::Intermittent, &routes), [3]);
+        assert!(notified(ReasonCode::Latency, &routes[..2]).is_empty());
     }
 
     #[test]

@@ -26,6 +26,7 @@ use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::subscriber::{SubscriberChange, Subscribers};
 use vigilmon_common::status_page::{Post, StatusPage};
 use vigilmon_common::time::Time;
+use vigilmon_common::warning::DegradedWarning;
 
 use super::error::StoreError;
 use super::history::{HistoryNo, HistoryRecord, PendingId};
@@ -46,6 +47,10 @@ pub enum Change {
     /// Saves a monitor's decision state, with only the ID of its open incident. The incident needs
     /// a [`Change::PutIncident`] in the same or an earlier commit.
     PutDurable(MonitorId, Box<Durable>),
+    #[doc(hidden)]
+    PutIntermittentWarning(MonitorId, Box<DegradedWarning>),
+    #[doc(hidden)]
+    RemoveIntermittentWarning(MonitorId),
     PutHeartbeat(Box<Heartbeat>),
     /// Removes a heartbeat and its decision state, but not its incidents. Remove its pings with
     /// [`HistoryStore::remove_pings`](super::HistoryStore::remove_pings).

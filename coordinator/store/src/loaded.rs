@@ -9,15 +9,16 @@ use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::thread;
 
-use vigilmon_common::id::{ChannelId, StatusPageId};
+use vigilmon_common::id::{ChannelId, MonitorId, StatusPageId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::report::ChannelReport;
 use vigilmon_common::rotation::{Overrides, ShiftNotices};
 use vigilmon_common::status_page::notice::PageDetails;
+use vigilmon_common::warning::DegradedWarning;
 
 use super::record::state::{
-    is_monitor, read, read_monitor, read_overrides, read_page_details, read_reports,
-    read_shift_notices, without_shard,
+    is_monitor, read, read_intermittent_warnings, read_monitor, read_overrides, read_page_details,
+    read_reports, read_shift_notices, without_shard,
 };
 use super::{Entry, Seal, State, StoreError};
 
@@ -40,6 +41,8 @@ pub struct Loaded {
     pub overrides: BTreeMap<ChannelId, Overrides>,
     /// Not in `state` for the same reason.
     pub shift_notices: BTreeMap<ChannelId, ShiftNotices>,
+    /// Not in `state` for the same reason.
+    pub intermittent_warnings: BTreeMap<MonitorId, DegradedWarning>,
 }
 
 impl Loaded {
@@ -57,6 +60,7 @@ impl Loaded {
         let page_details = read_page_details(&others)?;
         let overrides = read_overrides(&others)?;
         let shift_notices = read_shift_notices(&others)?;
+        let intermittent_warnings = read_intermittent_warnings(&others)?;
         let decode = |entries: &[Entry]| -> Result<Vec<_>, StoreError> {
             let monitors = entries.iter().map(|(_, value)| read_monitor(value, seal));
             monitors
@@ -80,6 +84,7 @@ impl Loaded {
                 page_details,
                 overrides,
                 shift_notices,
+                intermittent_warnings,
             }))
         })
     }
@@ -104,6 +109,7 @@ impl From<State> for Loaded {
             page_details: BTreeMap::new(),
             overrides: BTreeMap::new(),
             shift_notices: BTreeMap::new(),
+            intermittent_warnings: BTreeMap::new(),
         }
     }
 }

@@ -14,6 +14,8 @@ pub const UNEXPLAINED_PROXY_ERROR: &str = "did not specify why it cannot reach";
 
 /// Starts the reason of a monitor whose incident stays open because it is flapping.
 pub const FLAPPING: &str = "flapping";
+/// Starts the reason of a monitor that has a warning about intermittent failures.
+pub const INTERMITTENT: &str = "some checks fail intermittently";
 /// Part of the reason of a monitor that has failing regions.
 pub const FAILING_SINCE: &str = " failing since ";
 
@@ -29,3 +31,22 @@ pub const NEEDS_CHECK_TYPE: &str = "a monitor needs a check type";
 pub const NEEDS_CHANNEL_TYPE: &str = "a channel needs a type";
 /// The error of a heartbeat without a schedule.
 pub const NEEDS_SCHEDULE: &str = "a heartbeat needs a schedule";
+
+/// Puts [`INTERMITTENT`] before a text, which may be empty.
+#[must_use]
+pub fn with_intermittent(is_intermittent: bool, text: String) -> String {
+    match is_intermittent {
+        true if text.is_empty() => INTERMITTENT.to_owned(),
+        true => format!("{INTERMITTENT}; {text}"),
+        false => text,
+    }
+}
+
+/// The inverse of [`with_intermittent`].
+#[must_use]
+pub fn split_intermittent(reason: &str) -> (bool, &str) {
+    match reason.strip_prefix(INTERMITTENT) {
+        Some(rest) => (true, rest.trim_start_matches("; ")),
+        None => (false, reason),
+    }
+}

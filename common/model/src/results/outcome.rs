@@ -325,6 +325,9 @@ reason_codes! {
     ClockOff = "clock_off";
     /// Pings were due during coordinator downtime.
     OwnDowntime = "own_downtime";
+    /// A share of the checks keeps failing. Never the reason of an outcome, because older versions
+    /// reject unknown codes there.
+    Intermittent = "intermittent";
 }
 
 impl fmt::Display for ReasonCode {

@@ -23,9 +23,11 @@ pub(super) fn check(
                     warning.about,
                     WarningAbout::CertificateExpiring { .. } | WarningAbout::DomainExpiring { .. }
                 );
+                let is_intermittent = warning.reason.code == ReasonCode::Intermittent;
+                let allows_it = |it: &Incident| is_intermittent && it.scope == Scope::Regional;
                 assert!(
-                    is_expiring || open.is_none(),
-                    "only expiry warnings are raised during an incident"
+                    is_expiring || open.as_ref().is_none_or(allows_it),
+                    "an incident takes precedence over this warning"
                 );
             }
             Effect::Save => {}

@@ -32,6 +32,7 @@ mod examples;
 mod flapping;
 mod handover;
 mod inconclusive;
+mod intermittent;
 mod invariants;
 mod last_pass;
 mod local_name;
@@ -210,7 +211,11 @@ impl World {
     /// Simulates a coordinator restart, which keeps only the durable state.
     fn restart(&mut self) {
         let durable = self.state.durable();
+        let warning = self.state.intermittent_warning().cloned();
         self.state = MonitorState::new(&self.monitor, durable, epoch(), self.now);
+        if let Some(warning) = warning {
+            self.state.restore_intermittent_warning(warning);
+        }
         self.effects.clear();
     }
 

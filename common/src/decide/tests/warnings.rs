@@ -26,7 +26,7 @@ fn channel(n: u8) -> ChannelId {
 }
 
 impl World {
-    fn warnings(&mut self) -> Vec<Warning> {
+    pub(super) fn warnings(&mut self) -> Vec<Warning> {
         let warnings = self.effects.drain(..).filter_map(|effect| match effect {
             Effect::Warning(warning) => Some(*warning),
             Effect::CheckNow(_) | Effect::Transition(_) | Effect::Status { .. } | Effect::Save => {

@@ -1,4 +1,5 @@
-//! Renders warnings about slow responses, Nagios plugins and expiring certificates or domains.
+//! Renders warnings about slow responses, intermittent failures, Nagios plugins and expiring
+//! certificates or domains.
 
 use vigilmon_model::certificate;
 use vigilmon_model::outcome::ReasonCode;
@@ -32,30 +33,28 @@ pub(super) fn of_warning(data: &Data, warning: &WarningPart, at: Time, zone: &Zo
         message.add_fact(label, zone.format(end));
         return message;
     }
-    let is_script_warning = warning.reason.code == ReasonCode::ScriptWarning.as_str();
-    let state = if is_script_warning {
-        "DEGRADED"
-    } else {
-        "SLOW"
+    let has_code = |code: ReasonCode| warning.reason.code == code.as_str();
+    let is_intermittent = has_code(ReasonCode::Intermittent);
+    let (state, label) = match has_code(ReasonCode::Latency) {
+        true => ("SLOW", "Slow for"),
+        false if is_intermittent => ("DEGRADED", "Warning open for"),
+        false => ("DEGRADED", "Degraded for"),
     };
     let Some(lasted) = warning.duration_seconds else {
         let mut message = Message::new(Marker::Yellow, format!("{state}: {target}"));
         message.add_fact("Reason", reason);
-        message.add_fact("Since", zone.format(at));
+        // Intermittent failures begin long before their warning, and end long before it clears.
+        let label = if is_intermittent { "Detected" } else { "Since" };
+        message.add_fact(label, zone.format(at));
         return message;
     };
-    let has_recovered = is_script_warning || warning.reason.code == "latency";
+    let has_recovered =
+        !has_code(ReasonCode::MonitorPaused) && !has_code(ReasonCode::MonitorRemoved);
     let (marker, word) = match has_recovered {
         true => (Marker::Green, format!("NO LONGER {state}")),
         false => (Marker::Grey, "CLOSED".to_owned()),
     };
     let mut message = Message::new(marker, format!("{word}: {target}"));
-    let is_script = data.monitor.as_ref().is_some_and(|it| it.kind == "script");
-    let label = if is_script {
-        "Degraded for"
-    } else {
-        "Slow for"
-    };
     message.add_fact(label, span(lasted.0));
     if !has_recovered {
         message.add_fact("Closed", reason);
@@ -130,19 +129,22 @@ https://mon.example.org/monitors/01010101-0101-0101-0101-010101010101
         );
         let paused = over(ReasonCode::MonitorPaused, "the monitor was paused");
         assert!(
-            paused.contains("Slow for: 12m 11s\nClosed: the monitor was paused\n"),
+            paused.contains("Degraded for: 12m 11s\nClosed: the monitor was paused\n"),
             "{paused}"
         );
     }
 
     #[test]
-    fn a_nagios_warning_is_not_described_as_slow() {
-        let reason = || Reason::new(ReasonCode::ScriptWarning, "DISK WARNING");
-        let (threshold, lasted) = (Duration::ZERO, Duration::from_secs(60));
-        let text = rendered_text(WarningAbout::Degraded { threshold }, reason());
-        assert!(text.starts_with("DEGRADED: ") && text.contains("Reason: DISK WARNING"));
-        let text = rendered_text(WarningAbout::DegradedCleared { lasted }, reason());
-        assert!(text.starts_with("NO LONGER DEGRADED: "), "{text}");
+    fn only_a_latency_warning_is_described_as_slow() {
+        for code in [ReasonCode::ScriptWarning, ReasonCode::Intermittent] {
+            let reason = || Reason::new(code, "the cause");
+            let (threshold, lasted) = (Duration::ZERO, Duration::from_secs(60));
+            let raised = rendered_text(WarningAbout::Degraded { threshold }, reason());
+            assert!(raised.starts_with("DEGRADED: ") && raised.contains("Reason: the cause"));
+            let cleared = rendered_text(WarningAbout::DegradedCleared { lasted }, reason());
+            assert!(cleared.starts_with("NO LONGER DEGRADED: "), "{cleared}");
+            assert!(!(raised + &cleared).to_lowercase().contains("slow"));
+        }
     }
 
     #[test]

@@ -27,6 +27,7 @@ use vigilmon_common::name::Region;
 use vigilmon_common::recent_history::RecentHistory;
 use vigilmon_common::result::CheckResult;
 use vigilmon_common::time::Time;
+use vigilmon_common::warning::WarningAbout;
 use vigilmon_runtime::clock::ClockSteps;
 use vigilmon_runtime::fault;
 use vigilmon_store::{Change, RegionResult};
@@ -470,6 +471,10 @@ impl Owner {
                 Effect::Warning(warning) => {
                     let notified = out.warning(&self.context, &watched.monitor.expand(), &warning);
                     watched.state.warned(&warning, notified);
+                    // If only the latency warning was cleared, `commit` stores the record again.
+                    if matches!(warning.about, WarningAbout::DegradedCleared { .. }) {
+                        out.changes.push(Change::RemoveIntermittentWarning(id));
+                    }
                 }
                 Effect::Status { .. } => out.changed(project),
                 Effect::Save => {
@@ -552,6 +557,10 @@ impl Owner {
         out: &mut PendingCommit,
         ticket: Option<Ticket>,
     ) -> anyhow::Result<()> {
+        out.changes.extend(out.save.iter().filter_map(|&id| {
+            let open = self.monitors.get(&id)?.state.intermittent_warning()?;
+            Some(Change::PutIntermittentWarning(id, Box::new(open.clone())))
+        }));
         let durable = |id| {
             let state = &self.monitors.get(&id)?.state;
             let durable = Change::PutDurable(id, Box::new(state.durable()));

@@ -12,11 +12,13 @@ use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::decide::{AgentStatus, Constants};
 use vigilmon_common::fleet::budget::Budgets;
 use vigilmon_common::fleet::system;
+use vigilmon_common::id::MonitorId;
 use vigilmon_common::incident::IncidentLog;
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
 use vigilmon_common::storage::retention::Retention;
 use vigilmon_common::time::Time;
+use vigilmon_common::warning::DegradedWarning;
 use vigilmon_runtime::clock::{ClockSteps, SharedClock};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_store::{Loaded, State, Stores};
@@ -119,6 +121,7 @@ async fn start_tasks(
         page_details,
         overrides,
         shift_notices,
+        intermittent_warnings,
     }: Loaded,
     options: Options,
     constants: Constants,
@@ -165,7 +168,14 @@ async fn start_tasks(
     let monitors = all_monitors(&context.projects);
     let (owners, (assignments, statuses)) = thread::scope(|scope| {
         let assigning = scope.spawn(|| assign(&state, &context.projects, &monitors, now));
-        let owners = adopt(&context, &state, &monitors, options.owners.max(1), &jumps);
+        let owners = adopt(
+            &context,
+            &state,
+            intermittent_warnings,
+            &monitors,
+            options.owners.max(1),
+            &jumps,
+        );
         (
             owners,
             assigning.join().unwrap_or_else(|it| resume_unwind(it)),
@@ -313,6 +323,7 @@ fn start_owners(owners: Vec<Owner>, tasks: &Supervisor) -> Arc<[mpsc::Sender<Sha
 fn adopt(
     context: &EngineContext,
     stored: &State,
+    mut intermittent_warnings: BTreeMap<MonitorId, DegradedWarning>,
     monitors: &[Arc<CompactMonitor>],
     count: usize,
     jumps: &JumpDetector,
@@ -325,6 +336,9 @@ fn adopt(
     for monitor in monitors {
         let durable = stored.durables.get(&monitor.id).cloned();
         let mut state = context.monitor_state(monitor, durable.unwrap_or_default(), now);
+        if let Some(warning) = intermittent_warnings.remove(&monitor.id) {
+            state.restore_intermittent_warning(warning);
+        }
         if state.incident().is_some() {
             let routing = context.projects.get(monitor.project).routing();
             let entries = outbox.rows(state.incident());

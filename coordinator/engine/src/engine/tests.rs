@@ -22,6 +22,7 @@ mod accounts;
 mod archive;
 mod channels;
 mod dependencies;
+mod intermittent;
 mod maintenance;
 mod open_incidents;
 mod recent_history;

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
-use vigilmon_common::id::{ChannelId, Epoch, ProjectId, StatusPageId};
+use vigilmon_common::id::{ChannelId, Epoch, MonitorId, ProjectId, StatusPageId};
 use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::report::ChannelReport;
 use vigilmon_common::rotation::{Overrides, ShiftNotices};
 use vigilmon_common::status_page::notice::PageDetails;
+use vigilmon_common::warning::DegradedWarning;
 
 use crate::record::state::{Writes, first_write};
 use crate::{
@@ -27,6 +28,7 @@ struct Inner {
     reports: BTreeMap<ChannelId, ChannelReport>,
     overrides: BTreeMap<ChannelId, Overrides>,
     shift_notices: BTreeMap<ChannelId, ShiftNotices>,
+    intermittent_warnings: BTreeMap<MonitorId, DegradedWarning>,
     page_details: BTreeMap<StatusPageId, PageDetails>,
     pending: BTreeMap<PendingId, HistoryRecord>,
 }
@@ -40,6 +42,7 @@ impl MemoryState {
                 reports: BTreeMap::new(),
                 overrides: BTreeMap::new(),
                 shift_notices: BTreeMap::new(),
+                intermittent_warnings: BTreeMap::new(),
                 page_details: BTreeMap::new(),
                 pending: BTreeMap::new(),
             }),
@@ -67,6 +70,7 @@ impl StateStore for MemoryState {
         loaded.overrides.clone_from(&self.inner().overrides);
         loaded.shift_notices.clone_from(&self.inner().shift_notices);
         loaded.page_details.clone_from(&self.inner().page_details);
+        loaded.intermittent_warnings = self.inner().intermittent_warnings.clone();
         Ok(loaded)
     }
 
@@ -83,6 +87,8 @@ impl StateStore for MemoryState {
         changes.extend(notices.map(|(id, it)| Change::PutShiftNotices(id, Box::new(it))));
         let details = self.inner().page_details.clone().into_iter();
         changes.extend(details.map(|(id, it)| Change::PutPageDetails(id, Box::new(it))));
+        let warnings = self.inner().intermittent_warnings.clone().into_iter();
+        changes.extend(warnings.map(|(id, it)| Change::PutIntermittentWarning(id, Box::new(it))));
         let writes = Writes::new(changes, &Plain).numbered(commit);
         let all = std::iter::once(first_write(epoch)).chain(writes);
         Ok(all.filter_map(|(key, value)| Some((key, value?))).collect())
@@ -222,7 +228,12 @@ impl Inner {
             Change::RemoveMonitor(id) => {
                 state.monitors.remove(&id);
                 state.durables.remove(&id);
+                self.intermittent_warnings.remove(&id);
             }
+            Change::PutIntermittentWarning(id, it) => {
+                self.intermittent_warnings.insert(id, *it);
+            }
+            Change::RemoveIntermittentWarning(id) => drop(self.intermittent_warnings.remove(&id)),
             Change::PutDurable(id, durable) => drop(state.durables.insert(id, *durable)),
             Change::PutHeartbeat(heartbeat) => {
                 state.heartbeats.insert(heartbeat.id, *heartbeat);

@@ -19,7 +19,8 @@ use vigilmon_common::warning::{DegradedWarning, Warned};
 use vigilmon_proto::convert::spec::{kind_from_wire, kind_to_wire};
 
 use super::{
-    Invalid, frame, id, ids, parse_field, pb, period, project, raw, region, required, time, unframe,
+    Invalid, Stored, frame, id, ids, parse_field, pb, period, project, raw, region, required, time,
+    unframe,
 };
 
 /// Encryption of secrets at rest.
@@ -181,17 +182,7 @@ pub(super) fn durable_message(durable: &Durable) -> pb::Durable {
         }),
         passed_regions: passed.map(ToString::to_string).collect(),
         passed_check_hash: durable.passed.as_ref().map_or(0, |it| it.check_hash.0),
-        degraded: durable
-            .warned
-            .degraded
-            .as_ref()
-            .map(|slow| pb::DegradedWarning {
-                id: raw(slow.id.as_bytes()),
-                seq: slow.seq,
-                since_ms: slow.since.as_millis(),
-                severity: slow.severity.to_string(),
-                told: slow.told.iter().map(|id| raw(id.as_bytes())).collect(),
-            }),
+        degraded: durable.warned.degraded.as_ref().map(Stored::to_message),
         certificates: durable
             .warned
             .certificates
@@ -204,26 +195,38 @@ pub(super) fn durable_message(durable: &Durable) -> pb::Durable {
     }
 }
 
+impl Stored for DegradedWarning {
+    type Message = pb::DegradedWarning;
+    const NAME: &'static str = "warning";
+
+    fn to_message(&self) -> pb::DegradedWarning {
+        pb::DegradedWarning {
+            id: raw(self.id.as_bytes()),
+            seq: self.seq,
+            since_ms: self.since.as_millis(),
+            severity: self.severity.to_string(),
+            told: self.told.iter().map(|id| raw(id.as_bytes())).collect(),
+        }
+    }
+
+    fn from_message(m: pb::DegradedWarning) -> Result<Self, Invalid> {
+        let severity = m.severity.parse();
+        Ok(Self {
+            id: id(&m.id, WarningId::from_bytes)?,
+            seq: m.seq,
+            since: time(m.since_ms),
+            severity: severity.map_err(|_| Invalid::new("its severity is invalid"))?,
+            told: ids(&m.told, ChannelId::from_bytes)?,
+        })
+    }
+}
+
 fn warned(
     degraded: Option<pb::DegradedWarning>,
     certificates: &[pb::CertificateWarning],
 ) -> Result<Warned, Invalid> {
-    let degraded = degraded.map(|slow| -> Result<DegradedWarning, Invalid> {
-        let severity = slow.severity.parse();
-        let notified = slow
-            .told
-            .iter()
-            .map(|notified| id(notified, ChannelId::from_bytes));
-        Ok(DegradedWarning {
-            id: id(&slow.id, WarningId::from_bytes)?,
-            seq: slow.seq,
-            since: time(slow.since_ms),
-            severity: severity.map_err(|_| Invalid("its severity is invalid".to_owned()))?,
-            told: notified.collect::<Result<_, _>>()?,
-        })
-    });
     Ok(Warned {
-        degraded: degraded.transpose()?,
+        degraded: degraded.map(Stored::from_message).transpose()?,
         certificates: certificates
             .iter()
             .map(|one| {

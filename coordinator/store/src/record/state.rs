@@ -20,6 +20,7 @@ use vigilmon_common::rotation::{Overrides, ShiftNotices};
 use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::subscriber::SubscriberChange;
 use vigilmon_common::time::Time;
+use vigilmon_common::warning::DegradedWarning;
 
 use super::{
     Invalid, Seal, Stored, decode, encode, frame, heartbeat, id, mailing, monitor, packs, pb, raw,
@@ -75,10 +76,11 @@ enum Table {
     Report = 29,
     Overrides = 32,
     ShiftNotices = 33,
+    IntermittentWarning = 34,
 }
 
 impl Table {
-    const ALL: [Self; 33] = [
+    const ALL: [Self; 34] = [
         Self::Mark,
         Self::Monitor,
         Self::Durable,
@@ -112,6 +114,7 @@ impl Table {
         Self::Report,
         Self::Overrides,
         Self::ShiftNotices,
+        Self::IntermittentWarning,
     ];
 }
 
@@ -237,6 +240,13 @@ impl Writes {
             Change::RemoveMonitor(id) => {
                 self.remove(monitor_key(Monitor, id));
                 self.remove(monitor_key(Durable, id));
+                self.remove(monitor_key(Table::IntermittentWarning, id));
+            }
+            Change::PutIntermittentWarning(id, it) => {
+                self.put(monitor_key(Table::IntermittentWarning, id), &*it);
+            }
+            Change::RemoveIntermittentWarning(id) => {
+                self.remove(monitor_key(Table::IntermittentWarning, id));
             }
             Change::PutDurable(id, durable) => {
                 let value = frame(&monitor::durable_message(&durable));
@@ -651,6 +661,22 @@ pub(crate) fn read_page_details(
         .collect()
 }
 
+/// Decodes the warnings about intermittent failures among a tree's entries.
+pub(crate) fn read_intermittent_warnings(
+    entries: &[Entry],
+) -> Result<BTreeMap<MonitorId, DegradedWarning>, StoreError> {
+    let prefix = fleet(Table::IntermittentWarning, &[]);
+    let mut warnings = BTreeMap::new();
+    for (key, value) in entries {
+        if let Some(monitor) = without_shard(key).strip_prefix(without_shard(&prefix)) {
+            let monitor = id(monitor, MonitorId::from_bytes);
+            let monitor = monitor.map_err(|e| unreadable(DegradedWarning::NAME, &e))?;
+            warnings.insert(monitor, read_record(value)?);
+        }
+    }
+    Ok(warnings)
+}
+
 /// The IDs of the open incidents of monitors and heartbeats.
 #[derive(Default)]
 struct OpenIncidents {
@@ -707,6 +733,8 @@ fn load_entry(
                 .extend(incident.map(|incident| (id, incident)));
             state.durables.insert(id, durable);
         }
+        // Only validated here. See `read_intermittent_warnings`.
+        Table::IntermittentWarning => drop(read_record::<DegradedWarning>(value)?),
         Table::Heartbeat => put!(heartbeats, id),
         Table::HeartbeatDurable => {
             let (id, durable, incident) =

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use vigilmon_common::certificate;
 use vigilmon_common::monitor::display_target;
 use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::phrase::{FAILING_SINCE, FLAPPING};
+use vigilmon_common::phrase::{FAILING_SINCE, FLAPPING, INTERMITTENT, split_intermittent};
 use vigilmon_proto::keys::check::CheckType;
 use vigilmon_proto::v1;
 
@@ -133,8 +133,10 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
         format::field("Status", &format!("{status} since {since}")),
     ];
     let failing = failing(&state, &quorum);
-    // The coordinator's reason may repeat that line, and its times are in UTC.
-    let reason = match state.reason.as_str() {
+    let (is_intermittent, reason) = split_intermittent(&state.reason);
+    lines.extend(is_intermittent.then(|| format::field("", INTERMITTENT)));
+    // The coordinator's reason may repeat `failing`, and its times are in UTC.
+    let reason = match reason {
         "" => None,
         reason if failing.is_some() && reason.contains(FAILING_SINCE) => None,
         reason if reason.starts_with(FLAPPING) => Some(with_local_clocks(reason)),

@@ -9,6 +9,7 @@ mod reports;
 mod rotations;
 mod state;
 mod summaries;
+mod warnings;
 
 /// Runs each listed test against every backend.
 macro_rules! on_every_engine {

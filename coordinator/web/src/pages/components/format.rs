@@ -8,6 +8,7 @@ use vigilmon_api::api::Resources;
 use vigilmon_common::decide::{RegionView, Status, View};
 use vigilmon_common::duration;
 use vigilmon_common::incident::VoteState;
+use vigilmon_common::phrase::split_intermittent;
 use vigilmon_common::time::Time;
 
 /// A time rendered in UTC, which the page's script converts to local time.
@@ -121,7 +122,8 @@ pub(crate) fn failing_since(view: &View) -> Option<Time> {
         .filter(|_| !matches!(view.status, Status::Down | Status::Paused))
 }
 
-/// The reason for a monitor's status. Its clock times are plain text, so they get their time zone.
+/// The reason for a monitor's status, without its warning about intermittent failures. Its clock times
+/// are plain text, so they get their time zone.
 pub(crate) fn status_reason(view: &View) -> String {
     // With one region, the cause is more useful than the number of missing votes.
     if let [region] = view.regions.as_slice()
@@ -131,10 +133,11 @@ pub(crate) fn status_reason(view: &View) -> String {
     {
         return region.because.replace("no vote yet", "no results yet");
     }
+    let (_, reason) = split_intermittent(&view.reason);
     match (view.status, view.failing_since) {
         // The text of a check, not of the quorum.
-        (Status::Degraded, None) => view.reason.clone(),
-        _ => with_utc(&view.reason),
+        (Status::Degraded, None) => reason.to_owned(),
+        _ => with_utc(reason),
     }
 }
 

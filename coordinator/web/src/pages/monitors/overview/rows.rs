@@ -11,6 +11,7 @@ use vigilmon_common::monitor::{Monitor, Severity, display_target};
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::matching::concerns;
 use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::phrase::{split_intermittent, with_intermittent};
 use vigilmon_common::plural::counted;
 use vigilmon_common::silence::{self, Silence};
 use vigilmon_common::time::Time;
@@ -294,8 +295,16 @@ impl Votes {
     }
 }
 
-/// The failure reasons and their regions, or why the state is unknown.
+/// The warning about intermittent failures, if it is open, and the current problem.
 pub(crate) fn why(view: &View, name: &dyn Fn(&Region) -> String) -> String {
+    with_intermittent(
+        split_intermittent(&view.reason).0,
+        current_problem(view, name),
+    )
+}
+
+/// The failure reasons and their regions, or why the state is unknown.
+fn current_problem(view: &View, name: &dyn Fn(&Region) -> String) -> String {
     let failing = view.regions.iter().filter(|r| vote(r.standing) == "down");
     let mut reasons: Vec<String> = Vec::new();
     let mut regions = Vec::new();
@@ -311,7 +320,7 @@ pub(crate) fn why(view: &View, name: &dyn Fn(&Region) -> String) -> String {
     }
     let reasons = shortened(&reasons.join(", "), REASON_MAX);
     if view.down_at.is_some() || (view.status == Status::Down && view.incident.is_none()) {
-        return format!("{reasons} — {}", view.reason);
+        return format!("{reasons} — {}", split_intermittent(&view.reason).1);
     }
     if view.regions.len() == 1 {
         return reasons;

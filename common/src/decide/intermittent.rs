@@ -1,0 +1,205 @@
+//! Warns about a target that keeps failing a share of its checks, such as a load balancer with one
+//! broken backend. Confirmation checks, `failures` and `down_after` filter out each of those failures.
+//!
+//! # Rules
+//! - The scheduled checks of all agents are sampled together. Counts per region would miss round robin,
+//!   whose failures can fall on the same regions each time.
+//! - Every pass is a sample. A failure is one only if the agent's previous check passed, so an outage
+//!   counts once per agent, and only if [the target caused it](is_caused_by_target).
+//! - Each period shifts bits into a history of 32: three ones if at least 20% of its samples failed, a
+//!   one from 5%, and otherwise a zero.
+//! - A failure raises the warning if half of the bits are set, so a repaired target never raises it.
+//!   The warning clears when no bit is set.
+//! - A global incident, a changed check and a restart discard the history. An open warning then needs
+//!   32 good periods.
+//!
+//! The warning does not affect votes, status or uptime.
+
+use std::time::Duration;
+
+use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_model::result::{CheckResult, Run};
+use vigilmon_model::time::Time;
+use vigilmon_model::trace::Phase;
+
+use super::{Effect, MonitorState};
+use crate::incident::Scope;
+use crate::warning::{DegradedWarning, WarningAbout};
+
+/// With fewer samples, a single failure would be too large a share.
+const PERIOD_SAMPLES_MIN: u32 = 8;
+/// Keeps one rolling deployment from filling the history of a monitor with a short interval.
+const PERIOD_MIN: Duration = Duration::from_mins(2);
+/// The number of set bits at which a failure raises the warning.
+const RAISE_BITS: u32 = 16;
+const TOO_MANY_REQUESTS: u16 = 429;
+
+/// A monitor's recent isolated failures. A monitor without any has no such record.
+#[derive(Clone, Debug)]
+pub(super) struct IntermittentFailures {
+    /// The completed periods. The lowest bit is the newest.
+    history: u32,
+    period_started_at: Time,
+    samples: u32,
+    failures: u32,
+    /// The only part that is stored.
+    pub(super) warning: Option<DegradedWarning>,
+}
+
+impl IntermittentFailures {
+    fn new(warning: Option<DegradedWarning>, now: Time) -> Box<Self> {
+        Box::new(Self {
+            history: warning.is_some().into(),
+            period_started_at: now,
+            samples: 0,
+            failures: 0,
+            warning,
+        })
+    }
+
+    pub(super) fn times(&mut self) -> impl Iterator<Item = &mut Time> {
+        let since = self.warning.iter_mut().map(|it| &mut it.since);
+        since.chain([&mut self.period_started_at])
+    }
+
+    fn add_sample(&mut self, has_failed: bool, at: Time) {
+        self.samples += 1;
+        self.failures += u32::from(has_failed);
+        if self.samples < PERIOD_SAMPLES_MIN || at < self.period_started_at + PERIOD_MIN {
+            return;
+        }
+        self.history = match self.failures.saturating_mul(100) / self.samples {
+            20.. => self.history << 3 | 0b111,
+            5.. => self.history << 1 | 1,
+            _ => self.history << 1,
+        };
+        (self.samples, self.failures, self.period_started_at) = (0, 0, at);
+    }
+}
+
+impl MonitorState {
+    /// The open warning about intermittent failures. Commit it together with [`Self::durable`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn intermittent_warning(&self) -> Option<&DegradedWarning> {
+        self.intermittent.as_ref()?.warning.as_ref()
+    }
+
+    /// Restores a stored [`Self::intermittent_warning`].
+    #[doc(hidden)]
+    pub fn restore_intermittent_warning(&mut self, warning: DegradedWarning) {
+        self.intermittent = Some(IntermittentFailures::new(Some(warning), self.created_at));
+    }
+
+    /// Samples a result before its voter records it.
+    pub(super) fn sample_result(
+        &mut self,
+        index: usize,
+        result: &CheckResult,
+        now: Time,
+        effects: &mut Vec<Effect>,
+    ) {
+        let voter = &self.voters[index];
+        let previous = voter.streak.as_ref();
+        if !matches!(result.run, Run::Slot(_))
+            || previous.is_some_and(|it| result.started <= it.started)
+            || !self.takes_part(voter)
+            || self.scope() == Some(Scope::Global)
+        {
+            return;
+        }
+        match &result.outcome {
+            Outcome::Up | Outcome::Degraded(_) => self.sample_pass(result.started, now, effects),
+            Outcome::Down(reason)
+                if previous.is_some_and(|it| !it.is_down())
+                    && self.samples_failures()
+                    && is_caused_by_target(result, reason) =>
+            {
+                self.sample_failure(index, reason, result.started, now, effects);
+            }
+            Outcome::Down(_) | Outcome::Inconclusive(_) => {}
+        }
+    }
+
+    /// Discards the samples, but keeps an open warning.
+    pub(super) fn reset_intermittent(&mut self, now: Time) {
+        let open = self.intermittent.take().and_then(|it| it.warning);
+        self.intermittent = open.map(|it| IntermittentFailures::new(Some(it), now));
+    }
+
+    pub(super) fn clear_intermittent(
+        &mut self,
+        reason: Reason,
+        now: Time,
+        effects: &mut Vec<Effect>,
+    ) {
+        if let Some(open) = self.intermittent.take().and_then(|it| it.warning) {
+            effects.push(self.cleared_event(open, now, reason, now));
+        }
+    }
+
+    /// Failures in maintenance cannot raise the warning, but they keep it open.
+    fn samples_failures(&self) -> bool {
+        let is_planned = self.is_in_maintenance && self.intermittent_warning().is_none();
+        !is_planned && !self.facts.0.spec.invert && !self.rules.is_cached
+    }
+
+    fn sample_pass(&mut self, started: Time, now: Time, effects: &mut Vec<Effect>) {
+        let Some(recent) = &mut self.intermittent else {
+            return;
+        };
+        recent.add_sample(false, started);
+        if recent.history == 0 && recent.failures == 0 {
+            let text = "checks no longer fail intermittently";
+            self.clear_intermittent(Reason::new(ReasonCode::Intermittent, text), now, effects);
+        }
+    }
+
+    fn sample_failure(
+        &mut self,
+        index: usize,
+        failure: &Reason,
+        started: Time,
+        now: Time,
+        effects: &mut Vec<Effect>,
+    ) {
+        let known = self.intermittent.take();
+        let mut recent = known.unwrap_or_else(|| IntermittentFailures::new(None, started));
+        recent.add_sample(true, started);
+        if recent.warning.is_none() && recent.history.count_ones() >= RAISE_BITS {
+            let open = DegradedWarning {
+                seq: 1,
+                ..self.new_warning("intermittent", self.rules.severity.lower(), now)
+            };
+            let region = &self.voters[index].region;
+            let text = format!("some checks keep failing, most recently in {region}: {failure}");
+            let reason = Reason {
+                status_code: failure.status_code,
+                ..Reason::new(ReasonCode::Intermittent, text)
+            };
+            let threshold = Duration::ZERO;
+            effects.push(self.degraded_event(
+                &open,
+                WarningAbout::Degraded { threshold },
+                reason,
+                now,
+            ));
+            recent.warning = Some(open);
+        }
+        self.intermittent = Some(recent);
+    }
+}
+
+/// Whether the target accepted or refused the connection, which excludes most faults of the agent's own
+/// network. A rate limit may apply only to the agent.
+fn is_caused_by_target(result: &CheckResult, reason: &Reason) -> bool {
+    use ReasonCode::{TcpRefused, TcpUnreachable, Timeout};
+    // The phases of a multi-step check include the connections of its earlier steps.
+    let has_failed_to_connect = match result.trace.as_ref().and_then(|it| it.phase) {
+        Some(Phase::Dns) => true,
+        Some(Phase::Connect) => matches!(reason.code, Timeout | TcpUnreachable),
+        Some(Phase::Tls | Phase::FirstByte | Phase::Transfer) | None => false,
+    };
+    let was_accepted = result.phases.connect.is_some() && !has_failed_to_connect;
+    (was_accepted || reason.code == TcpRefused) && reason.status_code != Some(TOO_MANY_REQUESTS)
+}

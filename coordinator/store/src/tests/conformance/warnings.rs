@@ -1,0 +1,40 @@
+//! Warnings about intermittent failures.
+
+use vigilmon_common::id::WarningId;
+use vigilmon_common::monitor::Severity;
+use vigilmon_common::time::Time;
+use vigilmon_common::warning::DegradedWarning;
+
+use super::on_every_engine;
+use crate::Change;
+use crate::record::state::read_intermittent_warnings;
+use crate::tests::bed::Fixture;
+use crate::tests::samples::{channel_id, monitor_id};
+
+on_every_engine! {
+    a_warning_is_kept_until_it_or_its_monitor_is_removed
+}
+
+async fn a_warning_is_kept_until_it_or_its_monitor_is_removed(fixture: &mut Fixture) {
+    let warning = DegradedWarning {
+        id: WarningId::from_bytes([9; 16]),
+        seq: 1,
+        since: Time::from_millis(1_001),
+        severity: Severity::Warning,
+        told: vec![channel_id(8)],
+    };
+    let ids = [1, 2, 3].map(monitor_id);
+    let puts = ids.map(|id| Change::PutIntermittentWarning(id, Box::new(warning.clone())));
+    fixture.stores.state.commit(puts.into()).await.unwrap();
+    let removals = vec![
+        Change::RemoveIntermittentWarning(ids[1]),
+        Change::RemoveMonitor(ids[2]),
+    ];
+    fixture.stores.state.commit(removals).await.unwrap();
+    fixture.reopen().await;
+    let loaded = fixture.stores.state.load_compact().await.unwrap();
+    let expected = [(ids[0], warning)].into();
+    assert_eq!(loaded.intermittent_warnings, expected);
+    let exported = fixture.stores.state.export().await.unwrap();
+    assert_eq!(read_intermittent_warnings(&exported).unwrap(), expected);
+}
