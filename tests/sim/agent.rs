@@ -390,6 +390,11 @@ impl Agent {
                 {
                     (Observed::Down, latency)
                 }
+                Kind::BrokenBackend { host, backends }
+                    if host == target && self.rng.below(backends) == 0 =>
+                {
+                    (Observed::Down, latency)
+                }
                 _ => continue,
             };
         }
@@ -403,9 +408,12 @@ impl Agent {
                 run,
                 mut ticket,
                 started,
+                ends,
                 observed,
-                ..
             } = self.running.remove(index);
+            // Only the network causes timeouts.
+            let has_connected =
+                ends < started + run.timeout && !self.sim.has(Defect::ConnectionsNotReported);
             let (agent, monitor) = (self.number, self.sim.world.monitor(run.monitor));
             self.sim.trace(format_args!(
                 "m{monitor} a{agent} saw {observed:?} at {started:?}"
@@ -442,7 +450,10 @@ impl Agent {
                 took: now - started,
                 lateness: run.lateness,
                 outcome,
-                phases: Phases::default(),
+                phases: Phases {
+                    connect: has_connected.then_some(Duration::ZERO),
+                    ..Phases::default()
+                },
                 observation: None,
                 certificate: None,
                 trace: None,

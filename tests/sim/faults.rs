@@ -118,6 +118,11 @@ pub(crate) enum Kind {
         starts_in: Duration,
         lasts: Duration,
     },
+    /// Each request to a host reaches a random backend, one of which fails.
+    BrokenBackend {
+        host: usize,
+        backends: usize,
+    },
 }
 
 /// A selection of agents, by number or by region.

@@ -93,6 +93,7 @@ const HOURS_MIN: f64 = 1000.0;
 const SITUATIONS: &[&str] = &[
     "back-fills",
     "blind regions",
+    "broken backends with a warning",
     "crash loops timed",
     "denials timed after a pass",
     "escalations",

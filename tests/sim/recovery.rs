@@ -6,6 +6,7 @@
 mod ambiguous;
 mod dependencies;
 mod detection;
+mod intermittent;
 mod rollout;
 
 use std::collections::BTreeSet;
@@ -63,6 +64,8 @@ pub(crate) async fn run(sim: &Arc<Sim>, stores: &Stores) {
     recovery.ambiguous_faults(stores).await;
     if !sim.world.spare_agents.is_empty() {
         recovery.rollout().await;
+    } else if World::has_broken_backend(sim.world.seed) {
+        recovery.broken_backend(stores).await;
     }
     recovery
         .within(

@@ -126,7 +126,10 @@ impl StateStore for WatchedState {
 
     /// Forwards the records that `State` lacks, and keeps the defects of [`Self::load`].
     async fn load_compact(&self) -> Result<Loaded, StoreError> {
-        let stored = self.disk.load_compact().await?;
+        let mut stored = self.disk.load_compact().await?;
+        if self.sim.has(Defect::WarningsNotStored) {
+            stored.intermittent_warnings.clear();
+        }
         let defective = Loaded::from(self.load().await?);
         Ok(Loaded {
             state: defective.state,

@@ -110,6 +110,11 @@ impl World {
         (370..405).contains(&(seed % 1000))
     }
 
+    /// Half of these worlds have `down_after`.
+    pub(crate) fn has_broken_backend(seed: u64) -> bool {
+        matches!(seed % 1000, 720..730 | 750..760)
+    }
+
     pub(crate) fn has_crash_loops(seed: u64) -> bool {
         (405..420).contains(&(seed % 1000))
     }

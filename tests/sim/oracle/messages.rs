@@ -3,16 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use vigilmon_common::id::IncidentId;
+use vigilmon_common::id::{IncidentId, MonitorId};
 use vigilmon_common::incident::TransitionKind;
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
+use vigilmon_common::notify::warnings::monitor_of;
 
 use crate::coordinator::receiver;
 use crate::faults::Receiver;
 use crate::outbox::RETRY_AFTER;
 use crate::simulation::Sim;
 use crate::world::{CHANNELS, HOOK, MAIL, secs};
+
+const WARNING_RAISED: &str = "monitor.degraded";
 
 #[derive(Default)]
 pub(crate) struct Messages {
@@ -24,6 +27,8 @@ pub(crate) struct Messages {
     limited_at: BTreeMap<usize, Duration>,
     /// The latest transition of each incident that each receiver has received.
     reached: BTreeMap<(IncidentId, usize), u32>,
+    /// The monitors and receivers with a queued warning that has not been cleared, and its outbox entry.
+    warned: BTreeMap<(MonitorId, usize), u64>,
 }
 
 struct Message {
@@ -75,6 +80,12 @@ impl Messages {
         })
     }
 
+    /// Whether the webhook has received a warning that is still open.
+    pub(crate) fn is_hook_warned(&self, monitor: MonitorId) -> bool {
+        let entry = self.warned.get(&(monitor, HOOK));
+        entry.is_some_and(|id| self.stored[id].received_at.is_some())
+    }
+
     /// Whether a receiver has received a notification of this transition, or of a later one.
     pub(super) fn has_reached(&self, incident: IncidentId, seq: u32, receiver: usize) -> bool {
         self.reached.get(&(incident, receiver)) >= Some(&seq)
@@ -101,6 +112,14 @@ impl Messages {
             "idempotency keys are unique",
             &entry.key,
         );
+        if matches!(entry.subject, RowSubject::Warning(_)) {
+            let key = (monitor_of(entry).unwrap(), receiver(entry.channel));
+            let is_first = match entry.event == WARNING_RAISED {
+                true => self.warned.insert(key, entry.id).is_none(),
+                false => self.warned.remove(&key).is_some(),
+            };
+            sim.require(is_first, "a warning is raised and cleared once", &entry.key);
+        }
         if let (Purpose::Step, RowSubject::Incident(incident)) = (entry.purpose, &entry.subject) {
             sim.count("escalations");
             // A handoff passes on a step that has already notified another member.
@@ -197,9 +216,9 @@ impl Messages {
                 .all(|other| other.row.seq >= entry.seq || other.received_at.is_some()),
             "messages of an incident come in order",
         );
+        let is_opening = |event: &str| event.ends_with(".opened") || event == WARNING_RAISED;
         require(
-            related
-                .any(|other| other.row.event.ends_with(".opened") && other.received_at.is_some()),
+            related.any(|other| is_opening(&other.row.event) && other.received_at.is_some()),
             "the first message of an incident is its opening",
         );
     }
