@@ -149,7 +149,15 @@ impl Session {
         admitted.map_err(|r| rejection_status(&r))?;
         let (to_session, from_engine) = mpsc::channel(SESSION_QUEUE);
         let access = service.access.for_token(token);
-        let assignment = access.connect_from(arrival, peer, to_session).await;
+        let assignment = tokio::select! {
+            connected = access.connect_from(arrival, peer, to_session) => connected,
+            () = out.closed() => {
+                drop(from_engine);
+                // The engine may already be opening the session.
+                access.disconnect(agent, id).await;
+                return Err(Status::cancelled("the agent stopped waiting for its session"));
+            }
+        };
         let assignment = assignment.map_err(|failure| match failure {
             // The agent or its token was revoked. Agents log only the message, not the hint.
             CommandError::Refused { message, hint } => {

@@ -1,10 +1,14 @@
 //! Handles agent connections and disconnections, and the fleet owner's periodic tick.
+//!
+//! All agents reconnect together after a restart, and each gives up after a fixed time. A reconnection
+//! therefore waits for no commit: the next tick stores the agent records and reassigns the monitors.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 
 use tokio::sync::mpsc;
 use vigilmon_common::decide::AgentStatus;
+use vigilmon_common::fleet::assignment::KEEPS_SHARE;
 use vigilmon_common::id::{AgentId, SessionId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
@@ -25,6 +29,7 @@ impl Fleet {
         self.follow_clock();
         self.follow_rotations().await?;
         self.forget_removed_projects().await;
+        log_rejection(self.store_agents().await)?;
         let now = self.context.clock.now();
         // Reassigning here and not in `disconnect` moves nothing when all sessions close together.
         for region in self.assignments.outdated_regions(now) {
@@ -52,9 +57,43 @@ impl Fleet {
         log_rejection(self.review_mailings(now).await)?;
         log_rejection(self.review_all_unjudged(now).await)
     }
+
+    /// Stores the records of the agents that have connected or disconnected, in one commit.
+    pub(super) async fn store_agents(&mut self) -> Result<(), Failure> {
+        let current = |(project, agent)| {
+            let project = self.context.projects.find(project)?;
+            let record = project
+                .directory
+                .read()
+                .agents()
+                .get(&agent)?
+                .record
+                .clone();
+            Some(Change::PutAgent(record))
+        };
+        let unsaved = std::mem::take(&mut self.unsaved_agents);
+        let changes: Vec<Change> = unsaved.into_iter().filter_map(current).collect();
+        match changes.is_empty() {
+            true => Ok(()),
+            false => self.commit(changes).await,
+        }
+    }
 }
 
 impl ProjectFleet<'_> {
+    /// Like [`Self::connect`], but skips an attempt that the agent gave up while it was queued.
+    pub(crate) async fn connect_if_waiting(
+        &mut self,
+        arrival: Arrival,
+        peer: Option<IpAddr>,
+        sender: mpsc::Sender<ToAgent>,
+    ) -> Result<Snapshot, Failure> {
+        if sender.is_closed() {
+            return Err(CommandError::Unavailable("the agent has disconnected".to_owned()).into());
+        }
+        self.connect(arrival, peer, sender).await
+    }
+
     /// Opens the session of an agent in one of the project's own regions.
     pub(crate) async fn connect(
         &mut self,
@@ -97,15 +136,28 @@ impl ProjectFleet<'_> {
         let capabilities_changed = self
             .assignments
             .set_capabilities(agent, &arrival.capabilities);
-        let outdated = self.assignments.outdated_regions(now);
+        // Without its monitors in the first snapshot, an agent would stop checking them.
+        let needs_share = former
+            .as_ref()
+            .is_none_or(|it| it.session.is_none() && now.since(it.since) >= KEEPS_SHARE);
         let mut reassigned = Reassigned::default();
-        if capabilities_changed || outdated.contains(&arrival.region) {
+        if capabilities_changed
+            || needs_share
+                && self
+                    .assignments
+                    .outdated_regions(now)
+                    .contains(&arrival.region)
+        {
             reassigned = self.reassign_region(&arrival.region, now);
         }
         let record = self.record(&arrival, former.as_ref(), now);
-        let mut changes = vec![Change::PutAgent(record.clone())];
-        changes.extend(reassigned.changes.iter().cloned());
-        self.commit(changes).await?;
+        if former.is_none() || !reassigned.changes.is_empty() {
+            let mut changes = vec![Change::PutAgent(record.clone())];
+            changes.extend(reassigned.changes.iter().cloned());
+            self.commit(changes).await?;
+        } else {
+            self.fleet.unsaved_agents.insert((self.project.id, agent));
+        }
         self.register_session(&arrival, peer, record, sender, now);
         // The snapshot below already includes this agent's changes, so its delta would not apply.
         reassigned.deltas.retain(|(to, _)| *to != agent);
@@ -201,7 +253,7 @@ impl ProjectFleet<'_> {
         tracing::info!(%agent, name = %record.name, region = %record.region, "agent disconnected");
         let region = record.region.clone();
         self.assignments.set_agent(agent, &region, Some(now));
-        self.commit(vec![Change::PutAgent(record)]).await?;
+        self.fleet.unsaved_agents.insert((self.project.id, agent));
         self.publish_agent_status(agent, AgentStatus::Lost(now))
             .await;
         self.update_presence(&region, now).await?;

@@ -14,7 +14,7 @@ use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::fleet::presence::WARM_UP;
-use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, ProjectId};
+use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId, ProjectId};
 use vigilmon_common::incident::IncidentLog;
 use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::time::Time;
@@ -150,6 +150,8 @@ pub(crate) struct Fleet {
     shifts_notified: Option<(u64, Range<Time>)>,
     /// The openings that were sent again because their channel had recovered.
     resent: BTreeSet<(ProjectId, IncidentId, ChannelId)>,
+    /// The agents whose records in the directory are newer than the stored ones.
+    unsaved_agents: BTreeSet<(ProjectId, AgentId)>,
 }
 
 impl Fleet {
@@ -174,6 +176,7 @@ impl Fleet {
             rerouted: None,
             shifts_notified: None,
             resent: BTreeSet::new(),
+            unsaved_agents: BTreeSet::new(),
         }
     }
 
@@ -193,35 +196,44 @@ impl Fleet {
         let mut prune = tokio::time::interval(accounts::PRUNE_INTERVAL);
         prune.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
         loop {
-            let handoff = self.imminent_handoff();
+            let (handoff, is_running) = (self.imminent_handoff(), !mailbox.is_closed());
             tokio::select! {
                 biased;
-                command = mailbox.recv() => match command {
-                    Some(command) => {
-                        self.follow_clock();
-                        self.follow_rotations().await?;
-                        command(&mut self).await?;
-                    }
-                    None => return Ok(()),
-                },
-                () = stop.cancelled(), if !mailbox.is_closed() => mailbox.close(),
-                Ok(()) = downtime.changed() => {
+                () = stop.cancelled(), if is_running => mailbox.close(),
+                Ok(()) = downtime.changed(), if is_running => {
                     let known = downtime.borrow_and_update().clone();
                     if let Some(known) = known {
                         agents::log_rejection(self.own_downtime(known).await)?;
                     }
                 }
-                _ = tick.tick() => {
-                    self.tick().await?;
-                    self.wake_reports();
-                }
-                _ = prune.tick() => {
+                _ = prune.tick(), if is_running => {
                     agents::log_rejection(self.in_default().prune_accounts().await)?;
                     agents::log_rejection(self.prune_subscribers().await)?;
                 }
+                _ = tick.tick(), if is_running => {
+                    // Later commands cannot starve the tick. The queued ones precede it, or it would
+                    // report agents as lost that are waiting for their sessions.
+                    for _ in 0..mailbox.len() {
+                        if let Ok(command) = mailbox.try_recv() {
+                            self.execute(command).await?;
+                        }
+                    }
+                    self.tick().await?;
+                    self.wake_reports();
+                }
+                command = mailbox.recv() => match command {
+                    Some(command) => self.execute(command).await?,
+                    None => return agents::log_rejection(self.store_agents().await),
+                },
                 () = rotations::wait(handoff) => self.follow_rotations().await?,
             }
         }
+    }
+
+    async fn execute(&mut self, command: Command) -> anyhow::Result<()> {
+        self.follow_clock();
+        self.follow_rotations().await?;
+        command(self).await
     }
 
     pub(crate) fn in_project(&mut self, project: Arc<ProjectState>) -> ProjectFleet<'_> {
@@ -254,6 +266,7 @@ impl Fleet {
             // Shifts follow the wall clock.
             shifts_notified: _,
             resent: _,
+            unsaved_agents: _,
         } = self;
         let (_, Some(by_millis)) = steps.now() else {
             return;

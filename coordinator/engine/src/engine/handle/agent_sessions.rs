@@ -198,8 +198,9 @@ fleet_commands! {
     pub fn connect(arrival: Arrival, sender: mpsc::Sender<ToAgent>) -> Snapshot
         = connect(arrival, None, sender);
 
-    /// Like [`Handle::connect`], and keeps the peer address for the duration of the session.
+    /// Like [`Handle::connect`], and keeps the peer address for the duration of the session. Dropping
+    /// the receiver cancels a queued call.
     #[doc(hidden)]
     pub fn connect_from(arrival: Arrival, peer: Option<IpAddr>, sender: mpsc::Sender<ToAgent>) -> Snapshot
-        = connect(arrival, peer, sender);
+        = connect_if_waiting(arrival, peer, sender);
 }

@@ -49,7 +49,11 @@ async fn add_monitors(fixture: &Fixture) {
 
 async fn connect(fixture: &Fixture, token: TokenId, n: u8) -> Agent {
     fixture.clock.advance(secs(1));
-    let arrival = Arrival {
+    connect_now(fixture, token, n).await
+}
+
+fn arrival(token: TokenId, n: u8) -> Arrival {
+    Arrival {
         token,
         name: Name::parse(&format!("pod-{n}")).unwrap(),
         region: region(),
@@ -57,7 +61,11 @@ async fn connect(fixture: &Fixture, token: TokenId, n: u8) -> Agent {
         build: String::new(),
         capabilities: Vec::new(),
         session: SESSION,
-    };
+    }
+}
+
+async fn connect_now(fixture: &Fixture, token: TokenId, n: u8) -> Agent {
+    let arrival = arrival(token, n);
     let id = arrival.agent();
     let (sender, inbox) = mpsc::channel(SESSION_QUEUE);
     let snapshot = fixture.engine.connect(arrival, sender).await.unwrap();
@@ -273,4 +281,81 @@ async fn clock_skew_is_resolved_when_the_agent_is_gone() {
     assert!(fixture.only_incident().is_open());
     advance(&fixture, secs(60)).await;
     assert!(!fixture.only_incident().is_open());
+}
+
+/// The number of agents that are stored as disconnected.
+async fn stored_as_lost(fixture: &Fixture) -> usize {
+    let agents = fixture.stores.state.load().await.unwrap().agents;
+    agents.values().filter(|it| it.lost_at.is_some()).count()
+}
+
+#[tokio::test(start_paused = true)]
+async fn reconnecting_agents_share_the_commits_of_a_tick() {
+    // The whole region reconnects, or one agent keeps serving it.
+    for reconnecting in [0..150, 1..150] {
+        let fixture = Fixture::start().await;
+        let (token, mut agents) = (token(&fixture).await, Vec::new());
+        for n in 0..150 {
+            agents.push(connect_now(&fixture, token, n).await);
+        }
+        add_monitors(&fixture).await;
+        let before = fixture.state.commits();
+        for n in reconnecting.clone() {
+            fixture
+                .engine
+                .disconnect(agents[usize::from(n)].id, SESSION)
+                .await;
+        }
+        advance(&fixture, secs(1)).await;
+        assert_eq!(stored_as_lost(&fixture).await, reconnecting.len());
+        for n in reconnecting {
+            agents[usize::from(n)] = connect_now(&fixture, token, n).await;
+        }
+        tick(&fixture).await;
+        assert_eq!(stored_as_lost(&fixture).await, 0);
+        assert!(assigned(&fixture, &agents[0]).await < MONITORS);
+        // Each of the two ticks stores the agents and a reassignment.
+        assert!(fixture.state.commits() - before <= 4);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shutdown_stores_the_last_disconnections() {
+    let fixture = Fixture::start().await;
+    let agent = connect(&fixture, token(&fixture).await, 0).await;
+    fixture.engine.disconnect(agent.id, SESSION).await;
+    assert_eq!(stored_as_lost(&fixture.restart(secs(1)).await).await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_tick_runs_although_the_mailbox_never_empties() {
+    let fixture = Fixture::start().await;
+    let agent = connect(&fixture, token(&fixture).await, 0).await;
+    fixture.engine.disconnect(agent.id, SESSION).await;
+    let keep_busy = async || loop {
+        let slow = fixture.engine.fleet(|_| {
+            Box::pin(async {
+                tokio::time::sleep(secs(1)).await;
+                Ok(())
+            })
+        });
+        slow.await.unwrap();
+    };
+    let busy = futures_util::future::join_all([(); 3].map(|()| keep_busy()));
+    tokio::time::timeout(secs(10), busy).await.unwrap_err();
+    assert_eq!(stored_as_lost(&fixture).await, 1);
+}
+
+#[tokio::test]
+async fn an_abandoned_attempt_registers_no_agent() {
+    let fixture = Fixture::start().await;
+    let (arrival, (sender, _)) = (arrival(token(&fixture).await, 0), mpsc::channel(1));
+    assert!(
+        fixture
+            .engine
+            .connect_from(arrival, None, sender)
+            .await
+            .is_err()
+    );
+    assert!(names(&fixture).is_empty());
 }
