@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use vigilmon_common::decide;
 use vigilmon_common::fleet::budget::Budgets;
-use vigilmon_common::id::{AgentId, MonitorId, SessionId};
+use vigilmon_common::id::{AgentId, BootId, MonitorId, SessionId};
 use vigilmon_common::outcome::Reason;
 use vigilmon_common::result::CheckResult;
 use vigilmon_common::session::assignment::Delta;
@@ -37,6 +37,7 @@ pub enum ToAgent {
 
 struct LiveSession {
     session: SessionId,
+    boot: BootId,
     /// Kept out of the directory, which every role can read.
     peer: Option<IpAddr>,
     revision: u64,
@@ -75,6 +76,7 @@ impl Dispatch {
         &self,
         agent: AgentId,
         session: SessionId,
+        boot: BootId,
         peer: Option<IpAddr>,
         revision: u64,
         sender: mpsc::Sender<ToAgent>,
@@ -83,12 +85,15 @@ impl Dispatch {
             agent,
             LiveSession {
                 session,
+                boot,
                 peer,
                 revision,
                 sender,
             },
         );
-        if let Some(former) = former {
+        // A late handshake can replace a newer session of the same process. `Replaced` would end that
+        // process, whereas it reconnects if the sender is only dropped.
+        if let Some(former) = former.filter(|it| it.boot != boot) {
             let _ = former
                 .sender
                 .try_send(ToAgent::Close(CloseReason::Replaced));

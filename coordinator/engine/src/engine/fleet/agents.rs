@@ -200,7 +200,7 @@ impl ProjectFleet<'_> {
         let revision = self.assignments.revision_of(agent);
         self.context
             .dispatch
-            .register(agent, session, peer, revision, sender);
+            .register(agent, session, arrival.boot, peer, revision, sender);
         let mut view = AgentView::lost(record, now);
         view.session = Some(session);
         view.monitors = self.assignments.count(agent);

@@ -78,6 +78,23 @@ async fn a_newer_process_permanently_replaces_the_older() {
 }
 
 #[tokio::test]
+async fn a_late_handshake_of_the_same_process_lets_it_reconnect() {
+    let fixture = Fixture::build().await;
+    let (_, token) = fixture.token("us-east").await;
+    let late = fixture.dial(&token).await.unwrap();
+    let (mut current, _) = fixture.agent(&token, "us-east", boot(1)).await;
+    late.hello("us-east", boot(1)).await;
+    let status = loop {
+        match current.try_next().await {
+            Ok(message) => assert_eq!(close_reason(message.unwrap()), None),
+            Err(status) => break status,
+        }
+    };
+    assert_eq!(status.code(), Code::Aborted);
+    fixture.agent(&token, "us-east", boot(1)).await;
+}
+
+#[tokio::test]
 async fn drained_sessions_acknowledge_results_before_closing() {
     let fixture = Fixture::build().await;
     let (_, token) = fixture.token("us-east").await;
