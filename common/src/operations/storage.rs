@@ -16,6 +16,8 @@ pub mod lost_commits;
 pub mod outage;
 #[doc(hidden)]
 pub mod retention;
+#[doc(hidden)]
+pub mod timers;
 
 /// What a leader has in memory, and can still use after its store has failed.
 #[derive(Clone, Debug, Default)]
