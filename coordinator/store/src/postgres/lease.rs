@@ -10,6 +10,8 @@ use vigilmon_common::cluster::{Hold, Moment};
 use vigilmon_common::id::Epoch;
 use vigilmon_runtime::clock::SharedClock;
 
+use super::DatabaseError;
+
 /// The lease of one leadership term.
 pub struct Lease {
     pub term: i64,
@@ -20,6 +22,7 @@ pub struct Lease {
     hold: Mutex<Hold>,
     clock: SharedClock,
     ended: CancellationToken,
+    error: Mutex<Option<String>>,
 }
 
 pub(super) fn moment(clock: &SharedClock) -> Moment {
@@ -39,6 +42,7 @@ impl Lease {
             hold: Mutex::new(Hold::taken(sent)),
             clock,
             ended: CancellationToken::new(),
+            error: Mutex::default(),
         }
     }
 
@@ -70,12 +74,30 @@ impl Lease {
         self.end();
     }
 
+    /// The database's first error since the last renewal, which explains a lost lease.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn first_error(&self) -> Option<String> {
+        self.error().clone()
+    }
+
+    pub(super) fn record_error(&self, error: &DatabaseError) {
+        if !matches!(error, DatabaseError::TermOver) {
+            self.error().get_or_insert_with(|| error.to_string());
+        }
+    }
+
     pub(super) fn end(&self) {
         self.ended.cancel();
     }
 
     pub(super) fn renewed(&self, sent: Moment) {
         self.hold().renewed(sent, moment(&self.clock));
+        self.error().take_if(|_| self.holds());
+    }
+
+    fn error(&self) -> MutexGuard<'_, Option<String>> {
+        self.error.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn remaining(&self) -> Option<Duration> {

@@ -287,6 +287,7 @@ impl Membership {
                             (sent.monotonic + RENEW_EVERY).saturating_sub(self.clock.monotonic());
                     }
                     Err(error) => {
+                        lease.record_error(&error);
                         if pause != RETRY_AFTER {
                             tracing::warn!(%error, "cannot renew the lease");
                         }

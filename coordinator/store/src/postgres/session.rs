@@ -140,6 +140,7 @@ impl Session {
 
     /// Ends the term: memory may be ahead of the database.
     pub(super) fn fail(&self, error: DatabaseError) -> DatabaseError {
+        self.lease.record_error(&error);
         self.lease.end();
         error
     }
