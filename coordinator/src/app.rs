@@ -33,11 +33,13 @@ mod election;
 mod embedded;
 mod listeners;
 mod memory;
+mod outage_alert;
 mod process;
 mod provision;
 mod services;
 mod settings;
 pub(crate) mod site;
+mod stalls;
 mod term;
 
 use process::Process;

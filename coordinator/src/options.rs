@@ -77,7 +77,7 @@ pub struct Flags {
     /// as 10% or 20GB; 0 disables the check [default: 10%, at most 5GB]
     #[arg(long, value_name = "AMOUNT", env = "VIGILMON_MIN_FREE_SPACE")]
     pub min_free_space: Option<String>,
-    /// How long PostgreSQL must be unavailable before channels are notified [default: 1m]
+    /// How long the store must be unavailable or stalled before channels are notified [default: 1m]
     #[arg(long, value_name = "DURATION", env = "VIGILMON_STORE_ALERT_AFTER")]
     pub store_alert_after: Option<String>,
     /// gRPC address that other coordinators use to reach this one [default: the --grpc address;

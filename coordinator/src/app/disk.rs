@@ -37,25 +37,24 @@ pub(super) async fn watch(directory: PathBuf, min: MinFree, engine: Handle) -> a
     }
 }
 
-/// An empty file whose name passes the time of an outage on to the next process. It is created in
-/// advance and then renamed, which needs neither a free block nor a free inode.
+/// An empty file whose name passes an outage on to the next process. With the embedded stores, it is
+/// created in advance and then renamed, which needs neither a free block nor a free inode.
 pub(super) struct OutageMarker<'a>(pub(super) &'a Path);
 
 impl OutageMarker<'_> {
-    /// Records an outage that begins now.
-    pub(super) fn set(&self, now: Time) -> Outage {
-        let name = format!("{MARKER}.{}", now.as_millis());
-        let renamed = fs::rename(self.0.join(MARKER), self.0.join(name));
+    pub(super) fn set(&self, Outage { id, since }: Outage) {
+        let path = self.0.join(format!("{MARKER}.{}_{id}", since.as_millis()));
+        let renamed = self
+            .reset()
+            .and_then(|()| fs::rename(self.0.join(MARKER), path));
         if let Err(error) = renamed.and_then(|()| File::open(self.0)?.sync_all()) {
             tracing::warn!(%error, "cannot record the outage; its alerts must be resolved manually");
         }
-        Outage::new(now.as_millis(), now)
     }
 
     /// Returns the recorded outage, if there is one.
     pub(super) fn get(&self) -> io::Result<Option<Outage>> {
-        let recorded = self.find()?;
-        Ok(recorded.map(|(_, millis)| Outage::new(millis, Time::from_millis(millis))))
+        Ok(self.find()?.map(|(_, outage)| outage))
     }
 
     /// Forgets the recorded outage, and prepares for the next one.
@@ -72,16 +71,28 @@ impl OutageMarker<'_> {
         Ok(())
     }
 
-    fn find(&self) -> io::Result<Option<(PathBuf, i64)>> {
+    fn find(&self) -> io::Result<Option<(PathBuf, Outage)>> {
         for entry in fs::read_dir(self.0)? {
             let path = entry?.path();
-            let millis = path.extension().and_then(|it| it.to_str()?.parse().ok());
-            if let Some(millis) = millis
+            if let Some(outage) = path.extension().and_then(|it| parse_outage(it.to_str()?))
                 && path.file_stem().is_some_and(|stem| stem == MARKER)
             {
-                return Ok(Some((path, millis)));
+                return Ok(Some((path, outage)));
             }
         }
         Ok(None)
     }
+}
+
+/// Parses `MILLIS_ID`. Older versions wrote only the time, and derived the ID from it.
+fn parse_outage(text: &str) -> Option<Outage> {
+    let (millis, id) = text.split_once('_').unwrap_or((text, ""));
+    let since = Time::from_millis(millis.parse().ok()?);
+    Some(
+        id.parse()
+            .map_or(Outage::new(since.as_millis(), since), |id| Outage {
+                id,
+                since,
+            }),
+    )
 }

@@ -26,7 +26,7 @@ use vigilmon_store::postgres::{
 };
 use vigilmon_store::{DataDir, keys, postgres};
 
-use super::database_outage::{FormerTerm, OutageTracker};
+use super::database_outage::OutageTracker;
 use super::process::Process;
 use super::term::{STEP_TIMEOUT, Term};
 use crate::context;
@@ -174,12 +174,14 @@ impl Election {
                     // Database errors are transient. Any other error ends the process.
                     let error: DatabaseError = error.downcast()?;
                     // Without the database, keep forwarding to the known leader while it responds.
-                    if !self.forwards() {
+                    if let Some(following) = self.following.as_ref().filter(|_| self.forwards()) {
+                        tracker.leader_found(following.term, &self.peers).await;
+                    } else {
                         self.stop_following().await;
                         let error = error.to_string();
                         set_not_ready(&self.process, &error);
-                        tracker.failed();
-                        tracker.notify_if_due(&error, &self.keys, &self.peers).await;
+                        tracker.failed(Some(error));
+                        tracker.notify_if_due(&self.keys, &self.peers).await;
                     }
                 }
             }
@@ -216,8 +218,9 @@ impl Election {
             Step::Follow(_) if self.token.is_none() => {}
             Step::Follow(leader) => {
                 self.follow(leader, &cluster).await;
-                if self.has_working_leader() {
-                    tracker.leader_found(&self.keys).await;
+                match self.has_working_leader() {
+                    true => tracker.leader_found(cluster.lease.term, &self.peers).await,
+                    false => tracker.leader_missing(),
                 }
             }
             Step::TooOld => {
@@ -231,6 +234,7 @@ impl Election {
             }
             Step::Take => {
                 self.stop_following().await;
+                tracker.leader_missing();
                 if tracker.defers(&cluster) {
                     return Ok(None);
                 }
@@ -249,7 +253,8 @@ impl Election {
     fn has_working_leader(&self) -> bool {
         let now = self.process.clock.monotonic();
         self.following.as_ref().is_some_and(|it| {
-            it.link.leader != self.me.identity && (self.forwards() || now > it.since + LEASE)
+            let is_presumed = now > it.since + LEASE && !it.link.is_not_serving();
+            it.link.leader != self.me.identity && (self.forwards() || is_presumed)
         })
     }
 
@@ -315,14 +320,13 @@ impl Election {
         if !was_lost {
             return ended;
         }
-        let why = ended.map_or_else(
-            |error| format!("{error:#}"),
-            |()| DatabaseError::TermOver.to_string(),
-        );
+        let error = lease.first_error();
+        let why = error.clone().or(ended.err().map(|it| format!("{it:#}")));
+        let why = why.unwrap_or_else(|| DatabaseError::TermOver.to_string());
         tracing::warn!(term = lease.term, reason = why, "leadership lost");
         self.process.dispatcher.set_waiting(&why, self.since);
-        tracker.failed();
-        tracker.notify_if_due(&why, &self.keys, &self.peers).await;
+        tracker.failed(error);
+        tracker.notify_if_due(&self.keys, &self.peers).await;
         // This coordinator may be at fault, so let the others try first.
         sleep(POLL_INTERVAL).await;
         Ok(())
@@ -341,9 +345,10 @@ impl Election {
         let term = Term::new(Arc::clone(process), stores.clone());
         let (mut serving, mut others) = (None, Vec::new());
         let work = async {
-            self.announce_leading(&mut others).await;
-            tracker.inspect(&stores).await?;
+            self.announce_leading(&mut tracker.members).await;
+            others.clone_from(&tracker.members);
             let loaded = stores.state.load_compact().await?;
+            tracker.inspect(lease.term, &loaded, &stores).await?;
             let engine = term.start(loaded, keys, Some(Arc::clone(lease))).await?;
             let token = context::token(process.data_dir.path(), &engine).await?;
             session
@@ -354,13 +359,20 @@ impl Election {
                 session,
                 peers: self.peers.clone(),
             };
-            tracker.report(&engine).await?;
+            tracker.report_lost_commits(&engine).await?;
             serving = Some(engine.clone());
-            term.serve(engine, keys, Arc::new(members)).await?;
+            term.serve(engine.clone(), keys, Arc::new(members)).await?;
             tracing::info!(term = lease.term, "became the leader");
-            loop {
-                sleep(RENEW_EVERY).await;
-                self.announce_leading(&mut others).await;
+            let announce = async {
+                loop {
+                    sleep(RENEW_EVERY).await;
+                    self.announce_leading(&mut others).await;
+                }
+            };
+            let senders = term.senders()?;
+            tokio::select! {
+                () = tracker.lead(&engine, senders, &self.peers) => Ok(()),
+                () = announce => Ok(()),
             }
         };
         let worked: anyhow::Result<()> = tokio::select! {
@@ -375,11 +387,8 @@ impl Election {
         }
         let ended = term.shut_down().await.and(worked);
         if let Some(engine) = serving {
-            tracker.term_ended(FormerTerm {
-                term: lease.term,
-                snapshot: engine.storage_snapshot(),
-                members: others,
-            });
+            tracker.members = others;
+            tracker.term_ended(lease.term, &engine);
         }
         ended
     }
@@ -430,7 +439,7 @@ async fn prepare(
         };
         match attempt.await {
             Err(error @ (DatabaseError::Unavailable(_) | DatabaseError::Timeout)) => {
-                tracker.failed();
+                tracker.failed(Some(error.to_string()));
                 set_not_ready(process, &error.to_string());
             }
             done => return done.with_context(|| url.to_string()),
@@ -485,6 +494,6 @@ impl Coordinators for Members {
     }
 
     async fn reach(&self, other: &Identity) -> anyhow::Result<()> {
-        self.peers.reach(other).await
+        self.peers.reach(other).await.map(drop)
     }
 }

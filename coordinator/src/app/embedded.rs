@@ -7,8 +7,11 @@ use anyhow::Context as _;
 use async_trait::async_trait;
 use vigilmon_common::cluster::{Identity, Listed, Member};
 use vigilmon_common::id::Epoch;
+use vigilmon_common::storage::outage::{AlertState, Outage};
+use vigilmon_common::storage::timers::StallTimer;
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::Handle;
+use vigilmon_engine::notify::SendersSlot;
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::random;
 use vigilmon_store as store;
@@ -17,7 +20,9 @@ use vigilmon_store::{DataDir, Loaded, OpenError, StoreError, Stores};
 
 use super::disk::{self, OutageMarker};
 use super::listeners::Listeners;
+use super::outage_alert::{OutageAlert, Recipients};
 use super::process::Process;
+use super::stalls::StallDetector;
 use super::term::Term;
 use crate::context;
 use crate::grpc::Coordinators;
@@ -30,7 +35,7 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(8);
 pub(super) struct Started {
     term: Term,
     engine: Handle,
-    keys: Keys,
+    senders: SendersSlot,
 }
 
 /// Starts the term, and then the servers.
@@ -69,7 +74,12 @@ pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyho
     );
     process.serve_grpc(listeners.grpc, &keys)?;
     process.serve_http(listeners.http, listeners.metrics)?;
-    Ok(Started { term, engine, keys })
+    let senders = term.senders()?;
+    Ok(Started {
+        term,
+        engine,
+        senders,
+    })
 }
 
 async fn open_stores(
@@ -91,35 +101,47 @@ async fn open_stores(
 
 /// Runs until the process stops or a critical task fails.
 pub(super) async fn run(process: Arc<Process>, started: Started) -> anyhow::Result<()> {
-    let Started { term, engine, keys } = started;
-    term.wait().await;
+    let Started {
+        term,
+        engine,
+        senders,
+    } = started;
+    let mut alert = OutageAlert::new(Arc::clone(&process));
+    // In a restart loop, the channels have already been notified.
+    if let Some(outage) = engine.open_outage() {
+        alert.set(outage, AlertState::Notified);
+    }
+    let timer = StallTimer::settled(process.options.store_alert_after);
+    let mut stalls = StallDetector::new(&engine, senders.clone(), timer);
+    loop {
+        tokio::select! {
+            () = term.wait() => break,
+            _ = stalls.tick(&mut alert) => {}
+        }
+    }
+    drop(stalls);
     process.servers.stop_token().cancel();
     // Concurrently, because closing a store can hang on a faulty disk.
-    let (ended, ()) = tokio::join!(term.shut_down(), notify_failure(&process, &engine, &keys));
+    let (ended, ()) = tokio::join!(term.shut_down(), notify_failure(alert, &engine, &senders));
     ended
 }
 
 /// If a store has failed, notifies the channels that monitoring has stopped.
-async fn notify_failure(process: &Process, engine: &Handle, keys: &Keys) {
+async fn notify_failure(mut alert: OutageAlert, engine: &Handle, senders: &SendersSlot) {
     let Some(failure @ StoreError::Failed { .. }) = engine.stores().failure() else {
         return;
     };
-    let snapshot = engine.storage_snapshot();
-    // In a restart loop, the channels already know.
-    if snapshot.has_open_outage() {
-        return;
+    alert.end_if_resolved(engine);
+    if !alert.is_notified() {
+        let (now, routing, senders) = (engine.clock().now(), engine.routing(), senders.current());
+        let opened = Outage::new(now.as_millis(), now).open(&failure.to_string(), &routing, now);
+        alert.notify(opened, Recipients { routing, senders });
     }
-    let (clock, routing) = (&process.clock, &snapshot.routing);
-    let now = clock.now();
-    let outage = OutageMarker(process.data_dir.path()).set(now);
-    let (_, rows) = outage.open(&failure.to_string(), routing, now);
-    match process.unstored_senders(keys) {
-        Ok(senders) => {
-            senders
-                .send_unstored(&rows, routing, clock, SEND_TIMEOUT)
-                .await
-        }
-        Err(error) => tracing::error!(%error, "cannot send unstored notifications"),
+    if tokio::time::timeout(SEND_TIMEOUT, alert.flush())
+        .await
+        .is_err()
+    {
+        tracing::error!("reporting the store failure timed out");
     }
 }
 

@@ -195,13 +195,13 @@ impl Term {
         };
         let current = Arc::clone(&process.settings.borrow());
         let services = builder.build(&current).await?;
-        let senders = self.senders.get().context("the term has not started")?;
+        let senders = self.senders()?;
         // Start accepting pings. The coordinator downtime until now is applied before them.
         process.intake.open();
         process
             .dispatcher
             .set_role(Role::Leader(Arc::new(services)));
-        let follow = settings::follow(builder, senders.clone(), self.inbox.clone());
+        let follow = settings::follow(builder, senders, self.inbox.clone());
         let follow = async move { stop.run_until_cancelled(follow).await.unwrap_or(Ok(())) };
         self.streams.spawn("settings", Policy::Critical, follow);
         if let Some(alive) = process.options.alive.clone() {
@@ -224,11 +224,6 @@ impl Term {
             self.spawn("certificate expiry", watch);
         }
         self.spawn("memory release", super::memory::release_periodically());
-        let reporter = engine.clone();
-        self.spawn(
-            "outage report",
-            async move { reporter.report_outage().await },
-        );
         let ca = keys.authority.pem().to_owned();
         process.leading.send_replace(Some(LeaderState {
             engine,
@@ -237,6 +232,14 @@ impl Term {
             ca,
         }));
         Ok(())
+    }
+
+    /// The notifier's senders.
+    pub(super) fn senders(&self) -> anyhow::Result<SendersSlot> {
+        self.senders
+            .get()
+            .cloned()
+            .context("the term has not started")
     }
 
     /// Waits until the process stops or a critical task fails.

@@ -21,6 +21,8 @@ use http::uri::{Authority, PathAndQuery, Scheme};
 use http::{HeaderValue, StatusCode, Uri, Version};
 use subtle::ConstantTimeEq;
 use vigilmon_common::cluster::Identity;
+use vigilmon_common::storage::outage::{AlertState, Outage};
+use vigilmon_common::time::Time;
 use vigilmon_store::secret::SecretKey;
 use vigilmon_web::hosts::{KnownHost, request_host};
 
@@ -29,13 +31,23 @@ use crate::http::PingBodySize;
 const FORWARDED: &str = "vigilmon-forwarded";
 /// The response header that identifies a probed coordinator.
 const COORDINATOR: &str = "vigilmon-coordinator";
+/// The response header with a probed coordinator's outage, as the JSON array `[ID, SINCE-MS, STATE]`.
+const OUTAGE: &str = "vigilmon-outage";
+
+/// What a probed coordinator reports about itself.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) struct PeerStatus {
+    pub(crate) leads: bool,
+    /// The store outage that it tracks. Older versions do not report it.
+    pub(crate) outage: Option<(Outage, AlertState)>,
+}
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Kind {
     Grpc,
     /// An HTTP request from this client address.
     Http(IpAddr),
-    /// Queries a coordinator's identity and whether it is the leader.
+    /// Queries a coordinator's identity and its [`PeerStatus`].
     Probe,
 }
 
@@ -115,23 +127,35 @@ impl Proof {
     }
 }
 
-pub(super) fn probe_response(me: Option<&Identity>, leads: bool) -> Response {
-    let status = if leads {
-        StatusCode::OK
-    } else {
-        StatusCode::SERVICE_UNAVAILABLE
+pub(super) fn probe_response(me: Option<&Identity>, status: PeerStatus) -> Response {
+    let code = match status.leads {
+        true => StatusCode::OK,
+        false => StatusCode::SERVICE_UNAVAILABLE,
     };
-    (
-        status,
-        [(COORDINATOR, me.map(encode_identity).unwrap_or_default())],
-    )
-        .into_response()
+    let outage = status.outage.map(|(it, state)| {
+        let fields = serde_json::json!([it.id.to_string(), it.since.as_millis(), state]);
+        [(OUTAGE, fields.to_string())]
+    });
+    let identity = [(COORDINATOR, me.map(encode_identity).unwrap_or_default())];
+    (code, outage, identity).into_response()
 }
 
-/// Whether the probed coordinator is the leader. `None` if a different one responded.
-pub(super) fn leads<B>(response: &http::Response<B>, probed: &Identity) -> Option<bool> {
+/// Decodes the response to a probe. `None` if a different coordinator responded.
+pub(super) fn peer_status<B>(
+    response: &http::Response<B>,
+    probed: &Identity,
+) -> Option<PeerStatus> {
     let identity = response.headers().get(COORDINATOR)?;
-    (*identity == encode_identity(probed)).then(|| response.status().is_success())
+    (*identity == encode_identity(probed)).then(|| PeerStatus {
+        leads: response.status().is_success(),
+        outage: response.headers().get(OUTAGE).and_then(decode_outage),
+    })
+}
+
+fn decode_outage(header: &HeaderValue) -> Option<(Outage, AlertState)> {
+    let (id, since, state): (&str, _, _) = serde_json::from_slice(header.as_bytes()).ok()?;
+    let (id, since) = (id.parse().ok()?, Time::from_millis(since));
+    Some((Outage { id, since }, state))
 }
 
 fn encode_identity(Identity { name, address }: &Identity) -> String {

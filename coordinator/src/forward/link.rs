@@ -3,6 +3,7 @@
 
 use std::net::Shutdown;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -28,7 +29,7 @@ use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_store::keys::Keys;
 use vigilmon_store::tls::CA_FILE;
 
-use super::envelope::{self, Kind, Proof};
+use super::envelope::{self, Kind, PeerStatus, Proof};
 
 /// Timeout for connecting and for a probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -72,15 +73,10 @@ impl Peers {
     }
 
     /// Succeeds if the coordinator responds at its address, in any role.
-    pub(crate) async fn reach(&self, to: &Identity) -> anyhow::Result<()> {
+    pub(crate) async fn reach(&self, to: &Identity) -> anyhow::Result<PeerStatus> {
         let cut = CancellationToken::new();
         let _close = cut.drop_guard_ref();
-        with_probe_timeout(async {
-            self.leads(&*self.connect(to, &cut).await?, to)
-                .await
-                .map(drop)
-        })
-        .await
+        with_probe_timeout(async { self.status(&*self.connect(to, &cut).await?, to).await }).await
     }
 
     async fn connect(
@@ -118,11 +114,11 @@ impl Peers {
         Ok(Arc::new(connection))
     }
 
-    async fn leads(&self, connection: &Connection, peer: &Identity) -> anyhow::Result<bool> {
+    async fn status(&self, connection: &Connection, peer: &Identity) -> anyhow::Result<PeerStatus> {
         let mut probe = Request::default();
         self.proof.wrap(&mut probe, Kind::Probe);
         let response = connection.sender.clone().send_request(probe).await?;
-        envelope::leads(&response, peer)
+        envelope::peer_status(&response, peer)
             .context("a different coordinator responded at this address")
     }
 }
@@ -173,6 +169,7 @@ impl Pool {
 
 /// The connections to one leader.
 pub(crate) struct Link {
+    is_not_serving: AtomicBool,
     pub(crate) leader: Identity,
     peers: Peers,
     http: Pool,
@@ -185,6 +182,7 @@ impl Link {
         Self {
             leader,
             peers,
+            is_not_serving: AtomicBool::new(false),
             http: Pool::default(),
             grpc: Pool::default(),
             abort: CancellationToken::new(),
@@ -258,8 +256,14 @@ impl Link {
         Ok(new)
     }
 
+    /// Whether the last response to a probe stated that the leader serves no requests.
+    pub(crate) fn is_not_serving(&self) -> bool {
+        self.is_not_serving.load(Ordering::Relaxed)
+    }
+
     async fn probe(&self, connection: &Connection) -> anyhow::Result<()> {
-        let leads = self.peers.leads(connection, &self.leader).await?;
+        let leads = self.peers.status(connection, &self.leader).await?.leads;
+        self.is_not_serving.store(!leads, Ordering::Relaxed);
         anyhow::ensure!(
             leads,
             "it has lost its database connection, or is starting or stopping"

@@ -21,6 +21,7 @@ use tower::ServiceExt;
 use vigilmon_api::rest;
 use vigilmon_common::cluster::Identity;
 use vigilmon_common::public_url::BasePath;
+use vigilmon_common::storage::outage::{AlertState, Outage};
 use vigilmon_common::time::Time;
 use vigilmon_engine::metrics::HttpMetrics;
 use vigilmon_runtime::clock::by_timers;
@@ -35,7 +36,7 @@ mod health;
 mod link;
 
 use envelope::Kind;
-pub(crate) use envelope::Proof;
+pub(crate) use envelope::{PeerStatus, Proof};
 pub(crate) use link::{Link, Peers};
 
 /// How long a request waits for a leader; agents and `curl -m 10` give up after ten seconds.
@@ -76,6 +77,7 @@ struct Inner {
     identity: OnceLock<Identity>,
     /// Why the latest attempt to read the lease failed, if it did.
     database_error: watch::Sender<Option<String>>,
+    outage: watch::Sender<Option<(Outage, AlertState)>>,
     hosts: Arc<Hosts>,
     base: BasePath,
     counters: Arc<HttpMetrics>,
@@ -94,6 +96,7 @@ impl Dispatcher {
             role: watch::Sender::new(Role::Waiting { reason, since: now }),
             identity: OnceLock::new(),
             database_error: watch::Sender::new(None),
+            outage: watch::Sender::new(None),
             hosts,
             base,
             counters,
@@ -148,6 +151,15 @@ impl Dispatcher {
         self.0.database_error.send_replace(error);
     }
 
+    /// The store outage that is reported to other coordinators.
+    pub(crate) fn outage(&self) -> Option<(Outage, AlertState)> {
+        *self.0.outage.borrow()
+    }
+
+    pub(crate) fn set_outage(&self, outage: Option<(Outage, AlertState)>) {
+        self.0.outage.send_replace(outage);
+    }
+
     pub(crate) fn set_identity(&self, identity: Identity) {
         let _ = self.0.identity.set(identity);
     }
@@ -161,7 +173,8 @@ impl Dispatcher {
             )
                 .into_response(),
             (Ok(Some(Kind::Probe)), role) => {
-                envelope::probe_response(self.0.identity.get(), matches!(role, Role::Leader(_)))
+                let (leads, outage) = (matches!(role, Role::Leader(_)), self.outage());
+                envelope::probe_response(self.0.identity.get(), PeerStatus { leads, outage })
             }
             (Ok(None), _) if health::matches(&request) => {
                 health::respond(self.0.role.subscribe(), request).await

@@ -4,7 +4,9 @@
 //! it is stored under the same ID and resolved, which also resolves alerts in paging services.
 
 use std::collections::{BTreeSet, HashMap};
+use std::time::Duration;
 
+use vigilmon_model::duration;
 use vigilmon_model::id::{Epoch, IncidentId, MonitorId, ProjectId};
 use vigilmon_model::identity::system_incident_id;
 use vigilmon_model::name::Region;
@@ -46,6 +48,31 @@ pub struct Outage {
     pub since: Time,
 }
 
+/// The progress of the recovery from an outage.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct Recovery {
+    /// When monitoring last resumed.
+    pub resumed_at: Time,
+    /// See [`super::timers`].
+    pub is_settled: bool,
+}
+
+/// How far a coordinator has reported an outage. Coordinators exchange this, so that only one notifies.
+#[doc(hidden)]
+#[derive(
+    Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd, serde::Deserialize, serde::Serialize,
+)]
+#[serde(rename_all = "lowercase")]
+pub enum AlertState {
+    /// The outage has an incident ID.
+    Known,
+    /// The coordinator is about to notify the channels, unless another one claims that too.
+    Claimed,
+    /// A coordinator has notified the channels.
+    Notified,
+}
+
 impl Outage {
     /// `number` identifies the outage to every process that reports it: the interrupted leadership
     /// term, or the time of the failure. The epoch is not used, because a failover can change it.
@@ -60,6 +87,44 @@ impl Outage {
     #[must_use]
     pub fn open(self, error: &str, routing: &Routing, now: Time) -> (Incident, Vec<OutboxEntry>) {
         let summary = format!("monitoring has stopped, and no alerts are sent: {error}");
+        self.open_with(summary, routing, now)
+    }
+
+    /// Like [`Self::open`], for tasks that do not respond. Other tasks may still send alerts.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn open_stalled(
+        self,
+        tasks: &[&str],
+        lasted: Duration,
+        routing: &Routing,
+        now: Time,
+    ) -> (Incident, Vec<OutboxEntry>) {
+        let summary = format!(
+            "monitoring has stalled, and alerts may not be sent: the {} {} not responded for {}; \
+             check the coordinator's storage and load",
+            tasks.join(" and the "),
+            if tasks.len() == 1 { "has" } else { "have" },
+            duration::format(lasted),
+        );
+        self.open_with(summary, routing, now)
+    }
+
+    /// The outage whose incident is open, if it is among these.
+    #[doc(hidden)]
+    pub fn find_open<'a>(incidents: impl IntoIterator<Item = &'a Incident>) -> Option<Self> {
+        let mut open = incidents.into_iter().filter(|it| it.is_open());
+        let incident = open.find(|it| system::key_of(it).is_some_and(|it| it == key()))?;
+        let (id, since) = (incident.id, incident.started_at);
+        Some(Self { id, since })
+    }
+
+    fn open_with(
+        self,
+        summary: String,
+        routing: &Routing,
+        now: Time,
+    ) -> (Incident, Vec<OutboxEntry>) {
         let cause = cause(summary, Vec::new(), self.since);
         let mut incident = *system::open(&mut IncidentLog::default(), cause, routing.epoch, now);
         incident.id = self.id;
@@ -68,11 +133,10 @@ impl Outage {
     }
 }
 
-/// Returns the notifications that resolve an unstored incident after another coordinator has become
-/// the leader.
+/// Returns the notifications that resolve an incident that no leader has stored.
 #[must_use]
 pub fn resolve_unstored(mut incident: Incident, routing: &Routing, now: Time) -> Vec<OutboxEntry> {
-    let summary = "another coordinator is the leader, and monitoring is running".to_owned();
+    let summary = "monitoring is running again".to_owned();
     system::revise(&mut incident, cause(summary, Vec::new(), now));
     incident.end(Resolution::Recovered, now, now);
     incident.add(TransitionKind::Resolved, Author::default(), None, now);
@@ -91,11 +155,10 @@ fn immediate_entries(incident: &mut Incident, routing: &Routing, now: Time) -> V
 }
 
 impl Snapshot {
-    /// Whether an earlier outage is unresolved, in which case the channels are not notified again.
+    /// Whether an earlier outage is unresolved.
     #[must_use]
     pub fn has_open_outage(&self) -> bool {
-        let mut keys = self.incidents.iter().filter_map(|it| system::key_of(it));
-        keys.any(|it| it == key())
+        Outage::find_open(self.incidents.iter().map(AsRef::as_ref)).is_some()
     }
 }
 
@@ -154,6 +217,13 @@ impl Report {
         true
     }
 
+    /// Moves the end of the period after a relapse. Returns whether it has changed, in which case the
+    /// results must be added again.
+    #[doc(hidden)]
+    pub fn extend_to(&mut self, to: Time) -> bool {
+        std::mem::replace(&mut self.to, to) != to
+    }
+
     /// Records that some results could not be read.
     pub const fn mark_incomplete(&mut self) {
         self.is_incomplete = true;
@@ -179,7 +249,8 @@ impl Report {
             count => format!("{} had failed checks", counted(count, "monitor")),
         };
         let summary = format!(
-            "monitoring was stopped from {} to {} UTC because the store was unavailable; {finding}",
+            "monitoring was interrupted from {} to {} UTC because the store was unavailable or too \
+             slow; {finding}",
             timestamp(self.from),
             timestamp(self.to),
         );

@@ -48,6 +48,10 @@ pub trait Notifier: Send + Sync {
 
     /// A channel's pending entries, ordered by due time. `None` if the notifier does not respond.
     async fn waiting(&self, channel: ChannelId) -> Option<Vec<Waiting>>;
+
+    /// Waits without a timeout until the notifier has processed its queued events, or has stopped.
+    #[doc(hidden)]
+    async fn probe(&self) {}
 }
 
 /// Discards outbox entries, for tests that do not involve notifications.

@@ -25,6 +25,10 @@ impl Notifier for Sender {
         Sender::added(self, entries);
     }
 
+    async fn probe(&self) {
+        self.list_pending(ChannelId::from_bytes([0; 16])).await;
+    }
+
     fn channel_changed(&self, channel: &Channel) {
         self.channel_saved(channel.id);
     }

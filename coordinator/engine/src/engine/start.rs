@@ -16,6 +16,7 @@ use vigilmon_common::id::MonitorId;
 use vigilmon_common::incident::IncidentLog;
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
+use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::storage::retention::Retention;
 use vigilmon_common::time::Time;
 use vigilmon_common::warning::DegradedWarning;
@@ -111,6 +112,31 @@ pub fn start_from(
     Box::pin(start_tasks(
         loaded, options, constants, built_in, retention, tasks,
     ))
+}
+
+/// The channels and routes of `default`, with which an engine that cannot start is reported.
+#[doc(hidden)]
+pub fn stored_routing(loaded: &Loaded, public_url: &str, clock: &SharedClock) -> Arc<Routing> {
+    let state = State {
+        channels: loaded.state.channels.clone(),
+        routes: loaded.state.routes.clone(),
+        ..State::new(loaded.state.epoch)
+    };
+    let (reports, overrides, now) = (
+        loaded.reports.clone(),
+        loaded.overrides.clone(),
+        clock.now(),
+    );
+    let projects = Projects::load(
+        &state,
+        Vec::new(),
+        reports,
+        overrides,
+        public_url,
+        clock,
+        now,
+    );
+    projects.default_project().routing()
 }
 
 async fn start_tasks(

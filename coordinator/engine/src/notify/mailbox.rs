@@ -95,14 +95,16 @@ impl Sender {
 
     /// A channel's pending entries, earliest first. `None` if the worker does not respond.
     pub async fn waiting(&self, channel: ChannelId) -> Option<Vec<Waiting>> {
+        let listed = tokio::time::timeout(QUERY_TIMEOUT, self.list_pending(channel));
+        listed.await.ok()?
+    }
+
+    /// Like [`Self::waiting`], without a timeout.
+    pub(crate) async fn list_pending(&self, channel: ChannelId) -> Option<Vec<Waiting>> {
         let (reply, response) = oneshot::channel();
-        let request = self.events.send(Event::ListPending(channel, reply));
-        tokio::time::timeout(QUERY_TIMEOUT, async {
-            request.await.ok()?;
-            response.await.ok()
-        })
-        .await
-        .ok()?
+        let request = Event::ListPending(channel, reply);
+        self.events.send(request).await.ok()?;
+        response.await.ok()
     }
 
     fn send(&self, event: Event) {

@@ -146,6 +146,12 @@ struct Shared {
 pub struct SendersSlot(Arc<Shared>);
 
 impl SendersSlot {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn current(&self) -> Arc<Senders> {
+        self.0.senders.load_full()
+    }
+
     pub fn replace(&self, senders: Senders) {
         self.0.senders.store(Arc::new(senders));
     }

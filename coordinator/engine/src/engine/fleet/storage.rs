@@ -4,6 +4,7 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
+use tokio::sync::watch;
 use vigilmon_common::fleet::presence::WARM_UP;
 use vigilmon_common::fleet::stages::Stage;
 use vigilmon_common::fleet::system::{self, Cause, cause_key};
@@ -12,7 +13,7 @@ use vigilmon_common::incident::{Author, Resolution};
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::storage::disk::Level;
-use vigilmon_common::storage::outage::{self, Outage, Report};
+use vigilmon_common::storage::outage::{self, Outage, Recovery, Report};
 use vigilmon_common::storage::{Snapshot, disk, lost_commits};
 use vigilmon_common::time::Time;
 use vigilmon_store::{Change, HistoryNo};
@@ -78,22 +79,58 @@ impl Handle {
     /// If an outage incident is open, waits for the results that agents have buffered, then
     /// resolves the incident with a list of the monitors that failed.
     pub async fn report_outage(&self) -> anyhow::Result<()> {
-        let mut open = self.incidents(true).into_iter();
-        let Some(incident) = open.find(|it| system::key_of(it) == Some(outage::key())) else {
+        let (_, recovery) = watch::channel(Recovery {
+            resumed_at: self.clock().now(),
+            is_settled: true,
+        });
+        self.report_outage_when_settled(recovery).await
+    }
+
+    /// The outage whose incident is stored and open.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn open_outage(&self) -> Option<Outage> {
+        Outage::find_open(self.incidents(true).iter().map(AsRef::as_ref))
+    }
+
+    /// Whether the incident of an outage is stored and resolved.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_resolved(&self, outage: Outage) -> bool {
+        self.project
+            .incidents
+            .get(outage.id)
+            .is_some_and(|it| !it.is_open())
+    }
+
+    /// Like [`Self::report_outage`], but delays the resolution. It reads the results in the meantime,
+    /// before they are compacted.
+    #[doc(hidden)]
+    pub async fn report_outage_when_settled(
+        &self,
+        recovery: watch::Receiver<Recovery>,
+    ) -> anyhow::Result<()> {
+        let Some(Outage { since, .. }) = self.open_outage() else {
             return Ok(());
         };
-        let (since, resumed, clock) = (incident.started_at, self.clock().now(), self.clock());
-        let mut report = Report::new(since, resumed);
-        let deadline = clock.monotonic() + WARM_UP;
+        let (mut report, clock) = (Report::new(since, since), self.clock());
+        let mut deadline = clock.monotonic() + WARM_UP;
         let (mut after, mut last_activity) = (HistoryNo(0), clock.monotonic());
-        loop {
+        let mut has_failed = false;
+        let resumed = loop {
+            let resumed_at = recovery.borrow().resumed_at;
+            if report.extend_to(resumed_at) {
+                (after, deadline) = (HistoryNo(0), clock.monotonic() + WARM_UP);
+            }
             let chunks = match self.stores().history.replay(after, PAGE_SIZE).await {
                 Ok(chunks) => chunks,
                 // An incident that stayed open would suppress the notification of the next outage.
                 Err(error) => {
-                    tracing::warn!(%error, "cannot read the history; the outage report is incomplete");
+                    if !std::mem::replace(&mut has_failed, true) {
+                        tracing::warn!(%error, "cannot read the history; the outage report is incomplete");
+                    }
                     report.mark_incomplete();
-                    break;
+                    Vec::new()
                 }
             };
             after = chunks.last().map_or(after, |chunk| chunk.no);
@@ -107,13 +144,14 @@ impl Handle {
                 last_activity = now;
             }
             let is_caught_up = chunks.len() < PAGE_SIZE;
-            if now >= deadline || (is_caught_up && now >= last_activity + QUIET_PERIOD) {
-                break;
+            let is_complete = is_caught_up && now >= last_activity + QUIET_PERIOD;
+            if recovery.borrow().is_settled && (is_complete || has_failed || now >= deadline) {
+                break resumed_at;
             }
             if is_caught_up {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
-        }
+        };
         let cause = report.cause(|id| {
             let directory = self.directory.read();
             Some(directory.compact_by_id(id)?.spec.name.to_string())
@@ -195,7 +233,7 @@ impl ProjectFleet<'_> {
         let (routing, now) = (self.project.routing(), self.fleet.context.clock.now());
         // These notifications were due during the outage. Planning them again marks their channels
         // as notified, so that they receive the resolution.
-        let (incident, _) = outage.open("the store was unavailable", &routing, now);
+        let (incident, _) = outage.open("the store was unavailable or too slow", &routing, now);
         log.open = Some(incident.clone());
         let mut changes = vec![Change::PutIncident(Box::new(incident.clone()))];
         changes.extend(

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, join_all};
 use tokio::sync::oneshot;
 use vigilmon_common::id::{ChannelId, Epoch};
 use vigilmon_common::incident::{Incident, Subject};
@@ -130,18 +132,36 @@ impl Handle {
 
     /// Liveness check: whether every owner task responds, after processing its queued messages.
     pub async fn answers(&self) -> bool {
-        for owner in self.owners.iter() {
+        let probes = self.probe_owners().map(|(_, probe)| probe);
+        !join_all(probes).await.contains(&false)
+    }
+
+    /// The name of each task that alerts depend on, and a future that ends when it responds or stops.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn probe_tasks(&self) -> Vec<(&'static str, BoxFuture<'_, bool>)> {
+        let notifier = self.context.notifier.probe().map(|()| true).boxed();
+        let owners = self.probe_owners().into_iter();
+        owners.chain([("notifier", notifier)]).collect()
+    }
+
+    fn probe_owners(&self) -> [(&'static str, BoxFuture<'_, bool>); 3] {
+        let shards = join_all(self.owners.iter().map(|owner| async move {
             let (reply, response) = oneshot::channel();
             let of = Some(Vec::new());
             let sent = owner.send(ShardMessage::Views { of, reply }).await;
-            if sent.is_err() || response.await.is_err() {
-                return false;
-            }
-        }
-        if self.heartbeat_views(Some(Vec::new())).await.is_err() {
-            return false;
-        }
-        self.fleet(|_| Box::pin(async { Ok(()) })).await.is_ok()
+            sent.is_ok() && response.await.is_ok()
+        }));
+        let heartbeats = async { self.heartbeat_views(Some(Vec::new())).await.is_ok() };
+        let fleet = async { self.fleet(|_| Box::pin(async { Ok(()) })).await.is_ok() };
+        [
+            (
+                "shard owner",
+                shards.map(|all| !all.contains(&false)).boxed(),
+            ),
+            ("heartbeat owner", heartbeats.boxed()),
+            ("fleet owner", fleet.boxed()),
+        ]
     }
 
     /// Whether alerting works: all owners respond, a commit syncs, and the notifier responds.

@@ -1,0 +1,165 @@
+//! The alert about a store outage. It is sent without the stores, the engine or the disk, because any of
+//! them may be what has failed. Its callers decide when an outage begins and ends.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::{JoinHandle, JoinSet, spawn_blocking};
+use vigilmon_common::id::IncidentId;
+use vigilmon_common::incident::Incident;
+use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::notify::row::OutboxEntry;
+use vigilmon_common::storage::outage::{self, AlertState, Outage};
+use vigilmon_engine::engine::Handle;
+use vigilmon_engine::notify::Senders;
+
+use super::disk::OutageMarker;
+use super::process::Process;
+
+/// How long unstored notifications are retried.
+const SEND_TIMEOUT: Duration = Duration::from_mins(10);
+
+/// The channels to notify, and the means to reach them.
+#[derive(Clone)]
+pub(super) struct Recipients {
+    pub(super) routing: Arc<Routing>,
+    pub(super) senders: Arc<Senders>,
+}
+
+/// Notifies the channels of each outage once. The dispatcher holds the current outage, because it reports
+/// that to other coordinators.
+pub(super) struct OutageAlert {
+    process: Arc<Process>,
+    /// What this process has notified, and must resolve unless a leader does.
+    unstored: Option<(Incident, Recipients)>,
+    /// Other coordinators may notice the end of an outage slightly later.
+    last_ended: Option<IncidentId>,
+    sending: JoinSet<()>,
+    /// Sets the outage marker. It blocks while the disk hangs.
+    marking: Option<JoinHandle<()>>,
+}
+
+impl OutageAlert {
+    pub(super) fn new(process: Arc<Process>) -> Self {
+        Self {
+            process,
+            unstored: None,
+            last_ended: None,
+            sending: JoinSet::new(),
+            marking: None,
+        }
+    }
+
+    pub(super) fn outage(&self) -> Option<Outage> {
+        Some(self.process.dispatcher.outage()?.0)
+    }
+
+    pub(super) fn is_notified(&self) -> bool {
+        matches!(
+            self.process.dispatcher.outage(),
+            Some((_, AlertState::Notified))
+        )
+    }
+
+    pub(super) fn has_ended(&self, outage: Outage) -> bool {
+        self.last_ended == Some(outage.id)
+    }
+
+    /// Sets the current outage, unless one has been notified.
+    pub(super) fn set(&self, outage: Outage, state: AlertState) {
+        if !self.is_notified() {
+            self.process.dispatcher.set_outage(Some((outage, state)));
+        }
+    }
+
+    /// Sends the notifications of an incident from [`Outage::open`] in the background.
+    pub(super) fn notify(
+        &mut self,
+        (incident, entries): (Incident, Vec<OutboxEntry>),
+        to: Recipients,
+    ) {
+        tracing::error!(reason = %incident.reason, "notifying the channels of a store outage");
+        let (id, since) = (incident.id, incident.started_at);
+        self.set(Outage { id, since }, AlertState::Notified);
+        self.set_marker(Outage { id, since });
+        self.send(entries, to.clone());
+        self.unstored = Some((incident, to));
+    }
+
+    /// Continues an outage that an earlier process notified, so that a term can resolve it.
+    pub(super) fn restore(&mut self) {
+        if let Ok(Some(outage)) = OutageMarker(self.process.data_dir.path()).get() {
+            // Another leader may have resolved it since, so it must not suppress a notification.
+            self.set(outage, AlertState::Known);
+            self.set_marker(outage);
+        }
+    }
+
+    fn set_marker(&mut self, outage: Outage) {
+        let directory = self.process.data_dir.path().to_owned();
+        self.marking = Some(spawn_blocking(move || OutageMarker(&directory).set(outage)));
+    }
+
+    /// Returns a future that resets the outage marker. Run it after the incident has been stored.
+    pub(super) fn take_marker(&mut self) -> impl Future<Output = ()> + use<> {
+        let (marking, directory) = (self.marking.take(), self.process.data_dir.path().to_owned());
+        async move {
+            if let Some(marking) = marking
+                && marking.await.is_ok()
+                && let Ok(Err(error)) =
+                    spawn_blocking(move || OutageMarker(&directory).reset()).await
+            {
+                tracing::warn!(%error, "cannot reset the outage marker");
+            }
+        }
+    }
+
+    /// Waits until the notifications have been sent, and the marker has been set.
+    pub(super) async fn flush(&mut self) {
+        while self.sending.join_next().await.is_some() {}
+        if let Some(marking) = self.marking.take() {
+            let _ = marking.await;
+        }
+    }
+
+    /// Call this before the resolution is sent. A late retry would reopen the alert.
+    pub(super) fn cancel_retries(&mut self) {
+        if self.unstored.is_some() {
+            self.sending.abort_all();
+        }
+    }
+
+    /// Ends the outage if the engine has resolved its incident, and returns whether it has.
+    pub(super) fn end_if_resolved(&mut self, engine: &Handle) -> bool {
+        let is_resolved = self.outage().is_some_and(|it| engine.has_resolved(it));
+        if is_resolved {
+            self.end(true);
+        }
+        is_resolved
+    }
+
+    /// Ends the outage. Unless a leader has stored its incident, this also sends the resolution.
+    pub(super) fn end(&mut self, is_stored: bool) {
+        self.cancel_retries();
+        if let Some((incident, to)) = self.unstored.take().filter(|_| !is_stored) {
+            let now = self.process.clock.now();
+            self.send(outage::resolve_unstored(incident, &to.routing, now), to);
+        }
+        if self.marking.is_some() {
+            let reset_marker = self.take_marker();
+            self.sending.spawn(reset_marker);
+        }
+        self.last_ended = self.outage().map(|it| it.id).or(self.last_ended);
+        self.process.dispatcher.set_outage(None);
+    }
+
+    fn send(&mut self, entries: Vec<OutboxEntry>, Recipients { routing, senders }: Recipients) {
+        while self.sending.try_join_next().is_some() {}
+        let clock = Arc::clone(&self.process.clock);
+        self.sending.spawn(async move {
+            senders
+                .send_unstored(&entries, &routing, &clock, SEND_TIMEOUT)
+                .await;
+        });
+    }
+}
