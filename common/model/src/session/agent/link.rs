@@ -9,6 +9,9 @@ use crate::time::Time;
 
 /// The minimum delay before a failed Backfill stream is retried.
 pub(super) const BACKFILL_RETRY: Duration = Duration::from_secs(5);
+/// The most unacknowledged backfill batches. They share a connection with the session, so on a narrow
+/// link they delay its keepalives. With two, one is in transit while the coordinator stores the other.
+pub(super) const BACKFILL_BATCHES_MAX: usize = 2;
 
 /// The state of the connection.
 #[derive(Debug)]
@@ -46,8 +49,14 @@ pub(super) struct Up {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Backfill {
     Idle,
-    Open { credits: usize },
-    Failed { retry_at: Time },
+    Open {
+        credits: usize,
+        /// The last sequence number of each recent batch, in any order, or 0 for an unused slot.
+        batches: [u64; BACKFILL_BATCHES_MAX],
+    },
+    Failed {
+        retry_at: Time,
+    },
 }
 
 impl Link {

@@ -51,6 +51,10 @@ impl ResultQueue {
         self.front_seq + self.sent as u64
     }
 
+    pub(super) const fn is_acked(&self, seq: u64) -> bool {
+        seq < self.front_seq
+    }
+
     pub(super) fn oldest(&self) -> Option<&CheckResult> {
         self.items.front()
     }

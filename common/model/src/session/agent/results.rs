@@ -1,7 +1,7 @@
 //! Sends the agent's results: batching, flow control and backfill.
 
 use super::held::Held;
-use super::link::{BACKFILL_RETRY, Backfill, Link, Up};
+use super::link::{BACKFILL_BATCHES_MAX, BACKFILL_RETRY, Backfill, Link, Up};
 use super::reconnect::fraction_of;
 use super::result_queue::ResultQueue;
 use super::summaries::Urgency;
@@ -108,7 +108,7 @@ impl AgentEnd {
         let Link::Up(up) = &mut self.link else {
             return;
         };
-        let Backfill::Open { credits } = &mut up.backfill else {
+        let Backfill::Open { credits, .. } = &mut up.backfill else {
             return;
         };
         *credits = usize::try_from(ack.credits).unwrap_or(usize::MAX);
@@ -141,25 +141,39 @@ impl AgentEnd {
                 out.push(Effect::CloseBackfill);
                 return;
             }
-            Backfill::Open { credits } => {
-                return send_backfill(backlog, credits.min(max_in_flight), now, out);
+            Backfill::Open {
+                credits,
+                ref mut batches,
+            } => {
+                return send_backfill(backlog, batches, credits.min(max_in_flight), now, out);
             }
             Backfill::Idle | Backfill::Failed { .. } => return,
         }
         backlog.reset();
         let credits = up.credits;
-        up.backfill = Backfill::Open { credits };
+        let mut batches = [0; BACKFILL_BATCHES_MAX];
         out.push(Effect::OpenBackfill(up.session));
-        send_backfill(backlog, credits.min(max_in_flight), now, out);
+        send_backfill(backlog, &mut batches, credits.min(max_in_flight), now, out);
+        up.backfill = Backfill::Open { credits, batches };
     }
 }
 
-fn send_backfill(backlog: &mut ResultQueue, credits: usize, now: Time, out: &mut Vec<Effect>) {
-    loop {
+fn send_backfill(
+    backlog: &mut ResultQueue,
+    batches: &mut [u64; BACKFILL_BATCHES_MAX],
+    credits: usize,
+    now: Time,
+    out: &mut Vec<Effect>,
+) {
+    for last_seq in batches {
+        if !backlog.is_acked(*last_seq) {
+            continue;
+        }
         let room = credits.saturating_sub(backlog.in_flight()).min(BATCH_MAX);
         let Some((first_seq, results)) = backlog.send(room) else {
             return;
         };
+        *last_seq = backlog.next_seq() - 1;
         out.push(Effect::SendBackfill(Batch {
             first_seq,
             sent: now,

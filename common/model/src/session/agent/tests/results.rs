@@ -125,6 +125,31 @@ fn unacked_results_of_a_lost_session_are_resent_only_as_backfill() {
 }
 
 #[test]
+fn at_most_two_backfill_batches_are_in_flight() {
+    for (has_details, size) in [(false, BATCH_MAX), (true, 64)] {
+        let mut fixture = Fixture::connected();
+        fixture.disconnect(at(3));
+        for _ in 0..size * 5 {
+            let mut failed = result(1, down(), at(4));
+            if has_details {
+                failed.observation = Some(Box::default());
+            }
+            fixture.on(Input::Produced(failed), at(4));
+        }
+        let effects = fixture.connect(at(10), welcome(Sync::Resume, 4096));
+        assert_eq!(backfilled(&effects), size * 2);
+        let effects = fixture.produce(2, down(), at(11));
+        assert_eq!(batches(&effects), [(1, 1)], "live results do not wait");
+        assert_eq!(backfilled(&effects), 0);
+
+        let acked = |count: usize| Input::BackfillAcked(ack((size * count) as u64, 4096));
+        assert_eq!(backfilled(&fixture.on(acked(1), at(12))), size);
+        assert_eq!(backfilled(&fixture.on(acked(3), at(12))), size * 2);
+        assert_eq!(fixture.on(acked(5), at(12)), [Effect::CloseBackfill]);
+    }
+}
+
+#[test]
 fn a_failed_backfill_is_retried() {
     let mut fixture = Fixture::connected();
     fixture.disconnect(at(3));
