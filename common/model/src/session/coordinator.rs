@@ -8,6 +8,7 @@
 //! | A delta that is out of sequence or too large | Fetch a snapshot |
 //! | A keepalive with the current revision but another digest | Fetch a snapshot |
 //! | Two consecutive keepalives with an older revision | Fetch a snapshot |
+//! | An outdated keepalive while a snapshot is in transit | Ignore its position, for five minutes |
 //! | Valid results | Pass to the engine, acknowledge once durable |
 //! | An unusable result | Acknowledge with the reason |
 //! | Exceeded credits, or a wrong sequence number | Close |
@@ -38,7 +39,7 @@ mod validation;
 pub use sync::SNAPSHOT_PART;
 pub use validation::{KEPT_FOR, ResultValidator};
 
-use sync::Transfer;
+use sync::{InTransit, Transfer};
 #[doc(hidden)]
 pub use validation::ResultValidator as Judge;
 
@@ -136,6 +137,7 @@ pub struct CoordinatorEnd {
     validator: ResultValidator,
     position: Position,
     snapshot: Transfer,
+    in_transit: Option<InTransit>,
     stale_keepalives: u32,
     next_seq: u64,
     durable: u64,
@@ -180,6 +182,7 @@ impl CoordinatorEnd {
             },
             position,
             snapshot: Transfer::Done,
+            in_transit: None,
             stale_keepalives: 0,
             next_seq: FIRST_SEQ,
             durable: FIRST_SEQ - 1,
@@ -226,6 +229,7 @@ impl CoordinatorEnd {
             validator,
             position: _,
             snapshot: _,
+            in_transit: _,
             stale_keepalives: _,
             next_seq: _,
             durable: _,
@@ -272,6 +276,7 @@ impl CoordinatorEnd {
             AgentMessage::Results(batch) => self.results(batch, now, out),
             AgentMessage::Pulse(keepalive) => self.on_keepalive(keepalive, now, out),
             AgentMessage::AssignmentAck { applied, rejects } => {
+                self.confirm_snapshot(applied);
                 if applied == self.position {
                     self.snapshot = Transfer::Done;
                     self.stale_keepalives = 0;

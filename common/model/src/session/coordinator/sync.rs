@@ -12,6 +12,8 @@ pub(super) const REMOVES_MAX: usize = 50_000;
 /// The number of consecutive outdated keepalives after which a delta counts as lost. A single one
 /// may have crossed the delta in transit.
 const STALE_KEEPALIVES_MAX: u32 = 2;
+/// The most outdated keepalives that are ignored while a snapshot is in transit: five minutes' worth.
+const TRANSIT_KEEPALIVES_MAX: u32 = 60;
 
 /// The state of a snapshot transfer.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -24,12 +26,42 @@ pub(super) enum Transfer {
     Sent,
 }
 
+/// The latest snapshot, until the agent reports it. Another copy would only queue behind it.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct InTransit {
+    position: Position,
+    ignored_keepalives: u32,
+}
+
 impl CoordinatorEnd {
+    /// Ends the transit if the agent reports the snapshot, or a delta that was sent after it. The
+    /// assignment that the snapshot replaces can have the same revision, or a higher one.
+    pub(super) fn confirm_snapshot(&mut self, reported: Position) {
+        let Some(InTransit { position, .. }) = self.in_transit else {
+            return;
+        };
+        let is_later = reported.epoch == position.epoch
+            && reported.revision > position.revision
+            && reported.revision <= self.position.revision;
+        if reported == position || is_later {
+            self.in_transit = None;
+        }
+    }
+
     /// Requests a snapshot if the position that the agent reports shows a lost change.
     pub(super) fn check_position(&mut self, reported: Option<Position>, out: &mut Vec<Effect>) {
+        if let Some(reported) = reported {
+            self.confirm_snapshot(reported);
+        }
         if reported == Some(self.position) {
             self.stale_keepalives = 0;
             self.snapshot = Transfer::Done;
+            return;
+        }
+        if let Some(transit) = &mut self.in_transit
+            && transit.ignored_keepalives < TRANSIT_KEEPALIVES_MAX
+        {
+            transit.ignored_keepalives += 1;
             return;
         }
         let same_revision = reported.is_some_and(|reported| {
@@ -66,7 +98,12 @@ impl CoordinatorEnd {
 
     pub(super) fn send_snapshot(&mut self, snapshot: Snapshot, out: &mut Vec<Effect>) {
         self.snapshot = Transfer::Sent;
+        self.stale_keepalives = 0;
         let position = snapshot.position;
+        self.in_transit = Some(InTransit {
+            position,
+            ignored_keepalives: 0,
+        });
         let monitors = u32::try_from(snapshot.monitors.len()).unwrap_or(u32::MAX);
         out.push(Effect::Send(CoordinatorMessage::SnapshotBegin {
             position,

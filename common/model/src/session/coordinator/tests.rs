@@ -63,6 +63,14 @@ impl Fixture {
         self.receive(AgentMessage::Results(batch(first_seq, now, results)), now)
     }
 
+    /// Repeats a keepalive, and returns the second at which it causes a snapshot request.
+    fn snapshot_requested_at(&mut self, have: Position, from: i64) -> Option<i64> {
+        (from..600).step_by(5).find(|&now| {
+            let effects = self.keepalive(have, at(now));
+            effects.contains(&Effect::WantSnapshot)
+        })
+    }
+
     fn keepalive(&mut self, have: Position, now: Time) -> Vec<Effect> {
         let keepalive = Keepalive {
             clock: now,
@@ -182,6 +190,39 @@ fn a_lost_delta_is_detected_at_the_second_keepalive() {
             .keepalive(before, at(10))
             .contains(&Effect::WantSnapshot)
     );
+}
+
+#[test]
+fn a_snapshot_in_transit_is_repeated_only_after_five_minutes() {
+    for revision in [9, 10, 11] {
+        let outdated = position(revision, &initial_monitors()[..1]);
+        let mut fixture = Fixture::open(Some(outdated));
+        assert_eq!(fixture.snapshot_requested_at(outdated, 5), Some(310));
+    }
+}
+
+#[test]
+fn a_delta_lost_after_a_snapshot_is_detected_at_the_second_keepalive() {
+    let monitors = initial_monitors();
+    // The agent receives the snapshot, or also the first of two deltas.
+    for revision in [10, 11] {
+        let mut fixture = Fixture::open(None);
+        for previous in [10, 11] {
+            fixture.on(Input::Delta(delta(previous, &[], &[], &monitors)), at(1));
+        }
+        fixture.keepalive(position(9, &monitors), at(5));
+        let applied = position(revision, &monitors);
+        assert_eq!(fixture.snapshot_requested_at(applied, 10), Some(15));
+    }
+}
+
+#[test]
+fn a_digest_mismatch_after_an_acknowledged_snapshot_is_detected_immediately() {
+    let mut fixture = Fixture::open(None);
+    let (applied, rejects) = (position(10, &initial_monitors()), Vec::new());
+    fixture.receive(AgentMessage::AssignmentAck { applied, rejects }, at(1));
+    let mismatched = position(10, &initial_monitors()[..1]);
+    assert_eq!(fixture.snapshot_requested_at(mismatched, 5), Some(5));
 }
 
 #[test]
