@@ -196,8 +196,8 @@ fn a_token_that_was_revoked_while_the_agent_was_stopped_deletes_the_assignment()
     up.cli().ok(&["agent", "token", "revoke", id]);
     let agent = host.start();
     host.wait_for_file("assignment", false);
+    wait_for_log(&agent, "coordinator rejected this agent");
     let log = agent.log();
-    assert!(log.contains("coordinator rejected this agent"), "{log}");
     assert!(!log.contains("checking saved monitors"), "{log}");
 }
 
@@ -224,8 +224,8 @@ fn a_revoked_agent_logs_one_error_and_never_checks_its_saved_monitors() {
     fs::write(&assignment, saved).unwrap();
     let agent = host.start();
     host.wait_for_file("assignment", false);
+    wait_for_log(&agent, "was revoked; start it with");
     let log = agent.log();
-    assert!(log.contains("was revoked; start it with"), "{log}");
     assert!(!log.contains("checking saved monitors"), "{log}");
 }
 
@@ -253,7 +253,7 @@ fn saved_files_follow_a_reloaded_join_token_and_are_discarded_under_another_name
     agent.kill();
     let agent = host.run(&host.plan().env("VIGILMON_NAME", "other"));
     host.wait_for_file("assignment", false);
-    assert!(agent.log().contains("another token or agent name"));
+    wait_for_log(&agent, "another token or agent name");
 }
 
 #[test]
