@@ -61,11 +61,12 @@ pub fn main() -> ExitCode {
     let result = if arguments.health {
         check_health(&options)
     } else {
-        match telemetry::init(&logging.filter, logging.format) {
+        match telemetry::init_queued(&logging.filter, logging.format) {
             Ok(logs) => serve(&command_line, options, extra, &logs),
             Err(error) => return misused(&format!("error: {error}\n")),
         }
     };
+    telemetry::flush();
     exit_code(result)
 }
 

@@ -35,7 +35,7 @@ fn main() -> ExitCode {
     if flags.check_config {
         return ExitCode::SUCCESS;
     }
-    let logs = match telemetry::init(&plan.log_filter, plan.log_format) {
+    let logs = match telemetry::init_queued(&plan.log_filter, plan.log_format) {
         Ok(logs) => logs,
         Err(invalid) => return misused(&format!("error: {invalid}\n")),
     };
@@ -53,13 +53,15 @@ fn main() -> ExitCode {
     }
     let run =
         |runtime: Runtime| runtime.block_on(run(&daemon, &surroundings, plan, scripts, &logs));
-    match runtime.and_then(run) {
+    let code = match runtime.and_then(run) {
         Ok(code) => code,
         Err(error) => {
             error!(error = format!("{error:#}"), "agent failed");
             ExitCode::FAILURE
         }
-    }
+    };
+    telemetry::flush();
+    code
 }
 
 async fn check_health(plan: &Plan) -> anyhow::Result<()> {

@@ -7,6 +7,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 use crate::supervisor::{Policy, Supervisor};
+use crate::telemetry;
 
 /// Listens for SIGINT and SIGTERM.
 #[derive(Debug)]
@@ -43,6 +44,7 @@ impl Signals {
             cancelled.cancel();
             let name = self.next().await;
             tracing::warn!(signal = name, "stopping immediately");
+            telemetry::flush();
             std::process::exit(130);
         });
         stop

@@ -1,9 +1,24 @@
 //! Sets up structured logging to stderr, as text or JSON.
 
+use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io::{self, IsTerminal, Write};
+use std::panic::{self, PanicHookInfo};
+use std::sync::OnceLock;
+use std::thread;
+use std::time::Duration;
 
 use tracing_subscriber::{EnvFilter, reload};
 use vigilmon_model::redact::mask_tokens;
+
+mod queue;
+
+use queue::Queue;
+
+/// How long a blocked log can delay an exit or an error message.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Set once the log thread runs.
+static QUEUE: OnceLock<Queue> = OnceLock::new();
 
 /// Libraries that are verbose at `info`, or that can log secrets below it: h2 quotes the URL of a
 /// malformed request, and tungstenite quotes messages. A filter that names them overrides this.
@@ -88,18 +103,88 @@ pub fn init(filter: &str, format: Format) -> Result<Logs, InvalidLogging> {
     })
 }
 
+/// Like [`init`], but writes from a separate thread, and drops lines instead of blocking. Call
+/// [`flush`] before the process exits.
+#[doc(hidden)]
+pub fn init_queued(filter: &str, format: Format) -> Result<Logs, InvalidLogging> {
+    let logs = init(filter, format)?;
+    if logs.change.is_some() {
+        match thread::Builder::new()
+            .name("log".to_owned())
+            .spawn(write_log)
+        {
+            Ok(_) => {
+                QUEUE.get_or_init(Queue::default);
+                panic::set_hook(Box::new(print_panic));
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot start the log thread, logging synchronously")
+            }
+        }
+    }
+    Ok(logs)
+}
+
+/// Waits up to a second until the queued lines are written.
+#[doc(hidden)]
+pub fn flush() {
+    if let Some(queue) = QUEUE.get() {
+        queue.flush(FLUSH_TIMEOUT);
+    }
+}
+
+/// Whether the log thread runs. If so, print to stderr only with [`crate::terminal::complain`],
+/// because a direct write can block forever.
+#[doc(hidden)]
+#[must_use]
+pub fn is_queued() -> bool {
+    QUEUE.get().is_some()
+}
+
+/// Writes to stderr with tokens masked, through the queue if there is one.
+pub(crate) fn write_stderr(text: &str) -> io::Result<()> {
+    let masked = mask_tokens(text);
+    match QUEUE.get() {
+        Some(queue) => queue.push(masked),
+        None => io::stderr().write_all(masked.as_bytes())?,
+    }
+    Ok(())
+}
+
+fn write_log() {
+    let queue = QUEUE.get_or_init(Queue::default);
+    loop {
+        queue.write_next(&mut io::stderr(), |count| {
+            tracing::warn!(count, "log lines dropped because stderr was too slow");
+        });
+    }
+}
+
+/// Replaces the default hook, which would block the panicking thread on stderr.
+fn print_panic(info: &PanicHookInfo<'_>) {
+    let current = thread::current();
+    let name = current.name().unwrap_or("<unnamed>");
+    let backtrace = Backtrace::capture();
+    let mut text = format!("thread '{name}' {info}\n");
+    if backtrace.status() == BacktraceStatus::Captured {
+        text.push_str(&backtrace.to_string());
+    }
+    let _ = write_stderr(&text);
+    flush();
+}
+
 /// Masks tokens that were entered in the wrong setting. Each write is one whole log event.
 struct MaskedStderr;
 
 impl Write for MaskedStderr {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
-        let masked = mask_tokens(&String::from_utf8_lossy(event));
-        io::stderr().write_all(masked.as_bytes())?;
+        write_stderr(&String::from_utf8_lossy(event))?;
         Ok(event.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        io::stderr().flush()
+        // Stderr is unbuffered, and a blocked log thread holds its lock.
+        Ok(())
     }
 }
 

@@ -1,9 +1,10 @@
-//! Prints startup errors to stderr before logging is initialized.
+//! Prints startup errors and fatal errors to stderr, as plain text.
 
-use std::io::Write;
 use std::process::ExitCode;
 
-use vigilmon_model::redact::{contains_token, mask_tokens};
+use vigilmon_model::redact::contains_token;
+
+use crate::telemetry;
 
 /// The exit code for invalid arguments or settings.
 const EXIT_USAGE: u8 = 2;
@@ -18,7 +19,8 @@ pub fn misused(text: &str) -> ExitCode {
 /// Prints to stderr, with tokens masked.
 pub fn complain(text: &str) {
     // A failed write to stderr cannot be reported.
-    let _ = std::io::stderr().write_all(mask_tokens(text).as_bytes());
+    let _ = telemetry::write_stderr(text);
+    telemetry::flush();
 }
 
 /// Like [`clap::Error::print`], with tokens masked.

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use clap::error::ErrorKind;
 use clap::{Arg, CommandFactory, FromArgMatches, Parser};
 use vigilmon_common::text::Lookalike;
-use vigilmon_runtime::{environment, terminal};
+use vigilmon_runtime::{environment, telemetry, terminal};
 
 use crate::failure::exit;
 
@@ -174,7 +174,9 @@ pub fn main() -> ExitCode {
     for line in &warnings {
         output::note(line);
     }
-    match commands::run(&arguments.command, &arguments.context, arguments.output) {
+    let result = commands::run(&arguments.command, &arguments.context, arguments.output);
+    telemetry::flush();
+    match result {
         Ok(code) => ExitCode::from(code),
         Err(failure) => {
             output::failure(&failure);

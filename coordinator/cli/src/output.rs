@@ -2,11 +2,13 @@
 
 use std::io::Write;
 
+use anstream::adapter::strip_str;
 use anstream::eprintln;
 use serde_json::Value;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::mask_tokens;
 use vigilmon_common::table::aligned;
+use vigilmon_runtime::{telemetry, terminal};
 
 use crate::failure::{Failure, exit};
 use crate::format;
@@ -75,6 +77,8 @@ pub(crate) fn lines<T: AsRef<str>>(lines: &[T]) {
 /// Prints a line to stdout. Exits with success if the pipe is closed (`| head`), and with failure
 /// on other errors, such as a full disk.
 pub(crate) fn print_line(line: &str) {
+    // The output of `up` must follow its earlier log lines.
+    telemetry::flush();
     let mut out = anstream::stdout();
     exit_on_write_error(writeln!(out, "{line}").and_then(|()| out.flush()));
 }
@@ -175,7 +179,11 @@ fn print_stderr(prefix: &str, text: &str) {
         &mask_tokens(&text),
         terminal_width(std::io::stderr()),
     ) {
-        eprintln!("{line}");
+        if telemetry::is_queued() {
+            terminal::complain(&format!("{}\n", strip_str(&line)));
+        } else {
+            eprintln!("{line}");
+        }
     }
 }
 

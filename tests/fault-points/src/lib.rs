@@ -51,6 +51,7 @@ fn reached(name: &str) {
     let left = passes.fetch_update(Ordering::AcqRel, Ordering::Acquire, |n| n.checked_sub(1));
     if left.is_err() {
         tracing::warn!(point = name, "fault point ends the process");
+        vigilmon_runtime::telemetry::flush();
         kill_self();
     }
 }

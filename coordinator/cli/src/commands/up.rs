@@ -134,7 +134,7 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<u8> {
         );
         return Ok(exit::USAGE);
     }
-    if let Err(error) = telemetry::init(&logging.filter, logging.format) {
+    if let Err(error) = telemetry::init_queued(&logging.filter, logging.format) {
         output::error(&error.to_string(), "");
         return Ok(exit::USAGE);
     }

@@ -1,6 +1,7 @@
 //! Running the servers: startup, restarts, backups, upgrades and clusters.
 
 pub(crate) mod backups;
+mod blocked_log;
 mod cluster;
 mod daemons;
 mod deploy;
