@@ -27,7 +27,9 @@ use vigilmon_common::session::assignment::Snapshot;
 use vigilmon_common::session::coordinator::{
     Admitted, Closed, CoordinatorEnd, Effect, Input, ResultValidator,
 };
-use vigilmon_common::session::messages::{AgentMessage, CloseReason, CoordinatorMessage, Hello};
+use vigilmon_common::session::messages::{
+    AgentMessage, CloseReason, CoordinatorMessage, Gap, Hello,
+};
 use vigilmon_proto::convert::session::{agent_message_from_wire, coordinator_message_to_wire};
 use vigilmon_proto::v1;
 use vigilmon_runtime::clock::{ClockSteps, SharedClock};
@@ -42,6 +44,8 @@ const IN_FLIGHT_BATCHES_MAX: usize = 64;
 const WRITE_WAIT: Duration = Duration::from_secs(10);
 /// How long shutdown waits to acknowledge the results already received.
 const DRAIN_WAIT: Duration = Duration::from_secs(2);
+/// The minimum time between a session's warnings about gaps. A stalled agent reports one gap per monitor.
+const GAP_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 type Outbound = mpsc::Sender<Result<v1::CoordinatorMessage, Status>>;
 type InFlightBatch = Either<std::future::Ready<Stored>, BoxFuture<'static, Stored>>;
@@ -107,6 +111,7 @@ struct Session {
     stop: CancellationToken,
     /// The monotonic time since which no new input is accepted.
     draining: Option<Duration>,
+    gap_log: GapLog,
 }
 
 enum Event {
@@ -197,6 +202,7 @@ impl Session {
             snapshot: None,
             stop: service.tasks.stop_token(),
             draining: None,
+            gap_log: GapLog::default(),
         };
         Ok((session, effects))
     }
@@ -339,10 +345,10 @@ impl Session {
                 }
                 Effect::Rejected(rejects) => access.agent_said(self.agent, None, Some(rejects)),
                 Effect::Health(health) => access.agent_said(self.agent, Some(health), None),
-                Effect::Gap(gap) => tracing::warn!(
-                    agent = %self.agent, monitor = %gap.monitor, reason = gap.why.as_str(),
-                    from = %gap.from, to = %gap.to, count = gap.count, "scheduled checks have no result"
-                ),
+                Effect::Gap(gap) => {
+                    let now = self.clock().monotonic();
+                    self.gap_log.log(self.agent, &gap, now);
+                }
                 Effect::Answer { nonce, answer } => access.answer(nonce, answer.map(|r| *r)),
                 Effect::WantSnapshot => {
                     let (access, agent) = (access.clone(), self.agent);
@@ -359,6 +365,37 @@ impl Session {
             }
         }
         Ok(ControlFlow::Continue(()))
+    }
+}
+
+#[derive(Default)]
+struct GapLog {
+    /// The monotonic time before which gaps are logged only at `debug`.
+    next_warning: Duration,
+}
+
+impl GapLog {
+    fn log(&mut self, agent: AgentId, gap: &Gap, now: Duration) {
+        if self.warning_due(now) {
+            tracing::warn!(
+                %agent, monitor = %gap.monitor, reason = gap.why.as_str(),
+                from = %gap.from, to = %gap.to, count = gap.count, "scheduled checks have no result"
+            );
+        } else {
+            tracing::debug!(
+                %agent, monitor = %gap.monitor, reason = gap.why.as_str(),
+                from = %gap.from, to = %gap.to, count = gap.count, "scheduled checks have no result"
+            );
+        }
+    }
+
+    /// Returns whether a warning is due, and if so schedules the next.
+    fn warning_due(&mut self, now: Duration) -> bool {
+        let due = self.next_warning <= now;
+        if due {
+            self.next_warning = now + GAP_WARNING_INTERVAL;
+        }
+        due
     }
 }
 
@@ -408,5 +445,17 @@ fn closed(cause: Closed) -> Result<ControlFlow<()>, Status> {
         Closed::OutOfOrder { .. } | Closed::BeyondCredits | Closed::SecondHello => {
             Err(Status::invalid_argument(cause.to_string()))
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_gap_per_minute_is_a_warning() {
+        let mut log = GapLog::default();
+        let due = [0, 0, 59, 60, 61].map(|second| log.warning_due(Duration::from_secs(second)));
+        assert_eq!(due, [true, false, false, true, false]);
     }
 }
