@@ -21,6 +21,7 @@ pub mod process;
 mod product;
 pub mod programs;
 mod servers;
+pub mod syncs;
 pub mod wait;
 
 pub use mocks::{
