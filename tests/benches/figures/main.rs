@@ -23,6 +23,7 @@ mod outage;
 mod pages;
 mod postgres;
 mod projects;
+mod reconnect;
 mod rest;
 mod results;
 mod rotations;
@@ -68,6 +69,7 @@ const DEFAULT: &[Benchmark] = &[
     ("rest", rest::print),
     ("postgres", postgres::print),
     ("sign-in", sign_in::print),
+    ("reconnect", reconnect::print),
 ];
 /// In a complete run, these run one after another while `outage` waits for its alerts. They measure
 /// sizes, times that other load can only lengthen, or two installations under the same load.
