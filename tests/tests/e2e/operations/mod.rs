@@ -13,5 +13,6 @@ mod restarts;
 pub(crate) mod secrets;
 mod service;
 mod settings;
+mod stalls;
 mod stored_data;
 mod unattended;
