@@ -5,7 +5,7 @@
 //! |---|---|
 //! | Hello with the current epoch, revision and digest | Welcome, resume |
 //! | Any other Hello | Welcome, snapshot |
-//! | A delta that is out of sequence or too large | Fetch a snapshot |
+//! | A delta that is out of sequence or too large | Fetch a snapshot, once none is in transit |
 //! | A keepalive with the current revision but another digest | Fetch a snapshot |
 //! | Two consecutive keepalives with an older revision | Fetch a snapshot |
 //! | An outdated keepalive while a snapshot is in transit | Ignore its position, for five minutes |
@@ -138,6 +138,8 @@ pub struct CoordinatorEnd {
     position: Position,
     snapshot: Transfer,
     in_transit: Option<InTransit>,
+    /// The position of the latest delta that could not be sent.
+    skipped: Option<Position>,
     stale_keepalives: u32,
     next_seq: u64,
     durable: u64,
@@ -183,6 +185,7 @@ impl CoordinatorEnd {
             position,
             snapshot: Transfer::Done,
             in_transit: None,
+            skipped: None,
             stale_keepalives: 0,
             next_seq: FIRST_SEQ,
             durable: FIRST_SEQ - 1,
@@ -230,6 +233,7 @@ impl CoordinatorEnd {
             position: _,
             snapshot: _,
             in_transit: _,
+            skipped: _,
             stale_keepalives: _,
             next_seq: _,
             durable: _,
@@ -278,10 +282,11 @@ impl CoordinatorEnd {
             AgentMessage::AssignmentAck { applied, rejects } => {
                 self.confirm_snapshot(applied);
                 if applied == self.position {
-                    self.snapshot = Transfer::Done;
+                    self.finish_transfer();
                     self.stale_keepalives = 0;
                 }
                 out.push(Effect::Rejected(rejects));
+                self.catch_up(out);
             }
             AgentMessage::Gap(gap) => out.push(Effect::Gap(gap)),
             AgentMessage::Answer { nonce, mut answer } => {
@@ -354,6 +359,7 @@ impl CoordinatorEnd {
         }
         out.push(Effect::Health(keepalive.health));
         self.check_position(keepalive.have, out);
+        self.catch_up(out);
     }
 
     fn close_with(&mut self, reason: CloseReason, out: &mut Vec<Effect>) {

@@ -55,7 +55,7 @@ impl CoordinatorEnd {
         }
         if reported == Some(self.position) {
             self.stale_keepalives = 0;
-            self.snapshot = Transfer::Done;
+            self.finish_transfer();
             return;
         }
         if let Some(transit) = &mut self.in_transit
@@ -70,6 +70,21 @@ impl CoordinatorEnd {
         self.stale_keepalives += 1;
         let lost = self.stale_keepalives >= STALE_KEEPALIVES_MAX;
         if lost || (same_revision && self.snapshot == Transfer::Done) {
+            self.request_snapshot(out);
+        }
+    }
+
+    /// Records that the agent has everything that was sent. A fetch for skipped deltas stays pending,
+    /// because requesting it again would restart it.
+    pub(super) fn finish_transfer(&mut self) {
+        if self.snapshot != Transfer::Requested || self.skipped.is_none() {
+            self.snapshot = Transfer::Done;
+        }
+    }
+
+    /// Requests one snapshot for all skipped deltas, once the previous snapshot has arrived.
+    pub(super) fn catch_up(&mut self, out: &mut Vec<Effect>) {
+        if self.in_transit.is_none() && self.skipped.is_some() {
             self.request_snapshot(out);
         }
     }
@@ -91,6 +106,11 @@ impl CoordinatorEnd {
             return;
         }
         self.position = snapshot.position;
+        // A delta that was skipped during the fetch can be newer than the snapshot.
+        self.skipped = self.skipped.filter(|skipped| {
+            skipped.epoch == snapshot.position.epoch
+                && skipped.revision > snapshot.position.revision
+        });
         let monitors = snapshot.monitors.iter();
         self.validator.assigned = monitors.map(Assigned::monitor).collect();
         self.send_snapshot(snapshot, out);
@@ -125,7 +145,8 @@ impl CoordinatorEnd {
         }
         let follows = same_epoch && delta.prev_revision == self.position.revision;
         if !follows || delta.upserts.len() > SNAPSHOT_PART || delta.removes.len() > REMOVES_MAX {
-            self.request_snapshot(out);
+            self.skipped = Some(delta.position);
+            self.catch_up(out);
             return;
         }
         self.position = delta.position;

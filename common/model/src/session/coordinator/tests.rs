@@ -246,6 +246,37 @@ fn a_snapshot_that_a_delta_has_overtaken_is_fetched_again() {
 }
 
 #[test]
+fn deltas_skipped_during_a_transfer_share_one_later_snapshot() {
+    let monitors = initial_monitors();
+    let many = vec![assigned(1, 2); SNAPSHOT_PART + 1];
+    let mut fixture = Fixture::open(None);
+    for previous in 10..13 {
+        let effects = fixture.on(Input::Delta(delta(previous, &many, &[], &monitors)), at(1));
+        assert!(!effects.contains(&Effect::WantSnapshot));
+    }
+    let (applied, rejects) = (position(10, &monitors), Vec::new());
+    let effects = fixture.receive(AgentMessage::AssignmentAck { applied, rejects }, at(2));
+    assert!(effects.contains(&Effect::WantSnapshot));
+    let effects = fixture.keepalive(applied, at(3));
+    assert!(!effects.contains(&Effect::WantSnapshot));
+    fixture.on(Input::Snapshot(snapshot(13, &monitors)), at(4));
+    let current = position(13, &monitors);
+    assert_eq!(fixture.snapshot_requested_at(current, 5), None);
+}
+
+#[test]
+fn a_delta_skipped_during_a_fetch_is_not_lost() {
+    let monitors = initial_monitors();
+    let mut fixture = Fixture::connected();
+    for previous in [11, 12] {
+        fixture.on(Input::Delta(delta(previous, &[], &[], &monitors)), at(1));
+    }
+    fixture.on(Input::Snapshot(snapshot(12, &monitors)), at(2));
+    let applied = position(12, &monitors);
+    assert_eq!(fixture.snapshot_requested_at(applied, 5), Some(5));
+}
+
+#[test]
 fn a_gap_between_deltas_triggers_a_snapshot() {
     let mut fixture = Fixture::connected();
     let after = [assigned(1, 2), assigned(2, 1)];
