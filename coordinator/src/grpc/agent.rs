@@ -20,7 +20,8 @@ use tonic::{Request, Response, Status, Streaming};
 use vigilmon_api::api::access::agent::{AgentAccess, AgentTokenRecord};
 use vigilmon_common::id::{AgentId, SessionId, TokenId};
 use vigilmon_common::session::admission::{Fences, Refusal};
-use vigilmon_common::session::coordinator::ResultValidator;
+use vigilmon_common::session::agent::MONITORS_MAX;
+use vigilmon_common::session::coordinator::{ResultValidator, SNAPSHOT_PART};
 use vigilmon_proto::convert::InvalidMessage;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::agent_service_server::AgentService;
@@ -33,8 +34,11 @@ mod backfill;
 mod rejections;
 mod stream;
 
-/// The capacity of a stream's outgoing queue, enough for a snapshot of 10,000 monitors.
+/// The capacity of a stream's outgoing queue for acknowledgments and other small messages.
 const OUT_QUEUE: usize = 256;
+/// A session's queue also holds the largest snapshot. A session reads nothing while a write blocks, and
+/// on a narrow link the HTTP/2 window can stay closed for longer than the write timeout.
+const SESSION_OUT_QUEUE: usize = OUT_QUEUE + MONITORS_MAX.div_ceil(SNAPSHOT_PART);
 /// How long the first message of a stream may take.
 const FIRST_MESSAGE_WAIT: Duration = Duration::from_secs(10);
 
@@ -124,7 +128,7 @@ impl AgentService for AgentSessions {
         request: Request<Streaming<v1::AgentMessage>>,
     ) -> Result<Response<Self::SessionStream>, Status> {
         let token = self.inner.authenticate(&request)?;
-        let (out, messages) = mpsc::channel(OUT_QUEUE);
+        let (out, messages) = mpsc::channel(SESSION_OUT_QUEUE);
         let (peer, inbound) = (peer(&request), request.into_inner());
         let serve = stream::serve(Arc::clone(&self.inner), token, peer, inbound, out);
         let tasks = &self.inner.tasks;

@@ -451,6 +451,17 @@ fn closed(cause: Closed) -> Result<ControlFlow<()>, Status> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::grpc::agent::{MONITORS_MAX, SESSION_OUT_QUEUE, SNAPSHOT_PART};
+
+    #[tokio::test(start_paused = true)]
+    async fn the_largest_snapshot_is_queued_without_waiting_for_the_agent() {
+        let (out, _unread) = mpsc::channel(SESSION_OUT_QUEUE);
+        let part = CoordinatorMessage::SnapshotPart(Vec::new());
+        // `Welcome`, `SnapshotBegin` and `SnapshotEnd` also take one slot each.
+        for _ in 0..MONITORS_MAX.div_ceil(SNAPSHOT_PART) + 3 {
+            send(&out, &part).await.unwrap();
+        }
+    }
 
     #[test]
     fn one_gap_per_minute_is_a_warning() {
