@@ -364,6 +364,23 @@ impl Body {
         }
     }
 
+    /// [`Transition::is_relapse`] for a stored payload.
+    pub(super) fn is_relapse(&self) -> bool {
+        let data = &self.data;
+        let (Some(incident), Some(transition), Some(regions)) =
+            (&data.incident, &data.transition, &data.regions)
+        else {
+            return false;
+        };
+        let required = match incident.scope.as_str() {
+            "regional" => 1,
+            _ => usize::from(regions.required),
+        };
+        // A held payload has newer votes than its transition, and "up for now" is never held.
+        let was_held = self.timestamp != transition.at;
+        transition.kind == "flapping" && (was_held || regions.failing.len() >= required)
+    }
+
     /// The bytes that are signed and sent.
     #[must_use]
     pub fn to_json(&self) -> String {

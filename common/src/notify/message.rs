@@ -122,7 +122,7 @@ impl Message {
                 (None, Some(heartbeat)) => {
                     of_heartbeat(data, heartbeat, incident, transition, body.timestamp, zone)
                 }
-                (None, None) => of_monitor(data, incident, transition, names, zone),
+                (None, None) => of_monitor(body, incident, transition, names, zone),
             },
             _ => of_test(body.timestamp, zone),
         };
@@ -326,22 +326,24 @@ fn is_ordinary_system(data: &Data) -> bool {
 }
 
 fn of_monitor(
-    data: &Data,
+    body: &Body,
     incident: &IncidentPart,
     transition: &TransitionPart,
     names: &BTreeMap<Region, String>,
     zone: &Zone,
 ) -> Message {
+    let data = &body.data;
     let target = shown_target(data);
     let regions = data.regions.clone().unwrap_or_default();
     if transition.kind == "resolved" {
         return of_resolution(&target, incident, transition, &regions, names, zone);
     }
+    let is_up_for_now = transition.kind == "flapping" && !body.is_relapse();
     let is_regional = incident.scope == "regional";
     let (marker, word) = match transition.kind.as_str() {
         "acknowledged" => (Marker::Grey, "ACKNOWLEDGED"),
         "commented" => (Marker::Grey, "COMMENT"),
-        "flapping" => (Marker::Yellow, "FLAPPING"),
+        _ if is_up_for_now => (Marker::Grey, "FLAPPING"),
         _ if is_regional => (Marker::Yellow, "REGIONAL"),
         _ => (Marker::Red, "DOWN"),
     };
@@ -356,7 +358,9 @@ fn of_monitor(
         ),
         _ => {}
     }
-    message.add_fact("Reason", reason(data));
+    if !is_up_for_now {
+        message.add_fact("Reason", reason(data));
+    }
     let failing = region_list(&regions.failing, &regions, names);
     message.add_fact("Failing", failing);
     let mut passing = regions.passing.clone();

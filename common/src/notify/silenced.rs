@@ -161,7 +161,7 @@ fn fire(
         .returning
         .contains(&entry.channel)
         && !steps::is_notified(incident, entry.channel);
-    if is_acknowledged && !is_handoff {
+    if is_acknowledged && !is_handoff && !hold::is_unacknowledged_relapse(&entry, incident) {
         let by = incident.acknowledged_by.as_deref().unwrap_or("a user");
         return withdraw(entry, &format!("{by} acknowledged the incident {during}"));
     }

@@ -46,7 +46,9 @@ impl Group {
             _ if reminders::is_reminder(&body.event) && !super::is_ordinary_system(data) => {
                 Self::StillDown
             }
-            ("acknowledged" | "commented" | "flapping", _) if body.event == "incident.updated" => {
+            ("acknowledged" | "commented" | "flapping", _)
+                if body.event == "incident.updated" && !body.is_relapse() =>
+            {
                 Self::Updated
             }
             _ if data.system.is_some() => Self::System,
@@ -250,6 +252,16 @@ mod tests {
              Down: shop, blog\nStill down: old\nDown and recovered: blip\nRecovered: db\n\
              Total down now: 7\n\nhttps://example.org/mon/incidents\n"
         );
+    }
+
+    #[test]
+    fn a_relapse_is_listed_as_down() {
+        let kinds = [Opened, TransitionKind::Flapping];
+        let mut bodies = ["db", "shop"].map(|name| events(name, "critical", &kinds).remove(1));
+        bodies[1].data.regions.as_mut().unwrap().failing.clear();
+        let digest = Message::digest(&bodies, None, None);
+        assert_eq!(digest.title, "SUMMARY: 1 down, 1 updated");
+        assert!(digest.is_critical_alert());
     }
 
     #[test]

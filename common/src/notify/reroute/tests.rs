@@ -363,3 +363,20 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn only_a_later_acknowledgment_cancels_a_held_relapse() {
+    let relapse = TransitionKind::Flapping;
+    for (kinds, is_sent) in [
+        ([Acknowledged, relapse], true),
+        ([relapse, Acknowledged], false),
+    ] {
+        let mut outage = Outage::open(vec![route(1, &[1])]);
+        outage.silence(30);
+        for kind in kinds {
+            outage.transition(kind);
+        }
+        outage.until(40);
+        assert_eq!(outage.sent(1).contains(&("updated", 30)), is_sent);
+    }
+}

@@ -34,6 +34,8 @@ pub(super) fn actions(body: &Body) -> &'static [Action] {
         // Opening an existing alert pages nobody and keeps its priority. The alert may have been
         // acknowledged in the service itself, so it is replaced regardless of the incident's status.
         (_, "widened") => &[Action::Close, Action::Open],
+        // "Up for now" changes nothing, because the target may be in a crash loop.
+        _ if body.is_relapse() => &[Action::Close, Action::Open],
         (_, "acknowledged") => &[Action::Acknowledge],
         _ => &[],
     }
@@ -65,4 +67,55 @@ pub(super) fn alert_id(outgoing: &Outgoing) -> &str {
 pub(super) fn with_rate_limit_pause(outcome: DeliveryOutcome, reply: &Reply) -> DeliveryOutcome {
     let pause = (reply.status == 429).then_some(RATE_LIMIT_PAUSE);
     outcome.with_retry_after(reply.retry_after.max(pause))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::testkit::{outgoing, transitions};
+    use super::*;
+    use crate::incident::Scope;
+    use crate::incident::TransitionKind::{Acknowledged, Flapping, Opened};
+
+    /// A flapping event of an acknowledged incident with a quorum of two.
+    fn flapping(scope: Scope, failing: usize) -> Body {
+        let last = transitions(scope, &[Opened, Acknowledged, Flapping]).remove(2);
+        let mut body = last.body.unwrap();
+        body.data
+            .regions
+            .as_mut()
+            .unwrap()
+            .failing
+            .truncate(failing);
+        body
+    }
+
+    #[test]
+    fn a_relapse_replaces_an_acknowledged_alert() {
+        let mut held = flapping(Scope::Global, 1);
+        held.timestamp = held.data.transition.as_ref().unwrap().at + Duration::from_secs(5);
+        for (body, prefix) in [
+            (flapping(Scope::Global, 2), "DOWN: "),
+            (flapping(Scope::Regional, 1), "REGIONAL: "),
+            (held, "DOWN: "),
+        ] {
+            assert_eq!(actions(&body), [Action::Close, Action::Open]);
+            let text = outgoing(body).message.to_text();
+            assert!(
+                text.starts_with(prefix) && text.contains("Reason"),
+                "{text}"
+            );
+        }
+    }
+
+    #[test]
+    fn up_for_now_changes_no_alert_and_has_normal_priority() {
+        for (scope, failing) in [(Scope::Global, 0), (Scope::Global, 1), (Scope::Regional, 0)] {
+            let body = flapping(scope, failing);
+            assert!(actions(&body).is_empty());
+            let message = outgoing(body).message;
+            assert!(message.title.starts_with("FLAPPING: "));
+            assert!(!message.is_critical_alert());
+            assert!(message.facts.iter().all(|it| it.label != "Reason"));
+        }
+    }
 }

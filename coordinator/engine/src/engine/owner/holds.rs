@@ -14,6 +14,7 @@ use crate::engine::pending_commit::PendingCommit;
 /// The state of a monitor when one of its outbox entries was last held to await checks.
 pub(super) struct AwaitedChecks {
     incident: IncidentId,
+    status: IncidentStatus,
     since: Time,
     checks: Checks,
     verified_at: Time,
@@ -46,9 +47,11 @@ impl MonitorEntry {
         if checks == Checks::Outdated {
             out.dependencies.rechecks.push(self.monitor.id);
         }
-        let (incident, verified_at) = (incident.id, self.state.verified_at());
+        let (incident, status) = (incident.id, incident.status);
+        let verified_at = self.state.verified_at();
         self.awaited = Some(Box::new(AwaitedChecks {
             incident,
+            status,
             since,
             checks,
             verified_at,
@@ -62,7 +65,7 @@ impl MonitorEntry {
         let changed = self.awaited.take_if(|awaited| {
             state
                 .incident()
-                .is_none_or(|it| it.id != awaited.incident || it.status != IncidentStatus::Open)
+                .is_none_or(|it| it.id != awaited.incident || it.status != awaited.status)
                 || state.checks_since(awaited.since) != awaited.checks
                 || state.verified_at() != awaited.verified_at
         });
