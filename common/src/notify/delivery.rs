@@ -9,7 +9,8 @@
 //! - Failures are retried with jittered [`backoff`] for [`EXPIRY`]. `Retry-After` pauses the whole
 //!   queue. When a failing channel accepts an entry, the others are retried immediately.
 //! - A new entry cuts short the backoff of its line's head.
-//! - A channel that cannot resolve or connect is retried at least every minute ([`probes`]).
+//! - A channel that cannot resolve or connect is retried at least every minute, and one that
+//!   returns HTTP 5xx at growing intervals ([`probes`]).
 //! - Repeated HTTP 4xx responses back off the whole channel ([`rejections`]).
 //! - The fallback channel gets a copy after a rejection, [`COPY_AFTER_FAILURES`] failed attempts or
 //!   [`COPY_AFTER`], while retries continue. Later entries of the line are copied immediately, so
@@ -493,9 +494,10 @@ impl Delivery {
         let last_try = match failure.kind {
             FailureKind::Permanent | FailureKind::Gone => now,
             FailureKind::Doubtful => (first_failed + DOUBT).min(entry.created_at + EXPIRY),
-            FailureKind::Transient | FailureKind::Unreachable | FailureKind::Rejected => {
-                entry.created_at + EXPIRY
-            }
+            FailureKind::Transient
+            | FailureKind::ServerError
+            | FailureKind::Unreachable
+            | FailureKind::Rejected => entry.created_at + EXPIRY,
         };
         if failure.kind == FailureKind::Gone {
             cx.reports.push(Report::Disable {
@@ -524,7 +526,10 @@ impl Delivery {
     fn give_up(&mut self, entry: OutboxEntry, failure: Failure, cx: &mut Context<'_>) {
         let (id, to) = (entry.id, Destination::of(&entry));
         let reason = match failure.kind {
-            FailureKind::Transient | FailureKind::Unreachable | FailureKind::Rejected => {
+            FailureKind::Transient
+            | FailureKind::ServerError
+            | FailureKind::Unreachable
+            | FailureKind::Rejected => {
                 format!("gave up after 24h: {}", failure.text)
             }
             FailureKind::Doubtful | FailureKind::Permanent | FailureKind::Gone => failure.text,

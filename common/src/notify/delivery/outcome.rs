@@ -96,7 +96,10 @@ impl Refusal {
         let retry_rank = |kind: &FailureKind| match kind {
             FailureKind::Permanent | FailureKind::Gone => 0,
             FailureKind::Doubtful => 1,
-            FailureKind::Transient | FailureKind::Unreachable | FailureKind::Rejected => 2,
+            FailureKind::Transient
+            | FailureKind::ServerError
+            | FailureKind::Unreachable
+            | FailureKind::Rejected => 2,
         };
         let kinds = refusals.iter().map(|refusal| refusal.failure.kind);
         let kind = kinds.max_by_key(retry_rank);
@@ -148,6 +151,9 @@ pub enum FailureKind {
     /// Name resolution or the connection failed. Nothing was sent, so frequent retries cause no
     /// duplicates.
     Unreachable,
+    /// HTTP 5xx. The service may have acted on the request, so each retry can cause a duplicate.
+    #[doc(hidden)]
+    ServerError,
 }
 
 impl Failure {
@@ -210,6 +216,7 @@ impl DeliveryOutcome {
             410 => FailureKind::Gone,
             401 | 403 | 404 | 408 | 425 | 429 => FailureKind::Transient,
             400..=499 => FailureKind::Rejected,
+            500..=599 => FailureKind::ServerError,
             _ => FailureKind::Transient,
         };
         let text = match status {
@@ -256,10 +263,11 @@ mod tests {
     #[test]
     fn every_http_status_is_classified() {
         assert!((200..300).all(|status| kind(status).is_none()));
-        for status in [
-            301, 302, 307, 401, 403, 404, 408, 425, 429, 500, 502, 503, 599,
-        ] {
+        for status in [301, 302, 307, 401, 403, 404, 408, 425, 429] {
             assert_eq!(kind(status), Some(FailureKind::Transient), "{status}");
+        }
+        for status in [500, 502, 503, 599] {
+            assert_eq!(kind(status), Some(FailureKind::ServerError), "{status}");
         }
         for status in [400, 405, 413, 422, 451] {
             assert_eq!(kind(status), Some(FailureKind::Rejected), "{status}");

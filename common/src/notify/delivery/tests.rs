@@ -151,6 +151,10 @@ impl Fixture {
     }
 }
 
+fn timeout() -> DeliveryOutcome {
+    DeliveryOutcome::Failed(Failure::transient("no response"))
+}
+
 fn permanent_failure() -> DeliveryOutcome {
     DeliveryOutcome::Failed(Failure::new(FailureKind::Permanent, "no such mailbox"))
 }
@@ -212,12 +216,15 @@ fn a_recovered_channel_receives_all_pending_entries() {
     fixture.random = u64::MAX;
     fixture.add(vec![opened(1, 1, B), opened(2, 2, B)]);
     for id in [1, 2] {
-        fixture.fail(id);
+        fixture.finish(id, timeout());
     }
     // Entry 1 fails until its backoff is long. Then entry 2 is delivered.
     let mut tried = Vec::new();
     while tried != [2] || fixture.stored[&1].attempts < 8 {
-        tried = tried.into_iter().flat_map(|id| fixture.fail(id)).collect();
+        tried = tried
+            .into_iter()
+            .flat_map(|id| fixture.finish(id, timeout()))
+            .collect();
         if tried.is_empty() {
             tried = fixture.wait(1);
         }

@@ -58,7 +58,7 @@ impl Senders {
             tracing::warn!(channel = %name, error = failure.text, "unstored notification failed");
             if !matches!(
                 failure.kind,
-                FailureKind::Transient | FailureKind::Unreachable
+                FailureKind::Transient | FailureKind::ServerError | FailureKind::Unreachable
             ) {
                 return;
             }

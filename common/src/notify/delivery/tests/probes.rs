@@ -49,8 +49,7 @@ fn an_unreachable_channel_gets_one_probe_at_a_time_also_after_a_restart() {
 
 #[test]
 fn a_probe_without_a_response_keeps_the_backoff() {
-    let timeout = DeliveryOutcome::Failed(Failure::transient("no response"));
-    assert_eq!(run(&mut failed(2, &unreachable()), 600, &timeout), [30]);
+    assert_eq!(run(&mut failed(2, &unreachable()), 600, &timeout()), [30]);
 }
 
 #[test]
@@ -83,11 +82,30 @@ fn a_probe_waits_for_retry_after() {
 #[test]
 fn a_new_entry_expedites_only_the_head_of_its_line_and_respects_retry_after() {
     for (pause, expected) in [(None, 5), (Some(Duration::from_secs(300)), 300)] {
-        let error = DeliveryOutcome::of_status(503, pause);
+        let error = timeout().with_retry_after(pause);
         let mut fixture = failed(2, &error);
         assert_eq!(fixture.add(vec![resolved(3, 1, B)]), NONE);
         assert_eq!(run(&mut fixture, 310, &error), [expected]);
         assert_eq!(fixture.stored[&1].attempts, 12);
         assert_eq!(fixture.restart(), NONE);
     }
+}
+
+#[test]
+fn a_server_error_is_probed_after_a_fifth_of_its_duration() {
+    let error = DeliveryOutcome::of_status(502, None);
+    let mut fixture = failed(5, &error);
+    assert_eq!(
+        run(&mut fixture, 300, &error),
+        [30, 60, 90, 120, 150, 180, 216, 260]
+    );
+    run(&mut fixture, 600, &error);
+    run(&mut fixture, 180, &DeliveryOutcome::Delivered);
+    assert!(fixture.stored.is_empty());
+}
+
+#[test]
+fn a_server_error_with_retry_after_is_not_probed() {
+    let error = DeliveryOutcome::of_status(503, Some(Duration::from_secs(60)));
+    assert_eq!(run(&mut failed(1, &error), 600, &error), NONE);
 }

@@ -41,7 +41,7 @@ async fn an_error_response_determines_whether_and_when_to_retry() {
     };
     receiver.plan([busy, Planned::status(410)]);
     let error = failure(send(&receiver.url()).await);
-    assert_eq!(error.kind, FailureKind::Transient);
+    assert_eq!(error.kind, FailureKind::ServerError);
     assert_eq!(error.retry_after, Some(Duration::from_secs(17)));
     let gone = failure(send(&receiver.url()).await);
     assert_eq!(gone.kind, FailureKind::Gone);

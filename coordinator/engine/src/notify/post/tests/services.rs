@@ -238,7 +238,7 @@ async fn a_failed_second_pagerduty_request_reports_the_state_of_the_alert() {
     widened.event = "incident.updated".to_owned();
     widened.data.transition.as_mut().unwrap().kind = "widened".to_owned();
     let widened = failure(send_to_pagerduty(widened, [202, 503]).await);
-    assert_eq!(widened.kind, FailureKind::Transient);
+    assert_eq!(widened.kind, FailureKind::ServerError);
     assert!(widened.text.contains("not open yet"), "{widened:?}");
 
     let mut late = Body::from_json(&test_entry(1, 1).body).unwrap();
