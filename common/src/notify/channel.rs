@@ -249,6 +249,12 @@ impl ChannelKind {
         self.takes_digests()
     }
 
+    /// Whether the service keeps paging until it receives the acknowledgment. It then needs an alert
+    /// per incident, which is why it has no digests.
+    pub(super) fn pages_until_acknowledged(&self) -> bool {
+        matches!(self, Self::Post { .. }) && !self.uses_digests()
+    }
+
     /// The rate limit that deliveries must observe, if the service has one.
     #[must_use]
     pub const fn rate_limit(&self) -> Option<RateLimit> {

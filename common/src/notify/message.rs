@@ -301,6 +301,13 @@ fn of_system(
     zone: &Zone,
 ) -> Message {
     let mut message = match incident.duration_seconds {
+        None if transition.kind == "acknowledged" => {
+            let title = format!("SYSTEM ACKNOWLEDGED: {}", system.summary);
+            let mut message = Message::new(Marker::Grey, title);
+            message.add_fact("By", transition.by.clone().unwrap_or_default());
+            message.add_fact("Note", transition.note.clone());
+            message
+        }
         None => Message::new(Marker::Red, format!("SYSTEM: {}", system.summary)),
         Some(lasted) => {
             let (marker, word) = match incident.resolution.as_deref() {

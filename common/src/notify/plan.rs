@@ -42,6 +42,10 @@ mod outage;
 
 pub use outage::{outage_channels, outage_recipients};
 
+/// The acknowledgment of a system incident. It only stops pages, so webhooks and fallback channels
+/// do not receive it.
+const SYSTEM_UPDATED: &str = "system.updated";
+
 /// Creates the outbox entries for an incident's last transition, and updates `incident.told`.
 /// `notify` is the monitor's own list, and `ids` allocates increasing entry IDs.
 ///
@@ -65,7 +69,7 @@ pub fn plan(
     let is_system = matches!(incident.subject, Subject::System(_));
     for notified in &mut incident.told {
         let known = routing.is_recipient(notified.channel);
-        let Some(event) = event_for(kind, notified, is_system).filter(|_| known) else {
+        let Some(event) = event_for(kind, notified, is_system, routing).filter(|_| known) else {
             continue;
         };
         notified.opened |= event == "incident.opened" || event == "system.opened";
@@ -85,7 +89,7 @@ pub fn plan(
         entry.region_names = routing.names_in(&body);
         entry.fallback = routing
             .fallback(channel)
-            .filter(|f| !notified_now.contains(f));
+            .filter(|f| event != SYSTEM_UPDATED && !notified_now.contains(f));
         Some(entry)
     };
     let mut entries: Vec<OutboxEntry> = messages.into_iter().filter_map(entry).collect();
@@ -250,14 +254,19 @@ fn event_for(
     kind: TransitionKind,
     notified: &NotifiedChannel,
     is_system: bool,
+    routing: &Routing,
 ) -> Option<&'static str> {
     if is_system {
         return match kind {
             TransitionKind::Opened => Some("system.opened"),
             TransitionKind::Resolved => notified.opened.then_some("system.resolved"),
+            TransitionKind::Acknowledged => {
+                let channel = routing.channels.get(&notified.channel)?;
+                (notified.opened && channel.kind.pages_until_acknowledged())
+                    .then_some(SYSTEM_UPDATED)
+            }
             TransitionKind::Widened
             | TransitionKind::Narrowed
-            | TransitionKind::Acknowledged
             | TransitionKind::Commented
             | TransitionKind::Flapping => None,
         };

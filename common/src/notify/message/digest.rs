@@ -47,7 +47,8 @@ impl Group {
                 Self::StillDown
             }
             ("acknowledged" | "commented" | "flapping", _)
-                if body.event == "incident.updated" && !body.is_relapse() =>
+                if matches!(body.event.as_str(), "incident.updated" | "system.updated")
+                    && !body.is_relapse() =>
             {
                 Self::Updated
             }

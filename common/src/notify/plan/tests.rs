@@ -8,7 +8,9 @@ use crate::incident::Scope;
 use crate::incident::TransitionKind::{
     Acknowledged, Commented, Flapping, Narrowed, Opened, Resolved, Widened,
 };
-use crate::notify::channel::{Route, event};
+use crate::notify::channel::{ChannelKind, Route, StoredValue, event};
+use crate::notify::message::Message;
+use crate::notify::service::Service;
 use crate::notify::testkit::{START, channel_id, incident, route, routing, step, system_incident};
 
 /// Applies a transition and returns its notifications as `(channel, event)`.
@@ -264,6 +266,38 @@ fn system_incidents_use_system_routes_or_else_every_channel() {
         opened,
         expect(&[(1, "system.opened"), (2, "system.opened")])
     );
+}
+
+#[test]
+fn the_acknowledgment_of_a_system_incident_goes_only_to_services_that_keep_paging() {
+    for (name, priority, expected) in [
+        ("pagerduty", "", 1),
+        ("jira", "", 1),
+        ("pushover", "2", 1),
+        ("pushover", "1", 0),
+        ("slack", "", 0),
+    ] {
+        let mut routing = routing(&[1, 2], Vec::new());
+        let channel = routing.channels.get_mut(&channel_id(1)).unwrap();
+        channel.fallback = Some(channel_id(2));
+        channel.kind = ChannelKind::Post {
+            service: Service::named(name).unwrap(),
+            shown: String::new(),
+            settings: [("priority".into(), StoredValue::Plain(priority.into()))].into(),
+        };
+        let mut lost = system_incident(ReasonCode::RegionLost, "us-east");
+        notified(&mut lost, Opened, &routing);
+        step(&mut lost, Acknowledged);
+        let entries = plan(&mut lost, &[], &routing, START, &mut || 1);
+        assert_eq!(entries.len(), expected, "{name}");
+        for entry in entries {
+            assert_eq!((entry.channel, entry.fallback), (channel_id(1), None));
+            let body = Body::from_json(&entry.body).unwrap();
+            let message = Message::render(&body, &entry.region_names, None);
+            assert!(message.title.starts_with("SYSTEM ACKNOWLEDGED: "));
+            assert!(!message.is_critical_alert());
+        }
+    }
 }
 
 #[test]
