@@ -26,6 +26,7 @@
 //!   or withdraws it. A newer step for the same incident and channel supersedes it.
 //! - In an alert storm, channels that people read get pending entries as one digest ([`pace`]). The
 //!   entries share an attempt and its outcome, but are settled individually.
+//! - Late openings whose resolutions are queued also share a digest ([`digests`]).
 //! - Uptime reports have separate queues, and yield to the alerts of their channel. A failed report
 //!   affects the channel's health only when it is given up.
 //! - A `channel test` is attempted once, and its failure affects nothing else.
@@ -666,6 +667,11 @@ fn fresh_copy(entry: &OutboxEntry, key: String, cx: &mut Context<'_>) -> OutboxE
         recipients: Recipients::default(),
         ..entry.clone()
     }
+}
+
+/// Whether an entry is a channel's first notification about an incident.
+fn is_opening(entry: &OutboxEntry) -> bool {
+    entry.event.ends_with(".opened")
 }
 
 /// Whether an entry is the last notification about its subject.

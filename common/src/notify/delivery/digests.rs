@@ -1,14 +1,20 @@
-//! Groups outbox entries into digests during an alert storm.
+//! Groups outbox entries into digests during an alert storm, and when the alerts of resolved
+//! incidents are late.
+
+use std::time::Duration;
 
 use super::rate_limit::connection_limit;
 use super::{
-    ChannelId, Context, Delivery, Destination, OutboxEntry, RowSubject, Throttle, Time, next_at,
+    ChannelId, Context, Delivery, Destination, OutboxEntry, RowSubject, Throttle, Time,
+    is_final_notification, is_opening, next_at,
 };
 use crate::notify::channel::Channel;
 
 /// Limits the entries per digest, because they are settled in one commit. The rest follow
 /// immediately.
 pub(super) const DIGEST_MAX: usize = 5_000;
+/// The age after which the opening of a resolved incident no longer justifies a page.
+const STALE_AFTER: Duration = Duration::from_secs(120);
 
 impl Delivery {
     /// Applies the digest and rate limit rules of a channel's type. `None` means that it was removed.
@@ -67,10 +73,13 @@ impl Delivery {
         let is_retry = first.attempts > 0 || queue.failing_since.is_some();
         let has_waited = |next| is_retry || first.next_at <= next;
         let is_storm = queue.pace.next_digest().is_some_and(has_waited);
+        let lines = self.lines_to_gather(&first, is_storm, cx.now);
         let mut entries = vec![first];
-        if !is_storm || self.add_waiting(&mut entries, &to, cx) {
+        let is_complete = self.add_lines(&mut entries, lines, cx);
+        if !is_storm || is_complete {
             let pace = &mut self.queues.queue(&to).pace;
-            pace.sent(entries.len(), cx.now);
+            // A digest of stale lines must not revive a past storm, which would delay open incidents.
+            pace.sent(if is_storm { entries.len() } else { 1 }, cx.now);
             if is_near_limit {
                 pace.slow_down(cx.now);
             }
@@ -78,17 +87,39 @@ impl Delivery {
         entries
     }
 
+    /// All waiting lines in a storm. Otherwise the stale ones, if the line of `first` is stale.
+    fn lines_to_gather(&self, first: &OutboxEntry, is_storm: bool, now: Time) -> Vec<Vec<u64>> {
+        let joins = |head: &OutboxEntry| is_storm || self.is_stale(head, now);
+        if !joins(first) {
+            return Vec::new();
+        }
+        let waiting = self.queues.waiting(&Destination::of(first));
+        let heads = [first.id].into_iter().chain(waiting);
+        heads
+            .filter_map(|id| self.entries.get(&id))
+            .filter(|head| joins(&head.entry))
+            .map(|head| self.queues.line(&head.entry))
+            .collect()
+    }
+
+    fn is_stale(&self, head: &OutboxEntry, now: Time) -> bool {
+        is_opening(head) && head.created_at + STALE_AFTER < now && self.is_resolution_queued(head)
+    }
+
+    pub(super) fn is_resolution_queued(&self, entry: &OutboxEntry) -> bool {
+        let last = self.queues.line(entry).pop();
+        last.and_then(|id| self.entries.get(&id))
+            .is_some_and(|it| is_final_notification(&it.entry))
+    }
+
     /// Adds entire lines, so that a resolution does not wait another minute behind its opening.
     /// Returns whether all due entries fit: a digest has a size limit and a single recipient list.
-    fn add_waiting(
+    fn add_lines(
         &mut self,
         entries: &mut Vec<OutboxEntry>,
-        to: &Destination,
+        lines: Vec<Vec<u64>>,
         cx: &mut Context<'_>,
     ) -> bool {
-        let heads = [entries[0].id].into_iter().chain(self.queues.waiting(to));
-        let heads = heads.filter_map(|id| self.entries.get(&id));
-        let lines: Vec<Vec<u64>> = heads.map(|head| self.queues.line(&head.entry)).collect();
         let mut is_complete = true;
         for line in lines {
             for id in line {

@@ -13,6 +13,7 @@ mod rate_limits;
 mod recipients;
 mod rejections;
 mod reports;
+mod stale;
 mod steps;
 mod storms;
 mod successors;
