@@ -18,6 +18,7 @@
 //!   original supersedes its copy only if no copy about that subject was attempted.
 //! - After [`FAILING_AFTER`] without a delivery, or when an entry is given up, the channel is
 //!   reported as failing until a delivery succeeds.
+//! - People get one page about failing channels that recover together ([`channel_failures`]).
 //! - An email is delivered once any recipient accepts it. Permanently rejected recipients are not
 //!   retried. A temporarily rejected one gets a separate entry, line and queue, which affect no
 //!   other recipient, the channel's health or its fallback. While that entry is pending, later
@@ -46,6 +47,7 @@ use vigilmon_model::time::Time;
 use crate::notify::row::{OutboxEntry, Purpose, Recipients, RowState, RowSubject};
 use crate::warning;
 
+mod channel_failures;
 mod context;
 mod copies;
 mod digests;
@@ -65,6 +67,7 @@ pub mod smtp;
 mod successors;
 mod waiting;
 
+use channel_failures::Hold;
 use context::Context;
 pub use effects::{Change, Effects, Input, Report};
 #[doc(hidden)]
@@ -113,6 +116,8 @@ pub struct Delivery {
     by_monitor: BTreeSet<(String, ChannelId, u64)>,
     queues: Queues,
     takes_digests: BTreeSet<ChannelId>,
+    read_by_people: BTreeSet<ChannelId>,
+    holds: BTreeMap<ChannelId, Hold>,
     /// Only for channels whose service has a [`RateLimit`].
     throttles: BTreeMap<ChannelId, Throttle>,
     /// Maps the first entry of each digest in flight to its other entries.
@@ -172,6 +177,7 @@ impl Delivery {
             }
             Input::Tick => {}
         }
+        self.end_holds(&mut cx);
         self.copies_due(&mut cx);
         self.report_failing(&mut cx);
         self.forget_old(&mut cx);
@@ -198,7 +204,8 @@ impl Delivery {
             };
         let report = self.queues.channels().filter_map(unreported).min();
         let wakes = [self.queues.next_start(), copy, report, self.waiting.next()];
-        wakes.into_iter().flatten().min()
+        let holds = self.holds.values().map(|hold| hold.until);
+        wakes.into_iter().chain(holds).flatten().min()
     }
 
     /// The number of pending entries per channel.
@@ -224,6 +231,8 @@ impl Delivery {
             by_monitor: _,
             queues,
             takes_digests: _,
+            read_by_people: _,
+            holds,
             throttles,
             digests: _,
             copy_due,
@@ -275,6 +284,9 @@ impl Delivery {
         queues.clock_set(by_millis);
         for throttle in throttles.values_mut() {
             throttle.clock_set(by_millis);
+        }
+        for hold in holds.values_mut() {
+            hold.until = hold.until.map(|at| at.moved(by_millis));
         }
         waiting.clock_set(by_millis);
         // Silences end by the wall clock.
@@ -359,6 +371,7 @@ impl Delivery {
         };
         self.entries.insert(id, queued);
         self.queues.join(&entry, next_at(&self.entries));
+        self.hold_channel_failure(&entry);
         if follows_copy {
             self.copy(id, cx);
         }
@@ -515,6 +528,9 @@ impl Delivery {
             .max(held_until.unwrap_or(wait))
             .min(last_try.max(now + RETRY_MIN));
         let rejected = failure.kind == FailureKind::Rejected;
+        if rejected {
+            self.advance_hold(&entry, now);
+        }
         let (id, owes_copy) = (entry.id, rejected || entry.attempts >= COPY_AFTER_FAILURES);
         self.update(entry.clone());
         self.queues.rearm(&entry, next_at(&self.entries));
@@ -632,6 +648,7 @@ impl Delivery {
         self.copy_due.remove(&(entry.created_at + COPY_AFTER, id));
         self.queues.leave(&entry, next_at(&self.entries));
         entry.state = state;
+        self.advance_hold(&entry, cx.now);
         let subject = entry.subject.clone();
         let delivered = matches!(entry.state, RowState::Sent(_));
         let is_copy = matches!(entry.purpose, Purpose::Fallback(_));

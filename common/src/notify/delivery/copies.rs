@@ -3,6 +3,7 @@
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::identity::copy_key;
 
+use super::channel_failures::is_channel_failure;
 use super::{COPY_AFTER, COPY_MEMORY, Context, Delivery, Queued, fresh_copy};
 use crate::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
 
@@ -56,8 +57,16 @@ impl Delivery {
         let tried = |e: &Queued| e.in_flight || e.entry.attempts > 0;
         waiting.any(|e| e.entry.seq == seq || (e.entry.seq > seq && tried(e)))
             || delivered.is_some_and(|entries| {
-                let sent = |entry: &&OutboxEntry| matches!(entry.state, RowState::Sent(_));
-                let mut to_channel = entries.iter().filter(sent).filter(|r| r.channel == channel);
+                // Another channel's copy must not revive a superseded `channel_failing` line.
+                let counts = |entry: &&OutboxEntry| {
+                    let is_superseded = matches!(entry.state, RowState::Superseded(_));
+                    matches!(entry.state, RowState::Sent(_))
+                        || (is_superseded && is_channel_failure(entry))
+                };
+                let mut to_channel = entries
+                    .iter()
+                    .filter(counts)
+                    .filter(|r| r.channel == channel);
                 to_channel.any(|entry| entry.seq >= seq)
             })
     }

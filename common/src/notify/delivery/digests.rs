@@ -8,7 +8,7 @@ use super::{
     ChannelId, Context, Delivery, Destination, OutboxEntry, RowSubject, Throttle, Time,
     is_final_notification, is_opening, next_at,
 };
-use crate::notify::channel::Channel;
+use crate::notify::channel::{Channel, ChannelKind};
 
 /// Limits the entries per digest, because they are settled in one commit. The rest follow
 /// immediately.
@@ -23,6 +23,9 @@ impl Delivery {
         // Notifications for a disabled channel go to its fallback without waiting for a digest.
         let enabled = channel.filter(|it| it.disabled.is_none());
         self.set_takes_digests(id, enabled.is_some_and(|it| it.kind.uses_digests()));
+        let is_read_by_people =
+            enabled.is_some_and(|it| !matches!(it.kind, ChannelKind::Webhook { .. }));
+        self.set_is_read_by_people(id, is_read_by_people);
         let connections = enabled.and_then(|it| connection_limit(&it.kind));
         let interval = enabled.and_then(|it| it.kind.min_interval());
         self.queues.set_service_limits(id, connections, interval);
@@ -51,7 +54,9 @@ impl Delivery {
     pub fn next_attempt(&self, entry: &OutboxEntry) -> Time {
         let digest = self.queues.next_digest(&Destination::of(entry));
         let digest = digest.filter(|_| self.is_paced(entry));
-        let held = digest.max(self.queues.backed_off_until(entry));
+        let held = digest
+            .max(self.queues.backed_off_until(entry))
+            .max(self.hold_end(entry));
         held.map_or(entry.next_at, |at| at.max(entry.next_at))
     }
 

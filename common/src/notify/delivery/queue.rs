@@ -105,6 +105,8 @@ type LinePosition = (u32, u64);
 struct Line {
     entries: BTreeSet<LinePosition>,
     in_flight: bool,
+    /// A [held](super::channel_failures) line is not queued.
+    is_held: bool,
     /// The due time and ID under which the head is queued.
     armed: Option<(Time, u64)>,
 }
@@ -271,6 +273,7 @@ impl Queues {
             let Line {
                 entries: _,
                 in_flight: _,
+                is_held: _,
                 armed,
             } = line;
             *armed = armed.map(|(at, id)| (at.moved(by_millis), id));
@@ -333,6 +336,20 @@ impl Queues {
         let key = key(entry);
         if let Some(line) = self.lines.get_mut(&key) {
             line.in_flight = in_flight;
+        }
+        self.arm(&key, next_at);
+    }
+
+    /// Takes an entry's line out of its queue, or returns it.
+    pub(super) fn set_held(
+        &mut self,
+        entry: &OutboxEntry,
+        is_held: bool,
+        next_at: impl Fn(u64) -> Time,
+    ) {
+        let key = key(entry);
+        if let Some(line) = self.lines.get_mut(&key) {
+            line.is_held = is_held;
         }
         self.arm(&key, next_at);
     }
@@ -505,7 +522,7 @@ impl Queues {
         slots
     }
 
-    /// Queues the head of a line, unless the line has an attempt in flight.
+    /// Queues the head of a line, unless the line is held or has an attempt in flight.
     fn arm(&mut self, key: &LineKey, next_at: impl Fn(u64) -> Time) {
         let Some(line) = self.lines.get_mut(key) else {
             return;
@@ -522,7 +539,7 @@ impl Queues {
             due.remove(&armed);
         }
         match line.entries.first() {
-            Some((_, id)) if !line.in_flight => {
+            Some((_, id)) if !line.in_flight && !line.is_held => {
                 let armed = (next_at(*id), *id);
                 due.insert(armed);
                 line.armed = Some(armed);

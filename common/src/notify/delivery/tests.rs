@@ -7,6 +7,7 @@ use vigilmon_model::identity::notification_key;
 use super::*;
 use crate::notify::testkit::{START, channel_id};
 
+mod channel_failures;
 mod probes;
 mod random;
 mod rate_limits;
