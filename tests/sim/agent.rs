@@ -273,9 +273,10 @@ impl Agent {
     fn connect(&mut self) {
         let agent = self.number;
         let cuts = [Link::Cut, Link::CutToAgent, Link::CutToCoordinator];
-        let is_cut = cuts
-            .into_iter()
-            .any(|how| self.sim.is_active(Kind::Link { agent, how }));
+        let is_cut = self.sim.is_active(Kind::UplinkLost)
+            || cuts
+                .into_iter()
+                .any(|how| self.sim.is_active(Kind::Link { agent, how }));
         let Some(coordinator) = self.sim.coordinator().filter(|_| !is_cut) else {
             return self.disconnect();
         };

@@ -123,6 +123,8 @@ pub(crate) enum Kind {
         host: usize,
         backends: usize,
     },
+    /// The coordinator is cut off from all agents and receivers. Jobs still reach it.
+    UplinkLost,
 }
 
 /// A selection of agents, by number or by region.
@@ -153,6 +155,15 @@ pub(crate) enum Obstacle {
 }
 
 impl Kind {
+    /// How this fault affects the deliveries to a receiver.
+    pub(crate) fn receiver_fault(self, to: usize) -> Option<Receiver> {
+        match self {
+            Self::Receiver { receiver, how } if receiver == to => Some(how),
+            Self::UplinkLost => Some(Receiver::Unreachable),
+            _ => None,
+        }
+    }
+
     /// What this fault puts in the way of an agent's checks of a host.
     pub(crate) fn obstacle(self, world: &World, agent: usize, target: usize) -> Option<Obstacle> {
         let Self::CannotCheck { agents, host, why } = self else {
@@ -185,6 +196,7 @@ pub(crate) enum Receiver {
     Fails,
     LimitsRate,
     AcceptsThenResets,
+    Unreachable,
 }
 
 impl fmt::Display for Fault {
@@ -210,6 +222,16 @@ pub(crate) fn plan(world: &World, rng: &mut Rng) -> Vec<Fault> {
     faults.retain(|fault| fault.at < world.fault_phase);
     faults.sort_by_key(|fault| fault.at);
     faults
+}
+
+/// Replaces all faults with one loss of the uplink for 12 to 20 minutes.
+pub(crate) fn replace_with_lost_uplink(world: &mut World, rng: &mut Rng) {
+    let at = secs(120) + rng.span(secs(120));
+    let until = at + secs(12 * 60) + rng.span(secs(8 * 60));
+    let kind = Kind::UplinkLost;
+    world.faults = vec![Fault { at, until, kind }];
+    // The outbox must drain before the faults of the recovery phase can justify further pages.
+    world.fault_phase = until + secs(300);
 }
 
 /// Adds graceful restarts and rollouts, which overlap with the other faults of the world.

@@ -66,6 +66,7 @@ impl<T> Sender<T> {
                 Kind::Link { how, .. } if how == Link::Cut || how == self.cut_by => {
                     Some(fault.until)
                 }
+                Kind::UplinkLost => Some(fault.until),
                 _ => None,
             });
         let arrives = held.max().unwrap_or(sent) + millis(self.agent as u64 % 3 * 20);

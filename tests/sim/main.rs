@@ -123,6 +123,7 @@ const SITUATIONS: &[&str] = &[
     "overdue monitors with a verdict",
     "overrides",
     "overrides removed",
+    "pages about channels after a lost uplink",
     "quarantines",
     "receivers that an ancestor does not cover",
     "refuted incidents",

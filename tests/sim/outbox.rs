@@ -18,7 +18,7 @@ use vigilmon_runtime::clock::ClockSteps;
 use vigilmon_store::{Change, StateStore};
 
 use crate::coordinator::{Coordinator, channel, receiver};
-use crate::faults::{Kind, Receiver};
+use crate::faults::Receiver;
 use crate::mutants::Defect;
 use crate::rng::Rng;
 use crate::simulation::Sim;
@@ -151,10 +151,7 @@ pub(crate) async fn run(
 
 fn send(sim: &Sim, entries: &[OutboxEntry]) -> DeliveryOutcome {
     let to = receiver(entries[0].channel);
-    let fault = sim.active().into_iter().find_map(|fault| match fault.kind {
-        Kind::Receiver { receiver, how } if receiver == to => Some(how),
-        _ => None,
-    });
+    let fault = sim.receiver_fault(to);
     let is_report = |it: &OutboxEntry| it.body.contains("monitors_unjudged");
     if sim.has(Defect::ReportsReachOnlyOps) && to != OPS && entries.iter().any(is_report) {
         return DeliveryOutcome::Delivered;
@@ -169,6 +166,9 @@ fn send(sim: &Sim, entries: &[OutboxEntry]) -> DeliveryOutcome {
         ),
         Some(Receiver::AcceptsThenResets) => {
             DeliveryOutcome::Failed(Failure::transient("connection reset"))
+        }
+        Some(Receiver::Unreachable) => {
+            DeliveryOutcome::Failed(Failure::unreachable("network is unreachable"))
         }
     }
 }

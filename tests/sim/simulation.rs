@@ -14,7 +14,7 @@ use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::Clock;
 
 use crate::coordinator::Coordinator;
-use crate::faults::{Fault, Kind};
+use crate::faults::{Fault, Kind, Receiver};
 use crate::mutants::{Defect, Mutant};
 use crate::oracle::Record;
 use crate::world::{BEGIN, World};
@@ -142,6 +142,12 @@ impl Sim {
 
     pub(crate) fn is_active(&self, kind: Kind) -> bool {
         self.active().iter().any(|fault| fault.kind == kind)
+    }
+
+    /// How a receiver currently fails.
+    pub(crate) fn receiver_fault(&self, receiver: usize) -> Option<Receiver> {
+        let mut faults = self.active().into_iter();
+        faults.find_map(|fault| fault.kind.receiver_fault(receiver))
     }
 
     pub(crate) fn trace(&self, event: Arguments<'_>) {

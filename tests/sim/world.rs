@@ -85,7 +85,7 @@ impl World {
 
     /// No regression seed or mutant of another feature is among these seeds.
     fn has_rotation(seed: u64) -> bool {
-        if Self::has_audiences(seed) {
+        if Self::has_audiences(seed) || Self::has_lost_uplink(seed) {
             return seed.is_multiple_of(2);
         }
         seed % 2000 >= 1200 && matches!(seed % 9, 6 | 7) && !Self::has_suspension(seed)
@@ -133,7 +133,12 @@ impl World {
         Self::has_built_in_regions(self.seed) && region < 3
     }
 
-    fn has_declines(seed: u64) -> bool {
+    /// Whether the only fault before the recovery phase is a lost uplink. Half of these worlds have five channels.
+    pub(crate) fn has_lost_uplink(seed: u64) -> bool {
+        (510..530).contains(&(seed % 1000))
+    }
+
+    pub(crate) fn has_declines(seed: u64) -> bool {
         (780..830).contains(&(seed % 1000))
     }
 
@@ -227,7 +232,7 @@ impl World {
         }
         faults::holds::add(&mut world, rng);
         // Rollouts are limited to some seeds to save time, and so that the regression seeds keep their faults.
-        if seed % 10 == 7 {
+        if seed % 10 == 7 && !Self::has_lost_uplink(seed) {
             faults::add_rollouts(&mut world, rng);
         }
         faults::ambiguous::add(&mut world, rng);
@@ -240,6 +245,9 @@ impl World {
         }
         if Self::has_rotation(seed) {
             rotation::add(&mut world);
+        }
+        if Self::has_lost_uplink(seed) {
+            faults::replace_with_lost_uplink(&mut world, rng);
         }
         world
     }

@@ -13,6 +13,7 @@ mod incidents;
 mod maintenance;
 mod messages;
 mod noise;
+mod pages;
 mod quorum;
 mod reach;
 mod silence;
@@ -49,6 +50,7 @@ pub(crate) struct Record {
     pub(crate) regions: Vec<RegionRecord>,
     pub(crate) jobs: Vec<JobRecord>,
     pub(crate) messages: messages::Messages,
+    pub(crate) pages: pages::Pages,
     pub(crate) clock_set_at: Option<Duration>,
     pub(crate) clock_was_set_back: bool,
     pub(crate) clock_set_forward_at: Option<Duration>,

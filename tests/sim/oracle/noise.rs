@@ -86,6 +86,7 @@ impl Record {
         if !self.messages.attempted(sim, entries, fault) {
             return;
         }
+        self.check_pages(sim, entries);
         for entry in entries {
             let to = receiver(entry.channel);
             for monitor in self.reported_by(sim, entry) {

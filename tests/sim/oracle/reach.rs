@@ -9,7 +9,6 @@ use vigilmon_common::incident::{IncidentStatus, Scope};
 
 use super::Record;
 use super::duty::HANDOFF;
-use crate::faults::Kind;
 use crate::outbox::RETRY_AFTER;
 use crate::simulation::Sim;
 use crate::world::{HOOK, MAIL, secs};
@@ -96,7 +95,7 @@ impl Record {
 /// Whether a receiver has had a fault since this time. A fault includes the pause that the receiver requests.
 fn has_failed(sim: &Sim, receiver: usize, since: Duration) -> bool {
     sim.world.faults.iter().any(|fault| {
-        matches!(fault.kind, Kind::Receiver { receiver: it, .. } if it == receiver)
+        fault.kind.receiver_fault(receiver).is_some()
             && fault.at <= sim.now()
             && since < fault.until + RETRY_AFTER
     })

@@ -179,6 +179,7 @@ impl Recovery<'_> {
         sim.trace(format_args!("suspended for {duration:?}"));
         sim.count("suspensions");
         sim.record().suspended(duration);
+        sim.record().pages.unlisted_faults += 1;
         tokio::time::advance(duration).await;
         for _ in 0..REFILL.as_secs() {
             sleep(secs(1)).await;

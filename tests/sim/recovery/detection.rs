@@ -25,6 +25,7 @@ impl Recovery<'_> {
         if sim.world.seed % 100 == 53 {
             // The votes from before the change must not hide the results after it.
             let (at, kind) = (sim.now(), Kind::ClockSet { seconds: -3600 });
+            sim.record().pages.unlisted_faults += 1;
             fault_phase::operate(
                 sim.clone(),
                 Fault {

@@ -1,0 +1,130 @@
+//! The invariant that each repeated page needs a new fault.
+//!
+//! A page is an opening, a widening or a relapse that reaches any receiver except the webhook. Any fault can justify
+//! any page, so the rule is strict only in worlds with few faults.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use vigilmon_common::incident::{Subject, TransitionKind};
+use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
+use vigilmon_common::outcome::ReasonCode;
+
+use super::Record;
+use crate::coordinator::receiver;
+use crate::faults::{Fault, Kind};
+use crate::simulation::Sim;
+use crate::world::{CHANNELS, HOOK, World};
+
+/// A periodic or random fault can open this many incidents in an hour before its monitor is flapping.
+const PAGES_PER_HOUR: usize = 3;
+
+#[derive(Default)]
+pub(crate) struct Pages {
+    /// The clock steps and suspensions of the recovery phase, which are not in [`Sim::faults`].
+    pub(crate) unlisted_faults: usize,
+    /// The IDs of the outbox entries that have arrived.
+    received: BTreeSet<u64>,
+    /// By receiver.
+    counts: BTreeMap<(usize, Page), usize>,
+}
+
+#[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
+struct Page {
+    kind: TransitionKind,
+    code: ReasonCode,
+    subject: String,
+}
+
+impl Record {
+    /// Call this for each notification that arrives. Equal pages in one digest count once.
+    pub(super) fn check_pages(&mut self, sim: &Sim, entries: &[OutboxEntry]) {
+        let to = receiver(entries[0].channel);
+        if to == HOOK {
+            return;
+        }
+        let mut pages = BTreeSet::new();
+        for entry in entries {
+            if self.pages.received.insert(entry.id) {
+                pages.extend(self.page(sim, entry));
+            }
+        }
+        for page in pages {
+            if page.code == ReasonCode::ChannelFailing && World::has_lost_uplink(sim.world.seed) {
+                sim.count("pages about channels after a lost uplink");
+            }
+            let faults = self.faults_so_far(sim);
+            let count = self.pages.counts.entry((to, page.clone())).or_default();
+            *count += 1;
+            sim.require(
+                *count <= faults,
+                "each repeated page needs a new fault",
+                format_args!(
+                    "{page:?} to {}: {count} pages, {faults} faults",
+                    CHANNELS[to]
+                ),
+            );
+        }
+    }
+
+    /// Returns `None` if the entry is not a page, or reports a receiver that still fails.
+    fn page(&self, sim: &Sim, entry: &OutboxEntry) -> Option<Page> {
+        let RowSubject::Incident(id) = entry.subject else {
+            return None;
+        };
+        let incident = self.incidents.get(&id)?;
+        let transition = incident.transitions.iter().find(|it| it.seq == entry.seq)?;
+        let kind = match transition.kind {
+            // A delayed opening refers to a later transition.
+            _ if entry.event.ends_with(".opened") => TransitionKind::Opened,
+            TransitionKind::Widened => transition.kind,
+            TransitionKind::Flapping if !self.backstop.is_up_for_now(id, entry.seq) => {
+                transition.kind
+            }
+            _ => return None,
+        };
+        let code = incident.reason.code;
+        let subject = match &incident.subject {
+            Subject::Monitor(facts) => facts.name.clone(),
+            Subject::System(facts) if code == ReasonCode::ChannelFailing => {
+                let reported = CHANNELS.iter().position(|it| *it == facts.about).unwrap();
+                if sim.receiver_fault(reported).is_some() {
+                    return None;
+                }
+                "any channel".to_owned()
+            }
+            Subject::System(facts) => facts.about.clone(),
+        };
+        Some(Page {
+            kind,
+            code,
+            subject,
+        })
+    }
+
+    /// Includes the actions of operators.
+    fn faults_so_far(&self, sim: &Sim) -> usize {
+        let (now, faults) = (sim.now(), sim.faults.lock().unwrap());
+        let begun = faults.iter().filter(|it| it.at <= now);
+        begun.map(|it| weight(it, now)).sum::<usize>()
+            + self.killed_at.len()
+            + self.pages.unlisted_faults
+            + usize::from(World::has_declines(sim.world.seed))
+    }
+}
+
+/// How many equal pages a fault that has begun justifies.
+fn weight(fault: &Fault, now: Duration) -> usize {
+    match fault.kind {
+        Kind::Flapping { .. }
+        | Kind::CrashLoop { .. }
+        | Kind::LostResponses { .. }
+        | Kind::BrokenBackend { .. } => {
+            let duration = fault.until.min(now).saturating_sub(fault.at);
+            PAGES_PER_HOUR * (duration.as_secs() as usize / 3600 + 1)
+        }
+        // `Record::killed_at` counts these, together with the kills of the recovery phase.
+        Kind::CoordinatorKilled(_) => 0,
+        _ => 1,
+    }
+}
