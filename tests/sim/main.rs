@@ -134,6 +134,7 @@ const SITUATIONS: &[&str] = &[
     "reports of unevaluated monitors",
     "rollouts",
     "short outages ignored",
+    "superseded reports of channels",
     "suspensions",
     "system incidents handed over",
     "unobserved ends",

@@ -49,6 +49,7 @@ pub(crate) enum Defect {
     FailingMemberNotReported,
     ConnectionsNotReported,
     WarningsNotStored,
+    ChannelFailuresNotHeld,
 }
 
 use Defect::*;
@@ -123,4 +124,5 @@ pub(crate) const MUTANTS: &[(&str, Mutant, &str, u64)] = &[
     ("a rotation keeps a failing member", Part(FailingMemberNotReported), "reaches a working member", 650),
     ("a broken backend looks like a lossy uplink", Part(ConnectionsNotReported), "a broken backend", 750),
     ("a restart forgets a warning", Part(WarningsNotStored), "raised and cleared once", 750),
+    ("every channel reports every other channel", Part(ChannelFailuresNotHeld), "each repeated page", 510),
 ];

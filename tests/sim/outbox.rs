@@ -22,7 +22,7 @@ use crate::faults::Receiver;
 use crate::mutants::Defect;
 use crate::rng::Rng;
 use crate::simulation::Sim;
-use crate::world::{MAIL, OPS, millis, secs};
+use crate::world::{CHANNELS, HOOK, MAIL, OPS, millis, secs};
 
 pub(crate) const RETRY_AFTER: Duration = secs(45);
 /// The longest sleep, and therefore the time within which a clock change is noticed.
@@ -69,6 +69,11 @@ pub(crate) async fn run(
     let mut steps = ClockSteps::new(engine.clock().clone());
     let mut delivery = Delivery::new(Limits::default());
     delivery.set_takes_digests(channel(MAIL), true);
+    if !sim.has(Defect::ChannelFailuresNotHeld) {
+        for to in (0..CHANNELS.len()).filter(|&it| it != HOOK) {
+            delivery.set_is_read_by_people(channel(to), true);
+        }
+    }
     let mut responses = BTreeMap::new();
     let stored = state.load().await.ok()?.rows.into_values().collect();
     // As in the product, held outbox entries are evaluated again after a start.

@@ -148,7 +148,7 @@ impl Record {
         let RowSubject::Incident(id) = entry.subject else {
             return;
         };
-        // All members are notified that one of them is failing.
+        // A member is not notified of their own failure, even while on duty.
         let incident = self.incidents.get(&id);
         let Some(incident) = incident
             .filter(|it| sim.world.is_member(to) && it.reason.code != ReasonCode::ChannelFailing)

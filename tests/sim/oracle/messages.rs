@@ -8,6 +8,7 @@ use vigilmon_common::incident::TransitionKind;
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
 use vigilmon_common::notify::warnings::monitor_of;
+use vigilmon_common::outcome::ReasonCode;
 
 use crate::coordinator::receiver;
 use crate::faults::Receiver;
@@ -36,8 +37,16 @@ struct Message {
     received_at: Option<Duration>,
     /// The sender cannot know that the notification arrived.
     may_be_redelivered: bool,
-    /// An alert for the monitor's next incident arrived first.
+    /// An alert for the monitor's next incident, or a report of another failing channel, replaces it.
     is_superseded: bool,
+}
+
+impl Message {
+    fn opens_channel_failure(&self) -> bool {
+        let reason = || Body::from_json(&self.row.body).ok()?.data.reason;
+        self.row.event == "system.opened"
+            && reason().is_some_and(|it| it.code == ReasonCode::ChannelFailing.as_str())
+    }
 }
 
 impl Messages {
@@ -56,6 +65,9 @@ impl Messages {
             return;
         };
         message.is_superseded = true;
+        if self.line(entry).any(Message::opens_channel_failure) {
+            return self.check_superseded_channel_failure(sim, entry, key);
+        }
         let monitor =
             |entry: &OutboxEntry| Some(Body::from_json(&entry.body).ok()?.data.monitor?.id);
         let is_later_alert = |by: &Message| {
@@ -69,6 +81,40 @@ impl Messages {
             receiver(entry.channel) == MAIL && self.stored.values().any(is_later_alert),
             "only an email is superseded, by one about the monitor's next incident",
             &entry.key,
+        );
+    }
+
+    /// The messages with the subject and channel of an entry.
+    fn line<'a>(&'a self, entry: &'a OutboxEntry) -> impl Iterator<Item = &'a Message> {
+        let all = self.stored.values();
+        all.filter(move |it| it.row.subject == entry.subject && it.row.channel == entry.channel)
+    }
+
+    /// The invariant about order ensures that the rest of the line is not sent either.
+    fn check_superseded_channel_failure(&self, sim: &Sim, entry: &OutboxEntry, key: &str) {
+        sim.count("superseded reports of channels");
+        let require = |holds, invariant| sim.require(holds, invariant, &entry.key);
+        require(
+            receiver(entry.channel) != HOOK,
+            "the webhook receives every report of a channel",
+        );
+        require(
+            self.line(entry).any(|it| it.row.event == "system.resolved"),
+            "a channel that keeps failing is reported",
+        );
+        require(
+            entry.attempts == 0 && self.line(entry).all(|it| it.received_at.is_none()),
+            "an attempted report of a channel is not superseded",
+        );
+        let is_substitute = |by: &Message| {
+            by.row.key == key
+                && by.row.channel == entry.channel
+                && !by.is_superseded
+                && by.opens_channel_failure()
+        };
+        require(
+            self.stored.values().any(is_substitute),
+            "a report of a channel is superseded only by another to the same receiver",
         );
     }
 

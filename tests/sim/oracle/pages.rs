@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use vigilmon_common::incident::{Subject, TransitionKind};
-use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
+use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowSubject};
 use vigilmon_common::outcome::ReasonCode;
 
 use super::Record;
@@ -75,6 +75,8 @@ impl Record {
         let incident = self.incidents.get(&id)?;
         let transition = incident.transitions.iter().find(|it| it.seq == entry.seq)?;
         let kind = match transition.kind {
+            // The reminder for a returning member can refer to a widening.
+            _ if matches!(entry.purpose, Purpose::Reminder(_)) => return None,
             // A delayed opening refers to a later transition.
             _ if entry.event.ends_with(".opened") => TransitionKind::Opened,
             TransitionKind::Widened => transition.kind,
