@@ -18,6 +18,8 @@ use crate::world::{CHANNELS, HOOK, World};
 
 /// A periodic or random fault can open this many incidents in an hour before its monitor is flapping.
 const PAGES_PER_HOUR: usize = 3;
+const DEFAULT_FLAP_HOLD: Duration = Duration::from_mins(20);
+const SHORTEST_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub(crate) struct Pages {
@@ -108,7 +110,9 @@ impl Record {
     fn faults_so_far(&self, sim: &Sim) -> usize {
         let (now, faults) = (sim.now(), sim.faults.lock().unwrap());
         let begun = faults.iter().filter(|it| it.at <= now);
-        begun.map(|it| weight(it, now)).sum::<usize>()
+        begun
+            .map(|it| weight(it, sim.world.flap_hold, now))
+            .sum::<usize>()
             + self.killed_at.len()
             + self.pages.unlisted_faults
             + usize::from(World::has_declines(sim.world.seed))
@@ -116,14 +120,19 @@ impl Record {
 }
 
 /// How many equal pages a fault that has begun justifies.
-fn weight(fault: &Fault, now: Duration) -> usize {
+fn weight(fault: &Fault, flap_hold: Duration, now: Duration) -> usize {
     match fault.kind {
         Kind::Flapping { .. }
         | Kind::CrashLoop { .. }
         | Kind::LostResponses { .. }
         | Kind::BrokenBackend { .. } => {
             let duration = fault.until.min(now).saturating_sub(fault.at);
-            PAGES_PER_HOUR * (duration.as_secs() as usize / 3600 + 1)
+            // An operator who shortens the hold chooses a page for each outage that follows it.
+            let after_holds = match flap_hold < DEFAULT_FLAP_HOLD {
+                true => duration.div_duration_f64(flap_hold.max(SHORTEST_INTERVAL)) as usize,
+                false => 0,
+            };
+            PAGES_PER_HOUR * (duration.as_secs() as usize / 3600 + 1) + after_holds
         }
         // `Record::killed_at` counts these, together with the kills of the recovery phase.
         Kind::CoordinatorKilled(_) => 0,
