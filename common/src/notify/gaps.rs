@@ -1,12 +1,14 @@
-//! Finds channels and warnings that no route covers. [`super::unheard`] does the same for outages.
+//! Finds channels, warnings and system incidents that no route covers. [`super::unheard`] does the
+//! same for outages.
 
 use std::collections::BTreeSet;
 
+use vigilmon_model::id::ChannelId;
 use vigilmon_model::name::Name;
 
 use crate::fleet::coverage::abbreviated;
 use crate::heartbeat::Heartbeat;
-use crate::notify::channel::event;
+use crate::notify::channel::{Route, event};
 use crate::notify::matching::{Case, picks};
 use crate::notify::routing::Routing;
 use crate::notify::unheard::Watched;
@@ -106,5 +108,79 @@ impl Gaps {
                 remedy,
             )
         })
+    }
+}
+
+/// Whether several default channels receive all system incidents, although a `notify` list or a
+/// route's monitor or label matcher divides the alerts among them.
+pub fn shares_system_incidents<'a>(
+    notify_lists: impl Iterator<Item = &'a [ChannelId]>,
+    routing: &Routing,
+) -> bool {
+    // Such a route matches no system incident, even if it lists the event.
+    let selects_monitors = |route: &Route| !route.monitors.is_empty() || !route.labels.is_empty();
+    let is_system_route = |route: &Route| {
+        !selects_monitors(route) && route.events.iter().any(|it| it == event::SYSTEM)
+    };
+    let defaults: Vec<ChannelId> = routing.default_channels().map(|it| it.id).collect();
+    if defaults.len() < 2 || routing.routes.values().any(is_system_route) {
+        return false;
+    }
+    let route_divides = |route: &Route| {
+        selects_monitors(route) && defaults.iter().any(|it| !routing.selects(route, *it))
+    };
+    let list_divides = |list: &[ChannelId]| {
+        let notified = routing.expand(list);
+        defaults.iter().any(|it| !notified.contains(it))
+    };
+    routing.routes.values().any(route_divides)
+        || notify_lists.filter(|it| !it.is_empty()).any(list_divides)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::notify::testkit::{channel_id, route, routing};
+
+    fn is_shared(notify: &[u8], routing: &Routing) -> bool {
+        let notify: Vec<ChannelId> = notify.iter().copied().map(channel_id).collect();
+        shares_system_incidents(std::iter::once(notify.as_slice()), routing)
+    }
+
+    #[test]
+    fn a_notify_list_divides_alerts_if_it_omits_one_of_several_default_channels() {
+        let mut routing = routing(&[1, 2], Vec::new());
+        assert!(is_shared(&[1], &routing));
+        assert!(!is_shared(&[], &routing));
+        assert!(!is_shared(&[1, 2], &routing));
+        routing.report_only.insert(channel_id(2));
+        assert!(!is_shared(&[2], &routing));
+    }
+
+    #[test]
+    fn teams_share_system_incidents_until_a_route_matches_them() {
+        let by_monitor = |to: &[u8]| Route {
+            monitors: vec![Name::parse("shop").unwrap()],
+            ..route(1, to)
+        };
+        let by_label = || Route {
+            labels: [("team".to_owned(), "web".to_owned())].into(),
+            ..route(1, &[1])
+        };
+        let system = |base: Route| Route {
+            events: vec![event::SYSTEM.to_owned()],
+            ..base
+        };
+        for (routes, expected) in [
+            (vec![route(1, &[1])], false),
+            (vec![by_monitor(&[1])], true),
+            (vec![by_monitor(&[1, 2])], false),
+            (vec![by_label()], true),
+            (vec![by_label(), system(route(2, &[2]))], false),
+            (vec![system(by_label())], true),
+        ] {
+            let routing = routing(&[1, 2], routes);
+            assert_eq!(is_shared(&[], &routing), expected, "{:?}", routing.routes);
+        }
     }
 }

@@ -83,6 +83,28 @@ fn the_remedies_for_built_in_agents_work_as_written() {
 }
 
 #[test]
+fn customers_who_share_system_incidents_cause_one_warning() {
+    let (up, site) = (Up::start(&Options::coordinator()), Target::start());
+    let cli = up.cli();
+    for name in ["acme", "globex"] {
+        ok(
+            &cli,
+            &format!("channel add {name} --webhook {}", site.url()),
+        );
+    }
+    assert_eq!(warnings(&cli, "routes"), [] as [&str; 0]);
+
+    ok(&cli, "heartbeat add acme-job --every 1h --notify acme");
+    ok(&cli, "heartbeat add globex-job --every 1h --notify globex");
+    let found = warnings(&cli, "routes");
+    assert_eq!(found.len(), 1, "{found:?}");
+    assert!(found[0].starts_with("every default channel receives system incidents"));
+
+    ok(&cli, "route add system --event system --to acme");
+    assert_eq!(warnings(&cli, "routes"), [] as [&str; 0]);
+}
+
+#[test]
 fn heartbeats_that_miss_their_first_ping_are_listed() {
     let mut up = Up::start(&Options::coordinator());
     let cli = up.cli();

@@ -6,9 +6,11 @@ use url::{Host, Url};
 use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::name::Name;
+use vigilmon_common::notify::gaps::shares_system_incidents;
 use vigilmon_common::notify::rotation_gaps;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{OutboxEntry, RowState};
+use vigilmon_common::notify::unheard::Watched;
 use vigilmon_common::plural::counted;
 use vigilmon_common::rotation::Overrides;
 use vigilmon_common::shell::shell_word;
@@ -169,6 +171,20 @@ pub(super) fn routes(directory: &Directory) -> Vec<Finding> {
             finding("routes", FindingLevel::Warn, text, &remedy)
         });
     found.take(FINDINGS_MAX).collect()
+}
+
+/// Warns if teams with separate alerts all receive system incidents. The remedy is not a command,
+/// because a first route would turn off default routing.
+pub(super) fn system_route(routing: &Routing, directory: &Directory) -> Option<Finding> {
+    let monitors = directory.compact_monitors().map(|it| Watched::from(&**it));
+    let heartbeats = directory.heartbeats().map(|it| Watched::from(&**it));
+    let notify_lists = monitors.chain(heartbeats).map(|it| it.notify);
+    let text = "every default channel receives system incidents, which can contain the name of \
+                any monitor";
+    let remedy = "read \"Routing system incidents\" in the manual before you add a `system` route, \
+                  because the first route turns off default routing";
+    shares_system_incidents(notify_lists, routing)
+        .then(|| finding("routes", FindingLevel::Warn, text.to_owned(), remedy))
 }
 
 /// Upcoming shifts in which a rotation would notify nobody, or nobody new.
