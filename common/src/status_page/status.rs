@@ -2,6 +2,7 @@
 
 use vigilmon_model::time::Time;
 
+use crate::incident::Incident;
 use crate::uptime::{Span, Spans};
 
 /// The status of an entry or a page. A greater value is worse.
@@ -12,7 +13,7 @@ pub enum PublicStatus {
     Unknown,
     /// Down or degraded during a maintenance window.
     Maintenance,
-    /// Slow, or the page has an open notice.
+    /// Slow, up while flapping, or the page has an open notice.
     Degraded,
     /// Some entries are down, but not all. Only pages have this status.
     Partial,
@@ -61,6 +62,23 @@ impl PageEntryStatus {
     #[must_use]
     pub const fn is_failing(&self) -> bool {
         matches!(self.status, PublicStatus::Down | PublicStatus::Degraded)
+    }
+
+    /// Replaces down with degraded while only flapping keeps the entry's incident open. After a
+    /// relapse, down begins at the relapse.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_flapping(self, open: &Incident) -> Self {
+        if self.status != PublicStatus::Down {
+            return self;
+        }
+        let (status, since) = match (open.up_since(), open.up_spans.ended.last()) {
+            (Some(up_since), _) => (PublicStatus::Degraded, up_since),
+            (None, Some(&(_, relapsed_at))) => (PublicStatus::Down, relapsed_at),
+            (None, None) => return self,
+        };
+        let since = since.max(self.since);
+        Self { status, since }
     }
 
     /// Replaces down and degraded with maintenance during a window. After a window, they begin at its

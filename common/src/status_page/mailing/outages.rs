@@ -13,14 +13,14 @@ use crate::status_page::PublicStatus;
 const GROUPING_MIN: Duration = Duration::from_secs(5);
 const GROUPING_MAX: Duration = Duration::from_mins(1);
 
-/// The status that the page shows for an entry.
+/// The status of an entry. Unlike on the page, a flapping monitor stays down.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct EntryStatus {
     /// The entry's monitor or heartbeat.
     pub watched: MonitorId,
     /// Its status, with maintenance windows applied.
     pub status: PublicStatus,
-    /// Since when the page has shown this status.
+    /// When this status began.
     pub since: Time,
 }
 

@@ -90,16 +90,35 @@ impl ProjectState {
         })
     }
 
-    /// The public status of each monitor and heartbeat, or `None` for one that was deleted.
+    /// The status of each monitor and heartbeat for subscriber emails, or `None` for one that was
+    /// deleted. A flapping monitor stays down, because emails would otherwise follow every cycle.
     pub(crate) fn standing(&self, ids: &[MonitorId], now: Time) -> Vec<Option<PageEntryStatus>> {
-        let measured: Vec<Option<PageEntryStatus>> = {
-            let (monitors, heartbeats) = (self.statuses.read(), self.heartbeat_statuses.read());
-            let status = |id: &MonitorId| {
-                let monitor = monitors.get(id).map(of_monitor);
-                monitor.or_else(|| heartbeats.get(id).map(of_heartbeat))
-            };
-            ids.iter().map(status).collect()
+        self.apply_maintenance(ids, self.measured_statuses(ids), now)
+    }
+
+    fn measured_statuses(&self, ids: &[MonitorId]) -> Vec<Option<PageEntryStatus>> {
+        let (monitors, heartbeats) = (self.statuses.read(), self.heartbeat_statuses.read());
+        let status = |id: &MonitorId| {
+            let monitor = monitors.get(id).map(of_monitor);
+            monitor.or_else(|| heartbeats.get(id).map(of_heartbeat))
         };
+        ids.iter().map(status).collect()
+    }
+
+    fn apply_flapping(&self, id: MonitorId, status: PageEntryStatus) -> PageEntryStatus {
+        if !status.is_failing() {
+            return status;
+        }
+        let open = self.incidents.find(Some(id), None, true, |_| true, 1);
+        open.first().map_or(status, |it| status.with_flapping(it))
+    }
+
+    fn apply_maintenance(
+        &self,
+        ids: &[MonitorId],
+        measured: Vec<Option<PageEntryStatus>>,
+        now: Time,
+    ) -> Vec<Option<PageEntryStatus>> {
         let failing = measured.iter().flatten().filter(|it| it.is_failing());
         let Some(from) = failing.map(|it| it.since.min(now)).min() else {
             return measured;
@@ -111,9 +130,12 @@ impl ProjectState {
         })
     }
 
-    /// Like [`Self::standing`], and also distinguishes inactive entries from unknown ones.
+    /// The statuses that pages show. Unlike in [`Self::standing`], a flapping monitor is degraded while
+    /// it is up, and inactive entries differ from unknown ones.
     pub(crate) fn entry_statuses(&self, ids: &[MonitorId], now: Time) -> Vec<Option<EntryStatus>> {
-        let statuses = self.standing(ids, now);
+        let measured = ids.iter().zip(self.measured_statuses(ids));
+        let current = measured.map(|(id, status)| status.map(|it| self.apply_flapping(*id, it)));
+        let statuses = self.apply_maintenance(ids, current.collect(), now);
         let (monitors, heartbeats) = (self.statuses.read(), self.heartbeat_statuses.read());
         let entry = |(id, status): (&MonitorId, Option<PageEntryStatus>)| {
             let monitor = monitors.get(id).map(|it| it.status);

@@ -23,7 +23,8 @@ impl Handle {
         self.project.standing(ids, self.context.clock.now())
     }
 
-    /// Like [`Self::standing`], and also distinguishes inactive entries from unknown ones.
+    /// The statuses that pages show. Unlike in [`Self::standing`], a flapping monitor is degraded while
+    /// it is up, and inactive entries differ from unknown ones.
     #[doc(hidden)]
     #[must_use]
     pub fn entry_statuses(&self, ids: &[MonitorId]) -> Vec<Option<EntryStatus>> {

@@ -1,5 +1,7 @@
 //! Dependencies, silences, maintenance, escalation and flapping together.
 
+use vigilmon_common::status_page::PublicStatus;
+
 use super::*;
 
 /// `web` depends on `router`, and each escalates to `phone` after its own delay.
@@ -155,6 +157,33 @@ async fn a_flapping_monitor_is_notified_and_escalates_only_while_it_fails() {
     let mut sent = network.sent();
     sent.sort();
     assert_eq!(sent, ["ops: router opened", "phone: router opened"]);
+}
+
+#[tokio::test]
+async fn a_flapping_monitor_that_is_up_is_degraded_on_pages_and_down_for_subscribers() {
+    let mut network = Network::start([draft("web", &[])]).await;
+    let ids = [network.fixture.engine.monitor("web").unwrap().id];
+    let shown = |it: &Network| it.fixture.engine.entry_statuses(&ids)[0].unwrap().standing;
+    let held = |it: &Network| it.fixture.engine.standing(&ids)[0].unwrap();
+    network.flap("web").await;
+    let recovery = shown(&network);
+    assert_eq!(recovery.status, PublicStatus::Degraded);
+    assert_eq!(held(&network).status, PublicStatus::Down);
+
+    network.fail_now(&["web"]).await;
+    network.pass(2).await;
+    assert_eq!(shown(&network).status, PublicStatus::Down);
+    assert!(shown(&network).since > recovery.since);
+
+    // This recovery causes no transition.
+    network.recover("web").await;
+    network.pass(2).await;
+    assert_eq!(shown(&network).status, PublicStatus::Degraded);
+    assert_eq!(held(&network).status, PublicStatus::Down);
+
+    network.maintenance(&[], 30).await;
+    network.pass(2).await;
+    assert_eq!(shown(&network).status, PublicStatus::Maintenance);
 }
 
 #[tokio::test]
