@@ -3,6 +3,7 @@
 //! - The incoming member receives the opening once, even after an acknowledgment. This includes a
 //!   rotation in an escalation step, once that step has fired. A hold only delays the opening.
 //! - The outgoing member gets no more reminders, but receives updates and the resolution.
+//!   [`super::plan`] omits the updates that would page them.
 //! - A returning member gets one reminder of an unacknowledged incident, even without `remind`.
 //!
 //! Everything compares the incident with who is on duty now, so a missed boundary loses nothing.

@@ -128,14 +128,29 @@ impl Routing {
         members.filter(|it| self.is_recipient(*it)).collect()
     }
 
-    /// The members of all rotations that include a channel, or have it on duty by an override.
+    /// The channels on duty in all rotations that include a channel, or have it on duty by an override.
     pub(super) fn peers(&self, channel: ChannelId) -> BTreeSet<ChannelId> {
-        let teams = self.rotations().map(|(id, _)| {
-            let mut team = self.members(id);
-            team.extend(self.expand(&[id]));
-            team
-        });
-        teams.filter(|it| it.contains(&channel)).flatten().collect()
+        let rotations = self.rotations_including(channel);
+        self.expand(&rotations).into_iter().collect()
+    }
+
+    /// Whether another member takes over once this channel is marked as failing.
+    pub(super) fn awaits_replacement(&self, channel: ChannelId) -> bool {
+        let rotations = self.rotations_including(channel).into_iter();
+        let mut members = rotations.flat_map(|id| self.members(id));
+        self.is_on_duty(channel)
+            && self.is_working(channel)
+            && members.any(|it| it != channel && self.is_working(it))
+    }
+
+    fn rotations_including(&self, channel: ChannelId) -> Vec<ChannelId> {
+        let includes = |id: &ChannelId| {
+            self.members(*id).contains(&channel) || self.expand(&[*id]).contains(&channel)
+        };
+        self.rotations()
+            .map(|(id, _)| id)
+            .filter(includes)
+            .collect()
     }
 
     fn rotation(&self, channel: ChannelId) -> Option<&Rotation> {

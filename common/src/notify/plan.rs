@@ -12,8 +12,9 @@
 //! - Without routes and `notify`, the [default channels](Routing::default_channels) receive all global
 //!   incidents. Regional incidents require a route with that scope.
 //! - System incidents use their [`audience`] if they have one, the routes that list `system`, or else
-//!   the default channels. A channel is never notified of its own failure. All other members of its
-//!   rotations are.
+//!   the default channels. A channel is never notified of its own failure. The channels on duty in
+//!   its rotations are.
+//! - A widening or relapse skips an off-duty member if it reaches their rotation immediately.
 //! - A channel receives each transition once, however many routes select it.
 //! - A transition that sets the scope also schedules escalation [`steps`] and [`reminders`]. These
 //!   wait in the outbox, like entries on [`hold`].
@@ -75,6 +76,7 @@ pub fn plan(
         notified.opened |= event == "incident.opened" || event == "system.opened";
         messages.push((notified.channel, event));
     }
+    skip_off_duty(&mut messages, incident, notify, routing, now);
     let notified_now: BTreeSet<ChannelId> = messages.iter().map(|(channel, _)| *channel).collect();
     let entry = |(channel, event): (ChannelId, &str)| {
         let body = Body::of_incident(event, incident, &routing.public_url)?;
@@ -181,9 +183,42 @@ fn apply_holds(
 
 /// Whether an entry reports a new outage to its channel. Only such an entry is sent after a hold.
 fn is_opening(entry: &OutboxEntry, incident: &Incident) -> bool {
+    entry.event == "incident.opened" || pages_again(incident)
+}
+
+/// Whether the last transition is a widening or a relapse.
+fn pages_again(incident: &Incident) -> bool {
     let last = incident.transitions.last();
-    entry.event == "incident.opened"
-        || last.is_some_and(|it| it.kind == TransitionKind::Widened || it.is_relapse())
+    last.is_some_and(|it| it.kind == TransitionKind::Widened || it.is_relapse())
+}
+
+/// Removes the repeated page of each off-duty member whom nothing else selects, provided that a
+/// working channel on duty in their rotation receives it immediately.
+fn skip_off_duty(
+    messages: &mut Vec<(ChannelId, &'static str)>,
+    incident: &Incident,
+    notify: &[ChannelId],
+    routing: &Routing,
+    now: Time,
+) {
+    if !routing.has_rotations() || !pages_again(incident) {
+        return;
+    }
+    let mut selected = routing.expand(notify);
+    selected.extend(selected_channels(incident, notify, routing).into_keys());
+    selected.extend(matching::steps(&Case::of(incident), routing).map(|step| step.channel));
+    let paged: BTreeSet<ChannelId> = messages
+        .iter()
+        .map(|(channel, _)| *channel)
+        .filter(|it| routing.is_working(*it))
+        .filter(|it| hold::while_failing(incident, (*it, Kind::Opening), routing, now).is_none())
+        .collect();
+    messages.retain(|&(channel, event)| {
+        event == "incident.opened"
+            || routing.is_on_duty(channel)
+            || selected.contains(&channel)
+            || routing.peers(channel).is_disjoint(&paged)
+    });
 }
 
 /// The outbox entry for a `channel test`. `nonce` identifies the test.

@@ -88,6 +88,14 @@ impl Routing {
         has_channel(&route.to) || route.then.iter().any(|step| has_channel(&step.to))
     }
 
+    /// Whether an ordinary channel is neither disabled nor failing.
+    pub(super) fn is_working(&self, id: ChannelId) -> bool {
+        let channel = self.channels.get(&id);
+        channel.is_some_and(|it| it.disabled.is_none())
+            && !self.is_rotation(id)
+            && !self.failing.contains(&id)
+    }
+
     /// A channel's fallback channel, if it exists.
     pub(super) fn fallback(&self, channel: ChannelId) -> Option<ChannelId> {
         let fallback = self.channels.get(&channel)?.fallback?;

@@ -35,7 +35,12 @@ pub fn recipients(
             .into_keys()
             .collect(),
     };
-    if selected.iter().any(|it| is_reachable(*it, routing)) {
+    // A channel is marked as failing just after its incident opens, which routes the incident again.
+    let awaits_replacement =
+        |id: &ChannelId| routing.is_own_failure(incident, *id) && routing.awaits_replacement(*id);
+    if selected.iter().any(|it| is_reachable(*it, routing))
+        || routing.channels.keys().any(awaits_replacement)
+    {
         return selected.into_iter().collect();
     }
     let all = routing.default_channels().map(|it| it.id);
@@ -93,11 +98,6 @@ pub(super) fn has_entry(incident: &Incident, channel: ChannelId) -> bool {
 }
 
 fn is_reachable(channel: ChannelId, routing: &Routing) -> bool {
-    let works = |id: ChannelId| {
-        let channel = routing.channels.get(&id);
-        channel.is_some_and(|it| it.disabled.is_none())
-            && !routing.is_rotation(id)
-            && !routing.failing.contains(&id)
-    };
+    let works = |id: ChannelId| routing.is_working(id);
     works(channel) || routing.fallback(channel).is_some_and(works)
 }

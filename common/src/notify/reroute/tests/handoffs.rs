@@ -157,12 +157,61 @@ fn a_member_that_cannot_be_notified_is_covered_by_another() {
 }
 
 #[test]
-fn the_failure_of_a_member_goes_to_the_other_members() {
-    let mut outage = rotating(Vec::new());
+fn the_failure_of_a_member_goes_only_to_the_replacement() {
+    let mut outage = Outage::new(vec![Route {
+        events: vec!["system".to_owned()],
+        ..route(1, &[9])
+    }]);
+    outage.routing.channels.insert(channel_id(4), channel(4));
+    add_rotation(&mut outage.routing, 9, &[1, 2, 3]);
     outage.incident = system_incident(ReasonCode::ChannelFailing, "channel-1");
     outage.transition(Opened);
+    assert!(outage.entries.is_empty());
+    assert!(system::recipients(&outage.incident, None, &outage.routing).is_empty());
+
+    outage.routing.failing.insert(channel_id(1));
+    outage.routing.set_on_call(NONE, START);
+    let to = system::recipients(&outage.incident, None, &outage.routing);
+    assert_eq!(to, [channel_id(2)]);
+    outage.entries = handoff::system(&mut outage.incident, &to, &outage.routing, START, &mut || 1);
+    outage.until(1);
     assert_eq!(outage.sent(1), []);
     assert_eq!(outage.sent(2), [("system.opened", 0)]);
+}
+
+/// An open incident that member 1 has handed over to member 2, at minute 70.
+fn handed_over(to: &[u8]) -> Outage {
+    let mut outage = rotating(vec![route(1, to)]);
+    outage.transition(Opened);
+    outage.follow(NONE, 70);
+    outage
+}
+
+#[test]
+fn a_widening_or_relapse_skips_the_outgoing_member_except_as_a_fallback() {
+    for kind in [TransitionKind::Widened, TransitionKind::Flapping] {
+        let mut outage = handed_over(&[9]);
+        let incoming = outage.routing.channels.get_mut(&channel_id(2)).unwrap();
+        incoming.fallback = Some(channel_id(1));
+        outage.transition(kind);
+        assert_eq!(outage.sent(2), [("opened", 60), ("updated", 70)]);
+        assert_eq!(outage.entries.last().unwrap().fallback, Some(channel_id(1)));
+        outage.transition(Resolved);
+        assert_eq!(outage.sent(1), [("opened", 0), ("resolved", 70)]);
+    }
+}
+
+#[test]
+fn the_outgoing_member_is_paged_if_selected_or_if_nobody_on_duty_is_reached() {
+    for kind in [TransitionKind::Widened, TransitionKind::Flapping] {
+        let (mut held, mut failing) = (handed_over(&[9]), handed_over(&[9]));
+        held.silence(30).channels.push(channel_id(2));
+        failing.routing.failing.insert(channel_id(2));
+        for mut outage in [held, failing, handed_over(&[9, 1])] {
+            outage.transition(kind);
+            assert_eq!(outage.sent(1), [("opened", 0), ("updated", 70)]);
+        }
+    }
 }
 
 #[test]

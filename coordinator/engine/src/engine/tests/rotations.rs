@@ -235,8 +235,8 @@ async fn the_replacement_of_a_failing_member_receives_an_open_system_incident() 
     report(&fixture, broken.id, true).await;
     report(&fixture, members[0].id, true).await;
     fixture.dispatch_due().await;
-    // All other members are notified that the first one is failing.
-    assert_eq!(counts(&fixture, &members).await, [1, 2, 1]);
+    // Only the replacement is notified that the first member is failing.
+    assert_eq!(counts(&fixture, &members).await, [1, 2, 0]);
     fixture.stop().await;
 }
 
