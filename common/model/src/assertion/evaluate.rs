@@ -283,7 +283,11 @@ fn status(spec: &HttpSpec, response: &CheckedResponse<'_>) -> Option<Failure> {
         return None;
     }
     let message = format!("{} {}", response.status, response.phrase);
-    let message = message.trim_end().to_owned();
+    let message = match response.status {
+        // "200 OK" alone would read like a false alert.
+        200..=299 => format!("{}, expected {}", message.trim_end(), spec.expect_status),
+        _ => message.trim_end().to_owned(),
+    };
     let evidence = format!("got {}", response.status);
     Some(Failure::new(ReasonCode::HttpStatus, message, evidence))
 }

@@ -333,6 +333,28 @@ fn latency_degrades_before_it_fails() {
 }
 
 #[test]
+fn a_rejected_2xx_status_is_reported_with_the_expected_one() {
+    let spec = spec(HttpDraft {
+        expect_status: Some("201".to_owned()),
+        ..HttpDraft::default()
+    });
+    for (status, phrase, text) in [
+        (200, "OK", "200 OK, expected 201"),
+        (299, "", "299, expected 201"),
+        (404, "Not Found", "404 Not Found"),
+    ] {
+        let response = CheckedResponse {
+            phrase,
+            ..response(status, "")
+        };
+        assert_eq!(
+            down(&judge(&spec, &response)),
+            (ReasonCode::HttpStatus, text)
+        );
+    }
+}
+
+#[test]
 fn a_wrong_status_takes_precedence_over_latency() {
     let http = HttpDraft {
         degraded_latency: Some(vec![Duration::from_millis(1)]),
