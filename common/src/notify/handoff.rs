@@ -4,7 +4,8 @@
 //!   rotation in an escalation step, once that step has fired. A hold only delays the opening.
 //! - The outgoing member gets no more reminders, but receives updates and the resolution.
 //!   [`super::plan`] omits the updates that would page them.
-//! - A returning member gets one reminder of an unacknowledged incident, even without `remind`.
+//! - A returning member gets one reminder of an unacknowledged incident, even without `remind`. If it
+//!   has relapsed since its acknowledgment, they get that relapse, which may have skipped them.
 //!
 //! Everything compares the incident with who is on duty now, so a missed boundary loses nothing.
 //! [`reroute::reroute`] applies these rules to monitors and heartbeats, and [`system`] to the rest.
@@ -14,10 +15,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::time::Time;
 
-use crate::incident::{Incident, IncidentStatus, ScheduledKind, Subject};
-use crate::notify::matching::{Case, StepPick, joined, steps as matching_steps};
+use crate::incident::{Incident, IncidentStatus, ScheduledKind, Subject, TransitionKind};
+use crate::notify::body::Body;
+use crate::notify::channel::event;
+use crate::notify::matching::{Case, StepPick, asks_for, joined, steps as matching_steps};
 use crate::notify::routing::Routing;
-use crate::notify::row::OutboxEntry;
+use crate::notify::row::{OutboxEntry, Purpose};
 use crate::notify::system::held_opening;
 use crate::notify::{reminders, reroute, steps};
 
@@ -160,10 +163,36 @@ pub(super) fn returns(
     });
     let entries: Vec<OutboxEntry> = back
         .into_iter()
-        .filter_map(|channel| reminders::on_return(channel, incident, routing, now, ids))
+        .filter_map(|channel| {
+            reminders::on_return(channel, incident, routing, now, ids)
+                .or_else(|| held_relapse(channel, incident, routing, now, ids))
+        })
         .collect();
     let returning = &mut incident.scheduled.handoffs.returning;
     returning.extend(entries.iter().map(|entry| entry.channel));
     reroute::record(incident, &entries);
     entries
+}
+
+/// The incident's relapse, if only comments have followed it. The incident's owner evaluates it first.
+fn held_relapse(
+    channel: ChannelId,
+    incident: &Incident,
+    routing: &Routing,
+    now: Time,
+    ids: &mut dyn FnMut() -> u64,
+) -> Option<OutboxEntry> {
+    let notified = incident.told.iter().find(|it| it.channel == channel)?;
+    let mut transitions = incident.transitions.iter();
+    let last = transitions.rfind(|it| it.kind != TransitionKind::Commented)?;
+    if !last.is_relapse() || !asks_for(&notified.events, event::UPDATED) {
+        return None;
+    }
+    let body = Body::of_delayed("incident.updated", incident, last, &routing.public_url, now);
+    Some(OutboxEntry {
+        id: ids(),
+        body: body.to_json(),
+        event: body.event,
+        ..reroute::new_entry(incident, last.seq, channel, Purpose::Held, routing, now)
+    })
 }

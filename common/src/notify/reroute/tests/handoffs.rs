@@ -202,6 +202,21 @@ fn a_widening_or_relapse_skips_the_outgoing_member_except_as_a_fallback() {
 }
 
 #[test]
+fn a_skipped_member_who_replaces_a_failing_one_receives_the_relapse_despite_an_acknowledgment() {
+    let mut outage = handed_over(&[9]);
+    outage.transition(Acknowledged);
+    outage.transition(TransitionKind::Flapping);
+    outage.follow(NONE, 75);
+    disable(&mut outage, 2);
+    outage.reroute();
+    outage.follow(NONE, 80);
+    assert_eq!(
+        outage.sent(1),
+        [("opened", 0), ("updated", 70), ("updated", 75)]
+    );
+}
+
+#[test]
 fn the_outgoing_member_is_paged_if_selected_or_if_nobody_on_duty_is_reached() {
     for kind in [TransitionKind::Widened, TransitionKind::Flapping] {
         let (mut held, mut failing) = (handed_over(&[9]), handed_over(&[9]));
