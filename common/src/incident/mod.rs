@@ -331,6 +331,11 @@ impl Incident {
 }
 
 impl Transition {
+    /// Whether it is a widening or a relapse.
+    pub(crate) fn pages_again(&self) -> bool {
+        self.kind == TransitionKind::Widened || self.is_relapse()
+    }
+
     /// Whether it reports that a flapping monitor is down again.
     pub(crate) fn is_relapse(&self) -> bool {
         let is_down = |evidence: &Evidence| {

@@ -39,6 +39,8 @@ pub struct Handoffs {
     /// The channels that came on duty and await their reminder or held opening. An acknowledgment
     /// does not cancel that opening.
     pub returning: BTreeSet<ChannelId>,
+    /// The members who missed the last widening or relapse because they were off duty.
+    pub skipped: BTreeSet<ChannelId>,
 }
 
 /// A waiting outbox entry.

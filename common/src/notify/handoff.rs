@@ -4,8 +4,8 @@
 //!   rotation in an escalation step, once that step has fired. A hold only delays the opening.
 //! - The outgoing member gets no more reminders, but receives updates and the resolution.
 //!   [`super::plan`] omits the updates that would page them.
-//! - A returning member gets one reminder of an unacknowledged incident, even without `remind`. If it
-//!   has relapsed since its acknowledgment, they get that relapse, which may have skipped them.
+//! - A returning member gets one reminder of an unacknowledged incident, even without `remind`. If a
+//!   widening or relapse skipped them, they get that instead, once, provided that it still applies.
 //!
 //! Everything compares the incident with who is on duty now, so a missed boundary loses nothing.
 //! [`reroute::reroute`] applies these rules to monitors and heartbeats, and [`system`] to the rest.
@@ -134,7 +134,7 @@ pub(super) fn rotations_of(step: &StepPick<'_>, routing: &Routing) -> Vec<Channe
 }
 
 /// Records which notified channels have left or rejoined the `selected` ones, and returns a
-/// reminder that is due now for each one that is on duty again.
+/// skipped page or a reminder, due now, for each one that is on duty again.
 pub(super) fn returns(
     incident: &mut Incident,
     selected: &BTreeSet<ChannelId>,
@@ -158,24 +158,30 @@ pub(super) fn returns(
     });
     let mut back = std::mem::replace(&mut handoffs.relieved, &notified - selected);
     handoffs.returning.retain(|it| selected.contains(it));
-    back.retain(|it| {
-        selected.contains(it) && routing.is_on_duty(*it) && !reroute::is_held(incident, *it)
-    });
-    let entries: Vec<OutboxEntry> = back
+    let is_back = |it: &ChannelId| selected.contains(it) && routing.is_on_duty(*it);
+    let skipped = handoffs.skipped.clone();
+    handoffs.skipped.retain(|it| !is_back(it));
+    let mut entries: Vec<OutboxEntry> = skipped
         .into_iter()
-        .filter_map(|channel| {
-            reminders::on_return(channel, incident, routing, now, ids)
-                .or_else(|| held_relapse(channel, incident, routing, now, ids))
-        })
+        .filter(is_back)
+        .filter_map(|channel| skipped_page(channel, incident, routing, now, ids))
         .collect();
+    back.retain(|it| {
+        is_back(it)
+            && !reroute::is_held(incident, *it)
+            && entries.iter().all(|entry| entry.channel != *it)
+    });
+    for channel in back {
+        entries.extend(reminders::on_return(channel, incident, routing, now, ids));
+    }
     let returning = &mut incident.scheduled.handoffs.returning;
     returning.extend(entries.iter().map(|entry| entry.channel));
     reroute::record(incident, &entries);
     entries
 }
 
-/// The incident's relapse, if only comments have followed it. The incident's owner evaluates it first.
-fn held_relapse(
+/// The widening or relapse, if only comments have followed it. The incident's owner evaluates it first.
+fn skipped_page(
     channel: ChannelId,
     incident: &Incident,
     routing: &Routing,
@@ -185,7 +191,7 @@ fn held_relapse(
     let notified = incident.told.iter().find(|it| it.channel == channel)?;
     let mut transitions = incident.transitions.iter();
     let last = transitions.rfind(|it| it.kind != TransitionKind::Commented)?;
-    if !last.is_relapse() || !asks_for(&notified.events, event::UPDATED) {
+    if !last.pages_again() || !asks_for(&notified.events, event::UPDATED) {
         return None;
     }
     let body = Body::of_delayed("incident.updated", incident, last, &routing.public_url, now);

@@ -29,7 +29,7 @@ use vigilmon_model::identity::notification_key;
 use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::time::Time;
 
-use crate::incident::{Incident, NotifiedChannel, Subject, TransitionKind};
+use crate::incident::{Incident, NotifiedChannel, Subject, Transition, TransitionKind};
 use crate::notify::body::Body;
 use crate::notify::channel::event;
 use crate::notify::dependencies::Kind;
@@ -167,7 +167,7 @@ fn apply_holds(
     };
     let silence_of = |channel| silence_at(channel, now).filter(|_| !may_know(channel));
     entry.fallback = entry.fallback.filter(|to| silence_of(*to).is_none());
-    if is_opening(entry, incident) {
+    if reports_new_outage(entry, incident) {
         if let Some(reason) =
             hold::while_failing(incident, (entry.channel, Kind::Opening), routing, now)
         {
@@ -182,26 +182,30 @@ fn apply_holds(
 }
 
 /// Whether an entry reports a new outage to its channel. Only such an entry is sent after a hold.
-fn is_opening(entry: &OutboxEntry, incident: &Incident) -> bool {
+fn reports_new_outage(entry: &OutboxEntry, incident: &Incident) -> bool {
     entry.event == "incident.opened" || pages_again(incident)
 }
 
 /// Whether the last transition is a widening or a relapse.
 fn pages_again(incident: &Incident) -> bool {
     let last = incident.transitions.last();
-    last.is_some_and(|it| it.kind == TransitionKind::Widened || it.is_relapse())
+    last.is_some_and(Transition::pages_again)
 }
 
 /// Removes the repeated page of each off-duty member whom nothing else selects, provided that a
 /// working channel on duty in their rotation receives it immediately.
 fn skip_off_duty(
     messages: &mut Vec<(ChannelId, &'static str)>,
-    incident: &Incident,
+    incident: &mut Incident,
     notify: &[ChannelId],
     routing: &Routing,
     now: Time,
 ) {
-    if !routing.has_rotations() || !pages_again(incident) {
+    if !pages_again(incident) {
+        return;
+    }
+    incident.scheduled.handoffs.skipped.clear();
+    if !routing.has_rotations() {
         return;
     }
     let mut selected = routing.expand(notify);
@@ -214,10 +218,14 @@ fn skip_off_duty(
         .filter(|it| hold::while_failing(incident, (*it, Kind::Opening), routing, now).is_none())
         .collect();
     messages.retain(|&(channel, event)| {
-        event == "incident.opened"
+        let is_kept = event == "incident.opened"
             || routing.is_on_duty(channel)
             || selected.contains(&channel)
-            || routing.peers(channel).is_disjoint(&paged)
+            || routing.peers(channel).is_disjoint(&paged);
+        if !is_kept {
+            incident.scheduled.handoffs.skipped.insert(channel);
+        }
+        is_kept
     });
 }
 

@@ -118,6 +118,7 @@ pub(super) fn handoffs_message(handoffs: &Handoffs) -> Option<pb::Handoffs> {
         escalated: raw_ids(&handoffs.escalated),
         relieved: raw_ids(&handoffs.relieved),
         returning: raw_ids(&handoffs.returning),
+        skipped: raw_ids(&handoffs.skipped),
     })
 }
 
@@ -127,6 +128,7 @@ pub(super) fn handoffs(m: &pb::Handoffs) -> Result<Handoffs, Invalid> {
         escalated: set(&m.escalated)?,
         relieved: set(&m.relieved)?,
         returning: set(&m.returning)?,
+        skipped: set(&m.skipped)?,
     })
 }
 

@@ -34,7 +34,7 @@ fn stored_messages_match_the_format_version() {
     let digest = identity::h(messages.into_values().collect::<String>().as_bytes());
     assert_eq!(
         (FORMAT, digest),
-        (27, 11_946_132_283_684_934_051),
+        (28, 8_634_105_945_013_152_513),
         "stored messages changed: raise FORMAT, and list it in docs/development/releasing.md"
     );
 }

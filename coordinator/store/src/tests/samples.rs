@@ -209,6 +209,7 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
                 escalated: [ChannelId::from_bytes([1; 16])].into(),
                 relieved: [ChannelId::from_bytes([2; 16])].into(),
                 returning: [ChannelId::from_bytes([3; 16])].into(),
+                skipped: [ChannelId::from_bytes([4; 16])].into(),
             },
             rows: [
                 ScheduledKind::Held,

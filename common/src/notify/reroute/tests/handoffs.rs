@@ -217,6 +217,37 @@ fn a_skipped_member_who_replaces_a_failing_one_receives_the_relapse_despite_an_a
 }
 
 #[test]
+fn a_skipped_page_replaces_the_first_reminder_unless_it_is_acknowledged() {
+    for kind in [TransitionKind::Widened, TransitionKind::Flapping] {
+        let mut outage = handed_over(&[9]);
+        outage.transition(kind);
+        outage.follow(NONE, 250);
+        assert_eq!(
+            outage.sent(1),
+            [("opened", 0), ("updated", 120), ("reminder", 240)]
+        );
+
+        let mut outage = handed_over(&[9]);
+        outage.transition(kind);
+        outage.transition(Acknowledged);
+        outage.follow(NONE, 250);
+        assert_eq!(outage.sent(1), [("opened", 0), ("updated", 70)]);
+    }
+}
+
+#[test]
+fn each_member_receives_each_relapse_once() {
+    let mut outage = handed_over(&[9]);
+    outage.transition(Acknowledged);
+    for until in [310, 500] {
+        outage.transition(TransitionKind::Flapping);
+        outage.follow(NONE, until);
+    }
+    assert_eq!(outage.sent(1)[2..], [("updated", 120), ("updated", 360)]);
+    assert_eq!(outage.sent(2)[2..], [("updated", 70), ("updated", 310)]);
+}
+
+#[test]
 fn the_outgoing_member_is_paged_if_selected_or_if_nobody_on_duty_is_reached() {
     for kind in [TransitionKind::Widened, TransitionKind::Flapping] {
         let (mut held, mut failing) = (handed_over(&[9]), handed_over(&[9]));
