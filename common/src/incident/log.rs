@@ -39,7 +39,8 @@ impl ActionKind {
     #[doc(hidden)]
     #[must_use]
     pub fn is_redundant(&self, incident: &Incident) -> bool {
-        incident.status == IncidentStatus::Acknowledged
+        incident.is_open()
+            && !incident.needs_acknowledgment()
             && matches!(self, Self::Acknowledge(note) if note.is_empty())
     }
 

@@ -276,6 +276,15 @@ impl Incident {
         self.status != IncidentStatus::Resolved
     }
 
+    /// Whether the incident is unacknowledged, or has relapsed since its last acknowledgment.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn needs_acknowledgment(&self) -> bool {
+        let newest_first = self.transitions.iter().rev();
+        let mut since = newest_first.take_while(|it| it.kind != TransitionKind::Acknowledged);
+        self.status == IncidentStatus::Open || (self.is_open() && since.any(Transition::is_relapse))
+    }
+
     /// The number of the last transition; 0 before the first.
     #[must_use]
     pub fn seq(&self) -> u32 {

@@ -23,7 +23,7 @@ pub fn link(body: &Body, channel: ChannelId, sign: impl Fn(&[u8]) -> Vec<u8>) ->
 }
 
 /// The link for an event to a channel of a project. `None` unless the incident is open and
-/// unacknowledged.
+/// unacknowledged, or the event is a relapse.
 pub fn link_in(
     project: ProjectId,
     body: &Body,
@@ -34,7 +34,7 @@ pub fn link_in(
         .data
         .incident
         .as_ref()
-        .filter(|it| it.status == "open")?;
+        .filter(|_| body.needs_acknowledgment())?;
     let token = token(incident.id.parse().ok()?, channel, sign);
     let public_url = without_project(body.data.public_url()?, project);
     Some(format!("{public_url}/ack/{token}"))
@@ -63,11 +63,28 @@ fn token(incident: IncidentId, channel: ChannelId, sign: impl Fn(&[u8]) -> Vec<u
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::incident::{Scope, TransitionKind};
+    use crate::incident::{ActionKind, Scope, TransitionKind};
     use crate::notify::testkit::{channel_id, incident, step};
 
     fn key(n: u8) -> impl Fn(&[u8]) -> Vec<u8> {
         move |text| Sha256::digest([&[n], text].concat()).to_vec()
+    }
+
+    #[test]
+    fn a_relapse_can_be_acknowledged_again() {
+        let mut incident = incident(Scope::Global);
+        let action = ActionKind::Acknowledge(String::new());
+        for (kind, is_needed) in [
+            (TransitionKind::Opened, true),
+            (TransitionKind::Acknowledged, false),
+            (TransitionKind::Flapping, true),
+            (TransitionKind::Acknowledged, false),
+        ] {
+            step(&mut incident, kind);
+            let body = Body::of_transition(&incident, "https://example.org").unwrap();
+            assert_eq!(link(&body, channel_id(1), key(1)).is_some(), is_needed);
+            assert_eq!(action.is_redundant(&incident), !is_needed);
+        }
     }
 
     #[test]

@@ -96,7 +96,7 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
         && let Some(incident) = &event.data.incident
     {
         let kind = event.data.transition.as_ref().map_or("", |it| &it.kind);
-        if incident.status == "open" && message.is_critical_alert() {
+        if event.needs_acknowledgment() && message.is_critical_alert() {
             body["priority"] = json!(2);
             body["retry"] = json!(RETRY_SECONDS);
             body["expire"] = json!(EXPIRE_SECONDS);
@@ -180,7 +180,7 @@ mod tests {
     #[test]
     fn only_an_unacknowledged_critical_alert_repeats_and_its_end_cancels_it() {
         assert_eq!(sent("").join(" "), "0 0 1 0 1 0");
-        assert_eq!(sent("2").join(" "), "0 cancel 0 2 cancel 0 1 cancel 0");
+        assert_eq!(sent("2").join(" "), "0 cancel 0 2 cancel 0 2 cancel 0");
     }
 
     #[test]

@@ -116,6 +116,7 @@ struct IncidentPage {
     scope: &'static str,
     severity: &'static str,
     is_open: bool,
+    needs_acknowledgment: bool,
     is_archived: bool,
     rejected_comment: Option<RejectedComment>,
     /// Whether the incident is excluded from uptime.
@@ -248,6 +249,7 @@ fn build_page(
         scope: incident.scope.as_str(),
         severity: incident.severity.as_str(),
         is_open: incident.is_open(),
+        needs_acknowledgment: incident.needs_acknowledgment(),
         is_archived: false,
         rejected_comment: None,
         is_excluded: false,

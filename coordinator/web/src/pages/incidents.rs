@@ -80,14 +80,17 @@ pub(super) fn has_quorum(incident: &Incident) -> bool {
 
 /// The open incidents that are acknowledged.
 pub(super) fn acknowledged(ctx: &Viewer) -> HashSet<IncidentId> {
-    with_status(&ctx.incidents(true), IncidentStatus::Acknowledged).collect()
+    ids_where(&ctx.incidents(true), |it| {
+        it.status == IncidentStatus::Acknowledged
+    })
+    .collect()
 }
 
-fn with_status(
+fn ids_where(
     incidents: &[Arc<Incident>],
-    status: IncidentStatus,
+    matches: fn(&Incident) -> bool,
 ) -> impl Iterator<Item = IncidentId> {
-    let found = incidents.iter().filter(move |it| it.status == status);
+    let found = incidents.iter().filter(move |it| matches(it));
     found.map(|it| it.id)
 }
 
@@ -198,7 +201,7 @@ pub(super) async fn page(
             names: suggested_names(&directory),
             labels: directory.suggested_labels().to_vec(),
             rows: shown.map(|one| IncidentRow::of(one, &directory)).collect(),
-            unacknowledged: with_status(&open, IncidentStatus::Open).collect(),
+            unacknowledged: ids_where(&open, Incident::needs_acknowledgment).collect(),
             first: cursor.is_none(),
             after: last.map(|last| view.path(&IncidentPlace::of(last).write())),
             view,
