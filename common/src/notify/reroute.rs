@@ -233,6 +233,13 @@ fn openings(
             continue;
         }
         steps::mark_notified(incident, channel, events.clone());
+        // An acknowledged opening pages nobody, so the relapse follows it.
+        if incident.status == IncidentStatus::Acknowledged
+            && incident.needs_acknowledgment()
+            && routing.is_on_duty(channel)
+        {
+            incident.scheduled.handoffs.skipped.insert(channel);
+        }
         let fallback = steps::fallback(incident, channel, routing, now);
         entry.fallback = fallback.filter(|to| !picked.contains_key(to));
         entries.push(entry);

@@ -248,6 +248,16 @@ fn each_member_receives_each_relapse_once() {
 }
 
 #[test]
+fn a_new_member_receives_the_relapse_after_an_acknowledged_opening() {
+    let mut outage = rotating(vec![route(1, &[9])]);
+    for kind in [Opened, Acknowledged, TransitionKind::Flapping] {
+        outage.transition(kind);
+    }
+    outage.follow(NONE, 200);
+    assert_eq!(outage.sent(2), [("opened", 60), ("updated", 60)]);
+}
+
+#[test]
 fn the_outgoing_member_is_paged_if_selected_or_if_nobody_on_duty_is_reached() {
     for kind in [TransitionKind::Widened, TransitionKind::Flapping] {
         let (mut held, mut failing) = (handed_over(&[9]), handed_over(&[9]));
