@@ -106,6 +106,8 @@ struct Queued {
     has_yielded: bool,
     /// The attempts of this process that did not reach the service.
     probes: u32,
+    /// The attempts of this process that got HTTP 5xx without `Retry-After`.
+    server_errors: u32,
 }
 
 /// The unsettled outbox entries and the delivery state of their channels.
@@ -250,6 +252,7 @@ impl Delivery {
                 monitor: _,
                 has_yielded: _,
                 probes: _,
+                server_errors: _,
             } = queued;
             let OutboxEntry {
                 id: _,
@@ -368,6 +371,7 @@ impl Delivery {
             monitor,
             has_yielded: false,
             probes: 0,
+            server_errors: 0,
         };
         self.entries.insert(id, queued);
         self.queues.join(&entry, next_at(&self.entries));
@@ -523,7 +527,7 @@ impl Delivery {
             self.give_up(entry, failure, cx);
             return;
         }
-        let wait = now + backoff(self.counted_attempts(&entry, failure.kind), random);
+        let wait = now + backoff(self.counted_attempts(&entry, &failure), random);
         entry.next_at = wait
             .max(held_until.unwrap_or(wait))
             .min(last_try.max(now + RETRY_MIN));

@@ -136,7 +136,7 @@ pub struct Failure {
 /// Determines how long a failure is retried.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum FailureKind {
-    /// The service is overloaded, is being deployed or did not respond.
+    /// A temporary failure that no other kind covers, such as a timeout or a rate limit.
     Transient,
     /// The service rejects this particular notification. That may be a bug that gets fixed, so it
     /// is retried like a transient failure, but the fallback channel gets a copy immediately.
@@ -152,7 +152,6 @@ pub enum FailureKind {
     /// duplicates.
     Unreachable,
     /// HTTP 5xx. The service may have acted on the request, so each retry can cause a duplicate.
-    #[doc(hidden)]
     ServerError,
 }
 

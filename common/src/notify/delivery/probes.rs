@@ -53,18 +53,22 @@ impl Delivery {
         }
     }
 
-    /// The attempts that determine the backoff after a failure. Once the service responds, the probes
+    /// The attempts that determine the backoff after a failure. Once the failure changes, the probes
     /// no longer count, or one error after a long interruption would delay the entry by up to an hour.
-    pub(super) fn counted_attempts(&mut self, entry: &OutboxEntry, kind: FailureKind) -> u32 {
-        match self.entries.get_mut(&entry.id) {
-            Some(queued) if kind == FailureKind::Unreachable => {
-                queued.probes += 1;
-                entry.attempts
-            }
-            queued => entry
-                .attempts
-                .saturating_sub(queued.map_or(0, |it| it.probes)),
-        }
+    pub(super) fn counted_attempts(&mut self, entry: &OutboxEntry, failure: &Failure) -> u32 {
+        let Some(queued) = self.entries.get_mut(&entry.id) else {
+            return entry.attempts;
+        };
+        let discounted = if failure.kind == FailureKind::Unreachable {
+            queued.probes += 1;
+            0
+        } else if failure.kind == FailureKind::ServerError && failure.retry_after.is_none() {
+            queued.server_errors += 1;
+            queued.probes
+        } else {
+            queued.probes + queued.server_errors
+        };
+        entry.attempts.saturating_sub(discounted)
     }
 
     /// Moves the next retry of each unreachable destination forward to the time of its probe.

@@ -65,6 +65,19 @@ fn probes_do_not_lengthen_the_backoff_of_a_later_error() {
 }
 
 #[test]
+fn server_errors_do_not_lengthen_the_backoff_of_a_later_timeout() {
+    let error = DeliveryOutcome::of_status(502, None);
+    let mut fixture = Fixture::new();
+    fixture.random = LONGEST;
+    for id in fixture.add(vec![opened(1, 1, B)]) {
+        fixture.finish(id, error.clone());
+    }
+    run(&mut fixture, 900, &error);
+    let attempts = run(&mut fixture, 200, &timeout());
+    assert!(attempts.len() >= 2, "{attempts:?}");
+}
+
+#[test]
 fn a_rejected_probe_does_not_delay_the_others() {
     let rejection = DeliveryOutcome::of_status(400, None);
     assert_eq!(
