@@ -45,7 +45,7 @@ pub use outage::{outage_channels, outage_recipients};
 
 /// The acknowledgment of a system incident. It only stops pages, so webhooks and fallback channels
 /// do not receive it.
-const SYSTEM_UPDATED: &str = "system.updated";
+pub(super) const SYSTEM_UPDATED: &str = "system.updated";
 
 /// Creates the outbox entries for an incident's last transition, and updates `incident.told`.
 /// `notify` is the monitor's own list, and `ids` allocates increasing entry IDs.

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use vigilmon_model::plural::counted;
 
 use super::{Body, Marker, Message, Zone, dependents, shift, with_local_texts};
+use crate::notify::plan::SYSTEM_UPDATED;
 use crate::notify::reminders;
 
 /// The size limit of one list. Services truncate a fact at about 1000, which would drop names
@@ -47,7 +48,7 @@ impl Group {
                 Self::StillDown
             }
             ("acknowledged" | "commented" | "flapping", _)
-                if matches!(body.event.as_str(), "incident.updated" | "system.updated")
+                if matches!(body.event.as_str(), "incident.updated" | SYSTEM_UPDATED)
                     && !body.is_relapse() =>
             {
                 Self::Updated
@@ -62,7 +63,7 @@ impl Group {
     /// outage.
     fn then(self, later: Self) -> Self {
         match (self, later) {
-            (Self::Down, Self::Recovered) => Self::DownAndUp,
+            (Self::Down | Self::System | Self::Regional, Self::Recovered) => Self::DownAndUp,
             (_, Self::Updated) | (Self::Down | Self::Regional, Self::StillDown) => self,
             _ => later,
         }
@@ -217,10 +218,12 @@ fn escaped_size(text: &str) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use vigilmon_model::outcome::ReasonCode;
+
     use super::*;
     use crate::incident::TransitionKind::{Acknowledged, Opened, Resolved};
     use crate::incident::{Scope, TransitionKind};
-    use crate::notify::testkit::{incident, step};
+    use crate::notify::testkit::{incident, step, system_incident};
     use crate::notify::{discord, slack};
 
     fn events(name: &str, severity: &str, kinds: &[TransitionKind]) -> Vec<Body> {
@@ -253,6 +256,19 @@ mod tests {
              Down: shop, blog\nStill down: old\nDown and recovered: blip\nRecovered: db\n\
              Total down now: 7\n\nhttps://example.org/mon/incidents\n"
         );
+    }
+
+    #[test]
+    fn a_recovery_does_not_hide_a_system_or_regional_incident() {
+        let system = system_incident(ReasonCode::RegionLost, "us-east");
+        for mut incident in [system, incident(Scope::Regional)] {
+            let bodies = [Opened, Resolved].map(|kind| {
+                step(&mut incident, kind);
+                Body::of_transition(&incident, "").unwrap()
+            });
+            let digest = Message::digest(&bodies, None, None);
+            assert_eq!(digest.title, "SUMMARY: 1 down and recovered");
+        }
     }
 
     #[test]
