@@ -21,8 +21,8 @@ use super::{Context, Delivery, is_opening, next_at};
 use crate::notify::body::Body;
 use crate::notify::row::{OutboxEntry, RowState};
 
-/// The time for the other channels to recover. Must exceed the probe and digest intervals, and stay
-/// below [`super::COPY_AFTER`].
+/// The time for the other channels to recover from a connection failure. Must exceed its probe interval
+/// and the digest interval, and stay below [`super::COPY_AFTER`]. Probes after HTTP 5xx can take longer.
 const GRACE: Duration = Duration::from_secs(90);
 
 /// The `channel_failing` openings of one channel.
@@ -57,21 +57,21 @@ impl Delivery {
         if !applies {
             return;
         }
-        let may_be_notified = self.may_be_notified(entry);
+        let may_have_received = self.may_have_received(entry);
         let hold = self.holds.entry(entry.channel).or_insert_with(|| Hold {
             oldest_id: entry.id,
             oldest_key: entry.key.clone(),
             held: BTreeSet::new(),
             until: None,
         });
-        if hold.oldest_id != entry.id && !may_be_notified {
+        if hold.oldest_id != entry.id && !may_have_received {
             hold.held.insert(entry.id);
             self.queues.set_held(entry, true, next_at(&self.entries));
         }
     }
 
     /// Whether the channel may already have this incident, and therefore needs its resolution.
-    fn may_be_notified(&self, entry: &OutboxEntry) -> bool {
+    fn may_have_received(&self, entry: &OutboxEntry) -> bool {
         let was_released = entry.next_at > entry.created_at;
         let mut retained = self.retained.get(&entry.subject).into_iter().flatten();
         entry.attempts > 0
