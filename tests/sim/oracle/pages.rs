@@ -128,8 +128,13 @@ fn weight(fault: &Fault, flap_hold: Duration, now: Duration) -> usize {
         | Kind::BrokenBackend { .. } => {
             let duration = fault.until.min(now).saturating_sub(fault.at);
             // An operator who shortens the hold chooses a page for each outage that follows it.
+            let cycle = match fault.kind {
+                Kind::Flapping { period, .. } => period,
+                Kind::CrashLoop { down, up, .. } => down + up,
+                _ => SHORTEST_INTERVAL,
+            };
             let after_holds = match flap_hold < DEFAULT_FLAP_HOLD {
-                true => duration.div_duration_f64(flap_hold.max(SHORTEST_INTERVAL)) as usize,
+                true => duration.div_duration_f64(flap_hold.max(cycle)) as usize,
                 false => 0,
             };
             PAGES_PER_HOUR * (duration.as_secs() as usize / 3600 + 1) + after_holds
