@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use vigilmon_model::id::{ChannelId, RouteId};
-use vigilmon_model::monitor::{Monitor, Severity};
+use vigilmon_model::monitor::{Kind, Monitor, MonitorSpec, Severity};
 
 #[doc(hidden)]
 pub use self::SelectedChannel as Heard;
@@ -120,7 +120,10 @@ pub fn explain(monitor: &Monitor, routing: &Routing) -> Vec<Explanation> {
 #[must_use]
 pub fn explain_warnings(monitor: &Monitor, routing: &Routing) -> Vec<Explanation> {
     let spec = &monitor.spec;
-    let slow = spec.has_degraded_warnings().then_some(event::DEGRADED);
+    // Most monitors can fail intermittently, so that alone is explained only if a route singles it out.
+    let mut events = routing.routes.values().flat_map(|it| &it.events);
+    let is_routed = can_fail_intermittently(spec) && events.any(|it| it == event::DEGRADED);
+    let degraded = (spec.has_degraded_warnings() || is_routed).then_some(event::DEGRADED);
     // Without TLS a redirect may still lead to a certificate; that is not known here.
     let http = spec.kind.http();
     let is_plain = http.is_some_and(|http| http.url.scheme() == "http");
@@ -151,7 +154,16 @@ pub fn explain_warnings(monitor: &Monitor, routing: &Routing) -> Vec<Explanation
         }
         explanation
     };
-    slow.into_iter().chain(expiring).map(of).collect()
+    degraded.into_iter().chain(expiring).map(of).collect()
+}
+
+/// Whether the failures of a monitor can count toward that warning, which requires a TCP connection.
+fn can_fail_intermittently(spec: &MonitorSpec) -> bool {
+    !spec.invert
+        && !matches!(
+            spec.kind,
+            Kind::Ping(_) | Kind::Udp(_) | Kind::Script(_) | Kind::Domain(_)
+        )
 }
 
 /// Explains a heartbeat's incidents: all of them are global.

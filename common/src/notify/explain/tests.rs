@@ -207,6 +207,18 @@ fn only_warnings_that_a_monitor_can_raise_are_explained() {
 }
 
 #[test]
+fn a_route_for_degraded_is_explained_without_a_latency_threshold() {
+    let mut degraded = route(1, &[1]);
+    degraded.events = vec!["degraded".to_owned()];
+    let all = explain_warnings(&monitor(&[]), &routing(&[1], vec![degraded]));
+    assert_eq!(all[0].warning, Some("degraded"));
+    assert_eq!(
+        notified_channels(&all[0]),
+        [(1, None, vec![By::Route(route_id(1))])]
+    );
+}
+
+#[test]
 fn an_ancestors_escalation_holds_only_escalation_steps() {
     let channel = |number| ChannelId::from_bytes([number; 16]);
     let selected = |number, after| SelectedChannel {
