@@ -18,6 +18,7 @@
 use std::time::Duration;
 
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
+use vigilmon_model::phrase::INTERMITTENT;
 use vigilmon_model::result::{CheckResult, Run};
 use vigilmon_model::time::Time;
 use vigilmon_model::trace::Phase;
@@ -172,7 +173,7 @@ impl MonitorState {
                 ..self.new_warning("intermittent", self.rules.severity.lower(), now)
             };
             let region = &self.voters[index].region;
-            let text = format!("some checks keep failing, most recently in {region}: {failure}");
+            let text = format!("{INTERMITTENT}, most recently in {region}: {failure}");
             let reason = Reason {
                 status_code: failure.status_code,
                 ..Reason::new(ReasonCode::Intermittent, text)
