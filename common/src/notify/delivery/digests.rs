@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use super::pace::BURST;
 use super::rate_limit::connection_limit;
 use super::{
     ChannelId, Context, Delivery, Destination, OutboxEntry, RowSubject, Throttle, Time,
@@ -78,13 +79,20 @@ impl Delivery {
         let is_retry = first.attempts > 0 || queue.failing_since.is_some();
         let has_waited = |next| is_retry || first.next_at <= next;
         let is_storm = queue.pace.next_digest().is_some_and(has_waited);
+        // The retries of a few alerts are not a storm, in which open incidents would lose their details.
+        let is_exempt = !is_storm
+            && first.attempts > 0
+            && queue.failing_since.is_some()
+            && self.queues.waiting(&to).len() < BURST;
         let lines = self.lines_to_gather(&first, is_storm, cx.now);
         let mut entries = vec![first];
         let is_complete = self.add_lines(&mut entries, lines, cx);
         if !is_storm || is_complete {
             let pace = &mut self.queues.queue(&to).pace;
             // A digest of stale lines must not revive a past storm, which would delay open incidents.
-            pace.sent(if is_storm { entries.len() } else { 1 }, cx.now);
+            if !is_exempt {
+                pace.sent(if is_storm { entries.len() } else { 1 }, cx.now);
+            }
             if is_near_limit {
                 pace.slow_down(cx.now);
             }

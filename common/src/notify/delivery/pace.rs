@@ -8,7 +8,7 @@ use std::time::Duration;
 use vigilmon_model::time::Time;
 
 /// The number of notifications within [`SHORT_GAP`] that are sent immediately.
-const BURST: usize = 5;
+pub(super) const BURST: usize = 5;
 /// The digest interval during the first [`LONG_GAP`] of a storm.
 const SHORT_GAP: Duration = Duration::from_secs(10);
 /// The later digest interval. Must be well below [`super::COPY_AFTER`], or waiting would trigger

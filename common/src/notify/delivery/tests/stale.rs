@@ -37,3 +37,16 @@ fn recent_incidents_and_channels_without_digests_keep_separate_alerts() {
     assert_eq!(backlog(120, true).1, [1, 3, 4]);
     assert_eq!(backlog(720, false).1, [1, 3, 4]);
 }
+
+#[test]
+fn the_retries_of_a_few_alerts_do_not_start_a_storm() {
+    let (mut fixture, mut started) = backlog(0, true);
+    for _ in 0..5 {
+        while let Some(id) = started.pop() {
+            started.extend(fixture.fail(id));
+        }
+        started = fixture.wait(RETRY_MIN.as_secs());
+    }
+    assert!(fixture.digests.is_empty());
+    assert_eq!(fixture.stored[&3].attempts, 5);
+}
