@@ -126,10 +126,12 @@ impl Messages {
         })
     }
 
-    /// Whether the webhook has received a warning that is still open.
-    pub(crate) fn is_hook_warned(&self, monitor: MonitorId) -> bool {
-        let entry = self.warned.get(&(monitor, HOOK));
-        entry.is_some_and(|id| self.stored[id].received_at.is_some())
+    /// Whether the webhook, or a member in its role, has received a warning that is still open.
+    pub(crate) fn is_hook_warned(&self, sim: &Sim, monitor: MonitorId) -> bool {
+        sim.world
+            .in_role(HOOK)
+            .filter_map(|to| self.warned.get(&(monitor, to)))
+            .any(|id| self.stored[id].received_at.is_some())
     }
 
     /// Whether a receiver has received a notification of this transition, or of a later one.

@@ -19,7 +19,7 @@ impl Recovery<'_> {
         let regions = self.voting_regions(&spec).len() as u32;
         let period = (spec.interval * 8 / regions).max(secs(120)) + spec.interval;
         let (id, name) = (sim.world.id(monitor), &spec.name);
-        let is_warned = |record: &Record| record.messages.is_hook_warned(id);
+        let is_warned = |record: &Record| record.messages.is_hook_warned(sim, id);
         let backends = self.rng.pick(&[2, 3, 4]);
         self.inject(Kind::BrokenBackend {
             host: sim.world.host(monitor),
