@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use vigilmon_common::fleet::unjudged::outages;
 use vigilmon_common::incident::Incident;
 use vigilmon_common::monitor::Severity;
 use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
@@ -32,8 +33,11 @@ impl Record {
                 "a report has the severity of its monitors",
                 &spec.name,
             );
+            // The wait of an outage without a quorum starts with the failures of the regions that still vote.
+            let has_lasted = outages::monitors_of(incident).is_some()
+                && self.votes(sim, monitor).has_down_vote_for(spec.down_after);
             sim.require(
-                age + LAG >= spec.down_after,
+                age + LAG >= spec.down_after || has_lasted,
                 "a report waits for `down_after`",
                 &spec.name,
             );

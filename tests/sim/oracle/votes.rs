@@ -442,6 +442,13 @@ impl Votes<'_> {
         (0..votes.len()).filter(is_confirmed).count()
     }
 
+    /// Whether a region votes Down, and its consecutive failures span at least this long.
+    pub(super) fn has_down_vote_for(&self, duration: Duration) -> bool {
+        let regions = self.voting_regions().into_iter();
+        let mut votes = regions.flat_map(|region| self.down_votes(region));
+        votes.any(|vote| vote.lasts >= duration)
+    }
+
     /// The regions that had failed at least once by this long ago.
     pub(super) fn failed_before(&self, ago: Duration) -> usize {
         let failed = |agent| {
