@@ -241,17 +241,18 @@ impl<'a> Recovery<'a> {
         let settled = sim.now() + slowest;
         self.regions_are_trusted(slowest + secs(302) * 2).await;
         let began = sim.now();
-        for (monitor, spec) in &self.monitors {
-            let spec = &self.for_quorum(spec);
+        for (monitor, assigned) in &self.monitors {
+            let spec = &self.for_quorum(assigned);
             let (watching, needed) = (self.voting_regions(spec), required(spec));
             let Some(open) = sim.record().monitors[*monitor].open.clone() else {
                 continue;
             };
             let mut bound = scheduled_recovery_bound(spec) + sim.world.flap_hold;
-            let mut named = open
-                .named
-                .iter()
-                .filter(|region| spec.regions.contains(region));
+            // An incident also waits for a lost region that became redundant after it had failed.
+            let mut named = open.named.iter().filter(|region| {
+                let is_lost = self.agents[sim.world.region(region.as_str())].is_empty();
+                spec.regions.contains(region) || (is_lost && assigned.regions.contains(region))
+            });
             let all_named_live =
                 named.all(|region| watching.contains(&sim.world.region(region.as_str())));
             if !all_named_live {
