@@ -28,8 +28,12 @@ impl MonitorEntry {
         let incident = self.state.incident();
         let opened_since_start =
             incident.is_some_and(|it| (started..=now).contains(&it.decided_at));
-        (is_unknown && !opened_since_start && now < started + STEPS_WARM_UP)
-            || (was_edited && (is_unknown || !summary.failing))
+        if !is_unknown {
+            return was_edited && !summary.failing;
+        }
+        // An edit that kept the votes is not the reason why they are missing.
+        (was_edited && now < self.state.known_until())
+            || (!opened_since_start && now < started + STEPS_WARM_UP)
     }
 }
 
