@@ -22,6 +22,7 @@ mod crashes;
 mod downtime;
 mod fast;
 mod form;
+mod healthchecks;
 mod heartbeat_incidents;
 mod jobs;
 mod patient_snippets;
