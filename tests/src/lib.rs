@@ -29,6 +29,6 @@ pub use mocks::{
 };
 pub use product::{agent, cli, cluster, command_line, crowd, rest, shared_port, up, visitor};
 pub use servers::{
-    application, blackbox, database, dnsmasq, dovecot, mail, mariadb, mosquitto, nginx, oidc,
-    postgres, proxies, redis, sshd, synapse,
+    alertmanager, application, blackbox, database, dnsmasq, dovecot, mail, mariadb, mosquitto,
+    nginx, oidc, postgres, proxies, redis, sshd, synapse,
 };

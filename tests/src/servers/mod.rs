@@ -1,5 +1,6 @@
 //! Real third-party servers and applications.
 
+pub mod alertmanager;
 pub mod application;
 pub mod blackbox;
 pub mod database;

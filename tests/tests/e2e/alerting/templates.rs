@@ -1,22 +1,19 @@
 //! Webhook templates, including the documented one against a real Alertmanager.
 
 use serde_json::Value;
+use vigilmon_tests::alertmanager::Alertmanager;
 use vigilmon_tests::background::get;
 use vigilmon_tests::docs::{Reader, blocks};
-use vigilmon_tests::process::Plan;
 use vigilmon_tests::receiver::SECRET;
 use vigilmon_tests::services::{CANARY, Mock, twilio};
 use vigilmon_tests::target::{Behaviour, Target};
-use vigilmon_tests::{ports, wait};
+use vigilmon_tests::wait;
 
 use crate::fixture::{Fixture, WAIT_TIMEOUT};
 use crate::operations::secrets::assert_no_secret_in_directory;
 use crate::visit::DashboardSession;
 
 const PAGE: &str = "reference/webhooks.md";
-const ALERTMANAGER: &str = "global: {resolve_timeout: 3s}
-route: {receiver: nobody}
-receivers: [{name: nobody}]";
 
 fn add(fixture: &Fixture, name: &str, url: &str, template: &str) {
     let file = fixture.up.folder().join(name);
@@ -34,19 +31,8 @@ fn add(fixture: &Fixture, name: &str, url: &str, template: &str) {
 #[test]
 fn alertmanager_shows_the_alert_exactly_while_the_incident_is_open() {
     let (fixture, site) = (Fixture::start(), Target::start());
-    let directory = tempfile::tempdir().unwrap();
-    std::fs::write(directory.path().join("settings.yml"), ALERTMANAGER).unwrap();
-    let address = format!("127.0.0.1:{}", ports::free());
-    let _server = Plan::system("prometheus-alertmanager")
-        .args([
-            "--config.file=settings.yml",
-            "--storage.path=.",
-            "--cluster.listen-address=",
-        ])
-        .args([format!("--web.listen-address={address}")])
-        .folder(directory.path())
-        .start(&directory.path().join("log"));
-    let url = format!("http://{address}/api/v2/alerts");
+    let alertmanager = Alertmanager::start();
+    let url = alertmanager.url("/api/v2/alerts");
     let shows = |names: &[&str]| {
         let alerts = get(&url).and_then(|it| serde_json::from_str::<Vec<Value>>(&it.body).ok());
         alerts.is_some_and(|all| {
@@ -55,7 +41,6 @@ fn alertmanager_shows_the_alert_exactly_while_the_incident_is_open() {
                 .eq(names.iter().copied())
         })
     };
-    wait::until_true("Alertmanager responds", WAIT_TIMEOUT, || shows(&[]));
     add(&fixture, "recipe", &url, &blocks(PAGE, "jinja")[0]);
     fixture.cli.ok(&["channel", "test", "recipe"]);
     fixture.add_monitor("api", &site.url(), &[]);

@@ -1,0 +1,67 @@
+//! Prometheus's Alertmanager, without clustering or notifications.
+
+use std::fs;
+use std::time::Duration;
+
+use reqwest::Method;
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::process::{Plan, Process};
+use crate::{background, ports, wait};
+
+const START_TIMEOUT: Duration = Duration::from_secs(30);
+const CONFIG: &str = "global: {resolve_timeout: 3s}
+route: {receiver: nobody}
+receivers: [{name: nobody}]";
+
+/// A server on a loopback port. It resolves an alert without `endsAt` after 3 seconds.
+pub struct Alertmanager {
+    // Dropped in this order: the process before its directory.
+    process: Process,
+    _directory: TempDir,
+    port: u16,
+}
+
+impl Alertmanager {
+    #[must_use]
+    pub fn start() -> Self {
+        let directory =
+            TempDir::with_prefix("vigilmon-alertmanager-").expect("a directory can be created");
+        fs::write(directory.path().join("config.yml"), CONFIG).expect("the directory is writable");
+        let port = ports::free();
+        let process = Plan::system("prometheus-alertmanager")
+            .args([
+                "--config.file=config.yml",
+                "--storage.path=.",
+                "--cluster.listen-address=",
+            ])
+            .args([format!("--web.listen-address=127.0.0.1:{port}")])
+            .folder(directory.path())
+            .start(&directory.path().join("log"));
+        let mut server = Self {
+            process,
+            _directory: directory,
+            port,
+        };
+        wait::until_true("Alertmanager responds", START_TIMEOUT, || {
+            server.process.must_run();
+            background::get(&server.url("/api/v2/alerts")).is_some_and(|it| it.status == 200)
+        });
+        server
+    }
+
+    #[must_use]
+    pub fn url(&self, path: &str) -> String {
+        format!("http://127.0.0.1:{}{path}", self.port)
+    }
+
+    /// Posts JSON that the server must accept.
+    #[track_caller]
+    pub fn post(&self, path: &str, body: &Value) {
+        let (url, body) = (self.url(path), body.to_string());
+        let response = background::send(Method::POST, &url, "application/json", body.as_bytes());
+        let response = response.expect("Alertmanager responds");
+        assert_eq!(response.status, 200, "{}", response.body);
+    }
+}
