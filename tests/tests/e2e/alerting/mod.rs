@@ -1,5 +1,6 @@
 //! Quorum decisions, incidents, routing and notification channels.
 
+mod alertmanager;
 pub(crate) mod annotations;
 mod application;
 mod channel_edit;

@@ -15,7 +15,10 @@ fn the_manuals_rotation_and_override_survive_an_export_and_renames() {
     let (up, receiver, reader) = (Up::start(&Options::new()), Receiver::start(), Reader::new());
     reader.link(&up.data(), "vigilmon-data");
     let here = |language: &str| {
-        let text = blocks(PAGE, language).join("\n");
+        let mut examples = blocks(PAGE, language);
+        // `alerting::alertmanager` runs that recipe.
+        examples.retain(|it| !it.contains("alertmanager"));
+        let text = examples.join("\n");
         // The dated override below must be in the future. Both years have the same weekdays.
         let text = text.replace("2027-", "2094-");
         text.replace("https://ntfy.example.com/", &receiver.url("topic-"))
