@@ -237,8 +237,11 @@ impl Record {
                     self.nodes[node].is_unknown = is_unknown;
                     if node < self.monitors.len() {
                         self.passes_stored(sim, node, durable);
-                        self.backstop
-                            .status_stored(node, durable.said.map(|it| it.status));
+                        self.backstop.status_stored(
+                            node,
+                            durable.said.map(|it| it.status),
+                            sim.now(),
+                        );
                     }
                 }
                 Change::PutSilence(silence) => self.window_saved(sim, silence),

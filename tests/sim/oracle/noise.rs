@@ -33,9 +33,13 @@ impl Record {
                 "a report has the severity of its monitors",
                 &spec.name,
             );
-            // The wait of an outage without a quorum starts with the failures of the regions that still vote.
-            let has_lasted = outages::monitors_of(incident).is_some()
-                && self.votes(sim, monitor).has_down_vote_for(spec.down_after);
+            // The reported condition may have begun while other regions still passed.
+            let has_lasted = match outages::monitors_of(incident) {
+                Some(_) => self.votes(sim, monitor).has_down_vote_for(spec.down_after),
+                None => wait
+                    .unknown_since
+                    .is_some_and(|at| at + spec.down_after <= sim.now()),
+            };
             sim.require(
                 age + LAG >= spec.down_after || has_lasted,
                 "a report waits for `down_after`",

@@ -61,8 +61,8 @@ pub(super) struct Wait {
     restarted_at: Duration,
     /// When the incidents of its regions last covered it. The wait may restart then too.
     covered_at: Duration,
-    /// Whether its committed status is known.
-    has_verdict: bool,
+    /// Since when its committed status has been unknown. `None` while it has a verdict.
+    pub(super) unknown_since: Option<Duration>,
     /// The start of the latest passed check that reached the engine.
     pub(super) passed_at: Duration,
     /// The same for live results that arrived within the limit.
@@ -99,7 +99,7 @@ impl Backstop {
             limit: limit(&monitor.spec),
             restarted_at: Duration::ZERO,
             covered_at: Duration::ZERO,
-            has_verdict: false,
+            unknown_since: Some(Duration::ZERO),
             passed_at: Duration::ZERO,
             timely_pass_at: Duration::ZERO,
             exceeded_at: None,
@@ -121,9 +121,10 @@ impl Backstop {
         self.unjudged.clear();
     }
 
-    pub(super) fn status_stored(&mut self, monitor: usize, status: Option<Status>) {
-        self.waits[monitor].has_verdict =
-            matches!(status, Some(Status::Up | Status::Degraded | Status::Down));
+    pub(super) fn status_stored(&mut self, monitor: usize, status: Option<Status>, now: Duration) {
+        let since = &mut self.waits[monitor].unknown_since;
+        let has_verdict = matches!(status, Some(Status::Up | Status::Degraded | Status::Down));
+        *since = (!has_verdict).then(|| since.unwrap_or(now));
     }
 
     pub(super) fn is_up_for_now(&self, incident: IncidentId, seq: u32) -> bool {
@@ -339,7 +340,7 @@ impl Record {
         let (now, wait) = (sim.now(), &self.backstop.waits[monitor]);
         let edited_at = self.edited_at(monitor);
         // The unknown status is not committed during the warm-up.
-        if !wait.has_verdict || now < self.last_start().max(edited_at) + WARM_UP + LAG {
+        if wait.unknown_since.is_some() || now < self.last_start().max(edited_at) + WARM_UP + LAG {
             return;
         }
         sim.count("overdue monitors with a verdict");
