@@ -1,6 +1,7 @@
 //! Resolver tests against scripted name servers.
 
 mod isolation;
+mod scenarios;
 
 use std::fs;
 use std::net::{SocketAddr, UdpSocket};
