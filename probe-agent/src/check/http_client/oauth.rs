@@ -21,8 +21,8 @@ use crate::probe::Checked;
 
 /// Maximum length of a quoted error from the token endpoint, in characters.
 const QUOTED_MAX: usize = 120;
-/// How long a new token that gets a 403 is kept. The cause is usually a firewall, and a token for
-/// every check could use up a quota that production shares.
+/// How long a new token is kept if it follows a 403 or gets one. The cause is usually a firewall or
+/// one bad backend, and a token for every check could use up a quota that production shares.
 const KEPT_AFTER_403: Duration = Duration::from_mins(5);
 
 /// One request to the target.
@@ -47,15 +47,20 @@ pub(crate) async fn check<'a>(
     let deadline = clock::by_timers() + timeout;
     let mut secrets = SentSecrets::of(spec);
     let mut cached = oauth.cache.get(monotonic_now());
+    // The result of the cached token if it got a 403. That token stays cached until it is replaced.
+    let mut forbidden = None;
     loop {
         let is_new = cached.is_none();
         let token = match cached.take() {
             Some(token) => token,
             None => match request_token(checker, spec, oauth, &secrets, deadline).await {
                 Ok(token) => token,
-                Err(checked) => return *checked,
+                Err(checked) => return forbidden.unwrap_or(*checked),
             },
         };
+        if forbidden.is_some() {
+            oauth.cache.keep_until(monotonic_now() + KEPT_AFTER_403);
+        }
         secrets.add(token.expose());
         let mut request = spec.clone();
         request.bearer = Some(token.clone());
@@ -78,6 +83,10 @@ pub(crate) async fn check<'a>(
         if is_forbidden && is_new {
             oauth.cache.keep_until(monotonic_now() + KEPT_AFTER_403);
             return checked;
+        }
+        if is_forbidden {
+            forbidden = Some(checked);
+            continue;
         }
         oauth.cache.discard(&token);
         if is_new {

@@ -87,6 +87,35 @@ async fn a_lasting_403_does_not_request_a_token_for_every_check() {
 }
 
 #[tokio::test]
+async fn an_intermittent_403_replaces_the_token_once_and_is_then_reported() {
+    let (target, requests) = target(&["200 OK", "403 No", "200 OK", "403 No"]);
+    let (spec, checker) = (monitor(target, endpoint(3600.0)), checker());
+    for is_down in [false, false, true, false] {
+        let outcome = checker.check(&spec, TEST_TIMEOUT).await.outcome;
+        assert_eq!(outcome.is_down(), is_down);
+    }
+    assert_eq!(tokens(&requests, 5), "1 1 2 2 2");
+}
+
+#[tokio::test]
+async fn a_token_that_gets_a_403_is_used_until_it_can_be_replaced() {
+    let count = AtomicUsize::new(1);
+    let (endpoint, _) = serve_with(move |_| match count.fetch_add(1, Ordering::Relaxed) {
+        2 => response("503 No", &[], b""),
+        number => ok(&format!(
+            r#"{{"access_token": "canary-{number}", "expires_in": 3600}}"#
+        )),
+    });
+    let (target, requests) = target(&["200 OK", "403 No", "200 OK", "403 No"]);
+    let (spec, checker) = (monitor(target, endpoint), checker());
+    for code in [None, Some(ReasonCode::HttpStatus), None, None] {
+        let outcome = checker.check(&spec, TEST_TIMEOUT).await.outcome;
+        assert_eq!(outcome.reason().map(|it| it.code), code);
+    }
+    assert_eq!(tokens(&requests, 5), "1 1 1 1 3");
+}
+
+#[tokio::test]
 async fn a_cached_token_that_is_rejected_is_replaced_within_the_check() {
     for statuses in [&["200 OK", "401 No"], &["200 OK", "403 No"]] {
         let (target, requests) = target(statuses);
