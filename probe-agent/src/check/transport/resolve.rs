@@ -11,6 +11,7 @@
 
 mod custom;
 mod families;
+mod files;
 pub(in crate::check) mod liveness;
 mod name_server;
 mod public;
@@ -23,7 +24,7 @@ use std::pin::pin;
 use std::time::Duration;
 
 use hickory_resolver::net::{DnsError, NetError};
-use hickory_resolver::proto::op::{Query, ResponseCode};
+use hickory_resolver::proto::op::ResponseCode;
 use hickory_resolver::proto::rr::{Name, RecordType};
 use vigilmon_model::address::AddressPolicy;
 use vigilmon_model::monitor::dns::Rcode;
@@ -198,22 +199,10 @@ fn parse_name(host: &str) -> Result<Name, Failure> {
 }
 
 fn known_hosts(names: &DnsConfig, name: &Name, family: IpFamily) -> Vec<IpAddr> {
-    let of = |record| {
-        let query = Query::query(name.clone(), record);
-        let found = names.hosts.lookup_static_host(&query);
-        let answers = found
-            .into_iter()
-            .flat_map(|lookup| lookup.answers().to_vec());
-        answers
-            .filter_map(|record| record.data.ip_addr())
-            .collect::<Vec<_>>()
-    };
+    let mut known = names.hosts.get(&shown(name)).cloned().unwrap_or_default();
+    known.retain(|ip| family.includes(*ip));
     // Most development servers listen on IPv4, so it comes first here.
-    let (v4, v6) = (wants(family, IpFamily::V4), wants(family, IpFamily::V6));
-    let mut known = if v4 { of(RecordType::A) } else { Vec::new() };
-    if v6 {
-        known.extend(of(RecordType::AAAA));
-    }
+    known.sort_by_key(IpAddr::is_ipv6);
     known
 }
 
@@ -384,10 +373,6 @@ fn localhost(family: IpFamily) -> Vec<IpAddr> {
         Ipv6Addr::LOCALHOST.into(),
     ];
     both.into_iter().filter(|ip| family.includes(*ip)).collect()
-}
-
-fn wants(family: IpFamily, one: IpFamily) -> bool {
-    family == IpFamily::Any || family == one
 }
 
 #[cfg(test)]

@@ -18,13 +18,13 @@ use std::time::{Duration, SystemTime};
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use hickory_resolver::Hosts;
 use hickory_resolver::net::NetError;
 use hickory_resolver::proto::rr::{Name, RecordType};
 use resolv_conf::Config as ResolvConf;
 use tracing::{info, warn};
 use vigilmon_runtime::clock::Stopwatch;
 
+use super::files::{self, Hosts};
 use super::name_server::NameServer;
 
 /// The maximum number of name servers used. The system resolver uses three.
@@ -169,10 +169,11 @@ impl DnsConfig {
         // Record the versions first, so that the next poll detects a concurrent change.
         let mut versions = source.versions();
         let text = content(&source.resolv_conf, &mut versions[0]);
-        let (conf, _) = ResolvConf::parse_with_errors(&text);
-        let ips = conf.nameservers.iter().take(SERVERS_MAX).map(IpAddr::from);
-        let addresses = ips.map(|ip| SocketAddr::new(ip, source.port));
-        let servers = addresses.clone().filter_map(|address| {
+        let (conf, _) = ResolvConf::parse_with_errors(text.as_bytes());
+        let addresses: Vec<_> = files::name_servers(&text, source.port)
+            .take(SERVERS_MAX)
+            .collect();
+        let servers = addresses.iter().filter_map(|&address| {
             let built = NameServer::new(address, source, conf.edns0);
             let log_error = |error: &NetError| warn!(%address, %error, "cannot use DNS server");
             built.inspect_err(log_error).ok()
@@ -189,13 +190,11 @@ impl DnsConfig {
             let domain = Name::from_str_relaxed(&domain).ok();
             search.extend(domain.filter(|domain| !domain.is_root() && !search.contains(domain)));
         }
-        let mut hosts = Hosts::default();
-        // On an error, keep the lines parsed so far.
-        let _ = hosts.read_hosts_conf(&content(&source.hosts, &mut versions[1])[..]);
+        let hosts = files::hosts(&content(&source.hosts, &mut versions[1]));
         Self {
             versions,
             servers,
-            addresses: addresses.collect(),
+            addresses,
             next_server: source.next_server,
             search,
             ndots: usize::try_from(conf.ndots).map_or(NDOTS_MAX, |ndots| ndots.min(NDOTS_MAX)),
@@ -273,13 +272,13 @@ impl DnsConfig {
 }
 
 /// A file's content. If it cannot be read, its version is cleared, so that the next poll tries again.
-fn content(path: &Path, version: &mut Version) -> Vec<u8> {
+fn content(path: &Path, version: &mut Version) -> String {
     let mut content = Vec::new();
     let read = File::open(path).and_then(|file| file.take(FILE_MAX).read_to_end(&mut content));
     if read.is_err() {
         *version = None;
     }
-    content
+    String::from_utf8_lossy(&content).replace('\u{feff}', "")
 }
 
 /// The negative answer of the first server that did not fail. `None` while an earlier server may

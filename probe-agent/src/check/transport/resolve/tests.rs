@@ -555,6 +555,41 @@ async fn localhost_has_both_families_even_if_the_hosts_file_lists_one() {
     );
 }
 
+#[tokio::test]
+async fn the_hosts_file_tolerates_other_encodings_case_and_trailing_dots() {
+    let directory = tempfile::tempdir().unwrap();
+    let source = source(directory.path(), "", 0, QUERY_TIMEOUT_LONG);
+    let hosts = b"\xef\xbb\xbf::2 nas.lan db_1 b\xc3\xbcro\r\n# B\xfcro\r\n\
+        127.0.0.2\tNAS.lan. b\xfcro DB_1 xn--bro-hoa # old\r\n";
+    fs::write(&source.hosts, hosts).unwrap();
+    let resolver = Resolver::of(source, QUERY_TIMEOUT_LONG);
+    let found = |host| resolver.resolve(host, IpFamily::Any, None, RESOLVE_TIMEOUT);
+    for host in ["nas.lan", "Nas.lan.", "db_1", "xn--bro-hoa"] {
+        assert_eq!(
+            found(host).await,
+            Ok(vec![ip("127.0.0.2"), ip("::2")]),
+            "{host}"
+        );
+    }
+    assert!(found("old").await.is_err());
+}
+
+#[tokio::test]
+async fn a_link_local_name_server_keeps_its_zone() {
+    for (zone, scope_id) in [("lo", 1), ("7", 7), ("no-such.0", 0)] {
+        let directory = tempfile::tempdir().unwrap();
+        let conf = format!("; nameserver ::1\nnameserver fe80::1%{zone} # router\n");
+        let source = source(directory.path(), &conf, 53, QUERY_TIMEOUT_LONG);
+        let server = Resolver::of(source, QUERY_TIMEOUT_LONG)
+            .server(IpFamily::Any)
+            .await;
+        assert_eq!(
+            server,
+            Ok(format!("[fe80::1%{scope_id}]:53").parse().unwrap())
+        );
+    }
+}
+
 const TARGET: &str = "192.0.2.1";
 const WILDCARD: &str = "198.51.100.9";
 
