@@ -44,7 +44,7 @@ impl Failure {
 
 /// The process's and the system's file descriptor limits. The values are the same on Linux, the
 /// BSDs and macOS.
-pub(super) const EMFILE: i32 = 24;
+const EMFILE: i32 = 24;
 const ENFILE: i32 = 23;
 /// Out of socket buffer space: the value on Linux, then on the BSDs and macOS.
 const ENOBUFS: [i32; 2] = [105, 55];

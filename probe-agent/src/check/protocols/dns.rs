@@ -1,8 +1,8 @@
 //! DNS checks: queries one name server and evaluates its response.
 //!
 //! The query uses one absolute name, one server and no cache. Over UDP it is resent every
-//! [`RESEND_AFTER`], and a truncated response is fetched again over TCP. The library's resolver is
-//! not used, because it queries several servers, retries, and hides the response code.
+//! [`RESEND_AFTER`], and a truncated response is fetched again over TCP. Name resolution uses the same
+//! client, with its own [`Resend`] schedule.
 //!
 //! A server that the monitor specifies is the target: the address policy applies, and no response
 //! means down. The agent's system resolver usually has a private address and is exempt from the
@@ -14,10 +14,11 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use hickory_resolver::proto::op::{Edns, Header, Message, MessageType, Query, ResponseCode};
-use hickory_resolver::proto::rr::{Name, RData, RecordType};
-use hickory_resolver::proto::serialize::binary::{BinDecodable, BinDecoder};
+use hickory_proto::op::{Edns, Header, Message, MessageType, Query, ResponseCode};
+use hickory_proto::rr::{Name, RData, RecordType};
+use hickory_proto::serialize::binary::{BinDecodable, BinDecoder};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::sync::SetOnce;
 use tokio::time::Instant;
 use vigilmon_model::monitor::dns::{
     Answered, Data, Rcode, SERVER_REQUIRED, SERVER_REQUIRED_REMEDY, Transport,
@@ -39,6 +40,8 @@ use crate::probe::Checked;
 
 /// The retransmission interval: the minimum that RFC 1035 recommends (section 4.2.1).
 const RESEND_AFTER: Duration = Duration::from_secs(2);
+/// The pauses after the three packets of a burst, in milliseconds.
+const BURST_PAUSES: [u64; 3] = [333, 333, 1334];
 /// The advertised EDNS payload size, which avoids fragmentation on any network.
 const EDNS_PAYLOAD_SIZE: u16 = 1232;
 /// The receive buffer size. Some servers exceed the advertised size.
@@ -275,33 +278,56 @@ pub(crate) fn question(mut name: Name, record: RecordType) -> Message {
     question
 }
 
+/// How an unanswered UDP query is retransmitted.
+#[derive(Clone, Copy)]
+pub(crate) enum Resend<'a> {
+    /// Every [`RESEND_AFTER`]. A closed port is a failure.
+    Periodically,
+    /// After each of [`BURST_PAUSES`]. A closed port only sets the cell, because the server may be restarting.
+    InBursts(&'a SetOnce<()>),
+}
+
+/// Calls [`query_with`] for [`Resend::Periodically`].
+pub(crate) async fn query(
+    server: SocketAddr,
+    transport: Transport,
+    question: Message,
+    may_fall_back: bool,
+    trace: &mut Trace,
+) -> Result<Message, Failure> {
+    let resend = Resend::Periodically;
+    query_with(resend, server, transport, question, may_fall_back, trace).await
+}
+
 /// Sends a query and waits for its response, without a timeout. With `may_fall_back`, a server that
 /// predates EDNS is queried again without it (RFC 6891, section 7).
-pub(crate) async fn query(
+pub(crate) async fn query_with(
+    resend: Resend<'_>,
     server: SocketAddr,
     transport: Transport,
     mut question: Message,
     may_fall_back: bool,
     trace: &mut Trace,
 ) -> Result<Message, Failure> {
-    let response = exchange(server, transport, &question, trace).await?;
+    let response = exchange(resend, server, transport, &question, trace).await?;
     let rejects_edns = response.response_code == ResponseCode::FormErr && response.edns.is_none();
     if !(rejects_edns && may_fall_back) {
         return Ok(response);
     }
     question.edns = None;
-    exchange(server, transport, &question, trace).await
+    exchange(resend, server, transport, &question, trace).await
 }
 
 /// Sends a query and waits for its response, without a timeout.
 async fn exchange(
+    resend: Resend<'_>,
     server: SocketAddr,
     transport: Transport,
     question: &Message,
     trace: &mut Trace,
 ) -> Result<Message, Failure> {
     if transport == Transport::Udp
-        && let Some(response) = over_udp(server, question, trace).await?
+        && let Some(response) = over_udp(resend, server, question, trace).await?
     {
         return Ok(response);
     }
@@ -310,6 +336,7 @@ async fn exchange(
 
 /// Returns `None` if the response is truncated.
 async fn over_udp(
+    resend: Resend<'_>,
     server: SocketAddr,
     question: &Message,
     trace: &mut Trace,
@@ -319,20 +346,33 @@ async fn over_udp(
     let bytes = encode_query(question)?;
     let mut buffer = vec![0; DATAGRAM_MAX];
     trace.enter(Phase::FirstByte);
+    // Either system call can return the ICMP error of an earlier packet.
+    let tolerate = |error: io::Error| match resend {
+        Resend::InBursts(port_closed) if error.kind() == io::ErrorKind::ConnectionRefused => {
+            let _ = port_closed.set(());
+            Ok(0)
+        }
+        _ => Err(failed(error)),
+    };
+    let mut pauses = BURST_PAUSES.map(Duration::from_millis);
+    if matches!(resend, Resend::Periodically) {
+        pauses.fill(RESEND_AFTER);
+    }
     loop {
-        socket.send(&bytes).await.map_err(failed)?;
+        socket.send(&bytes).await.or_else(tolerate)?;
         let response = async {
             loop {
-                let length = socket.recv(&mut buffer).await.map_err(failed)?;
+                let length = socket.recv(&mut buffer).await.or_else(tolerate)?;
                 if let Some(response) = read(&buffer[..length], question, server)? {
                     return Ok(response);
                 }
             }
         };
-        if let Ok(response) = tokio::time::timeout(RESEND_AFTER, response).await {
+        if let Ok(response) = tokio::time::timeout(pauses[0], response).await {
             trace.leave();
             return response.map(QueryResponse::whole);
         }
+        pauses.rotate_left(1);
     }
 }
 

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use hickory_resolver::proto::op::{Message, ResponseCode};
-use hickory_resolver::proto::rr::rdata::{A, CNAME, NS, TXT};
-use hickory_resolver::proto::rr::{RData, Record};
+use hickory_proto::op::{Message, ResponseCode};
+use hickory_proto::rr::rdata::{A, CNAME, NS, TXT};
+use hickory_proto::rr::{RData, Record};
 use vigilmon_model::address::AddressPolicy;
 use vigilmon_model::monitor::{DnsDraft, KindDraft};
 use vigilmon_model::outcome::{Outcome, ReasonCode};

@@ -3,9 +3,9 @@
 use std::io::{ErrorKind, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
-use hickory_resolver::proto::op::ResponseCode;
-use hickory_resolver::proto::rr::RData;
-use hickory_resolver::proto::rr::rdata::A;
+use hickory_proto::op::ResponseCode;
+use hickory_proto::rr::RData;
+use hickory_proto::rr::rdata::A;
 use vigilmon_model::address::AddressPolicy;
 use vigilmon_model::monitor::{HttpDraft, OptionsDraft};
 use vigilmon_model::outcome::ReasonCode;

@@ -3,9 +3,9 @@
 use std::net::{Ipv4Addr, TcpListener};
 use std::time::Duration;
 
-use hickory_resolver::proto::op::{Message, ResponseCode};
-use hickory_resolver::proto::rr::rdata::{A, CNAME, NS};
-use hickory_resolver::proto::rr::{Name, RData, Record, RecordType};
+use hickory_proto::op::{Message, ResponseCode};
+use hickory_proto::rr::rdata::{A, CNAME, NS};
+use hickory_proto::rr::{Name, RData, Record, RecordType};
 use vigilmon_model::address::AddressPolicy;
 use vigilmon_model::monitor::{HttpDraft, OptionsDraft, TcpDraft};
 use vigilmon_model::outcome::{Outcome, ReasonCode};

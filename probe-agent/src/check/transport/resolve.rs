@@ -13,6 +13,7 @@ mod custom;
 mod families;
 mod files;
 pub(in crate::check) mod liveness;
+mod lookup;
 mod name_server;
 mod public;
 pub(in crate::check) mod root;
@@ -23,20 +24,18 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::pin::pin;
 use std::time::Duration;
 
-use hickory_resolver::net::{DnsError, NetError};
-use hickory_resolver::proto::op::ResponseCode;
-use hickory_resolver::proto::rr::{Name, RecordType};
+use hickory_proto::op::ResponseCode;
+use hickory_proto::rr::{Name, RecordType};
 use vigilmon_model::address::AddressPolicy;
 use vigilmon_model::monitor::dns::Rcode;
 use vigilmon_model::monitor::http::IpFamily;
 use vigilmon_model::outcome::ReasonCode;
-use vigilmon_runtime::clock;
 
 use self::families::Families;
+use self::lookup::Lookup;
+use self::name_server::{Found, QueryError};
 use self::root::{Refusals, ResolverId, RootQuery};
-use self::search::Searched;
-use self::system::{DnsConfig, Found, Source, System};
-use crate::check::failure;
+use self::system::{DnsConfig, Source, System};
 use crate::check::failure::{Failure, Routes, SystemRoutes};
 
 /// How long a lookup may take before the resolver's liveness is tested.
@@ -45,6 +44,10 @@ const LIVENESS_PROBE_DELAY: Duration = Duration::from_secs(1);
 const RESOLUTION_DELAY: Duration = Duration::from_millis(50);
 /// Describes a resolver whose SERVFAIL is no evidence about the target.
 const BROKEN: &str = "returned SERVFAIL and cannot resolve the root zone either";
+/// The query limit per name and record type. A server may return one CNAME at a time.
+const QUERIES_MAX: usize = 8;
+const SERVFAIL: QueryError = QueryError::Code(ResponseCode::ServFail);
+const REFUSED: QueryError = QueryError::Code(ResponseCode::Refused);
 
 /// Resolves names as the system would, without a cache.
 #[derive(Debug)]
@@ -104,51 +107,42 @@ impl Resolver {
         families: &Families<'_>,
         time_limit: Duration,
     ) -> Result<Vec<IpAddr>, Failure> {
-        if !names.has_servers() {
+        if names.servers.is_empty() {
             return Err(no_server("DNS server"));
         }
-        let end = clock::by_timers() + time_limit;
-        let mut watch = pin!(probe_liveness(names, time_limit));
+        let lookup = Lookup::new(names, time_limit);
+        let end = lookup.started + time_limit;
+        let mut watch = pin!(probe_liveness(&lookup));
         let mut root = None;
-        let found = tokio::time::timeout_at(end, async {
-            let mut search = pin!(search::search(names, name, families, time_limit));
-            loop {
-                tokio::select! {
-                    found = &mut search => return found,
-                    result = &mut watch, if root.is_none() => root = Some(result),
-                }
+        let mut search = pin!(search::search(&lookup, name, families));
+        let searched = loop {
+            tokio::select! {
+                searched = &mut search => break searched,
+                result = &mut watch, if root.is_none() => root = Some(result),
             }
-        });
-        let Searched {
-            found,
-            expanded,
-            failed_expansion,
-        } = found
-            .await
-            .unwrap_or_else(|_| Searched::of(Err(NetError::Timeout)));
-        let error = found.as_ref().err();
-        if error.and_then(response_code) == Some(ResponseCode::Refused) {
+        };
+        let error = searched.found.as_ref().err();
+        if error == Some(&REFUSED) {
             self.refusals.record(ResolverId::System);
         }
-        let is_upstream_failure = error.is_some_and(is_servfail) && is_forwarded(host);
+        let is_upstream_failure = error == Some(&SERVFAIL) && is_forwarded(host);
         if root.is_none() && error.is_some_and(is_no_response) {
             // Reuse the liveness query, which may be in progress, instead of starting over.
             root = tokio::time::timeout_at(end, watch).await.ok();
         } else if root.is_none() && is_upstream_failure {
-            let query = query_root(names, time_limit);
-            root = tokio::time::timeout_at(end, query).await.ok();
+            root = tokio::time::timeout_at(end, query_root(&lookup)).await.ok();
         }
         let is_working = root.is_some_and(|it| self.refusals.is_working(ResolverId::System, it));
         if is_upstream_failure && !is_working {
             return Err(broken_system_resolver());
         }
-        let host = expanded.as_ref().map_or_else(|| host.to_owned(), shown);
-        let failure = match found {
+        let host = searched.expanded.as_ref().map_or(host.to_owned(), shown);
+        let failure = match searched.found {
             Ok(found) if found.is_empty() => no_address(&host, families.wanted),
             Ok(found) => return Ok(found),
-            Err(error) => failed(&host, families.wanted, &error, is_working),
+            Err(error) => failed(&host, error, is_working),
         };
-        Err(match failed_expansion {
+        Err(match searched.failed_expansion {
             // The host may come from a redirect and contain a secret, so only the domain is shown.
             Some(domain) if failure.hint.is_empty() => failure.with_hint(format!(
                 "the lookup in the search domain {domain} failed; if the name belongs to that \
@@ -161,7 +155,7 @@ impl Resolver {
     /// The system's first name server with an address of this family.
     pub(crate) async fn server(&self, family: IpFamily) -> Result<SocketAddr, Failure> {
         let names = self.system.names().await;
-        let mut servers = names.addresses.iter().copied();
+        let mut servers = names.servers.iter().map(|it| it.address);
         let found = servers.find(|server| family.includes(server.ip()));
         found.ok_or_else(|| match family {
             IpFamily::Any => no_server("DNS server"),
@@ -173,12 +167,12 @@ impl Resolver {
 
 /// Queries the wanted record types.
 async fn lookups(
-    names: &DnsConfig,
+    lookup: &Lookup<'_>,
     name: &Name,
     families: &Families<'_>,
-    time_limit: Duration,
+    timeout: Duration,
 ) -> Found {
-    let query = |record| names.query(name, record, time_limit);
+    let query = |record| lookup.query(name, record, timeout);
     match families.wanted {
         IpFamily::V4 => query(RecordType::A).await,
         IpFamily::V6 => query(RecordType::AAAA).await,
@@ -215,7 +209,7 @@ fn merge_families(v6: Found, v4: Found) -> Found {
             Ok(v6)
         }
         (Ok(found), Err(error)) | (Err(error), Ok(found)) => {
-            if !found.is_empty() || error.is_nx_domain() {
+            if !found.is_empty() || is_nx_domain(&error) {
                 Ok(found)
             } else {
                 Err(error)
@@ -223,16 +217,16 @@ fn merge_families(v6: Found, v4: Found) -> Found {
         }
         (Err(v6), Err(v4)) => {
             // Prefer any response to none, and a server failure to NXDOMAIN for only one family.
-            let prefers_v6 = is_no_response(&v4) || (v4.is_nx_domain() && !is_no_response(&v6));
+            let prefers_v6 = is_no_response(&v4) || (is_nx_domain(&v4) && !is_no_response(&v6));
             Err(if prefers_v6 { v6 } else { v4 })
         }
     }
 }
 
 /// After a delay, tests whether the resolver works.
-async fn probe_liveness(names: &DnsConfig, time_limit: Duration) -> RootQuery {
-    tokio::time::sleep(liveness_probe_delay(time_limit)).await;
-    query_root(names, time_limit).await
+async fn probe_liveness(lookup: &Lookup<'_>) -> RootQuery {
+    tokio::time::sleep(liveness_probe_delay(lookup.time_limit)).await;
+    query_root(lookup).await
 }
 
 fn liveness_probe_delay(time_limit: Duration) -> Duration {
@@ -240,11 +234,12 @@ fn liveness_probe_delay(time_limit: Duration) -> Duration {
 }
 
 /// Every working resolver knows the root name servers, or denies that it serves the root zone.
-async fn query_root(names: &DnsConfig, time_limit: Duration) -> RootQuery {
-    match names.query(&Name::root(), RecordType::NS, time_limit).await {
-        Ok(_) => RootQuery::Answered,
-        Err(error) if is_no_response(&error) => RootQuery::Failed,
-        Err(error) => response_code(&error).map_or(RootQuery::Answered, RootQuery::from),
+async fn query_root(lookup: &Lookup<'_>) -> RootQuery {
+    let timeout = lookup.config.query_timeout;
+    match lookup.query(&Name::root(), RecordType::NS, timeout).await {
+        Ok(_) | Err(QueryError::NxDomain(_)) => RootQuery::Answered,
+        Err(QueryError::Code(code)) => code.into(),
+        Err(QueryError::NoResponse | QueryError::Exhausted(_)) => RootQuery::Failed,
     }
 }
 
@@ -274,21 +269,12 @@ pub(in crate::check) fn unresponsive_name_servers(host: &str) -> Failure {
     Failure::down(ReasonCode::DnsFailure, text)
 }
 
-fn is_servfail(error: &NetError) -> bool {
-    response_code(error) == Some(ResponseCode::ServFail)
+const fn is_nx_domain(error: &QueryError) -> bool {
+    matches!(error, QueryError::NxDomain(_))
 }
 
-/// The code of an error response, other than a negative answer.
-const fn response_code(error: &NetError) -> Option<ResponseCode> {
-    match error {
-        NetError::Dns(DnsError::ResponseCode(code)) => Some(*code),
-        _ => None,
-    }
-}
-
-/// Whether no name server responded.
-fn is_no_response(error: &NetError) -> bool {
-    !matches!(error, NetError::Dns(_))
+const fn is_no_response(error: &QueryError) -> bool {
+    matches!(error, QueryError::NoResponse | QueryError::Exhausted(_))
 }
 
 fn no_server(what: &str) -> Failure {
@@ -301,34 +287,27 @@ fn no_server(what: &str) -> Failure {
 pub(crate) const RESOLVER_HINT: &str =
     "check the DNS servers in /etc/resolv.conf on the agent's host";
 
-fn failed(host: &str, family: IpFamily, error: &NetError, alive: bool) -> Failure {
-    if let NetError::Io(error) = error
-        && let Some(failure) = failure::exhausted(error)
-    {
-        return failure;
-    }
+fn failed(host: &str, error: QueryError, alive: bool) -> Failure {
     match error {
-        error if error.is_nx_domain() => {
-            let text = match alias_target(host, error) {
+        QueryError::Exhausted(failure) => failure,
+        QueryError::NxDomain(target) => {
+            let text = match target {
                 Some(target) => format!("{host} is a CNAME to {target}, which does not exist"),
                 None => format!("{host} does not exist"),
             };
             Failure::down(ReasonCode::DnsNxdomain, text)
         }
-        NetError::Dns(DnsError::ResponseCode(ResponseCode::Refused)) => {
-            refused_by_system_resolver()
-        }
-        NetError::Dns(DnsError::ResponseCode(code)) => Failure::down(
+        REFUSED => refused_by_system_resolver(),
+        QueryError::Code(code) => Failure::down(
             ReasonCode::DnsFailure,
             format!(
                 "{host} cannot be resolved: the DNS resolver returned {}",
-                Rcode((*code).into())
+                Rcode(code.into())
             ),
         )
         .with_hint("check the domain's DNS servers and, if it uses DNSSEC, its signatures"),
-        NetError::Dns(_) => no_address(host, family),
-        _ if alive => unresponsive_name_servers(host),
-        _ => Failure::inconclusive(
+        QueryError::NoResponse if alive => unresponsive_name_servers(host),
+        QueryError::NoResponse => Failure::inconclusive(
             ReasonCode::AgentResolver,
             "the agent's DNS resolver did not respond",
         )
@@ -341,15 +320,6 @@ pub(crate) fn shown(name: &Name) -> String {
     let text = name.to_ascii().to_ascii_lowercase();
     let bare = text.strip_suffix('.').filter(|bare| !bare.is_empty());
     bare.unwrap_or(&text).to_owned()
-}
-
-/// The name that a negative answer is about, if the lookup of `host` followed a CNAME to it.
-fn alias_target(host: &str, error: &NetError) -> Option<String> {
-    let NetError::Dns(DnsError::NoRecordsFound(negative)) = error else {
-        return None;
-    };
-    let name = shown(negative.query.name());
-    (!name.eq_ignore_ascii_case(host.trim_end_matches('.'))).then_some(name)
 }
 
 fn no_address(host: &str, family: IpFamily) -> Failure {

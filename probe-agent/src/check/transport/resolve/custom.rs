@@ -1,13 +1,12 @@
 //! Name resolution through the DNS server that a monitor specifies with `--resolver`.
 //!
-//! Only that server is queried, for the name as written. The resolver library is not used, because
-//! it answers for `localhost` and other special names itself.
+//! Only that server is queried, for the name as written. That includes `localhost`.
 
 use std::net::IpAddr;
 use std::time::Duration;
 
-use hickory_resolver::proto::op::{Message, ResponseCode};
-use hickory_resolver::proto::rr::{RData, RecordType};
+use hickory_proto::op::{Message, ResponseCode};
+use hickory_proto::rr::{RData, RecordType};
 use tokio::time::{Instant, timeout_at};
 use vigilmon_model::address::AddressPolicy;
 use vigilmon_model::monitor::CustomResolver;
@@ -17,14 +16,13 @@ use vigilmon_model::outcome::{Outcome, ReasonCode};
 use vigilmon_runtime::clock;
 
 use super::root::ResolverId;
-use super::{BROKEN, Resolver, is_forwarded, no_address, parse_name, unresponsive_name_servers};
+use super::{
+    BROKEN, QUERIES_MAX, Resolver, is_forwarded, no_address, parse_name, unresponsive_name_servers,
+};
 use crate::check::failure::Failure;
 use crate::check::protocols::dns;
 use crate::check::trace::Trace;
 use crate::check::transport::connect;
-
-/// The query limit per record type. A server that does not recurse may return one CNAME at a time.
-const QUERIES_MAX: usize = 8;
 
 impl Resolver {
     /// The addresses of a name according to `server`, IPv6 first; never an empty list.
@@ -70,7 +68,7 @@ async fn lookup(
 ) -> Result<Vec<IpAddr>, Failure> {
     let mut name = parse_name(host)?;
     let system = resolver.system.names().await;
-    let id = match system.addresses.contains(&server.address) {
+    let id = match system.servers.iter().any(|it| it.address == server.address) {
         true => ResolverId::System,
         false => ResolverId::Custom(server.address),
     };

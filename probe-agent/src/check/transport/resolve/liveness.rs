@@ -6,7 +6,7 @@ use std::convert::Infallible;
 use std::future::pending;
 use std::net::SocketAddr;
 
-use hickory_resolver::proto::rr::{Name, RecordType};
+use hickory_proto::rr::{Name, RecordType};
 use tokio::time::Instant;
 use vigilmon_model::monitor::dns::Transport;
 use vigilmon_runtime::clock;

@@ -1,139 +1,132 @@
-//! Queries one name server of the system, so that no lookup inherits the faults of another.
-//!
-//! A connection pool of the resolver library has memory. It keeps a TCP connection that may have
-//! become silent, and sends every query over it once a UDP query has timed out. Negative answers
-//! delay its retransmissions, and a new query joins a pending one whose packets were all lost.
-//! Each query therefore gets its own pool. Only lookups that start together share a query.
+//! Queries one name server of the system. Each query has its own socket, so that no lookup inherits
+//! the faults of another. Only lookups that start together share a query.
 
 use std::collections::HashMap;
-use std::fmt;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared, WeakShared};
-use futures_util::stream::{Once, once};
-use hickory_resolver::caching_client::CachingClient;
-use hickory_resolver::config::{ConnectionConfig, NameServerConfig, ResolverOpts};
-use hickory_resolver::net::xfer::FirstAnswer;
-use hickory_resolver::net::{DnsHandle, NetError, RetryDnsHandle};
-use hickory_resolver::proto::op::{DnsRequest, DnsRequestOptions, DnsResponse, Query};
-use hickory_resolver::proto::rr::{Name, RecordType};
-use hickory_resolver::{NameServerPool, PoolContext, TlsConfig};
+use hickory_proto::op::ResponseCode;
+use hickory_proto::rr::{Name, RData, RecordType};
+use tokio::sync::SetOnce;
+use vigilmon_model::monitor::dns::Transport;
+use vigilmon_model::outcome::ReasonCode::{AgentDescriptors, AgentOverload};
 use vigilmon_runtime::clock::Stopwatch;
 
-use super::system::{Found, Source};
-use crate::check::transport::sockets::{ResolverRuntime, resolver_shortages};
+use super::QUERIES_MAX;
+use crate::check::failure::Failure;
+use crate::check::protocols::dns::{self, Resend};
+use crate::check::trace::Trace;
 
 /// How long lookups can join a query. Sharing limits the sockets that the monitors of one
 /// unresponsive domain hold. The first retransmission follows later, after 333 ms.
 const SHARING_WINDOW: Duration = Duration::from_millis(250);
 
-type PendingQuery = BoxFuture<'static, Result<DnsResponse, NetError>>;
+/// The addresses of a name. The list is empty if the name exists without any.
+pub(super) type Found = Result<Vec<IpAddr>, QueryError>;
 
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum QueryError {
+    /// The name does not exist, or else this target of its CNAME record.
+    NxDomain(Option<String>),
+    /// Any other error response.
+    Code(ResponseCode),
+    /// A timeout, a socket error or a malformed response.
+    NoResponse,
+    /// The agent had no descriptor or memory for the query.
+    Exhausted(Failure),
+}
+
+/// A query without a timeout. It ends when the last clone is dropped.
+#[derive(Clone, Debug)]
+pub(super) struct Query<F = Shared<BoxFuture<'static, Found>>> {
+    pub(super) found: F,
+    pub(super) port_closed: Arc<SetOnce<()>>,
+}
+
+type Joinable = HashMap<(Name, RecordType), Query<WeakShared<BoxFuture<'static, Found>>>>;
+
+#[derive(Debug)]
 pub(super) struct NameServer {
-    /// Follows CNAME records. Its cache is disabled.
-    client: CachingClient<RetryDnsHandle<Queries>>,
-    options: DnsRequestOptions,
+    pub(super) address: SocketAddr,
+    edns0: bool,
+    /// The age and the queries of the current [`SHARING_WINDOW`].
+    window: Mutex<(Stopwatch, Joinable)>,
 }
 
 impl NameServer {
-    pub(super) fn new(address: SocketAddr, source: &Source, edns0: bool) -> Result<Self, NetError> {
-        let connections = [ConnectionConfig::udp(), ConnectionConfig::tcp()].map(|mut it| {
-            it.port = address.port();
-            it
-        });
-        let mut settings = ResolverOpts::default();
-        settings.timeout = source.query_timeout;
-        let mut options = DnsRequestOptions::default();
-        options.recursion_desired = true;
-        options.use_edns = edns0;
-        options.edns_payload_len = settings.edns_payload_len;
-        let preserve_intermediates = settings.preserve_intermediates;
-        let queries = Queries {
-            server: NameServerConfig::new(address.ip(), true, connections.into()),
-            context: Arc::new(PoolContext::new(settings, TlsConfig::new()?)),
-            window: Arc::new(Mutex::new(Window::open())),
-        };
-        let queries = RetryDnsHandle::new(queries, source.retries);
-        Ok(Self {
-            client: CachingClient::new(0, queries, preserve_intermediates),
-            options,
-        })
-    }
-
-    pub(super) async fn lookup(&self, name: &Name, record: RecordType) -> Found {
-        let shortages = resolver_shortages();
-        let query = Query::query(name.clone(), record);
-        match Box::pin(self.client.lookup(query, self.options)).await {
-            Err(NetError::NoConnections) if resolver_shortages() != shortages => {
-                Err(std::io::Error::from_raw_os_error(crate::check::failure::EMFILE).into())
-            }
-            Ok(found) => {
-                let answers = found.answers().iter();
-                Ok(answers.filter_map(|r| r.data.ip_addr()).collect())
-            }
-            Err(error) if error.is_no_records_found() && !error.is_nx_domain() => Ok(Vec::new()),
-            Err(error) => Err(error),
-        }
-    }
-}
-
-impl fmt::Debug for NameServer {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("NameServer").finish_non_exhaustive()
-    }
-}
-
-/// Sends each query through a new pool, unless the same one has just started.
-#[derive(Clone)]
-struct Queries {
-    server: NameServerConfig,
-    context: Arc<PoolContext>,
-    window: Arc<Mutex<Window>>,
-}
-
-/// The queries of one [`SHARING_WINDOW`]. Each ends with the last lookup that waits for it.
-struct Window {
-    age: Stopwatch,
-    pending: HashMap<Vec<Query>, WeakShared<PendingQuery>>,
-}
-
-impl Window {
-    fn open() -> Self {
+    pub(super) fn new(address: SocketAddr, edns0: bool) -> Self {
         Self {
-            age: Stopwatch::start(),
-            pending: HashMap::new(),
+            address,
+            edns0,
+            window: Mutex::new((Stopwatch::start(), Joinable::new())),
         }
+    }
+
+    /// Creates a query, unless the same one has just started.
+    pub(super) fn query(&self, name: &Name, record: RecordType) -> Query {
+        let (age, joinable) = &mut *self.window.lock().unwrap_or_else(PoisonError::into_inner);
+        if age.elapsed() >= SHARING_WINDOW {
+            (*age, *joinable) = (Stopwatch::start(), Joinable::new());
+        }
+        let key = (name.clone(), record);
+        if let Some(Query { found, port_closed }) = joinable.get(&key).cloned()
+            && let Some(found) = found.upgrade().filter(|it| it.peek().is_none())
+        {
+            return Query { found, port_closed };
+        }
+        let port_closed = Arc::default();
+        let found = addresses(
+            self.address,
+            self.edns0,
+            key.clone(),
+            Arc::clone(&port_closed),
+        );
+        let found = found.boxed().shared();
+        if let Some(found) = found.downgrade() {
+            let port_closed = Arc::clone(&port_closed);
+            joinable.insert(key, Query { found, port_closed });
+        }
+        Query { found, port_closed }
     }
 }
 
-impl DnsHandle for Queries {
-    type Response = Once<Shared<PendingQuery>>;
-    type Runtime = ResolverRuntime;
-
-    fn send(&self, request: DnsRequest) -> Self::Response {
-        let mut window = self.window.lock().unwrap_or_else(PoisonError::into_inner);
-        if window.age.elapsed() >= SHARING_WINDOW {
-            *window = Window::open();
+/// Follows CNAME records until a response has addresses or is negative.
+async fn addresses(
+    server: SocketAddr,
+    edns0: bool,
+    (mut name, record): (Name, RecordType),
+    port_closed: Arc<SetOnce<()>>,
+) -> Found {
+    let mut target = None;
+    for _ in 0..QUERIES_MAX {
+        // RFC 6761 and RFC 7686 reserve these domains.
+        let top = name.iter().next_back().unwrap_or_default();
+        if top.eq_ignore_ascii_case(b"invalid") || top.eq_ignore_ascii_case(b"onion") {
+            return Err(QueryError::NxDomain(target));
         }
-        let pending = window
-            .pending
-            .get(&request.queries)
-            .and_then(WeakShared::upgrade);
-        if let Some(query) = pending.filter(|query| query.peek().is_none()) {
-            return once(query);
+        let mut question = dns::question(name.clone(), record);
+        question.edns.take_if(|_| !edns0);
+        let (resend, trace) = (Resend::InBursts(&port_closed), &mut Trace::begin());
+        let response =
+            dns::query_with(resend, server, Transport::Udp, question, edns0, trace).await;
+        let response = response.map_err(|it| match it.outcome.reason().map(|it| it.code) {
+            Some(AgentDescriptors | AgentOverload) => QueryError::Exhausted(it),
+            _ => QueryError::NoResponse,
+        })?;
+        let records = dns::records(&response, &name, record);
+        let found: Vec<IpAddr> = records.filter_map(RData::ip_addr).collect();
+        match (response.response_code, dns::aliases(&response, &name).pop()) {
+            (ResponseCode::NoError | ResponseCode::NXDomain, Some(alias)) if found.is_empty() => {
+                name = Name::from_ascii(&alias).map_err(|_| QueryError::NoResponse)?;
+                target = Some(alias);
+            }
+            (ResponseCode::NoError, _) => return Ok(found),
+            (ResponseCode::NXDomain, _) => return Err(QueryError::NxDomain(target)),
+            (code, _) => return Err(QueryError::Code(code)),
         }
-        let (question, context) = (request.queries.clone(), Arc::clone(&self.context));
-        let pool =
-            NameServerPool::from_config([self.server.clone()], context, ResolverRuntime::default());
-        let query = async move { pool.send(request).first_answer().await }
-            .boxed()
-            .shared();
-        window
-            .pending
-            .extend(query.downgrade().map(|weak| (question, weak)));
-        once(query)
     }
+    Ok(Vec::new())
 }

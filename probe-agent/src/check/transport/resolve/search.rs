@@ -6,12 +6,15 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use hickory_resolver::net::NetError;
-use hickory_resolver::proto::rr::Name;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use hickory_proto::rr::Name;
+use tokio::time::{sleep_until, timeout_at};
 
 use super::families::Families;
-use super::system::{DnsConfig, Found};
-use super::{is_no_response, is_servfail, lookups, shown};
+use super::lookup::Lookup;
+use super::name_server::{Found, QueryError};
+use super::{REFUSED, SERVFAIL, is_no_response, is_nx_domain, lookups, shown};
 
 /// The result of a search.
 pub(super) struct Searched {
@@ -23,7 +26,11 @@ pub(super) struct Searched {
 }
 
 impl Searched {
-    pub(super) const fn of(found: Found) -> Self {
+    fn has_addresses(&self) -> bool {
+        self.found.as_ref().is_ok_and(|it| !it.is_empty())
+    }
+
+    const fn of(found: Found) -> Self {
         Self {
             found,
             expanded: None,
@@ -33,55 +40,68 @@ impl Searched {
 }
 
 /// Returns the addresses of the first candidate that has any, or the most relevant failure.
-pub(super) async fn search(
-    names: &DnsConfig,
-    name: &Name,
-    families: &Families<'_>,
-    time_limit: Duration,
-) -> Searched {
+pub(super) async fn search(lookup: &Lookup<'_>, name: &Name, families: &Families<'_>) -> Searched {
+    let (config, started, limit) = (lookup.config, lookup.started, lookup.time_limit);
+    let candidates = config.candidates(name);
     let mut literal = name.clone();
     literal.set_fqdn(true);
-    let candidates = names.candidates(name);
-    let is_literal_first = candidates.first() == Some(&literal);
-    let in_order = in_order(names, candidates.into(), &literal, families, time_limit);
-    if is_literal_first {
-        return in_order.await;
-    }
+    let in_order = |timeout| in_order(lookup, &candidates, &literal, families, timeout);
+    let only = |name| lookups(lookup, name, families, limit).map(Searched::of);
     // An unresponsive search domain must not use up the time that the literal name needs.
-    let fallback = async {
-        tokio::time::sleep(time_limit / 2).await;
-        let found = lookups(names, &literal, families, time_limit).await;
-        found.ok().filter(|addresses| !addresses.is_empty())
-    };
-    tokio::select! {
+    let fallback = sleep_until(started + limit / 2).then(|()| only(&literal).boxed());
+    // Once queries can time out, a second search follows the same ones and waits for late answers.
+    let late = sleep_until(started + config.query_timeout).then(|()| in_order(limit).boxed());
+    let with_addresses = |it: Searched| it.has_addresses().then_some(it);
+    let searched = tokio::select! {
         biased;
-        searched = in_order => searched,
-        Some(addresses) = Box::pin(fallback) => Searched::of(Ok(addresses)),
+        searched = timeout_at(started + limit, in_order(config.query_timeout)) => searched,
+        Some(searched) = late.map(with_addresses) => return searched,
+        Some(searched) = fallback.map(with_addresses) => return searched,
+    };
+    let mut searched = searched.unwrap_or(Searched::of(Err(QueryError::NoResponse)));
+    if searched.has_addresses() {
+        return searched;
     }
+    if let Some(error) = lookup.exhaustion() {
+        searched = Searched::of(Err(error));
+    } else if started.elapsed() >= config.query_timeout {
+        // The second search cannot pass a candidate that never answers, so each is also awaited alone.
+        let queried = candidates.iter().filter(|it| lookup.has_queried(it));
+        let mut late: FuturesUnordered<_> = queried.map(|it| only(it).boxed()).collect();
+        late.push(in_order(limit).boxed());
+        let end = started + limit.min(config.late_answers);
+        while let Ok(Some(other)) = timeout_at(end, late.next()).await {
+            if other.has_addresses() {
+                return other;
+            }
+        }
+    }
+    searched
 }
 
 async fn in_order(
-    names: &DnsConfig,
-    mut candidates: VecDeque<Name>,
+    lookup: &Lookup<'_>,
+    all: &[Name],
     literal: &Name,
     families: &Families<'_>,
-    time_limit: Duration,
+    timeout: Duration,
 ) -> Searched {
+    let mut candidates = VecDeque::from_iter(all);
     let is_dotted = literal.num_labels() > 1;
-    let is_literal_first = candidates.front() == Some(literal);
-    let mut literal_result = Err(NetError::NoConnections);
+    let is_literal_first = all.first() == Some(literal);
+    let mut literal_result = Err(QueryError::NoResponse);
     let mut expansions = Vec::new();
     while let Some(candidate) = candidates.pop_front() {
-        let found = lookups(names, &candidate, families, time_limit).await;
+        let found = lookups(lookup, candidate, families, timeout).await;
         if found.as_ref().is_ok_and(|addresses| !addresses.is_empty()) {
             return Searched::of(found);
         }
-        if candidate == *literal {
+        if candidate == literal {
             // Unlike glibc: a wildcard in a search domain would hide that the name has lost
             // its addresses, or that its name servers fail.
             let ends_search = match &found {
                 Ok(_) => is_literal_first,
-                Err(error) => is_servfail(error) || is_no_response(error),
+                Err(error) => *error == SERVFAIL || is_no_response(error),
             };
             if is_dotted && ends_search {
                 return Searched::of(found);
@@ -90,11 +110,11 @@ async fn in_order(
             continue;
         }
         // After any other error, such as a refusal or a timeout, glibc tries the literal name.
-        let is_other = |error: &NetError| !error.is_nx_domain() && !is_servfail(error);
-        if found.as_ref().is_err_and(is_other) && candidates.back() == Some(literal) {
+        let is_other = |error: &QueryError| !is_nx_domain(error) && *error != SERVFAIL;
+        if found.as_ref().is_err_and(is_other) && candidates.back() == Some(&literal) {
             candidates.rotate_right(1);
         }
-        if !found.as_ref().is_err_and(NetError::is_nx_domain) {
+        if !found.as_ref().is_err_and(is_nx_domain) {
             expansions.push((candidate, found));
         }
     }
@@ -102,11 +122,15 @@ async fn in_order(
     if !is_dotted && !expansions.is_empty() {
         let (expanded, found) = expansions.swap_remove(0);
         return Searched {
-            expanded: Some(expanded),
+            expanded: Some(expanded.clone()),
             ..Searched::of(found)
         };
     }
-    let is_missing = literal_result.as_ref().is_err_and(NetError::is_nx_domain);
+    // systemd-resolved refuses every single label if LLMNR is disabled.
+    if !is_dotted && all.len() > 1 && literal_result == Err(REFUSED) {
+        literal_result = Err(QueryError::NxDomain(None));
+    }
+    let is_missing = literal_result.as_ref().is_err_and(is_nx_domain);
     let failed = expansions
         .iter()
         .find(|(_, found)| is_missing && found.is_err());

@@ -1,25 +1,16 @@
-//! Loads the system's DNS configuration (name servers, search list and hosts file), and queries its
-//! name servers.
+//! Loads the system's DNS configuration: name servers, search list and hosts file.
 //!
 //! Like the system resolver, the agent reloads both files when they change, for example after a new
 //! DHCP lease or VPN connection. It polls them at most once per second.
-//!
-//! Name servers are queried in order and may know different names, as with a private server before
-//! a public one. A later server can therefore supply an address, but its negative answer does not
-//! count while an earlier server may still respond.
 
 use std::fs::{self, File};
 use std::io::Read;
-use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, SystemTime};
 
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
-use hickory_resolver::net::NetError;
-use hickory_resolver::proto::rr::{Name, RecordType};
+use hickory_proto::rr::Name;
 use resolv_conf::Config as ResolvConf;
 use tracing::{info, warn};
 use vigilmon_runtime::clock::Stopwatch;
@@ -43,9 +34,10 @@ pub(super) struct Source {
     pub(super) hosts: PathBuf,
     /// The port of all name servers, which `resolv.conf` does not specify.
     pub(super) port: u16,
-    /// The timeout of one query to one name server.
+    /// How long the search waits for one query to one name server.
     pub(super) query_timeout: Duration,
-    pub(super) retries: usize,
+    /// The age until which a lookup without an address waits for the queries that have timed out.
+    pub(super) late_answers: Duration,
     /// How long to wait for a name server before also querying the next.
     pub(super) next_server: Duration,
     /// The minimum interval between polls of the files.
@@ -58,8 +50,8 @@ impl Default for Source {
             resolv_conf: "/etc/resolv.conf".into(),
             hosts: "/etc/hosts".into(),
             port: 53,
-            query_timeout: Duration::from_secs(2),
-            retries: 1,
+            query_timeout: Duration::from_secs(4),
+            late_answers: Duration::from_secs(10),
             next_server: Duration::from_secs(1),
             poll_interval: Duration::from_secs(1),
         }
@@ -151,18 +143,15 @@ impl System {
 pub(super) struct DnsConfig {
     versions: [Version; 2],
     /// In file order. May be empty.
-    servers: Vec<NameServer>,
-    /// The addresses of the name servers.
-    pub(super) addresses: Vec<SocketAddr>,
-    next_server: Duration,
+    pub(super) servers: Vec<NameServer>,
+    pub(super) query_timeout: Duration,
+    pub(super) late_answers: Duration,
+    pub(super) next_server: Duration,
     search: Vec<Name>,
     /// A name with fewer dots is looked for in the search list first.
     ndots: usize,
     pub(super) hosts: Hosts,
 }
-
-/// The result of a lookup for one address family.
-pub(super) type Found = Result<Vec<IpAddr>, NetError>;
 
 impl DnsConfig {
     fn read(source: &Source) -> Self {
@@ -170,15 +159,8 @@ impl DnsConfig {
         let mut versions = source.versions();
         let text = content(&source.resolv_conf, &mut versions[0]);
         let (conf, _) = ResolvConf::parse_with_errors(text.as_bytes());
-        let addresses: Vec<_> = files::name_servers(&text, source.port)
-            .take(SERVERS_MAX)
-            .collect();
-        let servers = addresses.iter().filter_map(|&address| {
-            let built = NameServer::new(address, source, conf.edns0);
-            let log_error = |error: &NetError| warn!(%address, %error, "cannot use DNS server");
-            built.inspect_err(log_error).ok()
-        });
-        let servers = servers.collect();
+        let addresses = files::name_servers(&text, source.port).take(SERVERS_MAX);
+        let servers = addresses.map(|it| NameServer::new(it, conf.edns0));
         let mut search: Vec<Name> = Vec::new();
         let domains = conf.get_last_search_or_domain().map(ToOwned::to_owned);
         let mut domains: Vec<String> = domains.take(SEARCH_MAX).collect();
@@ -193,8 +175,9 @@ impl DnsConfig {
         let hosts = files::hosts(&content(&source.hosts, &mut versions[1]));
         Self {
             versions,
-            servers,
-            addresses,
+            servers: servers.collect(),
+            query_timeout: source.query_timeout,
+            late_answers: source.late_answers,
             next_server: source.next_server,
             search,
             ndots: usize::try_from(conf.ndots).map_or(NDOTS_MAX, |ndots| ndots.min(NDOTS_MAX)),
@@ -203,14 +186,10 @@ impl DnsConfig {
     }
 
     fn warn_if_unusable(&self, source: &Source) {
-        if !self.has_servers() {
+        if self.servers.is_empty() {
             let path = source.resolv_conf.display();
             warn!(%path, "no DNS server is configured, hostnames will not resolve");
         }
-    }
-
-    pub(super) fn has_servers(&self) -> bool {
-        !self.servers.is_empty()
     }
 
     /// The fully qualified names to try, in order.
@@ -231,44 +210,6 @@ impl DnsConfig {
         names.insert(index, literal);
         names
     }
-
-    /// Queries the name servers in order, starting the next when one fails or is slow. The first
-    /// addresses received win. A negative answer counts only after all earlier servers have failed.
-    pub(super) async fn query(
-        &self,
-        name: &Name,
-        record: RecordType,
-        time_limit: Duration,
-    ) -> Found {
-        // Leave time to query the second server even in a short check.
-        let delay = self.next_server.min(time_limit / 4);
-        let mut waiting = self.servers.iter().enumerate();
-        let mut answers: Vec<Option<Found>> = self.servers.iter().map(|_| None).collect();
-        let mut running = FuturesUnordered::new();
-        loop {
-            if let Some((index, server)) = waiting.next() {
-                running.push(async move { (index, server.lookup(name, record).await) });
-            }
-            let next = running.next();
-            let ended = if waiting.len() == 0 {
-                next.await
-            } else {
-                tokio::time::timeout(delay, next).await.unwrap_or(None)
-            };
-            if let Some((index, found)) = ended {
-                if found.as_ref().is_ok_and(|found| !found.is_empty()) {
-                    return found;
-                }
-                answers[index] = Some(found);
-            }
-            if let Some(answer) = negative_answer(&mut answers) {
-                return answer;
-            }
-            if running.is_empty() && waiting.len() == 0 {
-                return Err(most_informative(answers));
-            }
-        }
-    }
 }
 
 /// A file's content. If it cannot be read, its version is cleared, so that the next poll tries again.
@@ -279,31 +220,4 @@ fn content(path: &Path, version: &mut Version) -> String {
         *version = None;
     }
     String::from_utf8_lossy(&content).replace('\u{feff}', "")
-}
-
-/// The negative answer of the first server that did not fail. `None` while an earlier server may
-/// still respond.
-fn negative_answer(answers: &mut [Option<Found>]) -> Option<Found> {
-    for answer in answers {
-        match answer {
-            None => return None,
-            Some(Ok(_)) => return answer.take(),
-            Some(Err(error)) if error.is_nx_domain() => return answer.take(),
-            Some(Err(_)) => {}
-        }
-    }
-    None
-}
-
-/// Selects the error to report: a server failure, else REFUSED, else no response.
-fn most_informative(answers: Vec<Option<Found>>) -> NetError {
-    use hickory_resolver::net::DnsError;
-    use hickory_resolver::proto::op::ResponseCode;
-    let errors = answers.into_iter().flatten().filter_map(Result::err);
-    let rank = |error: &NetError| match error {
-        NetError::Dns(DnsError::ResponseCode(ResponseCode::Refused)) => 1,
-        NetError::Dns(_) => 0,
-        _ => 2,
-    };
-    errors.min_by_key(rank).unwrap_or(NetError::Timeout)
 }

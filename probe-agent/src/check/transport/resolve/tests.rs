@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use vigilmon_model::monitor::HttpDraft;
 use vigilmon_model::outcome::Outcome;
+use vigilmon_runtime::clock;
 
 use super::*;
 use crate::check::Checker;
@@ -86,7 +87,7 @@ fn source(directory: &Path, resolv_conf: &str, port: u16, query_timeout: Duratio
         hosts: directory.join("hosts"),
         port,
         query_timeout,
-        retries: 0,
+        late_answers: query_timeout,
         next_server: QUERY_TIMEOUT_SHORT,
         poll_interval: Duration::ZERO,
     }
@@ -353,7 +354,7 @@ async fn a_check_blames_the_silent_resolver_whatever_its_timeout() {
     let directory = tempfile::tempdir().unwrap();
     let defaults = Source::default();
     let source = Source {
-        retries: defaults.retries,
+        late_answers: defaults.late_answers,
         next_server: defaults.next_server,
         ..source(
             directory.path(),

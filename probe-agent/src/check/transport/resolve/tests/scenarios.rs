@@ -40,7 +40,27 @@ type Row = (
 const ROWS: &[Row] = &[
     (&[HEALTHY], THREE_DOMAINS, "nas", DEFAULT, Up),
     (&[HEALTHY], THREE_DOMAINS, "gone", DEFAULT, Missing),
+    // The first server is dead.
     (&[&[Stopped], HEALTHY], THREE_DOMAINS, SHOP, DEFAULT, Up),
+    (&[&[Stopped], HEALTHY], THREE_DOMAINS, "nas", DEFAULT, Up),
+    (&[&[Stopped], HEALTHY], THREE_DOMAINS, "nas", 2700, Up),
+    (&[&[Stopped], HEALTHY], THREE_DOMAINS, "api.prod", DEFAULT, Up),
+    (&[&[Stopped], HEALTHY], THREE_DOMAINS, "gone", DEFAULT, Missing),
+    (&[&[Ignores("")], HEALTHY], THREE_DOMAINS, "nas", DEFAULT, Up),
+    (&[&[Ignores("")], HEALTHY], THREE_DOMAINS, "nas", 4500, Up),
+    (&[&[Ignores("")], HEALTHY], THREE_DOMAINS, "api.prod", DEFAULT, Up),
+    (&[&[Ignores("")], HEALTHY], THREE_DOMAINS, "gone.example.org", DEFAULT, Missing),
+    (&[&[Ignores("")], HEALTHY], "a b c d e f lan.test", "nas", DEFAULT, Up),
+    // Late answers.
+    (&[&[Delays(3000, SHOP)]], "", SHOP, DEFAULT, Up),
+    (&[&[Delays(5000, "")]], "", SHOP, DEFAULT, Up),
+    (&[&[Delays(8000, SHOP)]], "", SHOP, 27_000, Up),
+    (&[&[Delays(5000, "lan.test")]], "lan.test", "nas", DEFAULT, Up),
+    (&[&[Delays(5000, "corp.test")]], "corp.test", "api.prod", DEFAULT, Up),
+    (&[&[Delays(5000, "prod")]], "corp.test", "api.prod", DEFAULT, Up),
+    (&[&[Delays(5000, "")]], "lan.test a b", "nas", DEFAULT, Up),
+    (&[&[Ignores("office.test"), Delays(4200, "lan.test")]], THREE_DOMAINS, "nas", 27_000, Up),
+    (&[&[Delays(5000, SHOP)], &[Returns(REFUSED, "")]], "", SHOP, DEFAULT, Up),
     // Only the first server knows the name.
     (&[&[Delays(1400, "")], PUBLIC], "lan.test", "nas", DEFAULT, Up),
     (&[&[Delays(1400, "")], PUBLIC], THREE_DOMAINS, "nas", DEFAULT, Up),
@@ -51,6 +71,7 @@ const ROWS: &[Row] = &[
     (&[&[IgnoresAaaa]], "corp.test", "api.prod", DEFAULT, Up),
     (&[&[LosesPackets(2)]], "", SHOP, 1800, Up),
     // Unusual responses.
+    (&[&[ExceedsSizeLimit]], "", SHOP, DEFAULT, Up),
     (&[&[Truncates]], "", SHOP, DEFAULT, Up),
     (&[HEALTHY], "", "alias.example.org", DEFAULT, Up),
     (&[HEALTHY], "", "loop.example.org", DEFAULT, Down),
@@ -67,6 +88,7 @@ const ROWS: &[Row] = &[
     (&[&[Ignores("")], &[Ignores("")]], THREE_DOMAINS, SHOP, DEFAULT, Inconclusive),
     (&[&[SendsGarbage], &[SendsGarbage]], THREE_DOMAINS, SHOP, DEFAULT, Inconclusive),
     // Refusals.
+    (&[&[Returns(REFUSED, "gone")]], THREE_DOMAINS, "gone", DEFAULT, Missing),
     (&[&[Returns(REFUSED, "gone")]], "", "gone", DEFAULT, Inconclusive),
     (&[&[Returns(REFUSED, "gone"), Returns(REFUSED, "corp.test")]], THREE_DOMAINS, "gone", DEFAULT, Inconclusive),
     (&[&[Returns(REFUSED, "prod")]], THREE_DOMAINS, "gone.prod", DEFAULT, Inconclusive),
@@ -116,4 +138,17 @@ async fn each_scenario_has_its_verdict() {
     let wrong = futures_util::future::join_all(ROWS.iter().map(run)).await;
     let wrong: String = wrong.into_iter().flatten().collect();
     assert!(wrong.is_empty(), "{wrong}");
+}
+
+#[tokio::test]
+async fn a_closed_port_starts_the_next_server_without_a_delay() {
+    const NEVER: Duration = Duration::from_hours(24);
+    let directory = tempfile::tempdir().unwrap();
+    let source = Source {
+        next_server: NEVER,
+        query_timeout: NEVER,
+        ..source_with(directory.path(), &[&[Stopped], HEALTHY], "")
+    };
+    let found = tokio::time::timeout(support::TEST_TIMEOUT, verdict(source, SHOP, NEVER));
+    assert_eq!(found.await, Ok(Up));
 }

@@ -6,6 +6,10 @@ use std::io::{Read, Write};
 use std::net::TcpListener;
 use std::thread;
 
+use hickory_proto::op::Message;
+use hickory_proto::rr::rdata::CNAME;
+use hickory_proto::rr::{RData, Record};
+
 use super::*;
 
 const AAAA: u16 = 28;
@@ -26,6 +30,8 @@ pub(super) enum Fault {
     Returns(u8, &'static str),
     /// Answers only over TCP.
     Truncates,
+    /// Sends more than 512 bytes without EDNS, like the forwarder of WSL.
+    ExceedsSizeLimit,
     /// An NXDOMAIN response with another ID precedes the real one.
     SendsOtherId,
     /// An NXDOMAIN response for another name precedes the real one.
@@ -127,6 +133,7 @@ fn packets(query: &[u8], transmission: usize, faults: &[Fault]) -> (Duration, Ve
             LosesPackets(count) if transmission <= count => packets.clear(),
             Returns(code, suffix) if selects(suffix) => packets = vec![error(code)],
             Truncates => packets = vec![flipped(error(0), 2, TRUNCATED)],
+            ExceedsSizeLimit => packets[0] = with_long_aliases(&packets[0]),
             SendsOtherId => packets.insert(0, flipped(error(NXDOMAIN), 0, 1)),
             SendsOtherQuestion => packets.insert(0, flipped(error(NXDOMAIN), HEADER + 1, 1)),
             SendsGarbage => packets[0][HEADER..].fill(0xff),
@@ -134,4 +141,18 @@ fn packets(query: &[u8], transmission: usize, faults: &[Fault]) -> (Duration, Ve
         }
     }
     (delay, packets)
+}
+
+/// Moves the address in a response to the end of a chain of four CNAME records.
+fn with_long_aliases(response: &[u8]) -> Vec<u8> {
+    let mut response = Message::from_vec(response).unwrap();
+    if let Some(mut address) = response.answers.pop() {
+        for label in ["a", "b", "c", "d"].map(|it| it.repeat(63)) {
+            let target = Name::from_ascii(format!("{label}.{label}.test.")).unwrap();
+            let owner = std::mem::replace(&mut address.name, target.clone());
+            response.add_answer(Record::from_rdata(owner, 60, RData::CNAME(CNAME(target))));
+        }
+        assert!(response.add_answer(address).to_vec().unwrap().len() > 512);
+    }
+    response.to_vec().unwrap()
 }
