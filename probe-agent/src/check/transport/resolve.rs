@@ -24,6 +24,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::pin::pin;
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::{Name, RecordType};
 use vigilmon_model::address::AddressPolicy;
@@ -112,7 +113,8 @@ impl Resolver {
         }
         let lookup = Lookup::new(names, time_limit);
         let end = lookup.started + time_limit;
-        let mut watch = pin!(probe_liveness(&lookup));
+        let delay = tokio::time::sleep(liveness_probe_delay(time_limit));
+        let mut watch = pin!(delay.then(|()| query_root(&lookup)));
         let mut root = None;
         let mut search = pin!(search::search(&lookup, name, families));
         let searched = loop {
@@ -173,15 +175,11 @@ async fn lookups(
     timeout: Duration,
 ) -> Found {
     let query = |record| lookup.query(name, record, timeout);
+    let (v6, v4) = families.query(query).await;
     match families.wanted {
-        IpFamily::V4 => query(RecordType::A).await,
-        IpFamily::V6 => query(RecordType::AAAA).await,
-        IpFamily::Any => {
-            let (v6, v4) = (query(RecordType::AAAA), query(RecordType::A));
-            tokio::pin!(v6, v4);
-            let (v6, v4) = families.both(v6, v4).await;
-            merge_families(v6, v4)
-        }
+        IpFamily::V4 => v4,
+        IpFamily::V6 => v6,
+        IpFamily::Any => merge_families(v6, v4),
     }
 }
 
@@ -204,10 +202,7 @@ fn known_hosts(names: &DnsConfig, name: &Name, family: IpFamily) -> Vec<IpAddr> 
 /// servers return NXDOMAIN for a name without an IPv6 address.
 fn merge_families(v6: Found, v4: Found) -> Found {
     match (v6, v4) {
-        (Ok(mut v6), Ok(v4)) => {
-            v6.extend(v4);
-            Ok(v6)
-        }
+        (Ok(v6), Ok(v4)) => Ok([v6, v4].concat()),
         (Ok(found), Err(error)) | (Err(error), Ok(found)) => {
             if !found.is_empty() || is_nx_domain(&error) {
                 Ok(found)
@@ -223,19 +218,13 @@ fn merge_families(v6: Found, v4: Found) -> Found {
     }
 }
 
-/// After a delay, tests whether the resolver works.
-async fn probe_liveness(lookup: &Lookup<'_>) -> RootQuery {
-    tokio::time::sleep(liveness_probe_delay(lookup.time_limit)).await;
-    query_root(lookup).await
-}
-
 fn liveness_probe_delay(time_limit: Duration) -> Duration {
     LIVENESS_PROBE_DELAY.min(time_limit / 2)
 }
 
 /// Every working resolver knows the root name servers, or denies that it serves the root zone.
 async fn query_root(lookup: &Lookup<'_>) -> RootQuery {
-    let timeout = lookup.config.query_timeout;
+    let timeout = lookup.config.source.query_timeout;
     match lookup.query(&Name::root(), RecordType::NS, timeout).await {
         Ok(_) | Err(QueryError::NxDomain(_)) => RootQuery::Answered,
         Err(QueryError::Code(code)) => code.into(),
@@ -290,12 +279,8 @@ pub(crate) const RESOLVER_HINT: &str =
 fn failed(host: &str, error: QueryError, alive: bool) -> Failure {
     match error {
         QueryError::Exhausted(failure) => failure,
-        QueryError::NxDomain(target) => {
-            let text = match target {
-                Some(target) => format!("{host} is a CNAME to {target}, which does not exist"),
-                None => format!("{host} does not exist"),
-            };
-            Failure::down(ReasonCode::DnsNxdomain, text)
+        QueryError::NxDomain(alias) => {
+            Failure::down(ReasonCode::DnsNxdomain, nonexistent(host, alias.as_deref()))
         }
         REFUSED => refused_by_system_resolver(),
         QueryError::Code(code) => Failure::down(
@@ -320,6 +305,14 @@ pub(crate) fn shown(name: &Name) -> String {
     let text = name.to_ascii().to_ascii_lowercase();
     let bare = text.strip_suffix('.').filter(|bare| !bare.is_empty());
     bare.unwrap_or(&text).to_owned()
+}
+
+/// Describes NXDOMAIN for a host, or for the target of its CNAME record.
+fn nonexistent(host: &str, target: Option<&str>) -> String {
+    match target {
+        Some(target) => format!("{host} is a CNAME to {target}, which does not exist"),
+        None => format!("{host} does not exist"),
+    }
 }
 
 fn no_address(host: &str, family: IpFamily) -> Failure {

@@ -37,17 +37,8 @@ impl Resolver {
         connect::permitted(vec![server.address.ip()], policy)?;
         let deadline = clock::by_timers() + time_limit;
         let query = |record| lookup(self, server, host, record, deadline);
-        let (v6, v4) = match family {
-            IpFamily::V4 => (Ok(Vec::new()), query(RecordType::A).await),
-            IpFamily::V6 => (query(RecordType::AAAA).await, Ok(Vec::new())),
-            IpFamily::Any => {
-                let (v6, v4) = (query(RecordType::AAAA), query(RecordType::A));
-                tokio::pin!(v6, v4);
-                self.families(family, Some(policy), time_limit)
-                    .both(v6, v4)
-                    .await
-            }
-        };
+        let families = self.families(family, Some(policy), time_limit);
+        let (v6, v4) = families.query(query).await;
         let found: Vec<IpAddr> = v6.iter().chain(&v4).flatten().copied().collect();
         if !found.is_empty() {
             return Ok(found);
@@ -122,11 +113,8 @@ fn check_rcode(
     match response.metadata.response_code {
         ResponseCode::NoError => Ok(()),
         ResponseCode::NXDomain => {
-            let subject = match alias {
-                Some(alias) => format!("{host} is a CNAME to {alias}, which"),
-                None => host.to_owned(),
-            };
-            let text = format!("{subject} does not exist according to the resolver {server}");
+            let text = super::nonexistent(host, alias);
+            let text = format!("{text} according to the resolver {server}");
             Err(Failure::down(ReasonCode::DnsNxdomain, text))
         }
         ResponseCode::Refused => Err(unusable(server, "refused the query")),

@@ -5,9 +5,10 @@
 //! the check could not reach a healthy target otherwise.
 
 use std::net::{IpAddr, SocketAddr};
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::time::Duration;
 
+use hickory_proto::rr::RecordType;
 use tokio::time::{Instant, timeout_at};
 use vigilmon_model::address::AddressPolicy;
 use vigilmon_model::monitor::http::IpFamily;
@@ -48,16 +49,18 @@ impl Resolver {
 }
 
 impl Families<'_> {
-    /// Runs both lookups concurrently. One that is abandoned has no addresses.
-    pub(super) async fn both<E, F>(
-        &self,
-        mut v6: Pin<&mut F>,
-        mut v4: Pin<&mut F>,
-    ) -> (F::Output, F::Output)
+    /// The AAAA and A results. A family that is unwanted or abandoned has no addresses.
+    pub(super) async fn query<E, F>(&self, of: impl Fn(RecordType) -> F) -> (F::Output, F::Output)
     where
         F: Future<Output = Result<Vec<IpAddr>, E>>,
     {
+        let (mut v6, mut v4) = (pin!(of(RecordType::AAAA)), pin!(of(RecordType::A)));
         let delay = self.resolver.resolution_delay;
+        match self.wanted {
+            IpFamily::V4 => return (Ok(Vec::new()), v4.await),
+            IpFamily::V6 => return (v6.await, Ok(Vec::new())),
+            IpFamily::Any => {}
+        }
         tokio::select! {
             found = &mut v6 => {
                 let first = found.as_deref().unwrap_or_default();
@@ -100,8 +103,6 @@ impl Families<'_> {
 
 #[cfg(test)]
 mod tests {
-    use std::pin::pin;
-
     use super::super::RESOLUTION_DELAY;
     use super::super::system::Source;
     use super::*;
@@ -132,9 +133,8 @@ mod tests {
             Ok::<_, ()>(vec![ip(address)])
         };
         let families = resolver.families(IpFamily::Any, Some(&policy), TIME_LIMIT);
-        let (v6, v4) = (pin!(lookup(V6)), pin!(lookup(V4)));
-        let both = tokio::time::timeout(TIME_LIMIT - LATE, families.both(v6, v4));
-        let (v6, v4) = both.await.unwrap();
+        let both = families.query(|it| lookup(if it == RecordType::A { V4 } else { V6 }));
+        let (v6, v4) = tokio::time::timeout(TIME_LIMIT - LATE, both).await.unwrap();
         v6.unwrap().len() + v4.unwrap().len()
     }
 
@@ -168,8 +168,8 @@ mod tests {
             Ok::<_, ()>(vec![V6.parse::<IpAddr>().unwrap()])
         };
         let families = resolver.families(IpFamily::Any, None, Duration::from_secs(1));
-        let (v6, v4) = (pin!(lookup(Duration::ZERO)), pin!(lookup(TIME_LIMIT)));
-        let both = tokio::time::timeout(Duration::from_millis(650), families.both(v6, v4));
+        let both = families.query(|it| lookup(TIME_LIMIT * u32::from(it == RecordType::A)));
+        let both = tokio::time::timeout(Duration::from_millis(650), both);
         assert_eq!(both.await.unwrap().0.unwrap().len(), 1);
     }
 

@@ -4,7 +4,8 @@
 //! a public one. A later server can therefore supply an address at any time, but its negative answer
 //! waits for the earlier servers, which may be slow or restarting.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -22,16 +23,11 @@ pub(super) struct Lookup<'a> {
     pub(super) config: &'a DnsConfig,
     pub(super) started: Instant,
     pub(super) time_limit: Duration,
-    sent: Mutex<Vec<Sent>>,
+    sent: Mutex<Sent>,
 }
 
-struct Sent {
-    server: usize,
-    name: Name,
-    record: RecordType,
-    at: Instant,
-    query: Query,
-}
+/// Each query and when this lookup first needed it, by server index, record type and name.
+type Sent = BTreeMap<(usize, RecordType, Name), (Instant, Arc<Query>)>;
 
 impl<'a> Lookup<'a> {
     pub(super) fn new(config: &'a DnsConfig, time_limit: Duration) -> Self {
@@ -50,22 +46,20 @@ impl<'a> Lookup<'a> {
         let (mut answers, mut running) = (Vec::new(), FuturesUnordered::new());
         let (mut next_server, mut negative_due) = (None, None);
         loop {
-            if let server = answers.len()
-                && server < servers
-            {
-                let (at, Query { found, port_closed }) = self.send(server, name, record);
+            let server = answers.len();
+            if server < servers {
+                let (at, query) = self.send(server, name, record);
+                let found = timeout_at(at + timeout, query.found.clone());
                 answers.push(None);
-                running.push(async move { (server, timeout_at(at + timeout, found).await) });
+                running.push(async move { (server, found.await) });
                 // Leave time for the other servers and search domains, even in a short check.
-                next_server = Some((
-                    at + self.config.next_server.min((end - at) / 4),
-                    port_closed,
-                ));
+                let delay = self.config.source.next_server.min((end - at) / 4);
+                next_server = Some((at + delay, query));
             }
             let due = async {
                 match (&next_server, negative_due) {
-                    (Some((at, closed)), _) if answers.len() < servers => {
-                        drop(timeout_at(*at, closed.wait()).await)
+                    (Some((at, query)), _) if answers.len() < servers => {
+                        drop(timeout_at(*at, query.port_closed.wait()).await)
                     }
                     (_, Some(at)) => sleep_until(at).await,
                     _ => std::future::pending().await,
@@ -101,52 +95,34 @@ impl<'a> Lookup<'a> {
     /// Until when a server delays the negative answers of later ones. A silent server does so once
     /// per lookup, and one that has responded does so for each search domain.
     fn awaited_until(&self, server: usize, record: RecordType) -> Instant {
-        let has_responded = |it: &Sent| {
-            (it.server, it.record) == (server, record) && it.query.found.peek().is_some()
-        };
+        let sent = self.sent();
+        let mut answered = sent.iter().filter(|(_, (_, it))| it.found.peek().is_some());
         let limit = self.time_limit * 3 / 4;
-        match self.sent().iter().any(has_responded) {
+        match answered.any(|(key, _)| (key.0, key.1) == (server, record)) {
             true => self.started + limit,
-            false => self.started + limit.min(self.config.query_timeout),
+            false => self.started + limit.min(self.config.source.query_timeout),
         }
     }
 
     pub(super) fn has_queried(&self, name: &Name) -> bool {
-        self.sent().iter().any(|it| it.name == *name)
+        self.sent().keys().any(|(_, _, queried)| queried == name)
     }
 
     /// The error of an address query that the agent could not send. It might have found an address.
-    pub(super) fn exhaustion(&self) -> Option<QueryError> {
-        self.sent()
-            .iter()
-            .find_map(|it| match it.query.found.peek()? {
-                Err(error @ QueryError::Exhausted(_)) if !it.name.is_root() => Some(error.clone()),
-                _ => None,
-            })
+    pub(super) fn exhaustion(&self) -> Option<Found> {
+        let sent = self.sent();
+        let queries = sent.iter().filter(|((_, _, name), _)| !name.is_root());
+        let mut results = queries.filter_map(|(_, (_, it))| it.found.peek().cloned());
+        results.find(|it| matches!(it, Err(QueryError::Exhausted(_))))
     }
 
-    /// A query, and the time at which this lookup first needed it.
-    fn send(&self, server: usize, name: &Name, record: RecordType) -> (Instant, Query) {
-        let mut sent = self.sent();
-        let is_same = |it: &&Sent| (it.server, it.record, &it.name) == (server, record, name);
-        if let Some(known) = sent.iter().find(is_same) {
-            return (known.at, known.query.clone());
-        }
-        let (at, query) = (
-            clock::by_timers(),
-            self.config.servers[server].query(name, record),
-        );
-        sent.push(Sent {
-            server,
-            name: name.clone(),
-            record,
-            at,
-            query: query.clone(),
-        });
-        (at, query)
+    fn send(&self, index: usize, name: &Name, record: RecordType) -> (Instant, Arc<Query>) {
+        let (key, server) = ((index, record, name.clone()), &self.config.servers[index]);
+        let start = || (clock::by_timers(), server.query(name, record));
+        self.sent().entry(key).or_insert_with(start).clone()
     }
 
-    fn sent(&self) -> MutexGuard<'_, Vec<Sent>> {
+    fn sent(&self) -> MutexGuard<'_, Sent> {
         self.sent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

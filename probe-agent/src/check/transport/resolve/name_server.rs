@@ -3,11 +3,11 @@
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use futures_util::future::{BoxFuture, Shared, WeakShared};
+use futures_util::future::{BoxFuture, Shared};
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::{Name, RData, RecordType};
 use tokio::sync::SetOnce;
@@ -29,7 +29,7 @@ pub(super) type Found = Result<Vec<IpAddr>, QueryError>;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum QueryError {
-    /// The name does not exist, or else this target of its CNAME record.
+    /// Contains the missing CNAME target if the name is an alias.
     NxDomain(Option<String>),
     /// Any other error response.
     Code(ResponseCode),
@@ -39,14 +39,13 @@ pub(super) enum QueryError {
     Exhausted(Failure),
 }
 
-/// A query without a timeout. It ends when the last clone is dropped.
-#[derive(Clone, Debug)]
-pub(super) struct Query<F = Shared<BoxFuture<'static, Found>>> {
-    pub(super) found: F,
+/// A query without a timeout. It ends with the last lookup that holds it.
+pub(super) struct Query {
+    pub(super) found: Shared<BoxFuture<'static, Found>>,
     pub(super) port_closed: Arc<SetOnce<()>>,
 }
 
-type Joinable = HashMap<(Name, RecordType), Query<WeakShared<BoxFuture<'static, Found>>>>;
+type Joinable = HashMap<(Name, RecordType), Weak<Query>>;
 
 #[derive(Debug)]
 pub(super) struct NameServer {
@@ -66,30 +65,22 @@ impl NameServer {
     }
 
     /// Creates a query, unless the same one has just started.
-    pub(super) fn query(&self, name: &Name, record: RecordType) -> Query {
+    pub(super) fn query(&self, name: &Name, record: RecordType) -> Arc<Query> {
         let (age, joinable) = &mut *self.window.lock().unwrap_or_else(PoisonError::into_inner);
         if age.elapsed() >= SHARING_WINDOW {
             (*age, *joinable) = (Stopwatch::start(), Joinable::new());
         }
         let key = (name.clone(), record);
-        if let Some(Query { found, port_closed }) = joinable.get(&key).cloned()
-            && let Some(found) = found.upgrade().filter(|it| it.peek().is_none())
-        {
-            return Query { found, port_closed };
+        let known = joinable.get(&key).and_then(Weak::upgrade);
+        if let Some(query) = known.filter(|it| it.found.peek().is_none()) {
+            return query;
         }
-        let port_closed = Arc::default();
-        let found = addresses(
-            self.address,
-            self.edns0,
-            key.clone(),
-            Arc::clone(&port_closed),
-        );
+        let port_closed = Arc::new(SetOnce::new());
+        let found = addresses(self.address, self.edns0, key.clone(), port_closed.clone());
         let found = found.boxed().shared();
-        if let Some(found) = found.downgrade() {
-            let port_closed = Arc::clone(&port_closed);
-            joinable.insert(key, Query { found, port_closed });
-        }
-        Query { found, port_closed }
+        let query = Arc::new(Query { found, port_closed });
+        joinable.insert(key, Arc::downgrade(&query));
+        query
     }
 }
 

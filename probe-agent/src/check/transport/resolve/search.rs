@@ -41,8 +41,8 @@ impl Searched {
 
 /// Returns the addresses of the first candidate that has any, or the most relevant failure.
 pub(super) async fn search(lookup: &Lookup<'_>, name: &Name, families: &Families<'_>) -> Searched {
-    let (config, started, limit) = (lookup.config, lookup.started, lookup.time_limit);
-    let candidates = config.candidates(name);
+    let (timing, started, limit) = (&lookup.config.source, lookup.started, lookup.time_limit);
+    let candidates = lookup.config.candidates(name);
     let mut literal = name.clone();
     literal.set_fqdn(true);
     let in_order = |timeout| in_order(lookup, &candidates, &literal, families, timeout);
@@ -50,11 +50,11 @@ pub(super) async fn search(lookup: &Lookup<'_>, name: &Name, families: &Families
     // An unresponsive search domain must not use up the time that the literal name needs.
     let fallback = sleep_until(started + limit / 2).then(|()| only(&literal).boxed());
     // Once queries can time out, a second search follows the same ones and waits for late answers.
-    let late = sleep_until(started + config.query_timeout).then(|()| in_order(limit).boxed());
+    let late = sleep_until(started + timing.query_timeout).then(|()| in_order(limit).boxed());
     let with_addresses = |it: Searched| it.has_addresses().then_some(it);
     let searched = tokio::select! {
         biased;
-        searched = timeout_at(started + limit, in_order(config.query_timeout)) => searched,
+        searched = timeout_at(started + limit, in_order(timing.query_timeout)) => searched,
         Some(searched) = late.map(with_addresses) => return searched,
         Some(searched) = fallback.map(with_addresses) => return searched,
     };
@@ -63,13 +63,13 @@ pub(super) async fn search(lookup: &Lookup<'_>, name: &Name, families: &Families
         return searched;
     }
     if let Some(error) = lookup.exhaustion() {
-        searched = Searched::of(Err(error));
-    } else if started.elapsed() >= config.query_timeout {
+        searched = Searched::of(error);
+    } else if started.elapsed() >= timing.query_timeout {
         // The second search cannot pass a candidate that never answers, so each is also awaited alone.
         let queried = candidates.iter().filter(|it| lookup.has_queried(it));
         let mut late: FuturesUnordered<_> = queried.map(|it| only(it).boxed()).collect();
         late.push(in_order(limit).boxed());
-        let end = started + limit.min(config.late_answers);
+        let end = started + limit.min(timing.late_answers);
         while let Ok(Some(other)) = timeout_at(end, late.next()).await {
             if other.has_addresses() {
                 return other;

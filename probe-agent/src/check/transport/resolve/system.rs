@@ -6,8 +6,7 @@
 use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use hickory_proto::rr::Name;
@@ -70,71 +69,42 @@ impl Source {
     }
 }
 
-/// The system's DNS configuration, reloaded when it changes.
+/// The system's DNS configuration, and the time since its files were polled for changes.
 #[derive(Debug)]
-pub(super) struct System {
-    source: Source,
-    since: Stopwatch,
-    /// The time of the last poll, in milliseconds on `since`.
-    polled_at: AtomicU64,
-    current: RwLock<Arc<DnsConfig>>,
-}
+pub(super) struct System(Mutex<(Arc<DnsConfig>, Stopwatch)>);
 
 impl System {
     pub(super) fn read(source: Source) -> Self {
-        let names = DnsConfig::read(&source);
-        names.warn_if_unusable(&source);
-        Self {
-            current: RwLock::new(Arc::new(names)),
-            source,
-            since: Stopwatch::start(),
-            polled_at: AtomicU64::new(0),
-        }
+        let names = DnsConfig::read(source);
+        names.warn_if_unusable();
+        Self(Mutex::new((Arc::new(names), Stopwatch::start())))
     }
 
     /// The current configuration, reloaded if a file has changed.
     pub(super) async fn names(&self) -> Arc<DnsConfig> {
-        let names = self.known();
-        if !self.is_due() || self.source.versions() == names.versions {
-            return names;
-        }
-        let source = self.source.clone();
-        // The files may be large, and reading them must not block other checks.
-        let read = tokio::task::spawn_blocking(move || DnsConfig::read(&source)).await;
-        // The versions are the same if a file is still unreadable.
-        if let Ok(read) = read
-            && read.versions != names.versions
-        {
-            read.warn_if_unusable(&self.source);
-            info!(
-                servers = read.servers.len(),
-                "system DNS configuration changed"
-            );
-            let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
-            *current = Arc::new(read);
-        }
-        self.known()
-    }
-
-    fn known(&self) -> Arc<DnsConfig> {
-        let current = self.current.read();
-        Arc::clone(&current.unwrap_or_else(PoisonError::into_inner))
-    }
-
-    /// Whether the files are due to be polled. Only one concurrent caller gets `true`.
-    fn is_due(&self) -> bool {
-        let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
-        let (now, last) = (
-            millis(self.since.elapsed()),
-            self.polled_at.load(Ordering::Relaxed),
-        );
-        let looks = || {
-            let swapped =
-                self.polled_at
-                    .compare_exchange(last, now, Ordering::Relaxed, Ordering::Relaxed);
-            swapped.is_ok()
+        let (source, versions) = {
+            let (names, since_poll) = &mut *self.lock();
+            if since_poll.elapsed() < names.source.poll_interval {
+                return Arc::clone(names);
+            }
+            *since_poll = Stopwatch::start();
+            (names.source.clone(), names.versions)
         };
-        now.saturating_sub(last) >= millis(self.source.poll_interval) && looks()
+        // Large files must not block other checks. The versions stay equal while a file is unreadable.
+        if source.versions() != versions
+            && let Ok(read) = tokio::task::spawn_blocking(|| DnsConfig::read(source)).await
+            && read.versions != versions
+        {
+            read.warn_if_unusable();
+            let servers = read.servers.len();
+            info!(servers, "system DNS configuration changed");
+            self.lock().0 = Arc::new(read);
+        }
+        Arc::clone(&self.lock().0)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, (Arc<DnsConfig>, Stopwatch)> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -144,9 +114,7 @@ pub(super) struct DnsConfig {
     versions: [Version; 2],
     /// In file order. May be empty.
     pub(super) servers: Vec<NameServer>,
-    pub(super) query_timeout: Duration,
-    pub(super) late_answers: Duration,
-    pub(super) next_server: Duration,
+    pub(super) source: Source,
     search: Vec<Name>,
     /// A name with fewer dots is looked for in the search list first.
     ndots: usize,
@@ -154,7 +122,7 @@ pub(super) struct DnsConfig {
 }
 
 impl DnsConfig {
-    fn read(source: &Source) -> Self {
+    fn read(source: Source) -> Self {
         // Record the versions first, so that the next poll detects a concurrent change.
         let mut versions = source.versions();
         let text = content(&source.resolv_conf, &mut versions[0]);
@@ -176,18 +144,16 @@ impl DnsConfig {
         Self {
             versions,
             servers: servers.collect(),
-            query_timeout: source.query_timeout,
-            late_answers: source.late_answers,
-            next_server: source.next_server,
+            source,
             search,
             ndots: usize::try_from(conf.ndots).map_or(NDOTS_MAX, |ndots| ndots.min(NDOTS_MAX)),
             hosts,
         }
     }
 
-    fn warn_if_unusable(&self, source: &Source) {
+    fn warn_if_unusable(&self) {
         if self.servers.is_empty() {
-            let path = source.resolv_conf.display();
+            let path = self.source.resolv_conf.display();
             warn!(%path, "no DNS server is configured, hostnames will not resolve");
         }
     }
