@@ -36,6 +36,14 @@ impl Failure {
         }
     }
 
+    /// Whether this is a failure that [`exhausted`] returns.
+    pub(super) fn is_exhaustion(&self) -> bool {
+        let codes = [ReasonCode::AgentDescriptors, ReasonCode::AgentOverload];
+        self.outcome
+            .reason()
+            .is_some_and(|it| codes.contains(&it.code))
+    }
+
     pub(super) fn with_hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = hint.into();
         self

@@ -12,7 +12,6 @@ use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::{Name, RData, RecordType};
 use tokio::sync::SetOnce;
 use vigilmon_model::monitor::dns::Transport;
-use vigilmon_model::outcome::ReasonCode::{AgentDescriptors, AgentOverload};
 use vigilmon_runtime::clock::Stopwatch;
 
 use super::QUERIES_MAX;
@@ -84,14 +83,14 @@ impl NameServer {
     }
 }
 
-/// Follows CNAME records until a response has addresses or is negative.
+/// Follows CNAME records until a response has addresses or is negative. The first failure is retried.
 async fn addresses(
     server: SocketAddr,
     edns0: bool,
     (mut name, record): (Name, RecordType),
     port_closed: Arc<SetOnce<()>>,
 ) -> Found {
-    let mut target = None;
+    let (mut target, mut may_retry) = (None, true);
     for _ in 0..QUERIES_MAX {
         // RFC 6761 and RFC 7686 reserve these domains.
         let top = name.iter().next_back().unwrap_or_default();
@@ -101,12 +100,13 @@ async fn addresses(
         let mut question = dns::question(name.clone(), record);
         question.edns.take_if(|_| !edns0);
         let (resend, trace) = (Resend::InBursts(&port_closed), &mut Trace::begin());
-        let response =
-            dns::query_with(resend, server, Transport::Udp, question, edns0, trace).await;
-        let response = response.map_err(|it| match it.outcome.reason().map(|it| it.code) {
-            Some(AgentDescriptors | AgentOverload) => QueryError::Exhausted(it),
-            _ => QueryError::NoResponse,
-        })?;
+        let query = dns::query_with(resend, server, Transport::Udp, question, edns0, trace);
+        let response = match query.await {
+            Ok(response) => response,
+            Err(failure) if failure.is_exhaustion() => return Err(QueryError::Exhausted(failure)),
+            Err(_) if std::mem::take(&mut may_retry) => continue,
+            Err(_) => return Err(QueryError::NoResponse),
+        };
         let records = dns::records(&response, &name, record);
         let found: Vec<IpAddr> = records.filter_map(RData::ip_addr).collect();
         match (response.response_code, dns::aliases(&response, &name).pop()) {
@@ -116,6 +116,7 @@ async fn addresses(
             }
             (ResponseCode::NoError, _) => return Ok(found),
             (ResponseCode::NXDomain, _) => return Err(QueryError::NxDomain(target)),
+            _ if std::mem::take(&mut may_retry) => {}
             (code, _) => return Err(QueryError::Code(code)),
         }
     }

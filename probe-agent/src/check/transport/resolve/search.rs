@@ -58,13 +58,11 @@ pub(super) async fn search(lookup: &Lookup<'_>, name: &Name, families: &Families
         Some(searched) = late.map(with_addresses) => return searched,
         Some(searched) = fallback.map(with_addresses) => return searched,
     };
-    let mut searched = searched.unwrap_or(Searched::of(Err(QueryError::NoResponse)));
+    let searched = searched.unwrap_or(Searched::of(Err(QueryError::NoResponse)));
     if searched.has_addresses() {
         return searched;
     }
-    if let Some(error) = lookup.exhaustion() {
-        searched = Searched::of(error);
-    } else if started.elapsed() >= timing.query_timeout {
+    if lookup.exhaustion().is_none() && started.elapsed() >= timing.query_timeout {
         // The second search cannot pass a candidate that never answers, so each is also awaited alone.
         let queried = candidates.iter().filter(|it| lookup.has_queried(it));
         let mut late: FuturesUnordered<_> = queried.map(|it| only(it).boxed()).collect();
@@ -76,7 +74,7 @@ pub(super) async fn search(lookup: &Lookup<'_>, name: &Name, families: &Families
             }
         }
     }
-    searched
+    lookup.exhaustion().map_or(searched, Searched::of)
 }
 
 async fn in_order(

@@ -71,6 +71,7 @@ const ROWS: &[Row] = &[
     (&[&[IgnoresAaaa]], "corp.test", "api.prod", DEFAULT, Up),
     (&[&[LosesPackets(2)]], "", SHOP, 1800, Up),
     // Unusual responses.
+    (&[&[FailsOnce]], "", SHOP, DEFAULT, Up),
     (&[&[ExceedsSizeLimit]], "", SHOP, DEFAULT, Up),
     (&[&[Truncates]], "", SHOP, DEFAULT, Up),
     (&[HEALTHY], "", "alias.example.org", DEFAULT, Up),

@@ -28,6 +28,8 @@ pub(super) enum Fault {
     /// Ignores the first transmissions of each query.
     LosesPackets(usize),
     Returns(u8, &'static str),
+    /// Returns SERVFAIL for the first transmission of each query.
+    FailsOnce,
     /// Answers only over TCP.
     Truncates,
     /// Sends more than 512 bytes without EDNS, like the forwarder of WSL.
@@ -132,6 +134,7 @@ fn packets(query: &[u8], transmission: usize, faults: &[Fault]) -> (Duration, Ve
             IgnoresAaaa if kind == AAAA => packets.clear(),
             LosesPackets(count) if transmission <= count => packets.clear(),
             Returns(code, suffix) if selects(suffix) => packets = vec![error(code)],
+            FailsOnce if transmission == 1 => packets = vec![error(2)],
             Truncates => packets = vec![flipped(error(0), 2, TRUNCATED)],
             ExceedsSizeLimit => packets[0] = with_long_aliases(&packets[0]),
             SendsOtherId => packets.insert(0, flipped(error(NXDOMAIN), 0, 1)),
