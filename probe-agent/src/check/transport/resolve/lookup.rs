@@ -108,12 +108,12 @@ impl<'a> Lookup<'a> {
         self.sent().keys().any(|(_, _, queried)| queried == name)
     }
 
-    /// The error of an address query that the agent could not send. It might have found an address.
-    pub(super) fn exhaustion(&self) -> Option<Found> {
+    /// The start and the result of each completed address query.
+    pub(super) fn results(&self) -> (Vec<Instant>, Vec<Found>) {
         let sent = self.sent();
         let queries = sent.iter().filter(|((_, _, name), _)| !name.is_root());
-        let mut results = queries.filter_map(|(_, (_, it))| it.found.peek().cloned());
-        results.find(|it| matches!(it, Err(QueryError::Exhausted(_))))
+        let results = queries.filter_map(|(_, (at, it))| Some((*at, it.found.peek()?.clone())));
+        results.unzip()
     }
 
     fn send(&self, index: usize, name: &Name, record: RecordType) -> (Instant, Arc<Query>) {

@@ -62,19 +62,24 @@ pub(super) async fn search(lookup: &Lookup<'_>, name: &Name, families: &Families
     if searched.has_addresses() {
         return searched;
     }
-    if lookup.exhaustion().is_none() && started.elapsed() >= timing.query_timeout {
+    // A query that the agent could not send might have found an address.
+    let is_exhausted = |it: &Found| matches!(it, Err(QueryError::Exhausted(_)));
+    let (starts, results) = lookup.results();
+    if !results.iter().any(is_exhausted) && started.elapsed() >= timing.query_timeout {
         // The second search cannot pass a candidate that never answers, so each is also awaited alone.
         let queried = candidates.iter().filter(|it| lookup.has_queried(it));
         let mut late: FuturesUnordered<_> = queried.map(|it| only(it).boxed()).collect();
         late.push(in_order(limit).boxed());
-        let end = started + limit.min(timing.late_answers);
+        let progress_at = starts.into_iter().max().unwrap_or(started);
+        let end = (progress_at + timing.late_answers).min(started + limit);
         while let Ok(Some(other)) = timeout_at(end, late.next()).await {
             if other.has_addresses() {
                 return other;
             }
         }
     }
-    lookup.exhaustion().map_or(searched, Searched::of)
+    let exhausted = lookup.results().1.into_iter().find(is_exhausted);
+    exhausted.map_or(searched, Searched::of)
 }
 
 async fn in_order(

@@ -35,7 +35,7 @@ pub(super) struct Source {
     pub(super) port: u16,
     /// How long the search waits for one query to one name server.
     pub(super) query_timeout: Duration,
-    /// The age until which a lookup without an address waits for the queries that have timed out.
+    /// How long to wait for late answers, from the start of the lookup or of its last completed query.
     pub(super) late_answers: Duration,
     /// How long to wait for a name server before also querying the next.
     pub(super) next_server: Duration,

@@ -52,6 +52,7 @@ const ROWS: &[Row] = &[
     (&[&[Ignores("")], HEALTHY], THREE_DOMAINS, "gone.example.org", DEFAULT, Missing),
     (&[&[Ignores("")], HEALTHY], "a b c d e f lan.test", "nas", DEFAULT, Up),
     // Late answers.
+    (&[&[Delays(4100, "")]], THREE_DOMAINS, "nas", 27_000, Up),
     (&[&[Delays(3000, SHOP)]], "", SHOP, DEFAULT, Up),
     (&[&[Delays(5000, "")]], "", SHOP, DEFAULT, Up),
     (&[&[Delays(8000, SHOP)]], "", SHOP, 27_000, Up),
