@@ -232,8 +232,11 @@ impl Scheduler {
         self.concurrency[pool].release(ticket.permit, ticket.started);
         match (ticket.completion, self.assigned.find_mut(ticket.monitor)) {
             (Some(Completion::OutOfDescriptors), _) => {
-                self.concurrency[pool].reduce_capacity();
-                self.reduced_until[pool] = now.monotonic + REDUCED_FOR;
+                // A check that predates the last reduction reports the same shortage.
+                if ticket.started + REDUCED_FOR >= self.reduced_until[pool] {
+                    self.concurrency[pool].reduce_capacity();
+                    self.reduced_until[pool] = now.monotonic + REDUCED_FOR;
+                }
                 self.overload[pool].record_delay(now.monotonic);
             }
             (Some(Completion::Passed), Some(entry)) => {

@@ -199,6 +199,23 @@ fn running_out_of_descriptors_reduces_the_capacity_for_a_minute() {
 }
 
 #[test]
+fn checks_that_run_out_of_descriptors_together_reduce_the_capacity_once() {
+    let running_after = |failures: usize| {
+        let mut world = outage(512, (0..300).map(|n| assignment(n, EVERY)));
+        world.advance(HANG);
+        let reason = Reason::new(ReasonCode::AgentDescriptors, "");
+        for _ in 0..failures {
+            let (_, (mut ticket, _)) = world.running.pop_first().unwrap();
+            ticket.record(&Outcome::Inconclusive(reason.clone()));
+            world.on(Input::Finished(ticket));
+        }
+        world.advance(EVERY);
+        world.running.len()
+    };
+    assert_eq!(running_after(50), running_after(1));
+}
+
+#[test]
 fn a_confirmation_that_adds_a_vote_goes_before_a_repeated_one() {
     let daily = (0..3).map(|n| assignment(n, secs(86_400)));
     let mut world = outage(2, daily);

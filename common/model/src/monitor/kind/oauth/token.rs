@@ -129,7 +129,7 @@ impl TokenCache {
         self.lock().take_if(|cached| cached.token == *rejected);
     }
 
-    /// Records that replacing the token did not end a 403, so that [`Self::is_kept`] holds until then.
+    /// Prevents a 403 from replacing the token before `until`. See [`Self::is_kept`].
     #[doc(hidden)]
     pub fn keep_until(&self, until: Duration) {
         if let Some(cached) = &mut *self.lock() {
