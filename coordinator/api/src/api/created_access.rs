@@ -1,19 +1,23 @@
 //! Finds the access that remains after a user is removed or demoted: the valid tokens and pending
 //! invitations that the user created, directly or with one of those tokens.
 //!
-//! Nothing is revoked, because pipelines use such tokens.
+//! Nothing is revoked, because pipelines and agents use such tokens.
 
 use std::time::Duration;
 
 use vigilmon_common::account::{Email, Member, MemberRole};
+use vigilmon_common::id::TokenId;
 use vigilmon_common::project::DEFAULT_PROJECT;
 use vigilmon_common::time::Time;
-use vigilmon_store::{ApiTokenRecord, PendingId};
+use vigilmon_store::{AgentTokenRecord, ApiTokenRecord, AuditEntry, PendingId};
 
 use super::{Admin, Result, Viewer};
 
-/// The number of audit entries that are searched for one invitation, starting at its time.
+/// The number of audit entries in one read.
 const ENTRIES_MAX: usize = 32;
+
+/// How much later than an agent token its audit entry can be. A new region is committed in between.
+const AUDIT_DELAY_MAX: Duration = Duration::from_secs(90);
 
 /// The role that a user loses.
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -34,6 +38,17 @@ pub(super) async fn warnings(ctx: &Admin, email: &Email, loss: Loss) -> Vec<Stri
     for ctx in &projects {
         let project = ctx.project();
         // An unreadable audit log must not prevent a removal.
+        match agent_tokens(ctx, &creator).await {
+            Ok(tokens) => warnings.extend(
+                tokens
+                    .iter()
+                    .map(|it| agent_token_warning(it, email, project)),
+            ),
+            Err(error) => warnings.push(format!(
+                "cannot list the agent tokens of {email}: {error}; review `vigilmon --project \
+                 {project} agent token list`"
+            )),
+        }
         match invitations(ctx, &creator).await {
             Ok(invited) => warnings.extend(invited.iter().map(|it| {
                 format!(
@@ -86,12 +101,59 @@ async fn invitations(ctx: &Admin, creator: &Creator<'_>) -> Result<Vec<Member>> 
     Ok(found)
 }
 
-fn token_warning(token: &ApiTokenRecord, email: &Email) -> String {
-    let (id, role, project) = (token.id, token.role.as_str(), &token.project);
-    let name = match token.label.as_str() {
+/// Only the audit log records who created an agent token.
+async fn agent_tokens(ctx: &Admin, creator: &Creator<'_>) -> Result<Vec<AgentTokenRecord>> {
+    let mut valid = ctx.directory().agent_tokens();
+    valid.retain(|it| it.is_good(ctx.now()));
+    let mut found = Vec::new();
+    for token in valid {
+        let entry = creation_entry(ctx, &token).await?;
+        if entry.is_some_and(|it| creator.acted_as(&it.actor, ctx.project(), it.at)) {
+            found.push(token);
+        }
+    }
+    Ok(found)
+}
+
+async fn creation_entry(ctx: &Admin, token: &AgentTokenRecord) -> Result<Option<AuditEntry>> {
+    let object = format!("agent_token {}", token.id);
+    // A token's time can be advanced by 1 ms, to differ from that of its region.
+    let earliest = token.created_at.moved(-1);
+    let mut before = (token.created_at + AUDIT_DELAY_MAX, PendingId::START);
+    while before.0 >= earliest {
+        let entries = ctx.audit(before, ENTRIES_MAX).await?;
+        let Some(oldest) = entries.last() else { break };
+        before = (oldest.at, oldest.place);
+        let entry = entries
+            .into_iter()
+            .find(|it| it.action == "agent_token.create" && it.object == object);
+        if entry.is_some() {
+            return Ok(entry);
+        }
+    }
+    Ok(None)
+}
+
+fn token_name(id: TokenId, label: &str) -> String {
+    match label {
         "" => id.to_string(),
         label => format!("`{label}`"),
-    };
+    }
+}
+
+fn agent_token_warning(token: &AgentTokenRecord, email: &Email, project: &str) -> String {
+    let (id, region) = (token.id, &token.region);
+    let name = token_name(id, &token.label);
+    format!(
+        "{email} created the agent token {name} for region `{region}` in `{project}`, which is \
+         still valid; give its agents a new token first, then revoke it with `vigilmon --project \
+         {project} agent token revoke {id}`"
+    )
+}
+
+fn token_warning(token: &ApiTokenRecord, email: &Email) -> String {
+    let (id, role, project) = (token.id, token.role.as_str(), &token.project);
+    let name = token_name(id, &token.label);
     format!(
         "{email} created the {role} token {name} in `{project}`, which is still valid; revoke it \
          with `vigilmon --project {project} token revoke {id}`"
