@@ -17,7 +17,7 @@ use crate::notify::delivery::RateLimit;
 use crate::notify::service::Service;
 use crate::notify::zone::Zone;
 use crate::report::ReportUpdate;
-use crate::rotation::{self, Rotation};
+use crate::rotation::{self, Overrides, Rotation};
 
 /// The maximum number of incidents that a warning lists by name.
 const LISTED_MAX: usize = 5;
@@ -68,6 +68,19 @@ impl From<Option<String>> for ChannelOptions {
 }
 
 impl Channel {
+    /// Whether this is a rotation with the channel as a member, an unexpired override or `otherwise`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn can_put_on_call(
+        &self,
+        channel: ChannelId,
+        overrides: Option<&Overrides>,
+        now: Time,
+    ) -> bool {
+        self.kind.rotation().is_some_and(|it| it.refers_to(channel))
+            || overrides.is_some_and(|all| all.unexpired(now).any(|it| it.to.contains(&channel)))
+    }
+
     /// Returns a warning if changing this channel to `new` would leave alerts open in a paging
     /// service. PagerDuty accepts a `resolve` event under any key, but applies it only under the
     /// key that triggered the alert.

@@ -22,12 +22,14 @@ pub fn addresses(texts: &[String]) -> Vec<String> {
     addresses.map(str::to_owned).collect()
 }
 
-/// How the removal of a member affects a channel of an untrusted project, if it does.
+/// How the removal of a member affects a channel, if it does. The remedy follows a semicolon.
 #[doc(hidden)]
 #[must_use]
-pub fn removal_warning(
+pub fn removal_warning<'a>(
     channel: &Channel,
+    rotations: impl Iterator<Item = &'a Channel>,
     removed: &Email,
+    is_trusted: bool,
     is_member: impl Fn(&Email) -> bool,
 ) -> Option<String> {
     let ChannelKind::Email { to } = &channel.kind else {
@@ -35,12 +37,22 @@ pub fn removal_warning(
     };
     let recipients = || to.iter().filter_map(|it| Email::parse(it).ok());
     recipients().find(|it| it == removed)?;
-    let effect = match recipients().any(|it| it != *removed && is_member(&it)) {
-        true => "skips that recipient",
-        false => "cannot deliver notifications",
+    let has_member = recipients().any(|it| it != *removed && is_member(&it));
+    let members_only = "an untrusted project can email only its members, so ";
+    let (effect, reason) = match (is_trusted, has_member) {
+        (true, _) => ("still emails that address", ""),
+        (false, true) => ("skips that recipient", members_only),
+        (false, false) => ("cannot deliver notifications", members_only),
+    };
+    let names: Vec<_> = rotations.map(|it| format!("`{}`", it.name)).collect();
+    let usage = match names.as_slice() {
+        [] => String::new(),
+        [name] => format!(" (used by rotation {name})"),
+        names => format!(" (used by rotations {})", names.join(", ")),
     };
     Some(format!(
-        "channel `{}` lists {removed} and {effect}",
+        "channel `{}` lists {removed} and {effect}{usage}; {reason}change the recipients in the \
+         dashboard or with `vigilmon apply`",
         channel.name
     ))
 }

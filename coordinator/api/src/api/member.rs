@@ -73,17 +73,10 @@ pub async fn delete(
     request: v1::DeleteMemberRequest,
 ) -> Result<v1::DeleteMemberResponse> {
     let email = email(&request.email)?;
-    let mut warnings = with_channel_remedy(&ctx.removal_warnings(&email));
+    let mut warnings = ctx.removal_warnings(&email);
     warnings.extend(created_access::warnings(ctx, &email, Loss::Role).await);
     ctx.remove_member(email, ctx.is_operator()).await?;
     Ok(v1::DeleteMemberResponse { warnings })
-}
-
-/// Completes the warnings about channels that list a removed member.
-pub(super) fn with_channel_remedy(warnings: &[String]) -> Vec<String> {
-    let remedy = "an untrusted project can email only its members, so change the recipients in the \
-                  dashboard or with `vigilmon apply`";
-    Vec::from_iter(warnings.iter().map(|it| format!("{it}; {remedy}")))
 }
 
 pub(super) fn email(text: &str) -> Result<Email, Problems> {

@@ -5,7 +5,7 @@ use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1;
 
 use super::created_access::{self, Loss};
-use super::member::{email, role_to_wire, with_channel_remedy};
+use super::member::{email, role_to_wire};
 use super::{Operator, Result, page};
 
 pub(crate) async fn list(
@@ -38,7 +38,7 @@ pub(crate) async fn delete(
     request: v1::DeleteUserRequest,
 ) -> Result<v1::DeleteUserResponse> {
     let email = email(&request.email)?;
-    let mut warnings = with_channel_remedy(&ctx.account_removal_warnings(&email));
+    let mut warnings = ctx.account_removal_warnings(&email);
     warnings.extend(created_access::warnings(ctx, &email, Loss::Account).await);
     ctx.remove_account(email).await?;
     Ok(v1::DeleteUserResponse { warnings })

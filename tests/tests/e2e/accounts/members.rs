@@ -12,6 +12,7 @@ use vigilmon_tests::wait;
 
 use crate::fixture::WAIT_TIMEOUT;
 
+mod offboarding;
 mod persistence;
 
 const DEV: &str = "dev@example.com";

@@ -49,23 +49,28 @@ impl Handle {
         routing
     }
 
-    /// A warning for each channel that cannot email the address once it is not a member.
+    /// A warning for each channel that lists the address of a member who is being removed.
     #[doc(hidden)]
     pub fn removal_warnings(&self, email: &Email) -> Vec<String> {
-        if self.project.settings().trusted {
-            return Vec::new();
-        }
+        let (is_trusted, now) = (self.project.settings().trusted, self.context.clock.now());
+        let overrides = self.project.directory.read().overrides().clone();
         let routing = self.project.routing();
-        let warning =
-            |channel| removal_warning(channel, email, |to| self.member_role(to).is_some());
+        let warning = |channel: &Channel| {
+            let all = routing.channels.values();
+            let rotations =
+                all.filter(|it| it.can_put_on_call(channel.id, overrides.get(&it.id), now));
+            let is_member = |to: &Email| self.member_role(to).is_some();
+            removal_warning(channel, rotations, email, is_trusted, is_member)
+        };
         routing.channels.values().filter_map(warning).collect()
     }
 
-    /// Like [`Self::removal_warnings`], for all projects of an account.
+    /// Like [`Self::removal_warnings`], for all projects, because trusted ones also email non-members.
     #[doc(hidden)]
     pub fn account_removal_warnings(&self, email: &Email) -> Vec<String> {
         let mut warnings = Vec::new();
-        for (project, _) in self.memberships(email) {
+        for state in self.context.projects.all() {
+            let project = state.settings();
             for warning in self.in_project_of(project.id).removal_warnings(email) {
                 warnings.push(format!("in project `{}`, {warning}", project.name));
             }

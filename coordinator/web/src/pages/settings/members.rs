@@ -63,7 +63,7 @@ impl MembersPage {
             is_invited: member.state() == v1::MemberState::Invited,
             is_self: is_self(ctx, &member.email),
             warnings: Email::parse(&member.email)
-                .map(|email| ctx.removal_warnings(&email))
+                .map(|email| without_remedies(&ctx.removal_warnings(&email)))
                 .unwrap_or_default(),
             email: member.email,
         };
@@ -166,15 +166,19 @@ async fn warned(
     render_mode: &RenderMode,
     warnings: &[String],
 ) -> PageResult {
-    // A warning ends with a remedy for the CLI. The page has links instead.
+    let mut page = MembersPage::load(pages, ctx, &Cursor::default()).await?;
+    page.warnings = without_remedies(warnings);
+    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
+}
+
+/// A warning ends with a remedy for the CLI. The page has links instead.
+fn without_remedies(warnings: &[String]) -> Vec<String> {
     let fact = |it: &String| {
         it.rsplit_once("; ")
             .map_or(&**it, |it| it.0)
             .replace('`', "")
     };
-    let mut page = MembersPage::load(pages, ctx, &Cursor::default()).await?;
-    page.warnings = warnings.iter().map(fact).collect();
-    Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
+    warnings.iter().map(fact).collect()
 }
 
 /// The list with the reason why a change is not allowed. Other errors get an error page.
