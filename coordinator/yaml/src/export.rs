@@ -164,7 +164,11 @@ pub fn document(configuration: &v1::Configuration) -> Document {
 fn region(region: &v1::Region) -> Document {
     let is_derived =
         Region::parse(&region.id).is_ok_and(|id| id.display_name() == region.display_name);
-    object(&region.id, &REGION, Some(region).filter(|_| !is_derived))
+    let mut region = region.clone();
+    if is_derived {
+        region.display_name.clear();
+    }
+    object(&region.id, &REGION, Some(&region))
 }
 
 fn object<M>(name: &str, table: &Table<M>, message: Option<&M>) -> Document {

@@ -202,6 +202,7 @@ pub static REGION: Table<v1::Region> = Table {
         key("name", Name, "Region ID, such as us-east").required(),
         key("display_name", Text(field!(v1::Region, display_name)), "Name shown in notifications and on pages")
             .default_text("derived from the ID, such as US-East"),
+        key("private", Truth(field!(v1::Region, private)), "Hide a new region of `default` from other projects; an existing region cannot be changed"),
     ],
     one_of: None,
 };

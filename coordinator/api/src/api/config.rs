@@ -4,7 +4,7 @@
 //! Drafts and secrets are parsed as for single objects, so a secret that equals the stored one is
 //! not a change. Only an admin's export with `show_secrets` returns secrets.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use futures_util::stream;
@@ -290,6 +290,7 @@ async fn compute_plan(ctx: &Editor, request: Request) -> Result<Planned> {
             generated_secrets: Vec::new(),
             moved: BTreeMap::new(),
         };
+        let private = converter.private_regions(&wire.others.regions);
         let (desired, outlines) = converter.convert(wire.others, &wire.monitors, pages, prune)?;
         let draft = |index: usize| {
             // `convert` has already reported the errors.
@@ -307,10 +308,14 @@ async fn compute_plan(ctx: &Editor, request: Request) -> Result<Planned> {
             converter.generated_secrets,
             converter.moved,
         );
-        let plan = ctx.plan_with(&current, &desired, &monitors, problems, &|| {
+        let mut plan = ctx.plan_with(&current, &desired, &monitors, problems, &|| {
             token::for_pings(ctx.secret_key()).1
         });
         drop((desired, monitors));
+        // The planner's input is a released type, which cannot gain a field for this.
+        for save in plan.iter_mut().flat_map(|plan| &mut plan.regions) {
+            save.now.private |= private.contains(&save.now.region);
+        }
         let unrouted = plan.as_ref().ok().and_then(|plan| {
             let silenced = current.silenced_by(&current.with(plan));
             unheard_to_wire(&silenced)
@@ -348,16 +353,6 @@ impl Converter<'_> {
         pages: Vec<SubmittedPage>,
         prune: Option<v1::Prune>,
     ) -> Result<(DesiredConfiguration, Vec<MonitorOutline>)> {
-        for (index, region) in wire.regions.iter().enumerate() {
-            // An export has `false` for every region, so only `true` is a request.
-            if region.private && self.is_shared(&region.id) {
-                self.problems.add(
-                    format!("regions[{index}].private"),
-                    "a configuration cannot make a region private",
-                    "create or update the region as a private one first, or remove this key",
-                );
-            }
-        }
         let regions = wire.regions.into_iter().map(|region| WantedRegion {
             name: region.id,
             display_name: region.display_name,
@@ -476,13 +471,30 @@ impl Converter<'_> {
         Ok((desired, outlines))
     }
 
-    /// Whether other projects can use the region once the configuration is applied.
-    fn is_shared(&self, id: &str) -> bool {
-        Region::parse(id).is_ok_and(|region| {
+    /// The regions to mark as private. Only `true` is a request, because earlier exports have
+    /// `false` for every region. Regions outside `default` are private without the mark.
+    fn private_regions(&mut self, regions: &[v1::Region]) -> BTreeSet<Region> {
+        let is_default = self.current.project.is_default();
+        let mut private = BTreeSet::new();
+        for (index, wire) in regions.iter().enumerate().filter(|(_, it)| it.private) {
+            // The planner reports an invalid ID.
+            let Ok(region) = Region::parse(&wire.id) else {
+                continue;
+            };
             let stored = self.current.regions.get(&region);
-            self.current.shared_regions.contains(&region)
-                || (self.current.project.is_default() && stored.is_none_or(|it| !it.private))
-        })
+            if self.current.shared_regions.contains(&region)
+                || (is_default && stored.is_some_and(|it| !it.private))
+            {
+                self.problems.add(
+                    format!("regions[{index}].private"),
+                    "a configuration cannot make a shared region private",
+                    "make the region private first, or remove this key",
+                );
+            } else if is_default {
+                private.insert(region);
+            }
+        }
+        private
     }
 
     fn channel(

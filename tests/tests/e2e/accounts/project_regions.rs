@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use vigilmon_tests::agent::Agent;
-use vigilmon_tests::cli::Cli;
+use vigilmon_tests::cli::{Cli, Done};
 use vigilmon_tests::command_line::{add_project, ok, words};
 use vigilmon_tests::rest::Rest;
 use vigilmon_tests::target::Target;
@@ -34,6 +34,12 @@ fn tenant(up: &Up, name: &str, flags: &str) -> (Cli, String) {
     (up.cli().env("VIGILMON_TOKEN", &token), token)
 }
 
+fn apply_regions(up: &Up, cli: &Cli, regions: &str) -> Done {
+    let file = up.folder().join("regions.yaml");
+    std::fs::write(&file, format!("regions: {regions}\n")).unwrap();
+    cli.run(&["apply", "-f", file.to_str().unwrap()])
+}
+
 fn metrics(up: &Up, token: &str) -> (u16, String) {
     let bearer = format!("Bearer {token}");
     let headers = [("authorization", bearer.as_str())];
@@ -51,11 +57,7 @@ fn only_the_owner_manages_a_region_and_only_default_shares_regions() {
     ok(&operator, "region add vault --private");
     ok(&acme, "region add lab");
     ok(&globex, "agent token add --region depot");
-    let file = up.folder().join("regions.yaml");
-    let apply = |cli: &Cli, regions: &str| {
-        std::fs::write(&file, format!("regions: {regions}\n")).unwrap();
-        cli.run(&["apply", "-f", file.to_str().unwrap()])
-    };
+    let apply = |cli: &Cli, regions: &str| apply_regions(&up, cli, regions);
 
     assert_eq!(column(&operator, "region list", "region"), ["eu", "vault"]);
     assert_eq!(column(&acme, "region list", "region"), ["eu", "lab"]);
@@ -173,6 +175,25 @@ fn only_the_owner_manages_a_region_and_only_default_shares_regions() {
     let viewer = up.cli().env("VIGILMON_TOKEN", viewer.token());
     assert_eq!(viewer.run(&["doctor"]).code, 1);
     assert_eq!(metrics(&up, &token).0, 403);
+}
+
+#[test]
+fn a_configuration_sets_privacy_only_for_new_regions() {
+    let up = Up::start(&Options::coordinator());
+    let operator = up.cli();
+    let (acme, _) = tenant(&up, "acme", "--trusted");
+    let apply = |cli: &Cli, regions: &str| apply_regions(&up, cli, regions).code;
+
+    let regions = "[{name: eu}, {name: office, display_name: Office, private: true}]";
+    assert_eq!(apply(&operator, regions), 0);
+    assert!(ok(&operator, "export").contains("private: true"));
+    assert_eq!(apply(&operator, "[{name: office, private: false}]"), 0);
+    for cli in [&operator, &acme] {
+        assert_ne!(apply(cli, "[{name: eu, private: true}]"), 0);
+    }
+    assert_eq!(apply(&acme, "[{name: lab, private: true}]"), 0);
+    assert_eq!(column(&acme, "region list", "region"), ["eu", "lab"]);
+    assert!(!ok(&acme, "export").contains("private"));
 }
 
 #[test]

@@ -46,6 +46,7 @@ impl Export<'_> {
         let regions = self.current.regions.values().map(|region| v1::Region {
             id: region.region.to_string(),
             display_name: region.display_name.clone().unwrap_or_default(),
+            private: region.private,
             ..v1::Region::default()
         });
         let mut parts = Parts::of(v1::Configuration {

@@ -188,12 +188,14 @@ fn other_keys_take_effect_or_are_rejected() {
     response.as_object_mut().unwrap().remove("id");
     rest.patch("/monitors/a", &response).data(200);
 
+    rest.post("/regions", &json!({ "id": "lab" })).data(201);
     let region = json!({ "id": "lab", "private": true });
     let apply = json!({ "configuration": { "regions": [region] } });
     assert_eq!(
         rest.post("/config/apply", &apply).invalid_keys(),
         ["configuration.regions[0].private"]
     );
-    rest.post("/regions", &region).data(201);
+    rest.patch("/regions/lab", &json!({ "private": true }))
+        .data(200);
     rest.post("/config/apply", &apply).data(200);
 }
