@@ -197,6 +197,38 @@ fn a_configuration_sets_privacy_only_for_new_regions() {
 }
 
 #[test]
+fn bulk_changes_give_a_shared_region_only_to_monitors_that_may_use_it() {
+    let up = Up::start(&Options::coordinator());
+    let (acme, token) = tenant(&up, "acme", "--untrusted");
+    ok(&up.cli(), "region add eu");
+    for line in [
+        "region add lab",
+        "region add annex",
+        "monitor add wiki --http http://10.0.0.1/ --regions lab",
+        "monitor add backend --http https://example.com/ --connect-to 10.0.0.2 --regions lab",
+        "monitor add shop --http https://example.com/ --regions lab",
+    ] {
+        ok(&acme, line);
+    }
+
+    let (_, error) = fails(&acme, "region replace lab eu");
+    let reported = ["wiki", "backend", "shop"].map(|name| error.contains(name));
+    assert_eq!(reported, [true, true, false], "{error}");
+    // The second run changes nothing, and still warns.
+    for _ in 0..2 {
+        let done = acme.run(&words("region assign eu"));
+        assert_eq!(done.code, 0, "{done:#?}");
+        assert!(done.err.contains("own regions: backend, wiki"), "{done:#?}");
+    }
+    ok(&acme, "region replace lab annex");
+    for (name, regions) in [("wiki", json!(["annex"])), ("shop", json!(["annex", "eu"]))] {
+        let path = format!("/monitors/{name}");
+        let monitor = Rest::admin(&up).with_token(&token).get(&path).data(200);
+        assert_eq!(monitor["spec"]["regions"], regions);
+    }
+}
+
+#[test]
 fn a_project_is_checked_by_its_own_agents_and_by_shared_ones() {
     let mut up = Up::start(&Options::coordinator());
     let (operator, target) = (up.cli(), Target::start());

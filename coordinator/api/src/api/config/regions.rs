@@ -2,13 +2,16 @@
 
 use std::sync::Arc;
 
+use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::fleet::built_in::BuiltInQuorum;
-use vigilmon_common::fleet::coverage::RegionChange;
-use vigilmon_common::monitor::{CompactMonitor, Kind, Monitor};
-use vigilmon_common::name::Region;
+use vigilmon_common::fleet::coverage::{RegionChange, abbreviated};
+use vigilmon_common::monitor::{CompactMonitor, Kind, Monitor, MonitorSpec};
+use vigilmon_common::name::{Name, Region};
+use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::{CompactConfiguration, CompactPlan, Save};
+use vigilmon_proto::convert::spec::{kind_draft_from_wire, kind_to_wire};
 use vigilmon_proto::v1;
 
 use super::capacity::RegionGrowth;
@@ -32,8 +35,8 @@ async fn plan_and_apply(
     let change = requested_change(&request, &current)?;
     let filter = Filter::from_request::<v1::MonitorStatus>(Vec::new(), request.labels)?;
     let is_trusted = ctx.project_settings().trusted;
-    let plan = match plan(&change, &filter, &current, is_trusted, ctx.now()) {
-        Ok(plan) => plan,
+    let (plan, skipped) = match plan(&change, &filter, &current, is_trusted, ctx.now()) {
+        Ok(planned) => planned,
         // A status holds only a few problems, so a dry run returns them in the response.
         Err(problems) if request.dry_run => {
             return Ok(v1::ReassignRegionResponse {
@@ -48,6 +51,13 @@ async fn plan_and_apply(
         unchanged: count(plan.unchanged),
         ..Default::default()
     };
+    if !skipped.is_empty() {
+        response.warnings.push(format!(
+            "skipped {} that an untrusted project can run only in its own regions: {}",
+            counted(skipped.len(), "monitor"),
+            abbreviated(skipped.iter().map(Name::as_str)),
+        ));
+    }
     let mut outvoted = BuiltInQuorum::new(ctx.built_in_regions());
     for spec in plan.monitors.iter().map(|save| &save.now.spec) {
         outvoted.add(&spec.name, spec.quorum, &spec.regions, None);
@@ -93,31 +103,41 @@ fn requested_change(
     }
 }
 
+/// Also returns the monitors that an assignment skips because they may not use a shared region.
 fn plan(
     change: &RegionChange,
     filter: &Filter,
     current: &CompactConfiguration,
     is_trusted: bool,
     now: Time,
-) -> Result<CompactPlan, Problems> {
+) -> Result<(CompactPlan, Vec<Name>), Problems> {
     let mut plan = CompactPlan {
         etag: current.etag.clone(),
         audit_detail: Some(change.to_string()),
         ..CompactPlan::default()
     };
     let mut problems = Problems::none();
-    let denies_scripts = !is_trusted
-        && matches!(change, RegionChange::Replace(_, new) if current.shared_regions.contains(new));
+    let mut skipped = Vec::new();
+    let is_restricted = !is_trusted
+        && matches!(change, RegionChange::Assign(new) | RegionChange::Replace(_, new)
+            if current.shared_regions.contains(new));
     let monitors = current.monitors.values();
     for former in monitors.filter(|monitor| filter.matches(&monitor.spec.labels, || None)) {
         let full = former.expand();
-        match change.apply(&full.spec) {
-            Ok(Some(spec)) if denies_scripts && matches!(spec.kind, Kind::Script(_)) => problems
-                .add(
-                    spec.name.as_str(),
-                    "an untrusted project can run scripts only in its own regions",
-                    "move it to another of your regions, or remove the monitor",
-                ),
+        let changed = change.apply(&full.spec);
+        if is_restricted
+            && !matches!(changed, Ok(None))
+            && let Err(denied) = check_for_shared_region(&full.spec)
+        {
+            if matches!(change, RegionChange::Assign(_)) {
+                skipped.push(full.spec.name.clone());
+                plan.unchanged += 1;
+            } else {
+                problems.extend(denied);
+            }
+            continue;
+        }
+        match changed {
             Ok(Some(spec)) => plan.monitors.push(Save {
                 former: Some(Arc::clone(former)),
                 now: CompactMonitor::shared(&Monitor {
@@ -129,5 +149,26 @@ fn plan(
             Err(found) => problems.extend(found),
         }
     }
-    problems.or(plan)
+    problems.or((plan, skipped))
+}
+
+/// Applies only the rules that a shared region adds for an untrusted project.
+fn check_for_shared_region(spec: &MonitorSpec) -> Result<(), Problems> {
+    const REMEDY: &str = "move it to another of your regions, or remove the monitor";
+    let (mut problems, name) = (Problems::none(), spec.name.as_str());
+    if matches!(spec.kind, Kind::Script(_)) {
+        let message = "an untrusted project can run scripts only in its own regions";
+        problems.add(name, message, REMEDY);
+    }
+    if let Some(draft) = kind_draft_from_wire(&kind_to_wire(&spec.kind), &mut Problems::none())
+        && let Err(found) = draft.check(Some(&AddressPolicy::public_only()))
+    {
+        let unrelated = draft.check(None).err().unwrap_or_default();
+        for problem in found.as_slice() {
+            if !unrelated.as_slice().contains(problem) {
+                problems.add(name, problem.message.as_str(), REMEDY);
+            }
+        }
+    }
+    problems.or(())
 }
