@@ -6,6 +6,8 @@ use std::os::unix::fs::PermissionsExt;
 use vigilmon_tests::cli::Done;
 use vigilmon_tests::up::{Options, Up};
 
+mod every_key;
+
 /// Runs a command whose arguments contain no spaces. It must succeed.
 #[track_caller]
 pub(crate) fn run(up: &Up, line: &str) -> Done {
