@@ -8,6 +8,7 @@ use vigilmon_model::monitor::Severity;
 use vigilmon_model::name::Name;
 use vigilmon_model::plural::counted;
 use vigilmon_model::problem::Problems;
+use vigilmon_model::redact::is_masked_header;
 use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, Scope, Subject};
@@ -238,6 +239,17 @@ impl ChannelKind {
         secrets
     }
 
+    /// The values of a webhook's masked headers, not all of which are encrypted.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn masked_headers(&self) -> Vec<&StoredValue> {
+        let Self::Webhook { headers, .. } = self else {
+            return Vec::new();
+        };
+        let masked = headers.iter().filter(|(name, _)| is_masked_header(name));
+        masked.map(|(_, value)| value).collect()
+    }
+
     /// Whether the channel type can receive digests. See also [`Self::uses_digests`].
     #[must_use]
     pub const fn takes_digests(&self) -> bool {
@@ -308,7 +320,7 @@ impl ChannelKind {
 /// The value of a channel setting or header.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum StoredValue {
-    /// Safe to display.
+    /// Safe to display, unless it belongs to a masked header.
     Plain(String),
     /// Never displayed.
     Secret(Sealed),

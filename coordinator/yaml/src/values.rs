@@ -10,7 +10,7 @@ use vigilmon_proto::{convert, v1};
 use crate::tree::{Entry, Node, Value};
 
 /// The placeholder that keeps a stored secret.
-pub const KEEP: &str = "keep";
+pub const KEEP: &str = convert::spec::KEEP;
 
 /// The items of a list. A single map counts as a list of one.
 pub fn items(list: Option<&Rc<Node>>) -> &[Rc<Node>] {
@@ -188,7 +188,8 @@ fn span(text: &str) -> Option<prost_types::Duration> {
     duration::parse(text).ok().map(convert::duration)
 }
 
-/// In request headers, `keep` refers to a stored secret.
+/// In request headers, `keep` refers to a stored secret. The coordinator interprets it for the other
+/// masked names.
 fn headers(node: &Node, is_request: bool) -> Vec<v1::Header> {
     let header = |(name, value): (String, String)| {
         // Variables often end with a newline, which is invalid in a header.

@@ -8,6 +8,7 @@ use vigilmon_common::notify::discord::DISCORD;
 use vigilmon_common::notify::service::{Service, URL};
 use vigilmon_common::notify::slack::SLACK;
 use vigilmon_common::problem::Problems;
+use vigilmon_common::redact::is_masked_header;
 use vigilmon_common::report::{Frequency, ReportDraft, ReportSettings, ReportUpdate};
 use vigilmon_common::rotation::{RotationDraft, format_time};
 
@@ -158,7 +159,10 @@ fn kind_to_wire(kind: &ChannelKind, channel_name: &dyn Fn(ChannelId) -> Option<N
                 .iter()
                 .map(|(name, value)| v1::Header {
                     name: name.clone(),
-                    value: masked_value(value),
+                    value: match is_masked_header(name) {
+                        true => masked(),
+                        false => masked_value(value),
+                    },
                 })
                 .collect(),
         }),

@@ -10,7 +10,7 @@ use std::time::Duration;
 use vigilmon_common::monitor::http::{Basic, DegradedLatency, Header, IpFamily};
 use vigilmon_common::monitor::{Kind, OwnCertificates};
 use vigilmon_common::problem::Problems;
-use vigilmon_common::redact::Secret;
+use vigilmon_common::redact::{Secret, is_masked_header, is_secret_header};
 
 use super::{duration, span};
 use crate::v1::monitor_spec::Kind as WireKind;
@@ -25,6 +25,17 @@ pub use moved::moved_secrets;
 
 /// The placeholder for a secret.
 pub const MASK: &str = "…";
+/// The spelling of [`MASK`] in configuration files.
+#[doc(hidden)]
+pub const KEEP: &str = "keep";
+
+/// Whether a request header refers to its stored value. The CLI exports every `…` as `keep`, but
+/// converts it back only for the names of [`is_secret_header`].
+#[doc(hidden)]
+#[must_use]
+pub fn is_header_placeholder(name: &str, value: &str) -> bool {
+    value == MASK || (value == KEEP && is_masked_header(name) && !is_secret_header(name))
+}
 
 /// Converts the check `oneof` that several messages share: `http`, or `check` for all other types.
 macro_rules! carries_kind {

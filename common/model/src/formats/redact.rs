@@ -76,6 +76,19 @@ pub fn is_secret_header(name: &str) -> bool {
     name.ends_with("-key") || SECRET_HEADER_WORDS.iter().any(|word| name.contains(word))
 }
 
+/// Whether a request header's value is hidden wherever it is shown. This covers more names than
+/// [`is_secret_header`], which cannot grow because it also decides redirects and validation.
+#[doc(hidden)]
+#[must_use]
+pub fn is_masked_header(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    is_secret_header(&name)
+        || name.ends_with("key")
+        || ["jwt", "passw", "credential"]
+            .iter()
+            .any(|word| name.contains(word))
+}
+
 /// Redacts a URL: removes the user info and fragment, and replaces query values with `…`.
 #[must_use]
 pub fn url(url: &Url) -> String {
@@ -235,6 +248,16 @@ mod tests {
         }
         for name in ["Accept", "Content-Type", "X-Request-Id"] {
             assert!(!is_secret_header(name), "{name}");
+            assert!(!is_masked_header(name), "{name}");
+        }
+        for name in [
+            "X_API_KEY",
+            "AccessKey",
+            "X-Jwt-Assertion",
+            "Passwd",
+            "Credentials",
+        ] {
+            assert!(is_masked_header(name) && !is_secret_header(name), "{name}");
         }
     }
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::rc::Rc;
 
-use vigilmon_common::redact::is_secret_header;
+use vigilmon_common::redact::{is_masked_header, is_secret_header};
 use vigilmon_proto::convert::spec::MASK;
 use vigilmon_proto::keys::{HEARTBEAT, Key, MONITOR, Syntax, Table, ValueType};
 use vigilmon_proto::v1;
@@ -274,27 +274,29 @@ fn forbidden<M>(key: &Key<M>, node: &Node, origin: Origin<'_>) -> Option<&'stati
     if key.name == "labels" && [SOURCE_LABEL, OBJECT_LABEL].into_iter().any(is_reserved) {
         return Some("the labels `discovery` and `discovery_object` are reserved");
     }
-    let secrets = secrets(key, node);
     match (origin, &key.value) {
         (Origin::Annotation, ValueType::Certificates(_) | ValueType::PrivateKey(_)) => {
             Some("cannot be set here, because it refers to a file")
         }
         (Origin::Annotation, _) => {
             let reason = "cannot refer to a stored secret; specify the value";
-            secrets.into_iter().any(is_placeholder).then_some(reason)
+            secrets(key, node, is_masked_header)
+                .into_iter()
+                .any(is_placeholder)
+                .then_some(reason)
         }
         (Origin::Defaults(_), _) if key.required || key.name == "cron" => {
             Some("differs between objects, so it cannot have a default")
         }
         (Origin::Defaults(_), _) => {
             let reason = "cannot contain a secret, because every discovered host would receive it";
-            (!secrets.is_empty()).then_some(reason)
+            (!secrets(key, node, is_secret_header).is_empty()).then_some(reason)
         }
     }
 }
 
 /// The parts of a value that the coordinator treats as secrets.
-fn secrets<'a, M>(key: &Key<M>, node: &'a Node) -> Vec<&'a str> {
+fn secrets<'a, M>(key: &Key<M>, node: &'a Node, header_filter: fn(&str) -> bool) -> Vec<&'a str> {
     let text = node.text().unwrap_or_default();
     let named = |is_secret: fn(&str) -> bool| -> Vec<&'a str> {
         let entries = entries(node).unwrap_or_default().into_iter();
@@ -305,7 +307,7 @@ fn secrets<'a, M>(key: &Key<M>, node: &'a Node) -> Vec<&'a str> {
         ValueType::Secret(_) | ValueType::SecretBody(_) | ValueType::PrivateKey(_) => vec![text],
         ValueType::Basic(_) => vec![text.split_once(':').map_or(text, |(_, it)| it)],
         ValueType::Secrets(_) => named(|_| true),
-        ValueType::RequestHeaders(_) => named(is_secret_header),
+        ValueType::RequestHeaders(_) => named(header_filter),
         _ if key.syntax != Syntax::Plain && text.contains(['?', '@']) => vec![text],
         _ => Vec::new(),
     }

@@ -9,9 +9,9 @@ use vigilmon_common::notify::service::{self, Service, Settings, URL};
 use vigilmon_common::notify::{SERVICES, template};
 use vigilmon_common::phrase::{NEEDS_CHANNEL_TYPE, NO_STORED_VALUE};
 use vigilmon_common::problem::Problems;
-use vigilmon_common::redact::is_secret_header;
+use vigilmon_common::redact::{is_masked_header, is_secret_header};
 use vigilmon_proto::convert::channel::service_from_wire;
-use vigilmon_proto::convert::spec::MASK;
+use vigilmon_proto::convert::spec::{MASK, is_header_placeholder};
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::channel::Kind;
 use vigilmon_runtime::random;
@@ -288,16 +288,17 @@ impl Checker {
             }
         };
         let header = |(name, value): (&str, &str)| {
-            let kept = kept_headers.get(name).and_then(secret_of);
-            let value = match value {
-                MASK => StoredValue::Secret(ok_or_record(
+            let kept = kept_headers.get(name);
+            let value = if is_header_placeholder(name, value) {
+                let kept = kept.filter(|_| is_masked_header(name));
+                ok_or_record(
                     reuse_stored("webhook.header", kept, has_moved),
                     &mut problems,
-                )?),
-                _ if is_secret_header(name) => {
-                    StoredValue::Secret(self.encrypt_or_reuse(value, kept))
-                }
-                _ => StoredValue::Plain(value.to_owned()),
+                )?
+            } else if is_secret_header(name) {
+                StoredValue::Secret(self.encrypt_or_reuse(value, kept.and_then(secret_of)))
+            } else {
+                StoredValue::Plain(value.to_owned())
             };
             Some((name.to_owned(), value))
         };
@@ -328,7 +329,7 @@ fn is_same_origin(one: &str, other: &str) -> bool {
 
 /// The stored secret that a `…` refers to. It is not reused if the host has changed, because an
 /// editor could otherwise send it to their own server.
-fn reuse_stored(field: &str, kept: Option<&Sealed>, has_moved: bool) -> Result<Sealed, Problems> {
+fn reuse_stored<T: Clone>(field: &str, kept: Option<&T>, has_moved: bool) -> Result<T, Problems> {
     match kept {
         Some(_) if has_moved => Err(problem(
             field,

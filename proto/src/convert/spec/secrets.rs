@@ -6,7 +6,7 @@ use vigilmon_common::phrase::NO_STORED_VALUE;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact;
 
-use super::{MASK, kind_to_wire, newer};
+use super::{MASK, is_header_placeholder, kind_to_wire, newer};
 use crate::convert::mask::merge;
 use crate::keys::check::{CheckType, SpecKey};
 use crate::keys::{Syntax, ValueType};
@@ -108,7 +108,7 @@ fn mask(key: &SpecKey, spec: &mut v1::MonitorSpec) {
         ValueType::RequestHeaders(field) => {
             if let Some(mut headers) = (field.get)(spec).cloned() {
                 for header in &mut headers {
-                    if redact::is_secret_header(&header.name) {
+                    if redact::is_masked_header(&header.name) {
                         MASK.clone_into(&mut header.value);
                     }
                 }
@@ -165,7 +165,7 @@ fn restore_key(
             kept.map(|kept| (field.set)(spec, kept.clone()))
         }
         ValueType::RequestHeaders(field) => {
-            let has_placeholder = |all: &&Vec<v1::Header>| all.iter().any(|one| one.value == MASK);
+            let has_placeholder = |all: &&Vec<v1::Header>| all.iter().any(is_placeholder);
             let Some(headers) = (field.get)(spec).filter(has_placeholder) else {
                 return Restored::Nothing;
             };
@@ -194,6 +194,10 @@ fn restore_key(
     restored.map_or(Restored::Missing, |()| Restored::Secret)
 }
 
+fn is_placeholder(header: &v1::Header) -> bool {
+    is_header_placeholder(&header.name, &header.value)
+}
+
 /// Among headers with the same name, the n-th placeholder stands for the n-th stored header.
 fn restore_headers(headers: &[v1::Header], stored: &[v1::Header]) -> Option<Vec<v1::Header>> {
     let mut unused: Vec<&v1::Header> = stored.iter().collect();
@@ -201,9 +205,9 @@ fn restore_headers(headers: &[v1::Header], stored: &[v1::Header]) -> Option<Vec<
         let has_name = |kept: &&v1::Header| kept.name.eq_ignore_ascii_case(&header.name);
         let position = unused.iter().position(has_name);
         let kept = position.map(|position| unused.remove(position));
-        match header.value.as_str() {
-            MASK => kept.cloned(),
-            _ => Some(header.clone()),
+        match is_placeholder(header) {
+            true => kept.cloned(),
+            false => Some(header.clone()),
         }
     };
     headers.iter().map(restore).collect()

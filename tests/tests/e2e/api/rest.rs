@@ -6,6 +6,7 @@ use vigilmon_tests::up::{Options, Up};
 
 mod access;
 mod bad_input;
+mod credentials;
 mod effects;
 mod guide;
 mod hosted;

@@ -9,7 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use url::{Position, Url};
 
-use super::{is_secret_header, push_query, unescape};
+use super::{is_masked_header, push_query, unescape};
 use crate::monitor::HttpSpec;
 use crate::monitor::http::Header;
 use crate::result::EXCERPT_MAX;
@@ -86,7 +86,7 @@ impl SentSecrets {
     /// Adds the values of those headers whose name suggests a credential.
     pub fn add_secret_headers(&mut self, headers: &[Header]) {
         for header in headers {
-            if is_secret_header(&header.name) {
+            if is_masked_header(&header.name) {
                 self.add_header(&header.name, &header.value);
             }
         }

@@ -428,7 +428,7 @@ pub struct Header {
 
 impl fmt::Debug for Header {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let secret = redact::is_secret_header(&self.name);
+        let secret = redact::is_masked_header(&self.name);
         let value = if secret { "…" } else { self.value.as_str() };
         write!(f, "{}: {value}", self.name)
     }

@@ -14,7 +14,7 @@ use vigilmon_common::monitor::ServerUrl;
 use vigilmon_common::notify::service::Service;
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::project::Project;
-use vigilmon_common::redact::{is_secret_header, url_like};
+use vigilmon_common::redact::{is_masked_header, url_like};
 use vigilmon_common::report::accepts_reports;
 use vigilmon_common::rotation::TYPE as ROTATION;
 use vigilmon_common::status_page::{EntryParts, LOGO_MAX};
@@ -901,7 +901,7 @@ fn without_secret<M>(key: &Key<M>, text: String) -> String {
         ValueType::Secrets(_) => text.split_at(text.find('=').map_or(0, |at| at + 1)),
         ValueType::Basic(_) => text.split_at(text.find(':').map_or(0, |colon| colon + 1)),
         ValueType::RequestHeaders(_) => match text.split_once(": ") {
-            Some((name, value)) if is_secret_header(name) => (&text[..name.len() + 2], value),
+            Some((name, value)) if is_masked_header(name) => (&text[..name.len() + 2], value),
             Some(_) | None => return text,
         },
         _ => return text,
