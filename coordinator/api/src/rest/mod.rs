@@ -23,6 +23,7 @@ use vigilmon_proto::json::WireView;
 use crate::api::{ApiError, Gateway, Reply, Viewer};
 
 mod body;
+mod credentials;
 mod error;
 mod hints;
 mod hosted;
@@ -124,6 +125,7 @@ impl Server {
         }
         let fields = input.selection(operation).map_err(ApiError::from)?;
         let hosted = Hosted::rewrite(operation, &viewer, &mut input);
+        credentials::keep_omitted(operation, &viewer, &mut input);
         match call(operation, viewer, input, &hosted).await {
             Ok(reply) => response::write(operation, reply, &fields, hosted.paging.as_ref()).await,
             Err(ApiError::Invalid(problems)) => {

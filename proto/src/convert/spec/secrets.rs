@@ -53,6 +53,10 @@ pub(in crate::convert) fn restore(
                 let message = format!("`…` is a placeholder, but {NO_STORED_VALUE} for this URL");
                 problems.add(key.name, message, "enter the value again");
             }
+            Restored::OtherUser => {
+                let message = "the stored password cannot be reused when the username changes";
+                problems.add(key.name, message, "enter the password too");
+            }
             Restored::Missing => {
                 let message = format!("`…` is a placeholder, but {NO_STORED_VALUE}");
                 problems.add(key.name, message, "enter the actual value");
@@ -78,6 +82,8 @@ enum Restored {
     Secret,
     /// No stored secret matches the placeholder.
     Missing,
+    /// The stored password belongs to a different username.
+    OtherUser,
 }
 
 fn keys(spec: &v1::MonitorSpec) -> &'static [SpecKey] {
@@ -161,7 +167,9 @@ fn restore_key(
                 Some(ValueType::Basic(field)) => (field.get)(stored),
                 _ => None,
             };
-            let kept = kept.filter(|kept| kept.user == basic.user);
+            if kept.is_some_and(|kept| kept.user != basic.user) {
+                return Restored::OtherUser;
+            }
             kept.map(|kept| (field.set)(spec, kept.clone()))
         }
         ValueType::RequestHeaders(field) => {

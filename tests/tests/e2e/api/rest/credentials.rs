@@ -47,3 +47,34 @@ fn api_key_headers_are_masked_and_survive_both_placeholders() {
     }
     assert_eq!(revealed(&rest).to_string().matches("hunter2").count(), 2);
 }
+
+#[test]
+fn a_patch_of_basic_credentials_keeps_the_omitted_key() {
+    let (_up, rest) = start();
+    let site = Target::start();
+    let http = json!({ "url": site.url(), "basic": { "user": "probe", "password": "old" } });
+    rest.post(
+        "/monitors",
+        &json!({ "name": "a", "spec": { "http": http } }),
+    )
+    .data(201);
+    let patch = |basic: Value| {
+        let body = json!({ "spec": { "http": { "basic": basic } } });
+        rest.patch("/monitors/a", &body)
+    };
+    let rejected = patch(json!({ "user": "other" })).text();
+    assert!(rejected.contains("enter the password too"), "{rejected}");
+    for (sent, user, password) in [
+        (json!({ "password": "new" }), "probe", "new"),
+        (json!({ "user": "probe" }), "probe", "new"),
+        (json!({}), "probe", "new"),
+        (json!({ "password": "" }), "probe", ""),
+        (json!({ "user": "other" }), "other", ""),
+    ] {
+        patch(sent).data(200);
+        assert_eq!(
+            revealed(&rest)["monitors"][0]["spec"]["http"]["basic"],
+            json!({ "user": user, "password": password })
+        );
+    }
+}
