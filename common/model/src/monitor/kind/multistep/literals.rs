@@ -7,14 +7,14 @@ use url::form_urlencoded;
 
 use super::StepDraft;
 use super::template::{Encoding, Substitution, is_name};
-use crate::redact::is_credential;
+use crate::redact::{is_credential, is_masked_header};
 use crate::text::excerpt;
 
 /// Replaces each variable. A number is valid JSON both inside and outside a string.
 const VARIABLE: &str = "7305918264073";
 
 impl StepDraft {
-    /// The form fields, query parameters and JSON keys with a credential's name and no variable.
+    /// The headers, form fields, query parameters and JSON keys with a credential's name and no variable.
     pub(super) fn literal_credentials(&self) -> BTreeSet<String> {
         let marked = |text: &str| {
             let marked = Substitution::new(&|_| Some(VARIABLE)).apply(text, Encoding::Verbatim);
@@ -33,10 +33,15 @@ impl StepDraft {
             // In a body of another format, the text before `=` could contain the credential.
             Err(_) => pairs.extend(decoded(&body).into_iter().filter(|it| is_field(&it.0))),
         }
-        pairs.retain(|(name, value)| {
+        pairs.retain(|(name, _)| {
             let is_password = name.to_ascii_lowercase().contains("password");
-            (is_password || is_credential(name)) && !value.is_empty() && !value.contains(VARIABLE)
+            is_password || is_credential(name)
         });
+        for line in self.request.header.iter().flatten() {
+            let header = line.split_once(':').filter(|it| is_masked_header(it.0));
+            pairs.extend(header.map(|(name, value)| (name.to_owned(), marked(value.trim()))));
+        }
+        pairs.retain(|(_, value)| !value.is_empty() && !value.contains(VARIABLE));
         pairs.iter().map(|(name, _)| excerpt(name)).collect()
     }
 }
@@ -61,5 +66,18 @@ fn add_members(key: &str, value: &Value, pairs: &mut Vec<(String, String)>) {
         Value::String(text) => pairs.push((key.to_owned(), text.clone())),
         Value::Number(number) => pairs.push((key.to_owned(), number.to_string())),
         Value::Bool(_) | Value::Null => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_masked_header_without_a_variable_is_a_literal_credential() {
+        let mut step = StepDraft::default();
+        let headers = ["api_key: abc", "x-jwt: {{jwt}}", "accept: text/plain"];
+        step.request.header = Some(headers.map(str::to_owned).into());
+        assert_eq!(Vec::from_iter(step.literal_credentials()), ["api_key"]);
     }
 }
