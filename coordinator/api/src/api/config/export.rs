@@ -201,8 +201,10 @@ fn reveal(wire: &mut Kind, channel: &Channel, key: &SecretKey) -> Result<()> {
         }
     };
     let fill = |text: &mut String, stored: Option<&StoredValue>| -> Result<()> {
-        if let Some(StoredValue::Secret(sealed)) = stored {
-            *text = decrypt(sealed)?;
+        match stored {
+            Some(StoredValue::Secret(sealed)) => *text = decrypt(sealed)?,
+            Some(StoredValue::Plain(plain)) => text.clone_from(plain),
+            None => {}
         }
         Ok(())
     };

@@ -83,7 +83,9 @@ impl ChangeList {
                 }));
             }
             let changes_secret = save.former.as_ref().is_some_and(|former| {
-                changes.is_empty() || former.kind.secrets() != save.now.kind.secrets()
+                changes.is_empty()
+                    || former.kind.secrets() != save.now.kind.secrets()
+                    || former.kind.masked_headers() != save.now.kind.masked_headers()
             });
             if changes_secret {
                 changes.push(v1::ConfigChange {
