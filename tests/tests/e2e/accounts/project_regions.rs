@@ -194,6 +194,14 @@ fn a_configuration_sets_privacy_only_for_new_regions() {
     assert_eq!(apply(&acme, "[{name: lab, private: true}]"), 0);
     assert_eq!(column(&acme, "region list", "region"), ["eu", "lab"]);
     assert!(!ok(&acme, "export").contains("private"));
+
+    // A plan contains the whole region, so a stale one would share it again.
+    let rest = Rest::admin(&up);
+    let renamed = json!({ "id": "eu", "display_name": "Europe" });
+    let mut request = json!({ "configuration": { "regions": [renamed] } });
+    request["etag"] = rest.post("/config/plan", &request).data(200)["etag"].clone();
+    ok(&operator, "region set eu --private");
+    rest.post("/config/apply", &request).error(409);
 }
 
 #[test]

@@ -400,7 +400,7 @@ impl Directory {
             enter(b'q', format!("{one:?}").as_bytes(), 0);
         }
         for one in self.regions().values() {
-            enter(b'g', one.region.as_str().as_bytes(), 0);
+            enter(b'g', one.region.as_str().as_bytes(), one.private.into());
             let shown = one.display_name.as_deref().unwrap_or_default();
             enter(b'd', shown.as_bytes(), 0);
         }
