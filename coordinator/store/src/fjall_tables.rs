@@ -166,7 +166,7 @@ fn read_error(table: Table) -> impl Fn(fjall::Error) -> Cause {
 impl FjallTables {
     /// Opens or creates the tables in a directory.
     pub(super) fn open(dir: &Path) -> Result<Self, Cause> {
-        catalog::shrink(dir)?;
+        catalog::prepare(dir)?;
         let db = Database::builder(dir)
             .cache_size(CACHE_BYTES)
             .max_cached_files(Some(OPEN_FILES_MAX))

@@ -9,14 +9,13 @@ use std::path::{Path, PathBuf};
 
 use lsm_tree::AnyTree;
 
-use super::damaged_files;
 use super::error::Cause;
+use super::manifest::{self, CURRENT};
 use super::owner::catch_panic;
+use super::{catalog, damaged_files};
 
 /// The directory of all keyspaces.
 pub(super) const KEYSPACES: &str = "keyspaces";
-/// Starts with the number of the manifest, as a little-endian `u64`.
-pub(super) const CURRENT: &str = "current";
 /// The directory with the data files of a keyspace.
 pub(super) const TABLES: &str = "tables";
 /// The keyspace with the names of the others. fjall deletes any keyspace that it does not list.
@@ -56,11 +55,15 @@ pub(super) fn number_of(path: &Path) -> Option<u64> {
     path.file_name()?.to_str()?.parse().ok()
 }
 
+/// The catalog and the keyspaces that it lists. If it is unreadable, all finished keyspaces.
 fn keyspaces(history: &Path) -> Result<Vec<PathBuf>, Cause> {
+    let catalog = history.join(KEYSPACES).join(CATALOG);
+    if let Ok(listed) = catch_panic(|| catalog::listed(&catalog)) {
+        return Ok([vec![catalog], listed].concat());
+    }
     let mut found = Vec::new();
     for entry in fs::read_dir(history.join(KEYSPACES))? {
         let directory = entry?.path();
-        // fjall removes an unfinished keyspace itself.
         if directory.join(CURRENT).exists() {
             found.push(directory);
         }
@@ -88,21 +91,10 @@ pub(super) fn find_by_reading(history: &Path) -> Result<Vec<Broken>, Cause> {
 pub(super) fn find(history: &Path) -> Result<Vec<Broken>, Cause> {
     let mut found = Vec::new();
     for directory in keyspaces(history)? {
-        if opens(&directory)? {
-            continue;
-        }
-        let current = fs::read(directory.join(CURRENT))?;
-        let manifest = current
-            .first_chunk()
-            .map(|it| format!("v{}", u64::from_le_bytes(*it)));
-        let at = directory
-            .strip_prefix(history)
-            .unwrap_or(&directory)
-            .display();
-        let problem = match manifest {
-            None => format!("{at}/{CURRENT} is truncated"),
-            Some(name) if !directory.join(&name).exists() => format!("{at}/{name} is missing"),
-            Some(name) => format!("files that {at}/{name} lists are missing or unreadable"),
+        let problem = match manifest::selected(&directory)? {
+            Err(problem) => problem,
+            Ok(_) if opens(&directory)? => continue,
+            Ok(manifest) => format!("files that {manifest} lists are missing or unreadable"),
         };
         found.push(Broken { directory, problem });
     }
@@ -126,8 +118,10 @@ impl Broken {
             // Without one of its files, fjall would delete the keyspaces that it lists.
             return self.revert();
         }
+        fs::create_dir_all(&self.directory)?;
         damaged_files::replace(&self.directory)?;
-        let is_emptied = !opens(&self.directory)? && self.revert()?;
+        let is_complete = manifest::selected(&self.directory)?.is_ok() && opens(&self.directory)?;
+        let is_emptied = !is_complete && self.revert()?;
         damaged_files::drop_replaced(&self.directory)?;
         Ok(is_emptied)
     }

@@ -51,6 +51,7 @@ mod history;
 pub mod keys;
 mod keyspace_repair;
 mod loaded;
+mod manifest;
 pub mod memory;
 pub mod open;
 mod owner;

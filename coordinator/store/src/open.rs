@@ -262,12 +262,16 @@ pub async fn recover(data: &DataDir, fresh: Epoch, seal: Arc<dyn Seal>) -> Resul
 
 fn repair_history(path: &Path, found: Vec<Broken>, originals: &Path) -> Result<DiskHistory, Cause> {
     let mut repaired = Vec::new();
-    for directory in found.iter().map(Broken::at_risk) {
+    for directory in found.iter().map(Broken::at_risk).filter(|it| it.exists()) {
         let name = directory.strip_prefix(path).map_err(Cause::new)?;
         copy_files(directory, &originals.join(name))?;
     }
     sync_files(originals)?;
     for broken in found {
+        repaired.push((broken.repair()?, broken.directory));
+    }
+    // A repaired catalog can list further broken keyspaces. They were saved with it.
+    for broken in keyspace_repair::find(path)? {
         repaired.push((broken.repair()?, broken.directory));
     }
     let tables = FjallTables::open(path)?;

@@ -261,3 +261,60 @@ async fn a_damaged_catalog_is_not_changed_and_the_error_does_not_promise_a_recov
     assert!(!error.contains("drop the damaged files"), "{error}");
     assert!(results.iter().chain(&catalog).all(|file| file.exists()));
 }
+
+/// The directory of a table, which has only its current manifest.
+fn keyspace_of(data: &DataDir, table: Table) -> PathBuf {
+    let keyspace = FjallTables::open(&data.history()).unwrap().path(table);
+    crate::keyspace_repair::open(&keyspace).unwrap();
+    keyspace
+}
+
+#[tokio::test]
+async fn a_table_without_a_valid_manifest_prevents_startup_and_keeps_its_files() {
+    for (file, is_removed, problem) in [
+        ("current", true, "current is missing"),
+        ("current", false, "does not match its checksum"),
+        ("v", false, "does not match its checksum"),
+    ] {
+        let (_directory, data) = populated_directory().await;
+        let keyspace = keyspace_of(&data, DAY);
+        let mut entries = fs::read_dir(&keyspace).unwrap().flatten();
+        let entry = entries.find(|it| it.file_name().to_string_lossy().starts_with(file));
+        match is_removed {
+            true => fs::remove_file(entry.unwrap().path()).unwrap(),
+            false => flip(&entry.unwrap().path(), 20),
+        }
+        let before = contents(&keyspace);
+        let error = opened(&data).await.err().unwrap().to_string();
+        for part in [problem, "once with --recover to continue"] {
+            assert!(error.contains(part), "{error}");
+        }
+        assert!(contents(&keyspace) == before);
+        let kept = hours(&recovered(&data).await, 0, HOURS).await.unwrap();
+        // A damaged manifest may be unusable.
+        assert!(kept == [0, 1, 2, 3] || (file == "v" && kept.is_empty()));
+    }
+}
+
+#[tokio::test]
+async fn a_table_without_a_directory_prevents_startup_until_it_is_recovered() {
+    let (_directory, data) = populated_directory().await;
+    fs::remove_dir_all(keyspace_of(&data, Table::Marks)).unwrap();
+    let error = opened(&data).await.err().unwrap().to_string();
+    assert!(error.contains("current is missing"), "{error}");
+    let history = recovered(&data).await.history;
+    // They were still in the journal.
+    assert_eq!(history.marks(Time::EPOCH).await.unwrap().len(), 4);
+}
+
+#[tokio::test]
+async fn a_replaced_table_and_an_unlisted_directory_need_no_recovery() {
+    let (_directory, data) = populated_directory().await;
+    fs::remove_file(keyspace_of(&data, Table::Audit).join("current")).unwrap();
+    // Earlier versions started without verifying the manifests.
+    let db = fjall::Database::builder(data.history()).open().unwrap();
+    db.keyspace("audit", Default::default).unwrap();
+    drop(db);
+    fs::create_dir(data.history().join("keyspaces/99")).unwrap();
+    opened(&data).await.unwrap().stores.close().await.unwrap();
+}
