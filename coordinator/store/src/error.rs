@@ -77,6 +77,8 @@ enum Kind {
     Disk,
     /// A file of the history store has invalid contents.
     Damage,
+    /// fjall rejects the contents of a journal.
+    Journal,
     Other,
 }
 
@@ -95,6 +97,17 @@ impl Cause {
         }
     }
 
+    pub(super) fn journal(text: impl fmt::Display) -> Self {
+        Self {
+            text: text.to_string(),
+            kind: Kind::Journal,
+        }
+    }
+
+    pub(super) fn is_journal_damage(&self) -> bool {
+        self.kind == Kind::Journal
+    }
+
     pub(super) fn is_disk_error(&self) -> bool {
         self.kind == Kind::Disk
     }
@@ -106,7 +119,9 @@ impl Cause {
     /// The error and its fix, for an embedded store that is open.
     pub(super) fn with_remedy(&self) -> String {
         let remedy = match self.kind {
-            Kind::Damage => "start the coordinator once with --recover to drop the damaged files",
+            Kind::Damage | Kind::Journal => {
+                "start the coordinator once with --recover to drop the damaged files"
+            }
             Kind::Disk | Kind::Other => "free up space or repair the disk, then restart",
         };
         format!("{}; {remedy}", self.text)

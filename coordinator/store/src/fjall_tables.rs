@@ -1,5 +1,5 @@
-//! History tables on fjall 3. No other file opens the database. `catalog`, `keyspace_repair` and
-//! `damaged_files` work on its files while it is closed.
+//! History tables on fjall 3. No other file opens the database. `catalog`, `journals`, `manifest`,
+//! `keyspace_repair` and `damaged_files` work on its files while it is closed.
 //!
 //! An LSM tree suits append-only data: it writes sequentially, compresses, and can free whole
 //! keyspaces. Each hour's and day's results therefore have their own keyspace. A batch is atomic across
@@ -14,22 +14,30 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use fjall::compaction::Leveled;
 use fjall::config::{CompressionPolicy, FilterPolicy, PartitioningPolicy};
 use fjall::{
-    AbstractTree, CompressionType, Database, Keyspace, KeyspaceCreateOptions, PersistMode,
+    AbstractTree, CompressionType, Database, JournalRecoveryError, Keyspace, KeyspaceCreateOptions,
+    PersistMode,
 };
+use vigilmon_runtime::clock::SystemClock;
 
 use super::error::Cause;
 use super::tables::{KeyRange, Put, Table, Tables, Visitor};
-use super::{Entry, catalog};
+use super::{Entry, catalog, journals};
 
 const CACHE_BYTES: u64 = 4 * 1024 * 1024;
 /// Fits in what the listeners leave of 1,024 file descriptors, unlike the default of 900.
 const OPEN_FILES_MAX: usize = 128;
 /// The journal size limit, set to fjall's minimum because startup replays the journal.
 const JOURNAL_BYTES: u64 = 64 * 1024 * 1024;
+/// More journals than this indicate that an idle table retains them.
+const JOURNALS_MAX: usize = 3;
+/// No table has this key. It sorts first, because `trim` relies on the highest key of each file.
+const UNUSED_KEY: &[u8] = &[0];
+const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// The size of a table's files, in write buffers. Smaller buffers need smaller files, or each compaction
 /// would rewrite more old data for the same amount of new data.
 const BUFFERS_PER_FILE: u64 = 4;
@@ -142,8 +150,11 @@ fn to_cause(error: fjall::Error) -> Cause {
     match error {
         fjall::Error::Io(error) => error.into(),
         fjall::Error::Storage(error) => error.into(),
+        fjall::Error::JournalRecovery(JournalRecoveryError::InvalidFileName) => {
+            Cause::new("a file name is not UTF-8, or ends in .jnl and is not a number")
+        }
         fjall::Error::JournalRecovery(error) => {
-            Cause::new(format!("its journal is damaged ({error:?})"))
+            Cause::journal(format!("its journal is damaged ({error:?})"))
         }
         // fjall does not keep the original error.
         fjall::Error::Poisoned => Cause::new(
@@ -167,6 +178,7 @@ impl FjallTables {
     /// Opens or creates the tables in a directory.
     pub(super) fn open(dir: &Path) -> Result<Self, Cause> {
         catalog::prepare(dir)?;
+        journals::ensure_one(dir)?;
         let db = Database::builder(dir)
             .cache_size(CACHE_BYTES)
             .max_cached_files(Some(OPEN_FILES_MAX))
@@ -243,6 +255,13 @@ impl FjallTables {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// The keyspaces that are not pooled. Only they use the journal.
+    fn journaled(&self) -> Vec<Keyspace> {
+        let keyspaces = self.keyspaces();
+        let named = keyspaces.tables.values().filter(|it| it.prefix.is_empty());
+        named.map(|it| it.keyspace.clone()).collect()
+    }
+
     /// Finds or creates a table.
     fn locate(&self, table: Table) -> Result<Location, Cause> {
         let mut keyspaces = self.keyspaces();
@@ -270,7 +289,7 @@ impl FjallTables {
     }
 
     /// Finds or creates the keyspace of a table that is not pooled.
-    fn table(&self, table: Table) -> Result<Keyspace, Cause> {
+    pub(super) fn table(&self, table: Table) -> Result<Keyspace, Cause> {
         if table.pool().is_some() {
             let name = table.name();
             return Err(Cause::new(format!("{name} can only be loaded and scanned")));
@@ -391,6 +410,35 @@ impl Tables for FjallTables {
         keyspace.tree.drop_range::<&[u8], _>(..)?;
         self.keyspaces().free.push(keyspace);
         Ok(())
+    }
+
+    /// `rotate_memtable_and_wait` would never return after a failed flush.
+    fn flush_buffers(&self, timeout: Duration) -> Result<(), Cause> {
+        let (keyspaces, clock) = (self.journaled(), SystemClock::shared());
+        let deadline = clock.monotonic() + timeout;
+        for keyspace in &keyspaces {
+            keyspace.rotate_memtable().map_err(to_cause)?;
+        }
+        let is_flushing = || keyspaces.iter().any(|it| it.sealed_memtable_count() > 0);
+        while clock.monotonic() < deadline && is_flushing() {
+            std::thread::sleep(FLUSH_POLL_INTERVAL);
+        }
+        Ok(())
+    }
+
+    /// fjall keeps a journal until each table has a file as recent as its last write there. If that
+    /// was a deletion, a compaction may have removed it, so this gives every table a newer file.
+    fn release_journals(&self) -> Result<(), Cause> {
+        if self.db.journal_count() <= JOURNALS_MAX {
+            return Ok(());
+        }
+        let mut batch = self.db.batch();
+        for keyspace in self.journaled() {
+            // A weak tombstone would mark the file as a placeholder of `damaged_files`.
+            batch.remove(&keyspace, UNUSED_KEY);
+        }
+        batch.commit().map_err(to_cause)?;
+        self.flush_buffers(Duration::ZERO)
     }
 
     fn size(&self) -> Result<u64, Cause> {

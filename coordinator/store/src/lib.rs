@@ -48,6 +48,7 @@ mod disk_state;
 mod error;
 mod fjall_tables;
 mod history;
+mod journals;
 pub mod keys;
 mod keyspace_repair;
 mod loaded;

@@ -21,8 +21,8 @@ use super::owner::{Failure, catch_panic};
 use super::record::Seal;
 use super::record::state::{rejoined, restored};
 use super::{
-    DiskState, Entry, HistoryStore, Loaded, State, StateStore, StoreError, Stores, keyspace_repair,
-    sled_state,
+    DiskState, Entry, HistoryStore, Loaded, State, StateStore, StoreError, Stores, journals,
+    keyspace_repair, sled_state,
 };
 
 /// Starts the cause of an [`OpenError::Damaged`] that [`recover`] can fix. A separate variant would
@@ -274,7 +274,14 @@ fn repair_history(path: &Path, found: Vec<Broken>, originals: &Path) -> Result<D
     for broken in keyspace_repair::find(path)? {
         repaired.push((broken.repair()?, broken.directory));
     }
-    let tables = FjallTables::open(path)?;
+    let tables = match FjallTables::open(path) {
+        Err(cause) if cause.is_journal_damage() => {
+            journals::discard(path, originals)?;
+            tracing::warn!("history journals emptied; after a crash, up to a day may be missing");
+            FjallTables::open(path)?
+        }
+        opened => opened?,
+    };
     for (emptied, directory) in repaired {
         // A pooled keyspace without files has no table.
         let table = tables.name_at(&directory);
@@ -340,6 +347,8 @@ fn open_existing_tables(dir: &Path) -> Result<Option<FjallTables>, Cause> {
         let problems: Vec<_> = broken.into_iter().map(|it| it.problem).collect();
         if !cause.is_disk_error() && !problems.is_empty() {
             Cause::new(format!("{INCOMPLETE}{}", problems.join(", ")))
+        } else if cause.is_journal_damage() {
+            Cause::new(format!("{INCOMPLETE}{cause}"))
         } else if cause.is_damage() {
             // Every table opens, so `recover` has no file that it could drop.
             Cause::new(format!("its list of tables is damaged ({cause})"))

@@ -1,6 +1,7 @@
 //! The interface between the history store and its storage engine: ordered key-value tables.
 
 use std::ops::ControlFlow;
+use std::time::Duration;
 
 use vigilmon_common::time::Time;
 
@@ -167,6 +168,17 @@ pub(super) trait Tables: Send + Sync {
 
     /// Drops the table of an hour, day or month. A table in use may remain until the next call.
     fn drop_table(&self, table: Table) -> Result<(), Cause>;
+
+    /// Starts writing all buffered entries to their tables, so that a journal is not their only copy.
+    /// Waits at most `timeout`. An unfinished flush is no error.
+    fn flush_buffers(&self, _timeout: Duration) -> Result<(), Cause> {
+        Ok(())
+    }
+
+    /// Lets the engine delete its old journals if they have accumulated.
+    fn release_journals(&self) -> Result<(), Cause> {
+        Ok(())
+    }
 
     /// Bytes on disk.
     fn size(&self) -> Result<u64, Cause>;

@@ -1,5 +1,5 @@
 //! Periodic housekeeping: moves records to the history, compacts and summarizes results, applies
-//! retention, and triggers the archiving of resolved incidents.
+//! retention, flushes the history, and triggers the archiving of resolved incidents.
 //!
 //! Only summarizing is slow: an hour of ten thousand monitors has millions of results, and an
 //! upgrade leaves a week of them. It runs in small steps with pauses, so that it delays neither
@@ -29,6 +29,11 @@ const SWEEPS_PER_EXPIRY: u64 = 60;
 const SWEEPS_PER_SPAN_SCAN: u64 = 6 * 60;
 /// Not at startup, which has other work, but soon enough for a host that restarts often.
 const FIRST_SPAN_SCAN: u64 = 10;
+/// Sweeps between two flushes of the history, which limit what a damaged journal can lose. Each adds
+/// a file to every append-only table, and those files are never merged.
+const SWEEPS_PER_FLUSH: u64 = 24 * 60;
+/// Soon enough for a host that loses power every day.
+const FIRST_FLUSH: u64 = 10;
 /// The pause between summarizing steps, which is longer than a step.
 const PAUSE: Duration = Duration::from_millis(20);
 /// How long response time summaries, uptime marks and assignment spans are kept.
@@ -78,8 +83,8 @@ async fn run_sweeps(
                 was_held = is_held;
                 swept.send_replace(trusted);
                 sweep(context, sweeps.is_multiple_of(SWEEPS_PER_COMPACTION), trusted).await?;
-                let expiry = expire(context, periods, sweeps, trusted);
-                stop.run_until_cancelled(expiry).await.transpose()?;
+                let upkeep = maintain_tables(context, periods, sweeps, trusted);
+                stop.run_until_cancelled(upkeep).await.transpose()?;
                 sweeps += 1;
                 may_summarise = true;
             }
@@ -136,7 +141,8 @@ fn drop_obsolete_series(context: &EngineContext) {
     context.metrics.retain_series(&regions, &channels);
 }
 
-async fn expire(
+/// The housekeeping that runs hourly or less often.
+async fn maintain_tables(
     context: &EngineContext,
     periods: Retention,
     sweeps: u64,
@@ -149,6 +155,10 @@ async fn expire(
         history.expire(periods, trusted).await?;
         let projects = context.projects.all().into_iter().map(|project| project.id);
         history.forget_other_projects(projects.collect()).await?;
+        history.release_journals().await?;
+    }
+    if sweeps % SWEEPS_PER_FLUSH == FIRST_FLUSH {
+        history.flush_buffers().await?;
     }
     if sweeps % SWEEPS_PER_SPAN_SCAN == FIRST_SPAN_SCAN {
         history

@@ -39,6 +39,7 @@ mod tests;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -67,6 +68,8 @@ use super::{
 const SEALED: &[u8] = b"sealed";
 /// The metadata key for the state store's newest commit at the time of the last append.
 const WITNESS: &[u8] = b"witness";
+/// How long closing waits for the write buffers to be flushed.
+const CLOSE_FLUSH_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The history store on fjall or PostgreSQL.
 pub struct DiskHistory {
@@ -190,6 +193,19 @@ impl DiskHistory {
         self.owner
             .request(|reply| Request::Pings(puts, Some(numbers), reply))
             .await
+    }
+
+    /// Starts flushing the write buffers. Afterward, a damaged journal can only lose later writes.
+    #[doc(hidden)]
+    pub async fn flush_buffers(&self) -> Result<(), StoreError> {
+        self.run(|tables| tables.flush_buffers(Duration::ZERO))
+            .await
+    }
+
+    /// Starts deleting the journals that idle tables retain.
+    #[doc(hidden)]
+    pub async fn release_journals(&self) -> Result<(), StoreError> {
+        self.run(|tables| tables.release_journals()).await
     }
 
     /// The number of synced writes.
@@ -599,6 +615,11 @@ impl Engine for Writer {
     }
 
     fn close(&mut self) -> Result<(), Cause> {
-        self.tables.write(Vec::new(), true)
+        self.tables.write(Vec::new(), true)?;
+        if let Err(error) = self.tables.flush_buffers(CLOSE_FLUSH_TIMEOUT) {
+            // Every write is in the journal.
+            tracing::warn!(%error, "cannot flush the history's write buffers");
+        }
+        Ok(())
     }
 }

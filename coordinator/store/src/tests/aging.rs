@@ -32,8 +32,9 @@ const ALWAYS: Span = Span {
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Usage {
-    /// Without the journals, which fjall limits itself.
+    /// Without the journals, which are counted separately.
     bytes: u64,
+    journals: u64,
     files: u64,
     descriptors: u64,
     resident_bytes: u64,
@@ -62,6 +63,8 @@ impl Usage {
             } else if path.extension().is_none_or(|extension| extension != "jnl") {
                 self.files += 1;
                 self.bytes += entry.metadata().map_or(0, |file| file.len());
+            } else {
+                self.journals += 1;
             }
         }
     }
@@ -69,6 +72,7 @@ impl Usage {
     fn max(self, other: Self) -> Self {
         Self {
             bytes: self.bytes.max(other.bytes),
+            journals: self.journals.max(other.journals),
             files: self.files.max(other.files),
             descriptors: self.descriptors.max(other.descriptors),
             resident_bytes: self.resident_bytes.max(other.resident_bytes),
@@ -129,6 +133,9 @@ async fn run_hour(stores: &Stores, hour: Time) {
     };
     history.mark(&[running]).await.unwrap();
     sweep(stores, hour + HOUR * 2).await;
+    let tables = history.persistent().unwrap();
+    tables.release_journals().await.unwrap();
+    tables.flush_buffers().await.unwrap();
 }
 
 async fn results(stores: &Stores, period: Span) -> Vec<RegionResult> {
@@ -182,6 +189,7 @@ async fn the_second_year_needs_no_more_resources_than_the_first() {
     let [first, second] = peaks;
     assert!(second.bytes <= first.bytes + 1_000_000);
     assert!(second.files <= first.files + 100);
+    assert!(first.max(second).journals <= 3);
     assert!(second.descriptors <= first.descriptors + 20);
     assert!(second.resident_bytes <= first.resident_bytes + 4_000_000);
 

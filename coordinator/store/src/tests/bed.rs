@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -139,4 +140,13 @@ pub(super) fn files_below(directory: &Path, files: &mut Vec<PathBuf>) {
             files.push(path);
         }
     }
+}
+
+/// Copies a directory's contents, keeping files sparse.
+pub(super) fn copy(from: &Path, to: &Path) {
+    let mut all = from.as_os_str().to_owned();
+    all.push("/.");
+    let mut cp = Command::new("cp");
+    let copied = cp.args(["-a", "--sparse=always"]).arg(all).arg(to).status();
+    assert!(copied.unwrap().success());
 }

@@ -491,6 +491,7 @@ async fn the_child_creates_and_drops_tables_until_it_is_killed() {
         let at = time_of_group(history.last().0 + 1);
         let no = history.append(&[samples::up(1, 1, at)]).await.unwrap();
         println!("acked {}", no.0);
+        history.persistent().unwrap().flush_buffers().await.unwrap();
         // The first pass creates the table of the hour. The second merges and drops it.
         for now in [at + HOUR / 2, at + HOUR * 2] {
             history.seal(no, now).await.unwrap();
@@ -502,7 +503,7 @@ async fn the_child_creates_and_drops_tables_until_it_is_killed() {
 }
 
 #[tokio::test]
-async fn a_process_killed_while_it_reuses_keyspaces_loses_no_result() {
+async fn a_process_killed_while_it_flushes_and_reuses_keyspaces_loses_no_result() {
     let directory = tempfile::tempdir().unwrap();
     for round in 0..20 {
         let exe = Command::new(std::env::current_exe().unwrap());

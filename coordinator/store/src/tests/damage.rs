@@ -3,14 +3,13 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::id::Epoch;
 use vigilmon_common::time::Time;
 
-use super::bed::{files_below, open_directory, opened};
+use super::bed::{copy, files_below, open_directory, opened};
 use super::samples::{self, DAY_START};
 use crate::disk_history::DiskHistory;
 use crate::open::{create_atomically, open_allowing_missing_history};
@@ -165,15 +164,6 @@ async fn damage_every_file_of(store: &str) {
         }
     }
     assert!(detected > 0);
-}
-
-/// Copies a directory's contents, keeping files sparse.
-fn copy(from: &Path, to: &Path) {
-    let mut all = from.as_os_str().to_owned();
-    all.push("/.");
-    let mut cp = Command::new("cp");
-    let copied = cp.args(["-a", "--sparse=always"]).arg(all).arg(to).status();
-    assert!(copied.unwrap().success());
 }
 
 #[tokio::test]

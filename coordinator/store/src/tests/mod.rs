@@ -12,6 +12,7 @@ mod fencing;
 mod folder;
 mod format;
 mod growth;
+mod journals;
 mod long_term;
 mod parts;
 mod pools;
