@@ -163,12 +163,18 @@ async fn recovery_saves_the_journal_and_can_be_repeated_after_an_interruption() 
     }
 }
 
-#[tokio::test]
-async fn a_copy_without_its_emptied_journal_loses_nothing() {
-    let directory = after_shutdown().await;
-    fs::remove_file(directory.path().join(JOURNAL)).unwrap();
-    let (_data, opened) = open_directory(directory.path()).await;
-    assert_eq!(counts(&opened.unwrap().stores).await, [FLUSHED; 4]);
+#[test]
+fn old_entries_do_not_hide_new_ones_in_a_copy_without_a_journal() {
+    let directory = tempfile::tempdir().unwrap();
+    let open = || FjallTables::open(directory.path()).unwrap();
+    let put = |value| vec![(Table::Meta, vec![1], Some(vec![value]))];
+    let tables = open();
+    tables.write(put(1), true).unwrap();
+    tables.flush_buffers(TIMEOUT).unwrap();
+    drop(tables);
+    fs::remove_file(directory.path().join("0.jnl")).unwrap();
+    open().write(put(2), true).unwrap();
+    assert_eq!(open().get(Table::Meta, &[1]).unwrap(), Some(vec![2]));
 }
 
 #[test]
