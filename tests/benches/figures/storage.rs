@@ -230,6 +230,10 @@ async fn compact(history: &Arc<dyn HistoryStore>, now: Time) {
     let sealed = history.seal(history.last(), now).await;
     sealed.expect("the compaction succeeds");
     while history.summarise(now).await.expect("the step succeeds") {}
+    if now.since(START).as_secs() % (HOUR * 24).as_secs() < COMPACTION_INTERVAL.as_secs() {
+        let tables = history.persistent().expect("the history is persistent");
+        tables.flush_buffers().await.expect("the flush starts");
+    }
 }
 
 /// The batches that the agents send in the next [`STEADY_WAIT`]. Checks are spread over the interval.

@@ -174,7 +174,7 @@ mod tests {
     use vigilmon_common::heartbeat::Signal;
     use vigilmon_common::name::Region;
     use vigilmon_common::uptime::Span;
-    use vigilmon_store::DeliveryResult;
+    use vigilmon_store::{DataDir, DeliveryResult};
 
     use super::*;
     use crate::engine::testkit::{Fixture, by, every};
@@ -191,6 +191,26 @@ mod tests {
         marks
             .iter()
             .any(|mark| mark.from <= time && mark.to.is_some())
+    }
+
+    #[tokio::test]
+    async fn the_history_is_flushed_on_the_first_day() {
+        let directory = tempfile::tempdir().unwrap();
+        let data = DataDir::open(directory.path()).unwrap();
+        let fixture = Fixture::start_on(&data).await;
+        // Every new store writes to its first table, which holds metadata.
+        let files = data.path().join("history/keyspaces/1/tables");
+        let is_flushed = || std::fs::read_dir(&files).unwrap().next().is_some();
+        assert!(!is_flushed());
+        for _ in (0..SWEEPS_PER_FLUSH).take_while(|_| !is_flushed()) {
+            tokio::time::pause();
+            tokio::time::advance(SWEEP_INTERVAL).await;
+            // The store's threads need real time.
+            tokio::time::resume();
+            sleep(PAUSE).await;
+        }
+        assert!(is_flushed());
+        fixture.stop().await;
     }
 
     #[tokio::test(start_paused = true)]
