@@ -21,8 +21,8 @@ const NAME_PREFIX: &[u8] = b"n";
 /// Verifies all manifests and removes the catalog's tombstones, unless the store is open. The
 /// compaction takes effect with an atomic rename, so it can be interrupted at any time.
 pub(super) fn prepare(history: &Path) -> Result<(), Cause> {
-    let catalog = history.join(KEYSPACES).join(CATALOG);
-    if !catalog.exists() {
+    let keyspaces = history.join(KEYSPACES);
+    if !keyspaces.try_exists()? {
         return Ok(());
     }
     // Some backup tools omit empty files, and fjall does not create it again.
@@ -33,7 +33,7 @@ pub(super) fn prepare(history: &Path) -> Result<(), Cause> {
     if lock.try_lock().is_err() {
         return Ok(());
     }
-    let prepared = verify_and_compact(&catalog);
+    let prepared = verify_and_compact(&keyspaces.join(CATALOG));
     // A child process that is being spawned could otherwise keep the lock.
     lock.unlock()?;
     prepared
@@ -57,6 +57,7 @@ pub(super) fn listed(catalog: &Path) -> Result<Vec<PathBuf>, Cause> {
 }
 
 fn open(catalog: &Path) -> Result<AnyTree, Cause> {
+    // Without a catalog, fjall would start a new one and delete every other keyspace.
     manifest::verify(catalog)?;
     keyspace_repair::open(catalog)
 }

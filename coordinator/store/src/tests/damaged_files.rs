@@ -235,15 +235,17 @@ async fn a_copy_without_empty_files_opens() {
 
 #[tokio::test]
 async fn a_catalog_without_its_manifest_does_not_cause_tables_to_be_deleted() {
-    let (_directory, data) = populated_directory().await;
-    let files = files_of(&data, DAY);
-    fs::remove_file(data.history().join("keyspaces/0/current")).unwrap();
-    recover(&data, samples::EPOCH, Arc::new(Plain))
-        .await
-        .unwrap();
-    let error = opened(&data).await.err().unwrap().to_string();
-    assert!(error.contains("keyspaces/0/current is missing"), "{error}");
-    assert!(files.iter().all(|file| file.exists()));
+    for missing in ["keyspaces/0/current", "keyspaces/0"] {
+        let (_directory, data) = populated_directory().await;
+        let files = files_of(&data, DAY);
+        fs::rename(data.history().join(missing), data.path().join("lost")).unwrap();
+        recover(&data, samples::EPOCH, Arc::new(Plain))
+            .await
+            .unwrap();
+        let error = opened(&data).await.err().unwrap().to_string();
+        assert!(error.contains("keyspaces/0/current is missing"), "{error}");
+        assert!(files.iter().all(|file| file.exists()));
+    }
 }
 
 #[tokio::test]
