@@ -88,8 +88,8 @@ fn explain(store: &str, cause: &str, data: &Path, backup: Option<&Path>) -> Stri
     if cause.starts_with(INCOMPLETE) {
         return format!(
             "{cause}. This happens if the directory is copied while the coordinator runs, or if \
-             a file is damaged. Start the coordinator once with --recover to continue with what \
-             both stores contain, including the history. Alternatively, restore a backup ({newest})"
+             a file is damaged. Start the coordinator once with --recover to keep everything that \
+             is readable. Recent history can be lost. Alternatively, restore a backup ({newest})"
         );
     }
     let keep_state = match store {

@@ -488,7 +488,7 @@ impl Converter<'_> {
                 self.problems.add(
                     format!("regions[{index}].private"),
                     "a configuration cannot make a shared region private",
-                    "make the region private first, or remove this key",
+                    format!("run `vigilmon region set {region} --private` first"),
                 );
             } else if is_default {
                 private.insert(region);
