@@ -3,10 +3,10 @@
 //! Posts with the same title form one notice, up to and including a `resolved` post. Untitled posts
 //! do the same among themselves. Notices are derived from the remaining posts, so deleting a
 //! resolution reopens its notice, or merges it with the next one of that title.
+//! A follow-up joins its notice by number, and never opens or resolves one.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use vigilmon_model::id::MonitorId;
 use vigilmon_model::name::composed;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::time::Time;
@@ -15,8 +15,9 @@ use super::{POSTS_MAX, Post, PostStatus};
 
 mod affected;
 mod correction;
+mod entry_names;
 
-pub use affected::{Affected, affected_entries};
+pub use affected::{Affected, Impact, Impacts};
 
 /// Longest title of a notice, in characters.
 pub const TITLE_MAX: usize = 100;
@@ -31,6 +32,8 @@ pub struct PageDetails {
     pub website: String,
     /// Plain text below the page. Empty if there is none.
     pub footer: String,
+    /// Whether the page shows the response times of its monitors.
+    pub response_times: bool,
     /// By post number. Posts of earlier versions have no entry.
     pub posts: BTreeMap<u64, PostDetails>,
 }
@@ -41,8 +44,9 @@ pub struct PostDetails {
     /// The notice that it joined, whose URL stays valid after its first post is deleted.
     pub notice: u64,
     pub title: Option<String>,
-    /// The entries that are at least degraded while the notice is open.
-    pub affects: BTreeSet<MonitorId>,
+    pub impacts: Impacts,
+    /// Whether it was added to a resolved notice.
+    pub is_follow_up: bool,
     /// The last correction of its text or title.
     pub edited_at: Option<Time>,
 }
@@ -53,8 +57,12 @@ pub struct PostDraft {
     /// Empty if it has none.
     pub title: String,
     pub text: String,
-    /// The input of [`affected_entries`].
+    /// The notice to join. Without it, the title selects one.
+    pub notice: Option<u64>,
+    /// Each list has entries by `[GROUP/]PUBLIC NAME` or ID.
     pub affects: Vec<String>,
+    pub down: Vec<String>,
+    pub recovered: Vec<String>,
 }
 
 /// The posts about one problem.
@@ -65,6 +73,8 @@ pub struct Notice<'a> {
     pub title: Option<&'a str>,
     /// Oldest first, and never empty.
     pub posts: Vec<&'a Post>,
+    /// The post that determines its status. It is a follow-up only if no other post remains.
+    pub current: &'a Post,
 }
 
 impl<'a> Notice<'a> {
@@ -75,7 +85,11 @@ impl<'a> Notice<'a> {
 
     #[must_use]
     pub fn is_open(&self) -> bool {
-        self.latest().status != PostStatus::Resolved
+        self.current.status != PostStatus::Resolved
+    }
+
+    fn has_title(&self, title: Option<&str>) -> bool {
+        self.title.map(title_key) == title.map(title_key)
     }
 
     /// The permalink, given the URL of the page.
@@ -97,6 +111,7 @@ impl PageDetails {
         Self {
             website: self.website.clone(),
             footer: self.footer.clone(),
+            response_times: self.response_times,
             posts: BTreeMap::new(),
         }
     }
@@ -107,6 +122,11 @@ impl PageDetails {
         self.posts.get(&post)?.title.as_deref()
     }
 
+    #[must_use]
+    pub fn is_follow_up(&self, post: u64) -> bool {
+        self.posts.get(&post).is_some_and(|it| it.is_follow_up)
+    }
+
     /// The notices of the page's `posts`, the most recently updated first.
     #[must_use]
     pub fn notices<'a>(&'a self, posts: &'a [Post]) -> Vec<Notice<'a>> {
@@ -115,17 +135,27 @@ impl PageDetails {
         for post in posts {
             let (title, number) = (self.title(post.number), self.joined(post));
             let key = title.map(title_key);
-            let index = open.remove(&key).unwrap_or_else(|| {
+            let is_follow_up = self.is_follow_up(post.number);
+            let existing = match is_follow_up {
+                true => notices.iter().position(|it| self.has_number(it, number)),
+                false => open.remove(&key),
+            };
+            let index = existing.unwrap_or_else(|| {
                 notices.push(Notice {
                     number,
                     title,
                     posts: Vec::new(),
+                    current: post,
                 });
                 notices.len() - 1
             });
             let notice = &mut notices[index];
             notice.number = notice.number.min(number);
             notice.posts.push(post);
+            if is_follow_up {
+                continue;
+            }
+            notice.current = post;
             if notice.is_open() {
                 open.insert(key, index);
             }
@@ -151,9 +181,8 @@ impl PageDetails {
     /// Finds a notice by its number, or by that of any of its posts.
     #[must_use]
     pub fn notice<'a>(&'a self, posts: &'a [Post], number: u64) -> Option<Notice<'a>> {
-        let matches = |post: &&Post| post.number == number || self.joined(post) == number;
         let mut notices = self.notices(posts).into_iter();
-        notices.find(|notice| notice.posts.iter().any(matches))
+        notices.find(|notice| self.has_number(notice, number))
     }
 
     /// Appends `post` to `posts`, with a title from [`title`]. Returns the numbers of the posts that
@@ -161,21 +190,24 @@ impl PageDetails {
     ///
     /// # Errors
     /// The title matches no open notice, and the post would resolve nothing while other notices are
-    /// open, or open too many.
+    /// open, or open too many. Or `notice` is unknown, or does not accept this post.
     pub fn publish(
         &mut self,
         posts: &mut Vec<Post>,
         post: Post,
         title: Option<String>,
-        affects: BTreeSet<MonitorId>,
+        notice: Option<u64>,
+        impacts: Impacts,
     ) -> Result<Vec<u64>, Problems> {
-        let details = self.place(posts, &post, title)?;
-        self.posts
-            .insert(post.number, PostDetails { affects, ..details });
+        let details = self.place(posts, &post, title, notice, impacts)?;
+        if details.is_follow_up {
+            self.pin_number(posts, details.notice);
+        }
+        self.posts.insert(post.number, details);
         posts.push(post);
         // The oldest go first, so a resolution always outlasts the other posts of its notice.
         let open = self.open_notices(posts);
-        let is_kept = |number: &u64| open.iter().any(|it| it.latest().number == *number);
+        let is_kept = |number: &u64| open.iter().any(|it| it.current.number == *number);
         let numbers = posts.iter().map(|post| post.number);
         let removed: Vec<u64> = numbers
             .filter(|number| !is_kept(number))
@@ -203,7 +235,7 @@ impl PageDetails {
         let notice = self.notice(posts, number)?;
         let open = self.open_notices(posts);
         let is_futile = notice.title.is_none() && !notice.is_open() && notice.posts.len() == 1;
-        (is_futile && !open.is_empty()).then(|| {
+        (is_futile && !self.is_follow_up(number) && !open.is_empty()).then(|| {
             format!(
                 "a post without a title does not resolve a notice that has one; still open: {}",
                 listed(&open)
@@ -211,23 +243,55 @@ impl PageDetails {
         })
     }
 
+    /// The existing notice that a new post would join.
+    fn target<'a>(
+        &'a self,
+        posts: &'a [Post],
+        title: Option<&str>,
+        number: Option<u64>,
+    ) -> Option<Notice<'a>> {
+        match number {
+            Some(number) => self.notice(posts, number),
+            None => self
+                .open_notices(posts)
+                .into_iter()
+                .find(|it| it.has_title(title)),
+        }
+    }
+
     fn place(
         &self,
         posts: &[Post],
         post: &Post,
         title: Option<String>,
+        number: Option<u64>,
+        impacts: Impacts,
     ) -> Result<PostDetails, Problems> {
-        let open = self.open_notices(posts);
-        let key = title.as_deref().map(title_key);
-        if let Some(notice) = open.iter().find(|it| it.title.map(title_key) == key) {
-            return Ok(PostDetails {
+        let mut problems = Problems::none();
+        if let Some(notice) = self.target(posts, title.as_deref(), number) {
+            if title.is_some() && !notice.has_title(title.as_deref()) {
+                let message = format!("differs from the title of notice {}", notice.number);
+                problems.add("title", message, "omit the title, or check the number");
+            }
+            let is_follow_up = !notice.is_open();
+            if is_follow_up && (post.status != PostStatus::Resolved || !impacts.is_empty()) {
+                let message = format!("notice {} is resolved", notice.number);
+                let remedy = "for a follow-up, use the status `resolved` and list no entries";
+                problems.add("notice", message, remedy);
+            }
+            return problems.or(PostDetails {
                 notice: notice.number,
                 title: notice.title.map(str::to_owned),
-                ..PostDetails::default()
+                impacts,
+                is_follow_up,
+                edited_at: None,
             });
         }
-        let mut problems = Problems::none();
-        if let Some(title) = &title {
+        let open = self.open_notices(posts);
+        if let Some(number) = number {
+            let message = format!("the page has no notice {number}");
+            problems.add("notice", message, "use the number of one of its posts");
+        } else if let Some(title) = &title {
             // Probably a typo, which would announce a resolution and leave the real notice open.
             // With nothing open, it is a report of a past problem.
             if post.status == PostStatus::Resolved && !open.is_empty() {
@@ -242,8 +306,27 @@ impl PageDetails {
         problems.or(PostDetails {
             notice,
             title,
+            impacts,
             ..PostDetails::default()
         })
+    }
+
+    /// Records a notice's number in all its posts, so that its follow-ups stay with any that remain.
+    /// Posts of earlier versions and of merged notices have other numbers.
+    fn pin_number(&mut self, posts: &[Post], number: u64) {
+        let members = self
+            .notice(posts, number)
+            .into_iter()
+            .flat_map(|it| it.posts);
+        let members: Vec<u64> = members.map(|post| post.number).collect();
+        for member in members {
+            self.posts.entry(member).or_default().notice = number;
+        }
+    }
+
+    fn has_number(&self, notice: &Notice<'_>, number: u64) -> bool {
+        let matches = |post: &&Post| post.number == number || self.joined(post) == number;
+        notice.posts.iter().any(matches)
     }
 
     /// The number that the post's notice had when it was published.

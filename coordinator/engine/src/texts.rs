@@ -6,7 +6,10 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use vigilmon_common::maintenance::PublicWindow;
-use vigilmon_common::status_page::{EntryStatus, Inactivity, Language, PostStatus, PublicStatus};
+use vigilmon_common::status_page::notice::{Impact, Notice, PageDetails};
+use vigilmon_common::status_page::{
+    EntryStatus, Inactivity, Language, Post, PostStatus, PublicStatus, StatusPage,
+};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{DAY, Percent, Uptime};
 
@@ -52,6 +55,7 @@ texts! {
     identified,
     monitoring,
     resolved,
+    follow_up,
     days_ago,
     pub today,
     uptime,
@@ -132,6 +136,7 @@ texts! {
     pub email_view_page,
     pub email_view_notice,
     pub email_others_open,
+    pub email_notice_open,
     pub email_footer,
     pub email_posted,
     pub email_outages_started,
@@ -203,6 +208,37 @@ impl Texts {
             PostStatus::Monitoring => &self.monitoring,
             PostStatus::Resolved => &self.resolved,
         }
+    }
+
+    /// The status of a post, or the label of a follow-up.
+    pub fn post_label(&self, details: &PageDetails, post: &Post) -> &str {
+        match details.is_follow_up(post.number) {
+            true => &self.follow_up,
+            false => self.post(post.status),
+        }
+    }
+
+    /// One line for each impact that a post sets. A resolution lists all entries of its notice.
+    pub fn impacts(
+        &self,
+        page: &StatusPage,
+        details: &PageDetails,
+        notice: &Notice<'_>,
+        post: &Post,
+    ) -> Vec<String> {
+        if post.status == PostStatus::Resolved && !details.is_follow_up(post.number) {
+            let names = details.listed_names(page, notice);
+            return Vec::from_iter((!names.is_empty()).then(|| self.affected(&names)));
+        }
+        let line = |impact: Impact| {
+            let names = details.affected_names(page, post.number, &[impact]);
+            let (status, names) = (
+                self.status(impact.status()),
+                names.join(&self.list_separator),
+            );
+            (!names.is_empty()).then(|| format!("{status}{}{names}", self.colon))
+        };
+        Impact::ALL.into_iter().filter_map(line).collect()
     }
 
     pub fn days_ago(&self, days: u32) -> String {

@@ -1,138 +1,186 @@
 //! The entries that a notice affects. This changes only their public status, and not their uptime,
 //! incidents or alerts.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 use vigilmon_model::id::MonitorId;
-use vigilmon_model::name::composed;
 use vigilmon_model::problem::Problems;
-use vigilmon_model::text::excerpt;
 use vigilmon_model::time::Time;
 
-use super::{Notice, PageDetails, Post, title_key};
-use crate::status_page::{
-    ENTRIES_MAX, EntryStatus, PageEntry, PageEntryStatus, PublicStatus, StatusPage,
-};
+use super::{Notice, PageDetails, Post, title};
+use crate::status_page::{EntryStatus, PageEntry, PageEntryStatus, PublicStatus, StatusPage};
 
-/// The entries that the open notices list, each with the time of its first post.
-#[derive(Debug)]
-pub struct Affected(BTreeMap<MonitorId, Time>);
+/// The effect of a notice on an entry.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Impact {
+    Down,
+    Degraded,
+    Recovered,
+}
+
+/// The impacts that a post sets, by entry.
+pub type Impacts = BTreeMap<MonitorId, Impact>;
+
+impl Impact {
+    /// Worst first.
+    pub const ALL: [Self; 3] = [Self::Down, Self::Degraded, Self::Recovered];
+    /// The impacts of the entries in the `affects` field of a response.
+    pub const FAILING: [Self; 2] = [Self::Down, Self::Degraded];
+
+    #[must_use]
+    pub const fn status(self) -> PublicStatus {
+        match self {
+            Self::Down => PublicStatus::Down,
+            Self::Degraded => PublicStatus::Degraded,
+            Self::Recovered => PublicStatus::Up,
+        }
+    }
+}
+
+/// The entries that are degraded or down according to open notices.
+#[derive(Debug, Default)]
+pub struct Affected(BTreeMap<MonitorId, PageEntryStatus>);
 
 impl Affected {
-    /// The status that visitors see, given the measured one.
+    /// The status that visitors see: the worse of the impact and the measured status.
     #[must_use]
     pub fn status(&self, entry: MonitorId, measured: EntryStatus) -> EntryStatus {
         match self.0.get(&entry) {
-            Some(&since) if !measured.standing.is_failing() => EntryStatus {
-                standing: PageEntryStatus {
-                    status: PublicStatus::Degraded,
-                    since,
-                },
+            Some(&standing) if standing.status > measured.standing.status => EntryStatus {
+                standing,
                 inactivity: None,
             },
             Some(_) | None => measured,
         }
     }
+
+    #[must_use]
+    pub fn impact(&self, entry: MonitorId) -> Option<PublicStatus> {
+        self.0.get(&entry).map(|it| it.status)
+    }
 }
 
 impl PageDetails {
+    /// The worst impact on each entry in all open notices.
     #[must_use]
     pub fn affected(&self, posts: &[Post]) -> Affected {
         let mut entries = BTreeMap::new();
-        for post in self
-            .open_notices(posts)
-            .iter()
-            .flat_map(|notice| &notice.posts)
-        {
-            for id in self.affects(post.number) {
-                let since = entries.entry(id).or_insert(post.at);
-                *since = post.at.min(*since);
+        for notice in self.open_notices(posts) {
+            for (id, standing) in self.affected_by(&notice).0 {
+                let worst = entries.entry(id).or_insert(standing);
+                *worst =
+                    std::cmp::max_by_key(*worst, standing, |it| (it.status, Reverse(it.since)));
             }
         }
         Affected(entries)
     }
 
-    /// The current public names of the entries that a post lists, in display order.
+    /// The current impacts of one notice. The latest post that lists an entry decides.
     #[must_use]
-    pub fn affected_names(&self, page: &StatusPage, post: u64) -> Vec<String> {
-        let ids = self.affects(post);
-        let listed = page
+    pub fn affected_by(&self, notice: &Notice<'_>) -> Affected {
+        let mut affected = Affected::default();
+        if !notice.is_open() {
+            return affected;
+        }
+        for post in &notice.posts {
+            for (id, impact) in self.impacts(post.number) {
+                let (status, since) = (impact.status(), post.at);
+                if affected.impact(*id) != Some(status) {
+                    affected.0.insert(*id, PageEntryStatus { status, since });
+                }
+            }
+        }
+        affected.0.retain(|_, it| it.is_failing());
+        affected
+    }
+
+    /// The status whose color a notice has. An open one is at least degraded.
+    #[must_use]
+    pub fn notice_status(&self, page: &StatusPage, notice: &Notice<'_>) -> PublicStatus {
+        if !notice.is_open() {
+            return PublicStatus::Up;
+        }
+        let affected = self.affected_by(notice);
+        let impacts = page
             .entries
             .iter()
-            .filter(|entry| ids.contains(&entry.watched));
-        listed.map(|entry| page.label(entry)).collect()
+            .filter_map(|it| affected.impact(it.watched));
+        impacts.max().unwrap_or(PublicStatus::Degraded)
     }
 
-    /// Copies the entries of a post to the next one of its open notice, before the limit removes it.
-    pub(super) fn pass_on_affected(&mut self, posts: &[Post], number: u64) {
-        let ids = self.affects(number);
-        let notice = self.notice(posts, number).filter(Notice::is_open);
-        let next = notice.and_then(|notice| Some(notice.posts.get(1)?.number));
-        if let Some(details) = next.and_then(|next| self.posts.get_mut(&next)) {
-            details.affects.extend(ids);
-        }
+    /// The public names of the entries for which a post sets one of `impacts`.
+    #[must_use]
+    pub fn affected_names(&self, page: &StatusPage, post: u64, impacts: &[Impact]) -> Vec<String> {
+        let listed = self.impacts(post);
+        labels(page, |id| {
+            listed.get(&id).is_some_and(|it| impacts.contains(it))
+        })
     }
 
-    fn affects(&self, post: u64) -> BTreeSet<MonitorId> {
-        let details = self.posts.get(&post);
-        details.map(|it| it.affects.clone()).unwrap_or_default()
+    /// The public names of the entries that any post of a notice lists.
+    #[must_use]
+    pub fn listed_names(&self, page: &StatusPage, notice: &Notice<'_>) -> Vec<String> {
+        labels(page, |id| self.lists(notice, id))
     }
-}
 
-/// Finds entries by `[GROUP/]PUBLIC NAME` or ID. Unknown and ambiguous ones are added to `problems`.
-pub fn affected_entries(
-    page: &StatusPage,
-    names: &[String],
-    problems: &mut Problems,
-) -> BTreeSet<MonitorId> {
-    let (mut ids, mut errors) = (BTreeSet::new(), Vec::new());
-    if names.len() > ENTRIES_MAX {
-        let message = format!("too many entries ({})", names.len());
-        problems.add("affects", message, format!("list at most {ENTRIES_MAX}"));
-        return ids;
-    }
-    let keys = |entry: &PageEntry| {
-        [
-            name_key(&entry.name),
-            name_key(&format!("{}/{}", entry.group, entry.name)),
-            name_key(&entry.watched.to_string()),
-        ]
-    };
-    let entries = page.entries.iter();
-    let entries: Vec<_> = entries
-        .map(|entry| (entry.watched, page.label(entry), keys(entry)))
-        .collect();
-    for name in names.iter().map(|name| name.trim()) {
-        let key = name_key(name);
-        let exact = entries.iter().find(|(_, label, _)| label == name);
-        let mut similar = entries.iter().filter(|(.., keys)| keys.contains(&key));
-        match exact.or_else(|| similar.next()) {
-            Some((id, ..)) if exact.is_some() || similar.all(|(other, ..)| other == id) => {
-                ids.insert(*id);
-            }
-            Some(_) => errors.push(format!("`{}` matches several entries", excerpt(name))),
-            None => errors.push(format!("`{}` is not an entry of this page", excerpt(name))),
-        }
-    }
-    if !errors.is_empty() {
-        let valid: Vec<_> = entries
-            .iter()
-            .map(|(_, label, _)| format!("`{label}`"))
-            .collect();
-        let remedy = if valid.is_empty() {
-            "add entries to the page first".to_owned()
-        } else {
-            format!(
-                "specify each entry separately, as one of {}",
-                valid.join(", ")
-            )
+    /// The time and title of each post that lists an entry as degraded or down.
+    #[must_use]
+    pub fn mentions(&self, posts: &[Post], entry: MonitorId) -> Vec<(Time, Option<String>)> {
+        let mention = |post: &Post| {
+            let details = self.posts.get(&post.number)?;
+            let impact = *details.impacts.get(&entry)?;
+            (impact != Impact::Recovered).then(|| (post.at, details.title.clone()))
         };
-        problems.add("affects", errors.join(", "), remedy);
+        posts.iter().filter_map(mention).collect()
     }
-    ids
+
+    /// The number of the latest notice with a post since `since` that lists the entry, or has its
+    /// name as the title.
+    #[must_use]
+    pub fn notice_about(
+        &self,
+        page: &StatusPage,
+        posts: &[Post],
+        entry: &PageEntry,
+        since: Time,
+    ) -> Option<u64> {
+        let name = title(&page.label(entry), &mut Problems::none());
+        let found = self.notices(posts).into_iter().find(|it| {
+            let is_named = name.is_some() && it.has_title(name.as_deref());
+            it.latest().at >= since && (is_named || self.lists(it, entry.watched))
+        });
+        found.map(|it| it.number)
+    }
+
+    /// Copies the impacts of a post to the next update of its open notice, before the limit removes it.
+    pub(super) fn pass_on_affected(&mut self, posts: &[Post], number: u64) {
+        let impacts = self.impacts(number).clone();
+        let notice = self.notice(posts, number).filter(Notice::is_open);
+        let next = notice.and_then(|notice| {
+            let mut numbers = notice.posts.into_iter().map(|post| post.number);
+            numbers.find(|it| *it > number && !self.is_follow_up(*it))
+        });
+        if let Some(details) = next.and_then(|next| self.posts.get_mut(&next)) {
+            for (id, impact) in impacts {
+                details.impacts.entry(id).or_insert(impact);
+            }
+        }
+    }
+
+    pub(super) fn lists(&self, notice: &Notice<'_>, entry: MonitorId) -> bool {
+        let mut posts = notice.posts.iter();
+        posts.any(|post| self.impacts(post.number).contains_key(&entry))
+    }
+
+    fn impacts(&self, post: u64) -> &Impacts {
+        static NONE: Impacts = Impacts::new();
+        self.posts.get(&post).map_or(&NONE, |it| &it.impacts)
+    }
 }
 
-/// The form in which names are compared: without case and whitespace.
-fn name_key(name: &str) -> String {
-    title_key(&composed(name)).split_whitespace().collect()
+/// The current public names of the matching entries, in display order.
+pub(super) fn labels(page: &StatusPage, matches: impl Fn(MonitorId) -> bool) -> Vec<String> {
+    let entries = page.entries.iter().filter(|entry| matches(entry.watched));
+    entries.map(|entry| page.label(entry)).collect()
 }

@@ -1,5 +1,6 @@
 //! Tests of titled notices.
 
+use vigilmon_model::id::MonitorId;
 use vigilmon_model::time::Time;
 
 use super::PostStatus::{Identified, Investigating, Resolved};
@@ -12,7 +13,9 @@ struct Page {
     posts: Vec<Post>,
     posted: u64,
     /// The entries of the next post.
-    affects: BTreeSet<MonitorId>,
+    affects: Impacts,
+    /// The notice that the next post joins.
+    notice: Option<u64>,
 }
 
 impl Page {
@@ -27,7 +30,9 @@ impl Page {
             text: "Text".to_owned(),
         };
         let affects = std::mem::take(&mut self.affects);
-        let removed = self.details.publish(&mut self.posts, post, title, affects);
+        let removed =
+            self.details
+                .publish(&mut self.posts, post, title, self.notice.take(), affects);
         self.posted += u64::from(removed.is_ok());
         removed.map_err(|all| all.to_string())
     }
@@ -201,7 +206,7 @@ fn an_entry_is_at_least_degraded_until_all_its_notices_are_resolved() {
     };
     let mut page = Page::default();
     for title in ["A", "B"] {
-        page.affects.insert(id);
+        page.affects.insert(id, Impact::Degraded);
         page.post(Investigating, title).unwrap();
     }
     page.post(Resolved, "B").unwrap();

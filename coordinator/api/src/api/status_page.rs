@@ -1,7 +1,7 @@
 //! The API methods for status pages and their posts.
 
 use vigilmon_common::problem::Problems;
-use vigilmon_common::status_page::notice::{self, Notice, PageDetails, PostDraft};
+use vigilmon_common::status_page::notice::{self, Impact, Notice, PageDetails, PostDraft};
 use vigilmon_common::status_page::{self, Known, Post, PostStatus, StatusPage, StatusPageDraft};
 use vigilmon_proto::convert::status_page::{
     post_status, post_to_wire, status_page_to_wire, updated,
@@ -126,14 +126,18 @@ fn new_post(
     }
     status_page::post_text(&post.text, &mut problems);
     notice::title(&post.title, &mut problems);
-    if let Ok(public) = ctx.status_page(reference) {
-        notice::affected_entries(&public.page, &post.affects, &mut problems);
-    }
     let draft = PostDraft {
         title: post.title,
         text: post.text,
+        notice: post.notice,
         affects: post.affects,
+        down: post.down,
+        recovered: post.recovered,
     };
+    if let Ok(public) = ctx.status_page(reference) {
+        let details = ctx.directory().page_details(public.page.id);
+        details.draft_impacts(&public.page, &public.posts, &draft, &mut problems);
+    }
     match status {
         Some(status) if problems.is_empty() => Ok((status, draft)),
         _ => Err(problems.into()),
@@ -193,7 +197,9 @@ fn notice_post(
     v1::StatusPagePost {
         title: notice.title.unwrap_or_default().to_owned(),
         url: notice.url(page_url),
-        affects: details.affected_names(page, post.number),
+        affects: details.affected_names(page, post.number, &Impact::FAILING),
+        down: details.affected_names(page, post.number, &[Impact::Down]),
+        recovered: details.affected_names(page, post.number, &[Impact::Recovered]),
         notice_open: notice.is_open(),
         ..post_to_wire(post)
     }

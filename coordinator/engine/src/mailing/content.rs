@@ -51,7 +51,13 @@ impl Content {
         let update = match &job.event {
             Event::Post(number) => of_post(*number, email, &page_url, texts).unwrap_or_default(),
             Event::OutagesStarted(outages) => of_outages(outages, false, page, texts),
-            Event::OutagesEnded(outages) => of_outages(outages, true, page, texts),
+            Event::OutagesEnded(outages) => {
+                let mut update = of_outages(outages, true, page, texts);
+                update
+                    .paragraphs
+                    .extend(open_notices(outages, email, &page_url, texts));
+                update
+            }
             Event::Maintenance(change, window) => of_maintenance(*change, window, page, texts),
         };
         let summary = match &update.detail {
@@ -84,14 +90,13 @@ fn of_post(number: u64, email: &SubscriberEmail, page_url: &str, texts: &Texts) 
     let (posts, details) = (&email.page.posts, &email.details);
     let post = posts.iter().find(|it| it.number == number)?;
     let notice = details.notice(posts, number)?;
-    let mut paragraphs = vec![
-        post.text.clone(),
-        texts.email_posted.replace("{time}", &utc(post.at)),
-    ];
+    let mut paragraphs = vec![post.text.clone()];
+    paragraphs.extend(texts.impacts(&email.page.page, details, &notice, post));
+    paragraphs.push(texts.email_posted.replace("{time}", &utc(post.at)));
     if post.status == PostStatus::Resolved && details.has_open_notice(posts) {
         paragraphs.push(texts.email_others_open.clone());
     }
-    let status = texts.post(post.status);
+    let status = texts.post_label(details, post);
     Some(match notice.title {
         Some(title) => Update {
             heading: format!("{status}{}{title}", texts.colon),
@@ -132,6 +137,28 @@ fn of_outages(outages: &[Outage], have_ended: bool, page: &StatusPage, texts: &T
         update.detail = Some(names.join(&texts.list_separator));
     }
     update
+}
+
+/// A paragraph for each notice that still affects an entry whose outage has ended.
+fn open_notices(
+    outages: &[Outage],
+    email: &SubscriberEmail,
+    page_url: &str,
+    texts: &Texts,
+) -> Vec<String> {
+    let mut paragraphs = Vec::new();
+    for notice in email.details.open_notices(&email.page.posts) {
+        let affected = email.details.affected_by(&notice);
+        if outages
+            .iter()
+            .any(|it| affected.impact(it.watched).is_some())
+        {
+            let (label, colon) = (&texts.email_notice_open, &texts.colon);
+            let (title, url) = (notice.title.unwrap_or_default(), notice.url(page_url));
+            paragraphs.push(format!("{label}{colon}{title}\n{url}"));
+        }
+    }
+    paragraphs
 }
 
 fn of_maintenance(

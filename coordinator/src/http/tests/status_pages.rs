@@ -551,7 +551,7 @@ async fn each_notice_has_its_own_page_even_if_it_is_no_longer_listed() {
         let draft = PostDraft {
             title: title.to_owned(),
             text: "Tpyo".to_owned(),
-            affects: Vec::new(),
+            ..PostDraft::default()
         };
         let posted = fixture
             .engine

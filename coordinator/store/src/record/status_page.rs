@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use vigilmon_common::id::{MonitorId, StatusPageId};
-use vigilmon_common::status_page::notice::{PageDetails, PostDetails};
+use vigilmon_common::status_page::notice::{Impact, Impacts, PageDetails, PostDetails};
 use vigilmon_common::status_page::{
     Accent, Logo, NOTIFY_AFTER_DEFAULT, PageEntry, PasswordHash, Post, PostStatus, Slug, StatusPage,
 };
@@ -91,28 +91,46 @@ impl Stored for (StatusPageId, PageDetails) {
 
     fn to_message(&self) -> pb::PageDetails {
         let (page, details) = self;
+        let ids = |post: &PostDetails, impact: Impact| {
+            let listed = post.impacts.iter().filter(|(_, it)| **it == impact);
+            Vec::from_iter(listed.map(|(id, _)| raw(id.as_bytes())))
+        };
         let post = |(number, post): (&u64, &PostDetails)| pb::PostDetails {
             number: *number,
             notice: post.notice,
             title: post.title.clone(),
-            affects: post.affects.iter().map(|id| raw(id.as_bytes())).collect(),
+            affects: ids(post, Impact::Degraded),
+            down: ids(post, Impact::Down),
+            recovered: ids(post, Impact::Recovered),
+            follow_up: post.is_follow_up,
             edited_ms: post.edited_at.map(|at| at.as_millis()),
         };
         pb::PageDetails {
             page: raw(page.as_bytes()),
             website: details.website.clone(),
             footer: details.footer.clone(),
+            response_times: details.response_times,
             posts: details.posts.iter().map(post).collect(),
         }
     }
 
     fn from_message(m: pb::PageDetails) -> Result<Self, Invalid> {
         let post = |m: pb::PostDetails| {
-            let affects = m.affects.iter().map(|raw| id(raw, MonitorId::from_bytes));
+            let mut impacts = Impacts::new();
+            for (impact, entries) in [
+                (Impact::Degraded, &m.affects),
+                (Impact::Down, &m.down),
+                (Impact::Recovered, &m.recovered),
+            ] {
+                for entry in entries {
+                    impacts.insert(id(entry, MonitorId::from_bytes)?, impact);
+                }
+            }
             let details = PostDetails {
                 notice: m.notice,
                 title: m.title,
-                affects: affects.collect::<Result<_, _>>()?,
+                impacts,
+                is_follow_up: m.follow_up,
                 edited_at: m.edited_ms.map(time),
             };
             Ok((m.number, details))
@@ -120,6 +138,7 @@ impl Stored for (StatusPageId, PageDetails) {
         let details = PageDetails {
             website: m.website,
             footer: m.footer,
+            response_times: m.response_times,
             posts: m
                 .posts
                 .into_iter()

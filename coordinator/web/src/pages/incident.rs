@@ -257,9 +257,8 @@ fn build_page(
         reason: incident.current_reason().to_string(),
         failure: None,
         context: None,
-        post_links: subject_id(incident).map_or_else(Vec::new, |id| {
-            post_links(id, !incident.is_open(), directory)
-        }),
+        post_links: subject_id(incident)
+            .map_or_else(Vec::new, |id| post_links(id, incident, directory)),
         regions: regions.collect::<Vec<_>>().join(", "),
         started: HtmlTime::at(incident.started_at),
         ended: incident.ended_at.map(HtmlTime::at),

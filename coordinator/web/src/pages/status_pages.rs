@@ -38,10 +38,14 @@ struct Row {
 impl Row {
     fn of(ctx: &Viewer, one: &PublicPage) -> Self {
         let page = &one.page;
-        let all = Vec::from_iter(ctx.entry_statuses(&page.watched()).into_iter().flatten());
+        let details = ctx.resources().page_details(page.id);
+        let affected = details.affected(&one.posts);
+        let all = page.entries.iter().zip(ctx.entry_statuses(&page.watched()));
+        let all = Vec::from_iter(
+            all.filter_map(|(entry, status)| Some(affected.status(entry.watched, status?))),
+        );
         let statuses: Vec<_> = all.iter().map(|one| one.standing.status).collect();
         let measured: Vec<_> = all.iter().filter_map(EntryStatus::measured).collect();
-        let details = ctx.resources().page_details(page.id);
         let open_notices = details.open_notices(&one.posts).len();
         Self {
             path: path(page.id),

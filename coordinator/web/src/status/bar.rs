@@ -1,5 +1,6 @@
 //! The daily uptime bar of an entry. Days that were simply up add no markup of their own.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use askama::Template;
@@ -16,6 +17,9 @@ const HEIGHT: f64 = 36.0;
 const DAY_HEIGHT: f64 = 25.0;
 /// The minimum height of maintenance, so that short windows are visible.
 const MAINTENANCE_MIN: f64 = 6.0;
+/// The marker of a notice is above a day without downtime.
+const MARKER_TOP: f64 = 4.0;
+const MARKER_HEIGHT: f64 = 4.0;
 /// Less downtime in a day has a milder color.
 const BRIEF_MAX: Duration = Duration::from_mins(15);
 
@@ -36,6 +40,8 @@ pub(super) struct Bar {
     brief: String,
     /// Days with more.
     down: String,
+    /// Days on which a post listed the entry as degraded or down.
+    markers: String,
     notes: Vec<Note>,
 }
 
@@ -53,7 +59,22 @@ struct Note {
 }
 
 impl Bar {
-    pub(super) fn of(days: &[Uptime], now: Time, texts: &Texts) -> Self {
+    pub(super) fn of(
+        days: &[Uptime],
+        mentions: &[(Time, Option<String>)],
+        now: Time,
+        texts: &Texts,
+    ) -> Self {
+        let mut by_date: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
+        for (at, title) in mentions {
+            let title = title.as_ref().unwrap_or(&texts.notice);
+            by_date.entry(date(*at)).or_default().insert(title.as_str());
+        }
+        // Most entries have no notice, and need no formatted dates.
+        let titles = |day: &Uptime| match by_date.is_empty() {
+            true => None,
+            false => by_date.get(&date_of(day)),
+        };
         let width = |days: usize| (days * DAY_WIDTH).saturating_sub(SPACE);
         let has_data = |day: &Uptime| !(day.observed + day.maintenance).is_zero();
         let mut bar = Self {
@@ -61,7 +82,11 @@ impl Bar {
             ..Self::default()
         };
         let mut x = 0;
-        for run in days.chunk_by(|a, b| has_data(a) == has_data(b)) {
+        // A day with a notice has its own tooltip, so it forms its own run.
+        let is_same_run = |a: &Uptime, b: &Uptime| {
+            has_data(a) == has_data(b) && titles(a).is_none() && titles(b).is_none()
+        };
+        for run in days.chunk_by(is_same_run) {
             let line = format!("M{x} {}h{}", HEIGHT - DAY_HEIGHT / 2.0, width(run.len()));
             if run.iter().any(has_data) {
                 bar.known.push_str(&line);
@@ -79,9 +104,27 @@ impl Bar {
                     text: format!("{}\n{}", dates.join(" – "), texts.day_unknown),
                 });
             }
+            if let Some(titles) = titles(&run[0]) {
+                bar.add_marker(x, &run[0], titles, texts);
+            }
             x += run.len() * DAY_WIDTH;
         }
         bar
+    }
+
+    /// Marks the day that was added last.
+    fn add_marker(&mut self, x: usize, day: &Uptime, titles: &BTreeSet<&str>, texts: &Texts) {
+        self.markers.push_str(&block(x, MARKER_TOP, MARKER_HEIGHT));
+        let existing = self.notes.pop_if(|note| note.x == x);
+        let mut note = existing.unwrap_or_else(|| Note {
+            x,
+            width: DAY_WIDTH,
+            is_down: false,
+            text: format!("{}\n{}", date_of(day), texts.day_up),
+        });
+        note.text
+            .extend(titles.iter().flat_map(|title| ["\n", *title]));
+        self.notes.push(note);
     }
 
     fn add_day(&mut self, x: usize, day: &Uptime, now: Time, texts: &Texts) {
@@ -90,10 +133,6 @@ impl Bar {
         let elapsed = day.span.to.min(now).since(day.span.from).max(known);
         let missing = elapsed.saturating_sub(known);
         let height = |part: Duration| (DAY_HEIGHT * part.div_duration_f64(elapsed)).round();
-        let block = |top: f64, height: f64| {
-            let width = DAY_WIDTH - SPACE;
-            format!("M{x} {top}h{width}v{height}h-{width}z")
-        };
         let is_down = !day.down.is_zero();
         let (has_gap, has_maintenance) = (height(missing) > 0.0, !day.maintenance.is_zero());
         if !(is_down || has_gap || has_maintenance) {
@@ -105,18 +144,19 @@ impl Bar {
                 true => &mut self.brief,
                 false => &mut self.down,
             };
-            path.push_str(&block(0.0, HEIGHT));
+            path.push_str(&block(x, 0.0, HEIGHT));
             lines.push(texts.day_down(day.down));
         } else if !day.observed.is_zero() {
             lines.push(texts.day_up.clone());
         }
         if has_maintenance {
             let height = height(day.maintenance).max(MAINTENANCE_MIN);
-            self.maintenance.push_str(&block(HEIGHT - height, height));
+            self.maintenance
+                .push_str(&block(x, HEIGHT - height, height));
             lines.push(texts.maintenance_total(day.maintenance));
         }
         if has_gap {
-            let gap = block(HEIGHT - DAY_HEIGHT, height(missing));
+            let gap = block(x, HEIGHT - DAY_HEIGHT, height(missing));
             self.gaps.push_str(&gap);
             lines.push(texts.day_missing(missing));
         }
@@ -127,6 +167,11 @@ impl Bar {
             text: lines.join("\n"),
         });
     }
+}
+
+fn block(x: usize, top: f64, height: f64) -> String {
+    let width = DAY_WIDTH - SPACE;
+    format!("M{x} {top}h{width}v{height}h-{width}z")
 }
 
 /// The span of a day before the monitor's creation is empty, and lies at the end of the day.
@@ -160,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn only_days_that_were_not_simply_up_have_a_shape_and_a_note() {
+    fn only_days_that_were_not_simply_up_or_had_a_notice_have_a_shape_and_a_note() {
         let (zero, minutes) = (Duration::ZERO, Duration::from_mins);
         let days = [
             (zero, zero, zero),
@@ -191,8 +236,22 @@ mod tests {
             is_down,
             text: text.to_owned(),
         };
+        let (days, texts) = (Vec::from_iter(days), Texts::of(Language::English));
+        let mentions =
+            [1_u32, 2, 2, 3].map(|day| (Time::EPOCH + DAY * day, Some("Cards".to_owned())));
+        let marked = Bar::of(&days, &mentions, now, texts);
+        assert_eq!(marked.markers, "M8 4h6v4h-6zM16 4h6v4h-6zM24 4h6v4h-6z");
         assert_eq!(
-            Bar::of(&Vec::from_iter(days), now, Texts::of(Language::English)),
+            marked.notes[..4],
+            [
+                note(0, 8, false, "1970-01-01\nNo data"),
+                note(8, 8, false, "1970-01-02\nNo data\nCards"),
+                note(16, 8, false, "1970-01-03\nNo downtime\nCards"),
+                note(24, 8, true, "1970-01-04\nDown for 2 min\nCards")
+            ]
+        );
+        assert_eq!(
+            Bar::of(&days, &[], now, texts),
             Bar {
                 width: 62,
                 unknown: "M0 23.5h14".to_owned(),
@@ -201,6 +260,7 @@ mod tests {
                 maintenance: "M48 11h6v25h-6z".to_owned(),
                 brief: "M24 0h6v36h-6z".to_owned(),
                 down: "M32 0h6v36h-6z".to_owned(),
+                markers: String::new(),
                 notes: vec![
                     note(0, 16, false, "1970-01-01 – 1970-01-02\nNo data"),
                     note(24, 8, true, "1970-01-04\nDown for 2 min"),

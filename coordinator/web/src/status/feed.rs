@@ -10,8 +10,8 @@ use vigilmon_api::texts::{Texts, utc};
 use vigilmon_api::token;
 use vigilmon_common::id::StatusPageId;
 use vigilmon_common::maintenance::PublicWindow;
-use vigilmon_common::status_page::Post;
-use vigilmon_common::status_page::notice::Notice;
+use vigilmon_common::status_page::notice::{Impact, Notice, PageDetails};
+use vigilmon_common::status_page::{Post, StatusPage};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{OutagePeriod, Percent, Span};
 
@@ -56,14 +56,7 @@ pub(super) fn feed(public: &PublicPage, view: &View, url: &str) -> Option<Docume
         for post in &notice.posts {
             posts.push((
                 post.number,
-                of_post(
-                    post,
-                    view.details.updated_at(post),
-                    &notice,
-                    url,
-                    texts,
-                    page.id,
-                ),
+                of_post(post, &view.details, &notice, url, texts, page),
             ));
         }
     }
@@ -151,23 +144,25 @@ fn join_url(url: &str, path: &str) -> String {
 
 fn of_post(
     post: &Post,
-    updated: Time,
+    details: &PageDetails,
     notice: &Notice<'_>,
     url: &str,
     texts: &Texts,
-    page: StatusPageId,
+    page: &StatusPage,
 ) -> Item {
     let first = notice.title.or_else(|| post.text.lines().next());
     let mut first = first.unwrap_or_default().to_owned();
     if let Some((end, _)) = first.char_indices().nth(TITLE_MAX) {
         first.replace_range(end.., "…");
     }
+    let mut paragraphs = vec![post.text.clone()];
+    paragraphs.extend(texts.impacts(page, details, notice, post));
     Item {
         at: post.at,
-        updated,
-        id: id(page, &format!("post {}", post.number)),
-        title: format!("{}{}{first}", texts.post(post.status), texts.colon),
-        text: post.text.clone(),
+        updated: details.updated_at(post),
+        id: id(page.id, &format!("post {}", post.number)),
+        title: format!("{}{}{first}", texts.post_label(details, post), texts.colon),
+        text: paragraphs.join("\n\n"),
         link: Some(notice.url(url)),
     }
 }
@@ -252,6 +247,9 @@ struct PostJson<'a> {
     status: &'static str,
     title: Option<&'a str>,
     text: &'a str,
+    affects: Vec<String>,
+    down: Vec<String>,
+    recovered: Vec<String>,
 }
 
 /// The page as JSON.
@@ -268,11 +266,15 @@ pub(super) fn summary(public: &PublicPage, view: &View) -> Option<Document> {
         text: texts.announcement(window),
         affected: &window.affected,
     });
+    let (page, details) = (&public.page, &view.details);
     let posts = public.posts.iter().rev().map(|post| PostJson {
         at: post.at,
         status: post.status.as_str(),
-        title: view.details.title(post.number),
+        title: details.title(post.number),
         text: &post.text,
+        affects: details.affected_names(page, post.number, &Impact::FAILING),
+        down: details.affected_names(page, post.number, &[Impact::Down]),
+        recovered: details.affected_names(page, post.number, &[Impact::Recovered]),
     });
     let summary = Summary {
         title: &public.page.title,

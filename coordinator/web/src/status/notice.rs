@@ -3,8 +3,8 @@
 use askama::Template;
 use askama::filters::HtmlSafe;
 use vigilmon_api::texts::{Texts, utc};
-use vigilmon_common::status_page::notice::Notice;
-use vigilmon_common::status_page::{PublicStatus, Text, parts};
+use vigilmon_common::status_page::notice::{Notice, PageDetails};
+use vigilmon_common::status_page::{StatusPage, Text, parts};
 
 const PATH_PREFIX: &str = "notices/";
 
@@ -29,6 +29,7 @@ struct PostView<'a> {
     status: &'static str,
     at: String,
     at_text: String,
+    impacts: Vec<String>,
     parts: Vec<Text<'a>>,
 }
 
@@ -36,21 +37,24 @@ struct PostView<'a> {
 impl HtmlSafe for PostView<'_> {}
 
 impl<'a> NoticeView<'a> {
-    pub(super) fn of(notice: &Notice<'a>, link: Option<String>, texts: &'static Texts) -> Self {
+    pub(super) fn of(
+        page: &StatusPage,
+        details: &PageDetails,
+        notice: &Notice<'a>,
+        link: Option<String>,
+        texts: &'static Texts,
+    ) -> Self {
         let posts = notice.posts.iter().rev().map(|&post| PostView {
-            status: texts.post(post.status),
+            status: texts.post_label(details, post),
+            impacts: texts.impacts(page, details, notice, post),
             at: post.at.to_rfc3339(),
             at_text: utc(post.at),
             parts: parts(&post.text),
         });
-        let state = match notice.is_open() {
-            true => PublicStatus::Degraded,
-            false => PublicStatus::Up,
-        };
         Self {
             number: notice.number,
             heading: notice.title.unwrap_or(texts.notice.as_str()),
-            state: state.as_str(),
+            state: details.notice_status(page, notice).as_str(),
             link,
             posts: posts.collect(),
         }

@@ -127,18 +127,18 @@ pub(super) fn page(
     // With several open notices, the headline is that of the least advanced one.
     let is_current = |status: &PostStatus| {
         let mut open = notices.iter().filter(|it| it.is_open());
-        open.any(|it| it.latest().status == *status)
+        open.any(|it| it.current.status == *status)
     };
-    let state = texts.headline(view.measured, PostStatus::ALL.into_iter().find(is_current));
+    let state = texts.headline(view.headline, PostStatus::ALL.into_iter().find(is_current));
     let listed = |is_open: bool, limit: usize| {
         let matching = notices.iter().filter(|it| it.is_open() == is_open);
         let views = matching.take(limit).map(|it| {
             let link = format!("{below}{}", notice::path(it.number));
-            NoticeView::of(it, Some(link), texts)
+            NoticeView::of(page, &view.details, it, Some(link), texts)
         });
         Vec::from_iter(views)
     };
-    let notice = only.map(|it| NoticeView::of(it, None, texts));
+    let notice = only.map(|it| NoticeView::of(page, &view.details, it, None, texts));
     let affected_text = affected_text(view);
     let style = style(page);
     let text = Page {
@@ -148,7 +148,7 @@ pub(super) fn page(
         url,
         headline: notice.as_ref().map_or(state, |it| it.heading),
         description: match only {
-            Some(it) => texts.post(it.latest().status).to_owned(),
+            Some(it) => texts.post(it.current.status).to_owned(),
             None if affected_text.is_empty() => state.to_owned(),
             None => format!("{state}{}{affected_text}", texts.colon),
         },
@@ -222,7 +222,7 @@ pub(super) fn not_found(of: Option<(&StatusPage, &str)>) -> Response {
 /// The names of the entries with the worst status. Empty if all entries have the same status.
 fn affected_text(view: &View) -> String {
     // An open notice sets the headline then, and it may be about anything.
-    if Some(view.status) != view.measured {
+    if Some(view.status) != view.headline {
         return String::new();
     }
     let status_of = |one: &Entry| one.status.measured();

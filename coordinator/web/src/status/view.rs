@@ -18,8 +18,9 @@ const COMPLETED_DAYS: u32 = 30;
 pub(super) struct View {
     pub(super) now: Time,
     pub(super) details: Arc<PageDetails>,
-    /// The combined status of the active entries, if there are any, regardless of notices.
-    pub(super) measured: Option<PublicStatus>,
+    /// The combined status of the active entries, if there are any, for the headline. It includes
+    /// impacts only if an entry is down.
+    pub(super) headline: Option<PublicStatus>,
     /// The overall status, which also reflects an open notice.
     pub(super) status: PublicStatus,
     pub(super) entries: Vec<Entry>,
@@ -36,6 +37,8 @@ pub(super) struct Entry {
     pub(super) label: String,
     pub(super) status: EntryStatus,
     pub(super) daily: Daily,
+    /// The time and title of each post that lists it as degraded or down.
+    pub(super) mentions: Vec<(Time, Option<String>)>,
 }
 
 impl View {
@@ -45,6 +48,7 @@ impl View {
         windows: Vec<PublicWindow>,
         access: &StatusPageAccess,
     ) -> Self {
+        let details = access.details(one);
         let entries = one.page.entries.iter().zip(statuses);
         let entries = entries.zip(access.daily(one, DAYS));
         // Omit monitors and heartbeats that were just deleted.
@@ -56,19 +60,27 @@ impl View {
                 label: one.page.label(entry),
                 status: (*status)?,
                 daily: daily?,
+                mentions: details.mentions(&one.posts, entry.watched),
             })
         });
         let mut entries: Vec<Entry> = entries.collect();
-        let all = Vec::from_iter(entries.iter().filter_map(|one| one.status.measured()));
-        let details = access.details(one);
+        let active = |entries: &[Entry]| {
+            Vec::from_iter(entries.iter().filter_map(|one| one.status.measured()))
+        };
+        let measured = active(&entries);
         let affected = details.affected(&one.posts);
         for entry in &mut entries {
             entry.status = affected.status(entry.watched, entry.status);
         }
+        let shown = active(&entries);
+        let headline = match shown.contains(&PublicStatus::Down) {
+            true => &shown,
+            false => &measured,
+        };
         Self {
             now: access.clock().now(),
-            measured: (!all.is_empty()).then(|| PublicStatus::of_all(&all, false)),
-            status: PublicStatus::of_all(&all, details.has_open_notice(&one.posts)),
+            headline: (!headline.is_empty()).then(|| PublicStatus::of_all(headline, false)),
+            status: PublicStatus::of_all(&shown, details.has_open_notice(&one.posts)),
             details,
             entries,
             windows,

@@ -64,6 +64,11 @@ impl Resources<'_> {
         self.0.compact_monitor(reference)
     }
 
+    /// The number of confirmed subscribers of a status page.
+    pub fn subscriber_count(&self, id: StatusPageId) -> usize {
+        self.0.subscribers(id).confirmed_count()
+    }
+
     pub fn monitor_by_id(&self, id: MonitorId) -> Option<&Arc<CompactMonitor>> {
         self.0.compact_by_id(id)
     }

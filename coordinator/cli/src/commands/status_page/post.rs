@@ -49,9 +49,19 @@ pub(crate) struct PostArgs {
         allow_hyphen_values = true
     )]
     text: Option<String>,
-    /// Entry to show as degraded until the notice is resolved (repeatable)
+    /// Entry to show as degraded (repeatable)
     #[arg(long, value_name = "PUBLIC_NAME", conflicts_with_all = ["edit", "remove"])]
     affects: Vec<String>,
+    /// Entry to show as down (repeatable)
+    #[arg(long, value_name = "PUBLIC_NAME", conflicts_with_all = ["edit", "remove"])]
+    down: Vec<String>,
+    /// Entry that the notice no longer affects (repeatable)
+    #[arg(long, value_name = "PUBLIC_NAME", conflicts_with_all = ["edit", "remove"])]
+    recovered: Vec<String>,
+    /// Add the post to the notice that contains this post number. On a resolved notice, it is a
+    /// follow-up and requires --status resolved
+    #[arg(long, value_name = "NUMBER", conflicts_with_all = ["edit", "remove"])]
+    notice: Option<u64>,
     /// Correct the --text of the post with this number, or the --title of its notice, without
     /// emailing subscribers
     #[arg(
@@ -87,6 +97,9 @@ async fn post(args: &PostArgs, client: &Client, format: Format) -> Result<u8, Fa
             text: read(args.text.as_deref().unwrap_or_default())?,
             title: args.title.clone().unwrap_or_default(),
             affects: args.affects.clone(),
+            down: args.down.clone(),
+            recovered: args.recovered.clone(),
+            notice: args.notice,
             ..Default::default()
         }),
     };
@@ -99,10 +112,20 @@ async fn post(args: &PostArgs, client: &Client, format: Format) -> Result<u8, Fa
         output::note(&format!("warning: {}", created.warning));
     }
     // An older coordinator ignores these fields.
-    if !args.affects.is_empty() && created.affects.is_empty() {
-        output::note(
-            "warning: the post affects no entry; upgrade the coordinator to use --affects",
-        );
+    for (flag, sent, saved) in [
+        ("--affects", &args.affects, &created.affects),
+        ("--down", &args.down, &created.down),
+        ("--recovered", &args.recovered, &created.recovered),
+    ] {
+        if !sent.is_empty() && saved.is_empty() {
+            output::note(&format!(
+                "warning: {flag} was ignored; upgrade the coordinator to use it"
+            ));
+        }
+    }
+    let is_first = created.url.is_empty() || created.url.ends_with(&format!("/{number}"));
+    if args.notice.is_some() && is_first {
+        output::note("warning: --notice was ignored; upgrade the coordinator to use it");
     }
     if args.title.is_some() && created.title.is_empty() {
         output::note("warning: the post has no title; upgrade the coordinator to use --title");
@@ -201,11 +224,14 @@ pub(super) fn lines(post: &v1::StatusPagePost) -> Vec<String> {
     if !post.title.is_empty() {
         lines.extend(format::wrapped("         Title: ", &post.title));
     }
-    if !post.affects.is_empty() {
-        lines.extend(format::wrapped(
-            "         Affects: ",
-            &post.affects.join(", "),
-        ));
+    for (label, names) in [
+        ("         Affects: ", &post.affects),
+        ("         Down: ", &post.down),
+        ("         Recovered: ", &post.recovered),
+    ] {
+        if !names.is_empty() {
+            lines.extend(format::wrapped(label, &names.join(", ")));
+        }
     }
     let text = post
         .text
@@ -223,6 +249,8 @@ pub(super) fn to_json(post: &v1::StatusPagePost) -> Value {
         "title": format::text(&post.title),
         "text": post.text,
         "affects": post.affects,
+        "down": post.down,
+        "recovered": post.recovered,
         "url": post.url,
         "notice_open": post.notice_open,
     })

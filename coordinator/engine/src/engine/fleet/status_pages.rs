@@ -137,7 +137,9 @@ impl ProjectFleet<'_> {
         let text = status_page::post_text(&draft.text, &mut problems);
         let title = notice::title(&draft.title, &mut problems);
         let mut public = PublicPage::clone(&*self.find_status_page(reference)?);
-        let affects = notice::affected_entries(&public.page, &draft.affects, &mut problems);
+        let id = public.page.id;
+        let mut details = self.page_details(id);
+        let impacts = details.draft_impacts(&public.page, &public.posts, &draft, &mut problems);
         problems.or(())?;
         public.page.posted += 1;
         let post = Post {
@@ -146,9 +148,13 @@ impl ProjectFleet<'_> {
             status,
             text,
         };
-        let id = public.page.id;
-        let mut details = self.page_details(id);
-        let old = details.publish(&mut public.posts, post.clone(), title, affects)?;
+        let old = details.publish(
+            &mut public.posts,
+            post.clone(),
+            title,
+            draft.notice,
+            impacts,
+        )?;
         let old = old.into_iter();
         let mut changes: Vec<Change> = old.map(|old| Change::RemovePost(id, old)).collect();
         changes.push(Change::PutPost(id, Box::new(post.clone())));

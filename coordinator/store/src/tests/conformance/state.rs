@@ -6,7 +6,7 @@ use vigilmon_common::heartbeat;
 use vigilmon_common::id::{Epoch, ProjectId, StatusPageId};
 use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::project::quota::EmailCount;
-use vigilmon_common::status_page::notice::{PageDetails, PostDetails};
+use vigilmon_common::status_page::notice::{Impact, PageDetails, PostDetails};
 use vigilmon_common::status_page::subscriber::Subscribers;
 
 use super::super::bed::Fixture;
@@ -49,12 +49,14 @@ async fn records_persist_until_removed(fixture: &mut Fixture) {
     let post = PostDetails {
         notice: 1,
         title: Some("Orders".to_owned()),
-        affects: [samples::monitor(1).id].into(),
+        impacts: (1..=3).map(samples::monitor_id).zip(Impact::ALL).collect(),
+        is_follow_up: true,
         edited_at: Some(incident.started_at),
     };
     let details = PageDetails {
         website: "https://example.com".to_owned(),
         footer: "Support".to_owned(),
+        response_times: true,
         posts: [(2, post)].into(),
     };
     let puts = vec![

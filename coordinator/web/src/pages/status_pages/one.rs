@@ -6,8 +6,10 @@ use axum::extract::{Path, State};
 use url::Url;
 use vigilmon_api::api;
 use vigilmon_api::api::{Editor, PublicPage, Viewer};
+use vigilmon_api::texts::Texts;
+use vigilmon_common::plural::counted;
 use vigilmon_common::status_page::{
-    EntryStatus, Inactivity, PageEntry, PostStatus, StatusPage, Text,
+    EntryStatus, Inactivity, Language, PageEntry, PostStatus, StatusPage, Text,
 };
 
 use super::posts::{EditForm, NoticeRow, PostForm};
@@ -17,6 +19,9 @@ use crate::pages::components::params::Params;
 use crate::pages::incident::subject_path;
 use crate::pages::monitors::monitor::actions::ConfirmationForm;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unconfirmed};
+
+/// With more entries, the form collapses their list unless one has an impact.
+const EXPANDED_MAX: usize = 8;
 
 /// A monitor or heartbeat on the page.
 struct Entry {
@@ -31,6 +36,8 @@ struct Entry {
     path: String,
     status: &'static str,
     since: Option<HtmlTime>,
+    /// Its worst impact in the open notices.
+    impact: Option<&'static str>,
 }
 
 /// A snippet that links to the page from the user's documentation.
@@ -48,9 +55,19 @@ struct DetailPage {
     snippets: Vec<Snippet>,
     entries: Vec<Entry>,
     post_form: PostForm,
+    submit_label: String,
     edit_form: EditForm,
     open: Vec<NoticeRow>,
     past: Vec<NoticeRow>,
+}
+
+impl DetailPage {
+    /// Whether the form's list of entries starts expanded.
+    fn shows_impacts(&self) -> bool {
+        self.entries.len() <= EXPANDED_MAX
+            || self.post_form.has_impacts()
+            || self.entries.iter().any(|it| it.impact.is_some())
+    }
 }
 
 /// The detail page of a status page, by name or ID. The query prefills the form for a new post.
@@ -64,6 +81,7 @@ pub(crate) async fn page(
     let form = PostForm {
         title: params.one("title").to_owned(),
         status: params.one("status").to_owned(),
+        notice: params.one("notice").parse().ok(),
         ..PostForm::default()
     };
     respond(
@@ -90,8 +108,15 @@ pub(super) fn respond(
     let row = Row::of(ctx, &one);
     let notices = NoticeRow::all(&one, &details, &row.url).into_iter();
     let (open, past): (Vec<_>, Vec<_>) = notices.partition(|it| it.is_open);
+    post_form.select_notice(&details, &one.posts);
     post_form.preselect_status(&open);
+    let subscribers = ctx.resources().subscriber_count(one.page.id);
+    let submit_label = match one.page.subscriptions && subscribers > 0 {
+        true => format!("Post and email {}", counted(subscribers, "subscriber")),
+        false => "Post".to_owned(),
+    };
     let page = DetailPage {
+        submit_label,
         frame,
         snippets: snippets(&row.url, &one.page),
         row,
@@ -170,6 +195,9 @@ fn entries(ctx: &Viewer, one: &PublicPage) -> Vec<Entry> {
                 None => one.standing.status.as_str(),
             }),
             since: status.map(|one| HtmlTime::ongoing(one.standing.since)),
+            impact: affected
+                .impact(id)
+                .map(|it| Texts::of(Language::English).status(it)),
         })
     };
     entries.iter().zip(statuses).filter_map(entry).collect()

@@ -7,10 +7,12 @@ use axum::response::IntoResponse;
 use serde::Deserialize;
 use vigilmon_api::api;
 use vigilmon_api::api::{Editor, PublicPage, Resources};
+use vigilmon_api::texts::Texts;
 use vigilmon_common::id::MonitorId;
+use vigilmon_common::incident::Incident;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::status_page::notice::{Notice, PageDetails};
-use vigilmon_common::status_page::{Post, PostStatus, Text, parts};
+use vigilmon_common::status_page::{Language, Post, PostStatus, Text, parts};
 use vigilmon_proto::v1;
 
 use super::one::respond;
@@ -32,6 +34,8 @@ pub(super) struct NoticeRow {
     pub(super) warning: Option<String>,
     pub(super) update_path: String,
     pub(super) resolve_path: String,
+    pub(super) follow_up_path: String,
+    status: &'static str,
     /// Newest first.
     pub(super) posts: Vec<PostRow>,
 }
@@ -49,14 +53,16 @@ impl NoticeRow {
                 url: notice.url(url),
                 is_open: notice.is_open(),
                 warning: newest.and_then(|number| details.warning(&one.posts, number)),
-                update_path: form_path(&page, title, latest.status.as_str()),
+                update_path: form_path(&page, title, notice.current.status.as_str()),
+                follow_up_path: resolved_form_path(&page, notice.number),
+                status: notice.current.status.as_str(),
                 resolve_path: form_path(&page, title, PostStatus::Resolved.as_str()),
                 posts: notice
                     .posts
                     .iter()
                     .copied()
                     .rev()
-                    .map(|post| PostRow::of(post, details.affected_names(&one.page, post.number)))
+                    .map(|post| PostRow::of(one, details, notice, post))
                     .collect(),
             }
         };
@@ -75,14 +81,16 @@ pub(super) struct PostRow {
     pub(super) number: u64,
     pub(super) at: HtmlTime,
     pub(super) status: &'static str,
-    pub(super) affects: Vec<String>,
+    pub(super) is_follow_up: bool,
+    pub(super) impacts: Vec<String>,
     text: String,
 }
 
 impl PostRow {
-    fn of(post: &Post, affects: Vec<String>) -> Self {
+    fn of(one: &PublicPage, details: &PageDetails, notice: &Notice<'_>, post: &Post) -> Self {
         Self {
-            affects,
+            is_follow_up: details.is_follow_up(post.number),
+            impacts: Texts::of(Language::English).impacts(&one.page, details, notice, post),
             number: post.number,
             at: HtmlTime::at(post.at),
             status: post.status.as_str(),
@@ -101,18 +109,47 @@ pub(crate) struct PostForm {
     pub(super) title: String,
     pub(super) status: String,
     pub(super) text: String,
-    /// The IDs of the selected entries.
+    /// The notice to join, regardless of titles.
+    pub(super) notice: Option<u64>,
+    pub(super) is_follow_up: bool,
+    /// The IDs of the entries with each impact.
     pub(super) affects: Vec<String>,
+    pub(super) down: Vec<String>,
+    pub(super) recovered: Vec<String>,
     pub(super) problems: Problems,
 }
 
 impl PostForm {
+    /// Fills in the title of the selected notice, or deselects one that was deleted.
+    pub(super) fn select_notice(&mut self, details: &PageDetails, posts: &[Post]) {
+        let notice = self.notice.and_then(|number| details.notice(posts, number));
+        self.notice = notice.as_ref().map(|it| it.number);
+        if let Some(notice) = notice {
+            notice.title.unwrap_or_default().clone_into(&mut self.title);
+            self.is_follow_up = !notice.is_open();
+        }
+    }
+
+    pub(super) fn has_impacts(&self) -> bool {
+        !(self.affects.is_empty() && self.down.is_empty() && self.recovered.is_empty())
+    }
+
+    /// The problems that are not displayed beside a field.
+    pub(super) fn other_errors(&self) -> String {
+        let all = self.problems.as_slice().iter();
+        let other = all.filter(|one| {
+            ["title", "status", "text"]
+                .iter()
+                .all(|it| one.field != *it)
+        });
+        other.map(format_problem).collect::<Vec<_>>().join("\n")
+    }
+
     /// Selects the status of the open notice with the form's title, unless the form has one.
     pub(super) fn preselect_status(&mut self, open: &[NoticeRow]) {
         if PostStatus::ALL.iter().all(|it| it.as_str() != self.status) {
             let notice = open.iter().find(|it| it.title == self.title);
-            let latest = notice.and_then(|it| it.posts.first());
-            let status = latest.map_or(PostStatus::Investigating.as_str(), |it| it.status);
+            let status = notice.map_or(PostStatus::Investigating.as_str(), |it| it.status);
             status.clone_into(&mut self.status);
         }
     }
@@ -155,8 +192,14 @@ pub(crate) struct PostLink {
 }
 
 /// A link for each status page that shows the monitor or heartbeat, with its public name as the
-/// post's title. If none shows it, the link leads to the only page or to the list.
-pub(crate) fn post_links(id: MonitorId, is_resolved: bool, directory: &Resources) -> Vec<PostLink> {
+/// post's title. A resolved incident selects its notice instead, if it has one. If no page shows it,
+/// the link leads to the only page or to the list.
+pub(crate) fn post_links(
+    id: MonitorId,
+    incident: &Incident,
+    directory: &Resources,
+) -> Vec<PostLink> {
+    let is_resolved = !incident.is_open();
     let status = if is_resolved {
         PostStatus::Resolved.as_str()
     } else {
@@ -165,9 +208,14 @@ pub(crate) fn post_links(id: MonitorId, is_resolved: bool, directory: &Resources
     let all = directory.status_pages();
     let showing = all.values().filter_map(|one| {
         let entry = one.page.entries.iter().find(|it| it.watched == id)?;
+        let (page, details) = (path(one.page.id), directory.page_details(one.page.id));
+        let notice = details.notice_about(&one.page, &one.posts, entry, incident.started_at);
         Some(PostLink {
             page: one.page.title.clone(),
-            path: form_path(&path(one.page.id), &one.page.label(entry), status),
+            path: match notice.filter(|_| is_resolved) {
+                Some(number) => resolved_form_path(&page, number),
+                None => form_path(&page, &one.page.label(entry), status),
+            },
         })
     });
     let mut links: Vec<_> = showing.collect();
@@ -189,6 +237,11 @@ fn form_path(page: &str, title: &str, status: &str) -> String {
     link(page, &[("title", title), ("status", status)]) + "#new-post"
 }
 
+/// The path of the form that resolves a notice, or adds a follow-up if it is already resolved.
+fn resolved_form_path(page: &str, notice: u64) -> String {
+    format!("{page}?notice={notice}&status=resolved#new-post")
+}
+
 pub(crate) async fn add(
     State(pages): State<Pages>,
     ctx: Editor,
@@ -196,14 +249,26 @@ pub(crate) async fn add(
     Path(reference): Path<String>,
     values: FormValues,
 ) -> PageResult {
+    let one = ctx.status_page(&reference)?;
+    let selected = |impact: &str| {
+        let ids = one.page.entries.iter().map(|it| it.watched.to_string());
+        Vec::from_iter(ids.filter(|id| {
+            values
+                .lines(&format!("impact.{id}"))
+                .iter()
+                .any(|it| it == impact)
+        }))
+    };
     let mut form = PostForm {
         title: values.one("title").to_owned(),
         status: values.one("status").to_owned(),
         text: values.one("text").to_owned(),
-        affects: values.lines("affects"),
-        problems: Problems::none(),
+        notice: values.one("notice").parse().ok(),
+        affects: selected("degraded"),
+        down: selected("down"),
+        recovered: selected("recovered"),
+        ..PostForm::default()
     };
-    let one = ctx.status_page(&reference)?;
     let mut known = PostStatus::ALL.into_iter();
     let status = known.find(|status| status.as_str() == form.status);
     // The API reports an unknown status together with the other problems.
@@ -212,6 +277,9 @@ pub(crate) async fn add(
         title: form.title.clone(),
         text: form.text.clone(),
         affects: form.affects.clone(),
+        down: form.down.clone(),
+        recovered: form.recovered.clone(),
+        notice: form.notice,
         ..Default::default()
     };
     let request = request!(CreatePostRequest {

@@ -1,0 +1,108 @@
+//! Resolves and validates the entry names of a new post.
+
+use std::collections::BTreeSet;
+
+use vigilmon_model::id::MonitorId;
+use vigilmon_model::name::composed;
+use vigilmon_model::problem::Problems;
+use vigilmon_model::text::excerpt;
+
+use super::affected::labels;
+use super::{Impact, Impacts, PageDetails, Post, PostDraft, title, title_key};
+use crate::status_page::{ENTRIES_MAX, PageEntry, StatusPage};
+
+impl PageDetails {
+    /// The impacts that a draft sets. Invalid entries are added to `problems`.
+    pub fn draft_impacts(
+        &self,
+        page: &StatusPage,
+        posts: &[Post],
+        draft: &PostDraft,
+        problems: &mut Problems,
+    ) -> Impacts {
+        let degraded = find_entries(page, "affects", &draft.affects, problems);
+        let down = find_entries(page, "down", &draft.down, problems);
+        let recovered = find_entries(page, "recovered", &draft.recovered, problems);
+        let mut impacts = Impacts::from_iter(degraded.into_iter().map(|id| (id, Impact::Degraded)));
+        impacts.extend(down.into_iter().map(|id| (id, Impact::Down)));
+
+        let conflicting = labels(page, |id| {
+            recovered.contains(&id) && impacts.contains_key(&id)
+        });
+        if !conflicting.is_empty() {
+            let names = conflicting.join("`, `");
+            let message = format!("the post also lists `{names}` as degraded or down");
+            problems.add("recovered", message, "list each entry once");
+        }
+        let title = title(&draft.title, &mut Problems::none());
+        let notice = self.target(posts, title.as_deref(), draft.notice);
+        let is_listed = |id| notice.as_ref().is_some_and(|it| self.lists(it, id));
+        let unlisted = labels(page, |id| recovered.contains(&id) && !is_listed(id));
+        if !unlisted.is_empty() {
+            let message = format!("this notice never listed `{}`", unlisted.join("`, `"));
+            let remedy = "use the title of the open notice that affects the entry";
+            problems.add("recovered", message, remedy);
+        }
+        impacts.extend(recovered.into_iter().map(|id| (id, Impact::Recovered)));
+        impacts
+    }
+}
+
+/// Finds entries by `[GROUP/]PUBLIC NAME` or ID. Unknown and ambiguous ones are added to `problems`.
+fn find_entries(
+    page: &StatusPage,
+    field: &str,
+    names: &[String],
+    problems: &mut Problems,
+) -> BTreeSet<MonitorId> {
+    let (mut ids, mut errors) = (BTreeSet::new(), Vec::new());
+    if names.len() > ENTRIES_MAX {
+        let message = format!("too many entries ({})", names.len());
+        problems.add(field, message, format!("list at most {ENTRIES_MAX}"));
+        return ids;
+    }
+    let keys = |entry: &PageEntry| {
+        [
+            name_key(&entry.name),
+            name_key(&format!("{}/{}", entry.group, entry.name)),
+            name_key(&entry.watched.to_string()),
+        ]
+    };
+    let entries = page.entries.iter();
+    let entries: Vec<_> = entries
+        .map(|entry| (entry.watched, page.label(entry), keys(entry)))
+        .collect();
+    for name in names.iter().map(|name| name.trim()) {
+        let key = name_key(name);
+        let exact = entries.iter().find(|(_, label, _)| label == name);
+        let mut similar = entries.iter().filter(|(.., keys)| keys.contains(&key));
+        match exact.or_else(|| similar.next()) {
+            Some((id, ..)) if exact.is_some() || similar.all(|(other, ..)| other == id) => {
+                ids.insert(*id);
+            }
+            Some(_) => errors.push(format!("`{}` matches several entries", excerpt(name))),
+            None => errors.push(format!("`{}` is not an entry of this page", excerpt(name))),
+        }
+    }
+    if !errors.is_empty() {
+        let valid: Vec<_> = entries
+            .iter()
+            .map(|(_, label, _)| format!("`{label}`"))
+            .collect();
+        let remedy = if valid.is_empty() {
+            "add entries to the page first".to_owned()
+        } else {
+            format!(
+                "specify each entry separately, as one of {}",
+                valid.join(", ")
+            )
+        };
+        problems.add(field, errors.join(", "), remedy);
+    }
+    ids
+}
+
+/// The form in which names are compared: without case and whitespace.
+fn name_key(name: &str) -> String {
+    title_key(&composed(name)).split_whitespace().collect()
+}
