@@ -158,11 +158,15 @@ impl StatusPageDraft {
         })
     }
 
-    /// `stored` with the draft's website and footer, or `None` if neither changes. Valid only if
-    /// [`Self::check`] passed.
+    /// `stored` with the draft's website and footer, or `None` if nothing changes. Valid only if
+    /// [`Self::check`] passed. `response_times` is separate, because the draft is a released type.
     #[doc(hidden)]
     #[must_use]
-    pub fn changed_details(&self, stored: &PageDetails) -> Option<PageDetails> {
+    pub fn changed_details(
+        &self,
+        stored: &PageDetails,
+        response_times: Option<bool>,
+    ) -> Option<PageDetails> {
         let mut details = stored.clone();
         if let Some(website) = &self.website {
             website.trim().clone_into(&mut details.website);
@@ -170,6 +174,7 @@ impl StatusPageDraft {
         if let Some(footer) = &self.footer {
             details.footer = public_text(footer, FOOTER_MAX).unwrap_or_default();
         }
+        details.response_times = response_times.unwrap_or(stored.response_times);
         (details != *stored).then_some(details)
     }
 

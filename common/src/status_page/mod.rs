@@ -22,6 +22,8 @@ pub mod mailing;
 pub mod notice;
 mod password;
 mod post;
+#[doc(hidden)]
+pub mod response_times;
 mod status;
 pub mod subscriber;
 

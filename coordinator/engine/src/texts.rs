@@ -152,6 +152,9 @@ texts! {
     unit_hours,
     unit_minutes,
     unit_seconds,
+    unit_millis,
+    response_time,
+    response_chart,
 }
 
 static ALL: LazyLock<HashMap<String, Texts>> = LazyLock::new(|| {
@@ -374,6 +377,26 @@ impl Texts {
         };
         text.replace("{percent}", &self.percent(share))
             .replace("{span}", &self.span(totals.observed))
+    }
+
+    pub fn response_time(&self, time: Duration) -> String {
+        self.response_time.replace("{time}", &self.millis(time))
+    }
+
+    /// The caption of a response time chart. A full day is written as 24 hours.
+    pub fn response_chart(&self, period: Duration, highest: Duration) -> String {
+        let span = match period == DAY {
+            true => self.unit_hours.replace("{n}", "24"),
+            false => self.span(period),
+        };
+        self.response_chart
+            .replace("{span}", &span)
+            .replace("{time}", &self.millis(highest))
+    }
+
+    fn millis(&self, time: Duration) -> String {
+        self.unit_millis
+            .replace("{n}", &time.as_millis().max(1).to_string())
     }
 
     /// Formats a duration with at most two units.

@@ -12,12 +12,13 @@ use super::{duration, timestamp};
 use crate::v1;
 
 impl v1::StatusPage {
-    /// Replaces an unset website, footer or subscription setting with its default, because an unset
+    /// Replaces each unset setting except the password with its default, because an unset
     /// one keeps the stored value. For callers that specify the complete settings.
     #[must_use]
     pub fn with_explicit_subscriptions(mut self) -> Self {
         self.website.get_or_insert_default();
         self.footer.get_or_insert_default();
+        self.response_times.get_or_insert_default();
         self.subscriptions.get_or_insert_default();
         self.notify_after
             .get_or_insert(duration(NOTIFY_AFTER_DEFAULT));
@@ -47,6 +48,7 @@ pub fn updated(
         "notify_after",
         "website",
         "footer",
+        "response_times",
     ];
     let mut merged = super::mask::merge_flat(
         ("vigilmon.v1.StatusPage", FIELDS),
@@ -93,7 +95,7 @@ pub fn draft_from_wire(wire: v1::StatusPage, problems: &mut Problems) -> StatusP
 }
 
 /// A page for a response, with the current names of its monitors and heartbeats. The caller fills
-/// in the URL, website, footer and posts.
+/// in the URL, website, footer, `response_times` and posts.
 #[must_use]
 pub fn status_page_to_wire(
     page: &StatusPage,
@@ -128,6 +130,7 @@ pub fn status_page_to_wire(
         mailings: None,
         website: None,
         footer: None,
+        response_times: None,
     }
 }
 

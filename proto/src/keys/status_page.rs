@@ -31,6 +31,9 @@ pub static STATUS_PAGE: Table<v1::StatusPage> = Table {
             .flag("--website <URL>"),
         key("footer", Text(page!(footer)), "Text below the page, at most 1,000 characters; URLs become links")
             .flag("--footer <TEXT>"),
+        key("response_times", Truth(page!(response_times)), "Show each monitor's response time and a chart of up to 24 hours")
+            .default_text("off")
+            .flag("--response-times <on|off>"),
         key("language", Word(&LANGUAGES, page!(language)), "Language of the built-in text: en, de, fr, es or zh")
             .default(|_| "en")
             .flag("--language <CODE>"),

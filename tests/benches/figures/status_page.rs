@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use vigilmon_tests::programs::Build;
+use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::wait;
 
 use crate::baseline;
 use crate::wrk::Load;
@@ -15,6 +17,11 @@ const BASELINE_SPAN: Duration = Duration::from_secs(2);
 const PAGE: &str = "/status/acme";
 
 pub(crate) fn print() {
+    print_heartbeats();
+    print_response_times();
+}
+
+fn print_heartbeats() {
     let mut up = start(Build::Current);
     let live = Load::run(&mut up, &["/health/live".to_owned()], CONNECTIONS, SPAN);
     let page = Load::run(&mut up, &[PAGE.to_owned()], CONNECTIONS, SPAN);
@@ -36,10 +43,40 @@ pub(crate) fn print() {
     }
 }
 
+/// The lines are missing or short, because they gain only one point per minute.
+fn print_response_times() {
+    let target = Target::start();
+    let mut up = Up::start(&Options::new());
+    let names = names();
+    for name in &names {
+        up.cli()
+            .ok(&["monitor", "add", name, "--http", &target.url()]);
+    }
+    publish(&up, &names);
+    wait::until_true_slow("all monitors are up", Duration::from_mins(2), || {
+        let monitors = up.cli().rows(&["monitor", "list"]);
+        monitors.iter().all(|monitor| monitor["status"] == "up")
+    });
+    let live = Load::run(&mut up, &["/health/live".to_owned()], CONNECTIONS, SPAN);
+    println!("\nstatus page with {ENTRIES} monitors, {CONNECTIONS} connections:");
+    for setting in ["off", "on"] {
+        up.cli()
+            .ok(&["status-page", "edit", "acme", "--response-times", setting]);
+        let page = Load::run(&mut up, &[PAGE.to_owned()], CONNECTIONS, SPAN);
+        let ratio = page.per_cpu() / live.per_cpu();
+        println!("  response times {setting}: requests per CPU-second {ratio:.2} of /health/live");
+        assert_eq!((live.lost, page.lost), (0, 0), "no request is lost");
+    }
+}
+
+fn names() -> Vec<String> {
+    let name = |number| format!("A service with a usual name {number}");
+    (0..ENTRIES).map(name).collect()
+}
+
 fn start(build: Build) -> Up {
     let up = Up::start(&Options::coordinator().build(build));
-    let name = |number| format!("A service with a usual name {number}");
-    let names: Vec<String> = (0..ENTRIES).map(name).collect();
+    let names = names();
     for name in &names {
         up.cli().ok(&["heartbeat", "add", name, "--every", "25h"]);
     }

@@ -20,6 +20,7 @@ mod notices;
 mod overview;
 mod quick_start;
 mod reports;
+mod response_times;
 mod rotations;
 mod sign_up;
 mod status_page;

@@ -268,12 +268,14 @@ async fn compute_plan(ctx: &Editor, request: Request) -> Result<Planned> {
     let (prune, replace) = (request.prune, request.replace);
     let mut wire = error::required(request.configuration, "configuration")?;
     let mut pages = Vec::new();
+    let mut response_times = Vec::new();
     for mut page in std::mem::take(&mut wire.others.status_pages) {
         if replace {
             page = page.with_explicit_subscriptions();
         }
         let stored = ctx.status_page(page.name.trim()).ok();
         let stored = stored.as_ref().map(|stored| &stored.page);
+        response_times.push(page.response_times);
         pages.push(SubmittedPage::hash(ctx, page, stored).await?);
     }
     let caller = ctx.clone();
@@ -308,9 +310,14 @@ async fn compute_plan(ctx: &Editor, request: Request) -> Result<Planned> {
             converter.generated_secrets,
             converter.moved,
         );
-        let mut plan = ctx.plan_with(&current, &desired, &monitors, problems, &|| {
-            token::for_pings(ctx.secret_key()).1
-        });
+        let mut plan = ctx.plan_with(
+            &current,
+            &desired,
+            &monitors,
+            &response_times,
+            problems,
+            &|| token::for_pings(ctx.secret_key()).1,
+        );
         drop((desired, monitors));
         // The planner's input is a released type, which cannot gain a field for this.
         for save in plan.iter_mut().flat_map(|plan| &mut plan.regions) {

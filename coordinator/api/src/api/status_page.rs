@@ -45,8 +45,9 @@ pub(crate) async fn get(ctx: &Viewer, request: v1::GetStatusPageRequest) -> Resu
 }
 
 pub async fn create(ctx: &Editor, request: v1::CreateStatusPageRequest) -> Result<v1::StatusPage> {
+    let (draft, response_times) = new_draft(ctx, request).await?;
     let created = ctx
-        .save_status_page(new_draft(ctx, request).await?, None)
+        .save_status_page_with(draft, response_times, None)
         .await?;
     Ok(to_wire(ctx, &created))
 }
@@ -65,8 +66,8 @@ pub async fn update(ctx: &Editor, request: v1::UpdateStatusPageRequest) -> Resul
         // The fields outside the mask must still have the values that were read.
         let version = expected_version.unwrap_or(stored.page.version);
         let replaces = Some((stored.page.id, Some(version)));
-        let draft = edited_draft(ctx, &stored.page, &request).await?;
-        let saved = ctx.save_status_page(draft, replaces);
+        let (draft, response_times) = edited_draft(ctx, &stored.page, &request).await?;
+        let saved = ctx.save_status_page_with(draft, response_times, replaces);
         attempts_left -= 1;
         match saved.await {
             Err(ApiError::Conflict { .. }) if expected_version.is_none() && attempts_left > 0 => {}
@@ -220,11 +221,15 @@ pub fn to_wire(ctx: &Viewer, page: &StatusPage) -> v1::StatusPage {
         url: page.url(ctx.public_url()),
         website: Some(details.website.clone()),
         footer: Some(details.footer.clone()),
+        response_times: Some(details.response_times),
         ..status_page_to_wire(page, ctx.project(), &|id| directory.watched_name(id))
     }
 }
 
-async fn new_draft(ctx: &Editor, request: v1::CreateStatusPageRequest) -> Result<StatusPageDraft> {
+async fn new_draft(
+    ctx: &Editor,
+    request: v1::CreateStatusPageRequest,
+) -> Result<(StatusPageDraft, Option<bool>)> {
     let wire = error::required(request.status_page, "status_page")?;
     draft(ctx, wire, None).await
 }
@@ -233,20 +238,21 @@ async fn edited_draft(
     ctx: &Editor,
     stored: &StatusPage,
     request: &v1::UpdateStatusPageRequest,
-) -> Result<StatusPageDraft> {
+) -> Result<(StatusPageDraft, Option<bool>)> {
     let input = error::required(request.status_page.as_ref(), "status_page")?;
     let mask = request.update_mask.clone().unwrap_or_default().paths;
     let wire = updated(&to_wire(ctx, stored), input, &mask)?;
     draft(ctx, wire, Some(stored)).await
 }
 
-/// Converts and validates a status page.
+/// Converts and validates a status page. Returns the draft and the `response_times` setting.
 async fn draft(
     ctx: &Editor,
     wire: v1::StatusPage,
     stored: Option<&StatusPage>,
-) -> Result<StatusPageDraft> {
+) -> Result<(StatusPageDraft, Option<bool>)> {
     let mut problems = Problems::none();
+    let response_times = wire.response_times;
     let submitted = SubmittedPage::hash(ctx, wire, stored).await?;
     let draft = submitted.into_draft(ctx, stored, &mut problems);
     let directory = ctx.directory();
@@ -259,5 +265,5 @@ async fn draft(
         trust::authorize_host(ctx, stored, page)?;
     }
     error::combine_problems(problems, page)?;
-    Ok(draft)
+    Ok((draft, response_times))
 }

@@ -37,6 +37,7 @@ mod projects;
 mod replay;
 mod reports;
 mod reroutes;
+mod response_times;
 pub mod start;
 mod statuses;
 #[cfg(test)]

@@ -30,6 +30,7 @@ use super::command::{CommandError, Object};
 use super::directory::{Directory, Index, Key, SharedDirectory};
 use super::incidents::SharedIncidents;
 use super::maintenance::SharedMaintenance;
+use super::response_times::ResponseSamples;
 use super::statuses::{HeartbeatStatuses, MonitorReadings, MonitorStatuses};
 use super::trust::Throttle;
 
@@ -53,6 +54,7 @@ pub struct ProjectState {
     pub(crate) maintenance: SharedMaintenance,
     pub(crate) statuses: MonitorStatuses,
     pub(crate) readings: MonitorReadings,
+    pub(crate) response_samples: ResponseSamples,
     /// The failures that system incidents must report. Usually empty.
     pub(crate) unreported: super::StatusCache<vigilmon_common::decide::Unreported>,
     pub(crate) heartbeat_statuses: HeartbeatStatuses,
@@ -459,6 +461,7 @@ fn new_state(
         maintenance: SharedMaintenance::default(),
         statuses: MonitorStatuses::default(),
         readings: MonitorReadings::default(),
+        response_samples: ResponseSamples::default(),
         unreported: Default::default(),
         heartbeat_statuses: HeartbeatStatuses::default(),
         changed: watch::Sender::new(0),

@@ -42,6 +42,7 @@ use super::projects::Projects;
 use super::replay::replay;
 use super::reports;
 use super::reroutes::StoredOutbox;
+use super::response_times;
 use super::uptime::{self, SharedUptime};
 use crate::metrics::Metrics;
 
@@ -249,6 +250,11 @@ async fn start_tasks(
         "uptime marks",
         Policy::Critical,
         uptime::run(context.clone(), tasks.stop_token()),
+    );
+    tasks.spawn(
+        "response times",
+        Policy::Critical,
+        response_times::run(context.clone(), tasks.stop_token()),
     );
     tracing::info!(
         monitors = monitors.len(),

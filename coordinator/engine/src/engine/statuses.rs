@@ -5,6 +5,7 @@
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::time::Duration;
 
 use vigilmon_common::decide::Status;
 use vigilmon_common::heartbeat::HeartbeatStatus;
@@ -79,6 +80,12 @@ impl MonitorStatuses {
     #[doc(hidden)]
     pub fn count(&self, status: Status) -> usize {
         self.counts[status as usize].load(Ordering::Relaxed)
+    }
+}
+
+impl MonitorReadings {
+    pub(super) fn response_time(&self, id: MonitorId) -> Option<Duration> {
+        self.read().get(&id)?.response_time
     }
 }
 

@@ -27,6 +27,7 @@ mod maintenance;
 mod open_incidents;
 mod recent_history;
 mod reports;
+mod response_times;
 mod rotations;
 mod simulation;
 mod subscribers;

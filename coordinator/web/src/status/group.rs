@@ -9,6 +9,7 @@ use vigilmon_common::uptime::Outage;
 
 use super::bar::Bar;
 use super::page::short_digest;
+use super::response_times::ResponseRow;
 use super::view::{DAYS, Entry, View};
 
 /// The maximum number of outages listed per entry. The bar shows all of them.
@@ -42,6 +43,7 @@ struct EntryView<'a> {
     status_text: &'a str,
     uptime: String,
     bar: Bar,
+    response_times: Option<ResponseRow>,
     heading: String,
     outages: Vec<OutageView>,
     more: String,
@@ -93,6 +95,7 @@ fn entry_view<'a>(entry: &'a Entry, now: Time, texts: &'static Texts) -> EntryVi
         status_text: texts.entry_status(&entry.status),
         uptime: texts.uptime(&entry.daily.whole, DAYS),
         bar: Bar::of(&entry.daily.days, &entry.mentions, now, texts),
+        response_times: ResponseRow::of(&entry.response_times, texts),
         heading: texts.outages(outages.len()),
         outages: outages
             .iter()

@@ -58,6 +58,7 @@ mod maintenance;
 mod notice;
 mod page;
 mod password;
+mod response_times;
 mod simple_page;
 mod subscribe;
 mod view;

@@ -6,6 +6,7 @@ use vigilmon_api::api::access::status_page::{PublicPage, StatusPageAccess};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::maintenance::PublicWindow;
 use vigilmon_common::status_page::notice::PageDetails;
+use vigilmon_common::status_page::response_times::ResponseTimes;
 use vigilmon_common::status_page::{EntryStatus, PublicStatus};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{DAY, Daily};
@@ -37,6 +38,7 @@ pub(super) struct Entry {
     pub(super) label: String,
     pub(super) status: EntryStatus,
     pub(super) daily: Daily,
+    pub(super) response_times: ResponseTimes,
     /// The time and title of each post that lists it as degraded or down.
     pub(super) mentions: Vec<(Time, Option<String>)>,
 }
@@ -51,8 +53,9 @@ impl View {
         let details = access.details(one);
         let entries = one.page.entries.iter().zip(statuses);
         let entries = entries.zip(access.daily(one, DAYS));
+        let entries = entries.zip(access.response_times(one));
         // Omit monitors and heartbeats that were just deleted.
-        let entries = entries.filter_map(|((entry, status), daily)| {
+        let entries = entries.filter_map(|(((entry, status), daily), response_times)| {
             Some(Entry {
                 watched: entry.watched,
                 group: entry.group.clone(),
@@ -60,6 +63,7 @@ impl View {
                 label: one.page.label(entry),
                 status: (*status)?,
                 daily: daily?,
+                response_times,
                 mentions: details.mentions(&one.posts, entry.watched),
             })
         });

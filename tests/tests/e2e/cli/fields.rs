@@ -273,7 +273,7 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
         "silence remove one",
         "maintenance remove two",
         "status-page add acme --title Acme --monitors site,job",
-        "status-page edit acme --language de --website https://example.com --subscriptions on",
+        "status-page edit acme --language de --website https://example.com --subscriptions on --response-times on",
         "status-page list",
         "status-page post acme --title Orders --status resolved --text well",
         "status-page show acme",

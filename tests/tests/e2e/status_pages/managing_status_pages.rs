@@ -101,6 +101,7 @@ fn a_page_is_created_edited_and_removed_with_flags() {
         "host": null,
         "website": null,
         "footer": null,
+        "response_times": false,
         "password_protected": false,
         "subscriptions": false,
         "notify_after_seconds": 300,

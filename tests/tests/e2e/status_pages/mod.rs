@@ -5,4 +5,5 @@ mod managing_status_pages;
 mod notices;
 mod private_pages;
 mod public_pages;
+mod response_times;
 mod subscribers;

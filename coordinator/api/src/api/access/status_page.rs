@@ -9,6 +9,7 @@ use vigilmon_common::id::StatusPageId;
 use vigilmon_common::maintenance::PublicWindow;
 use vigilmon_common::status_page::EntryStatus;
 use vigilmon_common::status_page::notice::PageDetails;
+use vigilmon_common::status_page::response_times::ResponseTimes;
 use vigilmon_common::status_page::subscriber::{LinkPurpose, LinkToken, SubscriberState};
 use vigilmon_common::uptime::Daily;
 use vigilmon_engine::engine::{CommandError, Handle, Key};
@@ -94,6 +95,11 @@ impl StatusPageAccess {
     /// The daily uptime of each entry, or `None` for one that was deleted.
     pub fn daily(&self, public: &PublicPage, days: u32) -> Vec<Option<Daily>> {
         self.project_of(public).daily(&public.page.watched(), days)
+    }
+
+    /// The response times of each entry. All are empty unless the page shows them.
+    pub fn response_times(&self, public: &PublicPage) -> Vec<ResponseTimes> {
+        self.project_of(public).response_times(&public.page)
     }
 
     /// Requests a confirmation email. The result does not depend on the address.

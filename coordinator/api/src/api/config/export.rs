@@ -137,6 +137,7 @@ impl Export<'_> {
             if let Some(details) = self.current.page_details.get(&page.id) {
                 wire.website = Some(details.website.clone());
                 wire.footer = Some(details.footer.clone());
+                wire.response_times = Some(details.response_times);
             }
             parts.part_for(&wire).status_pages.push(wire);
         }

@@ -162,6 +162,10 @@ impl ChangeList {
                     vec![
                         Field::new("website", it.website.clone()),
                         Field::new("footer", it.footer.clone()),
+                        Field::new(
+                            "response_times",
+                            if it.response_times { "on" } else { "off" },
+                        ),
                     ]
                 }));
             }

@@ -57,8 +57,8 @@ impl Editor {
         pub(in crate::api) fn ping_key() -> Option<PingKeyRecord>;
         pub(in crate::api) fn ping_token_holder(digest: &[u8; 32]) -> Result<Option<MonitorId>, Problem>;
         pub(in crate::api) fn plan_with(
-            on: &CompactConfiguration, desired: &DesiredConfiguration, monitors: &DesiredMonitors<'_>, problems: Problems,
-            new_token: &dyn Fn() -> PingToken
+            on: &CompactConfiguration, desired: &DesiredConfiguration, monitors: &DesiredMonitors<'_>,
+            response_times: &[Option<bool>], problems: Problems, new_token: &dyn Fn() -> PingToken
         ) -> Result<CompactPlan, Problems>;
     }
 
@@ -113,7 +113,9 @@ impl Editor {
         update_silence(reference: String, edit: SilenceEdit) -> Silence;
         remove_silence(reference: String) -> Silence;
 
-        save_status_page(draft: StatusPageDraft, replaces: Option<(StatusPageId, Option<u64>)>) -> StatusPage;
+        save_status_page_with(
+            draft: StatusPageDraft, response_times: Option<bool>, replaces: Option<(StatusPageId, Option<u64>)>
+        ) -> StatusPage;
         remove_status_page(reference: &str, etag: Option<u64>) -> ();
         publish_post(reference: &str, status: PostStatus, draft: PostDraft) -> Post;
         update_post(reference: &str, number: u64, title: Option<String>, text: Option<String>) -> Post;

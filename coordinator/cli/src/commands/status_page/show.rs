@@ -62,6 +62,9 @@ pub(super) fn lines(page: &v1::StatusPage) -> Vec<String> {
     for (index, line) in page.footer().lines().enumerate() {
         add_field(if index == 0 { "Footer" } else { "" }, line);
     }
+    if page.response_times() {
+        add_field("Response time", "shown");
+    }
     add_field("Language", &setting(page, "language"));
     if !page.host.is_empty() {
         add_field("Custom domain", &page.host);
@@ -116,6 +119,7 @@ pub(super) fn to_json(page: &v1::StatusPage) -> Value {
         "accent": format::text(&page.accent),
         "website": format::text(page.website()),
         "footer": format::text(page.footer()),
+        "response_times": page.response_times(),
         "language": setting(page, "language"),
         "host": format::text(&page.host),
         "password_protected": !page.password().is_empty(),

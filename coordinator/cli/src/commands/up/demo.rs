@@ -119,8 +119,9 @@ async fn status_page(demo: &Demo, entries: &[Entry]) -> Result<StatusPage, Comma
             monitors: entries.iter().map(entry).collect(),
             ..StatusPageDraft::default()
         };
+        let response_times = Some(true);
         demo.engine
-            .save_status_page(Actor::coordinator(), draft, None)
+            .save_status_page_with(Actor::coordinator(), draft, response_times, None)
     };
     let [preferred, fallback] = STATUS_PAGE_NAMES;
     match create(preferred).await {

@@ -74,7 +74,7 @@ pub struct PlanOf<M> {
     /// Heartbeats to remove.
     pub gone_heartbeats: Vec<Arc<Heartbeat>>,
     pub status_pages: Vec<Save<StatusPage>>,
-    /// Those of `status_pages` whose website or footer changes. Applying the plan adds the posts.
+    /// Those of `status_pages` whose details change. Applying the plan adds the posts.
     #[doc(hidden)]
     pub page_details: BTreeMap<StatusPageId, Save<PageDetails>>,
     /// Silences and maintenance windows to save.
@@ -153,6 +153,8 @@ impl CompactPlan {
 pub(crate) struct PlanInput<'a> {
     pub(crate) current: &'a CompactConfiguration,
     pub(crate) monitors: &'a DesiredMonitors<'a>,
+    /// The setting of each desired status page, by index. A page without one keeps the stored value.
+    pub(crate) response_times: &'a [Option<bool>],
     /// The addresses that agents may check.
     pub(crate) addresses: TargetPolicy<'a>,
     /// The regions that the default regions omit.

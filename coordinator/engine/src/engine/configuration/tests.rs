@@ -68,6 +68,7 @@ fn planned(
     let input = PlanInput {
         current,
         monitors: &DesiredMonitors::of(&desired.monitors),
+        response_times: &[],
         addresses: TargetPolicy::of_default(None),
         pending_regions: Vec::new(),
         now: Time::EPOCH,
@@ -194,6 +195,7 @@ fn an_invalid_object_still_satisfies_references() {
     let input = PlanInput {
         current: &current,
         monitors: &DesiredMonitors::of(&desired.monitors),
+        response_times: &[],
         addresses: TargetPolicy::of_default(None),
         pending_regions: Vec::new(),
         now: Time::EPOCH,

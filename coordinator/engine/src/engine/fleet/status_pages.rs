@@ -23,6 +23,7 @@ impl ProjectFleet<'_> {
         &mut self,
         by: &Actor,
         draft: StatusPageDraft,
+        response_times: Option<bool>,
         replaces: Option<(StatusPageId, Option<u64>)>,
     ) -> Result<StatusPage, Failure> {
         let now = self.context.clock.now();
@@ -73,7 +74,7 @@ impl ProjectFleet<'_> {
             self.page_audit_entry(by, action, &page),
         ];
         let mut details = self.page_details(page.id);
-        if let Some(changed) = draft.changed_details(&details) {
+        if let Some(changed) = draft.changed_details(&details, response_times) {
             details = changed;
             changes.push(Change::PutPageDetails(page.id, Box::new(details.clone())));
         }

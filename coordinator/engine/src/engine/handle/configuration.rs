@@ -116,17 +116,26 @@ impl Handle {
         new_token: &dyn Fn() -> PingToken,
     ) -> Result<Plan, Problems> {
         let monitors = DesiredMonitors::of(&desired.monitors);
-        let plan = self.plan_with(&current.compact(), desired, &monitors, earlier, new_token);
+        let plan = self.plan_with(
+            &current.compact(),
+            desired,
+            &monitors,
+            &[],
+            earlier,
+            new_token,
+        );
         plan.map(CompactPlan::expand)
     }
 
-    /// Like [`Self::plan`], with `monitors` in place of those in `desired`.
+    /// Like [`Self::plan`], with `monitors` in place of those in `desired`. `response_times` has
+    /// that setting for each desired status page.
     #[doc(hidden)]
     pub fn plan_with(
         &self,
         current: &CompactConfiguration,
         desired: &DesiredConfiguration,
         monitors: &DesiredMonitors<'_>,
+        response_times: &[Option<bool>],
         mut earlier: Problems,
         new_token: &dyn Fn() -> PingToken,
     ) -> Result<CompactPlan, Problems> {
@@ -144,6 +153,7 @@ impl Handle {
         let input = PlanInput {
             current,
             monitors,
+            response_times,
             addresses,
             pending_regions,
             now: self.context.clock.now(),

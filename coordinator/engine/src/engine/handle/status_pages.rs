@@ -85,7 +85,14 @@ fleet_commands! {
     /// The draft is invalid, its slug or custom domain is taken, or the etag is stale.
     pub fn save_status_page(
         by: Actor, draft: StatusPageDraft, replaces: Option<(StatusPageId, Option<u64>)>
-    ) -> StatusPage = save_status_page(&by, draft, replaces);
+    ) -> StatusPage = save_status_page(&by, draft, None, replaces);
+
+    /// Like [`Self::save_status_page`], and also sets whether the page shows response times.
+    #[doc(hidden)]
+    pub fn save_status_page_with(
+        by: Actor, draft: StatusPageDraft, response_times: Option<bool>,
+        replaces: Option<(StatusPageId, Option<u64>)>
+    ) -> StatusPage = save_status_page(&by, draft, response_times, replaces);
 
     /// Removes a status page with its posts.
     ///

@@ -56,6 +56,8 @@ static LAYOUT: Layout = Layout {
                 field_layout("footer", "Footer")
                     .multiline()
                     .hint("Text below the page, such as a support or legal link. URLs become links."),
+                field_layout("response_times", "Show response times")
+                    .hint("Each monitor shows its current response time and a chart of up to 24 hours."),
                 field_layout("language", "Language")
                     .option_labels(&[
                         ("en", "English"),

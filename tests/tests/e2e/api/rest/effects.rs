@@ -30,6 +30,7 @@ fn replace_resets_omitted_settings_but_keeps_secrets_and_the_paused_state() {
     spec["down_after_seconds"] = json!(3600);
     spec["http"]["not_matches"] = json!(["error"]);
     full["status_pages"][0]["notify_after_seconds"] = json!(9);
+    full["status_pages"][0]["response_times"] = json!(true);
     full["status_pages"][0]["password"] = json!("a long password");
     full["maintenance"][0]["announce"] = json!("Upgrade");
     let send = |path: &str, configuration: &Value, replace: bool| {
@@ -58,6 +59,7 @@ fn replace_resets_omitted_settings_but_keeps_secrets_and_the_paused_state() {
         ("/heartbeats/job", "/spec/depends_on", json!([])),
         ("/heartbeats/job", "/paused", json!(true)),
         ("/status-pages/page", "/notify_after_seconds", json!(300)),
+        ("/status-pages/page", "/response_times", json!(false)),
         ("/status-pages/page", "/password", json!("…")),
         ("/silences", "/0/announce", json!("")),
     ] {

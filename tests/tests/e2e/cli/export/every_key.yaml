@@ -135,6 +135,7 @@ status_pages:
     accent: "#112233"
     website: https://shop.test/
     footer: Contact support
+    response_times: true
     language: de
     host: status.shop.test
     subscriptions: true

@@ -58,7 +58,8 @@ impl Planner<'_> {
             let former = self.input.current.status_pages.get(&page.id).cloned();
             let stored = self.input.current.page_details.get(&page.id);
             let stored = stored.cloned().unwrap_or_default();
-            if let Some(now) = desired[index].changed_details(&stored) {
+            let response_times = self.input.response_times.get(index).copied().flatten();
+            if let Some(now) = desired[index].changed_details(&stored, response_times) {
                 let save = Save {
                     former: former.is_some().then_some(stored),
                     now,
