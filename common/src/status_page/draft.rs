@@ -56,7 +56,7 @@ pub struct StatusPageDraft {
     /// The URL that the logo and title link to. `None` keeps the stored one, and an empty string
     /// removes it.
     pub website: Option<String>,
-    /// Plain text below the page. `None` keeps the stored one, and an empty string removes it.
+    /// Markdown below the page. `None` keeps the stored one, and an empty string removes it.
     #[doc(hidden)]
     pub footer: Option<String>,
 }
@@ -124,7 +124,7 @@ impl StatusPageDraft {
         ok_or_record(
             "footer",
             footer,
-            "enter plain text of at most 1,000 characters",
+            "enter at most 1,000 characters",
             &mut problems,
         );
         let notify_after = self.notify_after.unwrap_or(NOTIFY_AFTER_DEFAULT);

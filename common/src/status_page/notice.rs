@@ -30,7 +30,7 @@ const OPEN_TITLES_MAX: usize = 20;
 pub struct PageDetails {
     /// The HTTP or HTTPS URL that the logo and title link to. Empty if there is none.
     pub website: String,
-    /// Plain text below the page. Empty if there is none.
+    /// Markdown below the page. Empty if there is none.
     pub footer: String,
     /// Whether the page shows the response times of its monitors.
     pub response_times: bool,

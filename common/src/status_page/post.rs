@@ -19,7 +19,7 @@ pub struct Post {
     /// The publication time.
     pub at: Time,
     pub status: PostStatus,
-    /// Plain text; [`parts`](super::parts) finds its links.
+    /// Markdown source; [`parts`](super::parts) finds its URLs.
     pub text: String,
 }
 

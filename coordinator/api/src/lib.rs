@@ -11,5 +11,5 @@ pub mod rest;
 pub mod web_sessions;
 
 // The web crate needs these, but must not depend on the engine or the stores.
-pub use vigilmon_engine::{demo, texts};
+pub use vigilmon_engine::{demo, markdown, texts};
 pub use vigilmon_store::{secret, token};

@@ -7,6 +7,7 @@ pub mod channels;
 pub mod demo;
 pub mod engine;
 pub mod mailing;
+pub mod markdown;
 pub mod metrics;
 pub mod notify;
 pub mod settings;

@@ -29,7 +29,7 @@ pub static STATUS_PAGE: Table<v1::StatusPage> = Table {
             .flag("--accent <#RRGGBB>"),
         key("website", Text(page!(website)), "HTTP or HTTPS URL that the logo and title link to")
             .flag("--website <URL>"),
-        key("footer", Text(page!(footer)), "Text below the page, at most 1,000 characters; URLs become links")
+        key("footer", Text(page!(footer)), "Text below the page, at most 1,000 characters; supports basic Markdown")
             .flag("--footer <TEXT>"),
         key("response_times", Truth(page!(response_times)), "Show each monitor's response time and a chart of up to 24 hours")
             .default_text("off")

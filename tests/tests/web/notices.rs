@@ -100,7 +100,7 @@ fn two_notices_are_resolved_and_corrected_separately() {
     assert_responsive_and_accessible(&browser, "the form that edits a post");
     fill(&browser, &[("edited-text", "Results are slow.")]);
     browser.press("#edit-post button");
-    wait_for_text(&browser, "#post-2 .told", "Results are slow.");
+    wait_for_text(&browser, "#post-2 .markdown", "Results are slow.");
 
     browser.open(&up.url("/status/acme"));
     wait_for_text(&browser, "#current #notice-2", "Results are slow.");

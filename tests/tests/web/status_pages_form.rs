@@ -261,12 +261,16 @@ fn editors_can_post_updates_and_viewers_cannot() {
     let chosen = "document.querySelector('#post input:checked').value";
     assert_eq!(browser.eval(chosen), "identified");
 
-    write(&browser, "text", "We know why: https://example.com/notes.");
+    write(
+        &browser,
+        "text",
+        "We know **why**: https://example.com/notes.",
+    );
     browser.press("#post button.main");
     wait::until_true("the post is published", WAIT_TIMEOUT, || {
         browser.text(".posts").contains("We know why")
     });
-    let link = browser.eval("document.querySelector('.told a').href");
+    let link = browser.eval("document.querySelector('.markdown a').href");
     assert_eq!(link, "https://example.com/notes");
     assert_eq!(
         browser.eval(chosen),

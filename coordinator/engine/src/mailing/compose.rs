@@ -4,10 +4,11 @@ use askama::Template;
 use lettre::Address;
 use lettre::message::{Mailbox, MultiPart};
 use vigilmon_common::identity;
-use vigilmon_common::status_page::{Accent, Text, parts};
+use vigilmon_common::status_page::Accent;
 
 use super::content::Content;
 use crate::engine::SubscriberEmail;
+use crate::markdown::Markdown;
 use crate::smtp::message::{builder, header, named, unwrapped};
 use crate::texts::Texts;
 
@@ -70,7 +71,7 @@ impl Layout<'_> {
     fn text(&self) -> String {
         let content = self.content;
         let mut blocks = vec![content.heading.clone()];
-        blocks.extend(content.paragraphs.iter().cloned());
+        blocks.extend(content.post.iter().chain(&content.paragraphs).cloned());
         blocks.push(format!("{}\n{}", content.action, content.action_url));
         blocks.push(format!("-- \n{}", content.footer));
         blocks.push(format!("{}\n{}\n", self.unsubscribe, self.unsubscribe_url));
@@ -79,11 +80,9 @@ impl Layout<'_> {
 }
 
 impl Content {
-    /// Each paragraph as lines, which consist of plain text and links.
-    fn linked_paragraphs(&self) -> Vec<Vec<Vec<Text<'_>>>> {
-        let paragraphs = self.paragraphs.iter();
-        paragraphs
-            .map(|paragraph| paragraph.lines().map(parts).collect())
-            .collect()
+    fn html_blocks(&self) -> Vec<Markdown> {
+        let post = self.post.iter().map(|it| Markdown::parse(it));
+        let paragraphs = self.paragraphs.iter().map(|it| Markdown::plain(it));
+        post.chain(paragraphs).collect()
     }
 }

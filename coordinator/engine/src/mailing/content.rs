@@ -5,6 +5,7 @@ use vigilmon_common::status_page::mailing::{Announcement, Event, Outage, WindowC
 use vigilmon_common::status_page::{PostStatus, StatusPage};
 
 use crate::engine::SubscriberEmail;
+use crate::markdown::Markdown;
 use crate::texts::{Texts, utc};
 
 /// The maximum length of a heading with its detail in a subject, in characters.
@@ -13,6 +14,8 @@ const SUMMARY_MAX: usize = 100;
 pub(super) struct Content {
     pub(super) subject: String,
     pub(super) heading: String,
+    /// The Markdown source of a post, which precedes the plain text paragraphs.
+    pub(super) post: Option<String>,
     pub(super) paragraphs: Vec<String>,
     /// The label of the main link.
     pub(super) action: &'static str,
@@ -26,6 +29,7 @@ struct Update {
     heading: String,
     /// Follows the heading in the subject.
     detail: Option<String>,
+    post: Option<String>,
     paragraphs: Vec<String>,
     /// The URL of its notice, if that has a title.
     notice_url: Option<String>,
@@ -41,6 +45,7 @@ impl Content {
             return Self {
                 heading: subject.clone(),
                 subject,
+                post: None,
                 paragraphs: vec![texts.email_confirm_text.clone()],
                 action: &texts.confirm_button,
                 action_url: email.subscriber.confirm_url(page, public_url),
@@ -71,6 +76,7 @@ impl Content {
         Self {
             subject: format!("[{}] {summary}", page.title),
             heading: update.heading,
+            post: update.post,
             paragraphs: update.paragraphs,
             action,
             action_url,
@@ -90,8 +96,7 @@ fn of_post(number: u64, email: &SubscriberEmail, page_url: &str, texts: &Texts) 
     let (posts, details) = (&email.page.posts, &email.details);
     let post = posts.iter().find(|it| it.number == number)?;
     let notice = details.notice(posts, number)?;
-    let mut paragraphs = vec![post.text.clone()];
-    paragraphs.extend(texts.impacts(&email.page.page, details, &notice, post));
+    let mut paragraphs = texts.impacts(&email.page.page, details, &notice, post);
     paragraphs.push(texts.email_posted.replace("{time}", &utc(post.at)));
     if post.status == PostStatus::Resolved && details.has_open_notice(posts) {
         paragraphs.push(texts.email_others_open.clone());
@@ -101,12 +106,14 @@ fn of_post(number: u64, email: &SubscriberEmail, page_url: &str, texts: &Texts) 
         Some(title) => Update {
             heading: format!("{status}{}{title}", texts.colon),
             detail: None,
+            post: Some(post.text.clone()),
             paragraphs,
             notice_url: Some(notice.url(page_url)),
         },
         None => Update {
             heading: status.to_owned(),
-            detail: post.text.lines().next().map(str::to_owned),
+            detail: Some(Markdown::parse(&post.text).first_line()),
+            post: Some(post.text.clone()),
             paragraphs,
             notice_url: None,
         },
@@ -189,6 +196,7 @@ fn of_maintenance(
     Update {
         heading: heading.clone(),
         detail: announcement.text.lines().next().map(str::to_owned),
+        post: None,
         paragraphs,
         notice_url: None,
     }

@@ -456,8 +456,9 @@ async fn feed_entries(fixture: &Fixture, slug: &str, count: usize) -> Vec<[Strin
                 .await
                 .body;
             let entries = feed.split("<entry>").skip(1).map(|entry| {
-                ["<id>", "<title>", "<content type=\"text\">"].map(|tag| {
+                ["<id", "<title", "<content"].map(|tag| {
                     let rest = entry.split_once(tag).unwrap().1;
+                    let rest = rest.split_once('>').unwrap().1;
                     rest.split_once('<').unwrap().0.to_owned()
                 })
             });

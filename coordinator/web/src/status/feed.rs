@@ -6,6 +6,7 @@ use std::time::Duration;
 use askama::Template;
 use serde::Serialize;
 use vigilmon_api::api::access::status_page::PublicPage;
+use vigilmon_api::markdown::Markdown;
 use vigilmon_api::texts::{Texts, utc};
 use vigilmon_api::token;
 use vigilmon_common::id::StatusPageId;
@@ -41,6 +42,8 @@ struct Item {
     updated: Time,
     id: String,
     title: String,
+    /// The Atom type of `text`: `text` or `html`.
+    content_type: &'static str,
     text: String,
     /// The URL of a post's notice. Other updates link to the page.
     link: Option<String>,
@@ -117,6 +120,7 @@ fn of_windows(view: &View, texts: &Texts, page: StatusPageId) -> Vec<Item> {
         updated: at,
         id: id(page, &window_update(window, event)),
         title,
+        content_type: "text",
         text,
         link: None,
     };
@@ -150,19 +154,27 @@ fn of_post(
     texts: &Texts,
     page: &StatusPage,
 ) -> Item {
-    let first = notice.title.or_else(|| post.text.lines().next());
-    let mut first = first.unwrap_or_default().to_owned();
+    let text = Markdown::parse(&post.text);
+    let mut first = notice
+        .title
+        .map_or_else(|| text.first_line(), str::to_owned);
     if let Some((end, _)) = first.char_indices().nth(TITLE_MAX) {
         first.replace_range(end.., "…");
     }
-    let mut paragraphs = vec![post.text.clone()];
-    paragraphs.extend(texts.impacts(page, details, notice, post));
+    let mut html = text.to_string();
+    let impacts = texts.impacts(page, details, notice, post);
+    html.extend(
+        impacts
+            .iter()
+            .map(|it| format!("<p>{}</p>", Markdown::plain(it))),
+    );
     Item {
         at: post.at,
         updated: details.updated_at(post),
         id: id(page.id, &format!("post {}", post.number)),
         title: format!("{}{}{first}", texts.post_label(details, post), texts.colon),
-        text: paragraphs.join("\n\n"),
+        content_type: "html",
+        text: html,
         link: Some(notice.url(url)),
     }
 }
@@ -182,6 +194,7 @@ fn of_entry(entry: &Entry, texts: &Texts, page: StatusPageId) -> Vec<Item> {
                 &format!("outage {} {} {event}", period.incident, period.number),
             ),
             title,
+            content_type: "text",
             text,
             link: None,
         };

@@ -2,18 +2,18 @@
 
 use askama::Template;
 use askama::filters::HtmlSafe;
+use vigilmon_api::markdown::Markdown;
 use vigilmon_api::texts::{Texts, minute, utc};
 use vigilmon_common::maintenance::PublicWindow;
-use vigilmon_common::status_page::{Text, parts};
 
 use super::view::View;
 
 /// A window with all of its listed occurrences.
 #[derive(Template)]
 #[template(path = "status/maintenance.html")]
-pub(super) struct Announcement<'a> {
+pub(super) struct Announcement {
     heading: &'static str,
-    parts: Vec<Text<'a>>,
+    text: Markdown,
     affected: String,
     next: Period,
     later: Vec<Period>,
@@ -21,7 +21,7 @@ pub(super) struct Announcement<'a> {
 }
 
 /// Its template escapes the text of users.
-impl HtmlSafe for Announcement<'_> {}
+impl HtmlSafe for Announcement {}
 
 #[derive(Template)]
 #[template(
@@ -49,7 +49,7 @@ impl Period {
 }
 
 /// One announcement for each window, in the order of their next occurrences.
-pub(super) fn announcements<'a>(view: &'a View, texts: &'static Texts) -> Vec<Announcement<'a>> {
+pub(super) fn announcements(view: &View, texts: &'static Texts) -> Vec<Announcement> {
     let mut groups: Vec<(&PublicWindow, Vec<Period>)> = Vec::new();
     for window in &view.windows {
         let mut all = groups.iter_mut();
@@ -58,12 +58,12 @@ pub(super) fn announcements<'a>(view: &'a View, texts: &'static Texts) -> Vec<An
             None => groups.push((window, Vec::new())),
         }
     }
-    let announcement = |(next, later): (&'a PublicWindow, Vec<Period>)| Announcement {
+    let announcement = |(next, later): (&PublicWindow, Vec<Period>)| Announcement {
         heading: match next.starts_at <= view.now {
             true => &texts.maintenance_in_progress,
             false => &texts.maintenance_planned,
         },
-        parts: parts(texts.announcement(next)),
+        text: Markdown::plain(texts.announcement(next)),
         affected: texts.affected(&next.affected),
         next: Period::of(next),
         later_heading: texts.more_dates(later.len()),

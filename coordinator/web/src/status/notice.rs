@@ -2,9 +2,10 @@
 
 use askama::Template;
 use askama::filters::HtmlSafe;
+use vigilmon_api::markdown::Markdown;
 use vigilmon_api::texts::{Texts, utc};
+use vigilmon_common::status_page::StatusPage;
 use vigilmon_common::status_page::notice::{Notice, PageDetails};
-use vigilmon_common::status_page::{StatusPage, Text, parts};
 
 const PATH_PREFIX: &str = "notices/";
 
@@ -17,7 +18,7 @@ pub(super) struct NoticeView<'a> {
     /// Absent on the notice's own page.
     link: Option<String>,
     /// Newest first.
-    posts: Vec<PostView<'a>>,
+    posts: Vec<PostView>,
 }
 
 /// The template escapes user input.
@@ -25,16 +26,16 @@ impl HtmlSafe for NoticeView<'_> {}
 
 #[derive(Template)]
 #[template(path = "status/post.html")]
-struct PostView<'a> {
+struct PostView {
     status: &'static str,
     at: String,
     at_text: String,
     impacts: Vec<String>,
-    parts: Vec<Text<'a>>,
+    text: Markdown,
 }
 
 /// The template escapes user input.
-impl HtmlSafe for PostView<'_> {}
+impl HtmlSafe for PostView {}
 
 impl<'a> NoticeView<'a> {
     pub(super) fn of(
@@ -49,7 +50,7 @@ impl<'a> NoticeView<'a> {
             impacts: texts.impacts(page, details, notice, post),
             at: post.at.to_rfc3339(),
             at_text: utc(post.at),
-            parts: parts(&post.text),
+            text: Markdown::parse(&post.text),
         });
         Self {
             number: notice.number,

@@ -13,9 +13,10 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use sha2::{Digest, Sha256};
 use vigilmon_api::api::access::status_page::PublicPage;
+use vigilmon_api::markdown::Markdown;
 use vigilmon_api::texts::{Texts, utc};
 use vigilmon_common::status_page::notice::Notice;
-use vigilmon_common::status_page::{PostStatus, PublicStatus, StatusPage, Text, parts};
+use vigilmon_common::status_page::{PostStatus, PublicStatus, StatusPage};
 
 use super::bar::date;
 use super::document::{CACHING, Document};
@@ -75,7 +76,7 @@ struct Page<'a> {
     /// Its URL contains a digest, so that an open page loads a new logo.
     logo: Option<String>,
     website: Option<&'a str>,
-    footer: Vec<Text<'a>>,
+    footer: Markdown,
     has_accent: bool,
     subscriptions: bool,
     /// On the page of one notice, it replaces the banner and the lists.
@@ -83,7 +84,7 @@ struct Page<'a> {
     /// The link from there to the status page.
     back: String,
     open: Vec<NoticeView<'a>>,
-    announcements: Vec<Announcement<'a>>,
+    announcements: Vec<Announcement>,
     groups: Vec<Group<'a>>,
     past: Vec<NoticeView<'a>>,
     today: String,
@@ -169,7 +170,7 @@ pub(super) fn page(
             .as_ref()
             .map(|logo| format!("{below}logo?v={}", short_digest(&logo.bytes))),
         website: view.details.website(),
-        footer: parts(&view.details.footer),
+        footer: Markdown::parse(&view.details.footer),
         has_accent: page.accent.is_some(),
         subscriptions: page.subscriptions,
         notice,

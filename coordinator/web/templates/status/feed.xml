@@ -12,6 +12,6 @@
 <published>{{ item.at.to_rfc3339() }}</published>
 <updated>{{ item.updated.to_rfc3339() }}</updated>
 <link href="{% if let Some(link) = item.link %}{{ link }}{% else %}{{ url }}{% endif %}"/>
-<content type="text">{{ item.text }}</content>
+<content type="{{ item.content_type }}">{{ item.text }}</content>
 </entry>
 {% endfor %}</feed>

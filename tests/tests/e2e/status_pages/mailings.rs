@@ -1,5 +1,7 @@
 //! Emails to status page subscribers, through a real SMTP server.
 
+mod markdown;
+
 use std::time::{Duration, SystemTime};
 
 use reqwest::Method;

@@ -37,7 +37,7 @@ fn the_footer_is_text_with_links_and_survives_other_edits() {
     assert!(fails(&cli, &long, 1).contains("--footer: is too long"));
     visitor
         .get("/status/acme")
-        .shows("Help&#60;/b&#62;\n<a href=\"https://a.test/help\"");
+        .shows("Help&#60;/b&#62;<br><a href=\"https://a.test/help\"");
     ok(&cli, "status-page edit acme --footer ''");
     assert!(
         !visitor

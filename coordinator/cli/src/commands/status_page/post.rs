@@ -40,8 +40,8 @@ pub(crate) struct PostArgs {
         value_parser = PossibleValuesParser::new(PostStatus::ALL.map(PostStatus::as_str))
     )]
     status: Option<String>,
-    /// Text of the post, at most 4,000 characters. URLs become links. Use @FILE to read it from a
-    /// file, or - to read it from standard input
+    /// Text of the post, at most 4,000 characters. Supports basic Markdown. Use @FILE to read it
+    /// from a file, or - to read it from standard input
     #[arg(
         long,
         value_name = "TEXT",

@@ -55,7 +55,7 @@ static LAYOUT: Layout = Layout {
                     .hint("The logo and title link to this URL."),
                 field_layout("footer", "Footer")
                     .multiline()
-                    .hint("Text below the page, such as a support or legal link. URLs become links."),
+                    .hint("Text below the page, such as a support or legal link. Supports basic Markdown."),
                 field_layout("response_times", "Show response times")
                     .hint("Each monitor shows its current response time and a chart of up to 24 hours."),
                 field_layout("language", "Language")

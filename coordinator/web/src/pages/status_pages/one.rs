@@ -9,7 +9,7 @@ use vigilmon_api::api::{Editor, PublicPage, Viewer};
 use vigilmon_api::texts::Texts;
 use vigilmon_common::plural::counted;
 use vigilmon_common::status_page::{
-    EntryStatus, Inactivity, Language, PageEntry, PostStatus, StatusPage, Text,
+    EntryStatus, Inactivity, Language, PageEntry, PostStatus, StatusPage,
 };
 
 use super::posts::{EditForm, NoticeRow, PostForm};

@@ -7,12 +7,13 @@ use axum::response::IntoResponse;
 use serde::Deserialize;
 use vigilmon_api::api;
 use vigilmon_api::api::{Editor, PublicPage, Resources};
+use vigilmon_api::markdown::Markdown;
 use vigilmon_api::texts::Texts;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::incident::Incident;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::status_page::notice::{Notice, PageDetails};
-use vigilmon_common::status_page::{Language, Post, PostStatus, Text, parts};
+use vigilmon_common::status_page::{Language, Post, PostStatus};
 use vigilmon_proto::v1;
 
 use super::one::respond;
@@ -83,7 +84,7 @@ pub(super) struct PostRow {
     pub(super) status: &'static str,
     pub(super) is_follow_up: bool,
     pub(super) impacts: Vec<String>,
-    text: String,
+    pub(super) text: Markdown,
 }
 
 impl PostRow {
@@ -94,12 +95,8 @@ impl PostRow {
             number: post.number,
             at: HtmlTime::at(post.at),
             status: post.status.as_str(),
-            text: post.text.clone(),
+            text: Markdown::parse(&post.text),
         }
-    }
-
-    pub(super) fn parts(&self) -> Vec<Text<'_>> {
-        parts(&self.text)
     }
 }
 
