@@ -42,6 +42,12 @@ fn wait_for_value(browser: &Browser, selector: &str, value: &str) {
     wait_for(browser, &condition);
 }
 
+fn select_impact(browser: &Browser, entry: usize, impact: &str) {
+    browser.eval(&format!(
+        "document.querySelectorAll('#affects select')[{entry}].value = '{impact}'"
+    ));
+}
+
 fn post(browser: &Browser, number: u64, text: &str) {
     fill(browser, &[("text", text)]);
     browser.press("#post button.main");
@@ -129,6 +135,19 @@ fn two_notices_are_resolved_and_corrected_separately() {
     assert!(resolution.text.unwrap().contains("still open"));
     assert!(!resolution.html.unwrap().contains("<b>"));
     assert!(!last.text.unwrap().contains("still open"));
+
+    browser.open(&up.url("/publish/pages/acme"));
+    browser.press("#notice-1 .follow-up");
+    wait_for_value(&browser, "#notice-title", ORDERS);
+    post(&browser, 5, "The disk was full.");
+    assert!(browser.text("#notice-1").contains("The disk was full."));
+
+    select_impact(&browser, 0, "down");
+    post(&browser, 6, "Nothing is found.");
+    wait_for_text(&browser, "#affects", "Now: Outage");
+    select_impact(&browser, 0, "recovered");
+    post(&browser, 7, "The index is rebuilt.");
+    wait_for_text(&browser, "#post-7", "Operational: Search");
 }
 
 #[test]
@@ -183,7 +202,7 @@ fn a_page_is_built_from_the_overview_and_a_notice_degrades_one_entry() {
     );
     fill(&browser, &[("notice-title", "Slow ordrs")]);
     browser.press("#affects summary");
-    browser.press("#affects label:nth-of-type(9) input");
+    select_impact(&browser, 8, "degraded");
     post(&browser, 1, "All card payments are declined.");
     browser.press("#post-1 a[href$='/edit']");
     wait_for_value(&browser, "#edited-title", "Slow ordrs");

@@ -37,6 +37,16 @@ impl Page {
         removed.map_err(|all| all.to_string())
     }
 
+    fn post_to(
+        &mut self,
+        notice: u64,
+        status: PostStatus,
+        title: &str,
+    ) -> Result<Vec<u64>, String> {
+        self.notice = Some(notice);
+        self.post(status, title)
+    }
+
     fn retitle(&mut self, number: u64, title: Option<&str>) -> Result<(), Problems> {
         self.details
             .correct_title(&self.posts, number, title, Time::EPOCH)
@@ -218,4 +228,75 @@ fn an_entry_is_at_least_degraded_until_all_its_notices_are_resolved() {
     page.post(Resolved, "A").unwrap();
     page.post(Investigating, "A").unwrap();
     assert_eq!(shown(&page), [Up, Unknown, Maintenance, Down]);
+}
+
+#[test]
+fn the_worst_of_the_latest_impacts_applies_even_beyond_the_post_limit() {
+    let id = MonitorId::from_bytes([1; 16]);
+    let shown = |page: &Page| page.details.affected(&page.posts).impact(id);
+    let mut page = Page::default();
+    for (title, impact, expected) in [
+        ("A", Impact::Down, PublicStatus::Down),
+        ("B", Impact::Degraded, PublicStatus::Down),
+        ("A", Impact::Recovered, PublicStatus::Degraded),
+    ] {
+        page.affects.insert(id, impact);
+        page.post(Identified, title).unwrap();
+        assert_eq!(shown(&page), Some(expected));
+    }
+    assert_eq!(page.details.mentions(&page.posts, id).len(), 2);
+    for _ in 0..POSTS_MAX {
+        page.post(Identified, "A").unwrap();
+    }
+    assert_eq!(shown(&page), Some(PublicStatus::Degraded));
+    page.post(Resolved, "B").unwrap();
+    assert_eq!(shown(&page), None);
+}
+
+#[test]
+fn a_follow_up_never_resolves_a_newer_notice_with_its_title() {
+    for title in ["A", ""] {
+        let mut page = Page::with(&[(Identified, title), (Resolved, title), (Identified, title)]);
+        // As an earlier version numbered it.
+        page.details.posts.get_mut(&2).unwrap().notice = 2;
+        page.post_to(2, Resolved, "").unwrap();
+        let name = if title.is_empty() { "-" } else { title };
+        for (posts, oldest) in [("[1, 2, 4]", 1), ("[2, 4]", 2), ("[4]", 4)] {
+            assert_eq!(
+                page.notices(),
+                [
+                    format!("1 {name} {posts} resolved"),
+                    format!("3 {name} [3] open")
+                ]
+            );
+            assert_eq!(page.details.warning(&page.posts, 4), None);
+            page.details.remove(&mut page.posts, oldest);
+        }
+    }
+}
+
+#[test]
+fn a_follow_up_does_not_replace_a_deleted_resolution() {
+    let mut page = Page::with(&[(Identified, "A"), (Resolved, "A")]);
+    page.post_to(1, Resolved, "a").unwrap();
+    page.details.remove(&mut page.posts, 2);
+    assert_eq!(page.notices(), ["1 A [1, 3] open"]);
+    for _ in 0..POSTS_MAX {
+        page.post(Identified, "B").unwrap();
+    }
+    assert_eq!(page.notices()[1], "1 A [1] open");
+}
+
+#[test]
+fn a_follow_up_requires_a_matching_title_the_resolved_status_and_no_impacts() {
+    let mut page = Page::with(&[(Resolved, "A")]);
+    let error = page.post_to(1, Identified, "B").unwrap_err();
+    assert!(
+        error.contains("differs") && error.contains("is resolved"),
+        "{error}"
+    );
+    page.affects
+        .insert(MonitorId::from_bytes([1; 16]), Impact::Down);
+    assert!(page.post_to(1, Resolved, "").is_err());
+    assert_eq!(page.notices(), ["1 A [1] resolved"]);
 }

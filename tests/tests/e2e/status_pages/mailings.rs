@@ -15,6 +15,8 @@ use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::{background, wait};
 
+mod impacts;
+
 /// Longer than the first retry delays.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(90);
 
