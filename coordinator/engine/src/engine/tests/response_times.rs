@@ -61,8 +61,8 @@ async fn a_day_with_an_outage_and_a_clock_step_has_96_points_and_one_gap() {
     world.fixture.stop().await;
 }
 
-#[tokio::test]
-async fn disabling_the_setting_or_removing_the_entry_frees_the_samples() {
+#[tokio::test(start_paused = true)]
+async fn each_minute_samples_published_monitors_and_frees_the_samples_of_others() {
     let world = start().await;
     let engine = &world.fixture.engine;
     for (entries, is_shown, sampled) in [
@@ -72,7 +72,7 @@ async fn disabling_the_setting_or_removing_the_entry_frees_the_samples() {
         ("job", true, 0),
     ] {
         save(&world, "acme", entries, is_shown).await;
-        sample(&engine.context);
+        tokio::time::sleep(secs(61)).await;
         assert_eq!(engine.project.response_samples.lock().len(), sampled);
     }
     world.fixture.stop().await;
