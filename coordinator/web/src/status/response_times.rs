@@ -33,13 +33,18 @@ impl ResponseRow {
     /// `None` if there is nothing to show.
     pub(super) fn of(times: &ResponseTimes, texts: &Texts) -> Option<Self> {
         let current = times.current.map(|it| texts.response_time(it));
-        let chart = times.line.as_ref().and_then(|line| chart(line, texts));
+        let chart = times
+            .line
+            .as_ref()
+            .and_then(|line| chart(line, times.current, texts));
         (current.is_some() || chart.is_some()).then_some(Self { current, chart })
     }
 }
 
-fn chart(line: &Line, texts: &Texts) -> Option<Chart> {
-    let highest = *line.points.iter().flatten().max()?;
+fn chart(line: &Line, current: Option<Duration>, texts: &Texts) -> Option<Chart> {
+    // The current value can exceed every point, because those are older and averaged.
+    let current = u32::try_from(current.unwrap_or_default().as_millis()).unwrap_or(u32::MAX);
+    let highest = current.max(*line.points.iter().flatten().max()?);
     let mut path = String::new();
     let mut previous: Option<i64> = None;
     for (x, point) in line.points.iter().enumerate() {
@@ -86,6 +91,21 @@ mod tests {
             assert!(row.contains(part), "{part}: {row}");
         }
         assert!(!row.contains("Response time"), "{row}");
+    }
+
+    #[test]
+    fn the_caption_and_axis_include_the_current_value() {
+        for (current, caption, path) in [
+            (160, "up to 160 ms", "M0 59l"),
+            (40, "up to 80 ms", "M0 19l"),
+        ] {
+            let line = Line {
+                points: vec![Some(80); 2],
+                period: Duration::from_hours(1),
+            };
+            let row = html(Some(Duration::from_millis(current)), Some(line)).unwrap();
+            assert!(row.contains(caption) && row.contains(path), "{row}");
+        }
     }
 
     #[test]
