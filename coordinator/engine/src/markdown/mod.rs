@@ -15,15 +15,32 @@ use vigilmon_common::status_page::{Text, parts};
 use parse::{Element, Node};
 
 /// A parsed text. It displays as HTML that needs no style sheet, because feeds have none.
-pub struct Markdown(Vec<Node>);
+pub struct Markdown {
+    nodes: Vec<Node>,
+    heading_tag: &'static str,
+}
 
 /// All source text is escaped.
 impl HtmlSafe for Markdown {}
 
 impl Markdown {
+    fn of(nodes: Vec<Node>) -> Self {
+        Self {
+            nodes,
+            heading_tag: "h2",
+        }
+    }
+
+    /// Renders headings as `h4` instead of `h2`, for a text whose title is an `h3`.
+    #[must_use]
+    pub fn below_h3(mut self) -> Self {
+        self.heading_tag = "h4";
+        self
+    }
+
     #[must_use]
     pub fn parse(source: &str) -> Self {
-        Self(parse::nodes(
+        Self::of(parse::nodes(
             &source.replace("\r\n", "\n").replace('\r', "\n"),
         ))
     }
@@ -31,25 +48,25 @@ impl Markdown {
     /// A text in which only URLs and line breaks are converted.
     #[must_use]
     pub fn plain(text: &str) -> Self {
-        Self(vec![Node::Text(text.to_owned())])
+        Self::of(vec![Node::Text(text.to_owned())])
     }
 
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.nodes.is_empty()
     }
 
     /// The first line as plain text, without markers.
     #[must_use]
     pub fn first_line(&self) -> String {
-        let text = unmarked(&self.0);
+        let text = unmarked(&self.nodes);
         text.trim().lines().next().unwrap_or_default().to_owned()
     }
 }
 
 impl Display for Markdown {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        write_nodes(f, &self.0, true)
+        write_nodes(f, &self.nodes, self.heading_tag, true)
     }
 }
 
@@ -76,7 +93,12 @@ fn list_tag(node: &Node) -> Option<&'static str> {
     }
 }
 
-fn write_nodes(f: &mut Formatter<'_>, nodes: &[Node], link_urls: bool) -> fmt::Result {
+fn write_nodes(
+    f: &mut Formatter<'_>,
+    nodes: &[Node],
+    heading_tag: &str,
+    link_urls: bool,
+) -> fmt::Result {
     for run in nodes.chunk_by(|a, b| list_tag(a) == list_tag(b)) {
         let list = run.first().and_then(list_tag);
         if let Some(tag) = list {
@@ -86,7 +108,9 @@ fn write_nodes(f: &mut Formatter<'_>, nodes: &[Node], link_urls: bool) -> fmt::R
             match node {
                 Node::Text(text) if link_urls => write_linked(f, text)?,
                 Node::Text(text) => write_text(f, text)?,
-                Node::Element(element, children) => write_element(f, element, children, link_urls)?,
+                Node::Element(element, children) => {
+                    write_element(f, element, children, heading_tag, link_urls)?
+                }
             }
         }
         if let Some(tag) = list {
@@ -100,6 +124,7 @@ fn write_element(
     f: &mut Formatter<'_>,
     element: &Element,
     children: &[Node],
+    heading_tag: &str,
     link_urls: bool,
 ) -> fmt::Result {
     let (tag, link_urls) = match element {
@@ -111,14 +136,14 @@ fn write_element(
         }
         Element::Bold => ("strong", link_urls),
         Element::Code => ("code", false),
-        Element::Heading => ("h4", link_urls),
+        Element::Heading => (heading_tag, link_urls),
         Element::Item(_) => ("li", link_urls),
     };
     match element {
         Element::Item(Some(number)) => write!(f, "<{tag} value=\"{number}\">")?,
         _ => write!(f, "<{tag}>")?,
     }
-    write_nodes(f, children, link_urls)?;
+    write_nodes(f, children, heading_tag, link_urls)?;
     write!(f, "</{tag}>")
 }
 
@@ -126,7 +151,8 @@ fn write_link(f: &mut Formatter<'_>, url: &str, label: &[Node]) -> fmt::Result {
     f.write_str("<a href=\"")?;
     Html.write_escaped_str(&mut *f, url)?;
     f.write_str("\" rel=\"nofollow noopener\">")?;
-    write_nodes(f, label, false)?;
+    // A label cannot contain a heading.
+    write_nodes(f, label, "", false)?;
     f.write_str("</a>")
 }
 

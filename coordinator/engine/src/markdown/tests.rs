@@ -21,9 +21,9 @@ fn the_accepted_constructs_are_converted() {
         ),
         (
             "a\r\n\r\n## B\r\n\r\nc\r\n  d",
-            "a<h4>B</h4>c<br>\u{a0}\u{a0}d",
+            "a<h2>B</h2>c<br>\u{a0}\u{a0}d",
         ),
-        ("###### \\*C# ##", "<h4>\\*C#</h4>"),
+        ("###### \\*C# ##", "<h2>\\*C#</h2>"),
         (
             "a:\n- b\n  c\n\n* d\n\ne",
             "a:<ul><li>b<br>c</li><li>d</li></ul>e",
@@ -136,7 +136,7 @@ fn checked_text(html: &str) -> String {
             text += &value.trim_matches('"').parse::<u32>().unwrap().to_string();
             open.push("li");
         } else if tag != "br" {
-            assert!(["strong", "code", "pre", "h4", "ul", "ol", "li"].contains(&tag));
+            assert!(["strong", "code", "pre", "h2", "ul", "ol", "li"].contains(&tag));
             open.push(tag);
         }
         text += rest;

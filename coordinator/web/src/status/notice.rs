@@ -45,19 +45,23 @@ impl<'a> NoticeView<'a> {
         link: Option<String>,
         texts: &'static Texts,
     ) -> Self {
+        let is_listed = link.is_some();
         let posts = notice.posts.iter().rev().map(|&post| PostView {
             status: texts.post_label(details, post),
             impacts: texts.impacts(page, details, notice, post),
             at: post.at.to_rfc3339(),
             at_text: utc(post.at),
-            text: Markdown::parse(&post.text),
+            text: match is_listed {
+                true => Markdown::parse(&post.text).below_h3(),
+                false => Markdown::parse(&post.text),
+            },
         });
         Self {
             number: notice.number,
             heading: notice.title.unwrap_or(texts.notice.as_str()),
             state: details.notice_status(page, notice).as_str(),
-            link,
             posts: posts.collect(),
+            link,
         }
     }
 }

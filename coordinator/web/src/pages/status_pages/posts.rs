@@ -95,7 +95,7 @@ impl PostRow {
             number: post.number,
             at: HtmlTime::at(post.at),
             status: post.status.as_str(),
-            text: Markdown::parse(&post.text),
+            text: Markdown::parse(&post.text).below_h3(),
         }
     }
 }

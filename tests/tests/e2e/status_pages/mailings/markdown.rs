@@ -9,7 +9,7 @@ use super::Acme;
 fn markdown_is_rendered_in_html_and_unchanged_elsewhere() {
     let acme = Acme::start(1, "");
     let source = "## Root `cause`\n- **Timeout** of 5*60*1000\n- <b>__init__.py";
-    let html = "<h4>Root <code>cause</code></h4><ul><li><strong>Timeout</strong> of 5*60*1000</li>\
+    let html = "<h2>Root <code>cause</code></h2><ul><li><strong>Timeout</strong> of 5*60*1000</li>\
                 <li>&#60;b&#62;__init__.py</li></ul>";
     ok(
         &acme.cli,
@@ -25,8 +25,9 @@ fn markdown_is_rendered_in_html_and_unchanged_elsewhere() {
     let visitor = Visitor::new(&acme.up);
     visitor
         .get("/status/acme")
-        .shows(html)
+        .shows(&html.replace("h2", "h4"))
         .shows("<a href=\"mailto:help@example.com\" rel=\"nofollow noopener\">Help</a>");
+    visitor.get("/status/acme/notices/1").shows(html);
     let escaped = html
         .replace('&', "&#38;")
         .replace('<', "&#60;")
