@@ -235,13 +235,17 @@ impl Texts {
         }
         let line = |impact: Impact| {
             let names = details.affected_names(page, post.number, &[impact]);
-            let (status, names) = (
-                self.status(impact.status()),
-                names.join(&self.list_separator),
-            );
+            let (status, names) = (self.impact_label(impact), names.join(&self.list_separator));
             (!names.is_empty()).then(|| format!("{status}{}{names}", self.colon))
         };
         Impact::ALL.into_iter().filter_map(line).collect()
+    }
+
+    /// Starts a line, but some languages write statuses in lowercase.
+    fn impact_label(&self, impact: Impact) -> String {
+        let mut chars = self.status(impact.status()).chars();
+        let first = chars.next().into_iter().flat_map(char::to_uppercase);
+        first.chain(chars).collect()
     }
 
     pub fn days_ago(&self, days: u32) -> String {
@@ -441,6 +445,16 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+
+    #[test]
+    fn no_impact_line_starts_in_lowercase() {
+        for language in Language::ALL {
+            for impact in Impact::ALL {
+                let label = Texts::of(language).impact_label(impact);
+                assert!(!label.starts_with(char::is_lowercase), "{label}");
+            }
+        }
+    }
 
     #[test]
     fn every_language_has_every_text() {
