@@ -9,7 +9,9 @@ use vigilmon_model::problem::Problems;
 use vigilmon_model::time::Time;
 
 use super::{Notice, PageDetails, Post, title};
-use crate::status_page::{EntryStatus, PageEntry, PageEntryStatus, PublicStatus, StatusPage};
+use crate::status_page::{
+    EntryStatus, PageEntry, PageEntryStatus, PostStatus, PublicStatus, StatusPage,
+};
 
 /// The effect of a notice on an entry.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -40,24 +42,39 @@ impl Impact {
 
 /// The entries that are degraded or down according to open notices.
 #[derive(Debug, Default)]
-pub struct Affected(BTreeMap<MonitorId, PageEntryStatus>);
+pub struct Affected {
+    current: BTreeMap<MonitorId, PageEntryStatus>,
+    /// Former impacts, and when they ended.
+    ended: Vec<(MonitorId, PublicStatus, Time)>,
+}
 
 impl Affected {
     /// The status that visitors see: the worse of the impact and the measured status.
     #[must_use]
     pub fn status(&self, entry: MonitorId, measured: EntryStatus) -> EntryStatus {
-        match self.0.get(&entry) {
-            Some(&standing) if standing.status > measured.standing.status => EntryStatus {
-                standing,
+        let mut shown = measured;
+        if let Some(&impact) = self.current.get(&entry) {
+            shown = EntryStatus {
+                standing: worse(impact, measured.standing),
                 inactivity: None,
-            },
-            Some(_) | None => measured,
+            };
         }
+        let standing = &mut shown.standing;
+        // A measured outage may have interrupted a lesser impact.
+        if standing.status != PublicStatus::Down {
+            standing.since = standing.since.max(measured.standing.since);
+        }
+        for &(id, status, ended_at) in &self.ended {
+            if id == entry && status > standing.status {
+                standing.since = standing.since.max(ended_at);
+            }
+        }
+        shown
     }
 
     #[must_use]
     pub fn impact(&self, entry: MonitorId) -> Option<PublicStatus> {
-        self.0.get(&entry).map(|it| it.status)
+        self.current.get(&entry).map(|it| it.status)
     }
 }
 
@@ -65,33 +82,45 @@ impl PageDetails {
     /// The worst impact on each entry in all open notices.
     #[must_use]
     pub fn affected(&self, posts: &[Post]) -> Affected {
-        let mut entries = BTreeMap::new();
-        for notice in self.open_notices(posts) {
-            for (id, standing) in self.affected_by(&notice).0 {
-                let worst = entries.entry(id).or_insert(standing);
-                *worst =
-                    std::cmp::max_by_key(*worst, standing, |it| (it.status, Reverse(it.since)));
+        let mut all = Affected::default();
+        for notice in self.notices(posts) {
+            let affected = self.affected_by(&notice);
+            all.ended.extend(affected.ended);
+            for (id, standing) in affected.current {
+                let worst = all.current.entry(id).or_insert(standing);
+                *worst = worse(*worst, standing);
             }
         }
-        Affected(entries)
+        all
     }
 
     /// The current impacts of one notice. The latest post that lists an entry decides.
     #[must_use]
     pub fn affected_by(&self, notice: &Notice<'_>) -> Affected {
         let mut affected = Affected::default();
-        if !notice.is_open() {
-            return affected;
-        }
-        for post in &notice.posts {
+        for post in notice
+            .posts
+            .iter()
+            .filter(|it| it.status != PostStatus::Resolved)
+        {
             for (id, impact) in self.impacts(post.number) {
                 let (status, since) = (impact.status(), post.at);
                 if affected.impact(*id) != Some(status) {
-                    affected.0.insert(*id, PageEntryStatus { status, since });
+                    let former = affected
+                        .current
+                        .insert(*id, PageEntryStatus { status, since });
+                    affected
+                        .ended
+                        .extend(former.map(|it| (*id, it.status, since)));
                 }
             }
         }
-        affected.0.retain(|_, it| it.is_failing());
+        affected.current.retain(|_, it| it.is_failing());
+        if !notice.is_open() {
+            for (id, former) in std::mem::take(&mut affected.current) {
+                affected.ended.push((id, former.status, notice.current.at));
+            }
+        }
         affected
     }
 
@@ -177,6 +206,11 @@ impl PageDetails {
         static NONE: Impacts = Impacts::new();
         self.posts.get(&post).map_or(&NONE, |it| &it.impacts)
     }
+}
+
+/// The worse status, or the earlier of two equal ones.
+fn worse(a: PageEntryStatus, b: PageEntryStatus) -> PageEntryStatus {
+    std::cmp::max_by_key(a, b, |it| (it.status, Reverse(it.since)))
 }
 
 /// The current public names of the matching entries, in display order.

@@ -231,6 +231,34 @@ fn an_entry_is_at_least_degraded_until_all_its_notices_are_resolved() {
 }
 
 #[test]
+fn a_status_begins_when_a_worse_one_ends() {
+    let id = MonitorId::from_bytes([1; 16]);
+    let mut page = Page::default();
+    for (status, title, impact, now, up_since, expected) in [
+        (Identified, "A", Some(Impact::Degraded), 10, 0, 10),
+        (Identified, "A", None, 20, 15, 15),
+        (Identified, "B", Some(Impact::Down), 30, 15, 30),
+        (Identified, "B", Some(Impact::Recovered), 40, 15, 40),
+        (Resolved, "A", None, 50, 15, 50),
+        (Resolved, "B", None, 60, 15, 50),
+    ] {
+        page.affects = impact.into_iter().map(|it| (id, it)).collect();
+        page.post(status, title).unwrap();
+        page.posts.last_mut().unwrap().at = Time::from_secs(now);
+        let standing = PageEntryStatus {
+            status: PublicStatus::Up,
+            since: Time::from_secs(up_since),
+        };
+        let measured = EntryStatus {
+            standing,
+            inactivity: None,
+        };
+        let shown = page.details.affected(&page.posts).status(id, measured);
+        assert_eq!(shown.standing.since, Time::from_secs(expected), "{now}");
+    }
+}
+
+#[test]
 fn the_worst_of_the_latest_impacts_applies_even_beyond_the_post_limit() {
     let id = MonitorId::from_bytes([1; 16]);
     let shown = |page: &Page| page.details.affected(&page.posts).impact(id);
