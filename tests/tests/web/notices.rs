@@ -223,6 +223,10 @@ fn a_page_is_built_from_the_overview_and_a_notice_degrades_one_entry() {
     wait_for_heading(&browser, "Acme");
     browser.press("#notice-1 .resolve");
     wait_for_value(&browser, "#post input:checked", "resolved");
+    wait_for(
+        &browser,
+        "document.getElementById('affects')?.open === false",
+    );
     post(&browser, 2, "Payments work again.");
     browser.open(&up.url("/"));
     assert_eq!(browser.text("#open-notices"), "");

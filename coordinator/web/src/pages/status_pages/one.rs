@@ -64,9 +64,10 @@ struct DetailPage {
 impl DetailPage {
     /// Whether the form's list of entries starts expanded.
     fn shows_impacts(&self) -> bool {
-        self.entries.len() <= EXPANDED_MAX
-            || self.post_form.has_impacts()
-            || self.entries.iter().any(|it| it.impact.is_some())
+        let is_useful =
+            self.entries.len() <= EXPANDED_MAX || self.entries.iter().any(|it| it.impact.is_some());
+        let is_resolution = self.post_form.status == PostStatus::Resolved.as_str();
+        self.post_form.has_impacts() || (is_useful && !is_resolution)
     }
 }
 
