@@ -41,6 +41,10 @@ pub(crate) enum StatusPageCommand {
     #[command(after_help = "Examples:\n  \
         vigilmon status-page post acme --title 'Slow orders' \\\n    \
         --status investigating --text 'Orders take several minutes.'\n  \
+        vigilmon status-page post acme --notice 1 --down Checkout \\\n    \
+        --status identified --text 'All orders fail.'\n  \
+        vigilmon status-page post acme --notice 1 --recovered Checkout \\\n    \
+        --status monitoring --text 'Orders work again.'\n  \
         vigilmon status-page post acme --edit 1 --text 'Orders take a minute.'")]
     Post(post::PostArgs),
     /// List the email subscribers of a status page, or remove one

@@ -123,7 +123,7 @@ async fn post(args: &PostArgs, client: &Client, format: Format) -> Result<u8, Fa
             ));
         }
     }
-    let is_first = created.url.is_empty() || created.url.ends_with(&format!("/{number}"));
+    let is_first = created.url.is_empty() || starts_notice(&created);
     if args.notice.is_some() && is_first {
         output::note("warning: --notice was ignored; upgrade the coordinator to use it");
     }
@@ -141,7 +141,23 @@ async fn post(args: &PostArgs, client: &Client, format: Format) -> Result<u8, Fa
              `vigilmon status-page post {name}{title} --status resolved --text TEXT`"
         ));
     }
+    if format == Format::Table && is_new_resolved_notice(&created) {
+        output::note(&format!(
+            "hint: this post created a new notice; to follow up on a resolved one, use \
+             --notice NUMBER with a number from `vigilmon status-page show {}`",
+            shell_word(&args.name)
+        ));
+    }
     Ok(code)
+}
+
+fn starts_notice(post: &v1::StatusPagePost) -> bool {
+    post.url.ends_with(&format!("/{}", post.number))
+}
+
+/// Whether a titled resolution matched no open notice.
+fn is_new_resolved_notice(post: &v1::StatusPagePost) -> bool {
+    post.status() == v1::PostStatus::Resolved && !post.title.is_empty() && starts_notice(post)
 }
 
 async fn edit(
@@ -224,8 +240,10 @@ pub(super) fn lines(post: &v1::StatusPagePost) -> Vec<String> {
     if !post.title.is_empty() {
         lines.extend(format::wrapped("         Title: ", &post.title));
     }
+    let mut degraded = post.affects.clone();
+    degraded.retain(|name| !post.down.contains(name));
     for (label, names) in [
-        ("         Affects: ", &post.affects),
+        ("         Affects: ", &degraded),
         ("         Down: ", &post.down),
         ("         Recovered: ", &post.recovered),
     ] {
@@ -258,4 +276,41 @@ pub(super) fn to_json(post: &v1::StatusPagePost) -> Value {
 
 fn status_word(post: &v1::StatusPagePost) -> String {
     format::word(post.status().as_str_name(), "POST_STATUS_")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_entry_that_is_down_is_listed_once() {
+        let post = v1::StatusPagePost {
+            affects: vec!["API".into(), "Shop".into()],
+            down: vec!["Shop".into()],
+            ..Default::default()
+        };
+        assert_eq!(
+            lines(&post)[1..],
+            ["         Affects: API", "         Down: Shop"]
+        );
+    }
+
+    #[test]
+    fn only_a_resolution_that_starts_a_notice_gets_the_follow_up_hint() {
+        use v1::PostStatus::{Identified, Resolved};
+        for (status, number, expected) in [
+            (Resolved, 3, true),
+            (Resolved, 4, false),
+            (Identified, 3, false),
+        ] {
+            let post = v1::StatusPagePost {
+                number,
+                status: status.into(),
+                title: "Cards".into(),
+                url: "/notices/3".into(),
+                ..Default::default()
+            };
+            assert_eq!(is_new_resolved_notice(&post), expected);
+        }
+    }
 }
