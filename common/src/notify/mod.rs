@@ -12,6 +12,8 @@ pub mod audience;
 pub mod body;
 pub mod channel;
 mod chat;
+#[doc(hidden)]
+pub mod default_alerts;
 pub mod delivery;
 pub mod dependencies;
 pub mod email;

@@ -8,6 +8,8 @@ use vigilmon_tests::wait;
 
 use crate::fixture::WAIT_TIMEOUT;
 
+mod statements;
+
 /// The demo's HTTP monitors.
 const MONITORS: [&str; 2] = ["demo-api", "demo-shop"];
 /// The CSRF header that the demo page sends.

@@ -30,6 +30,8 @@ struct Row {
     on_call: Option<String>,
     fallback: Option<String>,
     is_report_only: bool,
+    /// Such a channel receives the alerts of whatever refers to it.
+    is_report_only_but_used: bool,
     disabled: Option<String>,
     /// The open incident, if deliveries are failing.
     failing: Option<SystemIncident>,
@@ -62,6 +64,8 @@ impl Row {
             on_call,
             fallback: fallback.map(|fallback| fallback.name.to_string()),
             is_report_only: directory.is_report_only(channel.id),
+            is_report_only_but_used: directory.is_report_only(channel.id)
+                && !one::users(directory, channel.id, now).0.is_empty(),
             disabled: channel.disabled.clone(),
             failing: incidents.of_channel(channel.name.as_str()).cloned(),
         }

@@ -17,6 +17,7 @@ use vigilmon_common::notify::unheard::{Watched, unheard};
 use vigilmon_proto::v1;
 
 use super::silences::Silences;
+use crate::pages::components::format::event_label;
 use crate::pages::forms::fields::watched_names;
 use crate::pages::monitors::monitor::actions::ConfirmationForm;
 use crate::pages::{Frame, PageResult, Pages, RenderMode, see_other, unconfirmed};
@@ -219,7 +220,7 @@ fn explanation_section(one: &Explanation, routing: &Routing) -> ExplanationSecti
     ExplanationSection {
         what: match one.warning {
             None => format!("{} incidents, {}", one.scope, one.severity),
-            Some(word) => format!("{word}, {}", one.severity),
+            Some(word) => format!("{}, {}", event_label(word), one.severity),
         },
         recipients: one
             .heard

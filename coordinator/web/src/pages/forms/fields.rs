@@ -259,7 +259,7 @@ impl Fields {
 /// Describes which channels are notified in addition to those selected under [`NOTIFY`].
 fn notify_hint(directory: &Resources) -> &'static str {
     if directory.routes().is_empty() {
-        "Only the selected channels are notified. Select none to notify all."
+        "Only the selected channels are notified. Select none to notify all, except those that are limited to reports or off duty."
     } else {
         "If a route matches, its channels are also notified."
     }

@@ -8,12 +8,14 @@ use vigilmon_api::api;
 use vigilmon_api::api::{DeliveryPlace, DeliveryRecord, Editor, Resources, Viewer, Waiting};
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, StoredValue};
+use vigilmon_common::notify::default_alerts::DefaultAlerts;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::references::override_users;
 use vigilmon_common::report::ReportSettings;
 use vigilmon_common::time::Time;
 
 use super::{LIST, Row, path, rotation};
+use crate::pages::alerts::silences::Silences;
 use crate::pages::components::format::HtmlTime;
 use crate::pages::components::system_incidents::SystemIncidents;
 use crate::pages::forms::fields::FormValues;
@@ -67,8 +69,8 @@ struct ChannelPage {
     report: Option<Report>,
     /// The objects that refer to the channel, and the number of unlisted ones.
     users: (Vec<String>, usize),
-    /// Without routes, every channel receives every notification.
-    has_no_routes: bool,
+    default_alerts: DefaultAlerts,
+    silences: Silences,
     deliveries: Vec<Delivery>,
 }
 
@@ -91,6 +93,8 @@ pub(crate) async fn page(
     let incidents = SystemIncidents::open(&ctx);
     let report = api::channel::report(&ctx, channel.id);
     let report = report.map(|it| Report::of(&ctx, &channel, &it));
+    let default_alerts = DefaultAlerts::of(channel.id, ctx.effective_routing());
+    let silences = Silences::active(&ctx, None);
     let directory = ctx.resources();
     let page = ChannelPage {
         frame,
@@ -99,7 +103,8 @@ pub(crate) async fn page(
         time_zone: channel.time_zone.name().unwrap_or("UTC").to_owned(),
         report,
         users: users(&directory, channel.id, now),
-        has_no_routes: directory.routes().is_empty(),
+        default_alerts,
+        silences,
         deliveries,
     };
     drop(directory);

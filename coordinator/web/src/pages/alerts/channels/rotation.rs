@@ -11,6 +11,7 @@ use vigilmon_api::api::{Editor, Viewer};
 use vigilmon_common::duration;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
+use vigilmon_common::notify::default_alerts::DefaultAlerts;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::rotation::{Calendar, Rotation};
 
@@ -18,6 +19,7 @@ use self::override_form::OverrideForm;
 use self::timeline::{Days, NamedShift, Timeline, local_time, near_time};
 use super::on_call::{member_names, names};
 use super::{Row, one, path};
+use crate::pages::alerts::silences::Silences;
 use crate::pages::components::system_incidents::SystemIncidents;
 use crate::pages::forms::fields::FormValues;
 use crate::pages::forms::form_page::field_problems;
@@ -63,7 +65,8 @@ struct RotationPage {
     added_member: String,
     /// The objects that refer to the rotation, and the number of unlisted ones.
     users: (Vec<String>, usize),
-    has_no_routes: bool,
+    default_alerts: DefaultAlerts,
+    silences: Silences,
     timeline: Timeline,
     /// Starts with the current shift.
     shifts: Vec<ShiftRow>,
@@ -84,6 +87,8 @@ pub(super) fn respond(
     let zone = TimeZone::get(time_zone).unwrap_or(TimeZone::UTC);
     let (now, incidents) = (ctx.now(), SystemIncidents::open(ctx));
     let days = Days::from_today(now, &zone);
+    let default_alerts = DefaultAlerts::of(channel.id, ctx.effective_routing());
+    let silences = Silences::active(ctx, None);
     let directory = ctx.resources();
     let calendar = Calendar::new(directory.channels(), directory.overrides());
     let shifts = calendar.shifts(channel.id, now, days.end());
@@ -151,7 +156,8 @@ pub(super) fn respond(
         unhealthy: unhealthy.collect(),
         added_member: names(&directory, &added_member),
         users: one::users(&directory, channel.id, now),
-        has_no_routes: directory.routes().is_empty(),
+        default_alerts,
+        silences,
         timeline: Timeline::new(&days, now, &member_names(&directory, rotation), &named),
         shifts: listed.collect(),
         unlisted_shifts: named.len().saturating_sub(LISTED_SHIFTS_MAX),

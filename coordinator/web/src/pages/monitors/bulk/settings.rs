@@ -38,7 +38,7 @@ impl Settings {
             problems.add("", "no setting is filled in", "fill in at least one field");
         }
         if clears && !notify.is_empty() {
-            let remedy = "select either channels or No assigned channels";
+            let remedy = "clear either the individual channels or the last checkbox";
             problems.add("notify", "the selection is contradictory", remedy);
         }
         let text = values.one("severity").trim();
@@ -172,6 +172,7 @@ pub(super) struct Form {
     pub(super) current_severity: String,
     pub(super) channels: Vec<Choice>,
     pub(super) clears_channels: bool,
+    pub(super) has_routes: bool,
 }
 
 impl Form {
@@ -215,6 +216,7 @@ impl Form {
                     ..choice("notify", name.as_str())
                 })
                 .collect(),
+            has_routes: !directory.routes().is_empty(),
             clears_channels: values.one("no_channels") == "yes",
         }
     }
