@@ -218,7 +218,7 @@ document.addEventListener("click", (event) => {
   form.submit();
 });
 const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
-if (zone) write(at("zone"), zone === "UTC" ? "Times are in UTC." : `Times are in ${zone}. Hover over a time to see it in UTC.`);
+if (zone) write(at("zone"), `Times are in ${zone}.`);
 
 const events = new EventSource(new URL("events", import.meta.url));
 events.onmessage = (event) => show(JSON.parse(event.data));

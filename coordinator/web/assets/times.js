@@ -58,4 +58,4 @@ export function localize(root) {
 localize(document);
 const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
 const note = document.getElementById("zone");
-if (note && zone && zone !== "UTC") write(note, `Times are in ${zone}. Hover over a time to see it in UTC.`);
+if (note && zone && zone !== "UTC") write(note, `Times are in ${zone}.`);

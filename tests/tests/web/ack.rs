@@ -24,7 +24,7 @@ fn opening_the_link_changes_nothing_and_its_button_acknowledges() {
     for _ in 0..10 {
         browser.open(link);
     }
-    assert!(browser.text("#zone").contains("Asia/Tokyo"));
+    assert_eq!(browser.text("#zone"), "Times are in Asia/Tokyo.");
     assert!(!browser.text("time").contains("UTC"));
     assert_eq!(browser.accessibility_findings(), [""; 0]);
     assert_eq!(cli.rows(&["incident", "list"])[0]["status"], "open");

@@ -81,7 +81,7 @@ fn the_quick_start_delivers_an_alert_after_the_demo() {
     );
     browser.press("button.main");
 
-    for label in ["Alerts", "New channel", "ntfy"] {
+    for label in ["Alerts", "New channel"] {
         select(&browser, label);
     }
     wait_for(&browser, "document.getElementById('ntfy-url') !== null");

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use askama::Template;
 use axum::extract::State;
 use axum::response::Response;
-use vigilmon_api::api::{Resources, Viewer};
+use vigilmon_api::api::{self, Resources, Viewer};
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::time::Time;
 
@@ -77,6 +77,7 @@ impl Row {
 struct ChannelsPage {
     gaps: Vec<String>,
     omits_system_incidents: bool,
+    new_channel: &'static str,
     frame: Frame,
     silences: Silences,
     rows: Vec<Row>,
@@ -104,6 +105,7 @@ pub(crate) async fn page(
     let gaps = super::routing::gaps(&ctx);
     let page = ChannelsPage {
         gaps,
+        new_channel: new_channel_path(&ctx),
         omits_system_incidents: routing.omits_system_incidents(),
         frame,
         silences,
@@ -120,6 +122,15 @@ pub(crate) fn choice_label(name: &str, is_report_only: bool) -> String {
         ""
     };
     format!("{name}{note}")
+}
+
+/// The form that *New channel* opens. Email cannot be saved without an SMTP server.
+pub(crate) fn new_channel_path(ctx: &Viewer) -> &'static str {
+    if api::channel::can_send_email(ctx) {
+        "/new/channel/email"
+    } else {
+        "/new/channel/ntfy"
+    }
 }
 
 fn path(id: impl Display) -> String {

@@ -96,6 +96,8 @@ pub(crate) struct Fields {
     pub(crate) others: Vec<String>,
     /// Whether the form cannot be saved until an SMTP server is configured.
     pub(crate) lacks_smtp: bool,
+    /// Whether the form is for a channel that is limited to reports.
+    pub(crate) is_report_only: bool,
 }
 
 struct FieldGroup {
@@ -545,6 +547,7 @@ impl<M: Default + 'static> Form<M> {
             groups,
             others: general_errors,
             lacks_smtp: false,
+            is_report_only: false,
         }
     }
 

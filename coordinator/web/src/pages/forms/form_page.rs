@@ -93,9 +93,12 @@ impl FormPage {
     }
 
     /// A channel can be tested only after it is saved. A rotation's page would not show the result.
+    /// The recipients of reports do not expect a test alert.
     fn can_save_and_test(&self) -> bool {
         let mut breadcrumbs = self.breadcrumbs.iter();
-        breadcrumbs.any(|link| link.path == "/alerts/channels") && !self.fields.is_for_rotation()
+        breadcrumbs.any(|link| link.path == "/alerts/channels")
+            && !self.fields.is_for_rotation()
+            && !self.fields.is_report_only
     }
 
     /// The errors that belong to no field.
@@ -233,6 +236,7 @@ impl<M: Default + 'static> FormRequest<'_, M> {
                 }
             }
         }
+        fields.is_report_only = values.one("report.only") == "true";
         fields.lacks_smtp = self.form.kind == "email" && !api::channel::can_send_email(self.ctx);
         let labels = values.lines("labels");
         let has_label = |prefix: &str| labels.iter().any(|label| label.starts_with(prefix));

@@ -8,6 +8,8 @@ use vigilmon_api::api::{DeliveryPlace, DeliveryResult, RequiredRole, Viewer};
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::time::Time;
 
+use crate::pages::alerts::channels::new_channel_path;
+
 /// A project is established once it has a monitor or heartbeat of this age.
 const ESTABLISHED_AFTER: Duration = Duration::from_hours(7 * 24);
 /// A project with more monitors and heartbeats is established.
@@ -22,6 +24,7 @@ pub(crate) struct FirstSteps {
     pub(crate) channel: Option<Channel>,
     /// Whether a test or any other notification has been delivered.
     pub(crate) has_delivery: bool,
+    pub(crate) new_channel: &'static str,
 }
 
 impl FirstSteps {
@@ -45,6 +48,7 @@ impl FirstSteps {
             has_monitor,
             channel: channels.into_iter().next(),
             has_delivery,
+            new_channel: new_channel_path(ctx),
         })
     }
 

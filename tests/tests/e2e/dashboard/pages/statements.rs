@@ -128,3 +128,28 @@ fn statements_about_all_or_no_alerts_include_their_exceptions() {
         shows(&path, "migration");
     }
 }
+
+#[test]
+fn forms_offer_nothing_that_fails_or_reaches_a_customer_by_accident() {
+    let fixture = HeartbeatFixture::start();
+    let (cli, operator) = (&fixture.cli, Visitor::operator(&fixture.up));
+    let has = |path: &str, text: &str| operator.open(path).expect(200).body.contains(text);
+    assert!(has("/alerts/channels", "/ntfy\">New channel"));
+
+    add_channel(&fixture, "client", "--report monthly --report-only");
+    assert!(has(&format!("/alerts/channels/{HOOK}"), ">Test<"));
+    assert!(!has("/alerts/channels/client", ">Test<"));
+    assert!(has("/new/channel/ntfy", "Save and test"));
+    assert!(!has("/new/channel/ntfy?report.only=true", "Save and test"));
+    assert!(!has("/alerts/channels/client/edit", "Save and test"));
+
+    ok(cli, "monitor add site --http https://127.0.0.1:9");
+    for (name, is_ambiguous) in [("a", false), ("b", true)] {
+        ok(
+            cli,
+            &format!("status-page add {name} --title {name} --monitors site"),
+        );
+        assert_eq!(has("/", "selected>New status page"), is_ambiguous);
+    }
+    assert!(!has("/status-pages/a", "until every notice is resolved"));
+}
