@@ -24,10 +24,6 @@ const DEMO_DATA: [&str; 3] = [
     "an empty directory, or select another data directory with --data.",
     "",
 ];
-const EXAMPLES: [&str; 2] = [
-    "monitor add my-site --http https://example.com",
-    "monitor list",
-];
 
 pub(super) fn print(app: &App, regions: &[Region], addresses: &AddressPolicy, setup: &Offer) {
     let target = OutputTarget::detect();
@@ -62,7 +58,7 @@ pub(super) fn print(app: &App, regions: &[Region], addresses: &AddressPolicy, se
     if super::demo::has_leftovers(app) {
         lines.extend(DEMO_DATA.map(str::to_owned));
     }
-    lines.extend(next_steps(&app.context, target));
+    lines.extend(next_steps(&app.context, target, setup));
     output::lines(&lines);
 }
 
@@ -83,7 +79,7 @@ fn sign_in(app: &App, target: OutputTarget) -> Vec<String> {
     lines
 }
 
-fn next_steps(context: &Path, target: OutputTarget) -> Vec<String> {
+fn next_steps(context: &Path, target: OutputTarget, setup: &Offer) -> Vec<String> {
     let mut lines = vec!["In another terminal:".to_owned()];
     let example = |arguments: &str| match target {
         OutputTarget::Terminal | OutputTarget::Log => format!("  vigilmon {arguments}"),
@@ -92,7 +88,11 @@ fn next_steps(context: &Path, target: OutputTarget) -> Vec<String> {
     if !matches!(target, OutputTarget::Container(_)) {
         lines.push(format!("  export VIGILMON_CONTEXT={}", quoted(context)));
     }
-    lines.extend(EXAMPLES.map(example));
+    // Adding a monitor ends the setup, and with it the code.
+    if !matches!(setup, Offer::Generated(_)) {
+        lines.push(example("monitor add my-site --http https://example.com"));
+    }
+    lines.push(example("monitor list"));
     let last = match target {
         OutputTarget::Terminal => "Press Ctrl-C to stop. Your data is kept for the next start.",
         OutputTarget::Log => "Your data is kept for the next start.",
@@ -158,6 +158,16 @@ fn row(label: &str, value: &str) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn adding_a_monitor_is_not_suggested_during_setup() {
+        let suggests = |setup: &Offer| {
+            let lines = next_steps(Path::new("context.toml"), OutputTarget::Log, setup);
+            lines.concat().contains("monitor add")
+        };
+        assert!(suggests(&Offer::None));
+        assert!(!suggests(&Offer::Generated("code".to_owned())));
+    }
 
     #[test]
     fn a_command_names_the_context_file_unless_the_cli_finds_it() {
