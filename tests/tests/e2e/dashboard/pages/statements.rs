@@ -43,6 +43,7 @@ fn pages_agree_with_the_planned_notifications_of_generated_configurations() {
     for seed in 0..8_usize {
         let fixture = HeartbeatFixture::start();
         let (cli, operator) = (&fixture.cli, Visitor::operator(&fixture.up));
+        ok(cli, "region add eu");
         let pick = |offset: usize| CHANNELS[(seed + offset) % CHANNELS.len()];
         add_channel(&fixture, "agency", "");
         add_channel(
@@ -65,7 +66,7 @@ fn pages_agree_with_the_planned_notifications_of_generated_configurations() {
             ok(
                 cli,
                 &format!(
-                    "monitor add {name}-site --http {target} {}",
+                    "monitor add {name}-site --regions eu --http {target} {}",
                     flags.join(" ")
                 ),
             );
@@ -101,14 +102,16 @@ fn pages_agree_with_the_planned_notifications_of_generated_configurations() {
 fn statements_about_all_or_no_alerts_include_their_exceptions() {
     let fixture = HeartbeatFixture::start();
     let (cli, operator) = (&fixture.cli, Visitor::operator(&fixture.up));
+    ok(cli, "region add eu");
     let shows = |path: &str, text: &str| {
         operator.get(path).shows(text);
     };
     ok(cli, &format!("channel add primary --rotation {HOOK}"));
-    let site = json(
+    ok(
         cli,
-        "monitor add site --http https://127.0.0.1:9 --notify primary",
+        "monitor add site --regions eu --http https://127.0.0.1:9 --notify primary",
     );
+    let site = json(cli, "monitor show site");
     let bulk = format!("/monitors?do=edit&monitor={}", site["id"].as_str().unwrap());
     shows(&bulk, "> All channels<");
     shows("/alerts/channels/primary", "on call receives the alerts");
@@ -133,6 +136,7 @@ fn statements_about_all_or_no_alerts_include_their_exceptions() {
 fn forms_offer_nothing_that_fails_or_reaches_a_customer_by_accident() {
     let fixture = HeartbeatFixture::start();
     let (cli, operator) = (&fixture.cli, Visitor::operator(&fixture.up));
+    ok(cli, "region add eu");
     let has = |path: &str, text: &str| operator.open(path).expect(200).body.contains(text);
     assert!(has("/alerts/channels", "/ntfy\">New channel"));
 
@@ -143,7 +147,10 @@ fn forms_offer_nothing_that_fails_or_reaches_a_customer_by_accident() {
     assert!(!has("/new/channel/ntfy?report.only=true", "Save and test"));
     assert!(!has("/alerts/channels/client/edit", "Save and test"));
 
-    ok(cli, "monitor add site --http https://127.0.0.1:9");
+    ok(
+        cli,
+        "monitor add site --regions eu --http https://127.0.0.1:9",
+    );
     for (name, is_ambiguous) in [("a", false), ("b", true)] {
         ok(
             cli,
@@ -151,5 +158,5 @@ fn forms_offer_nothing_that_fails_or_reaches_a_customer_by_accident() {
         );
         assert_eq!(has("/", "selected>New status page"), is_ambiguous);
     }
-    assert!(!has("/status-pages/a", "until every notice is resolved"));
+    assert!(!has("/publish/pages/a", "until every notice is resolved"));
 }
