@@ -57,6 +57,19 @@ impl Routing {
         all.filter(|it| self.receives_any_alert(it) || self.is_in_route(it.id))
     }
 
+    /// The [alert channels](Self::alert_channels), the `assigned` ones, and their fallbacks.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn alert_recipients(&self, assigned: &[ChannelId]) -> BTreeSet<ChannelId> {
+        let direct = self
+            .alert_channels()
+            .map(|it| it.id)
+            .chain(self.expand(assigned));
+        direct
+            .flat_map(|id| std::iter::once(id).chain(self.fallback(id)))
+            .collect()
+    }
+
     #[doc(hidden)]
     #[must_use]
     pub fn has_alert_channels(&self) -> bool {
@@ -166,6 +179,8 @@ mod tests {
         assert_eq!(picked(&outage, &[]), [ops]);
         assert_eq!(picked(&system, &[]), [ops]);
         assert_eq!(picked(&outage, &[customer]), [customer]);
+        assert!(!routing.alert_recipients(&[]).contains(&customer));
+        assert!(routing.alert_recipients(&[customer]).contains(&customer));
 
         routing.channels.remove(&ops);
         assert!(outage_channels(&outage, &[], &routing).is_empty());

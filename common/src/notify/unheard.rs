@@ -12,6 +12,7 @@
 //! [`matching`]: crate::notify::matching
 
 use std::borrow::Cow;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use vigilmon_model::id::{ChannelId, MonitorId};
@@ -111,6 +112,19 @@ pub fn unheard<'a>(watched: impl IntoIterator<Item = Watched<'a>>, routing: &Rou
     of(found.into_values(), routing)
 }
 
+/// The unrouted monitors and heartbeats that should alert, most severe first, and those with the
+/// severity `info`, which users may leave unrouted on purpose.
+#[doc(hidden)]
+pub fn by_severity<'a>(
+    watched: impl IntoIterator<Item = Watched<'a>>,
+    routing: &Routing,
+) -> (Unrouted, Unrouted) {
+    let mut found: Vec<_> = find_unrouted(watched, routing).into_values().collect();
+    found.sort_by_key(|it| (Reverse(it.severity), it.name));
+    let (urgent, info) = found.split_at(found.partition_point(|it| it.severity > Severity::Info));
+    (with_remedy(urgent, routing), with_remedy(info, routing))
+}
+
 /// Finds the monitors and heartbeats that a change leaves newly unrouted, including new ones.
 ///
 /// Reports nothing while a project has no channels, to avoid a warning on every command during
@@ -134,6 +148,10 @@ pub fn silenced<'a, 'b>(
 fn of<'a>(found: impl Iterator<Item = Watched<'a>>, routing: &Routing) -> Unrouted {
     let mut found: Vec<Watched<'a>> = found.collect();
     found.sort_by_key(|monitor| monitor.name);
+    with_remedy(&found, routing)
+}
+
+fn with_remedy(found: &[Watched<'_>], routing: &Routing) -> Unrouted {
     let mut channels = routing.alert_channels();
     let remedy = match found.first() {
         None => String::new(),

@@ -1,21 +1,23 @@
 //! The checks of `vigilmon doctor`: one finding per problem, with its fix.
 
 use tokio::task::spawn_blocking;
+use vigilmon_common::notify::unheard::{Watched, by_severity};
 use vigilmon_common::plural::counted;
+use vigilmon_engine::engine::Directory;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1::{self, Finding, FindingLevel};
 
-use super::{ApiError, Operator, Result, ServerSettings};
+use super::{ApiError, Operator, Result, ServerSettings, Viewer};
 use crate::disk_space::{self, DiskSpace};
 
 mod alerting;
+mod deliveries;
 mod fleet;
 mod heartbeats;
 mod host;
 mod incidents;
 mod mailings;
 mod projects;
-mod reports;
 mod votes;
 
 /// The maximum number of findings per check.
@@ -33,10 +35,46 @@ const ALERTING_CHECKS: [&str; 8] = [
     "rotations",
 ];
 
+/// The checks that pass without examining other projects.
+const PROJECT_CHECKS: [&str; 6] = [
+    "alarms",
+    "channels",
+    "incidents",
+    "monitors",
+    "pages",
+    "silences",
+];
+
+/// The internal check for unrouted `info` monitors, which are not expected to alert.
+pub const UNROUTED_INFO: &str = "unrouted-info";
+
+/// The check under which users see a finding.
+pub fn public_check(finding: &Finding) -> &str {
+    match finding.check.as_str() {
+        UNROUTED_INFO => "alarms",
+        check => check,
+    }
+}
+
 pub async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseResponse> {
+    let mut response = report(ctx).await?;
+    for finding in &mut response.findings {
+        finding.check = String::from(public_check(finding));
+    }
+    Ok(response)
+}
+
+/// Like [`run`], but keeps the internal checks, which [`could_stop_alert`] needs.
+pub async fn report(ctx: &Operator) -> Result<v1::DiagnoseResponse> {
     let mut findings = check_configuration(ctx).await?;
     findings.extend(check_host(ctx).await?);
     findings.extend(check_monitoring(ctx).await?);
+    let scope = scope(ctx);
+    for finding in &mut findings {
+        if finding.level() == FindingLevel::Ok && PROJECT_CHECKS.contains(&finding.check.as_str()) {
+            finding.text.push_str(scope);
+        }
+    }
     Ok(v1::DiagnoseResponse {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         time: Some(timestamp(ctx.now())),
@@ -44,15 +82,35 @@ pub async fn run(ctx: &Operator, _: v1::DiagnoseRequest) -> Result<v1::DiagnoseR
     })
 }
 
-/// The findings of [`run`] that need no connection to the SMTP server or another coordinator.
+/// The findings of [`report`] that need no connection to the SMTP server or another coordinator.
 pub async fn run_locally(ctx: &Operator) -> Result<Vec<Finding>> {
     let mut findings = check_configuration(ctx).await?;
     findings.extend(check_monitoring(ctx).await?);
     Ok(findings)
 }
 
+/// The findings about the selected project's unrouted monitors and heartbeats that should alert.
+pub fn unrouted(ctx: &Viewer) -> Vec<Finding> {
+    let (configuration, routing) = (ctx.compact_configuration(), ctx.effective_routing());
+    let (urgent, _) = by_severity(configuration.watched(), &routing);
+    alerting::unrouted_findings(&urgent)
+}
+
 pub fn could_stop_alert(finding: &Finding) -> bool {
     finding.level() != FindingLevel::Ok && ALERTING_CHECKS.contains(&finding.check.as_str())
+}
+
+/// The suffix for a statement that may be false in other projects.
+fn scope(ctx: &Operator) -> &'static str {
+    match ctx.other_projects().is_empty() {
+        true => "",
+        false => " in project default",
+    }
+}
+
+fn watched(directory: &Directory) -> impl Iterator<Item = Watched<'_>> {
+    let monitors = directory.compact_monitors().map(|it| Watched::from(&**it));
+    monitors.chain(directory.heartbeats().map(|it| Watched::from(&**it)))
 }
 
 async fn check_configuration(ctx: &Operator) -> Result<Vec<Finding>> {
@@ -64,6 +122,8 @@ async fn check_configuration(ctx: &Operator) -> Result<Vec<Finding>> {
     let blocked = ctx.server_settings().map(ServerSettings::blocked_channels);
     let blocked = blocked.unwrap_or_default();
     let outvoted = super::fleet::outvoted_regions(ctx).await?;
+    let (dead, dead_reports) = deliveries::dead(ctx, &routing).await;
+    let scope = scope(ctx);
     let mut findings = Vec::new();
     {
         let directory = ctx.directory();
@@ -77,14 +137,14 @@ async fn check_configuration(ctx: &Operator) -> Result<Vec<Finding>> {
         findings.extend(fleet::capacity(&directory));
         findings.extend(fleet::agent_tokens(&directory, now));
         findings.extend(fleet::duplicates(&directory, now));
-        findings.extend(alerting::channels(&routing, &blocked, &outbox));
+        findings.extend(alerting::channels(&routing, &blocked, &outbox, dead, scope));
         findings.extend(alerting::links(&directory, ctx.public_url()));
         findings.extend(alerting::status_pages(&directory));
         findings.extend(alerting::routes(&directory));
         findings.extend(alerting::system_route(&routing, &directory));
     }
-    findings.extend(alerting::alarms(&configuration));
-    findings.extend(reports::undelivered(ctx, &routing).await);
+    findings.extend(alerting::alarms(&configuration, &routing));
+    findings.extend(limited("reports", dead_reports));
     let overrides = ctx.directory().overrides().clone();
     findings.extend(alerting::rotations(&routing, &overrides, now));
     findings.extend(alerting::silences(&routing, &ctx.directory(), now));

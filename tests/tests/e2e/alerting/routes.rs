@@ -297,9 +297,14 @@ fn a_change_lists_the_monitors_that_it_leaves_unrouted() {
     let doctor = fixture.cli.rows(&["doctor"]);
     let alarms = doctor.iter().filter(|row| row["check"] == "alarms");
     let texts: Vec<&str> = alarms.filter_map(|row| row["text"].as_str()).collect();
-    let warning_for = |name| format!("no channel is notified when {name} fails");
-    assert_eq!(texts[..3], ["blog", "nightly", "shop"].map(warning_for));
-    assert_eq!(texts[3..], ["no route sends alerts to mail"]);
+    assert_eq!(
+        texts,
+        [
+            "no channel is notified when shop fails",
+            "no channel is notified about blog, nightly (severity info)",
+            "no route sends alerts to mail"
+        ]
+    );
 
     silent(&["route", "add", "all", "--to", MAIL]);
     let removed = fixture.cli.json(&["route", "remove", "all"]);

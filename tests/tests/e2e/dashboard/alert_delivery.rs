@@ -1,15 +1,71 @@
 //! What the dashboard shows about the recipients of alerts, and about the problems that stop them.
 
 use vigilmon_tests::command_line::{add_project, json, ok};
+use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
 use crate::fixture::WAIT_TIMEOUT;
 
+const LINE: &str = "could stop an alert";
+const ONE_PROBLEM: &str = ">1 problem could stop an alert";
+
+/// The overview after a new diagnosis.
+fn diagnosed_overview(operator: &Visitor) -> String {
+    operator.get("/settings/diagnostics").expect(200);
+    operator.get("/").body
+}
+
 #[test]
-fn only_operators_in_the_default_project_see_the_number_of_problems() {
-    const LINE: &str = "could stop an alert";
+fn a_failed_test_is_a_problem_until_one_succeeds() {
+    let (up, hook) = (
+        Up::start(&Options::new().args(&["--regions", "local"])),
+        Target::start(),
+    );
+    let (cli, operator) = (up.cli(), Visitor::operator(&up));
+    ok(&cli, &format!("channel add pager --webhook {}", hook.url()));
+    ok(&cli, "heartbeat add job --every 1h");
+    hook.behave(Behaviour::status(403));
+    assert_eq!(cli.run(&["channel", "test", "pager"]).code, 1);
+    operator
+        .get("/settings/diagnostics")
+        .shows("the last delivery to pager failed");
+    wait::until_true_slow("the failure is counted", WAIT_TIMEOUT, || {
+        diagnosed_overview(&operator).contains(ONE_PROBLEM)
+    });
+    hook.behave(Behaviour::healthy());
+    ok(&cli, "channel test pager");
+    assert!(!diagnosed_overview(&operator).contains(LINE));
+}
+
+#[test]
+fn unrouted_info_heartbeats_are_not_counted_and_hide_no_others() {
+    let up = Up::start(&Options::new().args(&["--regions", "local"]));
+    let (cli, operator, hook) = (up.cli(), Visitor::operator(&up), Target::start());
+    ok(&cli, &format!("channel add pager --webhook {}", hook.url()));
+    ok(&cli, "route add prod --label env=prod --to pager");
+    for n in 0..12 {
+        ok(
+            &cli,
+            &format!("heartbeat add dev-{n} --every 1h --severity info"),
+        );
+    }
+    wait::until_true_slow("nothing is counted", WAIT_TIMEOUT, || {
+        !diagnosed_overview(&operator).contains(LINE)
+    });
+    ok(&cli, "heartbeat add payments --every 1h");
+    assert!(diagnosed_overview(&operator).contains(ONE_PROBLEM));
+    ok(&cli, "heartbeat add backup --every 1h --severity warning");
+    let page = operator
+        .get("/settings/diagnostics")
+        .shows("Review routing");
+    let (_, rest) = page.body.split_once("when payments fails").unwrap();
+    assert!(rest.contains("when backup fails"));
+}
+
+#[test]
+fn admins_see_the_number_of_problems_in_their_project() {
     let up = Up::start(&Options::coordinator());
     let (cli, operator) = (up.cli(), Visitor::operator(&up));
     let tenant = add_project(&cli, "acme", "");
@@ -19,13 +75,18 @@ fn only_operators_in_the_default_project_see_the_number_of_problems() {
     wait::until_true_slow("the missing channel is counted", WAIT_TIMEOUT, || {
         operator.get("/").body.contains(LINE)
     });
-    for page in [
-        operator.open("/projects/acme/"),
-        Visitor::with_token(&up, &tenant).open("/projects/acme/"),
-        Visitor::with_token(&up, editor["token"].as_str().unwrap()).open("/"),
-    ] {
-        assert!(!page.shows("1 heartbeat").body.contains(LINE));
-    }
+    let admin = Visitor::with_token(&up, &tenant);
+    let link = format!("/projects/acme/alerts/routing\"{ONE_PROBLEM}");
+    wait::until_true_slow("the unrouted heartbeat is counted", WAIT_TIMEOUT, || {
+        admin.open("/projects/acme/").body.contains(&link)
+    });
+    operator.open("/projects/acme/").shows(&link);
+    operator
+        .open("/projects/acme/settings/diagnostics")
+        .shows("no notifications are sent in project default")
+        .shows("none active in project default");
+    let page = Visitor::with_token(&up, editor["token"].as_str().unwrap()).open("/");
+    assert!(!page.shows("1 heartbeat").body.contains(LINE));
     ok(&cli, "heartbeat remove job");
     assert!(!operator.get("/").body.contains(LINE));
 }

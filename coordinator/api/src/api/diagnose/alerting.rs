@@ -10,7 +10,7 @@ use vigilmon_common::notify::gaps::shares_system_incidents;
 use vigilmon_common::notify::rotation_gaps;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{OutboxEntry, RowState};
-use vigilmon_common::notify::unheard::Watched;
+use vigilmon_common::notify::unheard::{Unrouted, by_severity};
 use vigilmon_common::plural::counted;
 use vigilmon_common::rotation::Overrides;
 use vigilmon_common::shell::shell_word;
@@ -20,7 +20,7 @@ use vigilmon_engine::channels::Blocked;
 use vigilmon_engine::engine::{BlockedChannel, CompactConfiguration, Directory};
 use vigilmon_proto::v1::{Finding, FindingLevel};
 
-use super::{FINDINGS_MAX, finding, or_ok};
+use super::{FINDINGS_MAX, UNROUTED_INFO, finding, or_ok, watched};
 use crate::api::blocked_channels;
 
 /// The maximum number of unrouted monitors with their own finding. The rest are counted.
@@ -30,16 +30,29 @@ pub(super) fn channels(
     routing: &Routing,
     blocked: &[BlockedChannel],
     outbox: &[OutboxEntry],
+    mut dead: BTreeMap<ChannelId, Finding>,
+    scope: &str,
 ) -> Vec<Finding> {
     let all = &routing.channels;
     let missing = (all.is_empty() || routing.omits_system_incidents()).then(|| {
         let remedy = "add one with `vigilmon channel add`";
-        let text = match all.is_empty() {
-            true => "there are no channels, so no notifications are sent",
-            false => "all channels are limited to reports, so none receives system incidents",
+        let text = if all.is_empty() {
+            "there are no channels, so no notifications are sent"
+        } else if all.keys().all(|id| routing.report_only.contains(id)) {
+            "all channels are limited to reports, so none receives system incidents"
+        } else {
+            "all channels on duty are limited to reports, so none receives system incidents"
         };
-        finding("channels", FindingLevel::Warn, text.to_owned(), remedy)
+        finding(
+            "channels",
+            FindingLevel::Warn,
+            format!("{text}{scope}"),
+            remedy,
+        )
     });
+    for channel in blocked.iter().filter(|it| it.project.id.is_default()) {
+        dead.retain(|id, _| all.get(id).is_some_and(|it| it.name != channel.name));
+    }
     let blocked = blocked.iter().map(|channel| {
         let level = match channel.cause {
             // A tenant's channel must not fail the operator's diagnosis.
@@ -64,6 +77,7 @@ pub(super) fn channels(
         .filter(|entry| entry.state == RowState::Pending && entry.first_failed_at.is_some());
     let mut retries: BTreeMap<_, Vec<&OutboxEntry>> = BTreeMap::new();
     for entry in failed {
+        dead.remove(&entry.channel);
         retries.entry(entry.channel).or_default().push(entry);
     }
     let failing = retries.iter().filter_map(|(id, entries)| {
@@ -80,6 +94,7 @@ pub(super) fn channels(
             .into_iter()
             .chain(disabled)
             .chain(failing)
+            .chain(dead.into_values())
             .chain(blocked)
             .collect(),
         format!("{}, none disabled", counted(all.len(), "channel")),
@@ -122,12 +137,8 @@ pub(super) fn status_pages(directory: &Directory) -> Vec<Finding> {
     or_ok("pages", empty.collect(), ok_text)
 }
 
-/// Unrouted monitors and heartbeats. If there are no channels, `channels` reports that instead.
-pub(super) fn alarms(configuration: &CompactConfiguration) -> Vec<Finding> {
-    if configuration.channels.is_empty() {
-        return Vec::new();
-    }
-    let unrouted = configuration.unheard();
+/// One finding for each of the first names, and one for the rest.
+pub(super) fn unrouted_findings(unrouted: &Unrouted) -> Vec<Finding> {
     let warn = |text| finding("alarms", FindingLevel::Warn, text, "");
     let names = unrouted.names.iter().take(UNROUTED_MAX);
     let mut found: Vec<_> = names
@@ -144,6 +155,22 @@ pub(super) fn alarms(configuration: &CompactConfiguration) -> Vec<Finding> {
     // All findings share the remedy, so only the last one includes it.
     if let Some(last) = found.last_mut() {
         unrouted.remedy.clone_into(&mut last.remedy);
+    }
+    found
+}
+
+/// Unrouted monitors and heartbeats. If there are no channels, `channels` reports that instead.
+pub(super) fn alarms(configuration: &CompactConfiguration, routing: &Routing) -> Vec<Finding> {
+    if routing.channels.is_empty() {
+        return Vec::new();
+    }
+    let (urgent, info) = by_severity(configuration.watched(), routing);
+    let mut found = unrouted_findings(&urgent);
+    if !info.names.is_empty() {
+        let names = abbreviated(info.names.iter().map(Name::as_str));
+        let text = format!("no channel is notified about {names} (severity info)");
+        let remedy = format!("if that is not intended: {}", info.remedy);
+        found.push(finding(UNROUTED_INFO, FindingLevel::Warn, text, &remedy));
     }
     for (text, remedy) in configuration.gaps().problems() {
         found.push(finding("alarms", FindingLevel::Warn, text, remedy));
@@ -176,9 +203,7 @@ pub(super) fn routes(directory: &Directory) -> Vec<Finding> {
 /// Warns if teams with separate alerts all receive system incidents. The remedy is not a command,
 /// because a first route would turn off default routing.
 pub(super) fn system_route(routing: &Routing, directory: &Directory) -> Option<Finding> {
-    let monitors = directory.compact_monitors().map(|it| Watched::from(&**it));
-    let heartbeats = directory.heartbeats().map(|it| Watched::from(&**it));
-    let notify_lists = monitors.chain(heartbeats).map(|it| it.notify);
+    let notify_lists = watched(directory).map(|it| it.notify);
     let text = "every default channel receives system incidents, which can contain the name of \
                 any monitor";
     let remedy = "read \"Routing system incidents\" in the manual before you add a `system` route, \

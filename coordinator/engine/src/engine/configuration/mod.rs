@@ -224,7 +224,8 @@ impl CompactConfiguration {
         save_warnings(channel, former, &self.channels, &self.reports, labels)
     }
 
-    fn watched(&self) -> impl Iterator<Item = Watched<'_>> {
+    #[doc(hidden)]
+    pub fn watched(&self) -> impl Iterator<Item = Watched<'_>> {
         let monitors = self.monitors.values().map(|one| Watched::from(&**one));
         let heartbeats = self.heartbeats.values().map(|one| Watched::from(&**one));
         monitors.chain(heartbeats)

@@ -2,17 +2,28 @@
 //!
 //! A diagnosis scans all monitors, so the overview only starts one and never waits for it.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use vigilmon_api::api::{Operator, RequiredRole, Viewer, diagnose};
+use vigilmon_api::api::{self, Operator, RequiredRole, Viewer, diagnose};
+use vigilmon_common::id::ProjectId;
+use vigilmon_common::plural::counted;
 use vigilmon_proto::v1::Finding;
 use vigilmon_runtime::clock::Stopwatch;
+
+use crate::pages::forms::form_page::Link;
 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Default)]
 pub(crate) struct AlertProblems {
+    projects: Arc<Mutex<BTreeMap<ProjectId, Cache>>>,
+}
+
+/// The count of one project.
+#[derive(Clone, Default)]
+struct Cache {
     state: Arc<Mutex<State>>,
     /// Held during a refresh, so that a hanging store blocks only one thread.
     refreshing: Arc<tokio::sync::Mutex<()>>,
@@ -38,18 +49,18 @@ impl State {
 }
 
 impl AlertProblems {
-    /// The number to show on the user's overview. Refreshes it in the background if it is stale.
-    pub(crate) fn count(&self, ctx: &Viewer) -> usize {
+    /// The line on the user's overview, which links to the page that lists the problems.
+    pub(crate) fn link(&self, ctx: &Viewer) -> Option<Link> {
         if !is_shown(ctx) {
-            return 0;
+            return None;
         }
-        let state = self.state();
-        let (count, is_due) = (state.count, state.age.is_none() || state.is_stale());
-        drop(state);
-        if is_due && let Ok(operator) = Operator::try_from(ctx) {
-            self.refresh(operator);
-        }
-        count
+        let count = self.cache(ctx).count(ctx);
+        let path = match ctx.project_settings().id.is_default() {
+            true => "/settings/diagnostics",
+            false => "/alerts/routing",
+        };
+        let problems = counted(count, "problem");
+        (count > 0).then(|| Link::to(path, format!("{problems} could stop an alert")))
     }
 
     /// A suffix for the change marker, so that an open overview requests a stale count and shows a new one.
@@ -57,12 +68,36 @@ impl AlertProblems {
         if !is_shown(ctx) {
             return String::new();
         }
-        let state = self.state();
+        let cache = self.cache(ctx);
+        let state = cache.state();
         format!("-{}-{}", state.count, u8::from(state.is_stale()))
     }
 
     /// Call this before a diagnosis, and pass its findings to the returned function.
-    pub(crate) fn start_diagnosis(&self) -> impl FnOnce(&[Finding]) + use<> {
+    pub(crate) fn start_diagnosis(&self, ctx: &Viewer) -> impl FnOnce(&[Finding]) + use<> {
+        self.cache(ctx).start_diagnosis()
+    }
+
+    fn cache(&self, ctx: &Viewer) -> Cache {
+        let project = ctx.project_settings().id;
+        let mut projects = self.projects.lock().unwrap_or_else(PoisonError::into_inner);
+        projects.entry(project).or_default().clone()
+    }
+}
+
+impl Cache {
+    /// Refreshes the count in the background if it is stale.
+    fn count(&self, ctx: &Viewer) -> usize {
+        let state = self.state();
+        let (count, is_due) = (state.count, state.age.is_none() || state.is_stale());
+        drop(state);
+        if is_due {
+            self.refresh(ctx.clone());
+        }
+        count
+    }
+
+    fn start_diagnosis(&self) -> impl FnOnce(&[Finding]) + use<> {
         let mut state = self.state();
         state.diagnosis += 1;
         state.age = Some(Stopwatch::start());
@@ -79,16 +114,14 @@ impl AlertProblems {
         }
     }
 
-    fn refresh(&self, ctx: Operator) {
+    fn refresh(&self, ctx: Viewer) {
         let Ok(refreshing) = Arc::clone(&self.refreshing).try_lock_owned() else {
             return;
         };
         let record = self.start_diagnosis();
         // The scan does not yield, so it would delay the other tasks of a runtime thread.
         tokio::task::spawn_blocking(move || {
-            let diagnosis = ctx
-                .stop()
-                .run_until_cancelled_owned(diagnose::run_locally(&ctx));
+            let diagnosis = ctx.stop().run_until_cancelled_owned(find_problems(&ctx));
             // It fails only if the engine is stopping.
             if let Some(Ok(findings)) = tokio::runtime::Handle::current().block_on(diagnosis) {
                 record(&findings);
@@ -102,7 +135,17 @@ impl AlertProblems {
     }
 }
 
-/// Findings can be about other projects, so only operators see their number.
+/// Findings about the installation can name any project, so only `default` includes them.
+async fn find_problems(ctx: &Viewer) -> api::Result<Vec<Finding>> {
+    match ctx.project_settings().id.is_default() {
+        true => diagnose::run_locally(&Operator::try_from(ctx)?).await,
+        false => Ok(diagnose::unrouted(ctx)),
+    }
+}
+
 fn is_shown(ctx: &Viewer) -> bool {
-    ctx.has_role(RequiredRole::Operator) && ctx.project_settings().id.is_default()
+    ctx.has_role(match ctx.project_settings().id.is_default() {
+        true => RequiredRole::Operator,
+        false => RequiredRole::Admin,
+    })
 }

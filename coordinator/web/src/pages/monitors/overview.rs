@@ -59,7 +59,7 @@ struct OverviewPage {
     system: SystemIncidents,
     on_call: OnCall,
     /// The number of diagnostic findings that could stop an alert.
-    problems: usize,
+    problems: Option<Link>,
     open_notices: Option<Link>,
     /// The ID and title of the status pages to which a selection can be added.
     offered_pages: Vec<(String, String)>,
@@ -113,9 +113,9 @@ pub(crate) async fn page(
         offered_pages,
         open_notices,
         problems: if is_empty {
-            0
+            None
         } else {
-            pages.alert_problems.count(&ctx)
+            pages.alert_problems.link(&ctx)
         },
         silences: Silences::active(&ctx, None),
         system: SystemIncidents::open(&ctx),

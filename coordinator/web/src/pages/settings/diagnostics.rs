@@ -64,8 +64,8 @@ impl Report {
     /// The report is about the installation, whichever project is selected.
     async fn run(pages: &Pages, ctx: Viewer) -> api::Result<Self> {
         let ctx = Operator::try_from(&ctx.in_project(DEFAULT_PROJECT)?)?;
-        let record = pages.alert_problems.start_diagnosis();
-        let response = api::diagnose::run(&ctx, v1::DiagnoseRequest {}).await?;
+        let record = pages.alert_problems.start_diagnosis(&ctx);
+        let response = api::diagnose::report(&ctx).await?;
         record(&response.findings);
         let mut rows: Vec<Row> = response.findings.into_iter().map(Row::of).collect();
         rows.sort_by_key(|row| row.rank);
@@ -105,6 +105,9 @@ impl Row {
             None if finding.remedy.ends_with("`vigilmon channel add`") => {
                 Some(Link::to("/new/channel/email", "Add a channel"))
             }
+            None if finding.check == api::diagnose::UNROUTED_INFO => {
+                Some(Link::to("/alerts/routing", "Review routing"))
+            }
             None => None,
         };
         Self {
@@ -112,7 +115,7 @@ impl Row {
             rank,
             class,
             level,
-            check: finding.check.replace("alarms", "alerts"),
+            check: api::diagnose::public_check(&finding).replace("alarms", "alerts"),
             text: CodeSpans::new(finding.text),
             remedy: (!finding.remedy.is_empty()).then(|| CodeSpans::new(finding.remedy)),
         }
