@@ -3,12 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use vigilmon_model::id::{ChannelId, Epoch, RouteId};
+use vigilmon_model::monitor::Severity;
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::ReasonCode;
 
-use crate::incident::{Incident, Subject};
+use crate::incident::{Incident, Scope, Subject};
 use crate::notify::body::Body;
 use crate::notify::channel::{Channel, Route};
+use crate::notify::matching::{About, Case, picks};
 use crate::notify::on_call::OnCall;
 use crate::silence::Silence;
 
@@ -81,10 +83,16 @@ impl Routing {
     #[doc(hidden)]
     #[must_use]
     pub fn omits_system_incidents(&self) -> bool {
-        let mut events = self.routes.values().flat_map(|route| &route.events);
-        !self.channels.is_empty()
-            && self.default_channels().next().is_none()
-            && !events.any(|it| it == super::channel::event::SYSTEM)
+        let has_recipient = |severity| {
+            let case = Case {
+                severity,
+                scope: Scope::System,
+                about: About::System,
+                warning: None,
+            };
+            !picks(&case, &[], self).is_empty()
+        };
+        !self.channels.is_empty() && !Severity::ALL.into_iter().any(has_recipient)
     }
 
     fn receives_any_alert(&self, channel: &Channel) -> bool {
@@ -151,14 +159,11 @@ impl Routing {
 
 #[cfg(test)]
 mod tests {
-    use vigilmon_model::monitor::Severity;
     use vigilmon_model::name::Name;
 
     use super::*;
-    use crate::incident::Scope;
-    use crate::notify::matching::{About, Case, picks};
     use crate::notify::plan::outage_channels;
-    use crate::notify::testkit::{channel_id, routing};
+    use crate::notify::testkit::{channel_id, route, routing};
 
     #[test]
     fn a_report_only_channel_is_selected_only_by_name() {
@@ -185,5 +190,13 @@ mod tests {
         routing.channels.remove(&ops);
         assert!(outage_channels(&outage, &[], &routing).is_empty());
         assert!(!routing.has_alert_channels() && routing.omits_system_incidents());
+
+        let mut route = route(1, &[2]);
+        route.events = vec!["system".to_owned()];
+        routing.routes.insert(route.id, route.clone());
+        assert!(!routing.omits_system_incidents());
+        route.monitors = vec![name];
+        routing.routes.insert(route.id, route);
+        assert!(routing.omits_system_incidents());
     }
 }
