@@ -12,9 +12,10 @@ use vigilmon_model::time::Time;
 
 use super::clock::{self, Clock, DAY_MILLIS, EARLIEST, LATEST};
 use super::members::same_channels;
-use super::{CHAIN_MAX, Overrides, PERIOD_MAX, Rotation, SHIFT_MAX, SHIFT_MIN};
+use super::{CHAIN_MAX, DateTime, Overrides, PERIOD_MAX, Rotation, SHIFT_MAX, SHIFT_MIN};
 use crate::notify::channel::Channel;
 
+mod member_edit;
 mod warnings;
 
 pub use warnings::handoff_warning;
@@ -285,6 +286,13 @@ impl Link<'_> {
         let (turn, ends_at) = self.turn_since(start, at);
         let index = usize::try_from(turn.rem_euclid(self.count())).unwrap_or_default();
         (index, Some(ends_at))
+    }
+
+    /// The `start` with which the member at `position` has the turn at `at`, and some turn begins
+    /// at the wall time `boundary`.
+    fn start_with_turn(&self, position: i64, boundary: i64, at: Time) -> Option<DateTime> {
+        let (passed, _) = self.turn_since(boundary, at);
+        clock::civil(boundary + (passed - position) * self.shift())
     }
 
     fn count(&self) -> i64 {

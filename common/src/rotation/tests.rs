@@ -15,6 +15,8 @@ use crate::notify::zone::Zone;
 use crate::references::{describe_channel_users, override_users};
 use crate::silence::SilenceDraft;
 
+mod member_edit;
+
 const WEEKLY: &str = "members=a+b,c,d;start=2027-01-04 09:00";
 
 /// A project with the ordinary channels `a` to `f`. Rotations also have one-letter names.

@@ -95,15 +95,32 @@ fn a_weekly_rotation_escalates_and_an_override_covers_a_weekend() {
     browser.press("#saved a.main");
     wait_for_text(&browser, "#overrides .list", "manager");
 
+    let shift = browser.text("#on-call");
     browser.open(&up.url("/alerts/channels/primary/edit"));
     let shown = browser.eval("document.getElementById('rotation-members').value");
     assert_eq!(shown, members);
     assert_eq!(browser.eval(checkbox), true);
     browser.eval(&format!("{checkbox} = false"));
-    fill(&browser, &[("rotation-members", "phone-b\nphone-a")]);
-    browser.press("#form button.main");
-    wait_for_text(&browser, "#kept .fault", "phone-b");
+    let save_members = |members: &str| {
+        fill(&browser, &[("rotation-members", members)]);
+        browser.press("#form button.main");
+    };
+    save_members("phone-b\nphone-a");
+    wait_for_text(&browser, "#on-call", &shift);
     assert!(!notifies());
+    browser.open(&up.url("/alerts/channels/primary/edit"));
+    save_members(&format!("{long}\nmanager\nphone-a\nphone-b"));
+    wait_for(&browser, "!!document.querySelector('.rota-table')");
+    browser.open(&up.url("/alerts/channels/primary"));
+    wait_for_text(&browser, "#on-call", &shift);
+
+    // Remove the member on call, and one who has an override.
+    browser.open(&up.url("/alerts/channels/primary/edit"));
+    save_members(&format!("{long}\nphone-b"));
+    wait_for_text(&browser, "#kept .fault", "from phone-a to phone-b");
+    assert!(browser.text("#kept").contains("manager (override 2)"));
+    wait_for_text(&browser, "#kept tbody th", "phone-b");
+    assert_responsive_and_accessible(&browser, "the saved rotation");
     browser.open(&up.url("/"));
     wait_for_text(&browser, ".on-call", "phone-b");
 

@@ -9,7 +9,7 @@ use vigilmon_model::time::Time;
 use super::{BOUNDARIES_MAX, Calendar, Link};
 use crate::fleet::coverage::abbreviated;
 use crate::notify::zone::Zone;
-use crate::rotation::clock::{self, Clock, DAY_MILLIS, format_instant, format_time};
+use crate::rotation::clock::{Clock, DAY_MILLIS, format_instant, format_time};
 use crate::rotation::members::same_channels;
 use crate::rotation::{DateTime, Override, member_text};
 
@@ -88,9 +88,7 @@ fn start_without_handoff(before: &Link<'_>, after: &Link<'_>, now: Time) -> Opti
         Some(start) => start + before.turn_since(start, now).0 * before.shift(),
         None => after.start()?,
     };
-    // Not zero only if the edit also changes the length of a shift or the time zone.
-    let (passed, _) = after.turn_since(began, now);
-    clock::civil(began + (passed - position) * after.shift())
+    after.start_with_turn(position, began, now)
 }
 
 impl<'a> Calendar<'a> {
@@ -117,6 +115,35 @@ impl<'a> Calendar<'a> {
             format!(
                 "all turns of {names} are outside the rotation's hours, so they are never on call; \
                  change the shift length or the number of members"
+            )
+        })
+    }
+
+    /// Returns a warning if channels that were removed from the members still have overrides.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn leftover_overrides_warning(
+        &self,
+        rotation: ChannelId,
+        before: &Calendar<'_>,
+        now: Time,
+    ) -> Option<String> {
+        let old = before.channels.get(&rotation)?.kind.rotation()?;
+        let new = self.channels.get(&rotation)?.kind.rotation()?;
+        let mut leftovers = Vec::new();
+        for one in self.overrides.get(&rotation)?.unexpired(now) {
+            let mut removed = one.to.clone();
+            removed.retain(|id| old.member_channels().any(|it| it == *id) && !new.refers_to(*id));
+            if !removed.is_empty() {
+                let name = member_text(&removed, self.channels);
+                leftovers.push(format!("{name} (override {})", one.id));
+            }
+        }
+        let names = abbreviated(leftovers.iter().map(String::as_str));
+        (!leftovers.is_empty()).then(|| {
+            format!(
+                "overrides still put removed members on call: {names}; remove the overrides that \
+                 are no longer needed"
             )
         })
     }

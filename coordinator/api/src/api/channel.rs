@@ -81,7 +81,7 @@ pub async fn update(ctx: &Editor, request: v1::UpdateChannelRequest) -> Result<v
     let mut wire = saved_to_wire(ctx, &channel, former_report.as_ref());
     if let Some(before) = before {
         wire.warnings
-            .extend(rotation::handoff_since(ctx, &before, channel.id));
+            .extend(rotation::warnings_since(ctx, &before, channel.id));
         wire.warnings.extend(unrouted_warning(ctx, &before));
     }
     Ok(show_once(wire, valid.generated_secret))

@@ -238,7 +238,12 @@ fn plan_steps(
             {
                 add_warning(&mut step.advice, &warning);
             }
-            if let Some(warning) = after.calendar().unused_members_warning(id) {
+            let calendar = after.calendar();
+            let leftovers = calendar.leftover_overrides_warning(id, &current.calendar(), now);
+            for warning in leftovers
+                .into_iter()
+                .chain(calendar.unused_members_warning(id))
+            {
                 add_warning(&mut step.advice, &warning);
             }
             // `report_warnings` scans all channels.

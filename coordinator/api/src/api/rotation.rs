@@ -7,7 +7,7 @@ use vigilmon_common::notify::zone::Zone;
 use vigilmon_common::problem::{Problem, Problems};
 use vigilmon_common::rotation::{
     Calendar, Override, OverrideDraft, PERIOD_DEFAULT, PERIOD_MAX, check_conversion, check_period,
-    format_instant, handoff_warning, parse_instant,
+    format_instant, format_time, handoff_warning, parse_instant,
 };
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::{CompactConfiguration, Directory};
@@ -153,14 +153,34 @@ pub(super) fn check_settings(
     }
 }
 
-/// A warning if other channels are on call now than were in `before`.
-pub(super) fn handoff_since(
+/// The warnings about who is on call after an edit.
+pub(super) fn warnings_since(
     ctx: &Viewer,
     before: &CompactConfiguration,
     rotation: ChannelId,
-) -> Option<String> {
+) -> Vec<String> {
     let (now, directory) = (ctx.now(), ctx.directory());
-    handoff_warning(rotation, &before.calendar(), &calendar(&directory), now)
+    let (before, after) = (before.calendar(), calendar(&directory));
+    let handoff = handoff_warning(rotation, &before, &after, now);
+    let leftovers = after.leftover_overrides_warning(rotation, &before, now);
+    handoff.into_iter().chain(leftovers).collect()
+}
+
+/// Adjusts the start of a rotation whose members were edited in the dashboard, so that the current
+/// turn continues. Invalid input is reported when it is saved.
+pub fn keep_current_turn(ctx: &Viewer, id: ChannelId, input: &mut v1::Channel) {
+    let Some(v1::channel::Kind::Rotation(settings)) = &mut input.kind else {
+        return;
+    };
+    let (now, directory, mut ignored) = (ctx.now(), ctx.directory(), Problems::none());
+    let zone = Zone::parse(&input.time_zone, &mut ignored);
+    let draft = rotation_from_wire(settings, &mut ignored);
+    let edited = draft.resolve(&|name| Some(directory.channel(name)?.id), &mut ignored);
+    let has_valid_start = edited.start.is_some() || draft.start.trim().is_empty();
+    let start = calendar(&directory).start_after_member_edit(id, &edited, &zone, now);
+    if let Some(start) = start.filter(|_| has_valid_start) {
+        settings.start = format_time(start);
+    }
 }
 
 fn find(ctx: &Viewer, reference: &str) -> Result<Channel> {

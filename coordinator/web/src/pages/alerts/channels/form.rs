@@ -136,6 +136,7 @@ struct SavedWithWarningPage {
     path: String,
     name: String,
     warnings: Vec<String>,
+    shifts: Vec<rotation::NextShift>,
 }
 
 /// The types that can be created, by category and starting with email. Only the demo has an inbox.
@@ -323,6 +324,9 @@ async fn handle_submit(
     };
     // Browsers omit a cleared checkbox.
     named.fill_notify_shifts(false);
+    if let Some(former) = &edited {
+        api::rotation::keep_current_turn(form_request.ctx, former.id, &mut named);
+    }
     let (ctx, named) = (form_request.ctx, Some(named));
     let saved = if let Some(r#ref) = form_request.edited_id() {
         // Without a mask, empty fields would keep their values. `service` selects the settings of any type.
@@ -410,6 +414,7 @@ fn after_save(
         path,
         name,
         warnings,
+        shifts: rotation::next_shifts(form_request.ctx, &saved.id),
     };
     form_request
         .render_mode

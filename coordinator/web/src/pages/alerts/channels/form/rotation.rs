@@ -3,18 +3,20 @@
 use jiff::ToSpan;
 use jiff::tz::TimeZone;
 use vigilmon_api::api::Viewer;
-use vigilmon_api::api::channel::notifies_shifts;
+use vigilmon_api::api::channel::{find, notifies_shifts};
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
-use vigilmon_common::rotation::TYPE as ROTATION;
+use vigilmon_common::rotation::{Calendar, TYPE as ROTATION, format_instant};
 use vigilmon_common::time::Time;
 use vigilmon_proto::v1;
 
-use crate::pages::alerts::channels::on_call::{member_names, zoned};
+use crate::pages::alerts::channels::on_call::{member_names, names, zoned};
 use crate::pages::forms::fields::{FormValues, Group, Layout, field_layout};
 
 const START: &str = "rotation.start";
 /// The hour of the proposed handoff.
 const HANDOFF_HOUR: i8 = 9;
+/// The maximum number of shifts below the warnings about a saved rotation.
+const NEXT_SHIFTS_MAX: usize = 5;
 
 pub(super) static LAYOUT: Layout = Layout {
     groups: &[
@@ -28,7 +30,7 @@ pub(super) static LAYOUT: Layout = Layout {
                     .hint("One member per line, in the order of their shifts. A member is an existing channel, or several joined by +."),
                 field_layout(START, "First shift")
                     .date_time()
-                    .hint("When the first member's shift starts, in the rotation's time zone. The cycle also extends backward. To change the members without a handoff, list them from the next to the current one, and enter the next regular handoff. Ignore overrides and office hours."),
+                    .hint("When the first member's shift starts, in the rotation's time zone. The cycle also extends backward. If you edit the members and leave this unchanged, it is adjusted so that the current shift continues."),
                 field_layout("rotation.shift", "Shift length")
                     .suggest(&["8h", "12h", "1d", "7d", "14d"])
                     .hint("From 1h to 366d."),
@@ -80,6 +82,28 @@ pub(super) fn as_entered(ctx: &Viewer, channel: &Channel, mut message: v1::Chann
         entered.notify_shifts = notifies_shifts(ctx, channel.id).then_some(true);
     }
     message
+}
+
+pub(super) struct NextShift {
+    pub(super) name: String,
+    /// `None` if no handoff is scheduled.
+    pub(super) until: Option<String>,
+}
+
+/// The current shift and those that follow. Empty unless the channel is a rotation.
+pub(super) fn next_shifts(ctx: &Viewer, id: &str) -> Vec<NextShift> {
+    let Some(channel) = find(ctx, id).ok().filter(|it| it.kind.is_rotation()) else {
+        return Vec::new();
+    };
+    let (now, directory) = (ctx.now(), ctx.resources());
+    let calendar = Calendar::new(directory.channels(), directory.overrides());
+    let on_duty = |at: Time| calendar.on_duty(channel.id, at);
+    let duties = std::iter::successors(Some(on_duty(now)), |it| it.next.map(on_duty));
+    let shifts = duties.take(NEXT_SHIFTS_MAX).map(|duty| NextShift {
+        name: names(&directory, &duty.channels),
+        until: duty.next.map(|at| format_instant(at, &channel.time_zone)),
+    });
+    shifts.collect()
 }
 
 #[cfg(test)]
