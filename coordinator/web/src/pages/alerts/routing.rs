@@ -13,7 +13,7 @@ use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::Route;
 use vigilmon_common::notify::explain::{By, Explanation, SelectedChannel};
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::notify::unheard::{Watched, unheard};
+use vigilmon_common::notify::unheard::{Watched, by_severity};
 use vigilmon_proto::v1;
 
 use super::silences::Silences;
@@ -135,7 +135,8 @@ pub(crate) fn gaps(ctx: &Viewer) -> Vec<String> {
 fn unrouted_names(directory: &Resources, routing: &Routing) -> (Vec<String>, usize) {
     let monitors = directory.monitors().map(|one| Watched::from(&**one));
     let heartbeats = directory.heartbeats().map(|one| Watched::from(&**one));
-    let mut names = unheard(monitors.chain(heartbeats), routing).names;
+    let (urgent, info) = by_severity(monitors.chain(heartbeats), routing);
+    let mut names = [urgent.names, info.names].concat();
     let more = names.len().saturating_sub(UNROUTED_MAX);
     names.truncate(UNROUTED_MAX);
     (names.iter().map(ToString::to_string).collect(), more)
