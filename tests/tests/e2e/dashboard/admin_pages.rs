@@ -224,7 +224,7 @@ fn operators_see_the_findings_of_doctor_with_problems_first() {
         let page = operator.get(path).shows("1 other project");
         let (problems, rest) = page.body.split_once("\"pill\">ok<").unwrap();
         assert!(problems.contains("--min-free-space"), "{problems}");
-        assert!(problems.contains("<a href=\"/new/channel/email\">Add a channel"));
+        assert!(problems.contains("<a href=\"/new/channel/ntfy\">Add a channel"));
         assert!(problems.contains("<a href=\"/alerts/silences\">View"));
         assert!(!rest.contains(">warning<") && !rest.contains(">failure<"));
     }

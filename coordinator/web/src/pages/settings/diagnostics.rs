@@ -12,6 +12,7 @@ use vigilmon_common::project::DEFAULT_PROJECT;
 use vigilmon_proto::v1::{self, FindingLevel};
 
 use super::NAV_ITEM;
+use crate::pages::alerts::channels::new_channel_path;
 use crate::pages::components::code_spans::CodeSpans;
 use crate::pages::components::format::HtmlTime;
 use crate::pages::forms::form_page::Link;
@@ -67,7 +68,8 @@ impl Report {
         let record = pages.alert_problems.start_diagnosis(&ctx);
         let response = api::diagnose::report(&ctx).await?;
         record(&response.findings);
-        let mut rows: Vec<Row> = response.findings.into_iter().map(Row::of).collect();
+        let findings = response.findings.into_iter();
+        let mut rows: Vec<Row> = findings.map(|it| Row::of(&ctx, it)).collect();
         rows.sort_by_key(|row| row.rank);
         let count = |level: &str| rows.iter().filter(|row| row.level == level).count();
         let summary = match (count("failure"), count("warning")) {
@@ -90,7 +92,7 @@ impl Report {
 }
 
 impl Row {
-    fn of(finding: v1::Finding) -> Self {
+    fn of(ctx: &Viewer, finding: v1::Finding) -> Self {
         let (rank, class, level) = match finding.level() {
             FindingLevel::Fail | FindingLevel::Unspecified => (0, "down", "failure"),
             FindingLevel::Warn => (1, "degraded", "warning"),
@@ -103,7 +105,7 @@ impl Row {
                 Some(Link::to("/alerts/silences", "View or end silences"))
             }
             None if finding.remedy.ends_with("`vigilmon channel add`") => {
-                Some(Link::to("/new/channel/email", "Add a channel"))
+                Some(Link::to(new_channel_path(ctx), "Add a channel"))
             }
             None if finding.check == api::diagnose::UNROUTED_INFO => {
                 Some(Link::to("/alerts/routing", "Review routing"))
