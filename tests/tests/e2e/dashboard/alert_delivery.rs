@@ -40,7 +40,7 @@ fn a_failed_test_is_a_problem_until_one_succeeds() {
 }
 
 #[test]
-fn unrouted_info_heartbeats_are_not_counted_and_hide_no_others() {
+fn unrouted_info_alerts_are_not_counted_and_hide_no_others() {
     let up = Up::start(&Options::new().args(&["--regions", "local"]));
     let (cli, operator, hook) = (up.cli(), Visitor::operator(&up), Target::start());
     ok(&cli, &format!("channel add pager --webhook {}", hook.url()));
@@ -51,6 +51,14 @@ fn unrouted_info_heartbeats_are_not_counted_and_hide_no_others() {
             &format!("heartbeat add dev-{n} --every 1h --severity info"),
         );
     }
+    let flags = "--severity info --degraded-latency 2s";
+    ok(
+        &cli,
+        &format!("monitor add dev --http {} {flags}", hook.url()),
+    );
+    operator
+        .get("/settings/diagnostics")
+        .shows("degraded warnings for dev");
     wait::until_true_slow("nothing is counted", WAIT_TIMEOUT, || {
         !diagnosed_overview(&operator).contains(LINE)
     });

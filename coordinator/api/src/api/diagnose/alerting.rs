@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use url::{Host, Url};
 use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::id::ChannelId;
+use vigilmon_common::monitor::Severity;
 use vigilmon_common::name::Name;
-use vigilmon_common::notify::gaps::shares_system_incidents;
+use vigilmon_common::notify::gaps::{Gaps, shares_system_incidents};
 use vigilmon_common::notify::rotation_gaps;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{OutboxEntry, RowState};
-use vigilmon_common::notify::unheard::{Unrouted, by_severity};
+use vigilmon_common::notify::unheard::{Unrouted, Watched, by_severity};
 use vigilmon_common::plural::counted;
 use vigilmon_common::rotation::Overrides;
 use vigilmon_common::shell::shell_word;
@@ -172,13 +173,32 @@ pub(super) fn alarms(configuration: &CompactConfiguration, routing: &Routing) ->
         let remedy = format!("if that is not intended: {}", info.remedy);
         found.push(finding(UNROUTED_INFO, FindingLevel::Warn, text, &remedy));
     }
-    for (text, remedy) in configuration.gaps().problems() {
-        found.push(finding("alarms", FindingLevel::Warn, text, remedy));
-    }
+    found.extend(gaps(configuration, routing));
     let monitors = counted(configuration.monitors.len(), "monitor");
     let heartbeats = counted(configuration.heartbeats.len(), "heartbeat");
     let ok_text = format!("{monitors} and {heartbeats}, none unrouted");
     or_ok("alarms", found, ok_text)
+}
+
+/// The channels and `degraded` warnings that no route covers.
+fn gaps(configuration: &CompactConfiguration, routing: &Routing) -> Vec<Finding> {
+    let at_least = |severity: Severity| {
+        let monitors = configuration.monitors.values().map(|it| {
+            let warns = it.spec.has_degraded_warnings && it.spec.severity >= severity;
+            (Watched::from(&**it), warns)
+        });
+        let heartbeats = configuration.heartbeats.values().map(AsRef::as_ref);
+        Gaps::find(monitors, heartbeats, routing)
+    };
+    let urgent = at_least(Severity::Warning);
+    let info = at_least(Severity::Info).since(&urgent);
+    let mut found = Vec::new();
+    for (check, gaps) in [("alarms", urgent), (UNROUTED_INFO, info)] {
+        for (text, remedy) in gaps.problems() {
+            found.push(finding(check, FindingLevel::Warn, text, remedy));
+        }
+    }
+    found
 }
 
 /// Routes whose monitors and heartbeats were all removed.
