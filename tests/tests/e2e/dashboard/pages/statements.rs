@@ -1,7 +1,7 @@
 //! The dashboard's statements about alerts are true, and its defaults are safe.
 
 use vigilmon_tests::command_line::{json, ok};
-use vigilmon_tests::receiver::SECRET;
+use vigilmon_tests::receiver::{Manner, SECRET};
 use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
@@ -129,6 +129,25 @@ fn statements_about_all_or_no_alerts_include_their_exceptions() {
         let path = format!("/alerts/channels/{name}");
         shows(&path, "system incidents that no route matches");
         shows(&path, "migration");
+    }
+}
+
+#[test]
+fn a_rotation_counts_as_routed_until_its_last_member_is_disabled() {
+    let fixture = HeartbeatFixture::start();
+    let cli = &fixture.cli;
+    add_channel(&fixture, "spare", "");
+    ok(cli, &format!("channel add primary --rotation {HOOK},spare"));
+    for (member, expected) in [(HOOK, "none unrouted"), ("spare", "when spare-job fails")] {
+        fixture.receiver.behave(member, Manner::Status(410));
+        open_incident(&fixture, &format!("{member}-job"), &["--notify", "primary"]);
+        wait::until_true_slow("the member is disabled", WAIT_TIMEOUT, || {
+            let channel = json(cli, &format!("channel show {member}"));
+            channel["disabled"].to_string().contains("HTTP 410")
+        });
+        wait::until_true_slow(expected, WAIT_TIMEOUT, || {
+            cli.run(&["doctor"]).out.contains(expected)
+        });
     }
 }
 
