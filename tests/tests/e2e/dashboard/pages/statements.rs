@@ -120,6 +120,7 @@ fn statements_about_all_or_no_alerts_include_their_exceptions() {
     shows("/alerts/routing?of=site", ">certificate expiring, warning<");
 
     add_channel(&fixture, "client", "--report monthly --report-only");
+    shows("/alerts/channels/client", "No pending or recent deliveries");
     ok(cli, "route add main --to client");
     ok(cli, "silence add --for 1h --reason migration");
     shows(&bulk, "> No assigned channels<");
