@@ -58,7 +58,7 @@ struct OverviewPage {
     silences: Silences,
     system: SystemIncidents,
     on_call: OnCall,
-    /// The number of diagnostic findings that could stop an alert.
+    /// The line about the problems that could stop an alert.
     problems: Option<Link>,
     open_notices: Option<Link>,
     /// The ID and title of the status pages to which a selection can be added.
