@@ -18,6 +18,14 @@ fn add_channel(fixture: &HeartbeatFixture, name: &str, flags: &str) {
     );
 }
 
+/// Adds `primary`, whose first member is on call.
+fn add_rotation(fixture: &HeartbeatFixture, members: [&str; 2]) {
+    let hook = json(&fixture.cli, &format!("channel show {HOOK}"));
+    let start = &hook["created_at"].as_str().unwrap()[..16];
+    let flags = format!("--rotation {} --start {start}", members.join(","));
+    ok(&fixture.cli, &format!("channel add primary {flags}"));
+}
+
 /// The value of a page's fact, or an empty string.
 fn fact(visitor: &Visitor, path: &str, label: &str) -> String {
     let body = visitor.open(path).expect(200).body;
@@ -52,10 +60,7 @@ fn pages_agree_with_the_planned_notifications_of_generated_configurations() {
             ["", "--report monthly --report-only"][seed & 1],
         );
         if seed & 2 != 0 {
-            ok(
-                cli,
-                &format!("channel add primary --rotation {},{}", pick(0), pick(1)),
-            );
+            add_rotation(&fixture, [pick(0), pick(1)]);
         }
         if seed & 4 != 0 {
             ok(cli, &format!("route add main --to {}", pick(1)));
@@ -138,7 +143,7 @@ fn a_rotation_counts_as_routed_until_its_last_member_is_disabled() {
     let fixture = HeartbeatFixture::start();
     let cli = &fixture.cli;
     add_channel(&fixture, "spare", "");
-    ok(cli, &format!("channel add primary --rotation {HOOK},spare"));
+    add_rotation(&fixture, [HOOK, "spare"]);
     for (member, expected) in [(HOOK, "none unrouted"), ("spare", "when spare-job fails")] {
         fixture.receiver.behave(member, Manner::Status(410));
         open_incident(&fixture, &format!("{member}-job"), &["--notify", "primary"]);
