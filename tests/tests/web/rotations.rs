@@ -124,9 +124,9 @@ fn a_weekly_rotation_escalates_and_an_override_covers_a_weekend() {
     browser.open(&up.url("/"));
     wait_for_text(&browser, ".on-call", "phone-b");
 
-    browser.open(&up.url("/alerts/channels/phone-a"));
+    browser.open(&up.url("/alerts/channels/phone-b"));
     assert!(browser.text(".facts").contains("primary"));
-    for form in ["/alerts/channels/phone-a/edit", "/new/silence"] {
+    for form in ["/alerts/channels/phone-b/edit", "/new/silence"] {
         browser.open(&up.url(form));
         let text = browser.eval("document.getElementById('form').textContent");
         let text = text.as_str().unwrap();
