@@ -59,8 +59,7 @@ fn the_overview_reports_an_unrouted_monitor_until_its_route_is_fixed() {
     browser.open(&up.url("/monitors/blog"));
     assert_eq!(browser.text("#recipients a"), "pager");
 
-    browser.open(&up.url("/settings/diagnostics"));
     browser.open(&up.url("/"));
     wait_for_text(&browser, "#monitors", "blog");
-    assert_eq!(browser.text("#alert-problems"), "");
+    crate::dashboard::wait_for(&browser, "!document.querySelector('#alert-problems a')");
 }

@@ -67,7 +67,7 @@ mod settings;
 mod status_pages;
 
 use auth::{account, guard, oidc, sign_in};
-use components::alert_problems::AlertProblems;
+use components::alert_problems::{AlertProblems, track_changes};
 use components::{response_times, switcher};
 use forms::fields;
 
@@ -131,8 +131,10 @@ pub fn router(
             .fallback(not_found::unknown_path)
             .method_not_allowed_fallback(not_found::wrong_method)
     };
-    let in_project = with_fallbacks(routes::router().layer(same_origin.clone()));
-    let router = routes::router()
+    let project_pages =
+        routes::router().layer(middleware::from_fn_with_state(pages.clone(), track_changes));
+    let in_project = with_fallbacks(project_pages.clone().layer(same_origin.clone()));
+    let router = project_pages
         .route("/projects", get(erase(switcher::redirect)))
         .route("/projects/", get(erase(switcher::redirect)))
         .route(

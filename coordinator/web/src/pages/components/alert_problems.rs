@@ -1,20 +1,28 @@
 //! The cached number of diagnostic findings that could stop an alert.
 //!
-//! A diagnosis scans all monitors, so the overview only starts one and never waits for it.
+//! A diagnosis scans all monitors, so the overview waits for one only after a change in the dashboard.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use axum::extract::{self, Request};
+use axum::middleware::Next;
+use axum::response::Response;
+use tokio::sync::OwnedMutexGuard;
 use vigilmon_api::api::{self, Operator, RequiredRole, Viewer, diagnose};
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::plural::counted;
 use vigilmon_proto::v1::Finding;
 use vigilmon_runtime::clock::Stopwatch;
 
+use crate::pages::auth::guard;
 use crate::pages::forms::form_page::Link;
+use crate::pages::{Pages, project_path};
 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(60);
+/// The result of a slower diagnosis arrives with a live update.
+const WAIT_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Default)]
 pub(crate) struct AlertProblems {
@@ -38,17 +46,59 @@ struct State {
     diagnosis: u64,
     /// The time since it started.
     age: Option<Stopwatch>,
+    /// Whether an editor has submitted a form since it started.
+    is_outdated: bool,
 }
 
 impl State {
     fn is_stale(&self) -> bool {
-        self.age
-            .as_ref()
-            .is_some_and(|age| age.elapsed() >= REFRESH_INTERVAL)
+        self.is_outdated
+            || self
+                .age
+                .as_ref()
+                .is_some_and(|age| age.elapsed() >= REFRESH_INTERVAL)
     }
 }
 
+/// Marks the project's count as outdated after an editor submits a form.
+pub(crate) async fn track_changes(
+    extract::State(pages): extract::State<Pages>,
+    request: Request,
+    next: Next,
+) -> Response {
+    if request.method().is_safe() {
+        return next.run(request).await;
+    }
+    let project = project_path::selected(request.extensions());
+    let cache = guard::user(&pages, request.headers())
+        .and_then(|user| guard::select(user, project))
+        .filter(|ctx| ctx.has_role(RequiredRole::Editor))
+        .map(|ctx| pages.alert_problems.cache(&ctx));
+    let response = next.run(request).await;
+    if let Some(cache) = cache {
+        cache.state().is_outdated = true;
+    }
+    response
+}
+
 impl AlertProblems {
+    /// Waits briefly for a count that includes the changes made in the dashboard.
+    pub(crate) async fn catch_up(&self, ctx: &Viewer) {
+        let cache = self.cache(ctx);
+        if !is_shown(ctx) || !cache.state().is_outdated {
+            return;
+        }
+        let refreshed = async {
+            // A running diagnosis may have started before the change.
+            let refreshing = Arc::clone(&cache.refreshing).lock_owned().await;
+            if cache.state().is_outdated {
+                cache.refresh(ctx.clone(), refreshing);
+                drop(cache.refreshing.lock().await);
+            }
+        };
+        let _ = tokio::time::timeout(WAIT_MAX, refreshed).await;
+    }
+
     /// The line on the user's overview, which links to the page that lists the problems.
     pub(crate) fn link(&self, ctx: &Viewer) -> Option<Link> {
         if !is_shown(ctx) {
@@ -91,8 +141,8 @@ impl Cache {
         let state = self.state();
         let (count, is_due) = (state.count, state.age.is_none() || state.is_stale());
         drop(state);
-        if is_due {
-            self.refresh(ctx.clone());
+        if is_due && let Ok(refreshing) = Arc::clone(&self.refreshing).try_lock_owned() {
+            self.refresh(ctx.clone(), refreshing);
         }
         count
     }
@@ -100,6 +150,7 @@ impl Cache {
     fn start_diagnosis(&self) -> impl FnOnce(&[Finding]) + use<> {
         let mut state = self.state();
         state.diagnosis += 1;
+        state.is_outdated = false;
         state.age = Some(Stopwatch::start());
         let (cache, diagnosis) = (self.clone(), state.diagnosis);
         move |findings: &[Finding]| {
@@ -114,10 +165,7 @@ impl Cache {
         }
     }
 
-    fn refresh(&self, ctx: Viewer) {
-        let Ok(refreshing) = Arc::clone(&self.refreshing).try_lock_owned() else {
-            return;
-        };
+    fn refresh(&self, ctx: Viewer, refreshing: OwnedMutexGuard<()>) {
         let record = self.start_diagnosis();
         // The scan does not yield, so it would delay the other tasks of a runtime thread.
         tokio::task::spawn_blocking(move || {

@@ -86,6 +86,7 @@ pub(crate) async fn page(
     render_mode: RenderMode,
     params: Params,
 ) -> PageResult {
+    pages.alert_problems.catch_up(&ctx).await;
     let frame = Frame::new(&pages, &ctx, "overview", "Overview");
     let query = OverviewQuery::read(&params);
     let selection = selection::select(&ctx, &query);
