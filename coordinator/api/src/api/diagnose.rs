@@ -46,7 +46,7 @@ const PROJECT_CHECKS: [&str; 6] = [
 ];
 
 /// The internal check for unrouted `info` monitors, which are not expected to alert.
-pub const UNROUTED_INFO: &str = "unrouted-info";
+const UNROUTED_INFO: &str = "unrouted-info";
 
 /// The check under which users see a finding.
 pub fn public_check(finding: &Finding) -> &str {

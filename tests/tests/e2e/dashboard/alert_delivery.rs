@@ -69,7 +69,8 @@ fn unrouted_info_alerts_are_not_counted_and_hide_no_others() {
         .get("/settings/diagnostics")
         .shows("Review routing");
     let (_, rest) = page.body.split_once("when payments fails").unwrap();
-    assert!(rest.contains("when backup fails"));
+    let (critical, _) = rest.split_once("when backup fails").unwrap();
+    assert!(critical.contains("Review routing"));
 }
 
 #[test]

@@ -107,7 +107,9 @@ impl Row {
             None if finding.remedy.ends_with("`vigilmon channel add`") => {
                 Some(Link::to(new_channel_path(ctx), "Add a channel"))
             }
-            None if finding.check == api::diagnose::UNROUTED_INFO => {
+            None if api::diagnose::public_check(&finding) == "alarms"
+                && finding.level() != FindingLevel::Ok =>
+            {
                 Some(Link::to("/alerts/routing", "Review routing"))
             }
             None => None,
