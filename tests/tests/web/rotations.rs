@@ -119,6 +119,7 @@ fn a_weekly_rotation_escalates_and_an_override_covers_a_weekend() {
     save_members(&format!("{long}\nphone-b"));
     wait_for_text(&browser, "#kept .fault", "from phone-a to phone-b");
     assert!(browser.text("#kept").contains("manager (override 2)"));
+    assert!(browser.text("#kept").contains("already in effect"));
     wait_for_text(&browser, "#kept tbody th", "phone-b");
     assert_responsive_and_accessible(&browser, "the saved rotation");
     browser.open(&up.url("/"));

@@ -91,7 +91,9 @@ fn ancestor_lines(ancestors: &[v1::AncestorIncident]) -> Vec<String> {
             ));
         }
         let held = match (ancestor.held_channels.join(", "), ancestor.holding) {
-            (channels, _) if channels.is_empty() => "no notifications are held".to_owned(),
+            (channels, _) if channels.is_empty() => {
+                "this dependency holds no notifications".to_owned()
+            }
             (channels, true) if ancestor.end_time.is_some() => format!(
                 "notifications to {channels} are held during the grace period after its recovery"
             ),

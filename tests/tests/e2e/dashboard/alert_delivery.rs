@@ -56,9 +56,14 @@ fn unrouted_info_alerts_are_not_counted_and_hide_no_others() {
         &cli,
         &format!("monitor add dev --http {} {flags}", hook.url()),
     );
-    operator
+    ok(&cli, &format!("channel add chat --webhook {}", hook.url()));
+    let page = operator
         .get("/settings/diagnostics")
-        .shows("degraded warnings for dev");
+        .shows("degraded warnings for dev")
+        .shows("Routing system incidents");
+    assert!(!page.body.contains("the first route"));
+    ok(&cli, "route add chat --label env=test --to chat");
+    ok(&cli, "route add system --event system --to pager");
     wait::until_true_slow("nothing is counted", WAIT_TIMEOUT, || {
         !diagnosed_overview(&operator).contains(LINE)
     });

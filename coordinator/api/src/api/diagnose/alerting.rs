@@ -221,15 +221,19 @@ pub(super) fn routes(directory: &Directory) -> Vec<Finding> {
 }
 
 /// Warns if teams with separate alerts all receive system incidents. The remedy is not a command,
-/// because a first route would turn off default routing.
+/// because a first route would disable default routing.
 pub(super) fn system_route(routing: &Routing, directory: &Directory) -> Option<Finding> {
     let notify_lists = watched(directory).map(|it| it.notify);
     let text = "every default channel receives system incidents, which can contain the name of \
                 any monitor";
-    let remedy = "read \"Routing system incidents\" in the manual before you add a `system` route, \
-                  because the first route turns off default routing";
+    let mut remedy =
+        "read \"Routing system incidents\" in the manual before you add a `system` route"
+            .to_owned();
+    if routing.routes.is_empty() {
+        remedy += ", because the first route disables default routing";
+    }
     shares_system_incidents(notify_lists, routing)
-        .then(|| finding("routes", FindingLevel::Warn, text.to_owned(), remedy))
+        .then(|| finding("routes", FindingLevel::Warn, text.to_owned(), &remedy))
 }
 
 /// Upcoming shifts in which a rotation would notify nobody, or nobody new.

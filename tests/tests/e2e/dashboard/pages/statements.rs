@@ -119,7 +119,19 @@ fn statements_about_all_or_no_alerts_include_their_exceptions() {
     let site = json(cli, "monitor show site");
     let bulk = format!("/monitors?do=edit&monitor={}", site["id"].as_str().unwrap());
     shows(&bulk, "> All channels<");
-    shows("/alerts/channels/primary", "on call receives the alerts");
+    shows(
+        "/alerts/channels/primary",
+        "on call receives system incidents and the alerts",
+    );
+    for path in ["/", "/assets/times.js"] {
+        assert!(
+            !operator
+                .get(path)
+                .expect(200)
+                .body
+                .contains("Hover over a time")
+        );
+    }
     shows("/alerts/routing", "notifies its assigned channels");
     shows("/heartbeats/new", "limited to reports or off duty");
     shows("/alerts/routing?of=site", ">certificate expiring, warning<");
