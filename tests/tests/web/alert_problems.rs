@@ -6,7 +6,7 @@ use vigilmon_tests::receiver::Receiver;
 use vigilmon_tests::target::Target;
 use vigilmon_tests::up::{Options, Up};
 
-use crate::dashboard::{assert_responsive_and_accessible, sign_in, wait_for_text};
+use crate::dashboard::{assert_responsive_and_accessible, sign_in, wait_for, wait_for_text};
 use crate::forms::wait_for_heading;
 use crate::heartbeats::fill;
 
@@ -61,5 +61,5 @@ fn the_overview_reports_an_unrouted_monitor_until_its_route_is_fixed() {
 
     browser.open(&up.url("/"));
     wait_for_text(&browser, "#monitors", "blog");
-    crate::dashboard::wait_for(&browser, "!document.querySelector('#alert-problems a')");
+    wait_for(&browser, "!document.querySelector('#alert-problems a')");
 }

@@ -81,7 +81,9 @@ fn pages_agree_with_the_planned_notifications_of_generated_configurations() {
                 let default = fact(&operator, &path, "Default routing");
                 users.contains(name)
                     || users.contains("route main")
-                    || (flags.is_empty() && default.contains("This channel receives the alerts"))
+                    || (flags.is_empty()
+                        && default
+                            .contains("This channel receives system incidents and the alerts"))
             });
             for path in [
                 format!("/heartbeats/{name}"),
