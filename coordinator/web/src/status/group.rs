@@ -55,15 +55,7 @@ struct OutageView {
     length: String,
 }
 
-/// Groups the entries, in the order of each group's first appearance.
 pub(super) fn groups<'a>(view: &'a View, texts: &'static Texts) -> Vec<Group<'a>> {
-    let mut groups: Vec<(&str, Vec<&Entry>)> = Vec::new();
-    for entry in &view.entries {
-        match groups.iter_mut().find(|(name, _)| *name == entry.group) {
-            Some((_, entries)) => entries.push(entry),
-            None => groups.push((entry.group.as_str(), vec![entry])),
-        }
-    }
     let group = |(name, entries): (&'a str, Vec<&'a Entry>)| {
         let measured = Vec::from_iter(entries.iter().filter_map(|one| one.status.measured()));
         let status = PublicStatus::of_all(&measured, false);
@@ -82,7 +74,7 @@ pub(super) fn groups<'a>(view: &'a View, texts: &'static Texts) -> Vec<Group<'a>
             days_ago: texts.days_ago(DAYS),
         }
     };
-    groups.into_iter().map(group).collect()
+    view.groups().into_iter().map(group).collect()
 }
 
 fn entry_view<'a>(entry: &'a Entry, now: Time, texts: &'static Texts) -> EntryView<'a> {

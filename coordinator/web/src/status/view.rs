@@ -91,4 +91,16 @@ impl View {
             completed_windows: access.completed_windows(one, DAY * COMPLETED_DAYS),
         }
     }
+
+    /// Groups the entries, in the order of each group's first appearance.
+    pub(super) fn groups(&self) -> Vec<(&str, Vec<&Entry>)> {
+        let mut groups: Vec<(&str, Vec<&Entry>)> = Vec::new();
+        for entry in &self.entries {
+            match groups.iter_mut().find(|(name, _)| *name == entry.group) {
+                Some((_, entries)) => entries.push(entry),
+                None => groups.push((entry.group.as_str(), vec![entry])),
+            }
+        }
+        groups
+    }
 }
