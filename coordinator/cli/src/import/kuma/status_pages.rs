@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use vigilmon_common::status_page::Logo;
+use vigilmon_common::status_page::{Known, Logo, StatusPageDraft};
 
 use super::Monitors;
 use super::tables::{Row, Tables};
@@ -41,14 +41,14 @@ pub(super) fn import(tables: &Tables, monitors: &Monitors, import: &mut Import) 
         }
         set_host(&ordered(&domains, row.id()), &mut page);
         set_logo(row, &mut page);
+        set_footer(row, &mut page);
         let incidents = ordered(&incidents, row.id());
         if (incidents.iter()).any(|it| it.flag("pin") && it.integer("active") != Some(0)) {
             page.warn("its pinned incident is not imported; use `vigilmon status-page post`");
         }
         import.add(page);
         import.note(
-            "descriptions, footers, themes, custom CSS and analytics of status pages are not \
-             imported",
+            "descriptions, themes, custom CSS and analytics of status pages are not imported",
         );
     }
 }
@@ -85,6 +85,35 @@ fn set_host(rows: &[&Row], page: &mut Object) {
             "a page has only one `host`, so it is not served at {domain}; redirect that domain"
         ));
     }
+}
+
+fn set_footer(row: &Row, page: &mut Object) {
+    let Some(footer) = row.trimmed("footer_text") else {
+        return;
+    };
+    match footer_problem(&footer) {
+        None => page.fields.set("footer", footer),
+        Some(problem) => page.warn(format!(
+            "its footer is not imported, because it {problem}; set `footer`"
+        )),
+    }
+}
+
+fn footer_problem(footer: &str) -> Option<String> {
+    if footer.contains('<') || footer.contains("![") {
+        return Some("may contain HTML or an image".to_owned());
+    }
+    let draft = StatusPageDraft {
+        footer: Some(footer.to_owned()),
+        ..StatusPageDraft::default()
+    };
+    let known = Known {
+        watched: &|_| None,
+        public_url: "",
+    };
+    let problems = draft.check(&known).err()?;
+    let problem = problems.as_slice().iter().find(|it| it.field == "footer")?;
+    Some(problem.message.clone())
 }
 
 /// An uploaded logo is a file in Uptime Kuma's data directory. Old versions stored a `data:` URL.

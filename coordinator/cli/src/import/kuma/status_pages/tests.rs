@@ -65,3 +65,26 @@ fn whatever_visitors_see_differently_is_a_warning() {
         assert!(warnings.contains(expected), "{expected}: {warnings}");
     }
 }
+
+#[test]
+fn a_footer_is_imported_only_if_it_can_be_displayed() {
+    let long = "x".repeat(1001);
+    for (footer, is_kept) in [
+        ("**Acme**", true),
+        (&long[1..], true),
+        (long.as_str(), false),
+        ("a\u{7}b", false),
+        ("<b>Acme</b>", false),
+        ("![logo](a.png)", false),
+    ] {
+        let finished = imported(json!({
+            "status_page": [{"id": 1, "slug": "acme", "title": "Acme", "footer_text": footer}],
+            "group": [{"id": 1, "name": "All", "status_page_id": 1}],
+            "monitor_group": [{"id": 1, "group_id": 1, "monitor_id": 1}],
+        }));
+        let page = finished.object("status_pages", "acme");
+        assert_eq!(page["footer"].as_str(), is_kept.then_some(footer));
+        let warnings = finished.warnings.join("\n");
+        assert_eq!(warnings.contains("its footer"), !is_kept, "{footer}");
+    }
+}
