@@ -113,6 +113,12 @@ impl Pings {
         PingPath::parse(path).is_some()
     }
 
+    /// Whether the path is a ping URL below `/api/push/`.
+    pub(super) fn is_push_path(path: &str) -> bool {
+        let segments = path.split('/').filter(|segment| !segment.is_empty());
+        segments.take(2).eq(["api", "push"]) && Self::is_ping_path(path)
+    }
+
     /// Handles a request to a ping URL. `ended` resolves when the connection can deliver no more
     /// data.
     pub(super) async fn handle<B>(

@@ -56,7 +56,7 @@ pub(crate) struct Routes {
     pub(crate) pages: Router,
     /// Handles ping URLs, bypassing the middleware of `pages`.
     pub(crate) pings: Option<Pings>,
-    /// Handles custom domains, which take precedence over all other routes.
+    /// Handles custom domains, which take precedence over all routes but Uptime Kuma's push URLs.
     pub(crate) status_pages: Option<PublicPages>,
     /// The optional prefix of all paths.
     pub(crate) base: BasePath,
@@ -96,7 +96,8 @@ async fn check_api_host(
 
 impl Handler for Routes {
     fn answer(&self, mut request: Request, client: Client) -> BoxFuture<'static, Response> {
-        let pages = self.status_pages.as_ref();
+        let is_push = self.pings.is_some() && Pings::is_push_path(request.uri().path());
+        let pages = self.status_pages.as_ref().filter(|_| !is_push);
         if let Some(domain) = pages.and_then(|pages| pages.custom_domain(&request)) {
             return Box::pin(async move {
                 let mut page = domain.respond(request, client.address).await;
@@ -119,7 +120,7 @@ impl Handler for Routes {
         request
             .extensions_mut()
             .insert(ConnectInfo(Peer(client.address)));
-        let is_public = request.uri().path().starts_with(status::PATH_PREFIX);
+        let is_public = status::is_page_path(request.uri().path());
         let page = self.pages.clone().oneshot(request);
         Box::pin(async move {
             let Ok(mut page) = page.await;

@@ -95,7 +95,8 @@ async fn a_custom_domain_serves_only_its_page() {
     for path in [
         "/metrics",
         "/health/ready",
-        "/status/acme",
+        "/status/acme/summary.json",
+        "/api/push",
         "/agents",
         "/sign-in",
         "/assets/pages.css",
@@ -427,7 +428,7 @@ async fn a_forwarded_custom_domain_serves_its_page_and_nothing_else() {
         let root = request(&fixture, "GET", "/", header).await;
         assert_eq!(root.status, 200, "{header}");
         assert!(root.body.contains("Acme"), "{header}");
-        for path in [ping.as_str(), "/status/acme"] {
+        for path in [ping.as_str(), "/status/acme/summary.json"] {
             let response = request(&fixture, "GET", path, header).await;
             assert_eq!(response.status, 404, "{header}: {path}");
             assert_eq!(response.header("vary"), Some("x-forwarded-host, forwarded"));

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
-use vigilmon_api::api::access::status_page::PublicPage;
+use vigilmon_api::api::access::status_page::{PublicPage, StatusPageAccess};
 use vigilmon_api::texts::Texts;
 use vigilmon_common::id::StatusPageId;
 use vigilmon_common::name::composed;
@@ -21,6 +21,7 @@ use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 
 use super::document::Document;
+use super::kuma::{self, Endpoint};
 use super::view::View;
 use super::visit::Mount;
 use super::{PublicPages, badge, feed, page};
@@ -55,6 +56,8 @@ pub(super) struct Rendered {
     notices: Mutex<HashMap<(usize, u64), Arc<Document>>>,
     summary: OnceLock<Option<Document>>,
     feed: OnceLock<Option<Document>>,
+    /// One for each endpoint.
+    kuma: [OnceLock<Document>; 2],
 }
 
 impl Cache {
@@ -123,6 +126,7 @@ impl PublicPages {
             notices: Mutex::default(),
             summary: OnceLock::new(),
             feed: OnceLock::new(),
+            kuma: [OnceLock::new(), OnceLock::new()],
         });
         all.retain(|id, _| inner.access.exists(*id));
         all.insert(id, Arc::clone(&rendered));
@@ -163,6 +167,13 @@ impl Rendered {
     pub(super) fn feed(&self, public_url: &str) -> Option<&Document> {
         let render = || feed::feed(&self.one, &self.view, &self.one.page.url(public_url));
         self.feed.get_or_init(render).as_ref()
+    }
+
+    pub(super) fn kuma(&self, endpoint: Endpoint, access: &StatusPageAccess) -> &Document {
+        self.kuma[endpoint as usize].get_or_init(|| match endpoint {
+            Endpoint::Page => kuma::page(&self.one, &self.view),
+            Endpoint::Heartbeats => kuma::heartbeats(&self.view, &access.day_uptime(&self.one)),
+        })
     }
 
     /// The badge of the first entry with this percent-encoded name, in `group` if one is specified. It

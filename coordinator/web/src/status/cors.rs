@@ -1,4 +1,4 @@
-//! Lets any website read the summary, feed and badges of a public status page.
+//! Lets any website read the machine-readable documents of a public status page.
 //!
 //! Errors are included, so that a script can distinguish a deleted page from a network failure.
 
@@ -28,9 +28,13 @@ pub(super) fn is_machine_readable(path: &str) -> bool {
     matches!(path, "summary.json" | "feed.atom") || path.starts_with("badge/")
 }
 
-/// Answers a preflight request, or adds the CORS headers to the response. `path` is relative to the page.
-pub(super) fn apply(method: &Method, path: &str, respond: impl FnOnce() -> Response) -> Response {
-    if !is_machine_readable(path) {
+/// Answers a preflight request, or adds the CORS headers to the response.
+pub(super) fn apply(
+    method: &Method,
+    is_for_machines: bool,
+    respond: impl FnOnce() -> Response,
+) -> Response {
+    if !is_for_machines {
         return respond();
     }
     match *method {

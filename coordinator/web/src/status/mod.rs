@@ -11,8 +11,10 @@
 //! | `…/live`                         | Change events for an open page                      |
 //! | `…/subscribe`                    | The target of the subscription form                 |
 //! | `…/confirm/…`, `…/unsubscribe/…` | The links in emails to subscribers                  |
+//! | `/api/status-page/…`, `…/rss`    | Uptime Kuma's API and feed URL                      |
 //!
-//! A custom domain serves its page at `/`, and nothing else except `/health/live`.
+//! A custom domain serves its page at `/`, and nothing else except `/health/live` and Uptime
+//! Kuma's paths.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -53,6 +55,7 @@ mod cors;
 mod document;
 mod feed;
 mod group;
+mod kuma;
 pub mod live;
 mod maintenance;
 mod notice;
@@ -65,7 +68,7 @@ mod view;
 mod visit;
 
 /// The path prefix of status pages, except on custom domains.
-pub const PATH_PREFIX: &str = "/status/";
+const PATH_PREFIX: &str = "/status/";
 /// The maximum number of event streams across all pages. Further clients poll.
 const STREAMS_MAX: usize = 256;
 
@@ -95,10 +98,15 @@ pub struct CustomDomain {
 impl CustomDomain {
     pub async fn respond(self, request: Request, client: IpAddr) -> Response {
         let path = request.uri().path().trim_start_matches('/');
-        let visit = Visit::new(self.public, Mount::CustomDomain, path, client);
-        let mut response = match visit.path == "health/live" {
-            true => alive().into_response(),
-            false => self.pages.respond(visit, request).await,
+        let mut visit = Visit::new(self.public, Mount::CustomDomain, path, client);
+        let mut response = match kuma::parse(path) {
+            Some((endpoint, slug)) if slug == visit.public.page.slug.as_str() => {
+                visit.kuma = Some(endpoint);
+                self.pages.respond(visit, request).await
+            }
+            Some(_) => kuma::not_found(request.method()),
+            None if visit.path == "health/live" => alive().into_response(),
+            None => self.pages.respond(visit, request).await,
         };
         if self.is_forwarded {
             // A shared cache must not serve this response for the dashboard's URL.
@@ -170,6 +178,10 @@ impl PublicPages {
 
     /// Handles every request for a page or for a path below it.
     async fn respond(&self, mut visit: Visit, request: Request) -> Response {
+        // The target of a redirect enforces the password.
+        if let Some(redirect) = kuma::redirect(&visit) {
+            return redirect;
+        }
         if visit.path == "subscribe" || LinkPurpose::split_path(&visit.path).is_some() {
             let details = self.0.access.details(&visit.public);
             visit.website = details.website().map(str::to_owned);
@@ -204,7 +216,9 @@ impl PublicPages {
         match visit.path.as_str() {
             "subscribe" => subscribe::form(&self.0.access, &visit, request).await,
             _ if visit.is_private() => self.document(&visit, &request),
-            path => cors::apply(request.method(), path, || self.document(&visit, &request)),
+            _ => cors::apply(request.method(), visit.is_for_machines(), || {
+                self.document(&visit, &request)
+            }),
         }
     }
 
@@ -216,6 +230,11 @@ impl PublicPages {
         }
         let request_headers = request.headers();
         let now = || self.current(public);
+        if let Some(endpoint) = visit.kuma {
+            return now()
+                .kuma(endpoint, &self.0.access)
+                .respond(request_headers);
+        }
         let send = |document: Option<&Document>| {
             document.map(|document| document.respond(request_headers))
         };
@@ -262,12 +281,19 @@ fn parameter(uri: &Uri, name: &str) -> Option<String> {
     found.map(|(_, value)| value.into_owned())
 }
 
+/// Whether a path belongs to [`router`].
+#[must_use]
+pub fn is_page_path(path: &str) -> bool {
+    path.starts_with(PATH_PREFIX) || kuma::parse(path).is_some()
+}
+
 /// All status pages below the dashboard's path.
 pub fn router(pages: PublicPages) -> Router {
     Router::new()
         .route("/status/{slug}", any(serve))
         .route("/status/{slug}/{*path}", any(serve))
         .route("/status/{slug}/", any(without_slash))
+        .route("/api/status-page/{*path}", any(serve_kuma))
         .with_state(pages)
 }
 
@@ -277,12 +303,29 @@ async fn serve(State(pages): State<PublicPages>, request: Request) -> Response {
     let access = &pages.0.access;
     let renamed = || access.find(&subscribe::linked_page(path)?.to_string());
     let Some(public) = access.find(slug).or_else(renamed) else {
-        return cors::apply(request.method(), path, || not_found(None));
+        return cors::apply(request.method(), cors::is_machine_readable(path), || {
+            not_found(None)
+        });
     };
-    let peer = request.extensions().get::<ConnectInfo<Peer>>();
-    let client = peer.map_or(Ipv4Addr::UNSPECIFIED.into(), |ConnectInfo(Peer(ip))| *ip);
-    let visit = Visit::new(public, Mount::Path, path, client);
+    let visit = Visit::new(public, Mount::Path, path, client_address(&request));
     pages.respond(visit, request).await
+}
+
+async fn serve_kuma(State(pages): State<PublicPages>, request: Request) -> Response {
+    let path = request.uri().path();
+    let found = kuma::parse(path)
+        .and_then(|(endpoint, slug)| Some((endpoint, pages.0.access.find(&slug)?)));
+    let Some((endpoint, public)) = found else {
+        return kuma::not_found(request.method());
+    };
+    let mut visit = Visit::new(public, Mount::Path, path, client_address(&request));
+    visit.kuma = Some(endpoint);
+    pages.respond(visit, request).await
+}
+
+fn client_address(request: &Request) -> IpAddr {
+    let peer = request.extensions().get::<ConnectInfo<Peer>>();
+    peer.map_or(Ipv4Addr::UNSPECIFIED.into(), |ConnectInfo(Peer(ip))| *ip)
 }
 
 /// The redirect is relative, so that it works with any base path.

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use vigilmon_api::api::access::status_page::PublicPage;
 use vigilmon_common::status_page::Slug;
 
+use super::kuma::Endpoint;
+
 /// Where a page is served.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Mount {
@@ -38,6 +40,8 @@ pub(super) struct Visit {
     pub(super) is_locked: bool,
     /// The target of the header's link. It is only looked up for the pages about subscriptions.
     pub(super) website: Option<String>,
+    /// Set for a request to Uptime Kuma's API, which is not below the page. It overrides `path`.
+    pub(super) kuma: Option<Endpoint>,
 }
 
 impl Visit {
@@ -49,6 +53,7 @@ impl Visit {
             path: path.to_owned(),
             client,
             website: None,
+            kuma: None,
         }
     }
 
@@ -66,8 +71,8 @@ impl Visit {
         format!("{}/{path}", self.page_link().trim_end_matches('/'))
     }
 
-    /// Whether the request is for the summary, the feed or a badge.
+    /// Whether the request is for a JSON document, the feed or a badge.
     pub(super) fn is_for_machines(&self) -> bool {
-        super::cors::is_machine_readable(&self.path)
+        self.kuma.is_some() || super::cors::is_machine_readable(&self.path)
     }
 }

@@ -139,7 +139,7 @@ fn a_custom_domain_serves_only_its_page_even_when_signed_in() {
     for path in [
         "/metrics",
         "/health/ready",
-        "/status/acme",
+        "/status/acme/summary.json",
         "/monitors/demo-api",
         "/heartbeats",
         "/incidents",
