@@ -1,5 +1,7 @@
 //! Imports from a database that another process keeps open, as a running Uptime Kuma does.
 
+mod clients;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufRead, BufReader};

@@ -79,6 +79,15 @@ fn a_standby_serves_pings_pages_and_forms_as_the_leader_does() {
     let public = |path| curl(&["-i", "-H", "Host: status.test", &standby.url(path)]);
     assert_contains_all(&public("/"), &["200 OK", "Acme"]);
     assert_contains_all(&public("/health/ready"), &["404 Not Found"]);
+    for path in ["/api/status-page/acme", "/api/status-page/heartbeat/acme"] {
+        assert_contains_all(&public(path), &["200 OK", "1000001"]);
+        assert_contains_all(&curl(&[&standby.url(path)]), &["1000001"]);
+    }
+    let push = standby.url(&format!("/api/push/{}", ping.rsplit('/').next().unwrap()));
+    assert_contains_all(
+        &curl(&["-i", "-H", "Host: status.test", &push]),
+        &["200 OK"],
+    );
 
     // More concurrent requests than one connection to the leader allows.
     let crowd = Crowd::start(&vec![ping; 100], std::time::Duration::from_millis(200));
