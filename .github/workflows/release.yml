@@ -73,6 +73,25 @@ jobs:
             echo "::error::The agent image has $bytes bytes. Reduce it to less than 25 MB."
             exit 1
           fi
+      - name: Verify an outage with the binaries of the tarball and the packages
+        run: |
+          sudo apt-get update -q
+          sudo apt-get install -q -y --no-install-recommends busybox iproute2 jq
+          mkdir "$RUNNER_TEMP"/{tarball,debs}
+          tar -x -f target/deploy/vigilmon-*-linux-*.tar.gz -C "$RUNNER_TEMP/tarball" --strip-components 1
+          deploy/smoke-test "$RUNNER_TEMP/tarball/bin"
+          for deb in target/deploy/*.deb; do dpkg-deb --extract "$deb" "$RUNNER_TEMP/debs"; done
+          deploy/smoke-test "$RUNNER_TEMP/debs/usr/bin"
+      - name: Verify an outage with the binaries of the images
+        env:
+          VERSION: ${{ needs.version.outputs.version }}
+        run: |
+          for name in vigilmon vigilmon-agent; do
+            docker load --input "target/deploy/$name-$VERSION"-image-*.tar
+            container=$(docker create --pull never "$name:$VERSION")
+            docker cp "$container:/usr/local/bin/." "$RUNNER_TEMP/images"
+          done
+          deploy/smoke-test "$RUNNER_TEMP/images"
       - uses: actions/upload-artifact@v6
         with:
           name: ${{ matrix.arch }}
