@@ -288,7 +288,7 @@ async fn a_table_without_a_valid_manifest_prevents_startup_and_keeps_its_files()
         }
         let before = contents(&keyspace);
         let error = opened(&data).await.err().unwrap().to_string();
-        for part in [problem, "once with --recover to continue"] {
+        for part in [problem, "once with --recover to keep"] {
             assert!(error.contains(part), "{error}");
         }
         assert!(contents(&keyspace) == before);

@@ -111,7 +111,7 @@ async fn assert_damage_spares_flushed_writes(original: &Path) {
         let stores = match opened(&data).await.map_err(|error| error.to_string()) {
             Ok(opened) => opened.stores,
             Err(error) => {
-                assert!(error.contains("--recover to continue"), "{seed}: {error}");
+                assert!(error.contains("--recover to keep"), "{seed}: {error}");
                 recovered(&data).await
             }
         };
