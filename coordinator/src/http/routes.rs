@@ -96,6 +96,7 @@ async fn check_api_host(
 
 impl Handler for Routes {
     fn answer(&self, mut request: Request, client: Client) -> BoxFuture<'static, Response> {
+        // No base path starts with `/api`, so a push always reaches `pings`, never the router.
         let is_push = self.pings.is_some() && Pings::is_push_path(request.uri().path());
         let pages = self.status_pages.as_ref().filter(|_| !is_push);
         if let Some(domain) = pages.and_then(|pages| pages.custom_domain(&request)) {
