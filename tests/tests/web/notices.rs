@@ -202,6 +202,11 @@ fn a_page_is_built_from_the_overview_and_a_notice_degrades_one_entry() {
     );
     fill(&browser, &[("notice-title", "Slow ordrs")]);
     browser.press("#affects summary");
+    wait_for(
+        &browser,
+        "(document.getElementById('notice-title').scrollIntoView(), \
+         document.querySelector('#affects + .ways button').getBoundingClientRect().bottom <= innerHeight)",
+    );
     select_impact(&browser, 8, "degraded");
     post(&browser, 1, "All card payments are declined.");
     browser.press("#post-1 a[href$='/edit']");
