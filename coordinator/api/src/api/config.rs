@@ -500,7 +500,7 @@ impl Converter<'_> {
                 self.problems.add(
                     format!("regions[{index}].private"),
                     "a configuration cannot make a shared region private",
-                    format!("run `vigilmon region set {region} --private` first"),
+                    "first make it private with `vigilmon region set --private`",
                 );
             } else if is_default {
                 private.insert(region);

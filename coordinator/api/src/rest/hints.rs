@@ -30,6 +30,7 @@ pub(super) const PHRASES: &[(&str, &str)] = &[
     ("`vigilmon member invite`", "`POST /api/v1/members`"),
     ("`vigilmon on-call list`", "`GET /api/v1/channels`"),
     ("`vigilmon token add --role admin`", "`POST /api/v1/tokens`"),
+    ("`vigilmon region set --private`", "`PATCH /api/v1/regions/{ref}`"),
     ("`vigilmon token list`", "`GET /api/v1/tokens`"),
     ("`incident ack`", "`POST /api/v1/incidents/{ref}/acknowledge`"),
     ("`--project NAME region unassign`", "`POST /api/v1/config/reassign-region?project=NAME`"),
