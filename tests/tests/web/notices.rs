@@ -202,6 +202,7 @@ fn a_page_is_built_from_the_overview_and_a_notice_degrades_one_entry() {
     );
     fill(&browser, &[("notice-title", "Slow ordrs")]);
     browser.press("#affects summary");
+    browser.show_as(390, false);
     wait_for(
         &browser,
         "(document.getElementById('notice-title').scrollIntoView(), \
