@@ -21,6 +21,8 @@ use crate::pages::forms::form_page::Link;
 use crate::pages::{Pages, project_path};
 
 const REFRESH_INTERVAL: Duration = Duration::from_secs(60);
+/// Older counts are dropped when another project is added, so that deleted projects do not accumulate.
+const AGE_MAX: Duration = Duration::from_hours(24);
 /// The result of a slower diagnosis arrives with a live update.
 const WAIT_MAX: Duration = Duration::from_secs(1);
 
@@ -131,6 +133,10 @@ impl AlertProblems {
     fn cache(&self, ctx: &Viewer) -> Cache {
         let project = ctx.project_settings().id;
         let mut projects = self.projects.lock().unwrap_or_else(PoisonError::into_inner);
+        if !projects.contains_key(&project) {
+            let is_recent = |age: &Stopwatch| age.elapsed() < AGE_MAX;
+            projects.retain(|_, it| it.state().age.as_ref().is_some_and(is_recent));
+        }
         projects.entry(project).or_default().clone()
     }
 }
