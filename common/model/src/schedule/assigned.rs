@@ -51,8 +51,9 @@ pub(super) struct Entry {
     pub(super) running: u8,
     /// Consecutive checks that did not pass.
     pub(super) failures: u8,
-    /// The monotonic start time of the latest scheduled or confirmation check.
-    pub(super) last_started: Duration,
+    /// The monotonic start time of the latest scheduled or confirmation check. Before the first one,
+    /// it is when the monitor began to wait, so that a large batch joins the end of the queue.
+    pub(super) last_turn: Option<Duration>,
     /// Whether its latest passing check was quick during an overload. Such a target is not part of
     /// the outage, so its failure would be a new one.
     pub(super) responsive: bool,
@@ -265,7 +266,7 @@ impl Scheduler {
                 blocked: false,
                 running: 0,
                 failures: 0,
-                last_started: Duration::ZERO,
+                last_turn: None,
                 responsive: false,
             });
             self.arm(index, grid.at_or_after(now.wall), now);

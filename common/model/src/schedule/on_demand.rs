@@ -162,7 +162,7 @@ impl Scheduler {
             Some(entry) if entry.failures > 0 => {
                 entry.queue_position(state.due + target.check.timeout)
             }
-            Some(entry) => entry.queue_position(entry.last_started),
+            Some(entry) => entry.queue_position(entry.last_turn.unwrap_or_default()),
             None => state.due + HEAD_START,
         };
         self.concurrency[permit.pool()].wait(permit, run_ref, position);
@@ -197,7 +197,7 @@ impl Scheduler {
         if let Some(entry) = self.assigned.find_mut(target.monitor)
             && permit.class == Class::Confirmation
         {
-            entry.last_started = now.monotonic;
+            entry.last_turn = Some(now.monotonic);
         }
         let ticket = Ticket {
             run_ref,

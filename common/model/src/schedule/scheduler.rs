@@ -185,6 +185,10 @@ impl Scheduler {
             .first
             .take_due(now.monotonic, |run_ref| assigned.is_live(run_ref));
         for run_ref in due {
+            if let Some(entry) = self.assigned.get_mut(run_ref.index) {
+                // A user may be waiting for this result, so it goes to the front of the queue.
+                entry.last_turn = Some(Duration::ZERO);
+            }
             self.arm_at(run_ref.index, now.wall, now.monotonic, true);
         }
     }
@@ -317,7 +321,8 @@ impl Scheduler {
             self.timers.push(entry.due + entry.max_wait(), run_ref);
         }
         if may_start {
-            let position = entry.queue_position(entry.last_started);
+            let since = *entry.last_turn.get_or_insert(entry.due);
+            let position = entry.queue_position(since);
             self.concurrency[permit.pool()].wait(permit, run_ref, position);
         }
     }
@@ -335,7 +340,7 @@ impl Scheduler {
         };
         self.concurrency[permit.pool()].take(permit, now.monotonic);
         entry.running += 1;
-        entry.last_started = now.monotonic;
+        entry.last_turn = Some(now.monotonic);
         realign_slot(entry, now, &mut self.load, effects);
         let lateness = now.monotonic.saturating_sub(entry.due);
         let ticket = Ticket {

@@ -231,3 +231,24 @@ fn a_confirmation_that_adds_a_vote_goes_before_a_repeated_one() {
     let order: Vec<_> = world.starts.iter().map(|start| start.monitor).collect();
     assert_eq!(order, [id(0), id(1), id(2)]);
 }
+
+#[test]
+fn a_batch_of_new_monitors_queues_behind_the_existing_ones() {
+    for interval in [EVERY, secs(600)] {
+        let mut world = outage(64, (HEALTHY..1010).map(|n| assignment(n, EVERY)));
+        let batch = (0..750).map(|n| assignment(n, interval));
+        world.on(Input::Assign(batch.collect()));
+        world.advance(EVERY * 3 + HANG);
+        assert!(world.scheduler.overload(world.now).is_some());
+        assert!((HEALTHY..1010).all(|n| world.starts_of(n).len() >= 3));
+    }
+}
+
+#[test]
+fn a_monitor_that_is_added_during_an_overload_is_checked_first() {
+    let mut world = outage(30, (0..400).map(|n| assignment(n, EVERY)));
+    world.advance(EVERY);
+    world.on(Input::Assign(vec![assignment(HEALTHY, EVERY)]));
+    world.advance(HANG + secs(1));
+    assert!(!world.starts_of(HEALTHY).is_empty());
+}
