@@ -24,6 +24,8 @@ const SCHEDULED_RUNS_MAX: u8 = 2;
 const CONFIRMED_FAILURES: u8 = 2;
 /// How far a responsive monitor moves ahead in the queue. The limit lets all others have a turn.
 pub(super) const HEAD_START: Duration = Duration::from_secs(300);
+/// A run stops waiting this long before the next slot, so that a late timer does not miss that slot.
+const NEXT_SLOT_MARGIN: Duration = Duration::from_millis(50);
 
 /// One monitor in the schedule.
 #[derive(Debug)]
@@ -93,11 +95,18 @@ impl Entry {
     }
 
     /// How long a due run may wait before it is reported as overloaded.
-    pub(super) fn max_wait(&self) -> Duration {
+    ///
+    /// Checks that hang together release their permits in bursts, which are up to `longest_hold`
+    /// apart. A shorter wait could fall between the bursts every time.
+    pub(super) fn max_wait(&self, longest_hold: Duration) -> Duration {
+        let interval = self.grid.interval();
         if self.first {
-            self.grid.interval()
+            interval
+        } else if self.blocked {
+            interval / 2
         } else {
-            self.grid.interval() / 2
+            let until_next_slot = interval.saturating_sub(NEXT_SLOT_MARGIN);
+            longest_hold.min(until_next_slot).max(interval / 2)
         }
     }
 

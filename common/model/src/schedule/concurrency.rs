@@ -124,6 +124,7 @@ pub(super) struct ConcurrencyLimits {
     running: ByClass<u32>,
     /// The sum of the start times of the running checks.
     started_sum: Duration,
+    longest_hold: Duration,
     running_by_project: BTreeMap<u32, u32>,
     queues: HashMap<Destination, ByClass<Queue>>,
     /// The queues that have waiting checks, by project.
@@ -141,6 +142,7 @@ impl ConcurrencyLimits {
             capacity: limits.checks,
             running: ByClass::default(),
             started_sum: Duration::ZERO,
+            longest_hold: Duration::ZERO,
             running_by_project: BTreeMap::new(),
             queues: HashMap::new(),
             backlog: ByClass::default(),
@@ -153,6 +155,11 @@ impl ConcurrencyLimits {
 
     pub(super) const fn capacity(&self) -> u32 {
         self.capacity
+    }
+
+    /// The duration of the slowest check that has finished since checks began to wait.
+    pub(super) const fn longest_hold(&self) -> Duration {
+        self.longest_hold
     }
 
     /// Adapts to checks that need several sockets each, as when a name has many addresses that hang.
@@ -179,7 +186,11 @@ impl ConcurrencyLimits {
         self.count(permit, 1);
     }
 
-    pub(super) fn release(&mut self, permit: Permit, started: Duration) {
+    pub(super) fn release(&mut self, permit: Permit, started: Duration, now: Duration) {
+        self.longest_hold = match self.has_backlog() {
+            true => self.longest_hold.max(now.saturating_sub(started)),
+            false => Duration::ZERO,
+        };
         self.started_sum = self.started_sum.saturating_sub(started);
         self.count(permit, -1);
     }

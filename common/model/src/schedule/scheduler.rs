@@ -233,7 +233,7 @@ impl Scheduler {
 
     fn finished(&mut self, ticket: Ticket, now: Now, effects: &mut Vec<Effect>) {
         let pool = ticket.permit.pool();
-        self.concurrency[pool].release(ticket.permit, ticket.started);
+        self.concurrency[pool].release(ticket.permit, ticket.started, now.monotonic);
         match (ticket.completion, self.assigned.find_mut(ticket.monitor)) {
             (Some(Completion::OutOfDescriptors), _) => {
                 // A check that predates the last reduction reports the same shortage.
@@ -318,7 +318,8 @@ impl Scheduler {
         if !entry.waiting {
             entry.waiting = true;
             self.load.waiting += 1;
-            self.timers.push(entry.due + entry.max_wait(), run_ref);
+            let max_wait = entry.max_wait(self.concurrency[permit.pool()].longest_hold());
+            self.timers.push(entry.due + max_wait, run_ref);
         }
         if may_start {
             let since = *entry.last_turn.get_or_insert(entry.due);

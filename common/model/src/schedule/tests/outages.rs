@@ -252,3 +252,19 @@ fn a_monitor_that_is_added_during_an_overload_is_checked_first() {
     world.advance(HANG + secs(1));
     assert!(!world.starts_of(HEALTHY).is_empty());
 }
+
+#[test]
+fn a_short_interval_does_not_fall_between_the_timeouts_of_hanging_checks() {
+    for interval in [secs(2), secs(5), HANG] {
+        let hanging = (0..400).map(|n| assignment(n, EVERY));
+        let healthy = (HEALTHY..1010).map(|n| assignment(n, interval));
+        let mut world = outage(30, hanging.chain(healthy));
+        // 24 permits give each monitor one turn in this time.
+        world.advance(HANG * 19);
+        for _ in 0..3 {
+            world.starts.clear();
+            world.advance(HANG * 2);
+            assert!((HEALTHY..1010).all(|n| !world.starts_of(n).is_empty()));
+        }
+    }
+}
