@@ -1,10 +1,11 @@
 //! Finds channels, warnings and system incidents that no route covers. [`super::unheard`] does the
 //! same for outages.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::name::Name;
+use vigilmon_model::time::Time;
 
 use crate::fleet::coverage::abbreviated;
 use crate::heartbeat::Heartbeat;
@@ -12,11 +13,12 @@ use crate::notify::channel::{Route, event};
 use crate::notify::matching::{Case, picks};
 use crate::notify::routing::Routing;
 use crate::notify::unheard::Watched;
+use crate::rotation::Overrides;
 
 /// The channels and warnings that default routing would cover, but the current routes do not.
 #[derive(Debug, Default)]
 pub struct Gaps {
-    /// The enabled channels that no route, `notify` list, fallback, rotation or report uses.
+    /// The enabled channels that no route, `notify` list, fallback, rotation, override or report uses.
     channels: BTreeSet<Name>,
     /// The monitors whose `degraded` warnings reach no channel.
     slow: BTreeSet<Name>,
@@ -28,6 +30,8 @@ impl Gaps {
         monitors: impl Iterator<Item = (Watched<'a>, bool)>,
         heartbeats: impl Iterator<Item = &'a Heartbeat>,
         routing: &Routing,
+        overrides: &BTreeMap<ChannelId, Overrides>,
+        now: Time,
     ) -> Self {
         let mut gaps = Self::default();
         if routing.routes.is_empty() {
@@ -47,11 +51,12 @@ impl Gaps {
             );
         }
         used.extend(&routing.with_report);
-        for (id, rotation) in routing.rotations() {
+        for (_, rotation) in routing.rotations() {
             used.extend(rotation.members.iter().flatten());
             used.extend(rotation.otherwise);
-            used.extend(routing.expand(&[id]));
         }
+        let unexpired = overrides.values().flat_map(|it| it.unexpired(now));
+        used.extend(unexpired.flat_map(|it| &it.to));
         used.extend(heartbeats.flat_map(|it| &it.spec.notify));
         for (monitor, has_degraded_warnings) in monitors {
             used.extend(monitor.notify);

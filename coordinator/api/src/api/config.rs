@@ -261,7 +261,7 @@ fn plan_steps(
         .iter_mut()
         .find(|it| it.object == Object::Route.as_str())
     {
-        for warning in super::warnings::new_gaps(current, &current.with(plan)) {
+        for warning in super::warnings::new_gaps(current, &current.with(plan), now) {
             add_warning(&mut step.advice, &warning);
         }
     }

@@ -143,7 +143,7 @@ async fn check_configuration(ctx: &Operator) -> Result<Vec<Finding>> {
         findings.extend(alerting::routes(&directory));
         findings.extend(alerting::system_route(&routing, &directory));
     }
-    findings.extend(alerting::alarms(&configuration, &routing));
+    findings.extend(alerting::alarms(&configuration, &routing, now));
     findings.extend(limited("reports", dead_reports));
     let overrides = ctx.directory().overrides().clone();
     findings.extend(alerting::rotations(&routing, &overrides, now));

@@ -83,7 +83,7 @@ pub async fn delete(
     ctx.remove_route(&stored.id.to_string()).await?;
     Ok(v1::DeleteRouteResponse {
         unheard: unrouted_since(ctx, &before),
-        warnings: new_gaps(&before, &ctx.compact_configuration()),
+        warnings: new_gaps(&before, &ctx.compact_configuration(), ctx.now()),
     })
 }
 
@@ -140,6 +140,8 @@ pub fn gaps(ctx: &Viewer) -> Gaps {
         monitors,
         directory.heartbeats().map(AsRef::as_ref),
         &routing,
+        directory.overrides(),
+        ctx.now(),
     )
 }
 
@@ -154,7 +156,7 @@ async fn save(ctx: &Editor, draft: RouteDraft, replaces: Option<Replaces>) -> Re
     let saved = ctx.save_route(draft, replaces).await?;
     Ok(v1::Route {
         unheard: unrouted_since(ctx, &before),
-        warnings: new_gaps(&before, &ctx.compact_configuration()),
+        warnings: new_gaps(&before, &ctx.compact_configuration(), ctx.now()),
         ..to_wire(ctx, &saved)
     })
 }

@@ -3,6 +3,7 @@
 use vigilmon_common::fleet::coverage::abbreviated;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::unheard::{Watched, silenced};
+use vigilmon_common::time::Time;
 use vigilmon_engine::engine::CompactConfiguration;
 use vigilmon_proto::convert::route::unheard_to_wire;
 use vigilmon_proto::v1;
@@ -23,8 +24,12 @@ pub(super) fn unrouted_warning(ctx: &Viewer, before: &CompactConfiguration) -> O
 }
 
 /// The channels and warnings that lose their notifications in a change of the routes.
-pub(super) fn new_gaps(before: &CompactConfiguration, after: &CompactConfiguration) -> Vec<String> {
-    let gaps = after.gaps().since(&before.gaps());
+pub(super) fn new_gaps(
+    before: &CompactConfiguration,
+    after: &CompactConfiguration,
+    now: Time,
+) -> Vec<String> {
+    let gaps = after.gaps(now).since(&before.gaps(now));
     with_remedies(gaps.problems())
 }
 

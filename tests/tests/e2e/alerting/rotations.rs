@@ -109,3 +109,38 @@ fn a_handoff_notifies_the_incoming_member_once_across_a_restart() {
     ping(&fixture.up.url(path));
     team.assert_all_notified_once();
 }
+
+#[test]
+fn a_channel_with_a_current_or_future_override_is_not_reported_as_unused() {
+    let fixture = HeartbeatFixture::start();
+    let team = Team::create(&fixture.cli);
+    let run = |command: &str| fixture.cli.json(&Vec::from_iter(command.split(' ')));
+    run(&format!(
+        "channel add idle --webhook {}",
+        team.0.url("idle")
+    ));
+    let tomorrow = Time::EPOCH + wall_time(Instant::now()) + Duration::from_hours(24);
+    let at = tomorrow.to_rfc3339()[..19].replace('T', " ");
+    run("on-call override primary --to second --for 1h");
+    fixture.cli.ok(&[
+        "on-call", "override", "primary", "--to", "third", "--at", &at, "--for", "1h",
+    ]);
+    run("route remove all");
+
+    let warned = fixture
+        .cli
+        .run(&["route", "add", "all", "--to", "primary"])
+        .err;
+    let doctor = fixture.cli.run(&["doctor"]).out;
+    for text in [warned, doctor] {
+        let line = text
+            .lines()
+            .find(|it| it.contains("no route sends alerts to"));
+        let is_listed = |name| line.is_some_and(|it| it.contains(name));
+        assert_eq!(
+            ["idle", "second", "third"].map(is_listed),
+            [true, false, false],
+            "{text}"
+        );
+    }
+}

@@ -161,7 +161,11 @@ pub(super) fn unrouted_findings(unrouted: &Unrouted) -> Vec<Finding> {
 }
 
 /// Unrouted monitors and heartbeats. If there are no channels, `channels` reports that instead.
-pub(super) fn alarms(configuration: &CompactConfiguration, routing: &Routing) -> Vec<Finding> {
+pub(super) fn alarms(
+    configuration: &CompactConfiguration,
+    routing: &Routing,
+    now: Time,
+) -> Vec<Finding> {
     if routing.channels.is_empty() {
         return Vec::new();
     }
@@ -173,7 +177,7 @@ pub(super) fn alarms(configuration: &CompactConfiguration, routing: &Routing) ->
         let remedy = format!("if that is not intended: {}", info.remedy);
         found.push(finding(UNROUTED_INFO, FindingLevel::Warn, text, &remedy));
     }
-    found.extend(gaps(configuration, routing));
+    found.extend(gaps(configuration, routing, now));
     let monitors = counted(configuration.monitors.len(), "monitor");
     let heartbeats = counted(configuration.heartbeats.len(), "heartbeat");
     let ok_text = format!("{monitors} and {heartbeats}, none unrouted");
@@ -181,14 +185,14 @@ pub(super) fn alarms(configuration: &CompactConfiguration, routing: &Routing) ->
 }
 
 /// The channels and `degraded` warnings that no route covers.
-fn gaps(configuration: &CompactConfiguration, routing: &Routing) -> Vec<Finding> {
+fn gaps(configuration: &CompactConfiguration, routing: &Routing, now: Time) -> Vec<Finding> {
     let at_least = |severity: Severity| {
         let monitors = configuration.monitors.values().map(|it| {
             let warns = it.spec.has_degraded_warnings && it.spec.severity >= severity;
             (Watched::from(&**it), warns)
         });
         let heartbeats = configuration.heartbeats.values().map(AsRef::as_ref);
-        Gaps::find(monitors, heartbeats, routing)
+        Gaps::find(monitors, heartbeats, routing, &configuration.overrides, now)
     };
     let urgent = at_least(Severity::Warning);
     let info = at_least(Severity::Info).since(&urgent);

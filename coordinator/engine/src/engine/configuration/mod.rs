@@ -24,6 +24,7 @@ use vigilmon_common::rotation::{Calendar, Overrides, RotationDraft};
 use vigilmon_common::silence::{Silence, SilenceDraft};
 use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::{StatusPage, StatusPageDraft};
+use vigilmon_common::time::Time;
 use vigilmon_store::RegionRecord;
 
 use super::directory::Directory;
@@ -199,11 +200,11 @@ impl CompactConfiguration {
         unheard::silenced((self.watched(), &on), (self.watched(), &off))
     }
 
-    pub fn gaps(&self) -> Gaps {
+    pub fn gaps(&self, now: Time) -> Gaps {
         let monitors = self.monitors.values();
         let monitors = monitors.map(|one| (Watched::from(&**one), one.spec.has_degraded_warnings));
         let heartbeats = self.heartbeats.values().map(AsRef::as_ref);
-        Gaps::find(monitors, heartbeats, &self.routing())
+        Gaps::find(monitors, heartbeats, &self.routing(), &self.overrides, now)
     }
 
     #[doc(hidden)]
