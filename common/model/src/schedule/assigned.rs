@@ -55,6 +55,7 @@ pub(super) struct Entry {
     pub(super) failures: u8,
     /// The monotonic start time of the latest scheduled or confirmation check. Before the first one,
     /// it is when the monitor began to wait, so that a large batch joins the end of the queue.
+    /// Zero moves a new monitor to the front.
     pub(super) last_turn: Option<Duration>,
     /// Whether its latest passing check was quick during an overload. Such a target is not part of
     /// the outage, so its failure would be a new one.
@@ -197,6 +198,14 @@ impl Scheduler {
                 run_ref: entry.reference(index),
                 host: entry.destination.host,
             }));
+        }
+        // A user may be waiting for a few results, so they go to the front of the queue.
+        if pending.len() <= first::BURST as usize {
+            for check in &pending {
+                if let Some(entry) = self.assigned.get_mut(check.run_ref.index) {
+                    entry.last_turn.get_or_insert(Duration::ZERO);
+                }
+            }
         }
         self.advance_distant_slots(&mut pending, now);
         self.first.add(pending);

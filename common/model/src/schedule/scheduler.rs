@@ -185,10 +185,6 @@ impl Scheduler {
             .first
             .take_due(now.monotonic, |run_ref| assigned.is_live(run_ref));
         for run_ref in due {
-            if let Some(entry) = self.assigned.get_mut(run_ref.index) {
-                // A user may be waiting for this result, so it goes to the front of the queue.
-                entry.last_turn = Some(Duration::ZERO);
-            }
             self.arm_at(run_ref.index, now.wall, now.monotonic, true);
         }
     }
@@ -365,7 +361,7 @@ impl Scheduler {
         let next = entry
             .grid
             .at_or_after(earliest.max(entry.slot + Duration::from_millis(1)));
-        if !entry.first {
+        if !entry.first || entry.waiting {
             entry.slot = entry.grid.after(entry.slot);
             report_missed(entry, next, &mut self.load, effects);
         }
@@ -384,10 +380,8 @@ impl Scheduler {
             self.overload[entry.permit().pool()].record_delay(now.monotonic);
         }
         let next = entry.grid.after(entry.slot.max(now.wall));
-        if !entry.first {
-            entry.slot = entry.grid.after(entry.slot);
-            report_missed(entry, next, &mut self.load, effects);
-        }
+        entry.slot = entry.grid.after(entry.slot);
+        report_missed(entry, next, &mut self.load, effects);
         self.arm(run_ref.index, next, now);
     }
 

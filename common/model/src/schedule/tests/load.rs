@@ -100,7 +100,7 @@ fn every_slot_is_started_or_reported_as_overloaded_or_missed() {
                 seen.extend(slots);
             }
         }
-        // A first check that waits for a permit replaces the slots that pass in the meantime.
+        // A first check replaces a slot that is still waiting for a permit.
         let mut slot = grid(n, secs(3)).after(begin + secs(5));
         while slot < end {
             let times = seen.iter().filter(|other| **other == slot).count();

@@ -234,8 +234,8 @@ fn a_confirmation_that_adds_a_vote_goes_before_a_repeated_one() {
 
 #[test]
 fn a_batch_of_new_monitors_queues_behind_the_existing_ones() {
-    for interval in [EVERY, secs(600)] {
-        let mut world = outage(64, (HEALTHY..1010).map(|n| assignment(n, EVERY)));
+    for (checks, interval) in [(64, EVERY), (64, secs(600)), (20, EVERY), (20, secs(600))] {
+        let mut world = outage(checks, (HEALTHY..1010).map(|n| assignment(n, EVERY)));
         let batch = (0..750).map(|n| assignment(n, interval));
         world.on(Input::Assign(batch.collect()));
         world.advance(EVERY * 3 + HANG);
