@@ -100,7 +100,7 @@ impl<'a> From<&'a Heartbeat> for Watched<'a> {
 /// Unrouted monitors and heartbeats, with a fix.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Unrouted {
-    /// Sorted by name. `by_severity` lists the most severe first.
+    /// Sorted by name, except that `by_severity` sorts by descending severity first.
     pub names: Vec<Name>,
     /// One line.
     pub remedy: String,

@@ -11,8 +11,8 @@
 //! - Scheduled runs are coalesced to 5 ms and never start early. First checks and on-demand checks
 //!   are not coalesced.
 //! - Waiting for a permit counts as lateness, never as latency. A scheduled run that cannot start
-//!   within half its interval is reported as overloaded. If permits are held for longer than that,
-//!   it waits as long, but not beyond its next slot.
+//!   within half its interval is reported as overloaded. If checks hold their permits for longer,
+//!   the wait extends to the longest hold, but ends before the next slot.
 //! - Scheduled starts are at least half an interval apart. Only the slot after a first check may
 //!   follow sooner.
 //! - A check waits for others only if the whole agent is short of capacity (`concurrency`).

@@ -158,8 +158,8 @@ impl<'a> Converter<'a> {
                 heartbeat.fields.set("token", token);
                 import.note(
                     "push tokens are kept: in each job's /api/push/ URL, replace the address of \
-                     Uptime Kuma with that of the coordinator, unless it is the domain of an \
-                     imported status page",
+                     Uptime Kuma with that of the coordinator; URLs on the domain of an imported \
+                     status page work once that domain points at the coordinator",
                 );
             }
             _ => heartbeat.warn(
