@@ -26,7 +26,7 @@ use axum::http::header::{
     X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::{HeaderValue, Method, StatusCode, Uri};
-use axum::response::{IntoResponse, Response};
+use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::any;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -303,6 +303,14 @@ async fn serve(State(pages): State<PublicPages>, request: Request) -> Response {
     let access = &pages.0.access;
     let renamed = || access.find(&subscribe::linked_page(path)?.to_string());
     let Some(public) = access.find(slug).or_else(renamed) else {
+        // Uptime Kuma ignores the case of slugs. The cookie path of a private page does not.
+        if let Some(public) = access.find(&slug.to_ascii_lowercase()) {
+            let page = Mount::Path.page_link(&public.page.slug, path);
+            let separator = if path.is_empty() { "" } else { "/" };
+            let query = request.uri().query().map(|query| format!("?{query}"));
+            let target = format!("{page}{separator}{path}{}", query.unwrap_or_default());
+            return Redirect::temporary(&target).into_response();
+        }
         return cors::apply(request.method(), cors::is_machine_readable(path), || {
             not_found(None)
         });

@@ -155,6 +155,12 @@ fn follow_links(up: &Up, status: u16) {
     for (host, from, to) in [
         (MAIN, "/status/acme/rss", "/status/acme/feed.atom"),
         (MAIN, "/ops/status/acme/rss", "/ops/status/acme/feed.atom"),
+        (MAIN, "/ops/status/Acme", "/ops/status/acme"),
+        (
+            MAIN,
+            "/status/ACME/feed.atom?a=b",
+            "/status/acme/feed.atom?a=b",
+        ),
         (DOMAIN, "/rss", "/feed.atom"),
         (DOMAIN, "/status/acme", "/"),
         (DOMAIN, "/status/Acme/", "/"),
