@@ -70,11 +70,7 @@ impl<P: Probe> Runner<P> {
             match effect {
                 Effect::Start(run, ticket) => self.start(run, ticket, now),
                 Effect::Overloaded(run) => {
-                    let waited = run.lateness.as_millis();
-                    let text = format!(
-                        "the agent is overloaded: the check could not start \
-                        within {waited}ms"
-                    );
+                    let text = "the agent is overloaded: the check could not start in time";
                     let reason = Reason::new(ReasonCode::AgentOverload, text);
                     let checked = Checked::bare(Outcome::Inconclusive(reason));
                     self.report_result(&run, now.wall, Duration::ZERO, checked);

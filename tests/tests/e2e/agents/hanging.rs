@@ -88,6 +88,9 @@ fn an_overload_is_reported_and_blocks_neither_pings_nor_other_alerts() {
             it.kind() == "system.opened"
         });
     assert_eq!(opened.body["data"]["reason"]["code"], "agent_overload");
+    wait::until_true_slow("a check is skipped", WAIT_TIMEOUT * 3, || {
+        ok(&fixture.cli, "monitor list -o json").contains("could not start in time")
+    });
     let doctor = fixture.cli.run(&["doctor", "-o", "json"]).out;
     let page = DashboardSession::sign_in(&fixture.up, "admin")
         .get("/agents")
