@@ -157,9 +157,8 @@ impl<'a> Converter<'a> {
             Some(token) if is_ping_token(&token) => {
                 heartbeat.fields.set("token", token);
                 import.note(
-                    "push tokens are kept: in each job's /api/push/ URL, replace the address of \
-                     Uptime Kuma with that of the coordinator; URLs on the domain of an imported \
-                     status page work once that domain points at the coordinator",
+                    "push tokens are kept: make each job also request its /api/push/ URL at the \
+                     coordinator's address, or its heartbeat is reported as missed",
                 );
             }
             _ => heartbeat.warn(

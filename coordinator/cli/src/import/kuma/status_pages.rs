@@ -82,7 +82,8 @@ fn set_host(rows: &[&Row], page: &mut Object) {
     }
     for domain in domains {
         page.warn(format!(
-            "a page has only one `host`, so it is not served at {domain}; redirect that domain"
+            "a page has only one `host`, so it is not served at {domain}; redirect that domain, \
+             but forward its /api/push/ URLs to the coordinator"
         ));
     }
 }
