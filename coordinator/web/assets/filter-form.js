@@ -20,7 +20,11 @@ form?.addEventListener("formdata", (event) => {
   }
   // New dates are in the browser's zone, like the times on the page.
   const hasDates = ["since", "until", "month"].some((name) => formData.has(name));
-  if (hasDates && zone !== "UTC" && form.hasAttribute("data-local-dates")) formData.set("tz", zone);
+  if (!hasDates || zone === "UTC" || !form.hasAttribute("data-local-dates")) return;
+  formData.set("tz", zone);
+  // The default is the current month in UTC, which can differ from the current month in that zone.
+  const month = form.querySelector("input[name=month]");
+  if (month instanceof HTMLInputElement && month.value === month.defaultValue) formData.delete("month");
 });
 
 // A period and dates exclude each other, so the one that was changed last applies.

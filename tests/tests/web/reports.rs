@@ -21,6 +21,8 @@ fn the_report_follows_the_time_zone_of_the_browser() {
         wait_for_text(&browser, ".report-summary", "midnight UTC");
         browser.press(control);
         wait_for_text(&browser, ".report-summary", "midnight America/New_York");
+        // The current month in UTC may not have started in New York.
+        assert_eq!(browser.eval("location.search"), "?tz=America%2FNew_York");
     }
     assert_responsive_and_accessible(&browser, "the local report");
     let download = browser.eval("document.querySelector('.report-title a').href");
