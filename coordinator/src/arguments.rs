@@ -9,7 +9,7 @@ use crate::init::InitArgs;
 use crate::options::{DaemonFlags, StorageFlags};
 use crate::restore::RestoreArgs;
 
-/// What `--version` prints after the binary's name: `0.4.0 (data format 26)`.
+/// What `--version` prints after the binary's name: `VERSION (data format N)`.
 #[must_use]
 pub fn version() -> String {
     format!("{} (data format {FORMAT})", env!("CARGO_PKG_VERSION"))
