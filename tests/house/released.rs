@@ -10,7 +10,7 @@ use std::path::Path;
 
 use syn::visit::Visit;
 
-use self::members::{DEFAULT, Members, NON_EXHAUSTIVE, PRIVATE_FIELDS};
+use self::members::{Members, NON_EXHAUSTIVE, PRIVATE_FIELDS};
 use self::modules::{ItemPath, Modules};
 use crate::{assert_no_findings, files};
 
@@ -55,7 +55,7 @@ fn only_compatible_changes_are_accepted() {
         ("struct A { pub a: u8 }", "struct A { pub a: u8, b: u8 }", [false, false]),
         ("struct A { pub a: u8 }", "struct A { pub a: u16 }", [false, false]),
         ("struct A { a: u8 }", "struct A { a: u8, pub b: u8 }", [true, true]),
-        ("#[derive(Default)] struct A {}", "#[derive(Default)] struct A { pub a: u8 }", [false, true]),
+        ("#[derive(Default)] struct A {}", "#[derive(Default)] struct A { pub a: u8 }", [false, false]),
         ("#[derive(Default)] struct A {}", "#[derive(Default)] struct A { a: u8 }", [false, false]),
         ("#[derive(Clone, Copy)] struct A;", "#[derive(Clone)] struct A;", [false, false]),
         ("enum A { B }", "enum A { B, C }", [false, true]),
@@ -84,11 +84,10 @@ fn breaking_changes(before: &Members, after: &Members, is_announced: bool) -> Ve
     for added in after.difference(before) {
         let (is_field, is_variant) = (added.starts_with("field "), added.starts_with("variant "));
         let is_forbidden = added.starts_with("required ")
-            || !is_open && (added == PRIVATE_FIELDS || added == NON_EXHAUSTIVE)
-            || !is_open && is_field && !before.contains(DEFAULT);
+            || !is_open && (is_field || added == PRIVATE_FIELDS || added == NON_EXHAUSTIVE);
         if is_forbidden {
             changes.push(format!("`{added}` must not be added"));
-        } else if (is_field || is_variant) && !is_open && !is_announced {
+        } else if is_variant && !is_open && !is_announced {
             changes.push(format!("`{added}` is new; name the type in the changelog"));
         }
     }

@@ -10,7 +10,6 @@ use crate::files::is_for_tests;
 
 pub(super) const NON_EXHAUSTIVE: &str = "non_exhaustive";
 pub(super) const PRIVATE_FIELDS: &str = "private fields";
-pub(super) const DEFAULT: &str = "impl Default";
 
 /// The current and the released name of each renamed type.
 const RENAMED: &[(&str, &str)] = &[
