@@ -36,11 +36,11 @@ pub use operations::{cluster, storage};
 #[doc(hidden)]
 pub use {access::setup_code, operations::server_settings};
 
-#[doc(hidden)]
-pub use vigilmon_model::phrase;
 pub use vigilmon_model::{
     address, annotations, assertion, certificate, csv, dependency, difference, duration,
     exposition, form_data, id, identity, join_token, monitor, name, outcome, plural, problem,
     proxy, public_url, quorum, rate_limit, rdap, redact, result, scalar, schedule, server_names,
     session, shell, text, time, time_input, trace, vote,
 };
+#[doc(hidden)]
+pub use vigilmon_model::{phrase, zones};

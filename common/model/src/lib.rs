@@ -16,7 +16,7 @@ mod settings;
 
 pub use formats::{
     csv, difference, exposition, form_data, percent, phrase, plural, redact, scalar, shell, text,
-    time_input,
+    time_input, zones,
 };
 pub use network::{address, certificate, join_token, proxy, public_url, rdap, server_names};
 pub use primitives::{duration, id, identity, interner, name, problem, rate_limit, time};

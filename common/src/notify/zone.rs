@@ -9,6 +9,7 @@ use jiff::tz::TimeZone;
 use regex::{Captures, Regex};
 use vigilmon_model::problem::Problems;
 use vigilmon_model::time::Time;
+use vigilmon_model::zones;
 
 /// A time as stored reasons and summaries write it, or two times that share one `UTC`.
 static UTC_TIMES: LazyLock<Regex> = LazyLock::new(|| {
@@ -25,7 +26,7 @@ impl Zone {
     /// `problems`, and the result is then UTC.
     pub fn parse(name: &str, problems: &mut Problems) -> Self {
         let name = name.trim();
-        let zone = TimeZone::get(name).ok();
+        let zone = zones::get(name);
         let known = zone.as_ref().and_then(TimeZone::iana_name);
         if known.is_none() && !name.is_empty() {
             problems.add(
@@ -40,8 +41,7 @@ impl Zone {
         Self(known.filter(|name| *name != "UTC").map(str::to_owned))
     }
 
-    /// Restores a stored name without validating it. If this host's time zone database lacks the
-    /// name, times are shown in UTC, so that notifications are still sent.
+    /// Restores a stored name without validating it.
     #[must_use]
     pub const fn from_stored(name: Option<String>) -> Self {
         Self(name)
@@ -51,6 +51,12 @@ impl Zone {
     #[must_use]
     pub fn name(&self) -> Option<&str> {
         self.0.as_deref()
+    }
+
+    /// An unknown stored name counts as UTC, so that notifications are still sent. The store and
+    /// `doctor` warn about it.
+    pub(crate) fn rules(&self) -> TimeZone {
+        self.name().and_then(zones::get).unwrap_or(TimeZone::UTC)
     }
 
     /// Formats a time as `2026-03-01 11:02:03 CET`.
@@ -93,8 +99,7 @@ impl Zone {
     }
 
     fn format_timestamp(&self, at: Timestamp, with_seconds: bool) -> String {
-        let zone = self.name().and_then(|name| TimeZone::get(name).ok());
-        let local = at.to_zoned(zone.unwrap_or(TimeZone::UTC));
+        let local = at.to_zoned(self.rules());
         let clock = if with_seconds { "%H:%M:%S" } else { "%H:%M" };
         // Many zones have only a number, such as `+04`, as their abbreviation.
         let is_numeric = local.strftime("%Z").to_string().starts_with(['+', '-']);

@@ -44,14 +44,12 @@ pub enum Step {
 }
 
 impl Schedule {
-    /// A time zone that this host lacks counts as UTC, as it does in notifications.
     #[must_use]
     pub fn new(settings: &ReportSettings, zone: &Zone) -> Self {
-        let zone = zone.name().and_then(|name| TimeZone::get(name).ok());
         Self {
             every: settings.every,
             at: settings.at,
-            zone: zone.unwrap_or(TimeZone::UTC),
+            zone: zone.rules(),
         }
     }
 
@@ -150,7 +148,7 @@ mod tests {
         Schedule {
             every,
             at: at.parse().unwrap(),
-            zone: TimeZone::get(zone).unwrap(),
+            zone: crate::zones::get(zone).unwrap(),
         }
     }
 

@@ -100,10 +100,8 @@ impl Zone {
 pub(super) struct Clock(TimeZone);
 
 impl Clock {
-    /// A time zone that this host lacks counts as UTC, as it does in notifications.
     pub(super) fn new(zone: &Zone) -> Self {
-        let zone = zone.name().and_then(|name| TimeZone::get(name).ok());
-        Self(zone.unwrap_or(TimeZone::UTC))
+        Self(zone.rules())
     }
 
     pub(super) fn wall(&self, at: Time) -> i64 {

@@ -12,6 +12,7 @@ use vigilmon_model::id::SilenceId;
 use vigilmon_model::name::Name;
 use vigilmon_model::problem::{Problem, Problems};
 use vigilmon_model::time::Time;
+use vigilmon_model::zones;
 
 use super::{End, Schedule, Silence, SilenceDraft, Window};
 use crate::heartbeat::{Cron, TIME_ZONE_DEFAULT};
@@ -193,7 +194,7 @@ impl Silence {
 fn one_time_drafts(window: Window, time_zone: &str) -> (Vec<SilenceDraft>, SilenceDraft) {
     let length = window.ends_at.since(window.starts_at);
     let draft = |time_zone: &str, span: Option<Duration>| {
-        let zone = TimeZone::get(time_zone).unwrap_or(TimeZone::UTC);
+        let zone = zones::get(time_zone).unwrap_or(TimeZone::UTC);
         let text = |time| date_time_text(local(time, &zone));
         SilenceDraft {
             at: text(window.starts_at),

@@ -12,6 +12,7 @@ use vigilmon_model::phrase::ENDS_BEFORE_START;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::time::Time;
 use vigilmon_model::time_input::TimeInput;
+use vigilmon_model::zones;
 
 use super::schedule::possible_instants;
 use super::{End, Schedule, Silence, Window};
@@ -296,7 +297,7 @@ impl SilenceDraft {
     pub(super) fn zone(&self, problems: &mut Problems) -> TimeZone {
         match self.time_zone.trim() {
             "" => TimeZone::UTC,
-            name => TimeZone::get(name).unwrap_or_else(|_| {
+            name => zones::get(name).unwrap_or_else(|| {
                 problems.add(
                     "tz",
                     format!("`{name}` is not a valid IANA time zone"),

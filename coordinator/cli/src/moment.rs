@@ -105,7 +105,7 @@ mod tests {
 
     #[test]
     fn the_zone_applies_only_to_a_time_without_an_offset() {
-        let tokyo = TimeZone::get("Asia/Tokyo").unwrap();
+        let tokyo = vigilmon_common::zones::get("Asia/Tokyo").unwrap();
         let at = |text: &str| Moment::parse(text).unwrap().time(&tokyo).to_rfc3339();
         assert_eq!(at("2026-11-01"), "2026-10-31T15:00:00.000Z");
         assert_eq!(at("2026-11-01 08:00 UTC"), "2026-11-01T08:00:00.000Z");

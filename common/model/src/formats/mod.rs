@@ -12,3 +12,4 @@ pub mod scalar;
 pub mod shell;
 pub mod text;
 pub mod time_input;
+pub mod zones;

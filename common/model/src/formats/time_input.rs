@@ -2,9 +2,12 @@
 //!
 //! The caller decides which time zone applies to a time without an offset.
 
+use jiff::Timestamp;
 use jiff::civil::{self, Date, DateTime};
+use jiff::fmt::temporal::DateTimeParser;
 use jiff::tz::{Offset, TimeZone};
-use jiff::{Timestamp, Zoned};
+
+use crate::zones;
 
 /// A parsed date or time.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -44,7 +47,15 @@ impl TimeInput {
         }
         // Parsing this as a `DateTime` would ignore the zone in the brackets.
         if text.contains('[') {
-            let zoned: Zoned = text.parse().map_err(|_| InvalidTimeInput::Zone)?;
+            let parse = |database| {
+                DateTimeParser::new()
+                    .parse_zoned_with(&database, &text)
+                    .ok()
+            };
+            let zoned = zones::databases()
+                .into_iter()
+                .find_map(parse)
+                .ok_or(InvalidTimeInput::Zone)?;
             return Ok(Self::Instant(zoned.timestamp()));
         }
         if let Ok(civil) = text.parse() {
@@ -87,7 +98,7 @@ fn time_of_day(text: &str) -> Option<civil::Time> {
 /// `Z`, `UTC`, `GMT`, `+01:00`, `+0100`, `+1`, `UTC+1` or `Europe/Berlin`.
 fn time_zone(text: &str) -> Option<TimeZone> {
     if text.contains('/') {
-        return TimeZone::get(text).ok();
+        return zones::get(text);
     }
     let text = text.to_ascii_uppercase();
     let offset = ["UTC", "GMT"]

@@ -3,8 +3,8 @@
 //! Cron cannot express everything, such as a year, or a day that must match both a day of the month
 //! and a weekday.
 
-use jiff::tz::TimeZone;
 use vigilmon_model::duration;
+use vigilmon_model::zones;
 
 use super::diagnosis::Spelling;
 use super::parser;
@@ -30,7 +30,7 @@ pub(super) fn systemd(text: &str) -> Option<Spelling> {
     if words.is_empty() {
         return None;
     }
-    let zone = words.last().filter(|word| TimeZone::get(word).is_ok());
+    let zone = words.last().filter(|word| zones::get(word).is_some());
     let tz = zone.map(|zone| (*zone).to_owned());
     if tz.is_some() {
         words.pop();

@@ -6,9 +6,9 @@
 
 use std::fmt;
 
-use jiff::tz::TimeZone;
 use vigilmon_model::duration;
 use vigilmon_model::text::excerpt;
+use vigilmon_model::zones;
 
 use super::super::is_pasted;
 use super::calendars;
@@ -230,7 +230,7 @@ impl Line {
             if matches!(name, "CRON_TZ" | "TZ") {
                 let zone = value.trim_matches(is_pasted);
                 self.problems.push(format!("`{name}=` sets a time zone"));
-                self.time_zone = TimeZone::get(zone).ok().map(|_| zone.to_owned());
+                self.time_zone = zones::get(zone).map(|_| zone.to_owned());
             } else {
                 self.problems
                     .push(format!("`{}=` sets an environment variable", excerpt(name)));

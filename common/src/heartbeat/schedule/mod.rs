@@ -24,6 +24,7 @@ use jiff::tz::{AmbiguousOffset, TimeZone};
 use vigilmon_model::duration;
 use vigilmon_model::text::excerpt;
 use vigilmon_model::time::Time;
+use vigilmon_model::zones;
 
 use super::{CRON_GRACE_DEFAULT, EARLY_MAX};
 
@@ -109,8 +110,8 @@ impl Cron {
     /// # Errors
     /// Either is invalid, or the expression matches no date.
     pub fn parse(expression: &str, time_zone: &str) -> Result<Self, InvalidSchedule> {
-        let unknown = |_| InvalidSchedule::TimeZone(excerpt(time_zone));
-        let zone = TimeZone::get(time_zone).map_err(unknown)?;
+        let unknown = || InvalidSchedule::TimeZone(excerpt(time_zone));
+        let zone = zones::get(time_zone).ok_or_else(unknown)?;
         let (expression, fields) =
             parser::read(expression).map_err(|diagnosis| InvalidSchedule::Expression {
                 given: excerpt(expression),

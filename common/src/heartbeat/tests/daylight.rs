@@ -4,6 +4,7 @@
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::{AmbiguousOffset, TimeZone};
+use vigilmon_model::zones;
 
 use super::*;
 
@@ -84,7 +85,7 @@ fn matching_times(expression: &str, from: DateTime, to: DateTime) -> Vec<DateTim
 
 /// The times at which a scheduler with this behavior runs the job.
 fn runs(expression: &str, zone: &str, behavior: DstBehavior, from: Time, to: Time) -> Vec<Time> {
-    let zone = TimeZone::get(zone).unwrap();
+    let zone = zones::get(zone).unwrap();
     let (local_from, local_to) = (zone.to_datetime(stamp(from)), zone.to_datetime(stamp(to)));
     let mut times = Vec::new();
     for local in matching_times(expression, local_from, local_to) {

@@ -6,6 +6,7 @@ use jiff::tz::TimeZone;
 use serde_json::{Map, Value, json};
 use vigilmon_common::time::Time;
 use vigilmon_common::uptime::report::Month;
+use vigilmon_common::zones;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::convert::uptime::{uptime_to_json, uptimes_to_csv};
 use vigilmon_proto::v1;
@@ -54,7 +55,7 @@ fn time_zone(name: Option<&str>) -> Result<TimeZone, Failure> {
     match name.map(str::trim) {
         None => Ok(TimeZone::UTC),
         Some(local_zone::LOCAL) => local_zone::get(),
-        Some(name) => TimeZone::get(name).map_err(|_| {
+        Some(name) => zones::get(name).ok_or_else(|| {
             let message = format!("--tz: `{name}` is not a valid IANA time zone");
             Failure::usage(
                 message,

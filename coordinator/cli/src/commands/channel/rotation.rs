@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use serde_json::{Value, json};
 use tonic::Code;
+use vigilmon_common::zones;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::channel::Kind;
 
@@ -18,7 +19,7 @@ pub(crate) struct ShiftZone(TimeZone);
 impl ShiftZone {
     /// Falls back to UTC if the name is empty or this host does not know it.
     pub(crate) fn named(name: &str) -> Self {
-        Self(TimeZone::get(name).unwrap_or(TimeZone::UTC))
+        Self(zones::get(name).unwrap_or(TimeZone::UTC))
     }
 
     pub(crate) fn name(&self) -> &str {

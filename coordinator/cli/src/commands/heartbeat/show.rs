@@ -7,6 +7,7 @@ use vigilmon_common::duration;
 use vigilmon_common::heartbeat::{Cron, RUNS_MAX, slug_in_url};
 use vigilmon_common::plural::counted;
 use vigilmon_common::time::Time;
+use vigilmon_common::zones;
 use vigilmon_proto::v1;
 use vigilmon_proto::v1::heartbeat_spec::Schedule;
 
@@ -378,10 +379,9 @@ pub(super) fn upcoming(heartbeat: &v1::Heartbeat) -> Vec<String> {
 /// `Fri 2026-11-27 02:00`, in a zone.
 fn local(time: Time, zone: &str) -> String {
     let at = jiff::Timestamp::from_millisecond(time.as_millis());
-    let zoned = at.and_then(|at| at.in_tz(zone));
-    zoned.map_or_else(
-        |_| time.to_rfc3339(),
-        |at| at.strftime("%a %F %H:%M").to_string(),
+    at.ok().zip(zones::get(zone)).map_or_else(
+        || time.to_rfc3339(),
+        |(at, zone)| at.to_zoned(zone).strftime("%a %F %H:%M").to_string(),
     )
 }
 

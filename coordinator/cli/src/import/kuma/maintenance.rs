@@ -11,6 +11,7 @@ use jiff::tz::TimeZone;
 use jiff::{Timestamp, ToSpan};
 use vigilmon_common::heartbeat::Cron;
 use vigilmon_common::time::Time;
+use vigilmon_common::zones;
 
 use super::Monitors;
 use super::tables::{Row, Tables};
@@ -50,7 +51,7 @@ pub(super) fn import(tables: &Tables, monitors: &Monitors, now: Time, import: &m
         let own_zone = row.trimmed("timezone");
         let own_zone = own_zone.as_deref().filter(|zone| *zone != "SAME_AS_SERVER");
         let zone_name = own_zone.or(server_zone);
-        let Ok(zone) = TimeZone::get(zone_name.unwrap_or("UTC")) else {
+        let Some(zone) = zones::get(zone_name.unwrap_or("UTC")) else {
             let reason = "its time zone is unknown; create it with `vigilmon maintenance add`";
             skip(&checks, &title, reason, import);
             continue;

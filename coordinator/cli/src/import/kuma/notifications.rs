@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use jiff::tz::TimeZone;
+use vigilmon_common::zones;
 
 use super::tables::Tables;
 use crate::import::{Id, Import, Kind, Object, Value};
@@ -73,7 +73,7 @@ impl<'a> Notification<'a> {
 pub(super) fn import(tables: &Tables, import: &mut Import) -> BTreeMap<i64, Recipient> {
     let zone = tables.setting("serverTimezone");
     let zone = zone.as_ref().and_then(|zone| zone.as_str());
-    let zone = zone.filter(|zone| *zone != "UTC" && TimeZone::get(zone).is_ok());
+    let zone = zone.filter(|zone| *zone != "UTC" && zones::get(zone).is_some());
     let mut recipients = BTreeMap::new();
     for row in tables.rows("notification") {
         let title = row.trimmed("name");

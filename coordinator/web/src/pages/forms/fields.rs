@@ -990,7 +990,8 @@ fn suggestions(values: Values) -> Vec<String> {
     match values {
         Values::Suggested(values) => values.iter().map(|value| (*value).to_owned()).collect(),
         Values::CheckInterval => suggestions(Values::Suggested(CHECK_INTERVALS)),
-        Values::TimeZones => jiff::tz::db()
+        // The host's database has names that other hosts lack, such as `localtime`.
+        Values::TimeZones => jiff::tz::TimeZoneDatabase::bundled()
             .available()
             .map(|zone| zone.to_string())
             .collect(),

@@ -8,6 +8,7 @@ use jiff::tz::TimeZone;
 use vigilmon_api::api::{Resources, Viewer};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::time::Time;
+use vigilmon_common::zones;
 
 use super::fields::{sentences, watched_names};
 
@@ -16,12 +17,12 @@ const SUGGESTIONS_MAX: usize = 200;
 
 /// The time zone that a `tz` parameter specifies. A missing or unknown zone means UTC.
 pub(crate) fn time_zone(tz: &str) -> TimeZone {
-    TimeZone::get(tz).unwrap_or(TimeZone::UTC)
+    zones::get(tz).unwrap_or(TimeZone::UTC)
 }
 
 /// The name of [`time_zone`], for display.
 pub(crate) fn time_zone_name(tz: &str) -> &str {
-    if TimeZone::get(tz).is_ok() { tz } else { "UTC" }
+    if zones::get(tz).is_some() { tz } else { "UTC" }
 }
 
 pub(crate) fn date_at(time: Time, zone: &TimeZone) -> Date {

@@ -14,6 +14,7 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::notify::default_alerts::DefaultAlerts;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::rotation::{Calendar, Rotation};
+use vigilmon_common::zones;
 
 use self::override_form::OverrideForm;
 use self::timeline::{Days, NamedShift, Timeline, local_time, near_time};
@@ -84,7 +85,7 @@ pub(super) fn respond(
     (values, problems): (&FormValues, &Problems),
 ) -> Response {
     let time_zone = channel.time_zone.name().unwrap_or("UTC");
-    let zone = TimeZone::get(time_zone).unwrap_or(TimeZone::UTC);
+    let zone = zones::get(time_zone).unwrap_or(TimeZone::UTC);
     let (now, incidents) = (ctx.now(), SystemIncidents::open(ctx));
     let days = Days::from_today(now, &zone);
     let default_alerts = DefaultAlerts::of(channel.id, ctx.effective_routing());

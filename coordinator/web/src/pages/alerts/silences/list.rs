@@ -20,6 +20,7 @@ use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::Watched;
 use vigilmon_common::silence::{End, Schedule, Silence, Window};
 use vigilmon_common::time::Time;
+use vigilmon_common::zones;
 
 use super::{LIST, TITLE};
 use crate::pages::auth::guard::safe_redirect_path;
@@ -99,7 +100,7 @@ impl<'a> Entry<'a> {
 
     /// Whether the UTC offset of its time zone changes during the window.
     fn has_clock_change(&self) -> bool {
-        let zone = TimeZone::get(&self.silence.time_zone).unwrap_or(TimeZone::UTC);
+        let zone = zones::get(&self.silence.time_zone).unwrap_or(TimeZone::UTC);
         let offset = |time: Time| {
             zone.to_offset(Timestamp::from_millisecond(time.as_millis()).unwrap_or_default())
         };

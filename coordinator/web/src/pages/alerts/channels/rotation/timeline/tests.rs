@@ -1,3 +1,5 @@
+use vigilmon_common::zones;
+
 use std::time::Duration;
 
 use super::*;
@@ -8,7 +10,7 @@ fn time(text: &str) -> Time {
 
 /// Consecutive shifts of two members in Berlin. The first boundary is the current time.
 fn timeline(boundaries: &[Time]) -> Timeline {
-    let days = Days::from_today(boundaries[0], &TimeZone::get("Europe/Berlin").unwrap());
+    let days = Days::from_today(boundaries[0], &zones::get("Europe/Berlin").unwrap());
     let members = ["phone-a".to_owned(), "phone-b".to_owned()];
     let shift = |(index, pair): (usize, &[Time])| NamedShift {
         starts_at: pair[0],
