@@ -21,7 +21,7 @@ use crate::{
 
 /// Converts a decoding error into a store error that includes the record type.
 pub(super) fn unreadable(record_type: &'static str) -> impl Fn(Invalid) -> Cause {
-    move |e| Cause::new(format!("cannot read {record_type}: {}", e.0))
+    move |e| Cause::new(format!("cannot read {record_type}: {e}"))
 }
 
 pub(super) fn replay(

@@ -12,7 +12,7 @@ use vigilmon_common::rotation::Rotation;
 
 use super::pb::channel::{Email, Inbox, Kind, Post, Setting, Webhook};
 use super::pb::route;
-use super::{Invalid, Stored, id, name, parse_field, pb, project, raw, required, time};
+use super::{Invalid, Stored, id, name, parse_field, pb, project, raw, required, time, zone};
 
 impl Stored for Channel {
     type Message = pb::Channel;
@@ -88,6 +88,10 @@ impl Stored for Channel {
             Kind::Inbox(Inbox {}) => ChannelKind::Inbox,
             Kind::Rotation(it) => ChannelKind::Rotation(Box::new(Rotation::from_message(it)?)),
         };
+        zone::warn_if_unknown(
+            m.time_zone.as_deref().unwrap_or_default(),
+            format_args!("channel `{}`", m.name),
+        );
         let fallback = m.fallback.map(|c| id(&c, ChannelId::from_bytes));
         Ok(Self {
             project: project::read(&m.project)?,

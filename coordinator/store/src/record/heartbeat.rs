@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use vigilmon_common::annotations::Annotations;
 use vigilmon_common::heartbeat::{
-    Cron, Downtime, Durable, EarlyEnd, EarlyEnds, Heartbeat, HeartbeatSpec, KeptBody, LastPing,
-    OpenRun, PingToken, Schedule, Unobserved,
+    Downtime, Durable, EarlyEnd, EarlyEnds, Heartbeat, HeartbeatSpec, KeptBody, LastPing, OpenRun,
+    PingToken, Schedule, Unobserved,
 };
 use vigilmon_common::id::{ChannelId, IncidentId, MonitorId};
 use vigilmon_common::incident::IncidentLog;
@@ -16,7 +16,7 @@ use super::monitor::labels;
 use super::pings::{signal, signal_code};
 use super::{
     Invalid, Stored, digest, frame, id, ids, millis, name, parse_field, pb, period, project, raw,
-    required, time, unframe,
+    required, time, unframe, zone,
 };
 use crate::PingKeyRecord;
 
@@ -76,16 +76,18 @@ impl Stored for Heartbeat {
 
 /// Does not apply the rules for new input, which may have become stricter since the heartbeat was saved.
 fn spec(m: pb::Heartbeat) -> Result<HeartbeatSpec, Invalid> {
+    let resource = format_args!("heartbeat `{}`", m.name);
+    let malformed = |error| Invalid::Malformed(format!("{resource}: {error}"));
     let schedule = match m.every_ms {
-        Some(millis) => period(millis).map(Schedule::Every),
-        None => Cron::parse(&m.cron, &m.time_zone)
-            .map(Schedule::Cron)
-            .map_err(Invalid::new),
+        Some(millis) => Schedule::Every(period(millis).map_err(malformed)?),
+        None => Schedule::Cron(zone::cron(&m.cron, &m.time_zone, resource)?),
     };
-    let schedule = schedule.map_err(|error| Invalid(format!("heartbeat `{}`: {error}", m.name)))?;
     let mut spec = HeartbeatSpec::new(name(&m.name)?, schedule);
     spec.grace = Duration::from_millis(m.grace_ms);
     spec.max_run = m.max_run_ms.and_then(|millis| period(millis).ok());
+    if m.max_run_ms == Some(0) {
+        tracing::warn!(monitor = %m.name, "ignoring a stored maximum run time of zero");
+    }
     spec.alarm_before_first_ping = m.alarm_before_first_ping;
     spec.post_only = m.post_only;
     spec.severity = parse_field(&m.severity)?;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::annotations::Annotations;
-use vigilmon_common::heartbeat::{Cron, HeartbeatFacts, Schedule};
+use vigilmon_common::heartbeat::{HeartbeatFacts, Schedule};
 use vigilmon_common::id::{AgentId, ChannelId, IncidentId, MonitorId};
 use vigilmon_common::incident::context::LastPass;
 use vigilmon_common::incident::{
@@ -20,7 +20,7 @@ use vigilmon_common::uptime::Span;
 use super::pb::incident::Subject as SubjectMessage;
 use super::{
     Invalid, Stored, dependencies, id, millis, parse_field, pb, project, raw, region, required,
-    rotation, time,
+    rotation, time, zone,
 };
 
 impl Stored for Incident {
@@ -71,10 +71,11 @@ impl Stored for Incident {
 
     fn from_message(m: pb::Incident) -> Result<Self, Invalid> {
         let span = |span: &pb::Period| (time(span.from_ms), time(span.to_ms));
-        let transitions = m.transitions.into_iter().map(transition);
+        let incident = id(&m.id, IncidentId::from_bytes)?;
+        let transitions = m.transitions.into_iter().map(|it| transition(it, incident));
         let resolution = m.resolution.as_deref().map(parse_field).transpose()?;
         Ok(Self {
-            id: id(&m.id, IncidentId::from_bytes)?,
+            id: incident,
             scope: parse_field(&m.scope)?,
             severity: parse_field(&m.severity)?,
             status: parse_field(&m.status)?,
@@ -104,7 +105,10 @@ impl Stored for Incident {
             latest: Box::new(Latest {
                 reason: m.latest_reason.map(reason).transpose()?,
                 job_failure: m.job_failure.map(reason).transpose()?,
-                evidence: m.latest_evidence.map(evidence).transpose()?,
+                evidence: m
+                    .latest_evidence
+                    .map(|it| evidence(it, incident))
+                    .transpose()?,
                 snapshot: m.snapshot.map(snapshot).transpose()?,
                 jumps: m.jumps.as_ref().map(jumps),
                 last_passes: m
@@ -223,7 +227,8 @@ pub(super) fn reason(m: pb::Reason) -> Result<Reason, Invalid> {
 }
 
 pub(super) fn status(code: u32) -> Result<u16, Invalid> {
-    u16::try_from(code).map_err(|_| Invalid(format!("{code} is not a valid status code")))
+    u16::try_from(code)
+        .map_err(|_| Invalid::Malformed(format!("{code} is not a valid status code")))
 }
 
 fn transition_message(t: &Transition) -> pb::Transition {
@@ -250,7 +255,7 @@ fn evidence_message(e: &Evidence) -> pb::Evidence {
     }
 }
 
-fn transition(m: pb::Transition) -> Result<Transition, Invalid> {
+fn transition(m: pb::Transition, incident: IncidentId) -> Result<Transition, Invalid> {
     Ok(Transition {
         seq: m.seq,
         kind: parse_field(&m.kind)?,
@@ -259,11 +264,11 @@ fn transition(m: pb::Transition) -> Result<Transition, Invalid> {
         note: m.note,
         scope: parse_field(&m.scope)?,
         since: m.since_ms.map(time),
-        evidence: m.evidence.map(evidence).transpose()?,
+        evidence: m.evidence.map(|it| evidence(it, incident)).transpose()?,
     })
 }
 
-fn evidence(m: pb::Evidence) -> Result<Evidence, Invalid> {
+fn evidence(m: pb::Evidence, incident: IncidentId) -> Result<Evidence, Invalid> {
     let regions = m.regions.into_iter().map(region_evidence);
     Ok(Evidence {
         rule: m.rule,
@@ -271,7 +276,7 @@ fn evidence(m: pb::Evidence) -> Result<Evidence, Invalid> {
         required: u8::try_from(m.required).map_err(Invalid::new)?,
         otherwise: m.otherwise,
         regions: regions.collect::<Result<_, _>>()?,
-        heartbeat: m.heartbeat.map(heartbeat).transpose()?,
+        heartbeat: m.heartbeat.map(|it| heartbeat(it, incident)).transpose()?,
     })
 }
 
@@ -322,10 +327,14 @@ fn heartbeat_message(h: &HeartbeatFacts) -> pb::HeartbeatFacts {
     }
 }
 
-fn heartbeat(m: pb::HeartbeatFacts) -> Result<HeartbeatFacts, Invalid> {
+fn heartbeat(m: pb::HeartbeatFacts, incident: IncidentId) -> Result<HeartbeatFacts, Invalid> {
     let schedule = match m.every_ms {
         Some(every) => Schedule::Every(Duration::from_millis(every)),
-        None => Schedule::Cron(Cron::parse(&m.cron, &m.time_zone).map_err(Invalid::new)?),
+        None => Schedule::Cron(zone::cron(
+            &m.cron,
+            &m.time_zone,
+            format_args!("incident {incident}"),
+        )?),
     };
     Ok(HeartbeatFacts {
         state: parse_field(&m.state)?,
@@ -382,7 +391,7 @@ fn outcome(text: &str) -> Result<OutcomeKind, Invalid> {
     use OutcomeKind::{Degraded, Down, Inconclusive, Up};
     let known = [Up, Degraded, Down, Inconclusive];
     let found = known.into_iter().find(|o| o.as_str() == text);
-    found.ok_or_else(|| Invalid(format!("`{text}` is not a valid outcome")))
+    found.ok_or_else(|| Invalid::Malformed(format!("`{text}` is not a valid outcome")))
 }
 
 fn scheduled_message(row: &ScheduledRow) -> pb::ScheduledRow {

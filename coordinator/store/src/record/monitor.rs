@@ -69,7 +69,7 @@ pub(super) fn encode(monitor: &Monitor, seal: &dyn Seal) -> Vec<u8> {
 
 pub(super) fn decode(bytes: &[u8], seal: &dyn Seal) -> Result<Monitor, Invalid> {
     let m: pb::Monitor = unframe(bytes)?;
-    let of = |e: &dyn std::fmt::Display| Invalid(format!("monitor `{}`: {e}", m.name));
+    let of = |e: &dyn std::fmt::Display| Invalid::Malformed(format!("monitor `{}`: {e}", m.name));
     let spec = seal.open(&m.sealed_spec).map_err(|e| of(&e))?;
     let spec = unframe(&spec).and_then(|spec| read_spec(&m.name, spec));
     Ok(Monitor {
@@ -86,7 +86,8 @@ pub(super) fn decode(bytes: &[u8], seal: &dyn Seal) -> Result<Monitor, Invalid> 
 /// Does not apply the rules for new input, which may have become stricter since the monitor was saved.
 fn read_spec(name: &str, m: pb::Spec) -> Result<MonitorSpec, Invalid> {
     let kind = m.kind.map_or(Ok(None), |kind| kind_from_wire(&kind.into()));
-    let kind = kind.map_err(|problems| Invalid(problems.to_string().replace('\n', "; ")))?;
+    let kind =
+        kind.map_err(|problems| Invalid::Malformed(problems.to_string().replace('\n', "; ")))?;
     let kind = required(kind, "type that this version supports")?;
     let regions = m
         .regions
@@ -257,6 +258,10 @@ pub(super) fn durable(
         status,
         since: time(m.status_since_ms),
     });
+    let monitor = id(key, MonitorId::from_bytes)?;
+    if last_status.is_none() && !m.status.is_empty() {
+        tracing::warn!(%monitor, status = m.status, "ignoring an unknown stored status");
+    }
     let durable = Durable {
         incidents: IncidentLog {
             generation: m.generation,
@@ -283,7 +288,7 @@ pub(super) fn durable(
             held_since: m.held_since_ms.map(time),
         },
     };
-    Ok((id(key, MonitorId::from_bytes)?, durable, open))
+    Ok((monitor, durable, open))
 }
 
 fn millis(span: Duration) -> u64 {

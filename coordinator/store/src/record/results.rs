@@ -237,7 +237,7 @@ impl<'a, T: Copy> Column<'a, T> {
             Ok(Self(values))
         } else {
             let len = values.len();
-            Err(Invalid(format!(
+            Err(Invalid::Malformed(format!(
                 "a result column has length {len}, expected {count}"
             )))
         }
@@ -386,7 +386,7 @@ fn outcome(code: u32, because: Option<pb::Reason>) -> Result<Outcome, Invalid> {
         1 => Ok(Outcome::Degraded(because()?)),
         2 => Ok(Outcome::Down(because()?)),
         3 => Ok(Outcome::Inconclusive(because()?)),
-        _ => Err(Invalid(format!("{code} is not a valid outcome"))),
+        _ => Err(Invalid::Malformed(format!("{code} is not a valid outcome"))),
     }
 }
 
@@ -405,7 +405,7 @@ fn outcome_kind(code: u32) -> Result<OutcomeKind, Invalid> {
         1 => Ok(OutcomeKind::Degraded),
         2 => Ok(OutcomeKind::Down),
         3 => Ok(OutcomeKind::Inconclusive),
-        _ => Err(Invalid(format!("{code} is not a valid outcome"))),
+        _ => Err(Invalid::Malformed(format!("{code} is not a valid outcome"))),
     }
 }
 

@@ -6,7 +6,7 @@ use vigilmon_common::heartbeat::{Cron, TIME_ZONE_DEFAULT};
 use vigilmon_common::id::{ChannelId, SilenceId};
 use vigilmon_common::silence::{End, Schedule, Silence, Window};
 
-use super::{Invalid, Stored, id, millis, name, parse_field, pb, project, raw, time};
+use super::{Invalid, Stored, id, millis, name, parse_field, pb, project, raw, time, zone};
 
 impl Stored for Silence {
     type Message = pb::Silence;
@@ -55,14 +55,22 @@ impl Stored for Silence {
 
     fn from_message(m: pb::Silence) -> Result<Self, Invalid> {
         let (from, span) = (time(m.from_ms), Duration::from_millis(m.span_ms));
+        let silence = id(&m.id, SilenceId::from_bytes)?;
+        let resource = match (&m.maintenance, &m.name) {
+            (Some(name), _) => format!("maintenance window `{name}`"),
+            (None, Some(name)) => format!("silence `{name}`"),
+            (None, None) => format!("silence {silence}"),
+        };
         let schedule = match m.cron.as_str() {
-            "" => Schedule::Once(Window {
-                starts_at: from,
-                ends_at: from + span,
-            }),
+            "" => {
+                zone::warn_if_unknown(&m.time_zone, &resource);
+                Schedule::Once(Window {
+                    starts_at: from,
+                    ends_at: from + span,
+                })
+            }
             cron => Schedule::Repeated {
-                cron: Cron::parse(cron, &m.time_zone)
-                    .map_err(|error| Invalid(error.to_string()))?,
+                cron: zone::cron(cron, &m.time_zone, &resource)?,
                 from,
                 end: m
                     .until
@@ -75,7 +83,7 @@ impl Stored for Silence {
         let channels = m.channels.iter().map(|one| id(one, ChannelId::from_bytes));
         Ok(Self {
             project: project::read(&m.project)?,
-            id: id(&m.id, SilenceId::from_bytes)?,
+            id: silence,
             maintenance: m.maintenance.as_deref().map(name).transpose()?,
             name: m.name.as_deref().map(name).transpose()?,
             time_zone: match m.time_zone.as_str() {

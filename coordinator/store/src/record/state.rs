@@ -579,10 +579,13 @@ pub(crate) fn read_number(value: &[u8]) -> Result<u64, StoreError> {
 }
 
 fn unreadable(record: &'static str, cause: &Invalid) -> StoreError {
-    StoreError::Unreadable {
-        store: "state",
-        record,
-        cause: cause.0.clone(),
+    match cause.clone() {
+        Invalid::Malformed(cause) => StoreError::Unreadable {
+            store: "state",
+            record,
+            cause,
+        },
+        Invalid::TimeZone(error) => StoreError::TimeZone(error),
     }
 }
 

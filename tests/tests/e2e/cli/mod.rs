@@ -4,7 +4,7 @@ mod as_code;
 mod commands;
 mod configuration;
 mod discover;
-mod edits;
+pub(crate) mod edits;
 mod export;
 mod fields;
 mod guides;

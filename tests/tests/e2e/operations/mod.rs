@@ -7,6 +7,7 @@ mod daemons;
 mod deploy;
 mod doctor;
 mod folders;
+mod hosts;
 mod idle_connections;
 mod provisioning;
 mod restarts;

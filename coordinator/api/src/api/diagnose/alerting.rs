@@ -17,6 +17,7 @@ use vigilmon_common::rotation::Overrides;
 use vigilmon_common::shell::shell_word;
 use vigilmon_common::silence;
 use vigilmon_common::time::Time;
+use vigilmon_common::zones;
 use vigilmon_engine::channels::Blocked;
 use vigilmon_engine::engine::{BlockedChannel, CompactConfiguration, Directory};
 use vigilmon_proto::v1::{Finding, FindingLevel};
@@ -73,6 +74,20 @@ pub(super) fn channels(
         let remedy = format!("fix the cause, then enable it with `vigilmon channel edit {name}`");
         Some(finding("channels", FindingLevel::Fail, text, &remedy))
     });
+    let unknown_zones = all.values().filter_map(|channel| {
+        let zone = channel
+            .time_zone
+            .name()
+            .filter(|it| zones::get(it).is_none())?;
+        let text = format!(
+            "{} uses UTC, because the time zone `{zone}` is unknown",
+            channel.name
+        );
+        let name = shell_word(channel.name.as_str());
+        let remedy =
+            format!("update the tzdata package, or run `vigilmon channel edit {name} --tz ZONE`");
+        Some(finding("channels", FindingLevel::Warn, text, &remedy))
+    });
     let failed = outbox
         .iter()
         .filter(|entry| entry.state == RowState::Pending && entry.first_failed_at.is_some());
@@ -94,6 +109,7 @@ pub(super) fn channels(
         missing
             .into_iter()
             .chain(disabled)
+            .chain(unknown_zones)
             .chain(failing)
             .chain(dead.into_values())
             .chain(blocked)
