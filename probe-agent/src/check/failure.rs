@@ -7,6 +7,7 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
+use rustix::io::Errno;
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_model::trace::address_text;
 
@@ -50,22 +51,15 @@ impl Failure {
     }
 }
 
-/// The process's and the system's file descriptor limits. The values are the same on Linux, the
-/// BSDs and macOS.
-const EMFILE: i32 = 24;
-const ENFILE: i32 = 23;
-/// Out of socket buffer space: the value on Linux, then on the BSDs and macOS.
-const ENOBUFS: [i32; 2] = [105, 55];
-
 /// The failure for an error that indicates resource exhaustion on the agent's host.
 pub(super) fn exhausted(error: &io::Error) -> Option<Failure> {
-    match error.raw_os_error() {
-        Some(EMFILE | ENFILE) => {
+    match Errno::from_io_error(error) {
+        Some(Errno::MFILE | Errno::NFILE) => {
             let text = "the agent ran out of file descriptors";
             let failure = Failure::inconclusive(ReasonCode::AgentDescriptors, text);
             Some(failure.with_hint("raise the agent's open file limit (LimitNOFILE, ulimit -n)"))
         }
-        Some(errno) if ENOBUFS.contains(&errno) => Some(no_memory()),
+        Some(Errno::NOBUFS) => Some(no_memory()),
         _ if error.kind() == io::ErrorKind::OutOfMemory => Some(no_memory()),
         _ => None,
     }
@@ -147,6 +141,8 @@ pub(super) fn connect(error: &io::Error, address: SocketAddr, routes: &impl Rout
         {
             no_route(family)
         }
+        // A kernel that was booted with `ipv6.disable=1` cannot create the socket.
+        _ if Errno::from_io_error(error) == Some(Errno::AFNOSUPPORT) => no_route(family),
         _ => Failure::down(
             ReasonCode::TcpUnreachable,
             format!("{shown} is unreachable: {}", os_message(error)),

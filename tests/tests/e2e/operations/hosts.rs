@@ -1,8 +1,10 @@
 //! Hosts that lack a time zone, IPv6 or CA certificates.
 
 use std::fs;
+use std::process::Command;
 
 use tempfile::TempDir;
+use vigilmon_tests::programs;
 use vigilmon_tests::up::{Options, Up, launch_in};
 
 use crate::cli::edits::run;
@@ -76,4 +78,40 @@ fn a_channel_in_an_unknown_zone_causes_warnings() {
         findings.contains("team uses UTC, because the time zone `Office`"),
         "{findings}"
     );
+}
+
+/// Fails `socket` as a kernel that was booted with `ipv6.disable=1` does.
+const WITHOUT_IPV6: &str = "
+#include <errno.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+int socket(int domain, int type, int protocol) {
+    if (domain != AF_INET6) return syscall(SYS_socket, domain, type, protocol);
+    errno = EAFNOSUPPORT;
+    return -1;
+}";
+
+#[test]
+fn a_kernel_without_ipv6_is_not_a_fault_of_the_target() {
+    let directory = TempDir::new().unwrap();
+    let [source, library] = ["socket.c", "socket.so"].map(|it| directory.path().join(it));
+    fs::write(&source, WITHOUT_IPV6).unwrap();
+    let mut compiler = Command::new(programs::system("cc"));
+    compiler
+        .args(["-shared", "-fPIC", "-o"])
+        .args([&library, &source]);
+    assert!(compiler.status().unwrap().success());
+    let up = Up::start(&Options::new().env("LD_PRELOAD", library.to_str().unwrap()));
+    for (check, code) in [
+        ("--http http://[::1]:9/", "agent_route"),
+        ("--tcp [::1]:9", "agent_route"),
+        ("--tcp [::1]:9 --invert", "agent_route"),
+        ("--udp [::1]:9 --send ping", "agent_route"),
+        ("--dns example.com --server [::1]:9", "agent_route"),
+        ("--tcp localhost:9", "tcp_refused"),
+    ] {
+        let result = run(&up.cli(), &format!("monitor check {check} -o json"), 1).out;
+        assert!(result.contains(code), "{check}: {result}");
+    }
 }
