@@ -9,6 +9,8 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 use vigilmon_runtime::clock::SharedClock;
 
+use crate::notify::client_config;
+
 /// The first run starts immediately.
 const INTERVAL: Duration = Duration::from_secs(4);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
@@ -32,6 +34,8 @@ impl DemoJob {
             .timeout(REQUEST_TIMEOUT)
             // Both URLs are local.
             .no_proxy()
+            // The default configuration fails on a host without CA certificates.
+            .tls_backend_preconfigured(client_config(&[])?)
             .build()
             .context("cannot create an HTTP client")?;
         Ok(Self {

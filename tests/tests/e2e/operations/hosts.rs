@@ -2,10 +2,11 @@
 
 use std::fs;
 use std::process::Command;
+use std::time::Duration;
 
 use tempfile::TempDir;
-use vigilmon_tests::programs;
 use vigilmon_tests::up::{Options, Up, launch_in};
+use vigilmon_tests::{programs, wait};
 
 use crate::cli::edits::run;
 
@@ -114,4 +115,16 @@ fn a_kernel_without_ipv6_is_not_a_fault_of_the_target() {
         let result = run(&up.cli(), &format!("monitor check {check} -o json"), 1).out;
         assert!(result.contains(code), "{check}: {result}");
     }
+}
+
+#[test]
+fn the_demo_runs_without_ca_certificates() {
+    let empty = TempDir::new().unwrap();
+    let options = Options::new()
+        .args(&["--demo"])
+        .env("SSL_CERT_FILE", "/dev/null");
+    let up = Up::start(&options.env("SSL_CERT_DIR", empty.path().to_str().unwrap()));
+    wait::until("the demo job's ping", Duration::from_secs(60), || {
+        (up.cli().json(&["heartbeat", "list"])[0]["status"] == "up").then_some(())
+    });
 }
