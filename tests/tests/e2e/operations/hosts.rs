@@ -1,6 +1,7 @@
-//! Hosts that lack a time zone, IPv6 or CA certificates.
+//! Hosts that lack a time zone, IPv6, CA certificates or the tools of `tests/run`.
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::process::Command;
 use std::time::Duration;
 
@@ -127,4 +128,25 @@ fn the_demo_runs_without_ca_certificates() {
     wait::until("the demo job's ping", Duration::from_secs(60), || {
         (up.cli().json(&["heartbeat", "list"])[0]["status"] == "up").then_some(())
     });
+}
+
+#[test]
+fn the_test_script_lists_its_requirements_if_a_tool_does_not_work() {
+    for tool in ["uname", "realpath", "setpriv"] {
+        let broken = TempDir::new().unwrap();
+        symlink(programs::system("false"), broken.path().join(tool)).unwrap();
+        let path = format!(
+            "{}:{}",
+            broken.path().display(),
+            std::env::var("PATH").unwrap()
+        );
+        let mut script = Command::new(programs::tests().join("run"));
+        let output = script.arg("--help").env("PATH", path).output().unwrap();
+        assert_eq!(output.status.code(), Some(2), "{tool}");
+        let error = String::from_utf8(output.stderr).unwrap();
+        assert!(
+            error.contains("util-linux") && error.contains("cargo test"),
+            "{error}"
+        );
+    }
 }
