@@ -55,7 +55,7 @@ pub struct SilenceDraft {
     pub span: Option<Duration>,
     /// The end time, in the same format as `at`.
     pub until: String,
-    /// The zone of all these times.
+    /// The zone of all these times. Defaults to the zone name in `at`, or else UTC.
     pub time_zone: String,
 }
 
@@ -296,7 +296,7 @@ impl SilenceDraft {
 
     pub(super) fn zone(&self, problems: &mut Problems) -> TimeZone {
         match self.time_zone.trim() {
-            "" => TimeZone::UTC,
+            "" => TimeInput::named_zone(&self.at).unwrap_or(TimeZone::UTC),
             name => zones::get(name).unwrap_or_else(|| {
                 problems.add(
                     "tz",

@@ -109,6 +109,10 @@ impl SilenceEdit {
         let stored_zone = draft_in(&stored.time_zone);
         draft.time_zone = self.time_zone.as_ref().unwrap_or(&stored.time_zone).clone();
         if let Schedule::Once(window) = stored.schedule {
+            let has_named_zone = self.at.as_deref().and_then(TimeInput::named_zone).is_some();
+            if has_named_zone && self.time_zone.is_none() {
+                draft.time_zone.clear();
+            }
             // A time zone by itself moves the window. With times, it only says how to read them.
             let of_start = match self.has_local_times() {
                 true => &draft,

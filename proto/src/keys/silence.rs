@@ -30,7 +30,7 @@ macro_rules! table {
                 key("cron", Text(silence!(cron)), "Cron expression for recurring start times, instead of `at` and `every`"),
                 key("for", Duration(silence!(duration)), "Length of each window, at most 30d"),
                 key("until", Text(silence!(until)), "End time, such as '07:00', instead of `for`"),
-                key("tz", TimeZone(silence!(time_zone)), "IANA time zone of `at`, `cron` and `until`")
+                key("tz", TimeZone(silence!(time_zone)), "IANA time zone of `at`, `cron` and `until`; a zone name in `at` overrides the default")
                     .default_text("UTC"),
                 key("reason", Text(silence!(reason)), "Reason, shown with the notifications that are held"),
                 key("announce", Text(silence!(announce)), $announce),

@@ -86,6 +86,24 @@ impl TimeInput {
             .map(Self::Instant)
             .map_err(|_| InvalidTimeInput::Range)
     }
+
+    /// The zone of a date and time that ends in `UTC` or an IANA name, with or without brackets.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn named_zone(text: &str) -> Option<TimeZone> {
+        let Ok(Self::Instant(_)) = Self::parse(text) else {
+            return None;
+        };
+        if let Some((_, bracketed)) = text.split_once('[') {
+            return zones::get(bracketed.split_once(']')?.0.trim_start_matches('!'));
+        }
+        let (_, rest) = text
+            .trim()
+            .split_once(|c: char| c.is_whitespace() || "Tt".contains(c))?;
+        let name = rest.trim_start_matches(|c: char| !c.is_ascii_alphabetic());
+        // `GMT+0` is in the database, but is parsed as an offset.
+        zones::get(name).filter(|_| name.contains('/') || !name.contains(['+', '-']))
+    }
 }
 
 fn time_of_day(text: &str) -> Option<civil::Time> {
@@ -155,6 +173,32 @@ mod tests {
             "2026-12-25T19:00[Europe/Berlin]",
         ] {
             assert_eq!(TimeInput::parse(text), Ok(expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn only_a_name_counts_as_the_zone_of_a_time() {
+        for (text, expected) in [
+            (" 2027-03-27  04:00 europe/berlin ", Some("Europe/Berlin")),
+            ("2027-03-27T04:00Etc/GMT+5", Some("Etc/GMT+5")),
+            ("2027-03-27 Asia/Tokyo", Some("Asia/Tokyo")),
+            (
+                "2027-03-27T04:00+01:00[Europe/Berlin]",
+                Some("Europe/Berlin"),
+            ),
+            ("2027-03-27 04:00 utc", Some("UTC")),
+            ("2027-03-27 04:00 UTC+1", None),
+            ("2027-03-27 04:00 GMT+0", None),
+            ("2027-03-27T04:00Z", None),
+            ("2027-03-27 04:00", None),
+            ("04:00 Europe/Berlin", None),
+        ] {
+            let zone = TimeInput::named_zone(text);
+            assert_eq!(
+                zone.as_ref().and_then(TimeZone::iana_name),
+                expected,
+                "{text}"
+            );
         }
     }
 

@@ -48,6 +48,11 @@ fn an_edit_keeps_the_parts_of_the_schedule_that_it_omits() {
         (once, "for=3h", "at=2027-02-07 01:00;for=3h"),
         (once, "until=06:00", "at=2027-02-07 01:00;for=4h"),
         (once, "until=06:00;tz=UTC", "at=2027-02-07 01:00;for=5h"),
+        (
+            once,
+            "at=2027-02-09 22:00 Asia/Tokyo;until=23:00",
+            "at=2027-02-09 13:00;for=1h",
+        ),
         (once, "tz=UTC", "at=2027-02-07 02:00;for=2h"),
         (once, "cron=0 3 * * *;tz=UTC", "cron=0 3 * * *;for=2h"),
         ("for=3d", "for=4d", "for=4d"),

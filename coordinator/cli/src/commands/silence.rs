@@ -134,7 +134,7 @@ pub(crate) struct AddArgs {
     /// End time, in the same format as --at
     #[arg(long, value_name = "TIME", value_parser = non_empty)]
     until: Option<String>,
-    /// Time zone for --at, --until and --cron [default: the local time zone]
+    /// Time zone for --at, --until and --cron [default: the zone in --at, or the local zone]
     #[arg(long, value_name = "ZONE", value_parser = non_empty)]
     tz: Option<String>,
     /// Reason, shown with the silence and with the notifications that it holds
@@ -252,7 +252,7 @@ async fn add(
         maintenance,
         ..request(args, announce, client)?
     };
-    match args.tz.as_deref() {
+    match args.tz.clone().or_else(|| zone::of_start(args)).as_deref() {
         None | Some(local_zone::LOCAL) => zone::use_local(&mut request)?,
         Some(name) => name.clone_into(&mut request.time_zone),
     }
@@ -277,7 +277,7 @@ async fn edit(
         Some(zone) => Some(zone.to_owned()),
         // A recurring schedule keeps its zone, because another one would move all occurrences.
         None if zone::is_needed(args) && !is_recurring(name, client).await? => {
-            Some(local_zone::name()?)
+            Some(zone::of_start(args).map_or_else(local_zone::name, Ok)?)
         }
         None => None,
     };

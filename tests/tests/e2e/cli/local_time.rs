@@ -74,6 +74,35 @@ fn a_window_is_in_local_time_even_if_the_zone_has_no_name() {
 }
 
 #[test]
+fn a_window_uses_the_zone_name_in_its_start() {
+    let up = Up::start(&Options::new());
+    let cli = up.cli().env("TZ", "America/Los_Angeles");
+    // Daylight saving time starts on the next day.
+    let at = "2099-03-28 04:00 Europe/Berlin";
+    for (flags, index, end) in [
+        ("add backup --for 1h --every daily", 1, "2099-03-29T03:00"),
+        (
+            "add explicit --for 1h --every daily --tz UTC",
+            1,
+            "2099-03-29T04:00",
+        ),
+        ("add move --until 05:00", 0, "2099-03-28T04:00"),
+        ("edit move --until 06:00", 0, "2099-03-28T05:00"),
+    ] {
+        let mut command = vec!["maintenance"];
+        command.extend(flags.split(' ').chain(["--at", at]));
+        assert_eq!(
+            cli.json(&command)["next"][index]["ends_at"],
+            format!("{end}:00.000Z"),
+            "{flags}"
+        );
+    }
+    let file = format!("maintenance: [{{name: backup, at: {at}, for: 1h, every: daily}}]");
+    std::fs::write(up.folder().join("windows.yaml"), file).unwrap();
+    assert_eq!(run(&cli, "apply -f windows.yaml", 0).out, "no changes\n");
+}
+
+#[test]
 fn uptime_and_cron_schedules_use_utc_unless_a_zone_is_specified() {
     let up = Up::start(&Options::new());
     let cli = up.cli().env("TZ", "Asia/Tokyo");

@@ -9,6 +9,12 @@ use crate::failure::Failure;
 use crate::flags::FlagErrors;
 use crate::{format, local_zone};
 
+/// The zone name in `--at`. The CLI sends it explicitly, because an older coordinator would use UTC.
+pub(super) fn of_start(args: &AddArgs) -> Option<String> {
+    let zone = TimeInput::named_zone(args.at.as_deref()?)?;
+    zone.iana_name().map(str::to_owned)
+}
+
 /// Whether the meaning of the flags depends on a time zone.
 pub(super) fn is_needed(args: &AddArgs) -> bool {
     let mut times = args.at.iter().chain(&args.until);
