@@ -96,7 +96,7 @@ fn quiet_hours_and_maintenance_windows_are_exported() {
         "silence add --monitor backup --at 22:00 --until 07:00 --every daily --tz Asia/Tokyo",
         "silence add --for 1h",
         "maintenance add running --label team=db --for 2h",
-        "maintenance add move --at 2040-06-01T02:30 --for 1h --tz Europe/Berlin --reason rack",
+        "maintenance add move --at 2096-06-01T02:30 --for 1h --tz Europe/Berlin --reason rack",
     ] {
         run(&up, line);
     }
@@ -108,7 +108,7 @@ fn quiet_hours_and_maintenance_windows_are_exported() {
         "22:00",
         "Asia/Tokyo",
         "name: running",
-        "2040-06-01 02:30",
+        "2096-06-01 02:30",
         "Europe/Berlin",
         "# Omitted 1 one-time silence",
     ] {
@@ -122,8 +122,8 @@ fn quiet_hours_and_maintenance_windows_are_exported() {
 
     let edited = export
         .out
-        .replace("22:00", "23:00")
-        .replace("2040-06-01", "2020-06-01");
+        .replace(r#"at: "22:00""#, r#"at: "23:00""#)
+        .replace("2096-06-01", "2020-06-01");
     let changed = apply(&up, &edited).out;
     for part in [
         "at 22:00 -> 23:00",

@@ -9,6 +9,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
+use std::time::UNIX_EPOCH;
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -125,10 +126,19 @@ fn assert_same_settings(recorded: &Value, cli: &Cli) {
     }
 }
 
+/// Starts the coordinator's clock at a time in the past.
+fn starting_at(time: &str) -> Options {
+    let now = UNIX_EPOCH.elapsed().unwrap();
+    let behind = now - Time::parse_rfc3339(time).unwrap().since(Time::EPOCH);
+    Options::new()
+        .fault("none")
+        .env("VIGILMON_FAULT_CLOCK_BEHIND", &behind.as_secs().to_string())
+}
+
 /// Opens the sample's data directory and compares what all formats have.
-fn open_and_verify(format: u32) -> Up {
+fn open_and_verify(format: u32, options: &Options) -> Up {
     let recorded = recorded_output(format);
-    let up = Up::start_in(unpacked(format), &Options::new());
+    let up = Up::start_in(unpacked(format), options);
     let cli = up.cli();
     assert_same_settings(&recorded, &cli);
     assert_same_objects(&recorded["heartbeats"], &cli.rows(&["heartbeat", "list"]));
@@ -161,7 +171,8 @@ fn assert_same_silences_and_status_page(recorded: &Value, cli: &Cli) {
 
 #[test]
 fn a_data_directory_of_format_1_opens_without_loss() {
-    let up = open_and_verify(1);
+    // On a later date, retention would delete the resolved outage.
+    let up = open_and_verify(1, &starting_at("2026-12-18T12:00:00Z"));
     let cli = up.cli();
     // Format 1 did not record observed time, so there are outages but no uptime percentage.
     let day = ["--since", "2026-12-17", "--until", "2026-12-17 20:33"];
@@ -174,7 +185,10 @@ fn a_data_directory_of_format_1_opens_without_loss() {
 
 #[test]
 fn a_data_directory_of_format_4_opens_without_loss() {
-    assert_same_silences_and_status_page(&recorded_output(4), &open_and_verify(4).cli());
+    assert_same_silences_and_status_page(
+        &recorded_output(4),
+        &open_and_verify(4, &Options::new()).cli(),
+    );
 }
 
 #[test]
@@ -223,7 +237,7 @@ fn a_database_of_format_5_keeps_its_agent_tokens() {
 }
 
 /// Restores the sample's backup and compares its settings.
-fn restore_and_verify(format: u32) -> Up {
+fn restore_and_verify(format: u32, options: &Options) -> Up {
     let folder = TempDir::with_prefix("vigilmon-up-").unwrap();
     let data = folder.path().join("data");
     let original = unpacked(format);
@@ -241,26 +255,29 @@ fn restore_and_verify(format: u32) -> Up {
     assert!(restored.status.success(), "{restored:?}");
     std::fs::copy(keys.join("context.toml"), data.join("context.toml")).unwrap();
 
-    let up = Up::start_in(folder, &Options::new());
+    let up = Up::start_in(folder, options);
     assert_same_settings(&recorded_output(format), &up.cli());
     up
 }
 
 #[test]
 fn a_backup_of_format_1_is_restored_without_loss() {
-    restore_and_verify(1);
+    restore_and_verify(1, &Options::new());
 }
 
 #[test]
 fn a_backup_of_format_4_is_restored_without_loss() {
-    assert_same_silences_and_status_page(&recorded_output(4), &restore_and_verify(4).cli());
+    assert_same_silences_and_status_page(
+        &recorded_output(4),
+        &restore_and_verify(4, &Options::new()).cli(),
+    );
 }
 
 #[test]
 fn data_directories_and_backups_of_formats_12_to_26_keep_all_projects() {
     for format in [12, 17, 22, 26] {
         for open in [open_and_verify, restore_and_verify] {
-            let up = open(format);
+            let up = open(format, &Options::new());
             assert_eq!(
                 up.cli().ok(&["--project", "acme", "export"]),
                 recorded_output(format)["acme_export"]
@@ -276,7 +293,7 @@ fn a_data_directory_and_a_backup_of_format_26_keep_notices_and_system_incidents(
     let post = recorded["status_page"]["posts"][0].as_object_mut();
     post.unwrap().remove("url");
     for open in [open_and_verify, restore_and_verify] {
-        let up = open(26);
+        let up = open(26, &Options::new());
         let page = up.cli().json(&["status-page", "show", "acme"]);
         assert_same_objects(&json!([recorded["status_page"]]), &[page]);
 

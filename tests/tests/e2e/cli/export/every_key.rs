@@ -50,6 +50,10 @@ fn definitions(up: &Up, path: &str) -> Vec<Value> {
         for field in ["id", "create_time", "update_time", "state", "url"] {
             object.as_object_mut().unwrap().remove(field);
         }
+        // A window that is active starts when its silence was created.
+        if let Some(Value::Object(window)) = object.pointer_mut("/next/0") {
+            window.remove("start_time");
+        }
     }
     objects.sort_by_key(|it| it["name"].to_string());
     objects

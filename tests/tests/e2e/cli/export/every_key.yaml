@@ -24,7 +24,7 @@ x-alerting: &alerting
   {severity: info, labels: {team: web}, notify: hook, depends_on: ping, description: Notes, runbook_url: "https://wiki.test/", paused: true}
 x-matchers: &matchers {monitor: http, labels: {team: web}, severity: info}
 x-window: &window
-  {<<: *matchers, channel: hook, at: "2040-06-01 22:00", every: weekly, until: "23:00", tz: Asia/Tokyo, reason: Upgrade}
+  {<<: *matchers, channel: hook, at: "2096-06-01 22:00", every: weekly, until: "23:00", tz: Asia/Tokyo, reason: Upgrade}
 
 regions:
   - {name: eu, display_name: Europe}
@@ -40,7 +40,7 @@ channels:
     report: {every: monthly, at: "09:30", labels: {team: web}, target: "99.9", only: true}
   - name: rotation
     rotation:
-      {members: [slack, discord], start: "2040-01-02 09:00", shift: 2d, hours: mon-fri 09:00-17:00, otherwise: ntfy, notify_shifts: true}
+      {members: [slack, discord], start: "2096-01-02 09:00", shift: 2d, hours: mon-fri 09:00-17:00, otherwise: ntfy, notify_shifts: true}
   - {name: slack, slack: {url: "${SINK}"}}
   - {name: discord, discord: {url: "${SINK}"}}
   - {name: pagerduty, pagerduty: {url: "${SINK}", key: abcdef0123456789abcdef0123456789}}
