@@ -10,7 +10,7 @@
 //!   queue. When a failing channel accepts an entry, the others are retried immediately.
 //! - A new entry cuts short the backoff of its line's head.
 //! - A channel that cannot resolve or connect is retried at least every minute, and one that
-//!   returns HTTP 5xx at growing intervals ([`probes`]).
+//!   returns a temporary error at growing intervals ([`probes`]).
 //! - Repeated HTTP 4xx responses back off the whole channel ([`rejections`]).
 //! - The fallback channel gets a copy after a rejection, [`COPY_AFTER_FAILURES`] failed attempts or
 //!   [`COPY_AFTER`], while retries continue. Later entries of the line are copied immediately, so
@@ -106,8 +106,8 @@ struct Queued {
     has_yielded: bool,
     /// The attempts of this process that did not reach the service.
     probes: u32,
-    /// The attempts of this process that got HTTP 5xx without `Retry-After`.
-    server_errors: u32,
+    /// The attempts of this process that got an error response that starts [`probes`].
+    temporary_errors: u32,
 }
 
 /// The unsettled outbox entries and the delivery state of their channels.
@@ -252,7 +252,7 @@ impl Delivery {
                 monitor: _,
                 has_yielded: _,
                 probes: _,
-                server_errors: _,
+                temporary_errors: _,
             } = queued;
             let OutboxEntry {
                 id: _,
@@ -371,7 +371,7 @@ impl Delivery {
             monitor,
             has_yielded: false,
             probes: 0,
-            server_errors: 0,
+            temporary_errors: 0,
         };
         self.entries.insert(id, queued);
         self.queues.join(&entry, next_at(&self.entries));

@@ -151,7 +151,8 @@ pub enum FailureKind {
     /// Name resolution or the connection failed. Nothing was sent, so frequent retries cause no
     /// duplicates.
     Unreachable,
-    /// HTTP 5xx. The service may have acted on the request, so each retry can cause a duplicate.
+    /// HTTP 5xx or SMTP 4xx. The service may have acted on the request, so each retry can cause a
+    /// duplicate.
     ServerError,
 }
 

@@ -4,22 +4,23 @@
 //! [`PROBE_AFTER`]. The others keep their backoff until a delivery expedites them. The earlier time is
 //! saved with the entry, so probing continues after a restart.
 //!
-//! HTTP 5xx without `Retry-After` is probed too. That interval grows with the duration of the
-//! failure, because a service that acts and then returns an error gets a duplicate from each probe.
+//! A service that responds with a temporary error is probed too. That interval grows with the duration of
+//! the failure, because a service that acts and then returns an error gets a duplicate from each probe.
+//! Timeouts and redirects keep their backoff, because the service is more likely to have acted.
 
 use std::time::Duration;
 
 use vigilmon_model::time::Time;
 
 use super::{
-    Context, Delivery, DeliveryOutcome, Destination, Failure, FailureKind, OutboxEntry, RowSubject,
-    next_at,
+    Context, Delivery, DeliveryOutcome, Destination, Failure, FailureKind, OutboxEntry, Refusal,
+    RowSubject, next_at,
 };
 
 /// Together with a connect timeout, this stays below one minute.
 const PROBE_AFTER: Duration = Duration::from_secs(30);
-/// After HTTP 5xx, the interval is the duration of the failure divided by this.
-const SERVER_ERROR_DIVISOR: u32 = 5;
+/// After a temporary error, the interval is the duration of the failure divided by this.
+const ERROR_DIVISOR: u32 = 5;
 
 impl Delivery {
     /// Starts, continues or ends the probing of a destination after an attempt.
@@ -32,13 +33,18 @@ impl Delivery {
         let failure = match outcome {
             DeliveryOutcome::Failed(_) if matches!(entry.subject, RowSubject::Test(_)) => return,
             DeliveryOutcome::Skipped(_) | DeliveryOutcome::Withheld(_) => return,
-            DeliveryOutcome::Failed(failure) => Some(failure),
+            DeliveryOutcome::Failed(failure) => Some(failure.clone()),
+            DeliveryOutcome::ByReceiver {
+                reached: false,
+                refusals,
+            } => Some(Refusal::joined(refusals)),
             DeliveryOutcome::Delivered | DeliveryOutcome::ByReceiver { .. } => None,
         };
         let to = Destination::of(entry);
         let queue = self.queues.queue(&to);
         let failing_for = now.since(queue.failing_since.unwrap_or(now));
         let next = failure
+            .as_ref()
             .and_then(|it| probe_interval(it, failing_for))
             .map(|interval| now + interval);
         let was_probing = std::mem::replace(&mut queue.probe_at, next).is_some();
@@ -62,11 +68,11 @@ impl Delivery {
         let discounted = if failure.kind == FailureKind::Unreachable {
             queued.probes += 1;
             0
-        } else if failure.kind == FailureKind::ServerError && failure.retry_after.is_none() {
-            queued.server_errors += 1;
+        } else if is_temporary_error(failure) {
+            queued.temporary_errors += 1;
             queued.probes
         } else {
-            queued.probes + queued.server_errors
+            queued.probes + queued.temporary_errors
         };
         entry.attempts.saturating_sub(discounted)
     }
@@ -88,16 +94,24 @@ impl Delivery {
 
 /// `None` if only the backoff applies.
 fn probe_interval(failure: &Failure, failing_for: Duration) -> Option<Duration> {
+    if failure.kind == FailureKind::Unreachable {
+        return Some(PROBE_AFTER);
+    }
+    is_temporary_error(failure).then(|| PROBE_AFTER.max(failing_for / ERROR_DIVISOR))
+}
+
+/// HTTP 401, 403, 404, 429 and 5xx, and SMTP 4xx, unless the service has specified when to retry.
+fn is_temporary_error(failure: &Failure) -> bool {
     match failure.kind {
-        FailureKind::Unreachable => Some(PROBE_AFTER),
-        FailureKind::ServerError if failure.retry_after.is_none() => {
-            Some(PROBE_AFTER.max(failing_for / SERVER_ERROR_DIVISOR))
+        FailureKind::ServerError => failure.retry_after.is_none(),
+        // Vigilmon itself adds a short pause to the 429 of a paging service.
+        FailureKind::Transient => {
+            failure.is_client_error && failure.retry_after <= Some(PROBE_AFTER)
         }
-        FailureKind::ServerError
-        | FailureKind::Transient
+        FailureKind::Unreachable
         | FailureKind::Rejected
         | FailureKind::Doubtful
         | FailureKind::Permanent
-        | FailureKind::Gone => None,
+        | FailureKind::Gone => false,
     }
 }

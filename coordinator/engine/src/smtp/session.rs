@@ -517,7 +517,7 @@ impl StepError {
                 Cause::Email => Failure::new(FailureKind::Permanent, text),
                 Cause::Sender | Cause::Unknown => Failure::new(FailureKind::Rejected, text),
             },
-            _ => Failure::transient(text),
+            _ => Failure::new(FailureKind::ServerError, text),
         }
     }
 }

@@ -122,3 +122,31 @@ fn a_server_error_with_retry_after_is_not_probed() {
     let error = DeliveryOutcome::of_status(503, Some(Duration::from_secs(60)));
     assert_eq!(run(&mut failed(1, &error), 600, &error), NONE);
 }
+
+#[test]
+fn temporary_rejections_are_probed_like_server_errors() {
+    let http = [401, 403, 404, 429].map(|status| DeliveryOutcome::of_status(status, None));
+    let pager = DeliveryOutcome::of_status(429, Some(Duration::from_secs(30)));
+    let refusals = vec![Refusal {
+        receiver: "ops@example.com".to_owned(),
+        failure: Failure::new(FailureKind::ServerError, "451 try again later"),
+    }];
+    let smtp = DeliveryOutcome::ByReceiver {
+        reached: false,
+        refusals,
+    };
+    for error in http.into_iter().chain([pager, smtp]) {
+        let mut fixture = failed(1, &error);
+        run(&mut fixture, 900, &error);
+        run(&mut fixture, 180, &DeliveryOutcome::Delivered);
+        assert!(fixture.stored.is_empty(), "{error:?}");
+    }
+}
+
+#[test]
+fn redirects_timeouts_and_rejected_content_keep_their_backoff() {
+    for status in [302, 400, 408] {
+        let error = DeliveryOutcome::of_status(status, None);
+        assert_eq!(run(&mut failed(1, &error), 600, &error), NONE, "{status}");
+    }
+}

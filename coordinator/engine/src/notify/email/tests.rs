@@ -80,14 +80,14 @@ async fn the_html_part_escapes_text_from_the_target() {
 #[tokio::test]
 async fn the_smtp_reply_determines_whether_to_retry() {
     for (line, kind) in [
-        ("450 greylisted", FailureKind::Transient),
+        ("450 greylisted", FailureKind::ServerError),
         ("550 no such mailbox", FailureKind::Permanent),
         ("550 5.4.5 Daily limit exceeded", FailureKind::Rejected),
         ("530 authentication required", FailureKind::Doubtful),
         ("504 Helo command rejected", FailureKind::Doubtful),
         (
             "450 <heloise@example.com>: greylisted",
-            FailureKind::Transient,
+            FailureKind::ServerError,
         ),
     ] {
         let relay = Relay::start().await;
