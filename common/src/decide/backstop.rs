@@ -88,7 +88,7 @@ impl MonitorState {
         if self.activity != Activity::Active {
             None
         } else if self.backstop.phase != Phase::Overdue {
-            (self.is_quorum_unreachable() && !self.is_reported())
+            (self.is_quorum_unreachable() && !self.is_reported(now))
                 .then_some(Unreported::QuorumUnreachable)
         } else if self.voters.iter().any(|it| self.confirms_outage(it, now)) {
             Some(Unreported::Outage)
@@ -131,7 +131,7 @@ impl MonitorState {
             self.rules.constants.backstop_delay,
         );
         let before = self.backstop;
-        self.backstop = before.advance(wait, delay, self.is_reported(), now);
+        self.backstop = before.advance(wait, delay, self.is_reported(now), now);
         if self.backstop.awaits_check() && !before.awaits_check() {
             self.request_checks(now, effects);
         }
@@ -150,9 +150,10 @@ impl MonitorState {
         }
     }
 
-    /// Whether the latest notification reports a failure, or a person has decided against one.
-    fn is_reported(&self) -> bool {
-        self.durable.muted_until_not_down || self.incident().is_some_and(|it| it.reports_outage())
+    /// Whether the incident covers the current failure, or a person has resolved it with `--force`.
+    fn is_reported(&self, now: Time) -> bool {
+        self.durable.muted_until_not_down
+            || self.incident().is_some_and(|it| it.reports_outage(now))
     }
 
     fn confirms_outage(&self, voter: &Voter, now: Time) -> bool {

@@ -51,7 +51,7 @@ pub struct Constants {
     /// An outage stops waiting when its monitor has accumulated this multiple of `down_after`.
     #[doc(hidden)]
     pub down_after_factor: u32,
-    /// How long a relapse during flapping must last before it is notified.
+    /// How long the first relapse after "up for now" must last before it is notified.
     #[doc(hidden)]
     pub relapse_after: Duration,
 }

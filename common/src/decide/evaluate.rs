@@ -234,6 +234,7 @@ impl MonitorState {
             .chain(narrows_held)
             .chain(self.held_until())
             .chain(self.relapse_due_at())
+            .chain(self.incident().and_then(|it| it.unreported_until()))
             .chain(self.next_recovery_poll())
             .chain(self.degraded_clears_at())
             .chain(self.next_deadline_checks())

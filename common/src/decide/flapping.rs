@@ -5,8 +5,7 @@
 //! downtime. A relapse counts as another opening, so a monitor that keeps flapping keeps a single
 //! incident.
 //!
-//! "Up for now" is notified at most once an hour. The first lasting relapse after it is always
-//! notified, so that it is never the last notification of an outage.
+//! "Up for now" is notified at most once an hour. The incident decides which relapses are notified.
 
 use std::time::Duration;
 
@@ -15,7 +14,7 @@ use vigilmon_model::time::Time;
 
 use super::evidence::Decision;
 use super::{Effect, MonitorState};
-use crate::incident::{Author, Scope, TransitionKind};
+use crate::incident::{LASTING_RELAPSE, Scope};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -131,13 +130,9 @@ impl MonitorState {
         }
     }
 
-    /// When a relapse after "up for now" will have lasted long enough to be notified. It is
-    /// recognized only after `down_after`.
-    pub(super) fn relapse_due_at(&self) -> Option<Time> {
+    /// When the current Down votes will have lasted for `relapse_after`. `None` if they are too few.
+    fn stays_down_at(&self) -> Option<Time> {
         let incident = self.incident()?;
-        if incident.up_spans.is_up() || !incident.is_reported_up() {
-            return None;
-        }
         let required = match incident.scope {
             Scope::Global | Scope::System => self.rules.quorum.required(),
             Scope::Regional => 1,
@@ -149,19 +144,22 @@ impl MonitorState {
         Some(since + self.rules.constants.relapse_after)
     }
 
+    /// When a relapse must be notified. It is recognized only after `down_after`.
+    pub(super) fn relapse_due_at(&self) -> Option<Time> {
+        self.incident()?.relapse_due_at(self.stays_down_at()?)
+    }
+
     /// Notifies a relapse once it is due.
     pub(super) fn notify_relapse(&mut self, now: Time, effects: &mut Vec<Effect>) {
         if self.relapse_due_at().is_some_and(|at| at <= now) {
-            self.notify_flapping("down again and staying down".to_owned(), now, effects);
+            let note = relapse_note(self.stays_down_at() <= Some(now));
+            self.notify_flapping(note, now, effects);
         }
     }
 
     fn notify_flapping(&mut self, note: String, now: Time, effects: &mut Vec<Effect>) {
-        let author = Author { by: None, note };
-        let evidence = Some(self.evidence(&Decision::Flapping, now));
-        let incidents = &mut self.durable.incidents;
-        if let Some(changed) = incidents.transition(TransitionKind::Flapping, author, evidence, now)
-        {
+        let evidence = self.evidence(&Decision::Flapping, now);
+        if let Some(changed) = self.durable.incidents.flapped(note, evidence, now) {
             self.transition(changed, effects);
         }
     }
@@ -189,7 +187,7 @@ impl MonitorState {
             None
         };
         if let (Some(since), Some(incident)) = (since, &mut self.durable.incidents.open) {
-            incident.up_spans.end(since);
+            incident.up_spans.relapse(since);
             self.unsaved = true;
             self.end_rounds(now);
         }
@@ -203,5 +201,15 @@ impl MonitorState {
     /// expected.
     pub(super) fn is_known_down(&self) -> bool {
         self.scope() == Some(Scope::Global) && !self.is_temporarily_up()
+    }
+}
+
+fn relapse_note(is_staying_down: bool) -> String {
+    match is_staying_down {
+        true => "down again and staying down".to_owned(),
+        false => format!(
+            "down again; repeated failures total {}",
+            duration::format(LASTING_RELAPSE)
+        ),
     }
 }

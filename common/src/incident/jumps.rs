@@ -6,7 +6,7 @@
 
 use vigilmon_model::time::Time;
 
-use super::{Incident, Scope};
+use super::{Incident, Scope, Transition};
 use crate::uptime::{ClockJump, MARK_EVERY, Span, Spans, since_last_jump};
 
 /// Above this limit, the shortest periods are dropped. Merging two would cover the time in between.
@@ -32,6 +32,18 @@ impl Incident {
     pub(crate) fn counted_from(&self) -> Time {
         let jumps = self.latest.jumps.as_ref();
         jumps.map_or(self.started_at, |it| it.resumed_at)
+    }
+
+    /// The time of a transition, limited so that it precedes everything after a later clock jump.
+    pub(super) fn time_of(&self, transition: &Transition) -> Time {
+        let later_jump = self
+            .latest
+            .jumps
+            .as_ref()
+            .filter(|it| transition.seq <= it.seq);
+        later_jump.map_or(transition.at, |it| {
+            transition.at.min(it.resumed_at.moved(-1))
+        })
     }
 
     /// Ends the outage of an open incident at a jump, and continues it afterward.
@@ -90,6 +102,7 @@ impl Incident {
     }
 
     fn resume(&mut self, outages: Spans, seq: u32, jump: ClockJump) {
+        let was_unreported = self.unreported_until().is_some();
         self.up_spans.forget_after(jump.to);
         self.latest.jumps = Some(Jumps {
             outages,
@@ -98,5 +111,9 @@ impl Incident {
             resumed_at: jump.to,
             ended_at: self.ended_at.map(|at| at.max(jump.to)),
         });
+        // The start of the relapse was forgotten, so an empty span dates it at the jump.
+        if was_unreported && self.unreported_until().is_none() {
+            self.up_spans.ended.push((jump.to, jump.to));
+        }
     }
 }

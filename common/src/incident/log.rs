@@ -39,8 +39,8 @@ impl ActionKind {
     #[doc(hidden)]
     #[must_use]
     pub fn is_redundant(&self, incident: &Incident) -> bool {
-        incident.is_open()
-            && !incident.needs_acknowledgment()
+        incident.status == IncidentStatus::Acknowledged
+            && incident.unreported_until().is_none()
             && matches!(self, Self::Acknowledge(note) if note.is_empty())
     }
 
@@ -125,6 +125,24 @@ impl<I: BorrowMut<Incident> + From<Incident> + Into<Box<Incident>>> IncidentLogO
     ) -> Option<Box<Incident>> {
         let open = self.open_mut()?;
         open.add(kind, author, evidence, now);
+        Some(Box::new(open.clone()))
+    }
+
+    /// Adds "up for now" or a relapse, depending on the evidence.
+    pub(crate) fn flapped(
+        &mut self,
+        note: String,
+        evidence: Evidence,
+        now: Time,
+    ) -> Option<Box<Incident>> {
+        let open = self.open_mut()?;
+        open.add(
+            TransitionKind::Flapping,
+            Author { by: None, note },
+            Some(evidence),
+            now,
+        );
+        open.clear_outdated_acknowledgment();
         Some(Box::new(open.clone()))
     }
 

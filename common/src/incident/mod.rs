@@ -7,7 +7,8 @@
 //! | —           | opened       | open                                     |
 //! | open, acked | widened      | open (clears the acknowledgment)         |
 //! | open, acked | narrowed     | unchanged                                |
-//! | open, acked | flapping     | unchanged                                |
+//! | open, acked | up for now   | unchanged                                |
+//! | open, acked | relapse      | open (clears the acknowledgment)         |
 //! | open, acked | acknowledged | acknowledged (replaces the previous one) |
 //! | open, acked | commented    | unchanged                                |
 //! | open, acked | resolved     | resolved                                 |
@@ -36,6 +37,7 @@ mod filter;
 mod jumps;
 mod latest;
 mod log;
+mod relapse;
 mod scheduled;
 pub(crate) mod snapshot;
 mod up_spans;
@@ -48,6 +50,7 @@ pub use filter::IncidentFilter;
 pub use jumps::Jumps;
 pub use latest::Latest;
 pub use log::{ActionKind, IncidentLog, IncidentLogOf, Refusal};
+pub(crate) use relapse::LASTING_RELAPSE;
 #[doc(hidden)]
 pub use scheduled::Handoffs;
 pub use scheduled::{Scheduled, ScheduledKind, ScheduledRow};
@@ -250,20 +253,6 @@ impl Incident {
         scoped.max(relapsed).unwrap_or(self.started_at)
     }
 
-    /// Whether the last automatic notification is the "up for now" of a flapping monitor.
-    pub(crate) fn is_reported_up(&self) -> bool {
-        let last = self.transitions.iter().rfind(|it| it.by.is_none());
-        last.is_some_and(|it| it.kind == TransitionKind::Flapping && !it.is_relapse())
-    }
-
-    /// Whether this open incident reports an ongoing global outage, or a person has acknowledged one.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn reports_outage(&self) -> bool {
-        let is_down = !self.up_spans.is_up() && !self.is_reported_up();
-        self.scope == Scope::Global && (is_down || self.status == IncidentStatus::Acknowledged)
-    }
-
     /// How much of its duration the monitor was up; `None` unless it flapped and has ended.
     #[must_use]
     pub fn up_duration(&self) -> Option<Duration> {
@@ -274,15 +263,6 @@ impl Incident {
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.status != IncidentStatus::Resolved
-    }
-
-    /// Whether the incident is unacknowledged, or has relapsed since its last acknowledgment.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn needs_acknowledgment(&self) -> bool {
-        let newest_first = self.transitions.iter().rev();
-        let mut since = newest_first.take_while(|it| it.kind != TransitionKind::Acknowledged);
-        self.status == IncidentStatus::Open || (self.is_open() && since.any(Transition::is_relapse))
     }
 
     /// The number of the last transition; 0 before the first.
@@ -336,26 +316,6 @@ impl Incident {
     pub fn last_scoped(&self) -> Option<&Transition> {
         let mut newest_first = self.transitions.iter().rev();
         newest_first.find(|t| t.kind.sets_scope())
-    }
-}
-
-impl Transition {
-    /// Whether it is a widening or a relapse.
-    pub(crate) fn pages_again(&self) -> bool {
-        self.kind == TransitionKind::Widened || self.is_relapse()
-    }
-
-    /// Whether it reports that a flapping monitor is down again.
-    pub(crate) fn is_relapse(&self) -> bool {
-        let is_down = |evidence: &Evidence| {
-            let regions = evidence.regions.iter();
-            let failing = regions.filter(|it| it.standing == VoteState::Failing);
-            match self.scope {
-                Scope::Global | Scope::System => failing.count() >= evidence.required.into(),
-                Scope::Regional => failing.count() > 0,
-            }
-        };
-        self.kind == TransitionKind::Flapping && self.evidence.as_ref().is_some_and(is_down)
     }
 }
 

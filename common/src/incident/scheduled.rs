@@ -10,7 +10,8 @@ use vigilmon_model::time::Time;
 
 use super::Dependencies;
 
-/// The notifications that were scheduled since the incident's scope was last set.
+/// The notifications that were scheduled since the last transition that set the scope or cleared an
+/// acknowledgment.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Scheduled {
     /// For each channel, at most one reminder and one other notification.

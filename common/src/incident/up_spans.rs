@@ -26,6 +26,11 @@ impl UpSpans {
         self.since = Some(self.ended.last().map_or(at, |&(_, to)| at.max(to)));
     }
 
+    /// Like [`Self::end`], but always leaves a span, whose end is the only record of the new failure.
+    pub(crate) fn relapse(&mut self, at: Time) {
+        self.end(self.since.map_or(at, |since| at.max(since.moved(1))));
+    }
+
     pub(crate) fn end(&mut self, at: Time) {
         let spans = &mut self.ended;
         spans.extend(
@@ -34,8 +39,10 @@ impl UpSpans {
                 .filter(|&from| from < at)
                 .map(|from| (from, at)),
         );
+        // The last span is exempt, because its end dates the current failure.
         if spans.len() > SPANS_MAX
-            && let Some(later) = (1..spans.len()).min_by_key(|&i| spans[i].0.since(spans[i - 1].1))
+            && let Some(later) =
+                (1..spans.len() - 1).min_by_key(|&i| spans[i].0.since(spans[i - 1].1))
         {
             let (from, to) = spans.remove(later);
             spans[later - 1].1 = spans[later - 1].1 + to.since(from);

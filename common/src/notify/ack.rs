@@ -23,7 +23,7 @@ pub fn link(body: &Body, channel: ChannelId, sign: impl Fn(&[u8]) -> Vec<u8>) ->
 }
 
 /// The link for an event to a channel of a project. `None` unless the incident is open and
-/// unacknowledged, or the event is a relapse.
+/// unacknowledged.
 pub fn link_in(
     project: ProjectId,
     body: &Body,
@@ -34,7 +34,7 @@ pub fn link_in(
         .data
         .incident
         .as_ref()
-        .filter(|_| body.needs_acknowledgment())?;
+        .filter(|it| it.status == "open")?;
     let token = token(incident.id.parse().ok()?, channel, sign);
     let public_url = without_project(body.data.public_url()?, project);
     Some(format!("{public_url}/ack/{token}"))

@@ -364,12 +364,6 @@ impl Body {
         }
     }
 
-    /// Whether the event is about an unacknowledged incident, or reports a relapse.
-    pub(super) fn needs_acknowledgment(&self) -> bool {
-        let incident = self.data.incident.as_ref();
-        incident.is_some_and(|it| it.status == "open") || self.is_relapse()
-    }
-
     /// [`Transition::is_relapse`] for a stored payload.
     pub(super) fn is_relapse(&self) -> bool {
         let data = &self.data;

@@ -37,7 +37,7 @@ pub fn system(
     ids: &mut dyn FnMut() -> u64,
 ) -> Vec<OutboxEntry> {
     let applies = incident.is_open() && routing.has_rotations();
-    let Some(seq) = incident.last_scoped().filter(|_| applies).map(|it| it.seq) else {
+    let Some(seq) = incident.last_alert().filter(|_| applies).map(|it| it.seq) else {
         return Vec::new();
     };
     let reroutes = incident.scheduled.reroutes;

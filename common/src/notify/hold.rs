@@ -17,7 +17,7 @@ use vigilmon_model::id::ChannelId;
 use vigilmon_model::time::Time;
 
 pub use crate::decide::Checks;
-use crate::incident::{Dependencies, Incident, IncidentStatus, Transition, TransitionKind};
+use crate::incident::{Dependencies, Incident, IncidentStatus};
 use crate::notify::dependencies::{self, Holder, Kind};
 use crate::notify::matching::{Case, Silenced, silenced};
 use crate::notify::routing::Routing;
@@ -95,9 +95,7 @@ pub fn await_checks(
     routing: &Routing,
     now: Time,
 ) -> Option<OutboxEntry> {
-    let is_due =
-        incident.status == IncidentStatus::Open || is_unacknowledged_relapse(entry, incident);
-    if checks == Checks::Failing || !is_due {
+    if checks == Checks::Failing || incident.status != IncidentStatus::Open {
         return None;
     }
     let kind = match entry.purpose {
@@ -114,15 +112,6 @@ pub fn await_checks(
         now,
     )?;
     Some(reason.hold(entry.clone(), now))
-}
-
-/// Whether an entry reports a relapse of an open incident that no acknowledgment has followed. An
-/// earlier acknowledgment does not cancel it.
-pub(super) fn is_unacknowledged_relapse(entry: &OutboxEntry, incident: &Incident) -> bool {
-    let mut since = incident.transitions.iter().filter(|it| it.seq >= entry.seq);
-    incident.is_open()
-        && since.next().is_some_and(Transition::is_relapse)
-        && since.all(|it| it.kind != TransitionKind::Acknowledged)
 }
 
 /// The time before which checks are [outdated](Checks::Outdated): the last end of any silence.

@@ -1,8 +1,9 @@
 //! Creates the outbox entries for a transition: which channels are notified, and with which event.
 //!
 //! # Rules
-//! - A transition that sets the scope (opened, widened, narrowed) goes to the channels that a route
-//!   or the monitor's `notify` selects now, and to all previously notified channels.
+//! - An *alert* is a transition that sets the scope (opened, widened, narrowed), or a relapse that
+//!   clears an acknowledgment. It goes to the channels that a route or the monitor's `notify` selects
+//!   now, and to all previously notified channels.
 //! - Other updates and the resolution go to the previously notified channels, even if the routes
 //!   have changed.
 //! - The event filter that a route had when it matched stays in effect: `opened` alone gets no
@@ -16,11 +17,11 @@
 //!   its rotations are.
 //! - A widening or relapse skips an off-duty member if it reaches their rotation immediately.
 //! - A channel receives each transition once, however many routes select it.
-//! - A transition that sets the scope also schedules escalation [`steps`] and [`reminders`]. These
-//!   wait in the outbox, like entries on [`hold`].
+//! - An alert also schedules escalation [`steps`] and [`reminders`]. These wait in the outbox, like
+//!   entries on [`hold`].
 //!
 //! [`crate::notify::delivery`] schedules the attempts. [`crate::decide`] clears the acknowledgment
-//! when an incident becomes global.
+//! when an incident becomes global or relapses.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -64,13 +65,24 @@ pub fn plan(
     if kind == TransitionKind::Commented && !incident.is_open() {
         return Vec::new();
     }
+    let is_alert = incident
+        .last_alert()
+        .is_some_and(|it| it.seq == incident.seq());
+    let reports_failure = is_alert || pages_again(incident);
+    // An alert or the resolution cancels the waiting entries.
+    if is_alert || !incident.is_open() {
+        incident.scheduled.rows.clear();
+        incident.scheduled.handoffs.returning.clear();
+    }
     let notified_before = incident.told.clone();
-    add_selected_channels(incident, kind, notify, routing);
+    add_selected_channels(incident, is_alert, notify, routing);
     let mut messages: Vec<(ChannelId, &'static str)> = Vec::new();
     let is_system = matches!(incident.subject, Subject::System(_));
     for notified in &mut incident.told {
         let known = routing.is_recipient(notified.channel);
-        let Some(event) = event_for(kind, notified, is_system, routing).filter(|_| known) else {
+        let Some(event) =
+            event_for((kind, is_alert), notified, is_system, routing).filter(|_| known)
+        else {
             continue;
         };
         notified.opened |= event == "incident.opened" || event == "system.opened";
@@ -96,7 +108,7 @@ pub fn plan(
     };
     let mut entries: Vec<OutboxEntry> = messages.into_iter().filter_map(entry).collect();
     for entry in &mut entries {
-        if kind.sets_scope() {
+        if reports_failure {
             let undelivered = &mut incident.scheduled.dependencies.undelivered;
             undelivered.remove(&entry.channel);
         }
@@ -118,11 +130,14 @@ pub fn plan(
         .filter(|entry| entry.is_waiting())
         .map(|entry| entry.channel)
         .collect();
-    let mut later = steps::begin(incident, kind, routing, now, ids);
-    let notified = incident
-        .told
-        .iter()
-        .filter(|notified| notified.opened && kind.sets_scope());
+    let mut later = match is_alert {
+        true => steps::begin(incident, routing, now, ids),
+        false => Vec::new(),
+    };
+    // A channel also lacks its reminder if a recovery canceled its held alert.
+    let notified = incident.told.iter().filter(|it| {
+        reports_failure && it.opened && incident.scheduled.find(it.channel, true).is_none()
+    });
     later.extend(
         notified.filter_map(|notified| {
             reminders::plan(1, notified.channel, incident, routing, now, ids)
@@ -133,11 +148,6 @@ pub fn plan(
             .into_iter()
             .filter(|entry| !held.contains(&entry.channel)),
     );
-    // A scope change or the resolution cancels the waiting entries.
-    if kind.sets_scope() || !incident.is_open() {
-        incident.scheduled.rows.clear();
-        incident.scheduled.handoffs.returning.clear();
-    }
     reroute::record(incident, &entries);
     entries
 }
@@ -256,7 +266,7 @@ fn new_entry(
 /// Adds the currently selected channels to `incident.told`, if this transition can add any.
 fn add_selected_channels(
     incident: &mut Incident,
-    kind: TransitionKind,
+    is_alert: bool,
     notify: &[ChannelId],
     routing: &Routing,
 ) {
@@ -264,22 +274,16 @@ fn add_selected_channels(
     if audience::monitors_of(incident).is_some() {
         return;
     }
-    let picked = match kind {
-        TransitionKind::Opened | TransitionKind::Widened | TransitionKind::Narrowed => {
-            selected_channels(incident, notify, routing)
-        }
-        TransitionKind::Resolved => {
-            let mut picked = selected_channels(incident, notify, routing);
-            picked.retain(|channel, events| {
-                let is_new = incident.told.iter().all(|t| t.channel != *channel);
-                is_new && asks_for(events, event::RESOLVED) && !asks_for(events, event::OPENED)
-            });
-            picked
-        }
-        TransitionKind::Acknowledged | TransitionKind::Commented | TransitionKind::Flapping => {
-            BTreeMap::new()
-        }
-    };
+    if !is_alert && incident.is_open() {
+        return;
+    }
+    let mut picked = selected_channels(incident, notify, routing);
+    if !is_alert {
+        picked.retain(|channel, events| {
+            let is_new = incident.told.iter().all(|t| t.channel != *channel);
+            is_new && asks_for(events, event::RESOLVED) && !asks_for(events, event::OPENED)
+        });
+    }
     for (channel, events) in picked {
         match incident.told.iter_mut().find(|t| t.channel == channel) {
             Some(notified) => notified.events = extended_events(notified, &events),
@@ -294,7 +298,7 @@ fn add_selected_channels(
 
 /// The event that a notified channel receives for a transition, if any.
 fn event_for(
-    kind: TransitionKind,
+    (kind, is_alert): (TransitionKind, bool),
     notified: &NotifiedChannel,
     is_system: bool,
     routing: &Routing,
@@ -319,9 +323,7 @@ fn event_for(
     let may_follow = notified.opened || !subscribes_to(event::OPENED);
     match kind {
         TransitionKind::Opened => subscribes_to(event::OPENED).then_some("incident.opened"),
-        TransitionKind::Widened | TransitionKind::Narrowed if !may_follow => {
-            Some("incident.opened")
-        }
+        _ if is_alert && !may_follow => Some("incident.opened"),
         TransitionKind::Widened
         | TransitionKind::Narrowed
         | TransitionKind::Acknowledged

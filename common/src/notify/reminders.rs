@@ -1,8 +1,9 @@
 //! Reminders, which repeat a notification until the incident is acknowledged.
 //!
 //! Each notified channel has one waiting reminder, and sending it schedules the next. The interval
-//! doubles each time, up to a day, and a scope change resets it. Reminders are not copied to
-//! fallback channels. Only the system incidents with an [`audience`] have reminders.
+//! doubles each time, up to a day, and a scope change or a cleared acknowledgment resets it.
+//! Reminders are not copied to fallback channels.
+//! Only the system incidents with an [`audience`] have reminders.
 //! A member who [returns to duty](super::handoff) is reminded of any incident.
 
 use std::time::Duration;
@@ -18,7 +19,7 @@ use crate::notify::matching::{Case, reminds_after};
 use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 use crate::notify::silenced::release;
-use crate::notify::steps::withdraw;
+use crate::notify::steps::{reset_cause, withdraw};
 use crate::notify::{audience, hold};
 
 /// The event type of a reminder.
@@ -88,7 +89,7 @@ fn new_entry(
 ) -> Option<OutboxEntry> {
     let (subject, seq) = (
         RowSubject::Incident(incident.id),
-        incident.last_scoped()?.seq,
+        incident.last_alert()?.seq,
     );
     let purpose = Purpose::Reminder(n);
     // A configuration change can restart the numbering.
@@ -117,14 +118,14 @@ pub(super) fn fire(
         );
     }
     let is_same = incident
-        .last_scoped()
+        .last_alert()
         .is_some_and(|last| last.seq == entry.seq);
     let Some(body) = Body::of_current_state(&entry.event, incident, &routing.public_url, now)
         .filter(|_| is_same)
     else {
         return withdraw(
             entry,
-            "the incident's scope changed, which resets its reminders",
+            &format!("{}, which resets its reminders", reset_cause(incident)),
         );
     };
     let case = Case::of(incident);

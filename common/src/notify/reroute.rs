@@ -51,7 +51,7 @@ pub fn reroute(
     ids: &mut dyn FnMut() -> u64,
 ) -> Vec<OutboxEntry> {
     let applies = incident.is_open() && matches!(incident.subject, Subject::Monitor(_));
-    let Some(seq) = incident.last_scoped().filter(|_| applies).map(|t| t.seq) else {
+    let Some(seq) = incident.last_alert().filter(|_| applies).map(|t| t.seq) else {
         return Vec::new();
     };
     let reroutes = incident.scheduled.reroutes;
@@ -120,7 +120,7 @@ fn rebuild(
     now: Time,
 ) -> Scheduled {
     *incident.scheduled = Scheduled::default();
-    let seq = incident.last_scoped().map(|t| t.seq);
+    let seq = incident.last_alert().map(|t| t.seq);
     let waiting = outbox
         .iter()
         .filter(|entry| entry.is_waiting() && Some(entry.seq) == seq);
@@ -187,7 +187,7 @@ pub(super) fn is_replaced(entry: &OutboxEntry, incident: &Incident) -> bool {
     let is_reminder = matches!(entry.purpose, Purpose::Reminder(_));
     let known = incident.scheduled.find(entry.channel, is_reminder);
     known.is_some_and(|known| known.id > entry.id)
-        && incident.last_scoped().is_some_and(|t| t.seq == entry.seq)
+        && incident.last_alert().is_some_and(|t| t.seq == entry.seq)
 }
 
 /// The first notification for each channel that matches and has neither received nor awaits one.
@@ -233,13 +233,6 @@ fn openings(
             continue;
         }
         steps::mark_notified(incident, channel, events.clone());
-        // An acknowledged opening pages nobody, so the relapse follows it.
-        if incident.status == IncidentStatus::Acknowledged
-            && incident.needs_acknowledgment()
-            && routing.is_on_duty(channel)
-        {
-            incident.scheduled.handoffs.skipped.insert(channel);
-        }
         let fallback = steps::fallback(incident, channel, routing, now);
         entry.fallback = fallback.filter(|to| !picked.contains_key(to));
         entries.push(entry);

@@ -124,9 +124,8 @@ pub fn decide(
         }
     };
     let is_sent = entry.state == RowState::Pending && !entry.is_waiting();
-    if is_sent && !is_repetition {
-        incident.scheduled.handoffs.returning.remove(&entry.channel);
-    }
+    let has_returned =
+        is_sent && !is_repetition && incident.scheduled.handoffs.returning.remove(&entry.channel);
     if is_sent && is_repetition {
         incident
             .scheduled
@@ -134,8 +133,10 @@ pub fn decide(
             .undelivered
             .remove(&entry.channel);
     }
-    // The first opening has already started the reminders.
-    let reminder = (is_sent && !is_repetition)
+    // A held relapse or a repetition does not restart the reminders.
+    let has_reminder =
+        entry.purpose == Purpose::Held && incident.scheduled.find(entry.channel, true).is_some();
+    let reminder = (is_sent && (has_returned || !has_reminder))
         .then(|| reminders::plan(next, entry.channel, incident, routing, now, ids));
     let entries: Vec<OutboxEntry> = [entry].into_iter().chain(reminder.flatten()).collect();
     reroute::record(incident, &entries);
@@ -161,18 +162,22 @@ fn fire(
         .returning
         .contains(&entry.channel)
         && !steps::is_notified(incident, entry.channel);
-    if is_acknowledged && !is_handoff && !hold::is_unacknowledged_relapse(&entry, incident) {
+    if is_acknowledged && !is_handoff {
         let by = incident.acknowledged_by.as_deref().unwrap_or("a user");
         return withdraw(entry, &format!("{by} acknowledged the incident {during}"));
     }
-    // A relapse follows the transition that set the scope.
-    let scoped = incident.last_scoped().map(|it| it.seq);
+    // The relapse of an unacknowledged incident follows the last alert.
+    let alert = incident.last_alert().map(|it| it.seq);
     let mut transitions = incident.transitions.iter();
-    let Some(transition) = transitions.find(|it| it.seq == entry.seq && Some(it.seq) >= scoped)
+    let Some(transition) = transitions.find(|it| it.seq == entry.seq && Some(it.seq) >= alert)
     else {
-        return withdraw(entry, &format!("the incident's scope changed {during}"));
+        return withdraw(entry, &format!("{} {during}", steps::reset_cause(incident)));
     };
-    if transition.is_relapse() && transitions.any(|it| it.kind == TransitionKind::Flapping) {
+    // The next relapse would not reach a channel that has no opening.
+    if transition.is_relapse()
+        && entry.event != steps::first_event(incident)
+        && transitions.any(|it| it.kind == TransitionKind::Flapping)
+    {
         return withdraw(entry, &format!("the monitor recovered {during}"));
     }
     let body = Body::of_delayed(&entry.event, incident, transition, &routing.public_url, now);

@@ -3,7 +3,7 @@
 //! # Rules
 //! - [`begin`] creates a waiting outbox entry in the transition's commit for each channel that is
 //!   not yet notified, due at its earliest step. Delays count from the opening, and restart when
-//!   the incident becomes global.
+//!   the incident becomes global or a relapse clears its acknowledgment.
 //! - When the entry is due, the incident's owner calls [`fire`], which sends the current state. The
 //!   step is canceled if the incident is resolved, acknowledged or has another scope, or if the
 //!   channel is already notified or no longer routed. If the delay was increased, it is postponed.
@@ -148,15 +148,14 @@ pub fn wanted<'a>(
     merged
 }
 
-/// Creates the outbox entries for the steps that an incident's last transition starts.
+/// Creates the outbox entries for the steps of an incident whose last transition is an alert.
 pub(super) fn begin(
     incident: &Incident,
-    kind: TransitionKind,
     routing: &Routing,
     now: Time,
     ids: &mut dyn FnMut() -> u64,
 ) -> Vec<OutboxEntry> {
-    let begins = kind.sets_scope() && incident.status == IncidentStatus::Open;
+    let begins = incident.status == IncidentStatus::Open;
     let Some(from) = start_transition(incident).filter(|_| begins).map(|t| t.at) else {
         return Vec::new();
     };
@@ -292,8 +291,11 @@ fn suppression_reason(
         IncidentStatus::Open if is_notified(incident, entry.channel) => {
             "the channel was already notified of the incident".to_owned()
         }
-        IncidentStatus::Open if incident.last_scoped().is_none_or(|t| t.seq != entry.seq) => {
-            "the incident's scope changed, which resets its escalation steps".to_owned()
+        IncidentStatus::Open if incident.last_alert().is_none_or(|t| t.seq != entry.seq) => {
+            format!(
+                "{}, which resets its escalation steps",
+                reset_cause(incident)
+            )
         }
         IncidentStatus::Open => return None,
     };
@@ -341,8 +343,18 @@ pub(super) const fn first_event(incident: &Incident) -> &'static str {
 
 /// The transition that steps count from.
 pub(super) fn start_transition(incident: &Incident) -> Option<&Transition> {
-    let mut newest_first = incident.transitions.iter().rev();
-    newest_first.find(|t| matches!(t.kind, TransitionKind::Opened | TransitionKind::Widened))
+    incident
+        .alerts()
+        .filter(|it| it.kind != TransitionKind::Narrowed)
+        .last()
+}
+
+/// Why the waiting entries of earlier transitions are canceled.
+pub(super) fn reset_cause(incident: &Incident) -> &'static str {
+    match incident.last_alert().is_some_and(Transition::is_relapse) {
+        true => "the incident relapsed",
+        false => "the incident's scope changed",
+    }
 }
 
 #[cfg(test)]

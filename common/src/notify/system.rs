@@ -83,7 +83,7 @@ pub(super) fn held_opening(
     now: Time,
     ids: &mut dyn FnMut() -> u64,
 ) -> Option<OutboxEntry> {
-    let (event, seq) = (steps::first_event(incident), incident.last_scoped()?.seq);
+    let (event, seq) = (steps::first_event(incident), incident.last_alert()?.seq);
     let body = Body::of_current_state(event, incident, &routing.public_url, now)?;
     Some(OutboxEntry {
         id: ids(),

@@ -268,6 +268,7 @@ pub(super) fn step(incident: &mut Incident, kind: TransitionKind) {
     };
     let evidence = (!is_manual && !is_system).then(|| evidence(&vote_states));
     incident.add(kind, author, evidence, at);
+    incident.clear_outdated_acknowledgment();
 }
 
 /// Adversarial messages: huge, empty, full of markup, and in any script.

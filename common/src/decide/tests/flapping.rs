@@ -8,7 +8,7 @@ use crate::uptime::outages;
 const UP: [Outcome; 3] = [Outcome::Up, Outcome::Up, Outcome::Up];
 
 /// Repeats a cycle of 30 seconds down and one minute up.
-fn flap(world: &mut World, times: usize) {
+pub(super) fn flap(world: &mut World, times: usize) {
     for _ in 0..times {
         world.advance_with(secs(30), &[down(), down(), down()]);
         world.advance_with(secs(60), &UP);
@@ -45,10 +45,10 @@ fn eight_outages_cause_seven_transitions_and_up_periods_are_not_downtime() {
 }
 
 #[test]
-fn continued_flapping_keeps_one_incident_and_notifies_hourly() {
+fn continued_flapping_keeps_one_incident_and_notifies_twice_an_hour() {
     let mut world = flapping();
-    flap(&mut world, 100);
-    assert_eq!(world.transitions(), [Flapping, Flapping]);
+    flap(&mut world, 90);
+    assert_eq!(world.transitions(), [Flapping; 4]);
 }
 
 #[test]

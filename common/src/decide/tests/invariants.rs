@@ -66,6 +66,7 @@ fn check_transition(state: &MonitorState, before: Option<&Incident>, after: &Inc
             from == Some(Scope::Global) && before.map(status) == Some(after.status)
         }
         TransitionKind::Acknowledged => after.status == IncidentStatus::Acknowledged,
+        TransitionKind::Flapping if last.is_relapse() => after.status == IncidentStatus::Open,
         TransitionKind::Commented | TransitionKind::Flapping => {
             before.map(status) == Some(after.status)
         }

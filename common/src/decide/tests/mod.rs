@@ -42,6 +42,7 @@ mod pairs;
 mod pending;
 mod properties;
 mod readings;
+mod relapses;
 mod rounds;
 mod scenarios;
 mod scope;

@@ -162,7 +162,7 @@ impl Outages {
             r.standing == VoteState::Passing && (r.took.is_some() || is_recent)
         };
         match (unreported, self.condition(view, with_agents, now)) {
-            _ if incident.is_some_and(Incident::reports_outage) => Condition::Superseded,
+            _ if incident.is_some_and(|it| it.reports_outage(now)) => Condition::Superseded,
             (Some(Unreported::QuorumUnreachable | Unreported::Outage), _)
             | (_, Condition::Down) => Condition::Down,
             (Some(Unreported::Unevaluated), _) => Condition::Undetermined,

@@ -19,6 +19,7 @@ use crate::silence::Silence;
 use crate::silence::tests::silence_from_flags;
 
 mod handoffs;
+mod relapses;
 
 const MINUTE: Duration = Duration::from_mins(1);
 

@@ -96,7 +96,7 @@ fn requests(settings: &Settings, outgoing: &Outgoing) -> Vec<Request> {
         && let Some(incident) = &event.data.incident
     {
         let kind = event.data.transition.as_ref().map_or("", |it| &it.kind);
-        if event.needs_acknowledgment() && message.is_critical_alert() {
+        if incident.status == "open" && message.is_critical_alert() {
             body["priority"] = json!(2);
             body["retry"] = json!(RETRY_SECONDS);
             body["expire"] = json!(EXPIRE_SECONDS);

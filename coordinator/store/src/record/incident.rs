@@ -74,7 +74,7 @@ impl Stored for Incident {
         let incident = id(&m.id, IncidentId::from_bytes)?;
         let transitions = m.transitions.into_iter().map(|it| transition(it, incident));
         let resolution = m.resolution.as_deref().map(parse_field).transpose()?;
-        Ok(Self {
+        let mut incident = Self {
             id: incident,
             scope: parse_field(&m.scope)?,
             severity: parse_field(&m.severity)?,
@@ -129,7 +129,9 @@ impl Stored for Incident {
                 handoffs: rotation::handoffs(&m.handoffs.unwrap_or_default())?,
                 has_audience: m.has_audience,
             }),
-        })
+        };
+        incident.clear_outdated_acknowledgment();
+        Ok(incident)
     }
 }
 

@@ -7,7 +7,7 @@ use axum::http::header::ACCESS_CONTROL_ALLOW_ORIGIN;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{Html, IntoResponse, Response};
 use vigilmon_api::api::access::ack::InvalidLink;
-use vigilmon_common::incident::{Incident, Subject};
+use vigilmon_common::incident::{Incident, IncidentStatus, Subject};
 use vigilmon_common::public_url::BasePath;
 
 use super::{PageError, Pages, error_page, plain_error};
@@ -82,7 +82,7 @@ async fn acknowledge(
 }
 
 fn is_acknowledged(incident: &Incident) -> bool {
-    incident.is_open() && !incident.needs_acknowledgment()
+    incident.status == IncidentStatus::Acknowledged
 }
 
 fn render_page(pages: &Pages, incident: &Incident) -> Response {

@@ -13,7 +13,8 @@ use vigilmon_api::api::{ApiError, Editor, Resources, Viewer};
 use vigilmon_common::annotations::Annotations;
 use vigilmon_common::id::{AgentId, ChannelId, MonitorId};
 use vigilmon_common::incident::{
-    Evidence, Incident, RegionEvidence, Resolution, Subject, Transition, TransitionKind,
+    Evidence, Incident, IncidentStatus, RegionEvidence, Resolution, Subject, Transition,
+    TransitionKind,
 };
 use vigilmon_common::monitor::display_target;
 use vigilmon_common::notify::matching::{self, Case, Silenced};
@@ -249,7 +250,7 @@ fn build_page(
         scope: incident.scope.as_str(),
         severity: incident.severity.as_str(),
         is_open: incident.is_open(),
-        needs_acknowledgment: incident.needs_acknowledgment(),
+        needs_acknowledgment: incident.status == IncidentStatus::Open,
         is_archived: false,
         rejected_comment: None,
         is_excluded: false,

@@ -201,7 +201,7 @@ pub(super) async fn page(
             names: suggested_names(&directory),
             labels: directory.suggested_labels().to_vec(),
             rows: shown.map(|one| IncidentRow::of(one, &directory)).collect(),
-            unacknowledged: ids_where(&open, Incident::needs_acknowledgment).collect(),
+            unacknowledged: ids_where(&open, |it| it.status == IncidentStatus::Open).collect(),
             first: cursor.is_none(),
             after: last.map(|last| view.path(&IncidentPlace::of(last).write())),
             view,

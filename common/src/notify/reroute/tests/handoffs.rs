@@ -243,18 +243,21 @@ fn each_member_receives_each_relapse_once() {
         outage.transition(TransitionKind::Flapping);
         outage.follow(NONE, until);
     }
-    assert_eq!(outage.sent(1)[2..], [("updated", 120), ("updated", 360)]);
-    assert_eq!(outage.sent(2)[2..], [("updated", 70), ("updated", 310)]);
+    for (member, minutes) in [(1, [120, 360]), (2, [70, 310])] {
+        let mut sent = outage.sent(member);
+        sent.retain(|it| it.0 != "reminder");
+        assert_eq!(sent[2..], minutes.map(|at| ("updated", at)));
+    }
 }
 
 #[test]
-fn a_new_member_receives_the_relapse_after_an_acknowledged_opening() {
+fn a_new_member_receives_a_relapsed_incident_as_unacknowledged() {
     let mut outage = rotating(vec![route(1, &[9])]);
     for kind in [Opened, Acknowledged, TransitionKind::Flapping] {
         outage.transition(kind);
     }
     outage.follow(NONE, 200);
-    assert_eq!(outage.sent(2), [("opened", 60), ("updated", 60)]);
+    assert_eq!(outage.sent(2), [("opened", 60), ("reminder", 180)]);
 }
 
 #[test]

@@ -157,7 +157,7 @@ impl ProjectFleet<'_> {
                 Next::Wait => None,
             };
             let own = view.incident.and_then(|id| self.project.incidents.get(id));
-            let has_alerted = own.is_some_and(|it| it.reports_outage());
+            let has_alerted = own.is_some_and(|it| it.reports_outage(now));
             if let Some(still_passes) = still_passes.filter(|passes| *passes || !has_alerted) {
                 let group = groups
                     .entry((!still_passes).then_some(audience))

@@ -1,0 +1,127 @@
+//! Decides when a relapse is notified: a failure during the flapping hold, after a recovery.
+//!
+//! - After "up for now", a relapse is due after a short delay, or once shorter failures total
+//!   [`LASTING_RELAPSE`].
+//! - Otherwise it is due after [`LASTING_RELAPSE`], unless a notification or an acknowledgment has
+//!   followed its start.
+//!
+//! A notified relapse clears the acknowledgment. A recovery does not, because a crash loop recovers
+//! every few minutes. Both "up for now" and a relapse are `flapping` transitions.
+
+use std::time::Duration;
+
+use vigilmon_model::time::Time;
+
+use super::{
+    Evidence, Incident, IncidentStatus, ScheduledKind, Scope, Transition, TransitionKind, VoteState,
+};
+
+/// Longer than the five-minute backoff of a Kubernetes crash loop.
+pub(crate) const LASTING_RELAPSE: Duration = Duration::from_mins(10);
+
+impl Incident {
+    /// When the current failure must be notified, if at all. `first_due_at` applies to the first
+    /// relapse after "up for now".
+    pub(crate) fn relapse_due_at(&self, first_due_at: Time) -> Option<Time> {
+        let Some(up_for_now) = self.up_for_now() else {
+            return self.unreported_until();
+        };
+        let from = self.time_of(up_for_now).max(self.counted_from());
+        let mut remaining = LASTING_RELAPSE;
+        for (start, end) in self.up_spans.cut_from((from, None)) {
+            match end {
+                Some(end) => remaining = remaining.saturating_sub(end.since(start)),
+                None => return Some(first_due_at.min(start + remaining)),
+            }
+        }
+        None
+    }
+
+    /// The time limit of a relapse that no notification or acknowledgment has followed.
+    pub(crate) fn unreported_until(&self) -> Option<Time> {
+        let &(_, began) = self.up_spans.ended.last()?;
+        let last = self.transitions.iter().rfind(|it| {
+            it.kind.sets_scope() || it.kind == TransitionKind::Acknowledged || it.is_relapse()
+        })?;
+        (!self.up_spans.is_up() && began > self.time_of(last))
+            .then(|| began.max(self.counted_from()) + LASTING_RELAPSE)
+    }
+
+    /// The last automatic transition, if it is "up for now".
+    fn up_for_now(&self) -> Option<&Transition> {
+        let last = self.transitions.iter().rfind(|it| it.by.is_none());
+        last.filter(|it| it.kind == TransitionKind::Flapping && !it.is_relapse())
+    }
+
+    /// Whether this open incident reports an ongoing global outage, or its relapse is not due yet.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn reports_outage(&self, now: Time) -> bool {
+        self.scope == Scope::Global
+            && !self.up_spans.is_up()
+            && self.up_for_now().is_none()
+            && self.unreported_until().is_none_or(|at| now < at)
+    }
+
+    /// The transitions that select channels and schedule escalation steps and reminders: those that
+    /// set the scope or cleared an acknowledgment.
+    pub(crate) fn alerts(&self) -> impl Iterator<Item = &Transition> {
+        let mut is_acknowledged = false;
+        self.transitions.iter().filter(move |it| {
+            let clears = is_acknowledged && it.pages_again();
+            is_acknowledged =
+                it.kind == TransitionKind::Acknowledged || (is_acknowledged && !clears);
+            clears || it.kind.sets_scope()
+        })
+    }
+
+    /// The last of [`Self::alerts`]. It cancels the waiting notifications of earlier ones.
+    pub(crate) fn last_alert(&self) -> Option<&Transition> {
+        self.alerts().last()
+    }
+
+    /// The last transition that set the scope or reported a relapse.
+    pub(crate) fn last_failure(&self) -> Option<&Transition> {
+        self.transitions
+            .iter()
+            .rfind(|it| it.kind.sets_scope() || it.is_relapse())
+    }
+
+    /// Clears an acknowledgment that a relapse has followed. Data formats before 30 stored such
+    /// acknowledgments.
+    #[doc(hidden)]
+    pub fn clear_outdated_acknowledgment(&mut self) {
+        let newest_first = self.transitions.iter().rev();
+        let mut since = newest_first.take_while(|it| it.kind != TransitionKind::Acknowledged);
+        if self.status != IncidentStatus::Acknowledged || !since.any(Transition::is_relapse) {
+            return;
+        }
+        self.status = IncidentStatus::Open;
+        self.acknowledged_by = None;
+        // Only a held relapse is still valid. Rerouting replaces what the acknowledgment canceled.
+        let is_notified = |channel| self.told.iter().any(|it| it.channel == channel);
+        self.scheduled
+            .rows
+            .retain(|row| row.kind == ScheduledKind::Held && is_notified(row.channel));
+    }
+}
+
+impl Transition {
+    /// Whether it is a widening or a relapse.
+    pub(crate) fn pages_again(&self) -> bool {
+        self.kind == TransitionKind::Widened || self.is_relapse()
+    }
+
+    /// Whether it reports that a flapping monitor is down again.
+    pub(crate) fn is_relapse(&self) -> bool {
+        let is_down = |evidence: &Evidence| {
+            let regions = evidence.regions.iter();
+            let failing = regions.filter(|it| it.standing == VoteState::Failing);
+            match self.scope {
+                Scope::Global | Scope::System => failing.count() >= evidence.required.into(),
+                Scope::Regional => failing.count() > 0,
+            }
+        };
+        self.kind == TransitionKind::Flapping && self.evidence.as_ref().is_some_and(is_down)
+    }
+}

@@ -1,0 +1,72 @@
+//! The channels, escalation steps and reminders of a relapse.
+
+use super::*;
+use crate::incident::TransitionKind::Flapping;
+
+/// `--to 1 --then DELAY=2 --remind 10m`
+fn escalating(minutes: u64) -> Outage {
+    Outage::open(vec![reminding(
+        10,
+        then(route(1, &[1]), &[(minutes * 60, &[2])]),
+    )])
+}
+
+impl Outage {
+    fn relapse_at(&mut self, minute: u32) {
+        self.until(minute);
+        step(&mut self.incident, Flapping);
+        self.incident.transitions.last_mut().unwrap().at = self.now;
+        let entries = plan::plan(
+            &mut self.incident,
+            &[],
+            &self.routing,
+            self.now,
+            &mut counter(&mut self.last_id),
+        );
+        self.entries.extend(entries);
+        assert_eq!(self.reroute(), 0);
+    }
+}
+
+#[test]
+fn a_channel_whose_held_opening_was_acknowledged_receives_the_relapse_as_its_opening() {
+    for (relapses, sent_at) in [([40, 99], 40), ([10, 20], 30)] {
+        let mut outage = Outage::new(vec![route(1, &[1])]);
+        outage.silence(30);
+        outage.transition(Opened);
+        outage.transition(Acknowledged);
+        relapses.into_iter().for_each(|it| outage.relapse_at(it));
+        outage.until(99);
+        assert_eq!(outage.sent(1).first(), Some(&("opened", sent_at)));
+    }
+}
+
+#[test]
+fn a_relapse_after_an_acknowledgment_restarts_escalation_and_reminders() {
+    for at in [3, 20] {
+        let mut outage = escalating(5);
+        outage.transition(Acknowledged);
+        outage.relapse_at(at);
+        outage.until(at + 10);
+        let at = u64::from(at);
+        assert_eq!(
+            outage.sent(1)[2..],
+            [("updated", at), ("reminder", at + 10)]
+        );
+        assert_eq!(outage.sent(2), [("opened", at + 5)]);
+    }
+}
+
+#[test]
+fn unacknowledged_relapses_postpone_no_step_or_reminder_even_if_held() {
+    let mut outage = escalating(30);
+    outage.until(13);
+    outage.silence(5);
+    for minute in [14, 29, 44] {
+        outage.relapse_at(minute);
+    }
+    assert_eq!(outage.sent(2)[0], ("opened", 30));
+    let mut reminders = outage.sent(1);
+    reminders.retain(|it| it.0 == "reminder");
+    assert_eq!(reminders, [("reminder", 10), ("reminder", 30)]);
+}
