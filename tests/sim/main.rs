@@ -133,6 +133,7 @@ const SITUATIONS: &[&str] = &[
     "refuted incidents",
     "regional incidents",
     "relapses",
+    "relapses after an acknowledgment",
     "repeated messages",
     "reports of minor monitors",
     "reports of unevaluated monitors",

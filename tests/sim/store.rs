@@ -81,6 +81,11 @@ impl StateStore for WatchedState {
             if self.sim.has(Defect::RecoveryNotStored) {
                 durable.recovered.clear();
             }
+            if let Some(incident) = &mut durable.incidents.open
+                && self.sim.has(Defect::RelapsesNotStored)
+            {
+                incident.up_spans.ended.clear();
+            }
             if self.sim.has(Defect::FlappingNotStored) {
                 durable.flapping = Default::default();
             }

@@ -76,11 +76,11 @@ impl World {
     /// Dependencies and windows are limited to ranges that contain no regression seed and no seed that catches a mutant
     /// of another feature.
     pub(crate) fn has_dependencies(seed: u64) -> bool {
-        matches!(seed % 1000, 380..395 | 600..620 | 850..950)
+        matches!(seed % 1000, 380..395 | 455..465 | 600..620 | 850..950)
     }
 
     pub(crate) fn has_windows(seed: u64) -> bool {
-        matches!(seed % 1000, 390..400 | 610..630 | 675..690 | 900..)
+        matches!(seed % 1000, 390..400 | 460..470 | 610..630 | 675..690 | 900..)
     }
 
     /// No regression seed or mutant of another feature is among these seeds.
@@ -108,6 +108,11 @@ impl World {
     /// Whether a lasting outage follows flapping.
     pub(crate) fn has_relapses(seed: u64) -> bool {
         (370..405).contains(&(seed % 1000))
+    }
+
+    /// Whether a lasting failure follows the acknowledgment of an earlier one in the same incident.
+    pub(crate) fn has_old_acknowledgment(seed: u64) -> bool {
+        (445..470).contains(&(seed % 1000))
     }
 
     /// Half of these worlds have `down_after`.
@@ -206,6 +211,9 @@ impl World {
         }
         if Self::has_relapses(seed) || Self::has_crash_loops(seed) || Self::has_audiences(seed) {
             world.fault_phase = secs(1200);
+        }
+        if Self::has_old_acknowledgment(seed) {
+            (world.flap_hold, world.fault_phase) = (secs(1200), secs(2400));
         }
         // Monitors on the same host always fail together.
         if has_dependencies && rng.percent(80) {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{Agents, Fault, KillPoint, Kind, Obstacle};
 use crate::rng::Rng;
-use crate::world::{World, secs};
+use crate::world::{HOOK, World, secs};
 
 struct Planner<'a> {
     world: &'a World,
@@ -25,6 +25,9 @@ pub(crate) fn add(world: &mut World, rng: &mut Rng) {
     }
     if World::has_relapses(world.seed) {
         planner.relapse();
+    }
+    if World::has_old_acknowledgment(world.seed) {
+        planner.old_acknowledgment();
     }
     if World::has_crash_loops(world.seed) {
         planner.crash_loop();
@@ -120,10 +123,60 @@ impl Planner<'_> {
         let relapse = at + period * self.rng.pick(&[3, 4]);
         self.inject(at, relapse, Kind::Flapping { host, period });
         let until = relapse + secs(60) + self.span(&[200, 600, 600]);
+        self.outage_with_dependents(monitor, relapse, until);
+    }
+
+    /// A host flaps, is acknowledged, recovers and then fails for good.
+    fn old_acknowledgment(&mut self) {
+        let world = self.world;
+        let monitor = self.rng.below(world.monitors.len());
+        let (host, end) = (world.host(monitor), world.fault_phase);
+        // A fourth outage is a relapse, so the last failure then follows no "up for now".
+        let mut at = secs(30);
+        for _ in 0..self.rng.pick(&[3, 4, 4]) {
+            self.outage(host, None, at, at + secs(150));
+            at += secs(240);
+        }
+        self.inject(at - secs(95), Duration::ZERO, Kind::Acknowledge);
+        if World::has_windows(world.seed) {
+            let window = Kind::Maintenance {
+                node: Some(monitor),
+                receiver: Some(HOOK),
+                starts_in: 0,
+                lasts: at,
+            };
+            self.inject(secs(1), secs(1), window);
+        }
+        at += self.span(&[200]);
+        self.outage_with_dependents(monitor, at, end);
+        let later = at + self.span(&[500]);
+        let inconclusive = Kind::CannotCheck {
+            agents: Agents::All,
+            host: Some(host),
+            why: Obstacle::DeadResolver,
+        };
+        match self.rng.below(6) {
+            0 => self.inject(at, end, inconclusive),
+            1 => self.inject(later, end, inconclusive),
+            2 => self.inject(
+                later,
+                later + secs(2),
+                Kind::CoordinatorKilled(KillPoint::Now),
+            ),
+            3 => {
+                let seconds = self.rng.pick(&[-7200, -600, 7200]);
+                self.inject(later, later, Kind::ClockSet { seconds });
+            }
+            _ => {}
+        }
+    }
+
+    fn outage_with_dependents(&mut self, monitor: usize, at: Duration, until: Duration) {
+        let world = self.world;
         let dependents = world.graph.dependents(monitor).into_iter();
         for node in dependents.chain([monitor]) {
             if node < world.monitors.len() {
-                self.outage(world.host(node), None, relapse, until);
+                self.outage(world.host(node), None, at, until);
             }
         }
     }

@@ -24,6 +24,9 @@ const HOUR: Duration = secs(3600);
 impl Record {
     pub(super) fn incident_committed(&mut self, sim: &Sim, incident: &Incident, commit: &[Change]) {
         let before = self.incidents.insert(incident.id, incident.clone());
+        if let Some(before) = &before {
+            self.record_relapse(sim, before, incident);
+        }
         let before = before.as_ref().map_or(&[][..], |it| &it.transitions);
         let Some(new_transitions) = incident.transitions.strip_prefix(before) else {
             return sim.require(
@@ -37,7 +40,7 @@ impl Record {
         self.record_reports(sim, incident, new_transitions);
         self.uptime_changed_at = sim.now();
         for transition in new_transitions {
-            self.messages.transition(incident.id, transition.kind);
+            self.messages.transition(incident, transition.kind);
             let has_entry = commit.iter().any(|change| {
                 matches!(change, Change::PutRow(entry)
                     if entry.subject == RowSubject::Incident(incident.id)
@@ -354,18 +357,7 @@ impl Record {
         }
         let is_notified = transition.by.is_none() && !self.may_be_in_maintenance(sim, number);
         let monitor = &mut self.monitors[number];
-        if transition.kind == Flapping && incident.up_since().is_none() {
-            sim.count("relapses");
-            let earlier = incident
-                .transitions
-                .iter()
-                .filter(|it| it.seq < transition.seq);
-            let previous = earlier.rev().find(|it| it.by.is_none());
-            require(
-                previous.is_some_and(|it| self.backstop.is_up_for_now(incident.id, it.seq)),
-                "only the first relapse after \"up for now\" is notified",
-            );
-        } else if transition.kind == Flapping {
+        if transition.kind == Flapping && incident.up_since().is_some() {
             sim.count("flapping monitors");
             require(
                 monitor

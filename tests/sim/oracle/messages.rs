@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use vigilmon_common::id::{IncidentId, MonitorId};
-use vigilmon_common::incident::TransitionKind;
+use vigilmon_common::incident::{Incident, TransitionKind};
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
 use vigilmon_common::notify::warnings::monitor_of;
@@ -26,14 +26,15 @@ pub(crate) struct Messages {
     acknowledged: BTreeSet<IncidentId>,
     /// When each receiver last responded with `Retry-After`.
     limited_at: BTreeMap<usize, Duration>,
-    /// The latest transition of each incident that each receiver has received.
-    reached: BTreeMap<(IncidentId, usize), u32>,
+    /// The latest transition of each incident that each receiver has received, and when that was queued.
+    reached: BTreeMap<(IncidentId, usize), (u32, Duration)>,
     /// The monitors and receivers with a queued warning that has not been cleared, and its outbox entry.
     warned: BTreeMap<(MonitorId, usize), u64>,
 }
 
 struct Message {
     row: OutboxEntry,
+    queued_at: Duration,
     received_at: Option<Duration>,
     /// The sender cannot know that the notification arrived.
     may_be_redelivered: bool,
@@ -134,16 +135,23 @@ impl Messages {
             .any(|id| self.stored[id].received_at.is_some())
     }
 
-    /// Whether a receiver has received a notification of this transition, or of a later one.
-    pub(super) fn has_reached(&self, incident: IncidentId, seq: u32, receiver: usize) -> bool {
-        self.reached.get(&(incident, receiver)) >= Some(&seq)
+    /// Whether a receiver has received a notification of this transition or a later one, queued since this time.
+    pub(super) fn has_reached(
+        &self,
+        incident: IncidentId,
+        (seq, since): (u32, Duration),
+        receiver: usize,
+    ) -> bool {
+        let latest = self.reached.get(&(incident, receiver));
+        latest.is_some_and(|&(reached, queued_at)| reached >= seq && queued_at >= since)
     }
 
-    pub(super) fn transition(&mut self, incident: IncidentId, kind: TransitionKind) {
+    pub(super) fn transition(&mut self, incident: &Incident, kind: TransitionKind) {
+        let is_relapse = kind == TransitionKind::Flapping && incident.up_since().is_none();
         if kind == TransitionKind::Acknowledged {
-            self.acknowledged.insert(incident);
-        } else if kind == TransitionKind::Widened {
-            self.acknowledged.remove(&incident);
+            self.acknowledged.insert(incident.id);
+        } else if kind == TransitionKind::Widened || is_relapse {
+            self.acknowledged.remove(&incident.id);
         }
     }
 
@@ -185,6 +193,7 @@ impl Messages {
             entry.id,
             Message {
                 row: entry.clone(),
+                queued_at: sim.now(),
                 received_at: None,
                 may_be_redelivered: false,
                 is_superseded: false,
@@ -251,8 +260,10 @@ impl Messages {
         message.may_be_redelivered = is_response_lost;
         let subject = message.row.subject.clone();
         if let RowSubject::Incident(id) = subject {
-            self.reached
-                .insert((id, receiver(entry.channel)), entry.seq);
+            self.reached.insert(
+                (id, receiver(entry.channel)),
+                (entry.seq, message.queued_at),
+            );
         }
         let mut related = self
             .stored

@@ -16,6 +16,7 @@ mod noise;
 mod pages;
 mod quorum;
 mod reach;
+mod relapses;
 mod silence;
 mod votes;
 
@@ -62,6 +63,8 @@ pub(crate) struct Record {
     incidents: BTreeMap<IncidentId, Incident>,
     /// One for each incident of a monitor or job.
     alerts: BTreeMap<IncidentId, alerts::Alert>,
+    /// The latest of each incident.
+    relapses: BTreeMap<IncidentId, relapses::Relapse>,
     /// Outages without a quorum that opened while the webhook was silenced for their monitors.
     silenced_outages: BTreeSet<IncidentId>,
     backstop: silence::Backstop,

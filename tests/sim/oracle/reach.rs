@@ -9,6 +9,7 @@ use vigilmon_common::incident::{IncidentStatus, Scope};
 
 use super::Record;
 use super::duty::HANDOFF;
+use crate::faults::Receiver;
 use crate::outbox::RETRY_AFTER;
 use crate::simulation::Sim;
 use crate::world::{HOOK, MAIL, secs};
@@ -17,6 +18,7 @@ use crate::world::{HOOK, MAIL, secs};
 const FAILING_AFTER: Duration = secs(300);
 /// The longest time between two digests.
 const DIGEST_INTERVAL: Duration = secs(60);
+const BACKOFF_MAX: Duration = secs(3600);
 
 impl Record {
     /// Call this after [`Self::check_silence`].
@@ -50,16 +52,19 @@ impl Record {
         }
     }
 
-    /// Whether a channel of the monitor has received one of its open incidents, or an operator has acknowledged one.
+    /// Whether a channel of the monitor has been notified of its current failure, or need not be.
     fn is_settled(&self, sim: &Sim, monitor: usize) -> bool {
         let own = self.monitors[monitor].open.iter();
         let reports = self.backstop.reports_of(monitor);
-        own.filter(|it| it.scope == Scope::Global)
+        own.filter(|it| it.scope == Scope::Global && it.up_since().is_none())
             .chain(reports.map(|id| &self.incidents[&id]))
             .any(|incident| {
-                let seq = incident.last_scoped().unwrap().seq;
-                let has_it = |to| self.messages.has_reached(incident.id, seq, to);
-                incident.status == IncidentStatus::Acknowledged
+                let since = (
+                    incident.last_scoped().unwrap().seq,
+                    self.failure_committed_at(incident),
+                );
+                let has_it = |to| self.messages.has_reached(incident.id, since, to);
+                self.needs_no_notification(sim, incident)
                     || (sim.world.receivers())
                         .any(|it| sim.world.is_routed(monitor, it) && has_it(it))
             })
@@ -87,16 +92,23 @@ impl Record {
         let open = self.monitors[monitor].open.as_ref();
         !self.graph.parents[monitor].is_empty()
             && open.is_some_and(|it| {
-                it.scope == Scope::Global && self.notified_at(it.id, role).is_none()
+                it.scope == Scope::Global
+                    && it.status == IncidentStatus::Open
+                    && self.notified_at(it.id, role).is_none()
             })
     }
 }
 
-/// Whether a receiver has had a fault since this time. A fault includes the pause that the receiver requests.
+/// Whether a receiver has had a fault since this time, and may still await the retry.
 fn has_failed(sim: &Sim, receiver: usize, since: Duration) -> bool {
     sim.world.faults.iter().any(|fault| {
-        fault.kind.receiver_fault(receiver).is_some()
-            && fault.at <= sim.now()
+        let retry_within = match fault.kind.receiver_fault(receiver) {
+            None => return false,
+            Some(Receiver::Fails | Receiver::Unreachable) => RETRY_AFTER.max(fault.until / 5),
+            Some(Receiver::LimitsRate | Receiver::AcceptsThenResets) => BACKOFF_MAX,
+        };
+        // A fault includes the pause that the receiver requests.
+        (fault.at..fault.until + retry_within).contains(&sim.now())
             && since < fault.until + RETRY_AFTER
     })
 }

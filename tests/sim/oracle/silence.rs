@@ -77,8 +77,8 @@ pub(super) struct Wait {
     reported_at: Option<Duration>,
     /// For the webhook and for email, since when [`super::reach`] expects a delivery.
     pub(super) unreached_at: [Option<Duration>; 2],
-    /// The incident of the webhook's latest notification, if that reports a global failure.
-    alert: Option<IncidentId>,
+    /// The incident and time of the webhook's latest notification, if that reports a global failure.
+    alert: Option<(IncidentId, Duration)>,
     /// The reason of the latest result, if that was inconclusive.
     obstacle: Option<ReasonCode>,
 }
@@ -367,7 +367,8 @@ impl Record {
                 if transitions.any(|it| it.seq == entry.seq && it.by.is_none()) {
                     let is_failure = incident.scope == Scope::Global
                         && !self.backstop.is_up_for_now(id, entry.seq);
-                    self.backstop.waits[world.monitor(facts.id)].alert = is_failure.then_some(id);
+                    self.backstop.waits[world.monitor(facts.id)].alert =
+                        is_failure.then_some((id, sim.now()));
                 }
             }
             Subject::System(facts) if incident.is_open() && entry.event.ends_with(".opened") => {
@@ -392,21 +393,23 @@ impl Record {
         }
     }
 
-    /// Whether a monitor's own incident has reported its failure, or an operator has chosen that it should not.
+    /// Whether a monitor's own incident has reported its current failure, or need not.
     fn has_alerted(&self, sim: &Sim, monitor: usize) -> bool {
         let open = self.monitors[monitor].open.as_ref();
-        let Some(open) = open.filter(|it| it.scope == Scope::Global) else {
+        let Some(open) = open.filter(|it| it.scope == Scope::Global && it.up_since().is_none())
+        else {
             return false;
         };
-        // The deadlines of held openings have their own oracle.
+        // The deadlines of held openings have their own oracle, until an acknowledgment cancels them.
         let is_held = || {
             let mut ancestors = self.graph.ancestors(monitor).into_iter();
-            self.notified_at(open.id, HOOK).is_none()
+            (open.status == IncidentStatus::Open && self.notified_at(open.id, HOOK).is_none())
                 || ancestors.any(|it| self.may_hold(sim, it, self.holder(sim, HOOK), GRACE))
         };
-        open.status == IncidentStatus::Acknowledged
-            || (open.up_since().is_none()
-                && (self.backstop.waits[monitor].alert == Some(open.id) || is_held()))
+        let is_current = |(id, at)| id == open.id && at >= self.failure_committed_at(open);
+        self.needs_no_notification(sim, open)
+            || self.backstop.waits[monitor].alert.is_some_and(is_current)
+            || is_held()
     }
 
     /// Whether an active monitor has gone without a passed check for its detection time.
@@ -508,6 +511,9 @@ impl Record {
         let is_absorbed = reports.any(|it| matches!(it, Report::Unjudged(_)));
         let open = self.monitors[monitor].open.as_ref();
         match self.backstop.waits[monitor].obstacle {
+            _ if open.is_some_and(|it| it.status == IncidentStatus::Acknowledged) => {
+                "no outage stays silent after an acknowledgment"
+            }
             _ if is_absorbed => "no outage stays silent behind an open system incident",
             Some(ReasonCode::AddressDenied) => "no outage stays silent when an address is denied",
             Some(_) => "no outage stays silent when checks are inconclusive",
