@@ -265,6 +265,19 @@ impl Incident {
         self.status != IncidentStatus::Resolved
     }
 
+    /// Whether a channel was sent the opening, or a copy as a fallback channel.
+    pub(crate) fn has_alerted(&self, channel: ChannelId) -> bool {
+        self.told
+            .iter()
+            .any(|it| it.channel == channel && it.opened)
+            || self
+                .scheduled
+                .handoffs
+                .copies
+                .iter()
+                .any(|(to, _)| *to == channel)
+    }
+
     /// The number of the last transition; 0 before the first.
     #[must_use]
     pub fn seq(&self) -> u32 {

@@ -30,7 +30,8 @@ pub struct Scheduled {
     pub has_audience: bool,
 }
 
-/// What [`crate::notify::handoff`] needs to know about earlier shifts. Empty without rotations.
+/// What channels have received, beyond the list of notified ones: in earlier shifts of a rotation
+/// ([`crate::notify::handoff`]), and after failed deliveries ([`crate::notify::receipts`]).
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Handoffs {
     /// The rotations that an escalation step has notified.
@@ -42,6 +43,10 @@ pub struct Handoffs {
     pub returning: BTreeSet<ChannelId>,
     /// The members who missed the last widening or relapse because they were off duty.
     pub skipped: BTreeSet<ChannelId>,
+    /// The channels in [`Dependencies::undelivered`] that lack the opening, not only a later page.
+    pub unopened: BTreeSet<ChannelId>,
+    /// The fallback channels that were sent a copy, each with its primary channel.
+    pub copies: BTreeSet<(ChannelId, ChannelId)>,
 }
 
 /// A waiting outbox entry.
@@ -79,6 +84,12 @@ impl Scheduled {
     pub fn find(&self, channel: ChannelId, is_reminder: bool) -> Option<ScheduledRow> {
         let mut rows = self.rows.iter().copied();
         rows.find(|row| row.channel == channel && row.is_reminder() == is_reminder)
+    }
+
+    /// Records that a channel is sent a page that replaces any undelivered one.
+    pub(crate) fn clear_undelivered(&mut self, channel: ChannelId) {
+        self.dependencies.undelivered.remove(&channel);
+        self.handoffs.unopened.remove(&channel);
     }
 
     /// Removes the entry that [`Self::find`] returns.

@@ -124,10 +124,7 @@ impl Channel {
         &self,
         incidents: impl IntoIterator<Item = &'a Incident>,
     ) -> Option<String> {
-        let has_alert = |incident: &&Incident| {
-            let mut notified = incident.told.iter();
-            incident.is_open() && notified.any(|it| it.channel == self.id && it.opened)
-        };
+        let has_alert = |incident: &&Incident| incident.is_open() && incident.has_alerted(self.id);
         let name = |incident: &'a Incident| match &incident.subject {
             Subject::Monitor(monitor) => monitor.name.as_str(),
             Subject::System(system) => system.about.as_str(),

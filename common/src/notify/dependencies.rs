@@ -405,13 +405,16 @@ fn waiting(incident: &Incident) -> impl Iterator<Item = (ChannelId, Kind)> {
 }
 
 /// Records that an outbox entry was skipped or given up. Returns the incident's new record if the
-/// entry was its channel's notification of the current scope.
+/// entry was its channel's notification of the current scope or of the latest relapse.
 #[must_use]
 pub fn undelivered(incident: &Incident, entry: &OutboxEntry) -> Option<Dependencies> {
     let is_opening = match entry.purpose {
         Purpose::Notice | Purpose::Held | Purpose::Step => {
             entry.subject == RowSubject::Incident(incident.id)
-                && incident.last_scoped().is_some_and(|it| it.seq == entry.seq)
+                && [incident.last_alert(), incident.last_failure()]
+                    .iter()
+                    .flatten()
+                    .any(|it| it.seq == entry.seq)
         }
         Purpose::Fallback(_) | Purpose::Reminder(_) => false,
     };

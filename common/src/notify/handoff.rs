@@ -15,7 +15,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::time::Time;
 
-use crate::incident::{Incident, IncidentStatus, ScheduledKind, Subject, TransitionKind};
+use crate::incident::{
+    Incident, IncidentStatus, ScheduledKind, Subject, Transition, TransitionKind,
+};
 use crate::notify::body::Body;
 use crate::notify::channel::event;
 use crate::notify::matching::{Case, StepPick, asks_for, joined, steps as matching_steps};
@@ -180,7 +182,7 @@ pub(super) fn returns(
     entries
 }
 
-/// The widening or relapse, if only comments have followed it. The incident's owner evaluates it first.
+/// The widening or relapse, if only comments have followed it.
 fn skipped_page(
     channel: ChannelId,
     incident: &Incident,
@@ -194,11 +196,23 @@ fn skipped_page(
     if !last.pages_again() || !asks_for(&notified.events, event::UPDATED) {
         return None;
     }
-    let body = Body::of_delayed("incident.updated", incident, last, &routing.public_url, now);
-    Some(OutboxEntry {
+    Some(held_page(last, channel, incident, routing, now, ids))
+}
+
+/// A widening or relapse that is due now, but that the incident's owner evaluates first.
+pub(super) fn held_page(
+    page: &Transition,
+    channel: ChannelId,
+    incident: &Incident,
+    routing: &Routing,
+    now: Time,
+    ids: &mut dyn FnMut() -> u64,
+) -> OutboxEntry {
+    let body = Body::of_delayed("incident.updated", incident, page, &routing.public_url, now);
+    OutboxEntry {
         id: ids(),
         body: body.to_json(),
         event: body.event,
-        ..reroute::new_entry(incident, last.seq, channel, Purpose::Held, routing, now)
-    })
+        ..reroute::new_entry(incident, page.seq, channel, Purpose::Held, routing, now)
+    }
 }

@@ -30,6 +30,8 @@ pub mod message;
 #[doc(hidden)]
 pub mod on_call;
 pub mod plan;
+#[doc(hidden)]
+pub mod receipts;
 pub mod reminders;
 pub mod reroute;
 #[doc(hidden)]

@@ -16,6 +16,7 @@
 //!   the default channels. A channel is never notified of its own failure. The channels on duty in
 //!   its rotations are.
 //! - A widening or relapse skips an off-duty member if it reaches their rotation immediately.
+//! - A channel that was sent a fallback copy also receives the acknowledgment and the resolution.
 //! - A channel receives each transition once, however many routes select it.
 //! - An alert also schedules escalation [`steps`] and [`reminders`]. These wait in the outbox, like
 //!   entries on [`hold`].
@@ -44,8 +45,8 @@ mod outage;
 
 pub use outage::{outage_channels, outage_recipients};
 
-/// The acknowledgment of a system incident. It only stops pages, so webhooks and fallback channels
-/// do not receive it.
+/// The acknowledgment of a system incident. It only stops pages, so webhooks do not receive it and
+/// the outbox does not copy it.
 pub(super) const SYSTEM_UPDATED: &str = "system.updated";
 
 /// Creates the outbox entries for an incident's last transition, and updates `incident.told`.
@@ -89,6 +90,12 @@ pub fn plan(
         messages.push((notified.channel, event));
     }
     skip_off_duty(&mut messages, incident, notify, routing, now);
+    for (channel, event) in &mut messages {
+        if reports_failure && incident.scheduled.handoffs.unopened.contains(channel) {
+            *event = steps::first_event(incident);
+        }
+    }
+    let primaries = add_fallback_channels(&mut messages, incident, kind, routing);
     let notified_now: BTreeSet<ChannelId> = messages.iter().map(|(channel, _)| *channel).collect();
     let entry = |(channel, event): (ChannelId, &str)| {
         let body = Body::of_incident(event, incident, &routing.public_url)?;
@@ -101,18 +108,22 @@ pub fn plan(
             now,
         );
         entry.region_names = routing.names_in(&body);
-        entry.fallback = routing
-            .fallback(channel)
-            .filter(|f| event != SYSTEM_UPDATED && !notified_now.contains(f));
+        if let Some(&primary) = primaries.get(&channel) {
+            entry.purpose = Purpose::Fallback(primary);
+        } else if event != SYSTEM_UPDATED {
+            entry.fallback = routing
+                .fallback(channel)
+                .filter(|it| !notified_now.contains(it));
+        }
         Some(entry)
     };
     let mut entries: Vec<OutboxEntry> = messages.into_iter().filter_map(entry).collect();
     for entry in &mut entries {
-        if reports_failure {
-            let undelivered = &mut incident.scheduled.dependencies.undelivered;
-            undelivered.remove(&entry.channel);
-        }
         apply_holds(entry, incident, kind, routing, now);
+        // A held opening is repeated only while the first one counts as undelivered.
+        if reports_failure && !(entry.is_waiting() && entry.event == "incident.opened") {
+            incident.scheduled.clear_undelivered(entry.channel);
+        }
         if entry.is_waiting() && entry.event == "incident.opened" {
             // The channel has not been notified after all.
             incident
@@ -152,6 +163,41 @@ pub fn plan(
     entries
 }
 
+/// Adds an acknowledgment or resolution for each channel that was sent a copy, subject to the event
+/// filter of its primary channel. Returns the primary channel of each added one.
+fn add_fallback_channels(
+    messages: &mut Vec<(ChannelId, &'static str)>,
+    incident: &Incident,
+    kind: TransitionKind,
+    routing: &Routing,
+) -> BTreeMap<ChannelId, ChannelId> {
+    let mut primaries = BTreeMap::new();
+    if !matches!(
+        kind,
+        TransitionKind::Acknowledged | TransitionKind::Resolved
+    ) {
+        return primaries;
+    }
+    let is_system = matches!(incident.subject, Subject::System(_));
+    for &(channel, primary) in &incident.scheduled.handoffs.copies {
+        let of_primary = incident.told.iter().find(|it| it.channel == primary);
+        let events = of_primary.map(|it| it.events.clone()).unwrap_or_default();
+        let notified = NotifiedChannel {
+            channel,
+            events,
+            opened: true,
+        };
+        if let Some(event) = event_for((kind, false), &notified, is_system, routing)
+            && routing.is_recipient(channel)
+            && messages.iter().all(|(to, _)| *to != channel)
+        {
+            messages.push((channel, event));
+            primaries.insert(channel, primary);
+        }
+    }
+    primaries
+}
+
 /// Holds or suppresses a new entry according to the table in [`silenced`].
 fn apply_holds(
     entry: &mut OutboxEntry,
@@ -169,11 +215,8 @@ fn apply_holds(
     // A channel that may know of the incident, even from a copy or an update, receives the
     // acknowledgment and the resolution despite a silence.
     let may_know = |channel| {
-        let was_notified = incident
-            .told
-            .iter()
-            .any(|notified| notified.channel == channel && notified.opened);
-        is_ack_or_resolution && (was_notified || silence_at(channel, incident.decided_at).is_none())
+        is_ack_or_resolution
+            && (incident.has_alerted(channel) || silence_at(channel, incident.decided_at).is_none())
     };
     let silence_of = |channel| silence_at(channel, now).filter(|_| !may_know(channel));
     entry.fallback = entry.fallback.filter(|to| silence_of(*to).is_none());

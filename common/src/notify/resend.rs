@@ -1,4 +1,4 @@
-//! Sends the opening of an open incident again if it was skipped or abandoned.
+//! Sends the opening, widening or relapse of an open incident again if it was skipped or abandoned.
 //!
 //! The new entry is held, so the incident's owner evaluates it: silences, dependencies, passing
 //! checks, an acknowledgment and the resolution apply as they do to a first notification. The
@@ -9,11 +9,13 @@ use vigilmon_model::identity::notification_key;
 use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, IncidentStatus};
+use crate::notify::channel::event;
+use crate::notify::matching::asks_for;
 use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, Purpose};
-use crate::notify::{steps, system};
+use crate::notify::{handoff, steps, system};
 
-/// Whether a channel lacks the opening of an unacknowledged incident.
+/// Whether a channel lacks the latest page of an unacknowledged incident.
 #[must_use]
 pub fn is_undelivered(incident: &Incident, channel: ChannelId) -> bool {
     incident.status == IncidentStatus::Open
@@ -25,7 +27,7 @@ pub fn is_undelivered(incident: &Incident, channel: ChannelId) -> bool {
         && was_opened(incident, channel)
 }
 
-/// The entry that repeats an opening, if it [is undelivered](is_undelivered) and the channel is enabled.
+/// The entry that repeats a page, if it [is undelivered](is_undelivered) and the channel is enabled.
 pub fn row(
     incident: &Incident,
     channel: ChannelId,
@@ -39,7 +41,17 @@ pub fn row(
     if routing.is_rotation(channel) {
         return None;
     }
-    let entry = system::held_opening(incident, channel, routing, now, ids)?;
+    // A second opening would not page a service that already has an alert for the incident.
+    let notified = incident.told.iter().find(|it| it.channel == channel)?;
+    let accepts_update = asks_for(&notified.events, event::UPDATED)
+        && !incident.scheduled.handoffs.unopened.contains(&channel);
+    let entry = match incident
+        .last_failure()
+        .filter(|it| accepts_update && it.pages_again())
+    {
+        Some(page) => handoff::held_page(page, channel, incident, routing, now, ids),
+        None => system::held_opening(incident, channel, routing, now, ids)?,
+    };
     // The body differs from that of the abandoned entry, so the key must too. Other openings count
     // up from zero.
     let serial = u32::MAX - u32::try_from(entry.id % (1 << 31)).ok()?;
@@ -54,10 +66,15 @@ pub fn row(
     Some(OutboxEntry { key, ..entry })
 }
 
-/// Whether a waiting entry repeats an opening.
+/// Whether a waiting entry repeats a page.
 pub(super) fn is_repetition(entry: &OutboxEntry, incident: &Incident) -> bool {
+    // The incident records every held page except those of `row`.
+    let is_resent_page = incident
+        .last_failure()
+        .is_some_and(|it| it.seq == entry.seq)
+        && incident.scheduled.rows.iter().all(|it| it.id != entry.id);
     entry.purpose == Purpose::Held
-        && entry.event == steps::first_event(incident)
+        && (entry.event == steps::first_event(incident) || is_resent_page)
         && was_opened(incident, entry.channel)
 }
 

@@ -97,6 +97,7 @@ pub fn decide(
     now: Time,
     ids: &mut dyn FnMut() -> u64,
 ) -> Vec<OutboxEntry> {
+    let was_held = entry.purpose == Purpose::Held;
     let is_repetition = resend::is_repetition(&entry, incident);
     let is_undelivered = incident
         .scheduled
@@ -126,16 +127,11 @@ pub fn decide(
     let is_sent = entry.state == RowState::Pending && !entry.is_waiting();
     let has_returned =
         is_sent && !is_repetition && incident.scheduled.handoffs.returning.remove(&entry.channel);
-    if is_sent && is_repetition {
-        incident
-            .scheduled
-            .dependencies
-            .undelivered
-            .remove(&entry.channel);
+    if is_sent && was_held {
+        incident.scheduled.clear_undelivered(entry.channel);
     }
     // A held relapse or a repetition does not restart the reminders.
-    let has_reminder =
-        entry.purpose == Purpose::Held && incident.scheduled.find(entry.channel, true).is_some();
+    let has_reminder = was_held && incident.scheduled.find(entry.channel, true).is_some();
     let reminder = (is_sent && (has_returned || !has_reminder))
         .then(|| reminders::plan(next, entry.channel, incident, routing, now, ids));
     let entries: Vec<OutboxEntry> = [entry].into_iter().chain(reminder.flatten()).collect();

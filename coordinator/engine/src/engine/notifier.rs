@@ -147,38 +147,11 @@ impl Channels for Handle {
     }
 
     async fn undelivered(&self, entry: &OutboxEntry) {
-        let RowSubject::Incident(id) = entry.subject else {
-            return;
-        };
-        let project = self.context.projects.owner(&Key::Channel(entry.channel));
-        let incident = project.incidents.get(id).filter(|it| it.is_open());
-        let Some(incident) = incident else {
-            return;
-        };
-        let entry = Box::new(entry.clone());
-        // Sending fails only while the engine stops.
-        let Subject::Monitor(facts) = &incident.subject else {
-            let (command, _) = fleet::command(&project, move |fleet| {
-                Box::pin(async move { fleet.system_undelivered(&entry).await })
-            });
-            let _ = self.fleet.send(command).await;
-            return;
-        };
-        if facts.is_heartbeat() {
-            let heartbeat = facts.id;
-            let message = HeartbeatMessage::Undelivered {
-                heartbeat,
-                row: entry,
-            };
-            let _ = self.heartbeats.mailbox.send(message).await;
-        } else {
-            let monitor = facts.id;
-            let message = ShardMessage::Undelivered {
-                monitor,
-                row: entry,
-            };
-            let _ = self.owner(monitor).send(message).await;
-        }
+        self.send_receipt(entry).await;
+    }
+
+    async fn copy_attempted(&self, entry: &OutboxEntry) {
+        self.send_receipt(entry).await;
     }
 
     async fn step_due(&self, entry: OutboxEntry) {
@@ -230,6 +203,44 @@ impl Channels for Handle {
             }
             // The janitor has archived the incident, so no owner can evaluate the step.
             None => self.context.notifier.added(vec![silenced::over(*entry)]),
+        }
+    }
+}
+
+impl Handle {
+    /// Passes an outbox entry to the owner of its incident, if that is open.
+    async fn send_receipt(&self, entry: &OutboxEntry) {
+        let RowSubject::Incident(id) = entry.subject else {
+            return;
+        };
+        let project = self.context.projects.owner(&Key::Channel(entry.channel));
+        let incident = project.incidents.get(id).filter(|it| it.is_open());
+        let Some(incident) = incident else {
+            return;
+        };
+        let entry = Box::new(entry.clone());
+        // Sending fails only while the engine stops.
+        let Subject::Monitor(facts) = &incident.subject else {
+            let (command, _) = fleet::command(&project, move |fleet| {
+                Box::pin(async move { fleet.system_receipt(&entry).await })
+            });
+            let _ = self.fleet.send(command).await;
+            return;
+        };
+        if facts.is_heartbeat() {
+            let heartbeat = facts.id;
+            let message = HeartbeatMessage::Receipt {
+                heartbeat,
+                row: entry,
+            };
+            let _ = self.heartbeats.mailbox.send(message).await;
+        } else {
+            let monitor = facts.id;
+            let message = ShardMessage::Receipt {
+                monitor,
+                row: entry,
+            };
+            let _ = self.owner(monitor).send(message).await;
         }
     }
 }

@@ -15,7 +15,7 @@ use vigilmon_common::notify::plan::plan;
 use vigilmon_common::notify::reroute::reroute;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::{OutboxEntry, RowState, RowSubject};
-use vigilmon_common::notify::{dependencies, silenced, warnings};
+use vigilmon_common::notify::{receipts, silenced, warnings};
 use vigilmon_common::time::Time;
 use vigilmon_common::warning::Warning;
 use vigilmon_runtime::fault;
@@ -259,17 +259,14 @@ impl PendingCommit {
         Some(self.put(incident))
     }
 
-    /// Records that an outbox entry was skipped or abandoned. Returns the incident if that has
-    /// changed it, for the state that owns it.
-    pub(super) fn undelivered(
+    /// Applies [`receipts::record`]. Returns the incident if that has changed it, for the state that
+    /// owns it.
+    pub(super) fn receipt(
         &mut self,
         open: Option<&Incident>,
         entry: &OutboxEntry,
     ) -> Option<&Incident> {
-        let record = dependencies::undelivered(open?, entry)?;
-        let mut incident = open?.clone();
-        incident.scheduled.dependencies = record;
-        Some(self.put(incident))
+        Some(self.put(receipts::record(open?, entry)?))
     }
 
     /// The monitors and heartbeats whose incidents have changed, each with the last of them.

@@ -101,6 +101,10 @@ pub trait Channels: Send + Sync {
     /// that channel. May be called twice.
     async fn undelivered(&self, _entry: &OutboxEntry) {}
 
+    /// A fallback copy is about to be sent, or was sent before a restart. May be called repeatedly.
+    #[doc(hidden)]
+    async fn copy_attempted(&self, _entry: &OutboxEntry) {}
+
     /// The settings of a channel or of the senders may have changed, so undelivered notifications
     /// may now be accepted.
     #[doc(hidden)]
@@ -233,6 +237,8 @@ impl Worker {
                 "pending notifications loaded from the outbox"
             );
         }
+        // Their incidents may not have recorded these before a crash or an upgrade.
+        self.report_copies(&entries, |it| it.attempts > 0).await;
         self.apply(Input::Added(entries)).await?;
         // This event may have been lost in a crash or a mailbox overflow.
         self.apply(Input::SilenceEnded).await
@@ -402,7 +408,18 @@ impl Worker {
                 .await?;
         }
         self.update_pending_gauge();
+        for entries in effects.digests.iter().chain([&effects.attempts]) {
+            self.report_copies(entries, |_| true).await;
+        }
         Ok(effects)
+    }
+
+    async fn report_copies(&self, entries: &[OutboxEntry], is_attempted: fn(&OutboxEntry) -> bool) {
+        for entry in entries {
+            if matches!(entry.purpose, Purpose::Fallback(_)) && is_attempted(entry) {
+                self.shared.channels.copy_attempted(entry).await;
+            }
+        }
     }
 
     async fn report(&self, report: Report) {

@@ -114,21 +114,34 @@ impl Stored for ShiftNotices {
 }
 
 pub(super) fn handoffs_message(handoffs: &Handoffs) -> Option<pb::Handoffs> {
+    let copy = |(fallback, primary): &(ChannelId, ChannelId)| pb::FallbackCopy {
+        fallback: raw(fallback.as_bytes()),
+        primary: raw(primary.as_bytes()),
+    };
     (*handoffs != Handoffs::default()).then(|| pb::Handoffs {
         escalated: raw_ids(&handoffs.escalated),
         relieved: raw_ids(&handoffs.relieved),
         returning: raw_ids(&handoffs.returning),
         skipped: raw_ids(&handoffs.skipped),
+        unopened: raw_ids(&handoffs.unopened),
+        copies: handoffs.copies.iter().map(copy).collect(),
     })
 }
 
 pub(super) fn handoffs(m: &pb::Handoffs) -> Result<Handoffs, Invalid> {
     let set = |list: &[Bytes]| ids(list, ChannelId::from_bytes).map(BTreeSet::from_iter);
+    let channel = |bytes| id(bytes, ChannelId::from_bytes);
+    let copies = m
+        .copies
+        .iter()
+        .map(|it| Ok((channel(&it.fallback)?, channel(&it.primary)?)));
     Ok(Handoffs {
         escalated: set(&m.escalated)?,
         relieved: set(&m.relieved)?,
         returning: set(&m.returning)?,
         skipped: set(&m.skipped)?,
+        unopened: set(&m.unopened)?,
+        copies: copies.collect::<Result<_, Invalid>>()?,
     })
 }
 

@@ -210,6 +210,12 @@ pub(super) fn incident(n: u64, size: usize) -> Incident {
                 relieved: [ChannelId::from_bytes([2; 16])].into(),
                 returning: [ChannelId::from_bytes([3; 16])].into(),
                 skipped: [ChannelId::from_bytes([4; 16])].into(),
+                unopened: [ChannelId::from_bytes([5; 16])].into(),
+                copies: [(
+                    ChannelId::from_bytes([6; 16]),
+                    ChannelId::from_bytes([1; 16]),
+                )]
+                .into(),
             },
             rows: [
                 ScheduledKind::Held,

@@ -4,7 +4,7 @@
 use vigilmon_common::fleet::system::key_of;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::row::OutboxEntry;
-use vigilmon_common::notify::{dependencies, resend};
+use vigilmon_common::notify::{receipts, resend};
 use vigilmon_store::Change;
 
 use super::{Failure, Fleet, ProjectFleet};
@@ -69,6 +69,10 @@ impl ProjectFleet<'_> {
                 })
             })
             .collect();
+        self.enqueue(entries).await
+    }
+
+    async fn enqueue(&mut self, entries: Vec<OutboxEntry>) -> Result<(), Failure> {
         if !entries.is_empty() {
             let changes = entries
                 .iter()
@@ -82,14 +86,17 @@ impl ProjectFleet<'_> {
         Ok(())
     }
 
-    /// Records that an outbox entry of a system incident was skipped or abandoned.
-    pub(crate) async fn system_undelivered(&mut self, entry: &OutboxEntry) -> Result<(), Failure> {
+    /// Applies [`receipts::record`] to an outbox entry of a system incident.
+    pub(crate) async fn system_receipt(&mut self, entry: &OutboxEntry) -> Result<(), Failure> {
         let mut open = self.system.values().filter_map(|log| log.open.as_ref());
-        let found = open.find_map(|it| Some((dependencies::undelivered(it, entry)?, it.clone())));
-        let Some((record, mut incident)) = found else {
+        let Some((before, incident)) = open.find_map(|it| Some((it, receipts::record(it, entry)?)))
+        else {
             return Ok(());
         };
-        incident.scheduled.dependencies = record;
+        let (routing, now) = (self.project.routing(), self.context.clock.now());
+        let mut ids = || self.context.outbox_ids.next();
+        let late = receipts::late_acknowledgment(before, entry, &routing, now, &mut ids);
+        self.enqueue(Vec::from_iter(late)).await?;
         if let Some(log) = key_of(&incident).and_then(|key| self.system.get_mut(&key)) {
             log.complete(&incident);
         }

@@ -7,14 +7,14 @@ use super::owner::Owner;
 use crate::engine::pending_commit::PendingCommit;
 
 impl Owner {
-    pub(super) fn undelivered(
+    pub(super) fn receipt(
         &mut self,
         id: MonitorId,
         outbox_entry: &OutboxEntry,
         out: &mut PendingCommit,
     ) {
         if let Some(entry) = self.heartbeats.get_mut(&id)
-            && let Some(changed) = out.undelivered(entry.state.incident(), outbox_entry)
+            && let Some(changed) = out.receipt(entry.state.incident(), outbox_entry)
         {
             entry.state.complete(changed);
         }

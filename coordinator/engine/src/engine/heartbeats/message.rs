@@ -72,10 +72,10 @@ pub(crate) enum HeartbeatMessage {
         /// The step's outbox entry.
         row: Box<OutboxEntry>,
     },
-    /// A notification of a heartbeat's incident was skipped or given up.
-    Undelivered {
+    /// A notification of a heartbeat's incident was skipped, given up or sent as a fallback copy.
+    Receipt {
         heartbeat: MonitorId,
-        /// The outbox entry, with its final outcome.
+        /// The outbox entry.
         row: Box<OutboxEntry>,
     },
     /// Requests a checkpoint for a backup, which does not include the ping log.

@@ -231,11 +231,11 @@ impl Owner {
             } => {
                 self.step_due(heartbeat, *outbox_entry, now, out);
             }
-            HeartbeatMessage::Undelivered {
+            HeartbeatMessage::Receipt {
                 heartbeat,
                 row: outbox_entry,
             } => {
-                self.undelivered(heartbeat, &outbox_entry, out);
+                self.receipt(heartbeat, &outbox_entry, out);
             }
             HeartbeatMessage::Checkpoint { done } => self.checkpoint.requests.push(done),
             HeartbeatMessage::Views { of, reply } => {

@@ -115,14 +115,9 @@ impl Owner {
         }
     }
 
-    pub(super) fn undelivered(
-        &mut self,
-        id: MonitorId,
-        entry: &OutboxEntry,
-        out: &mut PendingCommit,
-    ) {
+    pub(super) fn receipt(&mut self, id: MonitorId, entry: &OutboxEntry, out: &mut PendingCommit) {
         if let Some(watched) = self.monitors.get_mut(&id)
-            && let Some(changed) = out.undelivered(watched.state.incident(), entry)
+            && let Some(changed) = out.receipt(watched.state.incident(), entry)
         {
             watched.state.complete(changed);
         }

@@ -101,10 +101,10 @@ impl Owner {
                 monitor,
                 row: entry,
             } => self.step_due(monitor, *entry, now, out),
-            ShardMessage::Undelivered {
+            ShardMessage::Receipt {
                 monitor,
                 row: entry,
-            } => self.undelivered(monitor, &entry, out),
+            } => self.receipt(monitor, &entry, out),
             ShardMessage::Views { of, reply } => {
                 let views = views(&self.monitors, of, |watched| watched.state.view(now));
                 out.replies.push(Box::new(move || drop(reply.send(views))));

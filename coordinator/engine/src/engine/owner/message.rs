@@ -70,10 +70,10 @@ pub(crate) enum ShardMessage {
         /// The step's outbox entry.
         row: Box<OutboxEntry>,
     },
-    /// A notification of a monitor's incident was skipped or given up.
-    Undelivered {
+    /// A notification of a monitor's incident was skipped, given up or sent as a fallback copy.
+    Receipt {
         monitor: MonitorId,
-        /// The outbox entry, with its final outcome.
+        /// The outbox entry.
         row: Box<OutboxEntry>,
     },
     /// Requests the current state of monitors.
