@@ -2,9 +2,9 @@
 //!
 //! Each directory in `tests/samples` has a data directory and a backup that a release wrote, and what
 //! that release printed about them: `format-1` is from commit `827cbcb`, `format-4` from `c44d56a`,
-//! `format-12` from `0d6d98a`, `format-17` from `56c8854`, `format-22` from `82eaba6` and `format-26`
-//! from `7cf6d0c`. `format-5` has agent tokens only, as a data directory and as a PostgreSQL dump.
-//! Nothing listens at the addresses in them.
+//! `format-12` from `0d6d98a`, `format-17` from `56c8854`, `format-22` from `82eaba6`, `format-26` from
+//! `7cf6d0c` and `format-29` from `43885c5`. `format-5` has agent tokens only, as a data directory and as
+//! a PostgreSQL dump. Nothing listens at the addresses in them.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -14,6 +14,7 @@ use std::time::UNIX_EPOCH;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use vigilmon_common::id::Epoch;
+use vigilmon_common::incident::IncidentStatus;
 use vigilmon_common::time::Time;
 use vigilmon_coordinator::secret::SecretKey;
 use vigilmon_coordinator::store::{self, DataDir, HistoryStore, ResultQuery};
@@ -21,10 +22,12 @@ use vigilmon_tests::cli::{Cli, run_without_context};
 use vigilmon_tests::database::Database;
 use vigilmon_tests::process::Plan;
 use vigilmon_tests::up::{Options, Up};
-use vigilmon_tests::{background, programs};
+use vigilmon_tests::{background, programs, wait};
 
+use super::hosts::zone_directory;
 use crate::agents::join_tokens::{connected, start_named};
 use crate::alerting::incident_context::without_context;
+use crate::fixture::WAIT_TIMEOUT;
 
 /// Fields that change by themselves while the coordinator runs.
 const LIVE: &[&str] = &[
@@ -111,7 +114,11 @@ fn assert_same_settings(recorded: &Value, cli: &Cli) {
     let end = export
         .find("\nsilences:\n")
         .map_or(export.len(), |at| at + 1);
-    assert_eq!(&export[..end], recorded["export"].as_str().unwrap());
+    let before = recorded["export"].as_str().unwrap();
+    match before.contains("\nsilences:\n") {
+        true => assert_eq!(export, before),
+        false => assert_eq!(&export[..end], before),
+    }
     assert_eq!(
         end < export.len(),
         recorded["silences"].is_array(),
@@ -242,7 +249,10 @@ fn restore_and_verify(format: u32, options: &Options) -> Up {
     let data = folder.path().join("data");
     let original = unpacked(format);
     let keys = original.path().join("data");
+    // A restore must not depend on the host's time zones.
+    let zones = zone_directory("Office");
     let restored = Plan::new(programs::vigilmon("vigilmon-coordinator"))
+        .env("TZDIR", zones.path())
         .args([Path::new("restore"), Path::new("--data"), &data])
         .args([
             sample(format, "backup").as_path(),
@@ -314,6 +324,80 @@ fn a_data_directory_and_a_backup_of_format_26_keep_notices_and_system_incidents(
             assert_eq!(now.unwrap()[field], before[field], "{field}");
         }
     }
+}
+
+/// The sample uses names such as `Asia/Calcutta`, which Debian 13 does not install.
+#[test]
+fn a_data_directory_and_a_backup_of_format_29_keep_their_schedules_on_a_host_without_their_zones() {
+    let mut recorded = recorded_output(29);
+    for post in recorded["status_page"]["posts"].as_array_mut().unwrap() {
+        post.as_object_mut().unwrap().remove("url");
+    }
+    let zones = zone_directory("Office");
+    let zones = zones.path().to_str().unwrap();
+    for open in [open_and_verify, restore_and_verify] {
+        let up = open(29, &starting_at("2027-01-01T06:00:00Z").env("TZDIR", zones));
+        let cli = up.cli().env("TZDIR", zones);
+        assert_same_silences_and_status_page(&recorded, &cli);
+        assert_eq!(
+            cli.ok(&["--project", "acme", "export"]),
+            recorded["acme_export"]
+        );
+        for (command, field) in [
+            ("heartbeat", "next_expected_at"),
+            ("silence", "next"),
+            ("channel", "on_call"),
+        ] {
+            let values = |rows: &[Value]| Vec::from_iter(rows.iter().map(|it| it[field].clone()));
+            let before = recorded[format!("{command}s")].as_array().unwrap();
+            assert_eq!(values(&cli.rows(&[command, "list"])), values(before));
+        }
+
+        // It is 11:30 in India, but before office hours in UTC.
+        let (_, token) = recorded["ping"]
+            .as_str()
+            .unwrap()
+            .split_once("/ping/")
+            .unwrap();
+        background::get(&up.url(&format!("/ping/{token}/7"))).unwrap();
+        let incident = cli.json(&["heartbeat", "show", "nightly"])["incident"].clone();
+        let is_alerted = |channel| {
+            let deliveries = cli.json(&["channel", "deliveries", channel]).to_string();
+            deliveries.contains(incident.as_str().unwrap())
+        };
+        wait::until_true_slow("the member on call is alerted", WAIT_TIMEOUT, || {
+            is_alerted("day")
+        });
+        assert!(!is_alerted("night"));
+    }
+}
+
+#[test]
+fn a_data_directory_of_format_29_keeps_its_warning_and_its_relapsed_incident() {
+    let (recorded, folder) = (recorded_output(29), unpacked(29));
+    let id_of = |list: &str, name: &str| {
+        let mut all = recorded[list].as_array().unwrap().iter();
+        all.find(|it| it["name"] == name).unwrap()["id"]
+            .as_str()
+            .unwrap()
+    };
+    let path = folder.path().join("data");
+    let data = DataDir::open(&path).unwrap();
+    let key = Arc::new(SecretKey::open(&path).unwrap());
+    let (_, loaded) =
+        background::wait_for(store::open::open_compact(&data, Epoch::default(), key)).unwrap();
+
+    let warning = &loaded.intermittent_warnings[&id_of("monitors", "balanced").parse().unwrap()];
+    assert_eq!(warning.told, [id_of("channels", "hook").parse().unwrap()]);
+    let before = &recorded["relapsed_incident"];
+    let incident = &loaded.state.incidents[&before["id"].as_str().unwrap().parse().unwrap()];
+    assert_eq!(
+        incident.scheduled.handoffs.skipped,
+        [id_of("channels", "first").parse().unwrap()].into()
+    );
+    // The relapse followed the acknowledgment.
+    assert_eq!(before["status"], "acknowledged");
+    assert_eq!(incident.status, IncidentStatus::Open);
 }
 
 /// The start time, region and agent of each matching result, sorted.
