@@ -62,17 +62,16 @@ impl Schedule {
 /// A five-field cron expression with its time zone.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Cron {
-    /// Boxed, like `fields`, to keep interval schedules small.
-    source: Box<Source>,
-    fields: Box<Fields>,
-    zone: TimeZone,
+    /// Boxed to keep interval schedules small.
+    parts: Box<CronParts>,
 }
 
-/// The text of a [`Cron`].
 #[derive(Clone, Debug, Eq, PartialEq)]
-struct Source {
+struct CronParts {
     expression: Box<str>,
     time_zone: Box<str>,
+    fields: Fields,
+    zone: TimeZone,
 }
 
 /// A ping that a cron schedule expects.
@@ -119,33 +118,33 @@ impl Cron {
                 spelling: diagnosis.spelling.map(Box::new),
             })?;
         Ok(Self {
-            source: Box::new(Source {
+            parts: Box::new(CronParts {
                 expression: expression.into(),
                 time_zone: zone.iana_name().unwrap_or(time_zone).into(),
+                fields,
+                zone,
             }),
-            fields: Box::new(fields),
-            zone,
         })
     }
 
     /// The five fields.
     #[must_use]
     pub fn expression(&self) -> &str {
-        &self.source.expression
+        &self.parts.expression
     }
 
     #[must_use]
     pub fn time_zone(&self) -> &str {
-        &self.source.time_zone
+        &self.parts.time_zone
     }
 
-    pub(crate) const fn zone(&self) -> &TimeZone {
-        &self.zone
+    pub(crate) fn zone(&self) -> &TimeZone {
+        &self.parts.zone
     }
 
     /// The matching local times after an instant, including those that daylight saving time skips.
     pub(crate) fn local_times_after(&self, after: Time) -> impl Iterator<Item = DateTime> {
-        let next = |local: &DateTime| self.fields.first_from(next_minute(*local)?);
+        let next = |local: &DateTime| self.parts.fields.first_from(next_minute(*local)?);
         std::iter::successors(self.local(after), next).skip(1)
     }
 
@@ -154,7 +153,7 @@ impl Cron {
     pub fn expected_after(&self, pinged_at: Time) -> Option<Expected> {
         let mut local = self.local(pinged_at)?;
         loop {
-            local = self.fields.first_from(next_minute(local)?)?;
+            local = self.parts.fields.first_from(next_minute(local)?)?;
             let Some(moments) = self.moments(local) else {
                 continue;
             };
@@ -184,7 +183,7 @@ impl Cron {
         // Start a minute earlier to include a match on the boundary.
         let from = self.local(moments.first - lookback - Duration::from_secs(60));
         let mut gap = lookback;
-        let mut before = from.and_then(|from| self.fields.first_from(from));
+        let mut before = from.and_then(|from| self.parts.fields.first_from(from));
         while let Some(at) = before.filter(|at| *at < local) {
             if let Some(previous) = self.moments(at) {
                 // Within a repeated hour, compare the first occurrences.
@@ -194,7 +193,7 @@ impl Cron {
                 };
                 gap = lookback.min(moments.first.since(last));
             }
-            before = next_minute(at).and_then(|from| self.fields.first_from(from));
+            before = next_minute(at).and_then(|from| self.parts.fields.first_from(from));
         }
         gap / 2
     }
@@ -205,7 +204,7 @@ impl Cron {
             let stamp = offset.to_timestamp(local).ok()?;
             Some(Time::from_millis(stamp.as_millisecond()))
         };
-        match self.zone.to_ambiguous_timestamp(local).offset() {
+        match self.parts.zone.to_ambiguous_timestamp(local).offset() {
             AmbiguousOffset::Unambiguous { offset } => {
                 let only = time(offset)?;
                 Some(Moments {
@@ -224,7 +223,7 @@ impl Cron {
     /// Converts an instant to local time.
     fn local(&self, at: Time) -> Option<DateTime> {
         let stamp = jiff::Timestamp::from_millisecond(at.as_millis()).ok()?;
-        Some(self.zone.to_datetime(stamp))
+        Some(self.parts.zone.to_datetime(stamp))
     }
 }
 
