@@ -13,8 +13,8 @@ use vigilmon_model::duration;
 use vigilmon_model::time::Time;
 
 use super::evidence::Decision;
-use super::{Effect, MonitorState};
-use crate::incident::{LASTING_RELAPSE, Scope};
+use super::{Constants, Effect, MonitorState};
+use crate::incident::{Scope, relapse_note};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -31,7 +31,46 @@ pub struct Flapping {
 }
 
 impl Flapping {
-    pub(super) fn times(&mut self) -> impl Iterator<Item = &mut Time> {
+    /// Counts an opening, a scope change or a relapse.
+    pub(crate) fn count(&mut self, at: Time, constants: &Constants) {
+        self.changes.push(at);
+        if self.changes.len() > constants.flap_changes {
+            self.changes.remove(0);
+        }
+    }
+
+    /// How long a condition that began at `since` must hold; zero unless the subject was flapping then.
+    pub(crate) fn hold(&self, since: Time, constants: &Constants) -> Duration {
+        let span = self.changes.first().zip(self.changes.last());
+        let is_flapping = self.changes.len() >= constants.flap_changes
+            && span.is_some_and(|(&first, &last)| {
+                last <= first + HOUR && since < last + HOUR.max(constants.flap_hold)
+            });
+        if is_flapping {
+            constants.flap_hold
+        } else {
+            Duration::ZERO
+        }
+    }
+
+    /// The note of an "up for now" notification, unless one was sent within the last hour.
+    pub(crate) fn take_up_note(&mut self, now: Time, constants: &Constants) -> Option<String> {
+        if self.told_at.is_some_and(|at| now < at + HOUR) {
+            return None;
+        }
+        self.told_at = Some(now);
+        let hold = duration::format(constants.flap_hold);
+        let (state, next) = match self.held_since {
+            Some(_) => ("up", "resolves"),
+            None => ("up in most regions", "becomes regional"),
+        };
+        Some(format!(
+            "{state} for now; the incident {next} if this lasts for {hold}, and short outages until \
+             then do not trigger separate notifications"
+        ))
+    }
+
+    pub(crate) fn times(&mut self) -> impl Iterator<Item = &mut Time> {
         let Self {
             changes,
             told_at,
@@ -50,32 +89,13 @@ impl MonitorState {
 
     /// Counts an opening or a scope change, except during maintenance.
     pub(super) fn count_change(&mut self, now: Time) {
-        if self.is_in_maintenance {
-            return;
-        }
-        let changes = &mut self.durable.flapping.changes;
-        changes.push(now);
-        if changes.len() > self.rules.constants.flap_changes {
-            changes.remove(0);
+        if !self.is_in_maintenance {
+            self.durable.flapping.count(now, &self.rules.constants);
         }
     }
 
-    /// How long a condition that began at `since` must hold; zero unless the monitor was flapping then.
     pub(super) fn flap_hold(&self, since: Time) -> Duration {
-        let constants = &self.rules.constants;
-        let changes = &self.durable.flapping.changes;
-        let is_flapping = changes.len() >= constants.flap_changes
-            && changes
-                .first()
-                .zip(changes.last())
-                .is_some_and(|(&first, &last)| {
-                    last <= first + HOUR && since < last + HOUR.max(constants.flap_hold)
-                });
-        if is_flapping {
-            constants.flap_hold
-        } else {
-            Duration::ZERO
-        }
+        self.durable.flapping.hold(since, &self.rules.constants)
     }
 
     /// When the hold on the resolution expires.
@@ -110,22 +130,11 @@ impl MonitorState {
         incident.up_spans.begin(since);
         self.unsaved = true;
         self.recovery = None;
-        if self
+        if let Some(note) = self
             .durable
             .flapping
-            .told_at
-            .is_none_or(|at| now >= at + HOUR)
+            .take_up_note(now, &self.rules.constants)
         {
-            let hold = duration::format(self.rules.constants.flap_hold);
-            let (state, next) = match self.durable.flapping.held_since {
-                Some(_) => ("up", "resolves"),
-                None => ("up in most regions", "becomes regional"),
-            };
-            let note = format!(
-                "{state} for now; the incident {next} if this lasts for {hold}, and short outages \
-                 until then do not trigger separate notifications"
-            );
-            self.durable.flapping.told_at = Some(now);
             self.notify_flapping(note, now, effects);
         }
     }
@@ -146,7 +155,11 @@ impl MonitorState {
 
     /// When a relapse must be notified. It is recognized only after `down_after`.
     pub(super) fn relapse_due_at(&self) -> Option<Time> {
-        self.incident()?.relapse_due_at(self.stays_down_at()?)
+        let (incident, stays_down_at) = (self.incident()?, self.stays_down_at()?);
+        match incident.total_reached_at(Time::EPOCH) {
+            Some(at) => Some(at.min(stays_down_at)),
+            None => incident.unreported_until(),
+        }
     }
 
     /// Notifies a relapse once it is due.
@@ -201,15 +214,5 @@ impl MonitorState {
     /// expected.
     pub(super) fn is_known_down(&self) -> bool {
         self.scope() == Some(Scope::Global) && !self.is_temporarily_up()
-    }
-}
-
-fn relapse_note(is_staying_down: bool) -> String {
-    match is_staying_down {
-        true => "down again and staying down".to_owned(),
-        false => format!(
-            "down again; repeated failures total {}",
-            duration::format(LASTING_RELAPSE)
-        ),
     }
 }

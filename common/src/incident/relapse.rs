@@ -10,6 +10,7 @@
 
 use std::time::Duration;
 
+use vigilmon_model::duration;
 use vigilmon_model::time::Time;
 
 use super::{
@@ -19,19 +20,27 @@ use super::{
 /// Longer than the five-minute backoff of a Kubernetes crash loop.
 pub(crate) const LASTING_RELAPSE: Duration = Duration::from_mins(10);
 
+/// The note of a relapse, which is due either by its own duration or by the total of shorter ones.
+pub(crate) fn relapse_note(is_staying_down: bool) -> String {
+    match is_staying_down {
+        true => "down again and staying down".to_owned(),
+        false => format!(
+            "down again; repeated failures total {}",
+            duration::format(LASTING_RELAPSE)
+        ),
+    }
+}
+
 impl Incident {
-    /// When the current failure must be notified, if at all. `first_due_at` applies to the first
-    /// relapse after "up for now".
-    pub(crate) fn relapse_due_at(&self, first_due_at: Time) -> Option<Time> {
-        let Some(up_for_now) = self.up_for_now() else {
-            return self.unreported_until();
-        };
-        let from = self.time_of(up_for_now).max(self.counted_from());
+    /// When the failures since "up for now" will total [`LASTING_RELAPSE`], counting the current one
+    /// from `detected_at` at the earliest. `None` unless the subject is failing after "up for now".
+    pub(crate) fn total_reached_at(&self, detected_at: Time) -> Option<Time> {
+        let from = self.time_of(self.up_for_now()?).max(self.counted_from());
         let mut remaining = LASTING_RELAPSE;
         for (start, end) in self.up_spans.cut_from((from, None)) {
             match end {
                 Some(end) => remaining = remaining.saturating_sub(end.since(start)),
-                None => return Some(first_due_at.min(start + remaining)),
+                None => return Some(start.max(detected_at) + remaining),
             }
         }
         None
