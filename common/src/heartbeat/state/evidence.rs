@@ -45,6 +45,7 @@ impl HeartbeatState {
         let spec = &self.heartbeat.spec;
         let due_at = match decision {
             Decision::Opened(Cause::Missed) => self.awaited().map(|awaited| awaited.due),
+            Decision::Opened(Cause::Unfinished { started }) => Some(*started),
             Decision::Opened(_) => None,
             Decision::Recovered { .. }
             | Decision::ResolvedManually
@@ -94,6 +95,10 @@ impl HeartbeatState {
     fn describe_decision(&self, decision: &Decision<'_>, now: Time) -> (String, String) {
         match decision {
             Decision::Opened(Cause::Missed) => self.describe_miss(now),
+            Decision::Opened(Cause::Unfinished { started }) => (
+                self.unfinished_reason(*started),
+                "a success ping before the next start would have been on time".to_owned(),
+            ),
             Decision::Opened(Cause::Failed(ping)) => (
                 format!(
                     "failure ping received at {}: {}",
@@ -196,6 +201,14 @@ impl HeartbeatState {
             return false;
         };
         ping.signal == Signal::Start && ping.at > anchor
+    }
+
+    pub(super) fn unfinished_reason(&self, started: Time) -> String {
+        format!(
+            "the run of {} had not finished when the next one started (set --max-run to alert \
+             sooner, or to allow overlapping runs)",
+            at(started, self.shows_seconds())
+        )
     }
 
     /// The reason text for an overrun.

@@ -1,7 +1,8 @@
 //! Opens and closes a heartbeat's incidents.
 //!
-//! At most one is open. It starts at the missed ping's due time, the failure ping or the run's
-//! deadline, but never before the previous incident ended. It ends with a success ping.
+//! At most one is open. It starts at the missed ping's due time, the failure ping, the run's deadline
+//! or the start of an unfinished run, but never before the previous incident ended. It ends with a
+//! success ping.
 
 use vigilmon_model::identity;
 use vigilmon_model::outcome::{Reason, ReasonCode};
@@ -19,6 +20,8 @@ use crate::uptime::ClockJump;
 pub(super) enum Cause<'a> {
     /// The expected ping did not arrive.
     Missed,
+    /// A run had no result when the next one started.
+    Unfinished { started: Time },
     /// The job reported a failure.
     Failed(&'a Ping),
     /// A run exceeded its time limit.
@@ -41,6 +44,7 @@ impl HeartbeatState {
     pub(super) fn open(&mut self, cause: &Cause<'_>, now: Time, effects: &mut Vec<Effect>) {
         let began = match cause {
             Cause::Missed => self.awaited().map_or(now, |awaited| awaited.due),
+            Cause::Unfinished { started } => *started,
             Cause::Failed(ping) => ping.at,
             Cause::Overrun { limit, .. } => *limit,
         };
@@ -102,6 +106,10 @@ impl HeartbeatState {
     fn reason(&self, cause: &Cause<'_>) -> Reason {
         match cause {
             Cause::Missed => Reason::new(ReasonCode::HeartbeatMissed, self.missed_reason()),
+            Cause::Unfinished { started } => Reason::new(
+                ReasonCode::HeartbeatMissed,
+                self.unfinished_reason(*started),
+            ),
             Cause::Failed(ping) => {
                 Reason::new(ReasonCode::HeartbeatFailed, super::format::failure(ping))
             }

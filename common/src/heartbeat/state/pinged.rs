@@ -4,6 +4,8 @@
 //! does so until the job reports a result, or a job that always crashes would stay up forever. A
 //! failure opens an incident immediately, and a success resolves it. A result that arrives after a
 //! newer one, because of a slow body, does neither.
+//!
+//! Without a run time limit, a run is missed if it has no result when the next scheduled run starts.
 
 use vigilmon_model::time::Time;
 
@@ -34,6 +36,7 @@ impl HeartbeatState {
         // Evaluate this before a new run can suspend the deadline.
         let was_late = self.late_from().is_some_and(|from| ping.at > from);
         let satisfies = self.satisfies_deadline(ping);
+        let missed_run = (!satisfies).then(|| self.missed_run(ping)).flatten();
         let earlier_runs = self.update_runs(ping, is_newest);
         let is_latest_result = self.record_result(ping);
         if ping.signal.is_success() {
@@ -54,6 +57,10 @@ impl HeartbeatState {
             self.durable.muted = false;
             let was_unobserved = self.forget_unobserved(effects);
             if !self.heartbeat.paused {
+                if let Some(started) = missed_run {
+                    self.open(&Cause::Unfinished { started }, now, effects);
+                    self.advance_deadline(ping.at, was_unobserved);
+                }
                 if !satisfies {
                     self.refresh(ping.at, effects);
                 } else {
@@ -92,12 +99,31 @@ impl HeartbeatState {
     fn satisfies_deadline(&self, ping: &Ping) -> bool {
         let durable = &self.durable;
         let is_awaited = durable.muted || durable.unobserved.is_some();
-        if ping.signal != Signal::Start || is_awaited {
-            return true;
+        ping.signal != Signal::Start || is_awaited || self.unfinished_since().is_none()
+    }
+
+    /// The start of the first run since the last result, except those whose end ping may be lost.
+    fn unfinished_since(&self) -> Option<Time> {
+        let runs = self.durable.runs.iter().filter(|run| !run.end_may_be_lost);
+        runs.map(|run| run.started)
+            .find(|at| Some(*at) > self.durable.last_verdict)
+    }
+
+    /// The start of an unfinished run, if `next` begins the next scheduled run and the grace period
+    /// does not cover both.
+    fn missed_run(&self, next: &Ping) -> Option<Time> {
+        let (spec, durable) = (&self.heartbeat.spec, &self.durable);
+        if spec.max_run.is_some() || !self.can_alert() || next.at < self.awaited()?.opens {
+            return None;
         }
-        let result_at = durable.last_verdict.unwrap_or(Time::EPOCH);
-        let mut since = durable.runs.iter().filter(|run| run.started > result_at);
-        since.all(|run| run.end_may_be_lost)
+        let (started, result_at) = (self.unfinished_since()?, durable.last_verdict?);
+        let finished_run = match self.every() {
+            Some(_) => result_at,
+            // The result of a long run can fall in the window of the next.
+            None => result_at - durable.last_run.unwrap_or_default(),
+        };
+        let due = self.awaited_after(finished_run)?.due.max(started);
+        (next.at > due + spec.grace).then_some(started)
     }
 
     /// Advances the deadline for a result that arrived after a newer start, as if both had arrived

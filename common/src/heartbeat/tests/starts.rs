@@ -1,5 +1,4 @@
-//! Tests that a job that starts but never finishes is detected, whatever its run IDs, and that one
-//! crashed run of a healthy job does not alert.
+//! Tests that a run that starts but never finishes is detected, whatever the job's run IDs.
 
 use proptest::prelude::*;
 
@@ -44,7 +43,6 @@ fn a_job_that_only_ever_starts_is_missed_one_interval_later() {
         let mut draft = every(hours(1));
         draft.grace = Some(mins(minutes));
         let mut world = World::begin(&draft, at(BEGIN));
-        world.success();
         world.advance(mins(50));
         world.start_run(rids, 1);
         let mut run = 2;
@@ -64,7 +62,7 @@ fn a_job_that_only_ever_starts_is_missed_one_interval_later() {
         world.advance(mins(10));
         let open = world.open();
         assert_eq!(open.reason.code, ReasonCode::HeartbeatMissed);
-        let text = "runs have started, but none has finished since 2026-11-25 02:00";
+        let text = "runs have started, but none has finished yet";
         assert!(open.reason.text.starts_with(text), "{open:?}");
         assert_eq!(open.started_at, at(BEGIN) + mins(50) + hours(1));
         let evidence = open.transitions[0].evidence.as_ref().unwrap();
@@ -110,12 +108,12 @@ fn a_cron_job_that_only_ever_starts_is_missed_at_its_next_time() {
             assert!(world.incidents.is_empty());
             world.start_run(rids, run);
         }
-        assert_eq!(world.status(), Late);
+        assert_eq!(world.status(), Down);
         world.restart();
         world.advance(mins(10));
         let open = world.open();
         assert_eq!(open.reason.code, ReasonCode::HeartbeatMissed);
-        assert_eq!(open.started_at, at("2026-11-27T02:00:00Z"));
+        assert_eq!(open.started_at, at("2026-11-26T02:00:01Z"));
     }
 }
 
@@ -143,7 +141,7 @@ fn a_job_that_only_starts_is_detected_despite_a_long_run_limit() {
 const MILLI: Duration = Duration::from_millis(1);
 
 #[test]
-fn a_crashed_run_does_not_alert_if_the_next_ends_on_time() {
+fn a_crashed_run_alerts_even_if_the_next_ends_on_time() {
     for rids in RUN_IDS {
         let mut world = World::begin(&every(hours(25)), at(BEGIN));
         for run in 0..20 {
@@ -155,8 +153,55 @@ fn a_crashed_run_does_not_alert_if_the_next_ends_on_time() {
                 world.finish_run(rids, run);
             }
         }
-        assert!(world.incidents.is_empty(), "{rids:?}");
+        assert_eq!(world.incidents.len(), 6, "{rids:?}");
         assert_eq!(world.state.view(world.now).never_finished, 6, "{rids:?}");
+    }
+}
+
+#[test]
+fn a_nightly_job_with_long_sundays_alerts_only_for_its_killed_run() {
+    for draft in [every(hours(25)), cron("0 2 * * *", "UTC")] {
+        for (rids, killed) in RUN_IDS.into_iter().zip([10, 11, 12]) {
+            let mut world = World::begin(&draft, at(BEGIN));
+            let night = |run| at(BEGIN) + hours(24 * run);
+            for run in 0..31 {
+                world.advance_to(night(run));
+                world.start_run(rids, run);
+                world.advance(if run % 7 == 4 { hours(2) } else { mins(1) });
+                if run != killed {
+                    world.finish_run(rids, run);
+                }
+            }
+            let [incident] = world.incidents.try_into().unwrap();
+            assert_eq!(
+                (incident.started_at, incident.decided_at),
+                (night(killed), night(killed + 1))
+            );
+            assert!(incident.reason.text.contains("--max-run"));
+        }
+    }
+}
+
+#[test]
+fn a_killed_run_is_tolerated_only_if_the_grace_period_covers_the_next() {
+    // The result after three minutes is in the window of the next run.
+    for (grace, first_takes, incidents) in [(2, 1, 1), (4, 3, 1), (6, 1, 0)] {
+        let draft = HeartbeatDraft {
+            grace: Some(mins(grace)),
+            ..cron("*/5 * * * *", "UTC")
+        };
+        let mut world = World::begin(&draft, at(BEGIN));
+        for (minute, signal) in [
+            (0, Signal::Start),
+            (first_takes, Signal::Success),
+            (5, Signal::Start),
+            (10, Signal::Start),
+            (11, Signal::Success),
+        ] {
+            world.advance_to(at(BEGIN) + mins(minute));
+            world.send(signal);
+        }
+        assert_eq!(world.incidents.len(), incidents, "{grace}");
     }
 }
 
@@ -173,7 +218,7 @@ fn the_end_of_an_overlapping_run_counts_and_so_does_the_start_after_it() {
     assert_eq!(world.state.status_summary().due, Some(world.now + mins(6)));
     world.advance(mins(4));
     world.start_run(RunIds::Unique, 3);
-    assert_eq!(world.state.status_summary().due, Some(world.now + mins(2)));
+    assert_eq!(world.open().started_at, world.now - mins(4));
 }
 
 #[test]

@@ -93,7 +93,6 @@ fn an_overrun_notifies_while_running_and_resolves_on_completion() {
 fn a_job_that_starts_but_never_finishes_is_missed_with_that_reason() {
     let fixture = Fixture::with_email();
     let url = add(&fixture, "rotate", &["--every", "4s"]);
-    ping(&url);
     // Each run has its own ID, as in the snippets.
     let mut run = 0;
     wait::until_true_slow(
@@ -109,7 +108,7 @@ fn a_job_that_starts_but_never_finishes_is_missed_with_that_reason() {
     let reason = &opened.body["data"]["reason"];
     assert_eq!(reason["code"], "heartbeat_missed");
     let text = reason["text"].as_str().unwrap();
-    let missing = "runs have started, but none has finished since ";
+    let missing = "runs have started, but none has finished yet";
     assert!(text.starts_with(missing), "{text}");
     let mail = fixture.wait_for_mail("MISSED: rotate heartbeat", "rotate");
     let text = mail.text.unwrap();

@@ -30,7 +30,8 @@ pub(super) async fn run(
         }
         UrlLookup::Unreadable(failure) => return Err(failure),
     };
-    let mut all = snippets::all(&url.url, &spec(&heartbeat)?);
+    let spec = spec(&heartbeat)?;
+    let mut all = snippets::all(&url.url, &spec);
     if !tool.is_empty() {
         let tools: Vec<&str> = all.iter().map(|snippet| snippet.tool).collect();
         if !tools.contains(&tool) {
@@ -42,7 +43,14 @@ pub(super) async fn run(
     }
     match format {
         Format::Json | Format::Yaml => output::data(format, &to_json(&all)),
-        Format::Table => output::lines(&lines(&all)),
+        Format::Table => {
+            if spec.max_run.is_none() {
+                output::note(
+                    "hint: set --max-run to be notified of a killed or hung run before the next one",
+                );
+            }
+            output::lines(&lines(&all));
+        }
     }
     Ok(exit::DONE)
 }
