@@ -183,8 +183,8 @@ pub struct Flags {
     /// Interval between requests to the alive URL [default: 1m]
     #[arg(long, value_name = "DURATION", env = "VIGILMON_ALIVE_EVERY")]
     pub alive_every: Option<String>,
-    /// How long a flapping monitor must stay up before its incident is resolved; 0s disables the
-    /// hold [default: 20m]
+    /// How long a flapping monitor or heartbeat must stay up before its incident is resolved; 0s
+    /// disables the hold [default: 20m]
     #[arg(
         long,
         value_name = "DURATION",

@@ -25,6 +25,7 @@ use vigilmon_model::time::Time;
 mod availability;
 mod bodies;
 mod deadlines;
+mod disruptions;
 mod draft;
 mod early_ends;
 mod fields;
@@ -46,6 +47,8 @@ mod tests;
 pub use availability::{Availability, GAP_MAX, Gap, Intake, MARK_EVERY, SET_BACK_MIN};
 pub use bodies::Bodies;
 pub use deadlines::{Deadlines, Due, FIRES_AFTER};
+#[doc(hidden)]
+pub use disruptions::Disruptions;
 pub use draft::HeartbeatDraft;
 #[doc(hidden)]
 pub use draft::proposed_grace;

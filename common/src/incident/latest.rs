@@ -38,6 +38,14 @@ impl Incident {
         latest.unwrap_or(&self.reason)
     }
 
+    /// The reason with which the incident opened, or the latest one if it has relapsed.
+    pub(crate) fn failure_reason(&self) -> &Reason {
+        match self.up_spans.ended.is_empty() {
+            true => &self.reason,
+            false => self.current_reason(),
+        }
+    }
+
     /// The newest known votes or heartbeat state.
     #[must_use]
     pub fn current_evidence(&self) -> Option<&Evidence> {

@@ -50,7 +50,7 @@ pub use filter::IncidentFilter;
 pub use jumps::Jumps;
 pub use latest::Latest;
 pub use log::{ActionKind, IncidentLog, IncidentLogOf, Refusal};
-pub(crate) use relapse::relapse_note;
+pub(crate) use relapse::{LASTING_RELAPSE, relapse_note};
 #[doc(hidden)]
 pub use scheduled::Handoffs;
 pub use scheduled::{Scheduled, ScheduledKind, ScheduledRow};

@@ -16,6 +16,7 @@ use vigilmon_model::time::Time;
 use super::{
     Evidence, Incident, IncidentStatus, ScheduledKind, Scope, Transition, TransitionKind, VoteState,
 };
+use crate::heartbeat::HeartbeatStatus;
 
 /// Longer than the five-minute backoff of a Kubernetes crash loop.
 pub(crate) const LASTING_RELAPSE: Duration = Duration::from_mins(10);
@@ -57,7 +58,7 @@ impl Incident {
     }
 
     /// The last automatic transition, if it is "up for now".
-    fn up_for_now(&self) -> Option<&Transition> {
+    pub(crate) fn up_for_now(&self) -> Option<&Transition> {
         let last = self.transitions.iter().rfind(|it| it.by.is_none());
         last.filter(|it| it.kind == TransitionKind::Flapping && !it.is_relapse())
     }
@@ -121,9 +122,12 @@ impl Transition {
         self.kind == TransitionKind::Widened || self.is_relapse()
     }
 
-    /// Whether it reports that a flapping monitor is down again.
+    /// Whether it reports that a flapping monitor or heartbeat is down again.
     pub(crate) fn is_relapse(&self) -> bool {
         let is_down = |evidence: &Evidence| {
+            if let Some(facts) = &evidence.heartbeat {
+                return facts.state == HeartbeatStatus::Down;
+            }
             let regions = evidence.regions.iter();
             let failing = regions.filter(|it| it.standing == VoteState::Failing);
             match self.scope {

@@ -367,18 +367,17 @@ impl Body {
     /// [`Transition::is_relapse`] for a stored payload.
     pub(super) fn is_relapse(&self) -> bool {
         let data = &self.data;
-        let (Some(incident), Some(transition), Some(regions)) =
-            (&data.incident, &data.transition, &data.regions)
-        else {
+        let (Some(incident), Some(transition)) = (&data.incident, &data.transition) else {
             return false;
         };
-        let required = match incident.scope.as_str() {
-            "regional" => 1,
-            _ => usize::from(regions.required),
+        let is_down = match (&data.regions, incident.scope.as_str()) {
+            (Some(regions), "regional") => !regions.failing.is_empty(),
+            (Some(regions), _) => regions.failing.len() >= usize::from(regions.required),
+            (None, _) => data.heartbeat.as_ref().is_some_and(|it| it.state == "down"),
         };
         // A held payload has newer votes than its transition, and "up for now" is never held.
         let was_held = self.timestamp != transition.at;
-        transition.kind == "flapping" && (was_held || regions.failing.len() >= required)
+        transition.kind == "flapping" && (was_held || is_down)
     }
 
     /// The bytes that are signed and sent.

@@ -245,6 +245,25 @@ pub fn concerns(
         .any(|severity| silence_matches(silence, &Case::outage(name, labels, severity)))
 }
 
+impl Routing {
+    /// Whether a maintenance window covers a monitor or heartbeat.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_in_maintenance(
+        &self,
+        name: &Name,
+        labels: &BTreeMap<String, String>,
+        severity: Severity,
+        now: Time,
+    ) -> bool {
+        self.silences.iter().any(|it| {
+            it.is_planned_downtime()
+                && concerns(it, name, labels, severity)
+                && it.holds_until(now).is_some()
+        })
+    }
+}
+
 fn silence_matches(silence: &Silence, case: &Case<'_>) -> bool {
     matches!(case.about, About::Monitor { .. })
         && shared_mismatches(&silence.severity, &silence.monitors, &silence.labels, case).is_empty()

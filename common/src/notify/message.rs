@@ -120,7 +120,7 @@ impl Message {
             (None, Some(incident), Some(transition)) => match (&data.system, &data.heartbeat) {
                 (Some(system), _) => of_system(system, incident, transition, zone),
                 (None, Some(heartbeat)) => {
-                    of_heartbeat(data, heartbeat, incident, transition, body.timestamp, zone)
+                    of_heartbeat(body, heartbeat, incident, transition, zone)
                 }
                 (None, None) => of_monitor(body, incident, transition, names, zone),
             },
@@ -379,6 +379,22 @@ fn of_monitor(
     message
 }
 
+/// How long a resolved incident lasted.
+fn add_durations(message: &mut Message, incident: &IncidentPart) {
+    let lasted = incident
+        .duration_seconds
+        .map(|s| span(s.0))
+        .unwrap_or_default();
+    match incident.scope.as_str() {
+        _ if incident.up_seconds.is_some() => message.add_fact("Flapping for", lasted),
+        "regional" => message.add_fact("Regional outage for", lasted),
+        _ => message.add_fact("Down for", lasted),
+    }
+    if let Some(up) = incident.up_seconds.filter(|up| !up.0.is_zero()) {
+        message.add_fact("Time up while flapping", span(up.0));
+    }
+}
+
 fn of_resolution(
     target: &str,
     incident: &IncidentPart,
@@ -408,18 +424,7 @@ fn of_resolution(
     } else {
         Message::new(Marker::Grey, format!("CLOSED: {target}"))
     };
-    let lasted = incident
-        .duration_seconds
-        .map(|s| span(s.0))
-        .unwrap_or_default();
-    match incident.scope.as_str() {
-        _ if incident.up_seconds.is_some() => message.add_fact("Flapping for", lasted),
-        "regional" => message.add_fact("Regional outage for", lasted),
-        _ => message.add_fact("Down for", lasted),
-    }
-    if let Some(up) = incident.up_seconds.filter(|up| !up.0.is_zero()) {
-        message.add_fact("Time up while flapping", span(up.0));
-    }
+    add_durations(&mut message, incident);
     message.add_fact("Closed", how.unwrap_or_default());
     message.add_fact("By", transition.by.clone().unwrap_or_default());
     message.add_fact("Passing", region_list(&regions.passing, regions, names));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use vigilmon_common::account::{AccountChange, Accounts, MemberRole};
 use vigilmon_common::decide::Durable;
-use vigilmon_common::heartbeat::{self, Heartbeat};
+use vigilmon_common::heartbeat::{self, Disruptions, Heartbeat};
 use vigilmon_common::id::{
     AgentId, ChannelId, Epoch, IncidentId, MonitorId, ProjectId, RouteId, SilenceId, StatusPageId,
     TokenId,
@@ -51,6 +51,8 @@ pub enum Change {
     PutIntermittentWarning(MonitorId, Box<DegradedWarning>),
     #[doc(hidden)]
     RemoveIntermittentWarning(MonitorId),
+    #[doc(hidden)]
+    PutDisruptions(MonitorId, Box<Disruptions>),
     PutHeartbeat(Box<Heartbeat>),
     /// Removes a heartbeat and its decision state, but not its incidents. Remove its pings with
     /// [`HistoryStore::remove_pings`](super::HistoryStore::remove_pings).

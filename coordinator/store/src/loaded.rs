@@ -9,6 +9,7 @@ use std::panic::resume_unwind;
 use std::sync::Arc;
 use std::thread;
 
+use vigilmon_common::heartbeat::Disruptions;
 use vigilmon_common::id::{ChannelId, MonitorId, StatusPageId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::report::ChannelReport;
@@ -17,8 +18,8 @@ use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::warning::DegradedWarning;
 
 use super::record::state::{
-    is_monitor, read, read_intermittent_warnings, read_monitor, read_overrides, read_page_details,
-    read_reports, read_shift_notices, without_shard,
+    is_monitor, read, read_disruptions, read_intermittent_warnings, read_monitor, read_overrides,
+    read_page_details, read_reports, read_shift_notices, without_shard,
 };
 use super::{Entry, Seal, State, StoreError};
 
@@ -43,6 +44,8 @@ pub struct Loaded {
     pub shift_notices: BTreeMap<ChannelId, ShiftNotices>,
     /// Not in `state` for the same reason.
     pub intermittent_warnings: BTreeMap<MonitorId, DegradedWarning>,
+    /// Not in `state` for the same reason.
+    pub disruptions: BTreeMap<MonitorId, Disruptions>,
 }
 
 impl Loaded {
@@ -60,6 +63,7 @@ impl Loaded {
         let page_details = read_page_details(&others)?;
         let overrides = read_overrides(&others)?;
         let shift_notices = read_shift_notices(&others)?;
+        let disruptions = read_disruptions(&others)?;
         let intermittent_warnings = read_intermittent_warnings(&others)?;
         let decode = |entries: &[Entry]| -> Result<Vec<_>, StoreError> {
             let monitors = entries.iter().map(|(_, value)| read_monitor(value, seal));
@@ -85,6 +89,7 @@ impl Loaded {
                 overrides,
                 shift_notices,
                 intermittent_warnings,
+                disruptions,
             }))
         })
     }
@@ -110,6 +115,7 @@ impl From<State> for Loaded {
             overrides: BTreeMap::new(),
             shift_notices: BTreeMap::new(),
             intermittent_warnings: BTreeMap::new(),
+            disruptions: BTreeMap::new(),
         }
     }
 }

@@ -89,13 +89,17 @@ impl Record {
                     .copied()
                     .unwrap_or(sim.now())
                     .saturating_sub(secs(90));
+                let is_down = incident.is_open() && incident.up_since().is_none();
+                let is_held = !is_down && *incident.up_spans != Default::default();
                 sim.require(
-                    job.is_down || self.ages_unknown || job.skipped_at >= Some(since),
+                    job.is_down || is_held || self.ages_unknown || job.skipped_at >= Some(since),
                     "a job that pings raises no alarm",
                     &facts.name,
                 );
-                job.is_down = incident.is_open();
-                job.skipped_at = job.skipped_at.filter(|_| job.is_down);
+                if !is_down && (job.is_down || !is_held) {
+                    job.skipped_at = None;
+                }
+                job.is_down = is_down;
             }
             Subject::Monitor(facts) => self.check_monitor_incident(
                 sim,

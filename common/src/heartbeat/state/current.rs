@@ -16,6 +16,7 @@ impl HeartbeatState {
     /// Updates the open incident's subject, reason, schedule and last ping. Call it before a
     /// notification that no ping or deadline causes. Returns whether the incident changed.
     pub fn refresh_incident(&mut self, now: Time) -> bool {
+        let state = self.job_status();
         let was_edited = self.update_subject();
         let Some(reason) = self.incident().map(|open| self.current_reason(open, now)) else {
             return false;
@@ -28,6 +29,7 @@ impl HeartbeatState {
             && let Some(facts) = &mut evidence.heartbeat
         {
             facts.schedule = self.heartbeat.spec.schedule.clone();
+            facts.state = state;
             facts.grace = self.heartbeat.spec.grace;
             facts.last_ping_at = self.durable.last_ping.map(|ping| ping.at);
         }
@@ -88,6 +90,9 @@ impl HeartbeatState {
 
     /// Why the heartbeat is down now.
     pub(super) fn current_reason(&self, incident: &Incident, now: Time) -> Reason {
+        if incident.up_spans.is_up() {
+            return incident.current_reason().clone();
+        }
         let durable = &self.durable;
         let overrun = durable.runs.iter().rfind(|run| {
             durable.last_verdict.is_none_or(|at| run.started > at) && self.exceeds_limit(run, now)
@@ -96,13 +101,15 @@ impl HeartbeatState {
             let text = self.overrun_reason(run.rid.as_deref());
             return Reason::new(ReasonCode::HeartbeatOverrun, text);
         }
-        let first = &incident.reason;
+        let first = incident.failure_reason();
         let first_failure = (first.code == ReasonCode::HeartbeatFailed).then_some(first);
         let job_failure = incident.latest.job_failure.as_ref().or(first_failure);
         let is_overdue = self.missed_after().is_some_and(|missed| now > missed);
+        let relapsed_at = self.disruptions().and_then(|it| it.relapsed_at);
+        let detected_at = relapsed_at.or(incident.last_failure().map(|it| it.at));
         let restarted = durable
             .last_ping
-            .filter(|ping| ping.signal == Signal::Start && ping.at > incident.decided_at);
+            .filter(|ping| ping.signal == Signal::Start && Some(ping.at) > detected_at);
         let text = match (is_overdue, job_failure, restarted) {
             (true, Some(failed), _) => after_failure(&failed.text, &self.missed_reason()),
             (true, None, _) => self.missed_reason(),

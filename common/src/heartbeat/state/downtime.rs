@@ -2,20 +2,24 @@
 //!
 //! A ping that could not be received must not cause an alert. A short downtime postpones the
 //! affected deadlines by its length, to allow for retries. A long one within a ping's window marks
-//! the miss as `unobserved`, and restarts the time limit of runs that may have ended in it. A
-//! deadline that expired before the downtime still alerts.
+//! the miss as `unobserved`. A run that may have ended in it gets its time limit again, and is then
+//! `unobserved` too. A deadline that expired before the downtime still alerts.
 //!
 //! Short downtimes accumulate until the next ping. Beyond [`MOVED_MAX`], they count as long ones,
-//! whose misses are reported. Separate long downtimes excuse at most two misses in a row, so that
-//! they cannot suppress alerts forever.
+//! whose misses are reported. Separate long downtimes excuse at most two misses in a row, and runs at
+//! most twice between results, so that they cannot suppress alerts forever.
 
 use std::time::Duration;
 
 use vigilmon_model::time::Time;
 
+use super::expecting::DOWNTIMES_APART;
 use super::{HeartbeatState, RecordCounter};
-use crate::heartbeat::interface::{Downtime, Effect};
+use crate::heartbeat::interface::{Downtime, Effect, Unobserved};
 use crate::heartbeat::{DOWNTIME_SHORT_MAX, MOVED_MAX};
+
+/// How many separate downtimes between two results can excuse runs.
+const EXCUSES_MAX: u32 = 2;
 
 impl HeartbeatState {
     pub(super) fn apply_downtime(
@@ -28,7 +32,8 @@ impl HeartbeatState {
             return;
         }
         self.extend_runs(downtime);
-        if self.durable.incidents.open.is_some() || self.durable.muted {
+        self.postpone_relapse(downtime);
+        if self.is_failing() || self.durable.muted {
             return;
         }
         if self.missed_after().is_some_and(|d| d < downtime.from) {
@@ -98,17 +103,65 @@ impl HeartbeatState {
         if max_run.is_none() && !is_long {
             return;
         }
+        let downtimes = self.downtimes_with(downtime);
+        let mut has_excused = false;
         for run in self.durable.runs.iter_mut().filter(|run| !run.overrun) {
             let until = max_run.map(|max_run| run.started + max_run + run.spared);
             if !downtime.touches(run.started, until.unwrap_or(Time::FAR_FUTURE)) {
                 continue;
             }
-            run.end_may_be_lost |= is_long;
+            if is_long && !run.end_may_be_lost && downtimes <= EXCUSES_MAX {
+                (run.end_may_be_lost, has_excused) = (true, true);
+            }
             match is_long {
                 true => run.spared = run.spared.max(downtime.to.since(run.started)),
                 false => run.spared += downtime.length(),
             }
             self.unsaved = true;
+        }
+        if has_excused {
+            let state = self.disruptions_mut();
+            state.downtime = Some(Downtime {
+                stepped: Duration::ZERO,
+                ..downtime
+            });
+            state.downtimes = downtimes;
+        }
+    }
+
+    /// The number of separate downtimes that have excused runs since the last result, if this one does too.
+    fn downtimes_with(&self, downtime: Downtime) -> u32 {
+        self.disruptions().map_or(1, |state| {
+            let is_separate = state
+                .downtime
+                .is_none_or(|it| downtime.from > it.to + DOWNTIMES_APART);
+            (state.downtimes + u32::from(is_separate)).max(1)
+        })
+    }
+
+    /// Drops a run that has reached its limit, but whose result may have been lost. The heartbeat is
+    /// unobserved until it has pinged since the downtime.
+    pub(super) fn excuse_run(&mut self, index: usize, limit: Time, effects: &mut Vec<Effect>) {
+        let run = self.durable.runs.remove(index);
+        self.unsaved = true;
+        // Older data formats did not store the downtime.
+        let downtime = self
+            .disruptions()
+            .and_then(|it| it.downtime)
+            .unwrap_or(Downtime {
+                from: run.started,
+                to: run.started + run.spared,
+                stepped: Duration::ZERO,
+            });
+        if self.newest < downtime.to && self.durable.unobserved.is_none() {
+            self.durable.unobserved = Some(Unobserved {
+                due: limit,
+                downtime,
+            });
+            effects.push(Effect::Unobserved);
+            // A later downtime can still excuse the next ping.
+            self.durable.downtime.take_if(|it| it.to <= downtime.to);
+            self.update_awaited();
         }
     }
 
@@ -117,6 +170,9 @@ impl HeartbeatState {
     pub(super) fn set_back(&mut self, by: Duration, now: Time) {
         let durable = &mut self.durable;
         let back = |at: &mut Time| *at = (*at - by).min(now);
+        for at in self.disruptions.iter_mut().flat_map(|it| it.times()) {
+            *at = *at - by;
+        }
         if let Some(anchor) = &mut durable.anchor {
             back(anchor);
         }

@@ -11,7 +11,7 @@ use super::format::{at, failure, span};
 use super::incident::Cause;
 use crate::heartbeat::interface::HeartbeatFacts;
 use crate::heartbeat::{HeartbeatStatus, NO_PING, Schedule, Signal, TIMED_RUNS_MAX, UNTRACKED};
-use crate::incident::{Evidence, TransitionKind};
+use crate::incident::{Evidence, TransitionKind, UpSpans};
 
 /// The type of decision, which selects the wording of the evidence.
 pub(super) enum Decision<'a> {
@@ -19,6 +19,12 @@ pub(super) enum Decision<'a> {
     /// A success ping arrived.
     Recovered {
         at: Time,
+    },
+    /// "Up for now", or a relapse.
+    Flapping,
+    /// The flapping hold has ended.
+    Stable {
+        since: Time,
     },
     ResolvedManually,
     Paused,
@@ -46,7 +52,7 @@ impl HeartbeatState {
         let due_at = match decision {
             Decision::Opened(Cause::Missed) => self.awaited().map(|awaited| awaited.due),
             Decision::Opened(Cause::Unfinished { started }) => Some(*started),
-            Decision::Opened(_) => None,
+            Decision::Opened(_) | Decision::Flapping | Decision::Stable { .. } => None,
             Decision::Recovered { .. }
             | Decision::ResolvedManually
             | Decision::Paused
@@ -54,7 +60,8 @@ impl HeartbeatState {
         };
         let state = match decision {
             Decision::Opened(_) => HeartbeatStatus::Down,
-            Decision::Recovered { .. } => HeartbeatStatus::Up,
+            Decision::Flapping => self.job_status(),
+            Decision::Recovered { .. } | Decision::Stable { .. } => HeartbeatStatus::Up,
             Decision::ResolvedManually if self.durable.muted => HeartbeatStatus::Late,
             Decision::ResolvedManually
                 if self
@@ -70,6 +77,8 @@ impl HeartbeatState {
         let until = match decision {
             Decision::Recovered { at } => *at,
             Decision::Opened(_)
+            | Decision::Flapping
+            | Decision::Stable { .. }
             | Decision::ResolvedManually
             | Decision::Paused
             | Decision::Removed => now,
@@ -84,9 +93,19 @@ impl HeartbeatState {
         }
     }
 
-    /// The due time of the missed ping that opened the incident.
+    /// The status during an incident, regardless of the flapping hold.
+    pub(super) fn job_status(&self) -> HeartbeatStatus {
+        match self.is_failing() {
+            true => HeartbeatStatus::Down,
+            false => HeartbeatStatus::Up,
+        }
+    }
+
+    /// The due time of the missed ping that opened the incident, unless the job has recovered since.
     fn missing_since(&self) -> Option<Time> {
-        let incident = self.durable.incidents.open.as_ref()?;
+        let incident = self
+            .incident()
+            .filter(|it| *it.up_spans == UpSpans::default())?;
         let mut all = incident.transitions.iter();
         let opened = all.find(|t| t.kind == TransitionKind::Opened)?;
         opened.evidence.as_ref()?.heartbeat.as_ref()?.due_at
@@ -118,6 +137,17 @@ impl HeartbeatState {
                 format!("success ping received at {}", at(*received_at, true)),
                 "without this ping, or with a failure ping, the incident would have stayed open"
                     .to_owned(),
+            ),
+            Decision::Flapping => (
+                format!(
+                    "the job went down at least {} times within an hour",
+                    self.constants().flap_changes
+                ),
+                "with fewer failures, each one would have opened an incident".to_owned(),
+            ),
+            Decision::Stable { since } => (
+                format!("no failure since the success ping at {}", at(*since, true)),
+                "another failure would have kept the incident open".to_owned(),
             ),
             Decision::ResolvedManually => (
                 "resolved manually before the job reported success".to_owned(),

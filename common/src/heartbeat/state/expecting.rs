@@ -19,7 +19,7 @@ use crate::heartbeat::interface::{Downtime, Effect, OpenRun, Unobserved};
 use crate::heartbeat::{HeartbeatStatus, Schedule};
 
 /// How long the coordinator must be available for the next downtime to count as another one.
-const DOWNTIMES_APART: Duration = Duration::from_mins(5);
+pub(super) const DOWNTIMES_APART: Duration = Duration::from_mins(5);
 
 /// The ping that is expected next, or is overdue.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -163,10 +163,9 @@ impl HeartbeatState {
         limits.min_by_key(|(_, limit)| *limit)
     }
 
-    /// Whether an expired deadline can open an incident.
+    /// Whether an expired deadline can open an incident or be a relapse.
     pub(super) fn can_alert(&self) -> bool {
-        let durable = &self.durable;
-        durable.incidents.open.is_none() && !durable.muted && !self.heartbeat.paused
+        !self.is_failing() && !self.durable.muted && !self.heartbeat.paused
     }
 
     /// The time after which an incident opens or a run exceeds its limit, unless a ping arrives.
@@ -184,9 +183,14 @@ impl HeartbeatState {
 
     /// The time after which a tick has an effect.
     pub(super) fn next_due(&self) -> Time {
+        let flapping = self
+            .held_until()
+            .or(self.relapse_due_at())
+            .unwrap_or(Time::FAR_FUTURE);
         let Some(alarm) = self.alarm_at() else {
-            return Time::FAR_FUTURE;
+            return flapping;
         };
+        let alarm = alarm.min(flapping);
         match self.late_from() {
             Some(from) if !matches!(self.status, HeartbeatStatus::Late | HeartbeatStatus::Down) => {
                 alarm.min(from)
@@ -201,6 +205,7 @@ impl HeartbeatState {
         }
         // A downtime excuses at most one miss, and the next opens an incident.
         while self.step(now, effects) {}
+        self.tick_flapping(now, effects);
         self.refresh(now, effects);
     }
 
@@ -216,16 +221,20 @@ impl HeartbeatState {
                 self.unsaved = true;
                 return true;
             }
+            if run.end_may_be_lost {
+                self.excuse_run(at, limit, effects);
+                return true;
+            }
             let rid = run.rid.clone();
             let rid = rid.as_deref();
-            self.open(&Cause::Overrun { rid, limit }, now, effects);
+            self.fail(&Cause::Overrun { rid, limit }, now, effects);
             return true;
         }
         if self.missed_after().is_none_or(|missed| now <= missed) {
             return false;
         }
         if !self.excuse_miss(effects) {
-            self.open(&Cause::Missed, now, effects);
+            self.fail(&Cause::Missed, now, effects);
         }
         true
     }

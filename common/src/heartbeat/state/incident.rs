@@ -2,7 +2,7 @@
 //!
 //! At most one is open. It starts at the missed ping's due time, the failure ping, the run's deadline
 //! or the start of an unfinished run, but never before the previous incident ended. It ends with a
-//! success ping.
+//! success ping, unless the job is [flapping](super::flapping).
 
 use vigilmon_model::identity;
 use vigilmon_model::outcome::{Reason, ReasonCode};
@@ -41,13 +41,27 @@ impl HeartbeatState {
         open.map(|incident| incident.split_at(jump)).is_some()
     }
 
-    pub(super) fn open(&mut self, cause: &Cause<'_>, now: Time, effects: &mut Vec<Effect>) {
+    /// Opens an incident, or records a relapse during the flapping hold.
+    pub(super) fn fail(&mut self, cause: &Cause<'_>, now: Time, effects: &mut Vec<Effect>) {
         let began = match cause {
             Cause::Missed => self.awaited().map_or(now, |awaited| awaited.due),
             Cause::Unfinished { started } => *started,
             Cause::Failed(ping) => ping.at,
             Cause::Overrun { limit, .. } => *limit,
         };
+        self.count_failure(now);
+        match self.incident() {
+            Some(_) => self.relapse(self.reason(cause), began.min(now), now),
+            None => self.open(cause, began, now, effects),
+        }
+        if let (Some(miss), Some(anchor)) = (&self.durable.unobserved, &mut self.durable.anchor) {
+            // The missed deadline was calculated from the end of that downtime.
+            *anchor = (*anchor).max(miss.downtime.to);
+        }
+        self.forget_unobserved(effects);
+    }
+
+    fn open(&mut self, cause: &Cause<'_>, began: Time, now: Time, effects: &mut Vec<Effect>) {
         let not_before = self.durable.incidents.last_ended_at.unwrap_or(Time::EPOCH);
         let spec = &self.heartbeat.spec;
         let evidence = self.evidence(&Decision::Opened(cause), now);
@@ -62,15 +76,13 @@ impl HeartbeatState {
             now,
         );
         let opened = self.durable.incidents.begin(incident, Some(evidence), now);
-        if let (Some(miss), Some(anchor)) = (&self.durable.unobserved, &mut self.durable.anchor) {
-            // The missed deadline was calculated from the end of that downtime.
-            *anchor = (*anchor).max(miss.downtime.to);
-        }
-        self.forget_unobserved(effects);
         effects.push(Effect::Transition(opened));
     }
 
     pub(super) fn recover(&mut self, at: Time, now: Time, effects: &mut Vec<Effect>) {
+        if self.start_hold(at, now, effects) {
+            return;
+        }
         let decided = Decision::Recovered { at };
         self.close(
             Resolution::Recovered,
@@ -96,6 +108,7 @@ impl HeartbeatState {
             return;
         }
         let evidence = Some(self.evidence(decided, now));
+        self.forget_relapse();
         let incidents = &mut self.durable.incidents;
         let closed = incidents.close(resolution, ended_at, author, evidence, now);
         // The clock may have been set back since the incident began.

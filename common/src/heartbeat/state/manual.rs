@@ -1,7 +1,7 @@
 //! Manual actions: acknowledging, commenting on and resolving an open incident.
 //!
-//! A success ping resolves an incident automatically, so a manual resolution must be forced. If a
-//! ping is missing at that time, no incident opens until the next ping arrives.
+//! A success ping resolves an incident automatically, so a manual resolution must be forced, except
+//! during the flapping hold. If a ping is missing at that time, no incident opens until the next one.
 
 use vigilmon_model::time::Time;
 
@@ -21,6 +21,12 @@ impl HeartbeatState {
         if let ActionKind::Resolve { force } = action {
             return self.resolve(by, force, now, effects);
         }
+        // "Up for now" must not remain the last notification of a failure.
+        if matches!(action, ActionKind::Acknowledge(_))
+            && self.incident().is_some_and(|it| it.up_for_now().is_none())
+        {
+            self.forget_relapse();
+        }
         let changed = self.durable.incidents.act(by, action, now);
         effects.push(Effect::Transition(changed.ok_or(Refusal::NotOpen)?));
         Ok(())
@@ -38,12 +44,15 @@ impl HeartbeatState {
             .open
             .as_ref()
             .ok_or(Refusal::NotOpen)?;
+        let author = Author::of(by, "");
+        if self.end_hold(author.clone(), now, effects) {
+            return Ok(());
+        }
         if !force {
             return Err(Refusal::StillSilent);
         }
         self.mark_overruns(now);
         self.durable.muted = self.missed_after().is_some_and(|missed| now > missed);
-        let author = Author::of(by, "");
         self.close(
             Resolution::Forced,
             now,

@@ -13,13 +13,15 @@ use vigilmon_model::id::Epoch;
 use vigilmon_model::time::Time;
 
 use super::interface::{Durable, Effect, Input, KeptBody, StatusSummary, Unobserved};
-use super::{BODIES_KEPT, EarlyEnds, Heartbeat, HeartbeatStatus, Ping, Schedule};
+use super::{BODIES_KEPT, Disruptions, EarlyEnds, Heartbeat, HeartbeatStatus, Ping, Schedule};
+use crate::decide::Constants;
 use crate::incident::{Incident, Refusal};
 
 mod current;
 mod downtime;
 mod evidence;
 mod expecting;
+mod flapping;
 mod format;
 mod incident;
 mod manual;
@@ -39,6 +41,11 @@ pub struct HeartbeatState {
     heartbeat: Heartbeat,
     epoch: Epoch,
     durable: Durable,
+    /// Boxed, because most heartbeats have none.
+    disruptions: Option<Box<Disruptions>>,
+    /// [`Constants::flap_hold`], which would make every heartbeat larger as a `Duration`.
+    flap_hold_millis: u32,
+    is_in_maintenance: bool,
     status: HeartbeatStatus,
     /// The ping that is expected next, or is overdue.
     awaited: ExpectedPing,
@@ -55,11 +62,33 @@ impl HeartbeatState {
     /// then send [`Input::Downtime`] for the restart, and only then ticks.
     #[must_use]
     pub fn new(heartbeat: &Heartbeat, durable: Durable, epoch: Epoch, now: Time) -> Self {
+        Self::restore(
+            heartbeat,
+            (durable, None),
+            epoch,
+            &Constants::default(),
+            now,
+        )
+    }
+
+    /// Like [`Self::new`], with the stored disruptions and the configured flapping hold.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn restore(
+        heartbeat: &Heartbeat,
+        (durable, disruptions): (Durable, Option<Disruptions>),
+        epoch: Epoch,
+        constants: &Constants,
+        now: Time,
+    ) -> Self {
         let newest = durable.last_ping.map_or(Time::EPOCH, |ping| ping.at);
         let mut state = Self {
             heartbeat: heartbeat.clone(),
             epoch,
             durable,
+            disruptions: disruptions.map(Box::new),
+            flap_hold_millis: u32::try_from(constants.flap_hold.as_millis()).unwrap_or(u32::MAX),
+            is_in_maintenance: false,
             status: HeartbeatStatus::New,
             awaited: ExpectedPing::NEVER,
             wake: Time::FAR_FUTURE,
@@ -121,10 +150,7 @@ impl HeartbeatState {
     ) -> Result<(), Refusal> {
         let before = effects.len();
         match input {
-            Input::Ping(ping) => {
-                self.on_ping(ping, now, effects);
-                return Ok(());
-            }
+            Input::Ping(ping) => self.on_ping(ping, now, effects),
             Input::Saved(heartbeat) => self.on_saved(heartbeat, now, effects),
             Input::Removed => self.on_removed(now, effects),
             Input::Downtime(downtime) => self.apply_downtime(downtime, now, effects),
@@ -168,6 +194,18 @@ impl HeartbeatState {
     #[must_use]
     pub fn durable(&self) -> Durable {
         self.durable.clone()
+    }
+
+    /// The state to persist in addition to [`Self::durable`].
+    #[doc(hidden)]
+    #[must_use]
+    pub fn disruptions(&self) -> Option<&Disruptions> {
+        self.disruptions.as_deref()
+    }
+
+    fn disruptions_mut(&mut self) -> &mut Disruptions {
+        self.unsaved = true;
+        self.disruptions.get_or_insert_default()
     }
 
     /// The stored ping bodies, oldest first.

@@ -58,7 +58,7 @@ impl HeartbeatState {
             let was_unobserved = self.forget_unobserved(effects);
             if !self.heartbeat.paused {
                 if let Some(started) = missed_run {
-                    self.open(&Cause::Unfinished { started }, now, effects);
+                    self.fail(&Cause::Unfinished { started }, now, effects);
                     self.advance_deadline(ping.at, was_unobserved);
                 }
                 if !satisfies {
@@ -75,7 +75,6 @@ impl HeartbeatState {
                 }
             }
         }
-        self.wake = self.next_due();
     }
 
     /// Records a success or failure ping. Returns whether it is the newest result.
@@ -89,6 +88,9 @@ impl HeartbeatState {
         let is_latest_result = is_result && durable.last_verdict.is_none_or(|at| ping.at >= at);
         if is_latest_result {
             durable.last_verdict = Some(ping.at);
+            if self.disruptions().is_some_and(|it| it.downtimes > 0) {
+                self.disruptions_mut().downtimes = 0;
+            }
         }
         is_latest_result
     }
@@ -155,11 +157,11 @@ impl HeartbeatState {
     /// Opens, updates or resolves the incident, and updates the status.
     fn apply_signal(&mut self, ping: &Ping, now: Time, effects: &mut Vec<Effect>) {
         if ping.signal.is_success() {
-            if self.durable.incidents.open.is_some() {
+            if self.is_failing() {
                 self.recover(ping.at, now, effects);
             }
-        } else if ping.signal.is_failure() && self.durable.incidents.open.is_none() {
-            self.open(&Cause::Failed(ping), now, effects);
+        } else if ping.signal.is_failure() && !self.is_failing() {
+            self.fail(&Cause::Failed(ping), now, effects);
         } else if ping.signal.is_failure() {
             self.failed_again(ping, effects);
         }

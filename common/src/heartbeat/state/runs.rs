@@ -69,8 +69,7 @@ impl HeartbeatState {
     fn evictable(&self, now: Time) -> Option<usize> {
         let durable = &self.durable;
         let oldest = durable.runs.first()?;
-        let is_reported =
-            oldest.overrun || durable.incidents.open.is_some() && self.exceeds_limit(oldest, now);
+        let is_reported = oldest.overrun || self.is_failing() && self.exceeds_limit(oldest, now);
         let can_alert =
             self.heartbeat.spec.max_run.is_some() && !self.heartbeat.paused && !is_reported;
         (durable.runs.len() >= RUNS_MAX && !can_alert).then_some(0)
@@ -79,13 +78,13 @@ impl HeartbeatState {
     /// Abandons stale runs among the first `earlier`, after a later run has succeeded. `resolves`
     /// is whether that success resolves the open incident.
     pub(super) fn abandon_stale_runs(&mut self, earlier: usize, ping: &Ping, resolves: bool) {
-        let incident = self.durable.incidents.open.as_ref().filter(|_| resolves);
+        let incident = self.incident().filter(|_| resolves && self.is_failing());
         let covered_from = incident.map(|incident| {
-            let is_overrun = incident.reason.code == ReasonCode::HeartbeatOverrun;
+            let is_overrun = incident.failure_reason().code == ReasonCode::HeartbeatOverrun;
             if is_overrun {
                 Time::EPOCH
             } else {
-                incident.started_at
+                incident.failing_since()
             }
         });
         if covered_from.is_some() {

@@ -114,7 +114,7 @@ impl HeartbeatState {
         if previous.spec.max_run != self.heartbeat.spec.max_run {
             // A run that already exceeds the new limit must not alert because of the edit. During
             // an incident, existing overrun flags are kept.
-            if self.durable.incidents.open.is_none() {
+            if !self.is_failing() {
                 self.durable
                     .runs
                     .iter_mut()

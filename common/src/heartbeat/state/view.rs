@@ -53,6 +53,12 @@ impl HeartbeatState {
     fn status_reason(&self, now: Time) -> String {
         let durable = &self.durable;
         let near = |time: Time| near(time, self.shows_seconds(), now);
+        if let Some(until) = self.held_until() {
+            return format!(
+                "flapping, up for now; the incident resolves at {}",
+                near(until)
+            );
+        }
         match self.status {
             HeartbeatStatus::Paused => "alerts are suspended".to_owned(),
             HeartbeatStatus::Down if durable.muted => {

@@ -297,9 +297,10 @@ fn a_run_limit_restarts_if_the_end_ping_may_be_lost() {
 
     down_from(&mut world, at(BEGIN) + mins(30), mins(30));
     world.advance_to(at(BEGIN) + hours(3));
-    assert!(world.incidents.is_empty());
+    assert_eq!(world.state.unobserved(), None);
     world.advance(secs(1));
-    assert_eq!(world.open().started_at, at(BEGIN) + hours(3));
+    assert_eq!(world.state.unobserved().unwrap().due, at(BEGIN) + hours(3));
+    assert!(world.incidents.is_empty());
 }
 
 #[test]

@@ -18,7 +18,10 @@ mod current;
 mod daylight;
 mod deadlines;
 mod downtime;
+mod flapping;
 mod group;
+mod lost_results;
+mod model_job;
 mod parts;
 mod properties;
 mod runs;
@@ -95,6 +98,7 @@ struct World {
     saves: usize,
     /// The last committed state. It survives a crash, as do the later pings in `log`.
     committed: Durable,
+    disruptions: Option<Disruptions>,
     log: Vec<Ping>,
 }
 
@@ -112,6 +116,7 @@ impl World {
             statuses: Vec::new(),
             saves: 0,
             committed: Durable::default(),
+            disruptions: None,
             log: Vec::new(),
         }
     }
@@ -149,6 +154,7 @@ impl World {
         }
         if commits {
             self.committed = self.state.durable();
+            self.disruptions = self.state.disruptions().cloned();
             self.log.clear();
         }
         self.check();
@@ -250,8 +256,14 @@ impl World {
 
     /// Simulates a crash: reloads the committed state and replays the pings stored since.
     fn restart(&mut self) {
-        let committed = self.committed.clone();
-        self.state = HeartbeatState::new(&self.heartbeat, committed, epoch(), self.now);
+        let committed = (self.committed.clone(), self.disruptions.clone());
+        self.state = HeartbeatState::restore(
+            &self.heartbeat,
+            committed,
+            epoch(),
+            &Default::default(),
+            self.now,
+        );
         for ping in self.log.clone() {
             self.effects.clear();
             self.state

@@ -6,19 +6,19 @@ use vigilmon_model::duration;
 use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::time::Time;
 
-use super::{Marker, Message, Zone, reason, span};
+use super::{Marker, Message, Zone, add_durations, reason, span};
 use crate::heartbeat::NO_PING;
-use crate::notify::body::{Data, HeartbeatPart, IncidentPart, TransitionPart};
+use crate::notify::body::{Body, HeartbeatPart, IncidentPart, TransitionPart};
 
-/// Renders a heartbeat transition that was decided at `at`.
+/// Renders a heartbeat transition.
 pub(super) fn of_heartbeat(
-    data: &Data,
+    body: &Body,
     heartbeat: &HeartbeatPart,
     incident: &IncidentPart,
     transition: &TransitionPart,
-    at: Time,
     zone: &Zone,
 ) -> Message {
+    let (data, at) = (&body.data, body.timestamp);
     let name = data.monitor.as_ref().map_or("", |monitor| &monitor.name);
     let target = format!("{name} heartbeat");
     if transition.kind == "resolved" {
@@ -29,9 +29,11 @@ pub(super) fn of_heartbeat(
         .as_ref()
         .map_or("", |reason| reason.code.as_str());
     let is_missed = code == ReasonCode::HeartbeatMissed.as_str();
+    let is_up_for_now = transition.kind == "flapping" && !body.is_relapse();
     let (marker, word) = match transition.kind.as_str() {
         "acknowledged" => (Marker::Grey, "ACKNOWLEDGED"),
         "commented" => (Marker::Grey, "COMMENT"),
+        _ if is_up_for_now => (Marker::Grey, "FLAPPING"),
         _ if is_missed => (Marker::Red, "MISSED"),
         _ if code == ReasonCode::HeartbeatOverrun.as_str() => (Marker::Red, "OVERRUN"),
         _ => (Marker::Red, "FAILED"),
@@ -40,7 +42,7 @@ pub(super) fn of_heartbeat(
     message.add_fact("By", transition.by.clone().unwrap_or_default());
     message.add_fact("Note", transition.note.clone());
     let text = data.reason.as_ref().map_or("", |reason| &reason.text);
-    if !(is_missed && text.starts_with(NO_PING)) {
+    if !(is_up_for_now || is_missed && text.starts_with(NO_PING)) {
         message.add_fact("Reason", reason(data));
     }
     message.add_fact("Expected", expected(heartbeat));
@@ -69,8 +71,7 @@ fn of_resolution(
         None => Message::new(Marker::Green, format!("UP: {target}")),
         Some(_) => Message::new(Marker::Grey, format!("CLOSED: {target}")),
     };
-    let lasted = incident.duration_seconds.map(|seconds| span(seconds.0));
-    message.add_fact("Down for", lasted.unwrap_or_default());
+    add_durations(&mut message, incident);
     message.add_fact("Closed", how.unwrap_or_default());
     message.add_fact("By", transition.by.clone().unwrap_or_default());
     message.add_fact("Last ping", last_ping(heartbeat, at, zone));
@@ -108,7 +109,6 @@ mod tests {
     use super::*;
     use crate::heartbeat::{Cron, Schedule};
     use crate::incident::{Incident, Resolution, TransitionKind};
-    use crate::notify::body::Body;
     use crate::notify::testkit::{heartbeat_incident, step};
 
     fn text(incident: &Incident) -> String {

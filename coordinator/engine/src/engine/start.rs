@@ -12,6 +12,7 @@ use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::decide::{AgentStatus, Constants};
 use vigilmon_common::fleet::budget::Budgets;
 use vigilmon_common::fleet::system;
+use vigilmon_common::heartbeat::Disruptions;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::incident::IncidentLog;
 use vigilmon_common::monitor::CompactMonitor;
@@ -149,6 +150,7 @@ async fn start_tasks(
         overrides,
         shift_notices,
         intermittent_warnings,
+        disruptions,
     }: Loaded,
     options: Options,
     constants: Constants,
@@ -231,8 +233,16 @@ async fn start_tasks(
     replay(&context, &senders, &state).await?;
 
     let (downtime_sender, downtime) = watch::channel(None);
-    let heartbeats =
-        start_heartbeats(&context, &state, &options, downtime_sender, jumps, tasks).await?;
+    let heartbeats = start_heartbeats(
+        &context,
+        &state,
+        disruptions,
+        &options,
+        downtime_sender,
+        jumps,
+        tasks,
+    )
+    .await?;
 
     let (fleet_sender, fleet_mailbox) = mpsc::channel(FLEET_MAILBOX);
     let fleet = fleet(&context, (&senders, &heartbeats), assignments, &state);
@@ -395,6 +405,7 @@ fn all_monitors(projects: &Projects) -> Vec<Arc<CompactMonitor>> {
 async fn start_heartbeats(
     context: &EngineContext,
     state: &State,
+    mut disruptions: BTreeMap<MonitorId, Disruptions>,
     options: &Options,
     downtimes: watch::Sender<Option<OwnDowntimes>>,
     jumps: JumpDetector,
@@ -418,7 +429,7 @@ async fn start_heartbeats(
         for heartbeat in project.directory.read().heartbeats() {
             let durable = state.heartbeat_durables.get(&heartbeat.id);
             let durable = durable.cloned().unwrap_or_default();
-            owner.adopt(heartbeat, durable, now);
+            owner.adopt(heartbeat, (durable, disruptions.remove(&heartbeat.id)), now);
         }
     }
     owner.rebuild_scheduled(&StoredOutbox::new(state), now);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
+use vigilmon_common::heartbeat::Disruptions;
 use vigilmon_common::id::{ChannelId, Epoch, MonitorId, ProjectId, StatusPageId};
 use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::report::ChannelReport;
@@ -29,6 +30,7 @@ struct Inner {
     overrides: BTreeMap<ChannelId, Overrides>,
     shift_notices: BTreeMap<ChannelId, ShiftNotices>,
     intermittent_warnings: BTreeMap<MonitorId, DegradedWarning>,
+    disruptions: BTreeMap<MonitorId, Disruptions>,
     page_details: BTreeMap<StatusPageId, PageDetails>,
     pending: BTreeMap<PendingId, HistoryRecord>,
 }
@@ -43,6 +45,7 @@ impl MemoryState {
                 overrides: BTreeMap::new(),
                 shift_notices: BTreeMap::new(),
                 intermittent_warnings: BTreeMap::new(),
+                disruptions: BTreeMap::new(),
                 page_details: BTreeMap::new(),
                 pending: BTreeMap::new(),
             }),
@@ -71,6 +74,7 @@ impl StateStore for MemoryState {
         loaded.shift_notices.clone_from(&self.inner().shift_notices);
         loaded.page_details.clone_from(&self.inner().page_details);
         loaded.intermittent_warnings = self.inner().intermittent_warnings.clone();
+        loaded.disruptions.clone_from(&self.inner().disruptions);
         Ok(loaded)
     }
 
@@ -89,6 +93,8 @@ impl StateStore for MemoryState {
         changes.extend(details.map(|(id, it)| Change::PutPageDetails(id, Box::new(it))));
         let warnings = self.inner().intermittent_warnings.clone().into_iter();
         changes.extend(warnings.map(|(id, it)| Change::PutIntermittentWarning(id, Box::new(it))));
+        let disruptions = self.inner().disruptions.clone().into_iter();
+        changes.extend(disruptions.map(|(id, it)| Change::PutDisruptions(id, Box::new(it))));
         let writes = Writes::new(changes, &Plain).numbered(commit);
         let all = std::iter::once(first_write(epoch)).chain(writes);
         Ok(all.filter_map(|(key, value)| Some((key, value?))).collect())
@@ -241,7 +247,9 @@ impl Inner {
             Change::RemoveHeartbeat(id) => {
                 state.heartbeats.remove(&id);
                 state.heartbeat_durables.remove(&id);
+                self.disruptions.remove(&id);
             }
+            Change::PutDisruptions(id, it) => drop(self.disruptions.insert(id, *it)),
             Change::PutHeartbeatDurable(id, durable) => {
                 state.heartbeat_durables.insert(id, *durable);
             }

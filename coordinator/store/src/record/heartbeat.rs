@@ -4,9 +4,10 @@
 use std::time::Duration;
 
 use vigilmon_common::annotations::Annotations;
+use vigilmon_common::decide::Flapping;
 use vigilmon_common::heartbeat::{
-    Downtime, Durable, EarlyEnd, EarlyEnds, Heartbeat, HeartbeatSpec, KeptBody, LastPing, OpenRun,
-    PingToken, Schedule, Unobserved,
+    Disruptions, Downtime, Durable, EarlyEnd, EarlyEnds, Heartbeat, HeartbeatSpec, KeptBody,
+    LastPing, OpenRun, PingToken, Schedule, Unobserved,
 };
 use vigilmon_common::id::{ChannelId, IncidentId, MonitorId};
 use vigilmon_common::incident::IncidentLog;
@@ -131,6 +132,38 @@ impl Stored for PingKeyRecord {
             project: project::read(&m.project)?,
             digest: digest(&m.digest)?,
             sealed: m.sealed.to_vec(),
+        })
+    }
+}
+
+impl Stored for Disruptions {
+    type Message = pb::HeartbeatDisruptions;
+    const NAME: &'static str = "heartbeat state";
+
+    fn to_message(&self) -> pb::HeartbeatDisruptions {
+        let flapping = &self.flapping;
+        pb::HeartbeatDisruptions {
+            failures_ms: flapping.changes.iter().map(|at| at.as_millis()).collect(),
+            up_notified_ms: millis(flapping.told_at),
+            held_since_ms: millis(flapping.held_since),
+            relapsed_ms: millis(self.relapsed_at),
+            postponed_until_ms: millis(self.postponed_until),
+            downtime: self.downtime.map(downtime_message),
+            downtimes: self.downtimes,
+        }
+    }
+
+    fn from_message(m: pb::HeartbeatDisruptions) -> Result<Self, Invalid> {
+        Ok(Self {
+            flapping: Flapping {
+                changes: m.failures_ms.into_iter().map(time).collect(),
+                told_at: m.up_notified_ms.map(time),
+                held_since: m.held_since_ms.map(time),
+            },
+            relapsed_at: m.relapsed_ms.map(time),
+            postponed_until: m.postponed_until_ms.map(time),
+            downtime: m.downtime.map(downtime),
+            downtimes: m.downtimes,
         })
     }
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use vigilmon_common::account::{AccountChange, Email};
 use vigilmon_common::fleet::system;
+use vigilmon_common::heartbeat::Disruptions;
 use vigilmon_common::id::{ChannelId, Epoch, IncidentId, MonitorId, ProjectId, StatusPageId};
 use vigilmon_common::identity::{self, MONITOR_SHARDS};
 use vigilmon_common::maintenance::{LogChange, Record};
@@ -77,10 +78,11 @@ enum Table {
     Overrides = 32,
     ShiftNotices = 33,
     IntermittentWarning = 34,
+    Disruptions = 35,
 }
 
 impl Table {
-    const ALL: [Self; 34] = [
+    const ALL: [Self; 35] = [
         Self::Mark,
         Self::Monitor,
         Self::Durable,
@@ -115,6 +117,7 @@ impl Table {
         Self::Overrides,
         Self::ShiftNotices,
         Self::IntermittentWarning,
+        Self::Disruptions,
     ];
 }
 
@@ -256,7 +259,9 @@ impl Writes {
             Change::RemoveHeartbeat(id) => {
                 self.remove(monitor_key(Heartbeat, id));
                 self.remove(monitor_key(HeartbeatDurable, id));
+                self.remove(monitor_key(Table::Disruptions, id));
             }
+            Change::PutDisruptions(id, it) => self.put(monitor_key(Table::Disruptions, id), &*it),
             Change::PutHeartbeatDurable(id, durable) => {
                 let value = frame(&heartbeat::durable_message(&durable));
                 self.writes
@@ -668,16 +673,29 @@ pub(crate) fn read_page_details(
 pub(crate) fn read_intermittent_warnings(
     entries: &[Entry],
 ) -> Result<BTreeMap<MonitorId, DegradedWarning>, StoreError> {
-    let prefix = fleet(Table::IntermittentWarning, &[]);
-    let mut warnings = BTreeMap::new();
+    read_by_monitor(Table::IntermittentWarning, entries)
+}
+
+/// Decodes the disruptions of heartbeats among a tree's entries.
+pub(crate) fn read_disruptions(
+    entries: &[Entry],
+) -> Result<BTreeMap<MonitorId, Disruptions>, StoreError> {
+    read_by_monitor(Table::Disruptions, entries)
+}
+
+fn read_by_monitor<T: Stored>(
+    table: Table,
+    entries: &[Entry],
+) -> Result<BTreeMap<MonitorId, T>, StoreError> {
+    let mut records = BTreeMap::new();
     for (key, value) in entries {
-        if let Some(monitor) = without_shard(key).strip_prefix(without_shard(&prefix)) {
-            let monitor = id(monitor, MonitorId::from_bytes);
-            let monitor = monitor.map_err(|e| unreadable(DegradedWarning::NAME, &e))?;
-            warnings.insert(monitor, read_record(value)?);
+        if let Some(monitor) = without_shard(key).strip_prefix(&[table as u8]) {
+            let monitor =
+                id(monitor, MonitorId::from_bytes).map_err(|e| unreadable(T::NAME, &e))?;
+            records.insert(monitor, read_record(value)?);
         }
     }
-    Ok(warnings)
+    Ok(records)
 }
 
 /// The IDs of the open incidents of monitors and heartbeats.
@@ -736,7 +754,8 @@ fn load_entry(
                 .extend(incident.map(|incident| (id, incident)));
             state.durables.insert(id, durable);
         }
-        // Only validated here. See `read_intermittent_warnings`.
+        // These two are only validated here. See `read_by_monitor`.
+        Table::Disruptions => drop(read_record::<Disruptions>(value)?),
         Table::IntermittentWarning => drop(read_record::<DegradedWarning>(value)?),
         Table::Heartbeat => put!(heartbeats, id),
         Table::HeartbeatDurable => {

@@ -7,12 +7,13 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::heartbeat::{
-    Availability, Bodies, Deadlines, Durable, Effect, Heartbeat, HeartbeatState, Input, Intake,
-    MARK_EVERY, StatusSummary,
+    Availability, Bodies, Deadlines, Disruptions, Durable, Effect, Heartbeat, HeartbeatState,
+    Input, Intake, MARK_EVERY, StatusSummary,
 };
 use vigilmon_common::id::{MonitorId, ProjectId};
 use vigilmon_common::incident::Refusal;
-use vigilmon_common::notify::row::OutboxEntry;
+use vigilmon_common::notify::hold::{self, Checks};
+use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
 
@@ -115,12 +116,23 @@ impl Owner {
     }
 
     /// Adds a heartbeat with its stored state.
-    pub(crate) fn adopt(&mut self, heartbeat: &Heartbeat, durable: Durable, now: Time) {
+    pub(crate) fn adopt(
+        &mut self,
+        heartbeat: &Heartbeat,
+        stored: (Durable, Option<Disruptions>),
+        now: Time,
+    ) {
         let id = heartbeat.id;
-        if let Some(miss) = &durable.unobserved {
+        if let Some(miss) = &stored.0.unobserved {
             self.unobserved.update(id, Some(miss), None);
         }
-        let state = HeartbeatState::new(heartbeat, durable, self.context.epoch, now);
+        let state = HeartbeatState::restore(
+            heartbeat,
+            stored,
+            self.context.epoch,
+            &self.context.constants,
+            now,
+        );
         if state.incident().is_some() {
             self.dependents.add(id);
         }
@@ -252,7 +264,7 @@ impl Owner {
                 // The clocks were not checked while there were no heartbeats.
                 self.availability = Availability::new(None);
             }
-            self.adopt(heartbeat, Durable::default(), now);
+            self.adopt(heartbeat, Default::default(), now);
         }
         let _ = self.decide(id, Input::Saved(heartbeat), now, out);
         self.unobserved.renamed(id);
@@ -320,6 +332,16 @@ impl Owner {
         let notify = entry
             .as_ref()
             .map_or(&[][..], |entry| &entry.state.heartbeat().spec.notify);
+        if let Some(open) = open.filter(|it| {
+            it.up_since().is_some() && outbox_entry.subject == RowSubject::Incident(it.id)
+        }) {
+            let routing = out.routing(&self.context, open.project());
+            if let Some(held) =
+                hold::await_checks(&outbox_entry, open, Checks::Passing, &routing, now)
+            {
+                return out.add_entry(held);
+            }
+        }
         let committed = out.step(&self.context, outbox_entry, open, notify, now);
         if let (Some(entry), Some(committed)) = (entry, committed) {
             entry.state.complete(committed);
@@ -337,7 +359,33 @@ impl Owner {
         let Some(entry) = self.heartbeats.get_mut(&id) else {
             return Ok(());
         };
+        if !matches!(input, Input::Ping(ping) if ping.signal.is_success()) {
+            let routing = self.context.projects.get(entry.project()).routing();
+            let spec = &entry.state.heartbeat().spec;
+            let is_planned =
+                routing.is_in_maintenance(&spec.name, &spec.labels, spec.severity, now);
+            entry.state.set_in_maintenance(is_planned);
+        }
+        let (before, was_failing) = (
+            entry.state.incident().map(|it| it.id),
+            entry.state.is_failing(),
+        );
         let result = entry.state.on(input, now, &mut self.effects);
+        // A flapping job fails and recovers without a transition.
+        if before.is_some() && entry.state.is_failing() != was_failing {
+            self.dependents.add(id);
+            self.reroutes.add(id);
+            out.changed(entry.project());
+        }
+        if !was_failing
+            && entry
+                .state
+                .incident()
+                .is_none_or(|it| it.up_since().is_none())
+        {
+            // The entries that waited while the job was up.
+            out.dependencies.changed.extend(before);
+        }
         for effect in self.effects.drain(..) {
             match effect {
                 Effect::Transition(mut incident) => {
@@ -396,6 +444,10 @@ impl Owner {
 
     /// Commits the batch's durable changes.
     pub(super) async fn commit(&mut self, out: &mut PendingCommit) -> anyhow::Result<()> {
+        out.changes.extend(out.save.iter().filter_map(|id| {
+            let disruptions = self.heartbeats.get(id)?.state.disruptions()?;
+            Some(Change::PutDisruptions(*id, Box::new(disruptions.clone())))
+        }));
         let durable = |id| {
             let entry = self.heartbeats.get_mut(&id)?;
             entry.dirty = false;

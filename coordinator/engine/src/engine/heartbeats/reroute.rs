@@ -23,7 +23,7 @@ impl Owner {
         let all = self.heartbeats.iter();
         let open = all.filter_map(|(id, entry)| entry.state.incident().map(|_| *id));
         for id in self.reroutes.take(version, open) {
-            let Some(entry) = self.heartbeats.get(&id).filter(|_| self.has_incident(id)) else {
+            let Some(entry) = self.heartbeats.get(&id).filter(|it| it.state.is_failing()) else {
                 continue;
             };
             let routing = out.routing(&self.context, entry.project());

@@ -3,7 +3,6 @@
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::IncidentStatus;
 use vigilmon_common::notify::hold::{self, Checks};
-use vigilmon_common::notify::matching::concerns;
 use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::time::Time;
 
@@ -80,11 +79,7 @@ impl MonitorEntry {
             context.projects.get(self.monitor.project).routing(),
             &self.monitor.spec,
         );
-        self.state
-            .set_in_maintenance(routing.silences.iter().any(|it| {
-                it.is_planned_downtime()
-                    && concerns(it, &spec.name, &spec.labels, spec.severity)
-                    && it.holds_until(now).is_some()
-            }));
+        let is_planned = routing.is_in_maintenance(&spec.name, &spec.labels, spec.severity, now);
+        self.state.set_in_maintenance(is_planned);
     }
 }

@@ -3,6 +3,7 @@
 mod clocks;
 mod connection_limit;
 mod downtime;
+mod flapping;
 mod manual;
 mod pings;
 mod restarts;
