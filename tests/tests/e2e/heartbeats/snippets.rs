@@ -111,6 +111,17 @@ fn the_shell_and_crontab_snippets_report_the_exit_status() {
 }
 
 #[test]
+fn a_later_run_of_the_crontab_snippet_does_not_replace_a_killed_one() {
+    let snippets = SnippetFixture::start(&["--cron", "* * * * *", "--max-run", "1h"]);
+    let script = snippets.snippet("cron", "exit").replace("* * * * * ", "");
+    for _ in 0..2 {
+        snippets.run("sh", &["-c", &script]);
+    }
+    let shown = snippets.heartbeats.show("nightly cleanup");
+    assert_eq!(shown["runs"].as_array().unwrap().len(), 2);
+}
+
+#[test]
 fn cron_accepts_every_generated_line() {
     let snippets = SnippetFixture::start(&["--every", "25h"]);
     let odd = [
@@ -304,6 +315,17 @@ fn the_python_snippets_ping_on_success_and_failure() {
         let done = snippets.run("python", &["job.py"]);
         assert_eq!(done.code, 1, "the job's exception propagates: {done:#?}");
         snippets.assert_signals(&["fail", "start"]);
+        for (argument, code, signal) in [("0", 0, "success"), ("", 0, "success"), ("3", 3, "fail")]
+        {
+            let job = format!("def job(): raise SystemExit({argument})\n");
+            snippets.reader.write(
+                "job.py",
+                &format!("{program}{job}{main}    print('continued')\n"),
+            );
+            let done = snippets.run("python", &["job.py"]);
+            assert_eq!((done.code, done.out.as_str()), (code, ""));
+            snippets.assert_signals(&[signal, "start"]);
+        }
     }
 }
 
