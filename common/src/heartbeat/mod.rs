@@ -81,7 +81,7 @@ pub const SPAN_MAX: Duration = Duration::from_secs(400 * 86_400);
 pub const CRON_GRACE_DEFAULT: Duration = Duration::from_secs(600);
 /// The number of pings retained per heartbeat.
 pub const PINGS_KEPT: usize = 100;
-/// The number of latest pings whose bodies are retained.
+/// The number of bodies retained per heartbeat.
 pub const BODIES_KEPT: usize = 10;
 /// The maximum stored size of a body, in bytes. See [`stored_output`].
 pub const BODY_KEPT_MAX: usize = 10_000;

@@ -13,7 +13,9 @@ use vigilmon_model::id::Epoch;
 use vigilmon_model::time::Time;
 
 use super::interface::{Durable, Effect, Input, KeptBody, StatusSummary, Unobserved};
-use super::{BODIES_KEPT, Disruptions, EarlyEnds, Heartbeat, HeartbeatStatus, Ping, Schedule};
+use super::{
+    BODIES_KEPT, Disruptions, EarlyEnds, Heartbeat, HeartbeatStatus, PINGS_KEPT, Ping, Schedule,
+};
 use crate::decide::Constants;
 use crate::incident::{Incident, Refusal};
 
@@ -114,7 +116,8 @@ impl HeartbeatState {
     }
 
     /// Registers a ping's body, and returns the sequence numbers of bodies that are no longer among
-    /// the last ten pings. Call it for every numbered ping in order, with or without a body.
+    /// the last ten of the retained pings. Call it for every numbered ping in order, with or without
+    /// a body.
     pub fn body_drops(&mut self, ping: &Ping) -> Vec<u64> {
         let bodies = &mut self.durable.bodies;
         let last = bodies.last().map_or(0, |body| body.seq);
@@ -128,8 +131,9 @@ impl HeartbeatState {
                 size: ping.body_kept,
             });
         }
-        let kept = u64::try_from(BODIES_KEPT).unwrap_or(u64::MAX);
+        let kept = u64::try_from(PINGS_KEPT).unwrap_or(u64::MAX);
         let expired = bodies.partition_point(|body| body.n + kept <= ping.n);
+        let expired = expired.max(bodies.len().saturating_sub(BODIES_KEPT));
         bodies.drain(..expired).map(|body| body.seq).collect()
     }
 

@@ -7,18 +7,18 @@ fn id(n: u8) -> MonitorId {
 }
 
 #[test]
-fn the_bodies_of_the_last_ten_pings_are_kept() {
+fn the_last_ten_bodies_of_the_retained_pings_are_kept() {
     let mut world = World::begin(&every(mins(5)), at("2026-11-25T10:00:00Z"));
     let mut dropped = Vec::new();
-    for seq in 1..=40_u64 {
+    for seq in 1..=130_u64 {
         let mut ping = ping(seq * 3, world.now, Signal::Success);
-        // Every second ping has a body, except for the last five.
+        // Every second ping of the first 35 has a body.
         ping.body_kept = if seq % 2 == 0 && seq <= 35 { 100 } else { 0 };
-        assert!(world.state.number(&mut ping));
+        world.state.number_anyway(&mut ping);
         dropped.extend(world.state.body_drops(&ping));
         world.apply(Input::Ping(&ping)).unwrap();
         let kept = world.state.durable().bodies;
-        assert!(kept.iter().all(|body| body.n + 10 > seq), "after {seq}");
+        assert_eq!(kept.len() == 10, (20..116).contains(&seq), "after {seq}");
     }
     let kept: Vec<u64> = world.state.durable().bodies.iter().map(|b| b.n).collect();
     assert_eq!(kept, [32, 34]);

@@ -39,8 +39,8 @@ pub(crate) async fn body(ctx: &Viewer, request: v1::GetPingBodyRequest) -> Resul
                 object: Object::PingBody,
                 reference: format!("{number} of {name}"),
                 message: format!(
-                    "the body of ping {number} of heartbeat `{name}` does not exist; only the bodies \
-                     of a heartbeat's last 10 pings are retained"
+                    "the body of ping {number} of heartbeat `{name}` does not exist; only the last 10 \
+                     bodies among a heartbeat's last 100 pings are retained"
                 ),
             }
         })?;
