@@ -28,6 +28,7 @@ use vigilmon_api::api::access::ping::{
     CommandError, InFlightPing, IntakeStatus, PingAccess, PingRefusal, PingRequest, PingTarget,
     SlugRefusal,
 };
+use vigilmon_common::address::AddressClass;
 use vigilmon_common::heartbeat::{
     AGENT_MAX, Method, Report, Signal, Unclear, failure_message, is_uuid, output_excerpt, slug,
     stored_output,
@@ -140,7 +141,9 @@ impl Pings {
                     read.size = read.size.max(*size);
                 }
                 let is_complete = read.is_complete;
-                let stored = self.store(accepted, &head.headers, from, read).await;
+                let stored = self
+                    .store(accepted, &head.headers, sender(from, &head.headers), read)
+                    .await;
                 (stored, is_complete)
             }
             // With `Expect`, reject before the body is sent. Otherwise drain it, so that the client
@@ -352,6 +355,26 @@ fn body_to_store(message: Option<String>, read: &body::ReceivedBody) -> (Bytes, 
 
 fn malformed(text: &'static str) -> PingError {
     PingError::Rejected(StatusCode::BAD_REQUEST, text.into())
+}
+
+/// The address that a reverse proxy on a local network reports, or else the peer's. A client on such
+/// a network can forge it, so it is only for display.
+fn sender(peer: IpAddr, headers: &HeaderMap) -> IpAddr {
+    let forwarded = || {
+        let list = headers.get_all("x-forwarded-for").iter().next_back()?;
+        let last = list.to_str().ok()?.rsplit(',').next()?.trim();
+        // Azure Application Gateway and IIS add the port.
+        last.parse()
+            .ok()
+            .or_else(|| Some(last.parse::<std::net::SocketAddr>().ok()?.ip()))
+    };
+    let is_local = || {
+        matches!(
+            AddressClass::of(peer.to_canonical()),
+            Some(AddressClass::Loopback | AddressClass::Private)
+        )
+    };
+    forwarded().filter(|_| is_local()).unwrap_or(peer)
 }
 
 fn method(of: &http::Method) -> Option<Method> {
