@@ -11,6 +11,7 @@ use serde::Deserialize;
 use vigilmon_api::api;
 use vigilmon_api::api::{ApiError, Editor, Resources, Viewer};
 use vigilmon_common::annotations::Annotations;
+use vigilmon_common::heartbeat::{Mark, PINGS_KEPT};
 use vigilmon_common::id::{AgentId, ChannelId, MonitorId};
 use vigilmon_common::incident::{
     Evidence, Incident, IncidentStatus, RegionEvidence, Resolution, Subject, Transition,
@@ -33,6 +34,7 @@ use crate::pages::components::failure::LatestFailure;
 use crate::pages::components::format::{HtmlTime, event_label, format_duration, vote};
 use crate::pages::components::incident_context::ContextView;
 use crate::pages::components::schedule;
+use crate::pages::heartbeat::pings::PingRow;
 use crate::pages::monitors::monitor;
 use crate::pages::status_pages::posts::{PostLink, post_links};
 
@@ -118,6 +120,7 @@ struct IncidentPage {
     severity: &'static str,
     is_open: bool,
     needs_acknowledgment: bool,
+    failure_ping: Option<(MonitorId, PingRow)>,
     is_archived: bool,
     rejected_comment: Option<RejectedComment>,
     /// Whether the incident is excluded from uptime.
@@ -170,6 +173,7 @@ async fn respond(
     let deliveries = deliveries(ctx, incident).await?;
     let outages = RelatedOutages::of(ctx, incident).await?;
     let failure = latest_failure(ctx, incident).await;
+    let failure_ping = failure_ping(ctx, incident).await;
     let context = ContextView::of(ctx, incident).await;
     let now = ctx.now();
     let mut page = build_page(
@@ -182,6 +186,7 @@ async fn respond(
         now,
     );
     page.failure = failure;
+    page.failure_ping = failure_ping;
     page.context = context;
     page.rejected_comment = rejected_comment;
     page.is_archived = api::incident::is_archived(ctx, incident);
@@ -204,6 +209,18 @@ async fn latest_failure(ctx: &Viewer, incident: &Incident) -> Option<LatestFailu
     let region = incident.named.first().cloned();
     let results = ctx.results(&monitor, region, (incident.started_at, end), RESULTS_MAX);
     LatestFailure::of(&monitor, results.await.ok()?.iter())
+}
+
+/// The heartbeat and its last retained failure ping during the incident.
+async fn failure_ping(ctx: &Viewer, incident: &Incident) -> Option<(MonitorId, PingRow)> {
+    let id = subject_id(incident).filter(|_| is_heartbeat_incident(incident))?;
+    let period = incident.started_at..=incident.ended_at.unwrap_or(Time::FAR_FUTURE);
+    let pings = ctx.pings(id, PINGS_KEPT).await.ok()?;
+    let ping = pings
+        .iter()
+        .find(|it| it.signal.is_failure() && period.contains(&it.at))?;
+    let body = ctx.ping_body(id, ping.n).await.ok()?;
+    Some((id, PingRow::of(ping, &Mark::default(), body.as_ref())))
 }
 
 const fn resolution_label(resolution: Resolution) -> &'static str {
@@ -257,6 +274,7 @@ fn build_page(
         has_quorum: has_quorum(incident),
         reason: incident.current_reason().to_string(),
         failure: None,
+        failure_ping: None,
         context: None,
         post_links: subject_id(incident)
             .map_or_else(Vec::new, |id| post_links(id, incident, directory)),

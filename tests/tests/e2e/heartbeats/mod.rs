@@ -20,6 +20,7 @@ mod answers;
 mod as_code;
 mod crashes;
 mod downtime;
+mod failure_output;
 mod fast;
 mod form;
 mod healthchecks;

@@ -23,33 +23,33 @@ const HEX_BYTES: usize = 64;
 /// The relative bar height of a ping that ends no run.
 const DEFAULT_BAR_HEIGHT: f64 = 0.55;
 
-pub(super) struct PingRow {
-    pub(super) number: u64,
-    pub(super) class: &'static str,
-    pub(super) word: String,
-    pub(super) at: HtmlTime,
+pub(crate) struct PingRow {
+    pub(crate) number: u64,
+    pub(crate) class: &'static str,
+    pub(crate) word: String,
+    pub(crate) at: HtmlTime,
     /// The duration of the run that this ping ended.
-    pub(super) run: Option<String>,
-    pub(super) never_finished: bool,
+    pub(crate) run: Option<String>,
+    pub(crate) never_finished: bool,
     /// The number of aggregated pings, if more than one.
-    pub(super) count: Option<u32>,
-    pub(super) rid: String,
-    pub(super) by: String,
-    pub(super) agent: String,
+    pub(crate) count: Option<u32>,
+    pub(crate) rid: String,
+    pub(crate) by: String,
+    pub(crate) agent: String,
     /// The body size. Empty if there was no body.
-    pub(super) size: String,
-    pub(super) body: Option<BodyExcerpt>,
+    pub(crate) size: String,
+    pub(crate) body: Option<BodyExcerpt>,
 }
 
 #[derive(Debug, Eq, PartialEq)]
-pub(super) struct BodyExcerpt {
-    pub(super) text: String,
+pub(crate) struct BodyExcerpt {
+    pub(crate) text: String,
     /// Whether the body is truncated.
-    pub(super) more: bool,
+    pub(crate) more: bool,
 }
 
 impl PingRow {
-    pub(super) fn of(ping: &Ping, mark: &Mark, body: Option<&Bytes>) -> Self {
+    pub(crate) fn of(ping: &Ping, mark: &Mark, body: Option<&Bytes>) -> Self {
         let from = ping.from.map(|from| format!(" from {from}"));
         Self {
             number: ping.n,
