@@ -110,12 +110,13 @@ impl HeartbeatState {
             if !downtime.touches(run.started, until.unwrap_or(Time::FAR_FUTURE)) {
                 continue;
             }
-            if is_long && !run.end_may_be_lost && downtimes <= EXCUSES_MAX {
-                (run.end_may_be_lost, has_excused) = (true, true);
-            }
-            match is_long {
-                true => run.spared = run.spared.max(downtime.to.since(run.started)),
-                false => run.spared += downtime.length(),
+            if !is_long {
+                run.spared += downtime.length();
+            } else if downtimes <= EXCUSES_MAX {
+                // Without a limit, a run that is already excused gains nothing.
+                has_excused |= max_run.is_some() || !run.end_may_be_lost;
+                run.end_may_be_lost = true;
+                run.spared = run.spared.max(downtime.to.since(run.started));
             }
             self.unsaved = true;
         }

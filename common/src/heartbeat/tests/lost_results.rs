@@ -48,3 +48,15 @@ fn two_separate_downtimes_between_results_excuse_runs() {
         }
     }
 }
+
+#[test]
+fn nightly_downtime_does_not_extend_a_hung_run_forever() {
+    let mut world = daily();
+    world.save(|it| it.spec.max_run = Some(hours(30)));
+    world.send(Signal::Start);
+    for _ in 0..4 {
+        world.down_for(secs(40));
+        world.advance(hours(24));
+    }
+    assert!(world.state.is_failing() || world.state.unobserved().is_some());
+}
