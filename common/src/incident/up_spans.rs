@@ -61,7 +61,7 @@ impl UpSpans {
     }
 
     /// The total duration before `end`, or `None` if there are no spans.
-    pub(super) fn total(&self, end: Time) -> Option<Duration> {
+    pub(crate) fn total(&self, end: Time) -> Option<Duration> {
         self.all()
             .map(|(from, to)| to.min(end).since(from))
             .reduce(|a, b| a + b)

@@ -136,7 +136,8 @@ impl Message {
                 _ => "DOWN",
             };
             let lasted = span(body.timestamp.since(incident.started_at));
-            message.title = format!("STILL {word}: {what}, for {lasted}");
+            let flapping = incident.up_seconds.map_or("", |_| "flapping ");
+            message.title = format!("STILL {word}: {what}, {flapping}for {lasted}");
         }
         if let Some(name) = &data.acknowledged_by {
             // First, because channels with a length limit drop the last facts.

@@ -13,7 +13,7 @@ use vigilmon_model::identity::notification_key;
 use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, IncidentStatus, Subject};
-use crate::notify::body::Body;
+use crate::notify::body::{Body, Seconds};
 use crate::notify::dependencies::Kind;
 use crate::notify::matching::{Case, reminds_after};
 use crate::notify::routing::Routing;
@@ -120,7 +120,7 @@ pub(super) fn fire(
     let is_same = incident
         .last_alert()
         .is_some_and(|last| last.seq == entry.seq);
-    let Some(body) = Body::of_current_state(&entry.event, incident, &routing.public_url, now)
+    let Some(mut body) = Body::of_current_state(&entry.event, incident, &routing.public_url, now)
         .filter(|_| is_same)
     else {
         return withdraw(
@@ -128,6 +128,9 @@ pub(super) fn fire(
             &format!("{}, which resets its reminders", reset_cause(incident)),
         );
     };
+    if let Some(part) = &mut body.data.incident {
+        part.up_seconds = incident.up_spans.total(now).map(Seconds);
+    }
     let case = Case::of(incident);
     let handoffs = &incident.scheduled.handoffs;
     let is_returning =

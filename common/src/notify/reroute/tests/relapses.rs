@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::incident::TransitionKind::Flapping;
+use crate::notify::message::Message;
 
 /// `--to 1 --then DELAY=2 --remind 10m`
 fn escalating(minutes: u64) -> Outage {
@@ -69,4 +70,22 @@ fn unacknowledged_relapses_postpone_no_step_or_reminder_even_if_held() {
     let mut reminders = outage.sent(1);
     reminders.retain(|it| it.0 == "reminder");
     assert_eq!(reminders, [("reminder", 10), ("reminder", 30)]);
+}
+
+#[test]
+fn a_reminder_does_not_count_the_time_up_as_one_outage() {
+    let mut outage = escalating(30);
+    outage
+        .incident
+        .up_spans
+        .ended
+        .push((START + MINUTE, START + MINUTE * 9));
+    outage.until(10);
+    let reminder = outage
+        .entries
+        .iter()
+        .find(|it| it.purpose == Purpose::Reminder(1));
+    let body = Body::from_json(&reminder.unwrap().body).unwrap();
+    let title = Message::render(&body, &BTreeMap::new(), None).title;
+    assert!(title.ends_with(", flapping for 10m"), "{title}");
 }
