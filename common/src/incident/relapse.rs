@@ -97,8 +97,8 @@ impl Incident {
             .rfind(|it| it.kind.sets_scope() || it.is_relapse())
     }
 
-    /// Clears an acknowledgment that a relapse has followed. Data formats before 30 stored such
-    /// acknowledgments.
+    /// Clears an acknowledgment that a relapse has followed. Call it after each relapse, and after
+    /// loading, because data formats before 30 stored such acknowledgments.
     #[doc(hidden)]
     pub fn clear_outdated_acknowledgment(&mut self) {
         let newest_first = self.transitions.iter().rev();

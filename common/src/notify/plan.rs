@@ -21,8 +21,8 @@
 //! - An alert also schedules escalation [`steps`] and [`reminders`]. These wait in the outbox, like
 //!   entries on [`hold`].
 //!
-//! [`crate::notify::delivery`] schedules the attempts. [`crate::decide`] clears the acknowledgment
-//! when an incident becomes global or relapses.
+//! [`crate::notify::delivery`] schedules the attempts. A widening or relapse has already cleared the
+//! acknowledgment.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -81,8 +81,7 @@ pub fn plan(
     let is_system = matches!(incident.subject, Subject::System(_));
     for notified in &mut incident.told {
         let known = routing.is_recipient(notified.channel);
-        let Some(event) =
-            event_for((kind, is_alert), notified, is_system, routing).filter(|_| known)
+        let Some(event) = event_for(kind, is_alert, notified, is_system, routing).filter(|_| known)
         else {
             continue;
         };
@@ -187,7 +186,7 @@ fn add_fallback_channels(
             events,
             opened: true,
         };
-        if let Some(event) = event_for((kind, false), &notified, is_system, routing)
+        if let Some(event) = event_for(kind, false, &notified, is_system, routing)
             && routing.is_recipient(channel)
             && messages.iter().all(|(to, _)| *to != channel)
         {
@@ -341,7 +340,8 @@ fn add_selected_channels(
 
 /// The event that a notified channel receives for a transition, if any.
 fn event_for(
-    (kind, is_alert): (TransitionKind, bool),
+    kind: TransitionKind,
+    is_alert: bool,
     notified: &NotifiedChannel,
     is_system: bool,
     routing: &Routing,

@@ -123,7 +123,7 @@ impl HeartbeatState {
 
     /// The time after which the expected ping is late.
     pub(super) fn late_from(&self) -> Option<Time> {
-        let awaited = self.awaited().filter(|_| !self.is_held())?;
+        let awaited = self.awaited().filter(|_| !self.is_deadline_suspended())?;
         Some(awaited.due + self.durable.moved)
     }
 
@@ -142,7 +142,7 @@ impl HeartbeatState {
     }
 
     /// Whether a run that is still within its time limit suspends the deadline.
-    pub(super) fn is_held(&self) -> bool {
+    pub(super) fn is_deadline_suspended(&self) -> bool {
         let limited = self.heartbeat.spec.max_run.is_some();
         limited && self.durable.runs.iter().any(|run| !run.overrun)
     }

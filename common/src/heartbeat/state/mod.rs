@@ -116,8 +116,8 @@ impl HeartbeatState {
     }
 
     /// Registers a ping's body, and returns the sequence numbers of bodies that are no longer among
-    /// the last ten of the retained pings. Call it for every numbered ping in order, with or without
-    /// a body.
+    /// the last ten bodies of the retained pings. Call it for every numbered ping in order, with or
+    /// without a body.
     pub fn body_drops(&mut self, ping: &Ping) -> Vec<u64> {
         let bodies = &mut self.durable.bodies;
         let last = bodies.last().map_or(0, |body| body.seq);

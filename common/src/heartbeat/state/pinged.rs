@@ -2,8 +2,8 @@
 //!
 //! Every ping except `log` satisfies the due time of its window, even a failure. Only one start
 //! does so until the job reports a result, or a job that always crashes would stay up forever. A
-//! failure opens an incident immediately, and a success resolves it. A result that arrives after a
-//! newer one, because of a slow body, does neither.
+//! failure opens an incident immediately, and a success resolves it unless the job is flapping. A result
+//! that arrives after a newer one, because of a slow body, does neither.
 //!
 //! Without a run time limit, a run is missed if it has no result when the next scheduled run starts.
 

@@ -20,7 +20,7 @@ use crate::incident::{Author, Resolution};
 
 impl HeartbeatState {
     pub(super) fn on_saved(&mut self, heartbeat: &Heartbeat, now: Time, effects: &mut Vec<Effect>) {
-        let was_held = self.is_held();
+        let was_suspended = self.is_deadline_suspended();
         let previous = std::mem::replace(&mut self.heartbeat, heartbeat.clone());
         self.unsaved |= self.durable.version != heartbeat.version;
         self.durable.version = heartbeat.version;
@@ -30,7 +30,7 @@ impl HeartbeatState {
             (_, true) => self.suspend(Resolution::Paused, &Decision::Paused, now, effects),
             (true, false) => self.resume(now, effects),
             (false, false) if schedule_changed => self.restart_schedule(now, effects),
-            (false, false) => self.adjust(&previous, was_held, now, effects),
+            (false, false) => self.adjust(&previous, was_suspended, now, effects),
         }
     }
 
@@ -101,7 +101,7 @@ impl HeartbeatState {
     fn adjust(
         &mut self,
         previous: &Heartbeat,
-        was_held: bool,
+        was_suspended: bool,
         now: Time,
         effects: &mut Vec<Effect>,
     ) {
@@ -125,7 +125,7 @@ impl HeartbeatState {
         }
         self.update_awaited();
         let is_overdue = self.can_alert() && self.missed_after().is_some_and(|missed| now > missed);
-        if was_held && is_overdue {
+        if was_suspended && is_overdue {
             self.arm(now, effects);
         }
         if self.status == HeartbeatStatus::Late {
