@@ -248,7 +248,7 @@ pub(in crate::check) fn broken_system_resolver() -> Failure {
 
 /// An overloaded forwarder refuses queries for any domain, so REFUSED is no evidence about the target.
 pub(in crate::check) fn refused_by_system_resolver() -> Failure {
-    let text = "the agent's DNS resolver refused the query";
+    let text = "the agent's DNS resolver refused or referred the query";
     Failure::inconclusive(ReasonCode::AgentResolver, text).with_hint(RESOLVER_HINT)
 }
 

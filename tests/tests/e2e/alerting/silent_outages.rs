@@ -201,7 +201,8 @@ fn monitors_whose_lookups_are_refused_are_reported_to_their_channels_but_not_as_
     // Without the zone or an upstream server, dnsmasq refuses as it does when its queue is full.
     scenario.regions.resolvers[0].start_again(&[]);
     for (name, severity) in [("shop", "critical"), ("blog", "info")] {
-        let opened = scenario.wait_for_system_incident(UNJUDGED, &[name, "refused the query"]);
+        let opened =
+            scenario.wait_for_system_incident(UNJUDGED, &[name, "refused or referred the query"]);
         assert_eq!(opened.body["data"]["incident"]["severity"], severity);
     }
     let is_any = |_: &Delivery| true;

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, Shared};
-use hickory_proto::op::ResponseCode;
+use hickory_proto::op::{Message, ResponseCode};
 use hickory_proto::rr::{Name, RData, RecordType};
 use tokio::sync::SetOnce;
 use vigilmon_model::monitor::dns::Transport;
 use vigilmon_runtime::clock::Stopwatch;
 
-use super::QUERIES_MAX;
+use super::{QUERIES_MAX, REFUSED};
 use crate::check::failure::Failure;
 use crate::check::protocols::dns::{self, Resend};
 use crate::check::trace::Trace;
@@ -114,6 +114,7 @@ async fn addresses(
                 name = Name::from_ascii(&alias).map_err(|_| QueryError::NoResponse)?;
                 target = Some(alias);
             }
+            (ResponseCode::NoError, _) if is_non_answer(&response) => return Err(REFUSED),
             (ResponseCode::NoError, _) => return Ok(found),
             (ResponseCode::NXDomain, _) => return Err(QueryError::NxDomain(target)),
             _ if std::mem::take(&mut may_retry) => {}
@@ -121,4 +122,14 @@ async fn addresses(
         }
     }
     Ok(Vec::new())
+}
+
+/// Whether an empty response comes from a server that neither serves the name nor resolves it, as a
+/// referral does. glibc then queries the next server.
+fn is_non_answer(response: &Message) -> bool {
+    let mut authorities = response.authorities.iter();
+    response.answers.is_empty()
+        && !response.metadata.authoritative
+        && !response.metadata.recursion_available
+        && !authorities.any(|it| it.record_type() == RecordType::SOA)
 }

@@ -26,6 +26,8 @@ enum ScriptedReply {
     Code(u8),
     /// A CNAME to this name, in wire format.
     Alias(&'static [u8]),
+    /// A delegation without the AA and RA flags.
+    Referral,
     Nothing,
 }
 
@@ -143,6 +145,11 @@ fn respond(question: &[u8], script: &impl Fn(&str, u16) -> ScriptedReply) -> Opt
                 ]
                 .concat(),
             );
+        }
+        ScriptedReply::Referral => {
+            let header = [0x81, 0, 0, 1, 0, 0, 0, 1, 0, 0];
+            let record = [0xc0, 12, 0, 2, 0, 1, 0, 0, 0, 60, 0, 2, 0xc0, 12];
+            return Some([&question[..2], &header, &question[12..end + 5], &record].concat());
         }
         ScriptedReply::Nothing => return None,
     };
@@ -296,12 +303,14 @@ async fn servfail_for_the_root_is_the_agents_fault_unless_a_container_has_stoppe
 }
 
 #[tokio::test]
-async fn a_refused_query_is_the_agents_fault() {
-    let resolver = name_server(|_, _| ScriptedReply::Code(5));
-    assert_eq!(
-        inconclusive(resolve(&resolver, IpFamily::Any).await),
-        ReasonCode::AgentResolver
-    );
+async fn a_refused_or_referred_query_is_the_agents_fault() {
+    for reply in [|| ScriptedReply::Code(5), || ScriptedReply::Referral] {
+        let resolver = name_server(move |_, _| reply());
+        assert_eq!(
+            inconclusive(resolve(&resolver, IpFamily::Any).await),
+            ReasonCode::AgentResolver
+        );
+    }
 }
 
 #[tokio::test]
@@ -444,6 +453,7 @@ async fn the_next_name_server_is_queried_after_a_timeout_or_an_error() {
         || ScriptedReply::Nothing,
         || ScriptedReply::Code(2),
         || ScriptedReply::Code(5),
+        || ScriptedReply::Referral,
     ] {
         let ([first, second], conf, port) = servers();
         serve(first, move |_, _| reply());
