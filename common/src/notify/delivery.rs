@@ -52,6 +52,7 @@ mod context;
 mod copies;
 mod digests;
 mod effects;
+mod lane;
 #[doc(hidden)]
 pub mod limit_notice;
 mod outcome;

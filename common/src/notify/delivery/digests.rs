@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use super::lane::Lane;
 use super::pace::BURST;
 use super::rate_limit::connection_limit;
 use super::{
@@ -45,7 +46,9 @@ impl Delivery {
             self.takes_digests.insert(channel);
         } else if self.takes_digests.remove(&channel) {
             for to in self.queues.destinations(channel) {
-                self.queues.queue(&to).pace = Default::default();
+                for lane in &mut self.queues.queue(&to).lanes {
+                    lane.pace = Default::default();
+                }
             }
         }
     }
@@ -53,7 +56,7 @@ impl Delivery {
     /// The earliest attempt of an entry, including the wait for a digest and the channel's backoff.
     #[must_use]
     pub fn next_attempt(&self, entry: &OutboxEntry) -> Time {
-        let digest = self.queues.next_digest(&Destination::of(entry));
+        let digest = self.queues.next_digest(entry);
         let digest = digest.filter(|_| self.is_paced(entry));
         let held = digest
             .max(self.queues.backed_off_until(entry))
@@ -78,23 +81,32 @@ impl Delivery {
         // A failed digest is retried as a digest, however long its backoff is.
         let is_retry = first.attempts > 0 || queue.failing_since.is_some();
         let has_waited = |next| is_retry || first.next_at <= next;
-        let is_storm = queue.pace.next_digest().is_some_and(has_waited);
+        let index = Lane::index_of(&first.subject);
+        let lane = &queue.lanes[index];
+        let is_storm = lane.pace.next_digest().is_some_and(has_waited);
         // The retries of a few alerts are not a storm, in which open incidents would lose their details.
         let is_exempt = !is_storm
             && first.attempts > 0
             && queue.failing_since.is_some()
-            && self.queues.waiting(&to).len() < BURST;
+            && lane.due.len() < BURST;
         let lines = self.lines_to_gather(&first, is_storm, cx.now);
         let mut entries = vec![first];
         let is_complete = self.add_lines(&mut entries, lines, cx);
         if !is_storm || is_complete {
-            let pace = &mut self.queues.queue(&to).pace;
+            let queue = self.queues.queue(&to);
             // A digest of stale lines must not revive a past storm, which would delay open incidents.
             if !is_exempt {
-                pace.sent(if is_storm { entries.len() } else { 1 }, cx.now);
+                let own = entries
+                    .iter()
+                    .filter(|it| Lane::index_of(&it.subject) == index);
+                let count = if is_storm { own.count() } else { 1 };
+                queue.lanes[index].pace.sent(count, cx.now);
             }
+            queue.shares_digest = is_near_limit;
             if is_near_limit {
-                pace.slow_down(cx.now);
+                for lane in &mut queue.lanes {
+                    lane.pace.slow_down(cx.now);
+                }
             }
         }
         entries
@@ -106,8 +118,9 @@ impl Delivery {
         if !joins(first) {
             return Vec::new();
         }
-        let waiting = self.queues.waiting(&Destination::of(first));
-        let heads = [first.id].into_iter().chain(waiting);
+        let heads = [first.id]
+            .into_iter()
+            .chain(self.queues.waiting_with(first));
         heads
             .filter_map(|id| self.entries.get(&id))
             .filter(|head| joins(&head.entry))

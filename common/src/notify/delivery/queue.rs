@@ -9,7 +9,7 @@ use std::time::Duration;
 use vigilmon_model::id::{ChannelId, ProjectId};
 use vigilmon_model::time::Time;
 
-use super::pace::Pace;
+use super::lane::Lane;
 use super::rejections::Rejections;
 use crate::notify::row::{OutboxEntry, RowSubject};
 
@@ -123,11 +123,12 @@ pub(super) struct ChannelQueue {
     pub(super) held_until: Option<Time>,
     /// The latest time of the next attempt, while the destination is [unreachable](super::probes).
     pub(super) probe_at: Option<Time>,
-    /// Heads of lines by the time at which they are due.
-    due: BTreeSet<(Time, u64)>,
-    /// Like `due`, for test notifications, which do not wait for digests.
+    /// By [`Lane::index_of`].
+    pub(super) lanes: [Lane; 2],
+    /// Whether the lanes share the next digest, because the channel is near its rate limit.
+    pub(super) shares_digest: bool,
+    /// Like [`Lane::due`], for test notifications, which do not wait for digests.
     tests: BTreeSet<(Time, u64)>,
-    pub(super) pace: Pace,
     pub(super) rejections: Rejections,
     /// The number of concurrent requests that the service allows, if it has a limit.
     pub(super) connection_limit: Option<usize>,
@@ -148,20 +149,26 @@ impl ChannelQueue {
 
     /// The earliest start of the next attempt, ignoring concurrency limits.
     fn next_start(&self) -> Option<Time> {
+        let starts = self
+            .lanes
+            .iter()
+            .filter_map(|it| it.next_start(&self.rejections));
         let due = match self.tests.first() {
-            Some((due, _)) => Some(*due),
-            None => self
-                .pace
-                .next_digest()
-                .max(Some(self.rejections.next_start(&self.due)?)),
+            Some((due, _)) => *due,
+            None => starts.min()?,
         };
-        due.max(self.held_until)
+        Some(due).max(self.held_until)
     }
 
     fn pop_next(&mut self, now: Time) -> Option<(Time, u64)> {
-        self.tests
-            .pop_first()
-            .or_else(|| self.due.take(&self.rejections.pick(&self.due, now)?))
+        self.tests.pop_first().or_else(|| {
+            let is_due = |lane: &Lane| {
+                lane.next_start(&self.rejections)
+                    .is_some_and(|at| at <= now)
+            };
+            let lane = self.lanes.iter_mut().find(|lane| is_due(lane))?;
+            lane.due.take(&self.rejections.pick(&lane.due, now)?)
+        })
     }
 }
 
@@ -248,9 +255,9 @@ impl Queues {
                 reported_failing: _,
                 held_until,
                 probe_at,
-                due,
+                lanes: [alerts, warnings],
+                shares_digest: _,
                 tests,
-                pace,
                 rejections,
                 connection_limit: _,
                 min_interval: _,
@@ -260,9 +267,10 @@ impl Queues {
             *failing_since = failing_since.map(|at| at.moved(by_millis));
             *held_until = held_until.map(|at| at.moved(by_millis));
             *probe_at = probe_at.map(|at| at.moved(by_millis));
-            pace.clock_set(by_millis);
+            alerts.pace.clock_set(by_millis);
+            warnings.pace.clock_set(by_millis);
             rejections.clock_set(by_millis);
-            for due in [due, tests] {
+            for due in [&mut alerts.due, &mut warnings.due, tests] {
                 *due = due
                     .iter()
                     .map(|(at, id)| (at.moved(by_millis), *id))
@@ -373,8 +381,11 @@ impl Queues {
         line.map_or_else(Vec::new, |l| l.entries.iter().map(|(_, id)| *id).collect())
     }
 
-    pub(super) fn next_digest(&self, to: &Destination) -> Option<Time> {
-        self.queues.get(to)?.pace.next_digest()
+    pub(super) fn next_digest(&self, entry: &OutboxEntry) -> Option<Time> {
+        let queue = self.queues.get(&Destination::of(entry))?;
+        queue.lanes[Lane::index_of(&entry.subject)]
+            .pace
+            .next_digest()
     }
 
     /// The earliest attempt of an entry while its channel is backed off.
@@ -418,10 +429,21 @@ impl Queues {
         from.next().is_some_and(|((found, _), _)| found == subject)
     }
 
-    /// The queued line heads of a destination, earliest first.
+    /// The queued line heads of a destination, by lane and then earliest first.
     pub(super) fn waiting(&self, to: &Destination) -> Vec<u64> {
-        let queue = self.queues.get(to);
-        queue.map_or_else(Vec::new, |l| l.due.iter().map(|(_, id)| *id).collect())
+        let lanes = self.queues.get(to).into_iter().flat_map(|it| &it.lanes);
+        lanes.flat_map(Lane::waiting).collect()
+    }
+
+    /// Those of [`Self::waiting`] that can share a digest with this entry.
+    pub(super) fn waiting_with(&self, entry: &OutboxEntry) -> Vec<u64> {
+        let to = Destination::of(entry);
+        match self.queues.get(&to).filter(|queue| !queue.shares_digest) {
+            Some(queue) => queue.lanes[Lane::index_of(&entry.subject)]
+                .waiting()
+                .collect(),
+            None => self.waiting(&to),
+        }
     }
 
     /// The first entry of each idle queue that would miss its probe, with the time of the probe.
@@ -432,7 +454,7 @@ impl Queues {
                 .probe_at?
                 .max(queue.held_until.unwrap_or(now))
                 .max(now);
-            let (due, id) = *queue.due.first()?;
+            let (due, id) = *queue.lanes.iter().find_map(|it| it.due.first())?;
             (due > at).then_some((id, at))
         })
         .collect()
@@ -533,7 +555,7 @@ impl Queues {
             RowSubject::Incident(_)
             | RowSubject::Warning(_)
             | RowSubject::Report(_)
-            | RowSubject::Shift(_) => &mut queue.due,
+            | RowSubject::Shift(_) => &mut queue.lanes[Lane::index_of(&key.0)].due,
         };
         if let Some(armed) = line.armed.take() {
             due.remove(&armed);

@@ -1,6 +1,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use vigilmon_model::id::WarningId;
 use vigilmon_model::id::{ChannelId, Epoch, IncidentId};
 use vigilmon_model::identity::notification_key;
 
@@ -40,6 +41,15 @@ fn test_entry(id: u64, incident: u8, seq: u32, channel: u8, event: &str) -> Outb
 
 fn opened(id: u64, incident: u8, channel: u8) -> OutboxEntry {
     test_entry(id, incident, 1, channel, "incident.opened")
+}
+
+fn warning(id: u64, channel: u8, now: Time) -> OutboxEntry {
+    OutboxEntry {
+        subject: RowSubject::Warning(WarningId::from_bytes(u128::from(id).to_be_bytes())),
+        created_at: now,
+        next_at: now,
+        ..test_entry(id, 0, 1, channel, "monitor.degraded")
+    }
 }
 
 fn resolved(id: u64, incident: u8, channel: u8) -> OutboxEntry {

@@ -10,6 +10,16 @@ use crate::notify::testkit::service_channel;
 /// Opens an incident after each gap (in seconds) and delivers everything. Returns the second at
 /// which each message was sent. The wall clock jumps by `clock_step` seconds before each incident.
 fn send_times(service: &'static Service, gaps: &[u64], clock_step: i64) -> Vec<u64> {
+    send_times_with_warnings(service, gaps, clock_step, 0)
+}
+
+/// Bit `n` of `warnings` replaces incident `n` with a warning.
+fn send_times_with_warnings(
+    service: &'static Service,
+    gaps: &[u64],
+    clock_step: i64,
+    warnings: u128,
+) -> Vec<u64> {
     let (mut fixture, channel) = (Fixture::new(), service_channel(A, service));
     let (mut times, mut second) = (Vec::new(), 0);
     let mut deliver = |fixture: &mut Fixture, mut started: Vec<u64>, second| {
@@ -32,11 +42,15 @@ fn send_times(service: &'static Service, gaps: &[u64], clock_step: i64) -> Vec<u
         fixture
             .machine
             .configure_channel(channel.id, Some(&channel));
-        let started = fixture.add(vec![OutboxEntry {
-            created_at: fixture.now,
-            next_at: fixture.now,
-            ..opened(n.into(), n, A)
-        }]);
+        let entry = match warnings >> n & 1 {
+            0 => OutboxEntry {
+                created_at: fixture.now,
+                next_at: fixture.now,
+                ..opened(n.into(), n, A)
+            },
+            _ => warning(n.into(), A, fixture.now),
+        };
+        let started = fixture.add(vec![entry]);
         deliver(&mut fixture, started, second);
     }
     // Everything was delivered, and nothing was copied to the fallback channel.
@@ -74,8 +88,9 @@ proptest! {
     #[test]
     fn teams_never_gets_more_than_25_messages_in_300_seconds(
         gaps in prop::collection::vec(prop_oneof![20 => 0..12_u64, 1 => 0..150_u64], 0..120),
+        warnings in prop_oneof![Just(0), any::<u128>()],
     ) {
-        let times = send_times(&TEAMS, &gaps, 0);
+        let times = send_times_with_warnings(&TEAMS, &gaps, 0, warnings);
         prop_assert!(!exceeds_teams_limit(&times), "{times:?}");
     }
 }

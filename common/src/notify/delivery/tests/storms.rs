@@ -121,3 +121,25 @@ fn entries_over_the_digest_limit_follow_immediately() {
     let sizes: Vec<usize> = fixture.digests.iter().map(Vec::len).collect();
     assert_eq!(sizes, [DIGEST_MAX, 4]);
 }
+
+#[test]
+fn single_outages_are_sent_immediately_during_a_storm_of_warnings() {
+    let mut fixture = Fixture::new();
+    fixture.machine.set_takes_digests(channel_id(A), true);
+    let mut messages = 0;
+    for second in 0..300 {
+        let mut started = fixture.add(vec![warning(500 + second, A, fixture.now)]);
+        started.extend(fixture.wait(1));
+        started.extend(fixture.digests.pop().map(|it| it[0]));
+        if second % 7 == 0 {
+            let n = second / 7 + 1;
+            assert_eq!(open_now(&mut fixture, n.try_into().unwrap()), [n]);
+            fixture.deliver(n);
+        }
+        for id in started {
+            fixture.deliver(id);
+            messages += 1;
+        }
+    }
+    assert_eq!(messages, 14);
+}
