@@ -43,6 +43,7 @@ mod declined;
 mod durable;
 mod evaluate;
 mod evidence;
+mod expiry;
 mod facts;
 mod flapping;
 mod handover;
