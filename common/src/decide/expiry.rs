@@ -12,18 +12,70 @@ use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_model::time::Time;
 use vigilmon_model::{certificate, identity};
 
+use super::voter::Voter;
 use super::{Effect, MonitorState};
 use crate::warning::{Warning, WarningAbout};
 
 /// The threshold that is recorded for an automatic renewal, which adds one year.
 const RENEWAL_THRESHOLD: Duration = Duration::from_hours(366 * 24);
+/// An [`EarlierExpiry`] ends after this many results, or after [`EARLIER_AGE_MAX`].
+const EARLIER_RESULTS: u8 = 50;
+const EARLIER_AGE_MAX: Duration = Duration::from_hours(24);
+
+/// A date that an agent reported after a later one. The target then has several certificates, so a
+/// later date is no proof of a renewal.
+#[derive(Clone, Debug)]
+pub(super) struct EarlierExpiry {
+    expiry: Expiry,
+    results_left: u8,
+    pub(super) until: Time,
+}
+
+impl Voter {
+    /// Call it before `expiry` replaces the previous one.
+    fn track_earlier_expiry(&mut self, expiry: &Expiry, now: Time) {
+        self.earlier_expiry.take_if(|it| {
+            it.results_left -= 1;
+            it.results_left == 0 || now >= it.until
+        });
+        let date = |it: &Expiry| it.validity.not_after;
+        if !expiry.is_domain()
+            && self
+                .expiry
+                .as_ref()
+                .is_some_and(|it| date(expiry) < date(it))
+            && self
+                .earlier_expiry
+                .as_ref()
+                .is_none_or(|it| date(expiry) <= date(&it.expiry))
+        {
+            self.earlier_expiry = Some(Box::new(EarlierExpiry {
+                expiry: expiry.clone(),
+                results_left: EARLIER_RESULTS,
+                until: now + EARLIER_AGE_MAX,
+            }));
+        }
+    }
+}
 
 impl MonitorState {
-    /// The earliest expiry among those that the connected agents reported last. A disconnected
+    /// Lets a date warn again after its held warning was canceled. The apparent renewal may have been
+    /// the certificate of another backend. Channels that were not silenced then get it a second time.
+    pub(crate) fn forget_expiry_warning(&mut self, expires_at: Time) {
+        self.durable
+            .warned
+            .certificates
+            .retain(|(date, _)| *date != expires_at);
+    }
+
+    /// The earliest expiry among those that the connected agents reported recently. A disconnected
     /// agent may have missed a renewal.
     pub(super) fn earliest_expiry(&self) -> Option<&Expiry> {
         let connected = self.voters.iter().filter(|voter| voter.is_available());
-        let seen = connected.filter_map(|voter| voter.expiry.as_deref());
+        let seen = connected.flat_map(|voter| {
+            let earlier = voter.earlier_expiry.as_ref().map(|it| &it.expiry);
+            voter.expiry.as_deref().into_iter().chain(earlier)
+        });
         seen.min_by_key(|expiry| expiry.validity)
     }
 
@@ -32,8 +84,7 @@ impl MonitorState {
         name.unwrap_or_default()
     }
 
-    /// Records the expiry that a voter reported, and warns if it has reached a new threshold. The
-    /// common case takes two comparisons.
+    /// Records the expiry that a voter reported, and warns if it has reached a new threshold.
     pub(super) fn expiry_seen(
         &mut self,
         voter: usize,
@@ -42,7 +93,8 @@ impl MonitorState {
         now: Time,
         effects: &mut Vec<Effect>,
     ) {
-        let known = &self.voters[voter];
+        let known = &mut self.voters[voter];
+        known.track_earlier_expiry(expiry, now);
         if known.expiry.as_deref() == Some(expiry) && now < known.expiry_due {
             return;
         }

@@ -20,6 +20,7 @@ use vigilmon_model::time::Time;
 use vigilmon_model::trace::CheckTrace;
 use vigilmon_model::vote::SummaryEntry;
 
+use super::expiry::EarlierExpiry;
 use super::inconclusive::Inconclusive;
 use super::rules::Rules;
 
@@ -80,6 +81,7 @@ pub(super) struct Voter {
     /// The last reported certificate or domain expiry, and when it reaches the next threshold.
     pub(super) expiry: Option<Arc<Expiry>>,
     pub(super) expiry_due: Time,
+    pub(super) earlier_expiry: Option<Box<EarlierExpiry>>,
     degraded_change_pending: bool,
     pub(super) inconclusive: Option<Box<Inconclusive>>,
     /// The agent that this one replaces. Cleared by the first vote.
@@ -114,6 +116,7 @@ impl Voter {
             was_critical: false,
             expiry: None,
             expiry_due: Time::EPOCH,
+            earlier_expiry: None,
             degraded_change_pending: false,
             inconclusive: None,
             replaces: None,
@@ -357,6 +360,7 @@ impl Voter {
             // An expiry is a calendar date, and so are its thresholds.
             expiry: _,
             expiry_due: _,
+            earlier_expiry,
             degraded_change_pending: _,
             inconclusive,
             replaces: _,
@@ -367,6 +371,7 @@ impl Voter {
             passes_until_stable: _,
         } = self;
         let times = [down_since].into_iter().chain(lost).chain(turned_down);
+        let times = times.chain(earlier_expiry.as_mut().map(|it| &mut it.until));
         for at in times.chain(inconclusive.iter_mut().flat_map(|it| it.times())) {
             *at = at.moved(by_millis);
         }

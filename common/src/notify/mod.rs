@@ -54,4 +54,4 @@ pub mod zone;
 pub use service::{SERVICES, discord, slack};
 
 #[cfg(test)]
-mod testkit;
+pub(crate) mod testkit;

@@ -78,7 +78,7 @@ pub(super) fn then(mut route: Route, steps: &[(u64, &[u8])]) -> Route {
     route
 }
 
-pub(super) fn routing(channels: &[u8], routes: Vec<Route>) -> Routing {
+pub(crate) fn routing(channels: &[u8], routes: Vec<Route>) -> Routing {
     Routing {
         silences: Vec::new(),
         channels: channels

@@ -141,6 +141,9 @@ pub fn fire(
     let warning = body.data.warning.as_ref();
     let expires_at = warning.and_then(|warning| warning.expires_at);
     if !state.still_warns((id, entry.seq), expires_at) {
+        if let Some(expires_at) = expires_at {
+            state.forget_expiry_warning(expires_at);
+        }
         return withdraw(entry, "the warning no longer applies");
     }
     let severity = warning.and_then(|warning| warning.severity.parse().ok());

@@ -5,6 +5,9 @@ use vigilmon_model::monitor::http::DegradedLatency;
 use vigilmon_model::monitor::{DomainDraft, HttpSpec, KindDraft};
 
 use super::*;
+use crate::notify::row::RowState;
+use crate::notify::testkit;
+use crate::notify::warnings::{fire, plan};
 use crate::warning::{Warning, WarningAbout};
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -272,6 +275,47 @@ fn alternating_old_and_renewed_certificates_do_not_repeat_a_warning() {
         warnings.extend(world.warnings_during(30, &Outcome::Up));
     }
     assert_eq!(warnings.len(), 1);
+}
+
+#[test]
+fn the_earlier_of_two_certificates_applies_for_50_results_or_a_day() {
+    for (interval, results) in [(30, 50), (6 * 3600, 4)] {
+        let mut monitor = monitor(1);
+        monitor.spec.interval = secs(interval);
+        let mut world = World::up(monitor);
+        let mut shown_after = |days| {
+            world.certificate = Some(certificate(days));
+            world.advance(secs(interval));
+            world.report(0, &Outcome::Up);
+            world.state.view(world.now).certificate_expires_at.unwrap()
+        };
+        shown_after(79);
+        for days in [9, 79, 40, 9].into_iter().chain(vec![79; results - 1]) {
+            assert_eq!(shown_after(days), certificate(9).not_after);
+        }
+        assert_eq!(shown_after(79), certificate(79).not_after);
+    }
+}
+
+#[test]
+fn a_warning_that_an_apparent_renewal_canceled_is_raised_again() {
+    let mut world = World::up(monitor(1));
+    world.certificate = Some(certificate(4));
+    let [warning] = world.warnings_during(30, &Outcome::Up).try_into().unwrap();
+    let routing = testkit::routing(&[1], Vec::new());
+    let held = plan(&warning, &[], &routing, &mut || 1).remove(0);
+    for (days, raised, is_sent) in [(79, 0, false), (4, 1, true), (79, 0, true), (4, 0, true)] {
+        world.certificate = Some(certificate(days));
+        assert_eq!(world.warnings_during(120, &Outcome::Up).len(), raised);
+        let fired = fire(
+            held.clone(),
+            &world.monitor.spec,
+            &mut world.state,
+            &routing,
+            world.now,
+        );
+        assert_eq!(fired.state == RowState::Pending, is_sent);
+    }
 }
 
 #[test]
