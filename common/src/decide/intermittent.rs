@@ -6,6 +6,8 @@
 //!   whose failures can fall on the same regions each time.
 //! - Every pass is a sample. A failure is one only if the agent's previous check passed, so an outage
 //!   counts once per agent, and only if [the target caused it](is_caused_by_target).
+//! - An unanswered connection attempt is also a sample, unless the previous one came from the same
+//!   uplink, which may be lossy. Each region has its own uplink, except the built-in ones.
 //! - Each period shifts bits into a history of 32: three ones if at least 20% of its samples failed, a
 //!   one from 5%, and otherwise a zero.
 //! - A failure raises the warning if half of the bits are set, so a repaired target never raises it.
@@ -17,6 +19,7 @@
 
 use std::time::Duration;
 
+use vigilmon_model::name::Region;
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_model::phrase::INTERMITTENT;
 use vigilmon_model::result::{CheckResult, Run};
@@ -43,6 +46,8 @@ pub(super) struct IntermittentFailures {
     period_started_at: Time,
     samples: u32,
     failures: u32,
+    /// The uplink of the last sample that was an unanswered connection attempt.
+    unanswered_from: Option<Region>,
     /// The only part that is stored.
     pub(super) warning: Option<DegradedWarning>,
 }
@@ -54,6 +59,7 @@ impl IntermittentFailures {
             period_started_at: now,
             samples: 0,
             failures: 0,
+            unanswered_from: None,
             warning,
         })
     }
@@ -112,11 +118,15 @@ impl MonitorState {
         match &result.outcome {
             Outcome::Up | Outcome::Degraded(_) => self.sample_pass(result.started, now, effects),
             Outcome::Down(reason)
-                if previous.is_some_and(|it| !it.is_down())
-                    && self.samples_failures()
-                    && is_caused_by_target(result, reason) =>
+                if previous.is_some_and(|it| !it.is_down()) && self.samples_failures() =>
             {
-                self.sample_failure(index, reason, result.started, now, effects);
+                let is_sample = match is_unanswered(result, reason) {
+                    true => self.record_uplink(index, result.started),
+                    false => is_caused_by_target(result, reason),
+                };
+                if is_sample {
+                    self.sample_failure(index, reason, result.started, now, effects);
+                }
             }
             Outcome::Down(_) | Outcome::Inconclusive(_) => {}
         }
@@ -143,6 +153,20 @@ impl MonitorState {
     fn samples_failures(&self) -> bool {
         let is_planned = self.is_in_maintenance && self.intermittent_warning().is_none();
         !is_planned && !self.facts.0.spec.invert && !self.rules.is_cached
+    }
+
+    /// Records the uplink of an unanswered attempt. Returns whether it differs from the previous one.
+    fn record_uplink(&mut self, index: usize, started: Time) -> bool {
+        let (region, built_in) = (&self.voters[index].region, &self.rules.built_in);
+        let uplink = if built_in.contains(region) {
+            &built_in[0]
+        } else {
+            region
+        };
+        let recent = self
+            .intermittent
+            .get_or_insert_with(|| IntermittentFailures::new(None, started));
+        recent.unanswered_from.replace(uplink.clone()).as_ref() != Some(uplink)
     }
 
     fn sample_pass(&mut self, started: Time, now: Time, effects: &mut Vec<Effect>) {
@@ -191,16 +215,27 @@ impl MonitorState {
     }
 }
 
+fn failed_in(result: &CheckResult, phase: Phase) -> bool {
+    result
+        .trace
+        .as_ref()
+        .is_some_and(|it| it.phase == Some(phase))
+}
+
+/// Whether a TCP connection was neither accepted nor refused.
+fn is_unanswered(result: &CheckResult, reason: &Reason) -> bool {
+    failed_in(result, Phase::Connect)
+        && matches!(
+            reason.code,
+            ReasonCode::Timeout | ReasonCode::TcpUnreachable
+        )
+}
+
 /// Whether the target accepted or refused the connection, which excludes most faults of the agent's own
 /// network. A rate limit may apply only to the agent.
 fn is_caused_by_target(result: &CheckResult, reason: &Reason) -> bool {
-    use ReasonCode::{TcpRefused, TcpUnreachable, Timeout};
     // The phases of a multi-step check include the connections of its earlier steps.
-    let has_failed_to_connect = match result.trace.as_ref().and_then(|it| it.phase) {
-        Some(Phase::Dns) => true,
-        Some(Phase::Connect) => matches!(reason.code, Timeout | TcpUnreachable),
-        Some(Phase::Tls | Phase::FirstByte | Phase::Transfer) | None => false,
-    };
-    let was_accepted = result.phases.connect.is_some() && !has_failed_to_connect;
-    (was_accepted || reason.code == TcpRefused) && reason.status_code != Some(TOO_MANY_REQUESTS)
+    let was_accepted = result.phases.connect.is_some() && !failed_in(result, Phase::Dns);
+    (was_accepted || reason.code == ReasonCode::TcpRefused)
+        && reason.status_code != Some(TOO_MANY_REQUESTS)
 }

@@ -138,7 +138,7 @@ fn fail_in(result: &mut CheckResult, phase: Phase, code: ReasonCode) {
 
 #[test]
 fn one_broken_backend_in_round_robin_warns_once_and_clears_once() {
-    for (regions, backends) in [(1, 2), (1, 3), (1, 4), (3, 4)] {
+    for (regions, backends) in [(1, 2), (1, 3), (1, 4), (2, 4), (3, 4)] {
         let mut site = Site::new(regions);
         let is_broken = |it: Request| it.number.is_multiple_of(backends);
         let [raised] = site.run(30, is_broken).try_into().unwrap();
@@ -193,16 +193,37 @@ fn only_failures_that_the_target_causes_warn() {
         it.phases.connect = None;
         it.outcome = Outcome::Down(Reason::new(ReasonCode::Timeout, ""));
     }));
-    // A lossy uplink in a later step of a multi-step check.
-    assert!(!warns(|it| fail_in(
-        it,
-        Phase::Connect,
-        ReasonCode::Timeout
-    )));
+    // A failed lookup in a later step of a multi-step check.
+    assert!(!warns(|it| fail_in(it, Phase::Dns, ReasonCode::DnsFailure)));
     assert!(!warns(|it| {
         it.outcome = Outcome::Down(Reason::new(ReasonCode::HttpStatus, "").with_status(429));
     }));
     assert!(!warns(|it| it.outcome = inconclusive()));
+}
+
+#[test]
+fn connection_timeouts_warn_only_if_several_uplinks_have_them() {
+    // The first `lossy` regions have timeouts, and the first `built_in` ones share an uplink.
+    for (lossy, built_in, expected) in [
+        (3, 0, 1),
+        (2, 0, 1),
+        (1, 0, 0),
+        (3, 3, 0),
+        (2, 2, 0),
+        (3, 2, 1),
+    ] {
+        let mut site = Site::tolerant(3);
+        site.world
+            .state
+            .set_built_in(&(0..built_in).map(region).collect());
+        site.failure = |it| fail_in(it, Phase::Connect, ReasonCode::Timeout);
+        let warnings = site.run(600, |it| it.region < lossy && a_quarter(it));
+        assert_eq!(
+            warnings.len(),
+            expected,
+            "{lossy} lossy, {built_in} built in"
+        );
+    }
 }
 
 #[test]
