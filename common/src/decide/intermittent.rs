@@ -11,9 +11,10 @@
 //! - Each period shifts bits into a history of 32: three ones if at least 20% of its samples failed, a
 //!   one from 5%, and otherwise a zero.
 //! - A failure raises the warning if half of the bits are set, so a repaired target never raises it.
-//!   The warning clears when no bit is set.
+//! - The warning clears when at most three bits are set, which tolerates one deployment. Until none is
+//!   set, the next warning needs three quarters of the bits.
 //! - A global incident, a changed check and a restart discard the history. An open warning then needs
-//!   32 good periods.
+//!   29 good periods.
 //!
 //! The warning does not affect votes, status or uptime.
 
@@ -36,6 +37,12 @@ const PERIOD_SAMPLES_MIN: u32 = 8;
 const PERIOD_MIN: Duration = Duration::from_mins(2);
 /// The number of set bits at which a failure raises the warning.
 const RAISE_BITS: u32 = 16;
+/// Replaces [`RAISE_BITS`] after a warning, so that a borderline target does not keep warning.
+const RAISE_AGAIN_BITS: u32 = 24;
+/// The number of set bits at which the warning clears.
+const CLEAR_BITS: u32 = 3;
+/// The shortest history that keeps a warning open.
+const OPEN_HISTORY: u32 = 0b1111;
 const TOO_MANY_REQUESTS: u16 = 429;
 
 /// A monitor's recent isolated failures. A monitor without any has no such record.
@@ -43,6 +50,7 @@ const TOO_MANY_REQUESTS: u16 = 429;
 pub(super) struct IntermittentFailures {
     /// The completed periods. The lowest bit is the newest.
     history: u32,
+    raise_bits: u32,
     period_started_at: Time,
     samples: u32,
     failures: u32,
@@ -55,7 +63,8 @@ pub(super) struct IntermittentFailures {
 impl IntermittentFailures {
     fn new(warning: Option<DegradedWarning>, now: Time) -> Box<Self> {
         Box::new(Self {
-            history: warning.is_some().into(),
+            history: if warning.is_some() { OPEN_HISTORY } else { 0 },
+            raise_bits: RAISE_BITS,
             period_started_at: now,
             samples: 0,
             failures: 0,
@@ -174,9 +183,18 @@ impl MonitorState {
             return;
         };
         recent.add_sample(false, started);
-        if recent.history == 0 && recent.failures == 0 {
-            let text = "checks no longer fail intermittently";
-            self.clear_intermittent(Reason::new(ReasonCode::Intermittent, text), now, effects);
+        if let Some(open) = recent
+            .warning
+            .take_if(|_| recent.history.count_ones() <= CLEAR_BITS)
+        {
+            recent.raise_bits = RAISE_AGAIN_BITS;
+            let reason = Reason::new(
+                ReasonCode::Intermittent,
+                "checks no longer fail intermittently",
+            );
+            effects.push(self.cleared_event(open, now, reason, now));
+        } else if recent.history == 0 && recent.failures == 0 {
+            self.intermittent = None;
         }
     }
 
@@ -191,7 +209,7 @@ impl MonitorState {
         let known = self.intermittent.take();
         let mut recent = known.unwrap_or_else(|| IntermittentFailures::new(None, started));
         recent.add_sample(true, started);
-        if recent.warning.is_none() && recent.history.count_ones() >= RAISE_BITS {
+        if recent.warning.is_none() && recent.history.count_ones() >= recent.raise_bits {
             let open = DegradedWarning {
                 seq: 1,
                 ..self.new_warning("intermittent", self.rules.severity.lower(), now)

@@ -13,6 +13,7 @@
 
 use vigilmon_model::monitor::{CompactMonitor, Monitor};
 use vigilmon_model::name::Region;
+use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::time::Time;
 
 use super::backstop::Backstop;
@@ -46,6 +47,8 @@ impl MonitorState {
         if resumed || check_hash != self.check_hash {
             if resumed || previous.target_hash() != self.facts.target_hash() {
                 self.forget_reachability();
+                let reason = Reason::new(ReasonCode::TargetChanged, "the target was changed");
+                self.clear_intermittent(reason, now, effects);
             }
             self.forget_votes();
             self.reset_intermittent(now);

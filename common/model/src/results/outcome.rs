@@ -328,6 +328,8 @@ reason_codes! {
     /// A share of the checks keeps failing. Never the reason of an outcome, because older versions
     /// reject unknown codes there.
     Intermittent = "intermittent";
+    /// Ends a warning about the previous target. Never the reason of an outcome.
+    TargetChanged = "target_changed";
 }
 
 impl fmt::Display for ReasonCode {

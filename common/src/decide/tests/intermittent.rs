@@ -2,6 +2,7 @@
 
 use vigilmon_model::id::ChannelId;
 use vigilmon_model::identity;
+use vigilmon_model::monitor::{HttpSpec, Kind};
 use vigilmon_model::phrase::INTERMITTENT;
 use vigilmon_model::trace::{CheckTrace, Phase};
 
@@ -309,8 +310,8 @@ fn interruptions_neither_repeat_the_warning_nor_clear_it_early() {
             let (mut site, raised) = Site::warned();
             interrupt(&mut site);
             assert_eq!(site.run(keeps_failing_for, a_quarter), [], "{n}");
-            assert_eq!(site.run(58, none), [], "{n}");
-            let [cleared] = site.run(12, none).try_into().unwrap();
+            assert_eq!(site.run(50, none), [], "{n}");
+            let [cleared] = site.run(14, none).try_into().unwrap();
             assert_eq!((cleared.id, cleared.seq), (raised.id, 2), "{n}");
         }
     }
@@ -329,4 +330,30 @@ fn pausing_or_removing_the_monitor_clears_the_warning() {
         let [cleared] = world.warnings().try_into().unwrap();
         assert_eq!((cleared.id, cleared.reason.code), (raised.id, code));
     }
+}
+
+#[test]
+fn occasional_failures_neither_keep_the_warning_open_nor_hide_the_next() {
+    let occasional: [fn(Request) -> bool; 2] =
+        [|it| it.is_among(10), |it| it.seconds % (55 * 60) < 42];
+    for fails in occasional {
+        let (mut site, raised) = Site::warned();
+        let [cleared] = site.run(180, fails).try_into().unwrap();
+        assert_eq!((cleared.id, cleared.seq), (raised.id, 2));
+        let [next] = site.run(45, |it| it.is_among(300)).try_into().unwrap();
+        assert_ne!(next.id, raised.id);
+    }
+}
+
+#[test]
+fn another_target_clears_the_warning() {
+    let (mut site, raised) = Site::warned();
+    let http = HttpSpec::to("https://other.example.com".parse().unwrap());
+    site.world
+        .save(|it| it.spec.kind = Kind::Http(Box::new(http)));
+    let [cleared] = site.world.warnings().try_into().unwrap();
+    assert_eq!(
+        (cleared.id, cleared.reason.code.as_str()),
+        (raised.id, "target_changed")
+    );
 }

@@ -48,8 +48,12 @@ pub(super) fn of_warning(data: &Data, warning: &WarningPart, at: Time, zone: &Zo
         message.add_fact(label, zone.format(at));
         return message;
     };
-    let has_recovered =
-        !has_code(ReasonCode::MonitorPaused) && !has_code(ReasonCode::MonitorRemoved);
+    let edits = [
+        ReasonCode::MonitorPaused,
+        ReasonCode::MonitorRemoved,
+        ReasonCode::TargetChanged,
+    ];
+    let has_recovered = !edits.into_iter().any(has_code);
     let (marker, word) = match has_recovered {
         true => (Marker::Green, format!("NO LONGER {state}")),
         false => (Marker::Grey, "CLOSED".to_owned()),

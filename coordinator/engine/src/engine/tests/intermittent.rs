@@ -26,7 +26,7 @@ async fn restarts_repeat_neither_the_warning_nor_its_end() {
     for _ in 0..2 {
         fail_in_turn(&world, 20).await;
         world = world.restart().await;
-        world.report_for(secs(3600), &[UP; 3]).await;
+        world.report_for(secs(3300), &[UP; 3]).await;
         assert_eq!(events(&world), ["monitor.degraded"]);
     }
     for _ in 0..2 {
