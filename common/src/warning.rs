@@ -1,4 +1,4 @@
-//! Warnings: notifications without an incident, about slow responses, intermittent failures, or an
+//! Warnings: notifications without an incident, about slow responses, partial failures, or an
 //! expiring certificate or domain.
 //!
 //! They do not affect votes, status or uptime. [`crate::decide`] raises them, and
@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use vigilmon_model::id::{ChannelId, WarningId};
 use vigilmon_model::monitor::Severity;
-use vigilmon_model::outcome::Reason;
+use vigilmon_model::outcome::{Reason, ReasonCode};
+use vigilmon_model::phrase;
 use vigilmon_model::time::Time;
 
 use crate::incident::MonitorFacts;
@@ -35,7 +36,7 @@ pub struct Warning {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum WarningAbout {
     /// Responses are slower than the threshold. It is zero for the warning of a Nagios plugin, and for
-    /// intermittent failures.
+    /// partial failures.
     Degraded { threshold: Duration },
     /// The end of a [`Self::Degraded`] warning.
     DegradedCleared { lasted: Duration },
@@ -62,6 +63,31 @@ impl WarningAbout {
             Self::DegradedCleared { .. } => DEGRADED_CLEARED,
             Self::CertificateExpiring { .. } => CERTIFICATE_EXPIRING,
             Self::DomainExpiring { .. } => DOMAIN_EXPIRING,
+        }
+    }
+}
+
+/// A fault that affects only some visitors of a target, and leaves its monitor up. Each kind has its own
+/// `degraded` warning, so that none hides another.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub enum PartialFailure {
+    Intermittent,
+}
+
+impl PartialFailure {
+    pub const ALL: [Self; 1] = [Self::Intermittent];
+
+    pub(crate) const fn code(self) -> ReasonCode {
+        match self {
+            Self::Intermittent => ReasonCode::Intermittent,
+        }
+    }
+
+    /// The note beside the monitor's status.
+    pub(crate) const fn note(self) -> &'static str {
+        match self {
+            Self::Intermittent => phrase::INTERMITTENT,
         }
     }
 }

@@ -133,7 +133,7 @@ impl StateStore for WatchedState {
     async fn load_compact(&self) -> Result<Loaded, StoreError> {
         let mut stored = self.disk.load_compact().await?;
         if self.sim.has(Defect::WarningsNotStored) {
-            stored.intermittent_warnings.clear();
+            stored.partial_warnings.clear();
         }
         let defective = Loaded::from(self.load().await?);
         Ok(Loaded {

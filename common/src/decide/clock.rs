@@ -63,7 +63,7 @@ impl MonitorState {
             wake,
             steady: _,
             fast_since,
-            intermittent,
+            partial,
             last_checked_at,
         } = self;
         for voter in voters {
@@ -98,7 +98,7 @@ impl MonitorState {
             .chain(optional.into_iter().flatten())
             .chain(pending_change.as_mut().map(|it| it.time()))
             .chain(backstop.times())
-            .chain(intermittent.iter_mut().flat_map(|it| it.times()))
+            .chain(partial.times())
             .chain(downtime.as_mut().map(|it| it.time()))
             .chain(status_before_restart.as_mut().map(LastStatus::time));
         for at in times {

@@ -15,8 +15,6 @@
 //!   set, the next warning needs three quarters of the bits.
 //! - A global incident, a changed check and a restart discard the history. An open warning then needs
 //!   29 good periods.
-//!
-//! The warning does not affect votes, status or uptime.
 
 use std::time::Duration;
 
@@ -29,7 +27,7 @@ use vigilmon_model::trace::Phase;
 
 use super::{Effect, MonitorState};
 use crate::incident::Scope;
-use crate::warning::{DegradedWarning, WarningAbout};
+use crate::warning::DegradedWarning;
 
 /// With fewer samples, a single failure would be too large a share.
 const PERIOD_SAMPLES_MIN: u32 = 8;
@@ -61,7 +59,7 @@ pub(super) struct IntermittentFailures {
 }
 
 impl IntermittentFailures {
-    fn new(warning: Option<DegradedWarning>, now: Time) -> Box<Self> {
+    pub(super) fn new(warning: Option<DegradedWarning>, now: Time) -> Box<Self> {
         Box::new(Self {
             history: if warning.is_some() { OPEN_HISTORY } else { 0 },
             raise_bits: RAISE_BITS,
@@ -94,19 +92,6 @@ impl IntermittentFailures {
 }
 
 impl MonitorState {
-    /// The open warning about intermittent failures. Commit it together with [`Self::durable`].
-    #[doc(hidden)]
-    #[must_use]
-    pub fn intermittent_warning(&self) -> Option<&DegradedWarning> {
-        self.intermittent.as_ref()?.warning.as_ref()
-    }
-
-    /// Restores a stored [`Self::intermittent_warning`].
-    #[doc(hidden)]
-    pub fn restore_intermittent_warning(&mut self, warning: DegradedWarning) {
-        self.intermittent = Some(IntermittentFailures::new(Some(warning), self.created_at));
-    }
-
     /// Samples a result before its voter records it.
     pub(super) fn sample_result(
         &mut self,
@@ -143,24 +128,14 @@ impl MonitorState {
 
     /// Discards the samples, but keeps an open warning.
     pub(super) fn reset_intermittent(&mut self, now: Time) {
-        let open = self.intermittent.take().and_then(|it| it.warning);
-        self.intermittent = open.map(|it| IntermittentFailures::new(Some(it), now));
-    }
-
-    pub(super) fn clear_intermittent(
-        &mut self,
-        reason: Reason,
-        now: Time,
-        effects: &mut Vec<Effect>,
-    ) {
-        if let Some(open) = self.intermittent.take().and_then(|it| it.warning) {
-            effects.push(self.cleared_event(open, now, reason, now));
-        }
+        let open = self.partial.intermittent.take().and_then(|it| it.warning);
+        self.partial.intermittent = open.map(|it| IntermittentFailures::new(Some(it), now));
     }
 
     /// Failures in maintenance cannot raise the warning, but they keep it open.
     fn samples_failures(&self) -> bool {
-        let is_planned = self.is_in_maintenance && self.intermittent_warning().is_none();
+        let recent = self.partial.intermittent.as_ref();
+        let is_planned = self.is_in_maintenance && recent.is_none_or(|it| it.warning.is_none());
         !is_planned && !self.facts.0.spec.invert && !self.rules.is_cached
     }
 
@@ -173,13 +148,14 @@ impl MonitorState {
             region
         };
         let recent = self
+            .partial
             .intermittent
             .get_or_insert_with(|| IntermittentFailures::new(None, started));
         recent.unanswered_from.replace(uplink.clone()).as_ref() != Some(uplink)
     }
 
     fn sample_pass(&mut self, started: Time, now: Time, effects: &mut Vec<Effect>) {
-        let Some(recent) = &mut self.intermittent else {
+        let Some(recent) = &mut self.partial.intermittent else {
             return;
         };
         recent.add_sample(false, started);
@@ -194,7 +170,7 @@ impl MonitorState {
             );
             effects.push(self.cleared_event(open, now, reason, now));
         } else if recent.history == 0 && recent.failures == 0 {
-            self.intermittent = None;
+            self.partial.intermittent = None;
         }
     }
 
@@ -206,30 +182,19 @@ impl MonitorState {
         now: Time,
         effects: &mut Vec<Effect>,
     ) {
-        let known = self.intermittent.take();
+        let known = self.partial.intermittent.take();
         let mut recent = known.unwrap_or_else(|| IntermittentFailures::new(None, started));
         recent.add_sample(true, started);
         if recent.warning.is_none() && recent.history.count_ones() >= recent.raise_bits {
-            let open = DegradedWarning {
-                seq: 1,
-                ..self.new_warning("intermittent", self.rules.severity.lower(), now)
-            };
             let region = &self.voters[index].region;
             let text = format!("{INTERMITTENT}, most recently in {region}: {failure}");
             let reason = Reason {
                 status_code: failure.status_code,
                 ..Reason::new(ReasonCode::Intermittent, text)
             };
-            let threshold = Duration::ZERO;
-            effects.push(self.degraded_event(
-                &open,
-                WarningAbout::Degraded { threshold },
-                reason,
-                now,
-            ));
-            recent.warning = Some(open);
+            recent.warning = Some(self.raise_partial(reason, now, effects));
         }
-        self.intermittent = Some(recent);
+        self.partial.intermittent = Some(recent);
     }
 }
 

@@ -55,6 +55,7 @@ mod last_pass;
 mod local_name;
 mod manual;
 mod outvoted;
+mod partial;
 mod pending;
 mod readings;
 mod region;
@@ -158,7 +159,7 @@ pub struct MonitorState {
     steady: bool,
     /// When response times returned to normal, while a degraded warning is still active.
     fast_since: Option<Time>,
-    intermittent: Option<Box<intermittent::IntermittentFailures>>,
+    partial: partial::PartialFailures,
     /// The start of the latest conclusive check. Unlike votes, it outlasts a pause or an edit.
     last_checked_at: Option<Time>,
 }
@@ -255,7 +256,7 @@ impl MonitorState {
             wake: now,
             steady: false,
             fast_since: None,
-            intermittent: None,
+            partial: partial::PartialFailures::default(),
             last_checked_at: None,
         };
         state
@@ -428,7 +429,7 @@ impl MonitorState {
             }
         }
         let up = result.outcome == Outcome::Up;
-        if !up || self.intermittent.is_some() {
+        if !up || self.partial.intermittent.is_some() {
             self.sample_result(index, result, now, effects);
         }
         if self.steady && up && self.voters[index].renew(result, now, window) {

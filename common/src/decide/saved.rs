@@ -48,7 +48,7 @@ impl MonitorState {
             if resumed || previous.target_hash() != self.facts.target_hash() {
                 self.forget_reachability();
                 let reason = Reason::new(ReasonCode::TargetChanged, "the target was changed");
-                self.clear_intermittent(reason, now, effects);
+                self.clear_partial(&reason, now, effects);
             }
             self.forget_votes();
             self.reset_intermittent(now);

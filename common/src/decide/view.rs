@@ -6,13 +6,13 @@ use vigilmon_model::duration;
 use vigilmon_model::id::IncidentId;
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::{OutcomeKind, Reason, ReasonCode};
-use vigilmon_model::phrase::{FAILING_SINCE, FLAPPING, with_intermittent};
+use vigilmon_model::phrase::{FAILING_SINCE, FLAPPING, with_notes};
 use vigilmon_model::plural::counted;
 use vigilmon_model::time::Time;
 
 use super::region::RegionState;
 use super::{Activity, AgentIssueKind, MonitorState};
-use crate::incident::{Scope, VoteState};
+use crate::incident::VoteState;
 
 /// A monitor's overall status.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
@@ -157,12 +157,10 @@ impl MonitorState {
 
     pub(super) fn view_at(&self, now: Time) -> View {
         let indexes = 0..self.regions.len();
-        let is_intermittent =
-            self.intermittent_warning().is_some() && self.scope() != Some(Scope::Global);
         View {
             status: self.status,
             since: self.since,
-            reason: with_intermittent(is_intermittent, self.reason(now)),
+            reason: with_notes(&self.warning_notes(), self.reason(now)),
             down_at: self.awaited_deadline(),
             required: self.rules.quorum.required(),
             incident: self

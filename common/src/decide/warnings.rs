@@ -7,7 +7,7 @@
 //!   intermittently slow site warns once. Pausing or removing the monitor also clears it.
 //! - Both notifications are deferred while an incident is open.
 //!
-//! [`super::expiry`] and [`super::intermittent`] have the rules for the other warnings. Warnings do not
+//! [`super::expiry`] and [`super::partial`] have the rules for the other warnings. Warnings do not
 //! affect votes, status or uptime.
 
 use std::time::Duration;
@@ -50,7 +50,7 @@ impl MonitorState {
     #[must_use]
     pub fn still_warns(&self, (id, seq): (WarningId, u32), expires_at: Option<Time>) -> bool {
         let slow = self.durable.warned.degraded.iter();
-        let mut open = slow.chain(self.intermittent_warning());
+        let mut open = slow.chain(self.partial_warnings().map(|(_, open)| open));
         self.activity == Activity::Active
             && match expires_at {
                 Some(warned_of) => self
@@ -61,17 +61,19 @@ impl MonitorState {
     }
 
     /// Whether the open incident takes precedence over a `degraded` warning. Few routes match regional
-    /// incidents, and intermittent failures can keep one open indefinitely.
+    /// incidents, and partial failures can keep one open indefinitely.
     pub(crate) fn postpones_warning(&self, id: WarningId) -> bool {
-        match self.intermittent_warning().is_some_and(|it| it.id == id) {
+        match self.partial_warnings().any(|(_, open)| open.id == id) {
             true => self.scope() == Some(Scope::Global),
             false => self.incident().is_some(),
         }
     }
 
     fn open_warning(&mut self, id: WarningId) -> Option<&mut DegradedWarning> {
-        let intermittent = self.intermittent.iter_mut().flat_map(|it| &mut it.warning);
-        let mut open = intermittent.chain(&mut self.durable.warned.degraded);
+        let mut open = self
+            .partial
+            .warnings_mut()
+            .chain(&mut self.durable.warned.degraded);
         open.find(|it| it.id == id)
     }
 
@@ -86,7 +88,7 @@ impl MonitorState {
             Activity::Removed => (ReasonCode::MonitorRemoved, "the monitor was removed"),
         };
         self.clear_degraded(now, Reason::new(code, text), now, effects);
-        self.clear_intermittent(Reason::new(code, text), now, effects);
+        self.clear_partial(&Reason::new(code, text), now, effects);
     }
 
     /// Raises or clears the warning about slow responses.

@@ -4,7 +4,7 @@
 //! - Routes match warnings by their `event` list, and an empty list matches all. A warning counts
 //!   as global and has its own severity. The monitor's `notify` and default routing also apply.
 //! - An expiry warning that matches no route goes to the channels of the monitor's outages.
-//! - A warning about intermittent failures that matches no route uses the routes that it would match
+//! - A warning about a partial failure that matches no route uses the routes that it would match
 //!   with the monitor's own severity.
 //! - The end of a `degraded` warning goes to exactly the channels that received it, regardless of the
 //!   current routes.
@@ -16,7 +16,6 @@ use std::time::Duration;
 use vigilmon_model::id::{ChannelId, MonitorId};
 use vigilmon_model::identity::notification_key;
 use vigilmon_model::monitor::MonitorSpec;
-use vigilmon_model::outcome::ReasonCode;
 use vigilmon_model::time::Time;
 
 use crate::decide::MonitorState;
@@ -28,7 +27,7 @@ use crate::notify::matching::{About, Case, SelectionRule, asks_for, picks, silen
 use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, Purpose, RowSubject};
 use crate::notify::silenced::{NOW_A_ROTATION, postpone, release, withdraw};
-use crate::warning::{Warning, WarningAbout};
+use crate::warning::{PartialFailure, Warning, WarningAbout};
 
 /// Creates the outbox entries for a warning. `notify` is the monitor's own list, and `ids`
 /// allocates increasing entry IDs.
@@ -75,8 +74,10 @@ pub fn plan(
 #[must_use]
 pub fn direct_channels(warning: &Warning, spec: &MonitorSpec, routing: &Routing) -> Vec<ChannelId> {
     let (case, severity) = (case(warning), spec.severity);
-    let is_intermittent = warning.reason.code == ReasonCode::Intermittent;
-    let inherited = match is_intermittent && picks(&case, &[], routing).is_empty() {
+    let is_partial = PartialFailure::ALL
+        .iter()
+        .any(|it| it.code() == warning.reason.code);
+    let inherited = match is_partial && picks(&case, &[], routing).is_empty() {
         true => picks(&Case { severity, ..case }, &[], routing),
         false => outage_routes(&case, spec, routing),
     };
@@ -212,7 +213,7 @@ mod tests {
     use crate::notify::testkit::{START, channel_id, incident, route, routing};
     use vigilmon_model::id::{Epoch, WarningId};
     use vigilmon_model::monitor::{HttpSpec, Kind, Severity};
-    use vigilmon_model::outcome::Reason;
+    use vigilmon_model::outcome::{Reason, ReasonCode};
 
     const SLOW: WarningAbout = WarningAbout::Degraded {
         threshold: Duration::from_millis(800),

@@ -26,7 +26,7 @@ use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::subscriber::{SubscriberChange, Subscribers};
 use vigilmon_common::status_page::{Post, StatusPage};
 use vigilmon_common::time::Time;
-use vigilmon_common::warning::DegradedWarning;
+use vigilmon_common::warning::{DegradedWarning, PartialFailure};
 
 use super::error::StoreError;
 use super::history::{HistoryNo, HistoryRecord, PendingId};
@@ -142,6 +142,20 @@ pub enum Change {
 }
 
 impl Change {
+    /// Saves a monitor's warning about a partial failure, or removes it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_partial_warning(
+        id: MonitorId,
+        kind: PartialFailure,
+        open: Option<&DegradedWarning>,
+    ) -> Self {
+        match (kind, open.cloned().map(Box::new)) {
+            (PartialFailure::Intermittent, Some(open)) => Self::PutIntermittentWarning(id, open),
+            (PartialFailure::Intermittent, None) => Self::RemoveIntermittentWarning(id),
+        }
+    }
+
     /// The project of the resource that this change saves, if users configure such resources.
     #[doc(hidden)]
     pub fn resource_owner(&self) -> Option<ProjectId> {

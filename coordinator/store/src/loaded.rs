@@ -15,11 +15,11 @@ use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::report::ChannelReport;
 use vigilmon_common::rotation::{Overrides, ShiftNotices};
 use vigilmon_common::status_page::notice::PageDetails;
-use vigilmon_common::warning::DegradedWarning;
+use vigilmon_common::warning::{DegradedWarning, PartialFailure};
 
 use super::record::state::{
-    is_monitor, read, read_disruptions, read_intermittent_warnings, read_monitor, read_overrides,
-    read_page_details, read_reports, read_shift_notices, without_shard,
+    is_monitor, read, read_disruptions, read_monitor, read_overrides, read_page_details,
+    read_partial_warnings, read_reports, read_shift_notices, without_shard,
 };
 use super::{Entry, Seal, State, StoreError};
 
@@ -43,7 +43,7 @@ pub struct Loaded {
     /// Not in `state` for the same reason.
     pub shift_notices: BTreeMap<ChannelId, ShiftNotices>,
     /// Not in `state` for the same reason.
-    pub intermittent_warnings: BTreeMap<MonitorId, DegradedWarning>,
+    pub partial_warnings: BTreeMap<(MonitorId, PartialFailure), DegradedWarning>,
     /// Not in `state` for the same reason.
     pub disruptions: BTreeMap<MonitorId, Disruptions>,
 }
@@ -64,7 +64,7 @@ impl Loaded {
         let overrides = read_overrides(&others)?;
         let shift_notices = read_shift_notices(&others)?;
         let disruptions = read_disruptions(&others)?;
-        let intermittent_warnings = read_intermittent_warnings(&others)?;
+        let partial_warnings = read_partial_warnings(&others)?;
         let decode = |entries: &[Entry]| -> Result<Vec<_>, StoreError> {
             let monitors = entries.iter().map(|(_, value)| read_monitor(value, seal));
             monitors
@@ -88,7 +88,7 @@ impl Loaded {
                 page_details,
                 overrides,
                 shift_notices,
-                intermittent_warnings,
+                partial_warnings,
                 disruptions,
             }))
         })
@@ -114,7 +114,7 @@ impl From<State> for Loaded {
             page_details: BTreeMap::new(),
             overrides: BTreeMap::new(),
             shift_notices: BTreeMap::new(),
-            intermittent_warnings: BTreeMap::new(),
+            partial_warnings: BTreeMap::new(),
             disruptions: BTreeMap::new(),
         }
     }

@@ -32,21 +32,23 @@ pub const NEEDS_CHANNEL_TYPE: &str = "a channel needs a type";
 /// The error of a heartbeat without a schedule.
 pub const NEEDS_SCHEDULE: &str = "a heartbeat needs a schedule";
 
-/// Puts [`INTERMITTENT`] before a text, which may be empty.
+/// Puts the notes about partial failures before a text. Both may be empty.
 #[must_use]
-pub fn with_intermittent(is_intermittent: bool, text: String) -> String {
-    match is_intermittent {
-        true if text.is_empty() => INTERMITTENT.to_owned(),
-        true => format!("{INTERMITTENT}; {text}"),
-        false => text,
+pub fn with_notes(notes: &str, text: String) -> String {
+    match notes {
+        "" => text,
+        _ if text.is_empty() => notes.to_owned(),
+        _ => format!("{notes}; {text}"),
     }
 }
 
-/// The inverse of [`with_intermittent`].
+/// The inverse of [`with_notes`].
 #[must_use]
-pub fn split_intermittent(reason: &str) -> (bool, &str) {
-    match reason.strip_prefix(INTERMITTENT) {
-        Some(rest) => (true, rest.trim_start_matches("; ")),
-        None => (false, reason),
-    }
+pub fn split_notes(reason: &str) -> (&str, &str) {
+    let rest = [INTERMITTENT].iter().fold(reason, |rest, note| {
+        rest.strip_prefix(note)
+            .map_or(rest, |it| it.trim_start_matches("; "))
+    });
+    let notes = &reason[..reason.len() - rest.len()];
+    (notes.trim_end_matches("; "), rest)
 }

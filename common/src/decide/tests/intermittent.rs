@@ -161,7 +161,7 @@ fn one_broken_backend_in_round_robin_warns_once_and_clears_once() {
         ));
         assert_eq!((cleared.id, cleared.seq), (raised.id, 2));
         assert_eq!(cleared.told, channels);
-        assert!(!site.shows_warning() && site.world.state.intermittent.is_none());
+        assert!(!site.shows_warning() && site.world.state.partial.intermittent.is_none());
     }
 }
 

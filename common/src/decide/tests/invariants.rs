@@ -1,7 +1,7 @@
 //! The invariants that are checked after every input.
 
 use super::*;
-use crate::warning::WarningAbout;
+use crate::warning::{PartialFailure, WarningAbout};
 
 pub(super) fn check(
     state: &MonitorState,
@@ -23,8 +23,10 @@ pub(super) fn check(
                     warning.about,
                     WarningAbout::CertificateExpiring { .. } | WarningAbout::DomainExpiring { .. }
                 );
-                let is_intermittent = warning.reason.code == ReasonCode::Intermittent;
-                let allows_it = |it: &Incident| is_intermittent && it.scope == Scope::Regional;
+                let is_partial = PartialFailure::ALL
+                    .iter()
+                    .any(|it| it.code() == warning.reason.code);
+                let allows_it = |it: &Incident| is_partial && it.scope == Scope::Regional;
                 assert!(
                     is_expiring || open.as_ref().is_none_or(allows_it),
                     "an incident takes precedence over this warning"

@@ -212,10 +212,9 @@ impl World {
     /// Simulates a coordinator restart, which keeps only the durable state.
     fn restart(&mut self) {
         let durable = self.state.durable();
-        let warning = self.state.intermittent_warning().cloned();
-        self.state = MonitorState::new(&self.monitor, durable, epoch(), self.now);
-        if let Some(warning) = warning {
-            self.state.restore_intermittent_warning(warning);
+        let restarted = MonitorState::new(&self.monitor, durable, epoch(), self.now);
+        for (kind, open) in std::mem::replace(&mut self.state, restarted).partial_warnings() {
+            self.state.restore_partial_warning(kind, open.clone());
         }
         self.effects.clear();
     }

@@ -1,4 +1,4 @@
-//! Renders warnings about slow responses, intermittent failures, Nagios plugins and expiring
+//! Renders warnings about slow responses, partial failures, Nagios plugins and expiring
 //! certificates or domains.
 
 use vigilmon_model::certificate;
@@ -8,6 +8,7 @@ use vigilmon_model::time::Time;
 
 use super::{Marker, Message, Zone, shown_target, span};
 use crate::notify::body::{Data, WarningPart};
+use crate::warning::PartialFailure;
 
 pub(super) fn of_warning(data: &Data, warning: &WarningPart, at: Time, zone: &Zone) -> Message {
     let target = shown_target(data);
@@ -34,17 +35,17 @@ pub(super) fn of_warning(data: &Data, warning: &WarningPart, at: Time, zone: &Zo
         return message;
     }
     let has_code = |code: ReasonCode| warning.reason.code == code.as_str();
-    let is_intermittent = has_code(ReasonCode::Intermittent);
+    let is_partial = PartialFailure::ALL.iter().any(|it| has_code(it.code()));
     let (state, label) = match has_code(ReasonCode::Latency) {
         true => ("SLOW", "Slow for"),
-        false if is_intermittent => ("DEGRADED", "Warning open for"),
+        false if is_partial => ("DEGRADED", "Warning open for"),
         false => ("DEGRADED", "Degraded for"),
     };
     let Some(lasted) = warning.duration_seconds else {
         let mut message = Message::new(Marker::Yellow, format!("{state}: {target}"));
         message.add_fact("Reason", reason);
-        // Intermittent failures begin long before their warning, and end long before it clears.
-        let label = if is_intermittent { "Detected" } else { "Since" };
+        // Partial failures begin long before their warning, and end long before it clears.
+        let label = if is_partial { "Detected" } else { "Since" };
         message.add_fact(label, zone.format(at));
         return message;
     };

@@ -27,7 +27,7 @@ use vigilmon_common::name::Region;
 use vigilmon_common::recent_history::RecentHistory;
 use vigilmon_common::result::CheckResult;
 use vigilmon_common::time::Time;
-use vigilmon_common::warning::WarningAbout;
+use vigilmon_common::warning::{PartialFailure, WarningAbout};
 use vigilmon_runtime::clock::ClockSteps;
 use vigilmon_runtime::fault;
 use vigilmon_store::{Change, RegionResult};
@@ -471,9 +471,10 @@ impl Owner {
                 Effect::Warning(warning) => {
                     let notified = out.warning(&self.context, &watched.monitor.expand(), &warning);
                     watched.state.warned(&warning, notified);
-                    // If only the latency warning was cleared, `commit` stores the record again.
+                    // `commit` stores the warnings that are still open again.
                     if matches!(warning.about, WarningAbout::DegradedCleared { .. }) {
-                        out.changes.push(Change::RemoveIntermittentWarning(id));
+                        let remove = |kind| Change::of_partial_warning(id, kind, None);
+                        out.changes.extend(PartialFailure::ALL.map(remove));
                     }
                 }
                 Effect::Status { .. } => out.changed(project),
@@ -557,10 +558,12 @@ impl Owner {
         out: &mut PendingCommit,
         ticket: Option<Ticket>,
     ) -> anyhow::Result<()> {
-        out.changes.extend(out.save.iter().filter_map(|&id| {
-            let open = self.monitors.get(&id)?.state.intermittent_warning()?;
-            Some(Change::PutIntermittentWarning(id, Box::new(open.clone())))
-        }));
+        for watched in out.save.iter().filter_map(|id| self.monitors.get(id)) {
+            let save =
+                |(kind, open)| Change::of_partial_warning(watched.monitor.id, kind, Some(open));
+            out.changes
+                .extend(watched.state.partial_warnings().map(save));
+        }
         let durable = |id| {
             let state = &self.monitors.get(&id)?.state;
             let durable = Change::PutDurable(id, Box::new(state.durable()));

@@ -20,7 +20,7 @@ use vigilmon_common::name::Region;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::storage::retention::Retention;
 use vigilmon_common::time::Time;
-use vigilmon_common::warning::DegradedWarning;
+use vigilmon_common::warning::{DegradedWarning, PartialFailure};
 use vigilmon_runtime::clock::{ClockSteps, SharedClock};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_store::{Loaded, State, Stores};
@@ -149,7 +149,7 @@ async fn start_tasks(
         page_details,
         overrides,
         shift_notices,
-        intermittent_warnings,
+        partial_warnings,
         disruptions,
     }: Loaded,
     options: Options,
@@ -200,7 +200,7 @@ async fn start_tasks(
         let owners = adopt(
             &context,
             &state,
-            intermittent_warnings,
+            partial_warnings,
             &monitors,
             options.owners.max(1),
             &jumps,
@@ -365,7 +365,7 @@ fn start_owners(owners: Vec<Owner>, tasks: &Supervisor) -> Arc<[mpsc::Sender<Sha
 fn adopt(
     context: &EngineContext,
     stored: &State,
-    mut intermittent_warnings: BTreeMap<MonitorId, DegradedWarning>,
+    mut partial_warnings: BTreeMap<(MonitorId, PartialFailure), DegradedWarning>,
     monitors: &[Arc<CompactMonitor>],
     count: usize,
     jumps: &JumpDetector,
@@ -378,8 +378,10 @@ fn adopt(
     for monitor in monitors {
         let durable = stored.durables.get(&monitor.id).cloned();
         let mut state = context.monitor_state(monitor, durable.unwrap_or_default(), now);
-        if let Some(warning) = intermittent_warnings.remove(&monitor.id) {
-            state.restore_intermittent_warning(warning);
+        for kind in PartialFailure::ALL {
+            if let Some(warning) = partial_warnings.remove(&(monitor.id, kind)) {
+                state.restore_partial_warning(kind, warning);
+            }
         }
         if state.incident().is_some() {
             let routing = context.projects.get(monitor.project).routing();

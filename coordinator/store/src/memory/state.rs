@@ -10,7 +10,7 @@ use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::report::ChannelReport;
 use vigilmon_common::rotation::{Overrides, ShiftNotices};
 use vigilmon_common::status_page::notice::PageDetails;
-use vigilmon_common::warning::DegradedWarning;
+use vigilmon_common::warning::{DegradedWarning, PartialFailure};
 
 use crate::record::state::{Writes, first_write};
 use crate::{
@@ -29,7 +29,7 @@ struct Inner {
     reports: BTreeMap<ChannelId, ChannelReport>,
     overrides: BTreeMap<ChannelId, Overrides>,
     shift_notices: BTreeMap<ChannelId, ShiftNotices>,
-    intermittent_warnings: BTreeMap<MonitorId, DegradedWarning>,
+    partial_warnings: BTreeMap<(MonitorId, PartialFailure), DegradedWarning>,
     disruptions: BTreeMap<MonitorId, Disruptions>,
     page_details: BTreeMap<StatusPageId, PageDetails>,
     pending: BTreeMap<PendingId, HistoryRecord>,
@@ -44,7 +44,7 @@ impl MemoryState {
                 reports: BTreeMap::new(),
                 overrides: BTreeMap::new(),
                 shift_notices: BTreeMap::new(),
-                intermittent_warnings: BTreeMap::new(),
+                partial_warnings: BTreeMap::new(),
                 disruptions: BTreeMap::new(),
                 page_details: BTreeMap::new(),
                 pending: BTreeMap::new(),
@@ -73,7 +73,7 @@ impl StateStore for MemoryState {
         loaded.overrides.clone_from(&self.inner().overrides);
         loaded.shift_notices.clone_from(&self.inner().shift_notices);
         loaded.page_details.clone_from(&self.inner().page_details);
-        loaded.intermittent_warnings = self.inner().intermittent_warnings.clone();
+        loaded.partial_warnings = self.inner().partial_warnings.clone();
         loaded.disruptions.clone_from(&self.inner().disruptions);
         Ok(loaded)
     }
@@ -91,8 +91,10 @@ impl StateStore for MemoryState {
         changes.extend(notices.map(|(id, it)| Change::PutShiftNotices(id, Box::new(it))));
         let details = self.inner().page_details.clone().into_iter();
         changes.extend(details.map(|(id, it)| Change::PutPageDetails(id, Box::new(it))));
-        let warnings = self.inner().intermittent_warnings.clone().into_iter();
-        changes.extend(warnings.map(|(id, it)| Change::PutIntermittentWarning(id, Box::new(it))));
+        let warnings = self.inner().partial_warnings.clone().into_iter();
+        changes.extend(
+            warnings.map(|((id, kind), it)| Change::of_partial_warning(id, kind, Some(&it))),
+        );
         let disruptions = self.inner().disruptions.clone().into_iter();
         changes.extend(disruptions.map(|(id, it)| Change::PutDisruptions(id, Box::new(it))));
         let writes = Writes::new(changes, &Plain).numbered(commit);
@@ -234,12 +236,16 @@ impl Inner {
             Change::RemoveMonitor(id) => {
                 state.monitors.remove(&id);
                 state.durables.remove(&id);
-                self.intermittent_warnings.remove(&id);
+                self.partial_warnings.retain(|(of, _), _| *of != id);
             }
             Change::PutIntermittentWarning(id, it) => {
-                self.intermittent_warnings.insert(id, *it);
+                self.partial_warnings
+                    .insert((id, PartialFailure::Intermittent), *it);
             }
-            Change::RemoveIntermittentWarning(id) => drop(self.intermittent_warnings.remove(&id)),
+            Change::RemoveIntermittentWarning(id) => {
+                self.partial_warnings
+                    .remove(&(id, PartialFailure::Intermittent));
+            }
             Change::PutDurable(id, durable) => drop(state.durables.insert(id, *durable)),
             Change::PutHeartbeat(heartbeat) => {
                 state.heartbeats.insert(heartbeat.id, *heartbeat);

@@ -21,7 +21,7 @@ use vigilmon_common::rotation::{Overrides, ShiftNotices};
 use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::subscriber::SubscriberChange;
 use vigilmon_common::time::Time;
-use vigilmon_common::warning::DegradedWarning;
+use vigilmon_common::warning::{DegradedWarning, PartialFailure};
 
 use super::{
     Invalid, Seal, Stored, decode, encode, frame, heartbeat, id, mailing, monitor, packs, pb, raw,
@@ -119,6 +119,12 @@ impl Table {
         Self::IntermittentWarning,
         Self::Disruptions,
     ];
+
+    const fn of_warning(kind: PartialFailure) -> Self {
+        match kind {
+            PartialFailure::Intermittent => Self::IntermittentWarning,
+        }
+    }
 }
 
 const EPOCH: &[u8] = b"epoch";
@@ -243,7 +249,9 @@ impl Writes {
             Change::RemoveMonitor(id) => {
                 self.remove(monitor_key(Monitor, id));
                 self.remove(monitor_key(Durable, id));
-                self.remove(monitor_key(Table::IntermittentWarning, id));
+                for kind in PartialFailure::ALL {
+                    self.remove(monitor_key(Table::of_warning(kind), id));
+                }
             }
             Change::PutIntermittentWarning(id, it) => {
                 self.put(monitor_key(Table::IntermittentWarning, id), &*it);
@@ -669,11 +677,16 @@ pub(crate) fn read_page_details(
         .collect()
 }
 
-/// Decodes the warnings about intermittent failures among a tree's entries.
-pub(crate) fn read_intermittent_warnings(
+/// Decodes the warnings about partial failures among a tree's entries.
+pub(crate) fn read_partial_warnings(
     entries: &[Entry],
-) -> Result<BTreeMap<MonitorId, DegradedWarning>, StoreError> {
-    read_by_monitor(Table::IntermittentWarning, entries)
+) -> Result<BTreeMap<(MonitorId, PartialFailure), DegradedWarning>, StoreError> {
+    let mut all = BTreeMap::new();
+    for kind in PartialFailure::ALL {
+        let open = read_by_monitor(Table::of_warning(kind), entries)?;
+        all.extend(open.into_iter().map(|(id, it)| ((id, kind), it)));
+    }
+    Ok(all)
 }
 
 /// Decodes the disruptions of heartbeats among a tree's entries.

@@ -16,6 +16,7 @@ use tempfile::TempDir;
 use vigilmon_common::id::Epoch;
 use vigilmon_common::incident::IncidentStatus;
 use vigilmon_common::time::Time;
+use vigilmon_common::warning::PartialFailure;
 use vigilmon_coordinator::secret::SecretKey;
 use vigilmon_coordinator::store::{self, DataDir, HistoryStore, ResultQuery};
 use vigilmon_tests::cli::{Cli, run_without_context};
@@ -387,7 +388,8 @@ fn a_data_directory_of_format_29_keeps_its_warning_and_its_relapsed_incident() {
     let (_, loaded) =
         background::wait_for(store::open::open_compact(&data, Epoch::default(), key)).unwrap();
 
-    let warning = &loaded.intermittent_warnings[&id_of("monitors", "balanced").parse().unwrap()];
+    let balanced = id_of("monitors", "balanced").parse().unwrap();
+    let warning = &loaded.partial_warnings[&(balanced, PartialFailure::Intermittent)];
     assert_eq!(warning.told, [id_of("channels", "hook").parse().unwrap()]);
     let before = &recorded["relapsed_incident"];
     let incident = &loaded.state.incidents[&before["id"].as_str().unwrap().parse().unwrap()];

@@ -3,7 +3,7 @@
 use std::mem::take;
 
 use vigilmon_common::monitor::display_target;
-use vigilmon_common::phrase::{FLAPPING, split_intermittent, with_intermittent};
+use vigilmon_common::phrase::{FLAPPING, split_notes, with_notes};
 use vigilmon_common::time::Time;
 use vigilmon_proto::v1;
 
@@ -147,7 +147,7 @@ fn detail(state: &v1::MonitorState) -> String {
         add(", ", "flapping".to_owned());
     }
     add(": ", format::reason_text(down_reason.or(any_reason)));
-    with_intermittent(split_intermittent(&state.reason).0, text)
+    with_notes(split_notes(&state.reason).0, text)
 }
 
 #[cfg(test)]

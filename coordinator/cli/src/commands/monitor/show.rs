@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use vigilmon_common::certificate;
 use vigilmon_common::monitor::display_target;
 use vigilmon_common::outcome::ReasonCode;
-use vigilmon_common::phrase::{FAILING_SINCE, FLAPPING, INTERMITTENT, split_intermittent};
+use vigilmon_common::phrase::{FAILING_SINCE, FLAPPING, split_notes};
 use vigilmon_proto::keys::check::CheckType;
 use vigilmon_proto::v1;
 
@@ -133,8 +133,8 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
         format::field("Status", &format!("{status} since {since}")),
     ];
     let failing = failing(&state, &quorum);
-    let (is_intermittent, reason) = split_intermittent(&state.reason);
-    lines.extend(is_intermittent.then(|| format::field("", INTERMITTENT)));
+    let (notes, reason) = split_notes(&state.reason);
+    lines.extend((!notes.is_empty()).then(|| format::field("", notes)));
     // The coordinator's reason may repeat `failing`, and its times are in UTC.
     let reason = match reason {
         "" => None,

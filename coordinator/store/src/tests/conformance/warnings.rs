@@ -1,13 +1,13 @@
-//! Warnings about intermittent failures.
+//! Warnings about partial failures.
 
 use vigilmon_common::id::WarningId;
 use vigilmon_common::monitor::Severity;
 use vigilmon_common::time::Time;
-use vigilmon_common::warning::DegradedWarning;
+use vigilmon_common::warning::{DegradedWarning, PartialFailure};
 
 use super::on_every_engine;
 use crate::Change;
-use crate::record::state::read_intermittent_warnings;
+use crate::record::state::read_partial_warnings;
 use crate::tests::bed::Fixture;
 use crate::tests::samples::{channel_id, monitor_id};
 
@@ -24,17 +24,21 @@ async fn a_warning_is_kept_until_it_or_its_monitor_is_removed(fixture: &mut Fixt
         told: vec![channel_id(8)],
     };
     let ids = [1, 2, 3].map(monitor_id);
-    let puts = ids.map(|id| Change::PutIntermittentWarning(id, Box::new(warning.clone())));
-    fixture.stores.state.commit(puts.into()).await.unwrap();
-    let removals = vec![
-        Change::RemoveIntermittentWarning(ids[1]),
-        Change::RemoveMonitor(ids[2]),
-    ];
-    fixture.stores.state.commit(removals).await.unwrap();
+    for kind in PartialFailure::ALL {
+        let puts = ids.map(|id| Change::of_partial_warning(id, kind, Some(&warning)));
+        fixture.stores.state.commit(puts.into()).await.unwrap();
+        let removals = vec![
+            Change::of_partial_warning(ids[1], kind, None),
+            Change::RemoveMonitor(ids[2]),
+        ];
+        fixture.stores.state.commit(removals).await.unwrap();
+    }
     fixture.reopen().await;
     let loaded = fixture.stores.state.load_compact().await.unwrap();
-    let expected = [(ids[0], warning)].into();
-    assert_eq!(loaded.intermittent_warnings, expected);
+    let expected = PartialFailure::ALL
+        .map(|kind| ((ids[0], kind), warning.clone()))
+        .into();
+    assert_eq!(loaded.partial_warnings, expected);
     let exported = fixture.stores.state.export().await.unwrap();
-    assert_eq!(read_intermittent_warnings(&exported).unwrap(), expected);
+    assert_eq!(read_partial_warnings(&exported).unwrap(), expected);
 }

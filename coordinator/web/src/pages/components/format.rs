@@ -8,7 +8,7 @@ use vigilmon_api::api::Resources;
 use vigilmon_common::decide::{RegionView, Status, View};
 use vigilmon_common::duration;
 use vigilmon_common::incident::VoteState;
-use vigilmon_common::phrase::split_intermittent;
+use vigilmon_common::phrase::split_notes;
 use vigilmon_common::time::Time;
 
 /// A time rendered in UTC, which the page's script converts to local time.
@@ -122,7 +122,7 @@ pub(crate) fn failing_since(view: &View) -> Option<Time> {
         .filter(|_| !matches!(view.status, Status::Down | Status::Paused))
 }
 
-/// The reason for a monitor's status, without its warning about intermittent failures. Its clock times
+/// The reason for a monitor's status, without its notes about partial failures. Its clock times
 /// are plain text, so they get their time zone.
 pub(crate) fn status_reason(view: &View) -> String {
     // With one region, the cause is more useful than the number of missing votes.
@@ -133,7 +133,7 @@ pub(crate) fn status_reason(view: &View) -> String {
     {
         return region.because.replace("no vote yet", "no results yet");
     }
-    let (_, reason) = split_intermittent(&view.reason);
+    let (_, reason) = split_notes(&view.reason);
     match (view.status, view.failing_since) {
         // The text of a check, not of the quorum.
         (Status::Degraded, None) => reason.to_owned(),

@@ -14,7 +14,7 @@ use vigilmon_common::monitor::{Monitor, display_target};
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::unheard::unheard;
 use vigilmon_common::outcome::OutcomeKind;
-use vigilmon_common::phrase::{split_intermittent, with_intermittent};
+use vigilmon_common::phrase::{split_notes, with_notes};
 use vigilmon_common::result::{CheckResult, Observation};
 use vigilmon_common::time::Time;
 use vigilmon_common::{certificate, duration};
@@ -316,7 +316,7 @@ fn why(view: &View, results: &[RegionResult], directory: &Resources) -> String {
         };
     }
     match (view.status, view.reason.is_empty()) {
-        (_, false) => with_intermittent(split_intermittent(&view.reason).0, status_reason(view)),
+        (_, false) => with_notes(split_notes(&view.reason).0, status_reason(view)),
         (Status::Paused, true) => "checks are paused until you resume the monitor".to_owned(),
         (_, true) if !has_quorum => String::new(),
         (_, true) => format!("no region votes down; quorum is {}", view.required),

@@ -11,7 +11,7 @@ use vigilmon_common::monitor::{Monitor, Severity, display_target};
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::matching::concerns;
 use vigilmon_common::notify::routing::Routing;
-use vigilmon_common::phrase::{split_intermittent, with_intermittent};
+use vigilmon_common::phrase::{split_notes, with_notes};
 use vigilmon_common::plural::counted;
 use vigilmon_common::silence::{self, Silence};
 use vigilmon_common::time::Time;
@@ -295,12 +295,9 @@ impl Votes {
     }
 }
 
-/// The warning about intermittent failures, if it is open, and the current problem.
+/// The notes about partial failures, and the current problem.
 pub(crate) fn why(view: &View, name: &dyn Fn(&Region) -> String) -> String {
-    with_intermittent(
-        split_intermittent(&view.reason).0,
-        current_problem(view, name),
-    )
+    with_notes(split_notes(&view.reason).0, current_problem(view, name))
 }
 
 /// The failure reasons and their regions, or why the state is unknown.
@@ -320,7 +317,7 @@ fn current_problem(view: &View, name: &dyn Fn(&Region) -> String) -> String {
     }
     let reasons = shortened(&reasons.join(", "), REASON_MAX);
     if view.down_at.is_some() || (view.status == Status::Down && view.incident.is_none()) {
-        return format!("{reasons} — {}", split_intermittent(&view.reason).1);
+        return format!("{reasons} — {}", split_notes(&view.reason).1);
     }
     if view.regions.len() == 1 {
         return reasons;
