@@ -59,6 +59,7 @@ mod partial;
 mod pending;
 mod readings;
 mod region;
+mod remarks;
 mod replay;
 mod rounds;
 mod rules;
@@ -94,6 +95,8 @@ pub use outvoted::Outvoted;
 #[doc(hidden)]
 pub use pending::PendingOutage;
 pub use readings::Readings;
+#[doc(hidden)]
+pub use remarks::Remarks;
 pub use view::{RegionView, Status, StatusSummary, View};
 
 use backstop::Backstop;

@@ -129,6 +129,13 @@ impl Handle {
         &self.project.statuses
     }
 
+    /// The cached remarks of the monitors that have any. Take no other lock while reading them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn remarks(&self) -> &super::StatusCache<vigilmon_common::decide::Remarks> {
+        &self.project.remarks
+    }
+
     /// A counter that increases whenever the dashboard may need a refresh.
     #[must_use]
     pub fn changes(&self) -> watch::Receiver<u64> {

@@ -17,7 +17,7 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::decide::{
-    CheckNow, Effect, Input, MonitorState, Outvoted, Readings, Status, StatusSummary, Unreported,
+    CheckNow, Effect, Input, MonitorState, Readings, Remarks, Status, StatusSummary, Unreported,
 };
 use vigilmon_common::fleet::budget::Allowance;
 use vigilmon_common::id::{AgentId, MonitorId, ProjectId};
@@ -70,9 +70,12 @@ struct MonitorEntry {
     armed: Time,
     /// The latest summary for the status cache.
     summary: StatusSummary,
+    /// Published together with the summary.
+    remarks: Option<Box<Remarks>>,
     readings: Readings,
     history: RecentHistory,
-    outvoted: Box<[Outvoted]>,
+    /// Whether [`EngineContext::outvoted`] has an entry for it.
+    has_outvoted: bool,
     /// As last published.
     unreported: Option<Unreported>,
     allowance: Allowance,
@@ -105,15 +108,19 @@ impl MonitorEntry {
     }
 
     fn publish_outvoted(&mut self, context: &EngineContext) {
-        if *self.outvoted == *self.state.outvoted() {
-            return;
-        }
-        self.outvoted = self.state.outvoted().into();
-        match self.outvoted.is_empty() {
-            true => context.outvoted.remove(self.monitor.id),
-            false => context
+        let (id, outvoted) = (self.monitor.id, self.state.outvoted());
+        let was_published = std::mem::replace(&mut self.has_outvoted, !outvoted.is_empty());
+        let is_current = || {
+            context
                 .outvoted
-                .put([(self.monitor.id, self.outvoted.to_vec())]),
+                .read()
+                .get(&id)
+                .is_some_and(|it| it == outvoted)
+        };
+        match self.has_outvoted {
+            true if !is_current() => context.outvoted.put([(id, outvoted.to_vec())]),
+            false if was_published => context.outvoted.remove(id),
+            true | false => {}
         }
     }
 }
@@ -198,12 +205,13 @@ impl Owner {
         let watched = MonitorEntry {
             applied_until: settled(&state),
             summary: state.status_summary(),
+            remarks: None,
             readings: Readings::default(),
             history: RecentHistory::new(monitor.spec.interval, recorded_since),
             monitor,
             state,
             armed: Time::FAR_FUTURE,
-            outvoted: Box::default(),
+            has_outvoted: false,
             unreported: None,
             allowance: Allowance::default(),
             awaited: None,
@@ -360,10 +368,10 @@ impl Owner {
                 state,
                 armed,
                 summary,
+                remarks,
                 readings: _,
                 history,
-                // This is a copy of the state, and is published again below.
-                outvoted: _,
+                has_outvoted: _,
                 unreported: _,
                 allowance: _,
                 // This only detects a change, which evaluates the held entries again.
@@ -380,6 +388,7 @@ impl Owner {
             *armed = state.next_wake().unwrap_or(Time::FAR_FUTURE);
             timers.extend(state.next_wake().map(|at| Reverse((at, id))));
             *summary = state.status_summary();
+            *remarks = state.remarks().map(Box::new);
             summaries.push((id, *summary));
             watched.publish_outvoted(context);
         }
@@ -489,9 +498,10 @@ impl Owner {
         }
         watched.publish_outvoted(&self.context);
         watched.publish_unreported(&self.context, now);
-        let summary = watched.state.status_summary();
-        if summary != watched.summary {
+        let (summary, remarks) = (watched.state.status_summary(), watched.state.remarks());
+        if summary != watched.summary || remarks.as_ref() != watched.remarks.as_deref() {
             watched.summary = summary;
+            watched.remarks = remarks.map(Box::new);
             self.summaries.push((id, summary));
             out.changed(project);
         }
@@ -599,6 +609,10 @@ impl Owner {
             for (id, summary) in summaries {
                 if let Some(watched) = self.monitors.get(&id) {
                     let project = self.context.projects.get(watched.monitor.project);
+                    match watched.remarks.as_deref() {
+                        Some(remarks) => project.remarks.put([(id, remarks.clone())]),
+                        None => project.remarks.remove(id),
+                    }
                     project.statuses.put([(id, summary)]);
                 }
             }

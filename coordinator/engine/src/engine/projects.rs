@@ -53,6 +53,7 @@ pub struct ProjectState {
     pub incidents: SharedIncidents,
     pub(crate) maintenance: SharedMaintenance,
     pub(crate) statuses: MonitorStatuses,
+    pub(crate) remarks: super::StatusCache<vigilmon_common::decide::Remarks>,
     pub(crate) readings: MonitorReadings,
     pub(crate) response_samples: ResponseSamples,
     /// The failures that system incidents must report. Usually empty.
@@ -462,6 +463,7 @@ fn new_state(
         statuses: MonitorStatuses::default(),
         readings: MonitorReadings::default(),
         response_samples: ResponseSamples::default(),
+        remarks: Default::default(),
         unreported: Default::default(),
         heartbeat_statuses: HeartbeatStatuses::default(),
         changed: watch::Sender::new(0),

@@ -53,6 +53,8 @@ impl Counted for heartbeat::StatusSummary {
 
 impl Counted for decide::Readings {}
 
+impl Counted for decide::Remarks {}
+
 impl Counted for decide::Unreported {}
 
 impl Counted for Vec<decide::Outvoted> {}

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::watch;
 use vigilmon_common::cluster::Listed;
-use vigilmon_common::decide::View;
+use vigilmon_common::decide::{Remarks, View};
 use vigilmon_common::heartbeat::{self, Heartbeat, Ping};
 use vigilmon_common::id::{ChannelId, Epoch, IncidentId, MonitorId, StatusPageId};
 use vigilmon_common::incident::{Incident, IncidentFilter};
@@ -25,8 +25,8 @@ use vigilmon_common::time::Time;
 use vigilmon_common::uptime::{CountedOutages, Span, Uptime};
 use vigilmon_engine::engine::{
     CommandError, CompactConfiguration, Directory, HeartbeatStatuses, IncidentPlace, MailingStatus,
-    MonitorHistory, MonitorReadings, MonitorStatuses, PublicPage, SimulationPermit, StreamPermit,
-    Throttled, UptimeLately, Waiting, WatchError, Watched, Watcher,
+    MonitorHistory, MonitorReadings, MonitorStatuses, PublicPage, SimulationPermit, StatusCache,
+    StreamPermit, Throttled, UptimeLately, Waiting, WatchError, Watched, Watcher,
 };
 use vigilmon_store::{DeliveryPlace, DeliveryRecord, PendingId, RegionResult, ResultQuery};
 
@@ -90,6 +90,7 @@ impl Viewer {
         pub fn effective_routing() -> Routing;
         pub fn effective_channel(channel: Channel) -> Channel;
         pub fn statuses() -> &MonitorStatuses;
+        pub fn remarks() -> &StatusCache<Remarks>;
         pub fn readings() -> &MonitorReadings;
         pub fn heartbeat_statuses() -> &HeartbeatStatuses;
         pub fn entry_statuses(of: &[MonitorId]) -> Vec<Option<EntryStatus>>;

@@ -85,6 +85,7 @@ impl Owner {
                     self.unpublished.push((project.id, monitor));
                     project.statuses.remove(monitor);
                     project.readings.remove(monitor);
+                    project.remarks.remove(monitor);
                     out.changes.push(Change::PutDurable(
                         monitor,
                         Box::new(removed.state.durable()),

@@ -154,22 +154,27 @@ fn entries<'a>(
     query: &OverviewQuery,
 ) -> Vec<Entry<'a>> {
     let group = |labels: &'a BTreeMap<String, String>| label(labels, query.group.as_ref()?);
-    let statuses = ctx.statuses().read();
-    let monitors = resources.monitors().filter(|it| query.matches(it));
+    let (statuses, remarks) = (ctx.statuses().read(), ctx.remarks().read());
+    let monitors = resources
+        .monitors()
+        .filter(|it| query.matches(it, remarks.get(&it.id)));
     let monitors = monitors.filter_map(|monitor| {
-        let summary = statuses.get(&monitor.id)?;
+        let summary = *statuses.get(&monitor.id)?;
+        let summary = remarks
+            .get(&monitor.id)
+            .map_or(summary, |it| it.apply_to(summary));
         Some(Entry {
             id: monitor.id,
             name: monitor.spec.name.as_str(),
             is_heartbeat: false,
-            state: MONITOR_STATES[rank(summary)],
+            state: MONITOR_STATES[rank(&summary)],
             severity: monitor.spec.severity,
             since: summary.since,
             group: group(&monitor.spec.labels),
         })
     });
     let mut entries: Vec<Entry> = monitors.collect();
-    drop(statuses);
+    drop((statuses, remarks));
 
     let statuses = ctx.heartbeat_statuses().read();
     let heartbeats = resources

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use vigilmon_api::api::contains_folded;
+use vigilmon_common::decide::Remarks;
 use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::composed;
@@ -208,7 +209,7 @@ impl OverviewQuery {
     }
 
     /// Whether a monitor passes all filters other than the status.
-    pub(crate) fn matches(&self, monitor: &CompactMonitor) -> bool {
+    pub(crate) fn matches(&self, monitor: &CompactMonitor, remarks: Option<&Remarks>) -> bool {
         let spec = &monitor.spec;
         let is_kind = |kind: &str| spec.kind.as_str() == kind;
         let has_region = |id: &str| spec.regions.iter().any(|region| region.as_str() == id);
@@ -218,6 +219,7 @@ impl OverviewQuery {
             && self.words.iter().all(|word| {
                 matches_word(word, spec.name.as_str(), &spec.labels)
                     || contains_folded(&spec.kind.target(), word)
+                    || remarks.is_some_and(|it| contains_folded(&it.notes, word))
             })
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use vigilmon_api::api::{Resources, Viewer};
 use vigilmon_common::certificate;
-use vigilmon_common::decide::{Status, View};
+use vigilmon_common::decide::{Status, StatusSummary, View};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::{Monitor, Severity, display_target};
 use vigilmon_common::name::Region;
@@ -187,17 +187,25 @@ fn rows(
             + why.len()
             + dependency.as_ref().map_or(0, String::len);
         let title_max = ROW_TEXT_MAX.saturating_sub(used).max(VOTES_TITLE_MIN);
+        let mut summary = StatusSummary {
+            status: view.status,
+            since: view.since,
+            failing: failing_since(view).is_some(),
+        };
+        if let Some(remarks) = ctx.remarks().read().get(&id) {
+            summary = remarks.apply_to(summary);
+        }
         let row = Row {
             id,
             name: spec.name.to_string(),
             kind: spec.kind.as_str(),
             short_name,
             target,
-            status: view.status.as_str(),
-            failing: failing_since(view).is_some(),
+            status: summary.status.as_str(),
+            failing: summary.failing,
             severity: severity_tag(spec.severity, view.status == Status::Down),
             is_acknowledged: view.incident.is_some_and(|id| acknowledged.contains(&id)),
-            since: HtmlTime::ongoing(failing_since(view).unwrap_or(view.since)),
+            since: HtmlTime::ongoing(failing_since(view).unwrap_or(summary.since)),
             bar: bars.take(id),
             response_time: readings.response_time.map(format_latency),
             uptime: uptime::percentage(uptime.uptime()),

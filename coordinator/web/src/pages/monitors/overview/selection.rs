@@ -73,19 +73,25 @@ pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
     let catalog = ctx.resources().catalog();
     let mut entries = Vec::with_capacity(catalog.monitors.len());
     let statuses = catalog.statuses(ctx.statuses());
+    let remarks = ctx.remarks().read();
     for (position, (listed, status)) in catalog.monitors.iter().zip(statuses).enumerate() {
-        entries.extend(status.map(|summary| Entry {
-            listed,
-            position,
-            nested: None,
-            summary,
-            value: None,
+        entries.extend(status.map(|summary| {
+            Entry {
+                listed,
+                position,
+                nested: None,
+                summary: remarks
+                    .get(&listed.id)
+                    .map_or(summary, |it| it.apply_to(summary)),
+                value: None,
+            }
         }));
     }
     let unfiltered_count = entries.len();
     if query.is_filtered() {
-        entries.retain(|entry| query.matches(&entry.listed.monitor));
+        entries.retain(|entry| query.matches(&entry.listed.monitor, remarks.get(&entry.listed.id)));
     }
+    drop(remarks);
     let mut counts = Counts::default();
     for entry in &entries {
         counts[rank(&entry.summary)] += 1;

@@ -1,0 +1,38 @@
+//! Collects what qualifies a monitor's `up` status, for display.
+
+use vigilmon_model::time::Time;
+
+use super::{MonitorState, Status, StatusSummary};
+
+/// What the status of a monitor does not show. Most monitors have nothing.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Remarks {
+    /// The notes of the open warnings about partial failures.
+    pub notes: String,
+    /// When the first of those warnings was raised.
+    warned_at: Option<Time>,
+}
+
+impl Remarks {
+    /// The summary for the dashboard's lists, in which a partial failure counts as degraded.
+    #[must_use]
+    pub fn apply_to(&self, mut summary: StatusSummary) -> StatusSummary {
+        if let (Status::Up, Some(at)) = (summary.status, self.warned_at) {
+            (summary.status, summary.since) = (Status::Degraded, summary.since.max(at));
+        }
+        summary
+    }
+}
+
+impl MonitorState {
+    /// Allocates only if there are any, so it can be called after each input.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn remarks(&self) -> Option<Remarks> {
+        let warned_at = self.partial_warnings().map(|(_, open)| open.since).min();
+        warned_at.is_some().then(|| Remarks {
+            notes: self.warning_notes(),
+            warned_at,
+        })
+    }
+}
