@@ -100,11 +100,30 @@ impl Checked {
     }
 }
 
+/// What the runner and a check exchange besides the specification and the result.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct RunContext {
+    /// Whether a user requested the check, and waits for its result.
+    pub(crate) is_manual: bool,
+}
+
 /// Runs checks.
 pub trait Probe: Send + Sync + 'static {
     /// Runs one check. It must finish within `timeout`, including redirects. The timeout is part of
     /// the check's definition, and the outcome reports the phase that timed out.
     fn check(&self, spec: &CheckSpec, timeout: Duration) -> impl Future<Output = Checked> + Send;
+
+    /// Like [`Self::check`]. The runner calls this one.
+    #[doc(hidden)]
+    fn check_in(
+        &self,
+        _context: &RunContext,
+        spec: &CheckSpec,
+        timeout: Duration,
+    ) -> impl Future<Output = Checked> + Send {
+        self.check(spec, timeout)
+    }
 
     /// The capabilities available on this host. Monitors that need others go to other agents.
     fn capabilities(&self) -> Vec<&'static str> {

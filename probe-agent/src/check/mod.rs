@@ -45,7 +45,7 @@ use self::protocols::ping::Sockets;
 pub(crate) use self::protocols::script::Scripts;
 use self::transport::resolve::Resolver;
 use self::transport::tls::Tls;
-use crate::probe::{Checked, Probe};
+use crate::probe::{Checked, Probe, RunContext};
 
 /// The configuration of a [`Checker`].
 #[derive(Debug)]
@@ -125,12 +125,16 @@ impl Checker {
 
 impl Probe for Checker {
     async fn check(&self, spec: &CheckSpec, timeout: Duration) -> Checked {
+        self.check_in(&RunContext::default(), spec, timeout).await
+    }
+
+    async fn check_in(&self, context: &RunContext, spec: &CheckSpec, timeout: Duration) -> Checked {
         let restricted = spec.public_only.then(|| Box::new(self.public_only()));
         let checker = restricted.as_deref().unwrap_or(self);
         let checked = match &spec.kind {
             Kind::Http(http) => match &http.extras().oauth {
-                Some(oauth) => http::check_with_token(checker, http, oauth, timeout).await,
-                None => http::check(checker, http, timeout).await,
+                Some(oauth) => http::check_with_token(checker, context, http, oauth, timeout).await,
+                None => http::check(checker, context, http, timeout).await,
             },
             // Each step applies the minimum validity to its own certificate.
             Kind::Multistep(steps) => {

@@ -17,6 +17,7 @@ use vigilmon_model::trace::{CheckTrace, ServerCertificate, address_text};
 use vigilmon_runtime::clock::Stopwatch;
 
 use super::failure::Failure;
+use super::http_client::intermediary::Detour;
 use super::pause::{self, RunResult};
 use crate::check::transport::tls;
 use crate::probe::Checked;
@@ -38,6 +39,7 @@ pub(super) struct Trace {
     pub(super) client_auth: Option<Arc<tls::ClientAuth>>,
     pub(super) status: Option<u16>,
     pub(super) redirects: Vec<String>,
+    pub(super) detour: Detour,
     /// Set when a server requires HTTP/1.1. The rest of the check then offers no other version.
     pub(super) http1_only: bool,
     /// Whether any byte of an HTTP/1 response has arrived.
@@ -60,6 +62,7 @@ impl Trace {
             client_auth: None,
             status: None,
             redirects: Vec::new(),
+            detour: Detour::default(),
             http1_only: false,
             has_received: false,
             secrets: SentSecrets::default(),
@@ -94,6 +97,7 @@ impl Trace {
         redirects.push(to);
         *self = Self {
             redirects,
+            detour: std::mem::take(&mut self.detour),
             expiry: self.expiry.take(),
             http1_only: self.http1_only,
             secrets: std::mem::take(&mut self.secrets),

@@ -16,7 +16,7 @@ use vigilmon_model::time::Time;
 use vigilmon_runtime::clock;
 
 use super::Runner;
-use crate::probe::{Checked, Probe};
+use crate::probe::{Checked, Probe, RunContext};
 use crate::threads::ThreadTime;
 
 /// A probe needs at most its timeout plus a test of the reference servers. A check that exceeds its
@@ -106,9 +106,12 @@ impl<P: Probe> Runner<P> {
         let (probe, clock) = (self.probe.clone(), self.clock.clone());
         let (spec, timeout) = (run.check.clone(), run.timeout);
         let (runtime, load) = self.balancer.select(spawned_at.monotonic);
+        let context = RunContext {
+            is_manual: run.answer_only,
+        };
         let check = async move {
             let started = clock.now();
-            let check = pin!(probe.check(&spec, timeout));
+            let check = pin!(probe.check_in(&context, &spec, timeout));
             let (checked, time) = load.measure(&clock, check).await;
             let took = clock.monotonic().saturating_sub(started.monotonic);
             FinishedCheck {

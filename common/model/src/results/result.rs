@@ -118,3 +118,18 @@ pub struct CheckResult {
     /// What the check reached. It is not stored with the result, and older agents do not send it.
     pub trace: Option<Arc<CheckTrace>>,
 }
+
+impl CheckResult {
+    /// The hint of a passed HTTP check that may not have reached the application. It is not stored.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn intermediary_hint(&self) -> Option<&str> {
+        let seen = self.observation.as_deref()?;
+        // A passed domain check has no phases, and a multi-step check has a status.
+        let is_hint_only = self.outcome == Outcome::Up
+            && self.phases.first_byte.is_some()
+            && seen.status_code.is_none()
+            && seen.address.is_empty();
+        Some(seen.hint.as_str()).filter(|hint| is_hint_only && !hint.is_empty())
+    }
+}

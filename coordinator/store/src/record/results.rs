@@ -194,7 +194,12 @@ fn push(columns: &mut pb::Results, index: u32, result: &CheckResult) {
     columns.first_byte_us1.push(phase(phases.first_byte));
     columns.transfer_us1.push(phase(phases.transfer));
     let reason = result.outcome.reason().map(reason_message);
-    let observation = result.observation.as_deref().map(observation_message);
+    // A hint would enlarge every passed result of its monitor tenfold.
+    let stored = result
+        .observation
+        .as_deref()
+        .filter(|_| result.intermediary_hint().is_none());
+    let observation = stored.map(observation_message);
     if reason.is_some() || observation.is_some() {
         columns.details.push(pb::Detail {
             index,

@@ -135,8 +135,13 @@ prop_compose! {
 proptest! {
     #[test]
     fn results_round_trip(all in prop::collection::vec(any_result(), 0..40)) {
-        prop_assert_eq!(results::decode(&results::encode_block(&all, false)).unwrap(), all.clone());
-        let bytes = results::encode(all.iter());
+        let (block, bytes) = (results::encode_block(&all, false), results::encode(all.iter()));
+        let mut all = all;
+        for one in all.iter_mut().filter(|it| it.result.intermediary_hint().is_some()) {
+            one.result.observation = None;
+        }
+        prop_assert_eq!(&results::encode(all.iter()), &bytes);
+        prop_assert_eq!(results::decode(&block).unwrap(), all.clone());
         prop_assert_eq!(results::decode(&bytes).unwrap(), all.clone());
         let head = results::Header::read(&bytes).unwrap();
         prop_assert_eq!(head.count, all.len());

@@ -5,6 +5,7 @@ pub(crate) mod cookies;
 pub(crate) mod exchange;
 pub(crate) mod exchange_error;
 pub(crate) mod http1;
+pub(crate) mod intermediary;
 pub(crate) mod oauth;
 pub(crate) mod redirect;
 pub(crate) mod request;

@@ -51,6 +51,15 @@ fn locations(headers: &HeaderMap) -> impl Iterator<Item = &[u8]> {
     all.map(HeaderValue::as_bytes).filter(|it| !it.is_empty())
 }
 
+/// A hostname as reported. One from a response may repeat a secret, but masking that of the monitor's
+/// visible `target` would reveal it.
+pub(crate) fn shown_host(host: &str, target: &Url, secrets: &SentSecrets) -> String {
+    match target.host_str() == Some(host) {
+        true => host.to_owned(),
+        false => secrets.mask(host),
+    }
+}
+
 /// Whether `to` is HTTPS on the host of the plain HTTP URL `from`, on any port.
 pub(crate) fn is_upgrade(from: &Url, to: &Url) -> bool {
     from.scheme() == "http" && to.scheme() == "https" && from.host() == to.host()

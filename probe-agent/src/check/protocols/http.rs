@@ -22,13 +22,15 @@ use crate::check::http_client::cookies::Cookies;
 use crate::check::http_client::exchange::{BodyMode, ExchangeError, HttpResponse, ReadOptions};
 use crate::check::http_client::oauth::Attempt;
 use crate::check::http_client::redirect::Hop;
-use crate::check::http_client::{exchange, oauth, redirect, request, status_hint, text};
+use crate::check::http_client::{
+    exchange, intermediary, oauth, redirect, request, status_hint, text,
+};
 use crate::check::pause::RunResult;
 use crate::check::trace::Trace;
 use crate::check::transport::tls::Peer;
 use crate::check::transport::{connect, proxy, resolve};
 use crate::check::{Checker, pause};
-use crate::probe::Checked;
+use crate::probe::{Checked, RunContext};
 
 /// Larger bodies are evaluated on the blocking thread pool, so that they do not delay other checks.
 pub(super) const INLINE_EVALUATION_MAX: usize = 64 * 1024;
@@ -65,21 +67,43 @@ impl<'a> Request<'a> {
     }
 }
 
-pub(crate) async fn check(checker: &Checker, spec: &HttpSpec, timeout: Duration) -> Checked {
+pub(crate) async fn check(
+    checker: &Checker,
+    context: &RunContext,
+    spec: &HttpSpec,
+    timeout: Duration,
+) -> Checked {
     let deadline = clock::by_timers() + timeout;
-    check_until(checker, spec, SentSecrets::of(spec), deadline, timeout).await
+    check_until(
+        checker,
+        context,
+        spec,
+        SentSecrets::of(spec),
+        deadline,
+        timeout,
+    )
+    .await
 }
 
 /// Runs one check with an OAuth2 access token.
 pub(crate) fn check_with_token<'a>(
     checker: &'a Checker,
+    context: &'a RunContext,
     spec: &'a HttpSpec,
     oauth: &'a OAuth,
     timeout: Duration,
 ) -> BoxFuture<'a, Checked> {
     let attempt = move |it: Attempt| -> BoxFuture<'a, Checked> {
         Box::pin(async move {
-            check_until(checker, &it.request, it.secrets, it.deadline, timeout).await
+            check_until(
+                checker,
+                context,
+                &it.request,
+                it.secrets,
+                it.deadline,
+                timeout,
+            )
+            .await
         })
     };
     Box::pin(async move { oauth::check(checker, spec, oauth, timeout, &attempt).await })
@@ -88,6 +112,7 @@ pub(crate) fn check_with_token<'a>(
 /// `timeout` is only quoted in reasons.
 async fn check_until(
     checker: &Checker,
+    context: &RunContext,
     spec: &HttpSpec,
     secrets: SentSecrets,
     deadline: Instant,
@@ -102,7 +127,19 @@ async fn check_until(
     let (took, stall) = (watch.elapsed(), ran.take_stall_of_response());
     let mut checked = match trace.conclude(ran, timeout) {
         Ok((response, hop)) => {
-            trace.explained(build_result(spec, &hop, response, took, &trace).await)
+            let hint = intermediary::hint(
+                &spec.url,
+                &hop.url,
+                &response.headers,
+                &trace.detour,
+                context.is_manual,
+                &trace.secrets,
+            );
+            let mut checked = build_result(spec, &hop, response, took, &trace).await;
+            if let (Outcome::Up, Some(hint)) = (&checked.outcome, hint) {
+                checked.observation.get_or_insert_default().hint = hint;
+            }
+            trace.explained(checked)
         }
         Err(checked) => *checked,
     };
@@ -241,6 +278,7 @@ async fn follow_redirects(
             return Err(redirect::too_many(&trace.redirects, &next));
         }
         trace.hop(next.shown(location.unwrap_or_default(), &trace.secrets));
+        trace.detour.follow(&spec.url, status, &hop.url, &next.url);
         is_from_localhost = is_localhost(&hop);
         hop = next;
     }
