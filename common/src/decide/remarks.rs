@@ -1,5 +1,7 @@
 //! Collects what qualifies a monitor's `up` status, for display.
 
+use std::sync::Arc;
+
 use vigilmon_model::time::Time;
 
 use super::{MonitorState, Status, StatusSummary};
@@ -11,6 +13,8 @@ pub struct Remarks {
     pub notes: String,
     /// When the first of those warnings was raised.
     warned_at: Option<Time>,
+    /// Why the checks of a monitor that is up may not reach the application.
+    pub hint: Option<Arc<String>>,
 }
 
 impl Remarks {
@@ -30,9 +34,15 @@ impl MonitorState {
     #[must_use]
     pub fn remarks(&self) -> Option<Remarks> {
         let warned_at = self.partial_warnings().map(|(_, open)| open.since).min();
-        warned_at.is_some().then(|| Remarks {
+        let mut assigned = self
+            .voters
+            .iter()
+            .filter(|it| it.assigned && self.status == Status::Up);
+        let hint = assigned.find_map(|it| it.hint.clone());
+        (warned_at.is_some() || hint.is_some()).then(|| Remarks {
             notes: self.warning_notes(),
             warned_at,
+            hint,
         })
     }
 }

@@ -96,6 +96,8 @@ pub(super) struct Voter {
     pub(super) former_pass: Option<Arc<CheckTrace>>,
     /// Above 0 if the address has recently changed between passed checks.
     pub(super) passes_until_stable: u16,
+    /// The [`CheckResult::intermediary_hint`] of the last Up result.
+    pub(super) hint: Option<Arc<String>>,
 }
 
 impl Voter {
@@ -125,6 +127,7 @@ impl Voter {
             lacks_name: false,
             former_pass: None,
             passes_until_stable: 0,
+            hint: None,
         }
     }
 
@@ -231,6 +234,7 @@ impl Voter {
             return false;
         }
         self.note_passed_trace(result.trace.as_deref());
+        self.note_hint(result);
         if let Some(streak) = &mut self.streak {
             streak.started = started;
             streak.took = Some(result.took);
@@ -260,6 +264,9 @@ impl Voter {
         match down {
             true => self.retain_passed_trace(),
             false => self.note_passed_trace(result.trace.as_deref()),
+        }
+        if *outcome == Outcome::Up {
+            self.note_hint(result);
         }
         let from_observation = || Some(Arc::new(CheckTrace::from(result.observation.as_deref()?)));
         self.streak = Some(Streak {
@@ -369,6 +376,7 @@ impl Voter {
             lacks_name: _,
             former_pass: _,
             passes_until_stable: _,
+            hint: _,
         } = self;
         let times = [down_since].into_iter().chain(lost).chain(turned_down);
         let times = times.chain(earlier_expiry.as_mut().map(|it| &mut it.until));
@@ -402,6 +410,13 @@ impl Voter {
         let is_critical = is_degraded && limit.is_some_and(|limit| took > limit);
         self.critical = is_critical && self.was_critical;
         self.was_critical = is_critical;
+    }
+
+    fn note_hint(&mut self, result: &CheckResult) {
+        let hint = result.intermediary_hint();
+        if self.hint.as_deref().map(String::as_str) != hint {
+            self.hint = hint.map(|it| Arc::new(it.to_owned()));
+        }
     }
 
     fn note_degraded(&mut self, is_degraded: bool) {

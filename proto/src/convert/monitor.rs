@@ -245,7 +245,7 @@ fn quorum_to_wire(policy: Policy, regions: &[Region], view: &View) -> v1::Quorum
     }
 }
 
-/// A state without the monitor's ID and quorum.
+/// A state without the monitor's ID, quorum and hint.
 fn view_to_wire(view: &View) -> v1::MonitorState {
     v1::MonitorState {
         monitor: String::new(),
@@ -259,6 +259,7 @@ fn view_to_wire(view: &View) -> v1::MonitorState {
         certificate_expire_time: view.certificate_expires_at.map(timestamp),
         certificate_name: view.certificate_name.clone(),
         domain_expire_time: view.domain_expires_at.map(timestamp),
+        hint: String::new(),
         alert_time: view.down_at.map(timestamp),
         last_check_time: view.last_checked_at.map(timestamp),
     }

@@ -177,7 +177,8 @@ async fn check_monitoring(ctx: &Operator) -> Result<Vec<Finding>> {
     let monitors = ctx.directory().monitor_count();
     let open = ctx.incidents(true);
     let unreachable = incidents::with_unreachable_quorum(ctx, &open).await;
-    let issues = votes::agent_issues(ctx).await?;
+    let mut issues = votes::agent_issues(ctx).await?;
+    issues.extend(votes::intermediaries(ctx));
     let mut findings = incidents::monitors(&open, &unreachable, issues, monitors);
     findings.extend(heartbeats::never_pinged(ctx).await);
     findings.extend(incidents::incidents(

@@ -8,6 +8,7 @@ use tokio::sync::oneshot;
 use tokio_stream::wrappers::ReceiverStream;
 use vigilmon_common::decide::View;
 use vigilmon_common::fleet::coverage::quorum_warning;
+use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::{Monitor, MonitorDraft, MonitorSpec, MovedSecrets};
 use vigilmon_common::problem::Problems;
 use vigilmon_engine::engine::{CheckRow, CheckTarget, UptimeLately};
@@ -186,7 +187,22 @@ pub fn check_from(
 pub(crate) async fn state(ctx: &Viewer, request: v1::GetStateRequest) -> Result<v1::MonitorState> {
     let monitor = find(ctx, &request.r#ref)?;
     let view = ctx.view(monitor.id).await?;
-    Ok(state_to_wire(monitor.id, &monitor.spec, &view))
+    let mut state = state_to_wire(monitor.id, &monitor.spec, &view);
+    state.hint = hint(ctx, monitor.id).unwrap_or_default();
+    Ok(state)
+}
+
+/// Why the checks of a monitor that is up may not reach the application.
+pub fn hint(ctx: &Viewer, id: MonitorId) -> Option<String> {
+    ctx.remarks().read().get(&id)?.hint.as_deref().cloned()
+}
+
+/// Adds the fields that come from neither the monitor nor its view.
+fn complete(ctx: &Viewer, id: MonitorId, uptime: Option<&UptimeLately>, wire: &mut v1::Monitor) {
+    wire.uptime = uptime.map(lately_to_wire).unwrap_or_default();
+    if let Some(state) = &mut wire.state {
+        state.hint = hint(ctx, id).unwrap_or_default();
+    }
 }
 
 /// Validates an edit, including the project's minimum interval.
@@ -267,7 +283,7 @@ fn to_wire(
     uptime: Option<&UptimeLately>,
 ) -> v1::Monitor {
     let mut wire = monitor_to_wire(monitor, ctx.project(), view, &|id| ctx.channel_name(id));
-    wire.uptime = uptime.map(lately_to_wire).unwrap_or_default();
+    complete(ctx, monitor.id, uptime, &mut wire);
     wire.spec.get_or_insert_default().depends_on =
         ctx.directory().names_of(&monitor.spec.depends_on);
     wire

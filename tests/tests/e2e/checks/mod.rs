@@ -5,6 +5,7 @@ mod client_certificates;
 mod databases;
 mod dns;
 mod domain;
+mod intermediaries;
 mod invert;
 mod keywords;
 mod kinds;

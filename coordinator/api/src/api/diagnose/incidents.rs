@@ -53,7 +53,7 @@ pub(super) async fn with_unreachable_quorum(
 pub(super) fn monitors(
     open: &[std::sync::Arc<Incident>],
     unreachable: &HashSet<String>,
-    agent_issues: Vec<Finding>,
+    result_issues: Vec<Finding>,
     count: usize,
 ) -> Vec<Finding> {
     let found = open.iter().flat_map(|incident| match &incident.subject {
@@ -70,7 +70,7 @@ pub(super) fn monitors(
     });
     or_ok(
         "monitors",
-        found.chain(agent_issues).collect(),
+        found.chain(result_issues).collect(),
         format!(
             "{}, no persistent evaluation problems",
             counted(count, "monitor")

@@ -1,9 +1,10 @@
-//! Findings about connected agents whose results cannot lead to an alert.
+//! Findings about results that cannot lead to an alert.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use vigilmon_common::decide::{AgentIssue, AgentIssueKind};
 use vigilmon_common::fleet::coverage::abbreviated;
+use vigilmon_common::monitor::HttpSpec;
 use vigilmon_common::name::Name;
 use vigilmon_common::shell::shell_word;
 use vigilmon_proto::v1::{Finding, FindingLevel};
@@ -38,6 +39,30 @@ pub(super) async fn agent_issues(ctx: &Operator) -> Result<Vec<Finding>> {
             Some(finding("monitors", FindingLevel::Warn, text, &remedy))
         });
     Ok(found.collect())
+}
+
+/// One finding for the monitors whose checks may not reach the application, and require no text from it.
+pub(super) fn intermediaries(ctx: &Operator) -> Option<Finding> {
+    let directory = ctx.directory();
+    let requires_text = |http: &HttpSpec| !http.contains.is_empty() || !http.matches.is_empty();
+    let remarks = ctx.remarks().read();
+    let names: BTreeSet<&str> = remarks
+        .iter()
+        .filter(|(_, remarks)| remarks.hint.is_some())
+        .filter_map(|(id, _)| directory.compact_by_id(*id))
+        .filter(|it| !it.spec.kind.expand().http().is_some_and(requires_text))
+        .map(|it| it.spec.name.as_str())
+        .collect();
+    let remedy = format!(
+        "run `vigilmon monitor show {}` to see why; if a redirect is intended, monitor the final URL, or \
+         require text that only the right page contains",
+        shell_word(names.first()?)
+    );
+    let text = format!(
+        "up, but the checks may not reach the application: {}",
+        abbreviated(names)
+    );
+    Some(finding("monitors", FindingLevel::Warn, text, &remedy))
 }
 
 /// The monitors with this kind of issue, and the reason of the first.

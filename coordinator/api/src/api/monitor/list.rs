@@ -9,11 +9,10 @@ use vigilmon_common::decide::Status;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_proto::convert::monitor::summary::{is_summary, summary_to_wire};
-use vigilmon_proto::convert::uptime::lately_to_wire;
 use vigilmon_proto::json::Selection;
 use vigilmon_proto::{monitor_pages, v1};
 
-use super::to_wire;
+use super::{complete, to_wire};
 use crate::api::filter::Filter;
 use crate::api::{Reply, Result, Viewer, page};
 
@@ -73,7 +72,7 @@ async fn converted_page<M: Message>(
             return to_wire(ctx, &one.expand(), view, uptime);
         }
         let mut wire = summary_to_wire(one, ctx.project(), view, fields);
-        wire.uptime = uptime.map(lately_to_wire).unwrap_or_default();
+        complete(ctx, one.id, uptime, &mut wire);
         wire
     });
     let (monitors, next_page_token) = page.fill(wire.map(convert), name);

@@ -55,6 +55,7 @@ pub(super) fn json(monitor: &v1::Monitor) -> Value {
         "status": format::status(state.status),
         "since": format::time_json(state.since.as_ref()),
         "reason": format::text(&state.reason),
+        "hint": format::text(&state.hint),
         "interval_seconds": format::seconds(format::span(spec.interval.as_ref())),
         "timeout_seconds": format::seconds(format::span(spec.timeout.as_ref())),
         "failures": spec.failures,
@@ -150,6 +151,9 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
     };
     for detail in [reason, failing].into_iter().flatten() {
         lines.extend(format::wrapped_field("", &detail));
+    }
+    if !state.hint.is_empty() {
+        lines.extend(format::wrapped_field("Hint", &state.hint));
     }
     lines.extend(uptime::recent_lines(&monitor.uptime));
     let certificate = format::time(state.certificate_expire_time.as_ref());

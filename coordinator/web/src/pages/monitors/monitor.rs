@@ -270,7 +270,12 @@ async fn build_page(
         settings: settings.collect(),
         annotations: spec.annotations.clone(),
         dependencies,
-        warnings: warnings::of(monitor, &view, &directory),
+        warnings: warnings::of(
+            monitor,
+            &view,
+            api::monitor::hint(ctx, monitor.id),
+            &directory,
+        ),
         history,
         response_time: readings.and_then(|it| it.response_time).map(format_latency),
         expiry: Expiry::of(&view, now),

@@ -15,7 +15,12 @@ pub(super) struct Warning {
     pub(super) text: CodeSpans,
 }
 
-pub(super) fn of(monitor: &Monitor, view: &View, directory: &Resources) -> Vec<Warning> {
+pub(super) fn of(
+    monitor: &Monitor,
+    view: &View,
+    hint: Option<String>,
+    directory: &Resources,
+) -> Vec<Warning> {
     let spec = &monitor.spec;
     let defaults = directory.default_regions_at(monitor.updated_at);
     let flapping = view.flap_hold.map(|hold| {
@@ -26,6 +31,7 @@ pub(super) fn of(monitor: &Monitor, view: &View, directory: &Resources) -> Vec<W
         )
     });
     let all = [
+        (super::HINT, hint),
         ("Flapping", flapping),
         ("Quorum warning", quorum_advice(spec, Some(view))),
         ("Regions", defaults.omission(&spec.regions)),
