@@ -73,14 +73,16 @@ impl WarningAbout {
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum PartialFailure {
     Intermittent,
+    Address,
 }
 
 impl PartialFailure {
-    pub const ALL: [Self; 1] = [Self::Intermittent];
+    pub const ALL: [Self; 2] = [Self::Intermittent, Self::Address];
 
     pub(crate) const fn code(self) -> ReasonCode {
         match self {
             Self::Intermittent => ReasonCode::Intermittent,
+            Self::Address => ReasonCode::AddressFailing,
         }
     }
 
@@ -88,6 +90,7 @@ impl PartialFailure {
     pub(crate) const fn note(self) -> &'static str {
         match self {
             Self::Intermittent => phrase::INTERMITTENT,
+            Self::Address => phrase::ADDRESS_FAILS,
         }
     }
 }

@@ -262,7 +262,11 @@ impl Session<'_> {
             Effect::Rejected(rejects) if !sim.has(Defect::RejectsIgnored) => {
                 engine.agent_said(self.id, None, Some(rejects))
             }
-            Effect::Rejected(_) | Effect::Gap(_) | Effect::Answer { .. } | Effect::ClockOff(_) => {}
+            Effect::Rejected(_)
+            | Effect::Gap(_)
+            | Effect::Answer { .. }
+            | Effect::ClockOff(_)
+            | Effect::AddressReport(_) => {}
         }
         Some(())
     }

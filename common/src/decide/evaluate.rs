@@ -237,6 +237,7 @@ impl MonitorState {
             .chain(self.incident().and_then(|it| it.unreported_until()))
             .chain(self.next_recovery_poll())
             .chain(self.degraded_clears_at())
+            .chain(self.address_warning_clears_at())
             .chain(self.next_deadline_checks())
             .chain(self.missing_votes_due_at())
             .chain(self.voters.iter().filter_map(Voter::retry_at))

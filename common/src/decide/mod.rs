@@ -32,6 +32,7 @@ use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, Refusal};
 
+mod addresses;
 mod advice;
 mod backstop;
 mod built_in;

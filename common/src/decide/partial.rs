@@ -5,6 +5,7 @@ use std::time::Duration;
 use vigilmon_model::outcome::Reason;
 use vigilmon_model::time::Time;
 
+use super::addresses::AddressFailures;
 use super::intermittent::IntermittentFailures;
 use super::{Effect, MonitorState};
 use crate::incident::Scope;
@@ -14,21 +15,25 @@ use crate::warning::{DegradedWarning, PartialFailure, WarningAbout};
 #[derive(Clone, Debug, Default)]
 pub(super) struct PartialFailures {
     pub(super) intermittent: Option<Box<IntermittentFailures>>,
+    pub(super) address: Option<Box<AddressFailures>>,
 }
 
 impl PartialFailures {
     fn warning(&self, kind: PartialFailure) -> Option<&DegradedWarning> {
         match kind {
             PartialFailure::Intermittent => self.intermittent.as_ref()?.warning.as_ref(),
+            PartialFailure::Address => self.address.as_ref()?.warning.as_ref(),
         }
     }
 
     pub(super) fn warnings_mut(&mut self) -> impl Iterator<Item = &mut DegradedWarning> {
-        self.intermittent.iter_mut().flat_map(|it| &mut it.warning)
+        let intermittent = self.intermittent.iter_mut().flat_map(|it| &mut it.warning);
+        intermittent.chain(self.address.iter_mut().flat_map(|it| &mut it.warning))
     }
 
     pub(super) fn times(&mut self) -> impl Iterator<Item = &mut Time> {
-        self.intermittent.iter_mut().flat_map(|it| it.times())
+        let intermittent = self.intermittent.iter_mut().flat_map(|it| it.times());
+        intermittent.chain(self.address.iter_mut().flat_map(|it| it.times()))
     }
 }
 
@@ -46,7 +51,10 @@ impl MonitorState {
         let (open, now) = (Some(warning), self.created_at);
         match kind {
             PartialFailure::Intermittent => {
-                self.partial.intermittent = Some(IntermittentFailures::new(open, now))
+                self.partial.intermittent = Some(IntermittentFailures::new(open, now));
+            }
+            PartialFailure::Address => {
+                self.partial.address = Some(AddressFailures::new(open, &self.rules, now));
             }
         }
     }

@@ -52,6 +52,7 @@ impl MonitorState {
             }
             self.forget_votes();
             self.reset_intermittent(now);
+            self.reset_address_reports(now);
             self.status_before_restart = None;
             self.backstop = Backstop::new(now);
             self.votes_reset_at = Some(now);

@@ -282,7 +282,7 @@ impl MonitorState {
                 .newest_degraded()
                 .map(ToString::to_string)
                 .unwrap_or_default(),
-            None => String::new(),
+            None => self.failing_address(now).unwrap_or_default().to_owned(),
         }
     }
 

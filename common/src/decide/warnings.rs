@@ -83,7 +83,10 @@ impl MonitorState {
             self.reset_intermittent(now);
         }
         let (code, text) = match self.activity {
-            Activity::Active => return self.warn_of_latency(now, effects),
+            Activity::Active => {
+                self.update_address_warning(now, effects);
+                return self.warn_of_latency(now, effects);
+            }
             Activity::Paused => (ReasonCode::MonitorPaused, "the monitor was paused"),
             Activity::Removed => (ReasonCode::MonitorRemoved, "the monitor was removed"),
         };

@@ -52,6 +52,10 @@ pub enum Change {
     #[doc(hidden)]
     RemoveIntermittentWarning(MonitorId),
     #[doc(hidden)]
+    PutAddressWarning(MonitorId, Box<DegradedWarning>),
+    #[doc(hidden)]
+    RemoveAddressWarning(MonitorId),
+    #[doc(hidden)]
     PutDisruptions(MonitorId, Box<Disruptions>),
     PutHeartbeat(Box<Heartbeat>),
     /// Removes a heartbeat and its decision state, but not its incidents. Remove its pings with
@@ -153,6 +157,8 @@ impl Change {
         match (kind, open.cloned().map(Box::new)) {
             (PartialFailure::Intermittent, Some(open)) => Self::PutIntermittentWarning(id, open),
             (PartialFailure::Intermittent, None) => Self::RemoveIntermittentWarning(id),
+            (PartialFailure::Address, Some(open)) => Self::PutAddressWarning(id, open),
+            (PartialFailure::Address, None) => Self::RemoveAddressWarning(id),
         }
     }
 

@@ -16,6 +16,8 @@ pub const UNEXPLAINED_PROXY_ERROR: &str = "did not specify why it cannot reach";
 pub const FLAPPING: &str = "flapping";
 /// Starts the reason of a monitor that has a warning about intermittent failures.
 pub const INTERMITTENT: &str = "some checks fail intermittently";
+/// Like [`INTERMITTENT`], which it follows, for a warning about a failing address.
+pub const ADDRESS_FAILS: &str = "an address fails";
 /// Part of the reason of a monitor that has failing regions.
 pub const FAILING_SINCE: &str = " failing since ";
 
@@ -45,10 +47,12 @@ pub fn with_notes(notes: &str, text: String) -> String {
 /// The inverse of [`with_notes`].
 #[must_use]
 pub fn split_notes(reason: &str) -> (&str, &str) {
-    let rest = [INTERMITTENT].iter().fold(reason, |rest, note| {
-        rest.strip_prefix(note)
-            .map_or(rest, |it| it.trim_start_matches("; "))
-    });
+    let rest = [INTERMITTENT, ADDRESS_FAILS]
+        .iter()
+        .fold(reason, |rest, note| {
+            rest.strip_prefix(note)
+                .map_or(rest, |it| it.trim_start_matches("; "))
+        });
     let notes = &reason[..reason.len() - rest.len()];
     (notes.trim_end_matches("; "), rest)
 }

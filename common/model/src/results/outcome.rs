@@ -330,6 +330,8 @@ reason_codes! {
     Intermittent = "intermittent";
     /// Ends a warning about the previous target. Never the reason of an outcome.
     TargetChanged = "target_changed";
+    /// One of the target's addresses fails. Never the reason of an outcome.
+    AddressFailing = "address_failing";
 }
 
 impl fmt::Display for ReasonCode {

@@ -27,8 +27,8 @@ use crate::session::agent::{ASSIGNMENT_TTL, PULSES_MISSED};
 use crate::session::assignment::{Assigned, Delta, Position, Reject, Snapshot};
 use crate::session::clock::Offset;
 use crate::session::messages::{
-    Ack, AgentMessage, Batch, CheckNow, CloseReason, CoordinatorMessage, FIRST_SEQ, Gap, Health,
-    Hello, Keepalive, Refused, Sync, Welcome,
+    Ack, AddressReport, AgentMessage, Batch, CheckNow, CloseReason, CoordinatorMessage, FIRST_SEQ,
+    Gap, Health, Hello, Keepalive, Refused, Sync, Welcome,
 };
 use crate::time::Time;
 use crate::vote::SummaryEntry;
@@ -101,6 +101,8 @@ pub enum Effect {
     ClockOff(Option<i64>),
     /// Close the stream. This is the last effect.
     Close(Closed),
+    #[doc(hidden)]
+    AddressReport(AddressReport),
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
@@ -294,6 +296,11 @@ impl CoordinatorEnd {
                     result.agent = self.validator.agent;
                 }
                 out.push(Effect::Answer { nonce, answer });
+            }
+            AgentMessage::AddressReport(report) => {
+                if self.validator.assigned.contains(&report.monitor) {
+                    out.push(Effect::AddressReport(report));
+                }
             }
             AgentMessage::AskSnapshot => self.request_snapshot(out),
         }

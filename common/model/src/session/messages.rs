@@ -9,6 +9,7 @@ pub use self::CloseReason as Leave;
 #[doc(hidden)]
 pub use self::Keepalive as Pulse;
 use crate::id::{AgentId, BootId, Epoch, MonitorId, SessionId};
+use crate::monitor::CheckHash;
 use crate::name::{Name, Region};
 use crate::outcome::Reason;
 use crate::result::CheckResult;
@@ -20,8 +21,10 @@ use crate::vote::SummaryEntry;
 /// The protocol versions that this build supports.
 pub const PROTOCOLS: Protocols = Protocols {
     oldest: 1,
-    newest: 1,
+    newest: 2,
 };
+/// The first protocol version with [`AddressReport`]. Older coordinators close the stream on one.
+pub(super) const ADDRESS_REPORTS_SINCE: u32 = 2;
 
 /// An inclusive range of protocol versions.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -288,6 +291,15 @@ pub enum CloseReason {
     Revoked,
 }
 
+/// A confirmed failure of one of a target's addresses, or of an address family.
+#[doc(hidden)]
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct AddressReport {
+    pub monitor: MonitorId,
+    pub check_hash: CheckHash,
+    pub reason: Reason,
+}
+
 /// From agent to coordinator.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum AgentMessage {
@@ -321,6 +333,8 @@ pub enum AgentMessage {
     },
     /// Requests a snapshot after a revision or digest mismatch.
     AskSnapshot,
+    #[doc(hidden)]
+    AddressReport(AddressReport),
 }
 
 /// From coordinator to agent.

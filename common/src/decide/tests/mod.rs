@@ -18,6 +18,7 @@ use crate::incident::{
     ActionKind, IncidentStatus, NotifiedChannel, Resolution, Scope, TransitionKind,
 };
 
+mod addresses;
 mod backstop;
 mod built_in;
 mod clock;

@@ -343,6 +343,10 @@ impl Session {
                     let submitted = access.summary(self.agent, entries).await;
                     submitted.map_err(error::status)?;
                 }
+                Effect::AddressReport(report) => {
+                    let submitted = access.report_address(self.agent, report).await;
+                    submitted.map_err(error::status)?;
+                }
                 Effect::Rejected(rejects) => access.agent_said(self.agent, None, Some(rejects)),
                 Effect::Health(health) => access.agent_said(self.agent, Some(health), None),
                 Effect::Gap(gap) => {

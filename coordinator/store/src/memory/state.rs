@@ -246,6 +246,13 @@ impl Inner {
                 self.partial_warnings
                     .remove(&(id, PartialFailure::Intermittent));
             }
+            Change::PutAddressWarning(id, it) => {
+                self.partial_warnings
+                    .insert((id, PartialFailure::Address), *it);
+            }
+            Change::RemoveAddressWarning(id) => {
+                self.partial_warnings.remove(&(id, PartialFailure::Address));
+            }
             Change::PutDurable(id, durable) => drop(state.durables.insert(id, *durable)),
             Change::PutHeartbeat(heartbeat) => {
                 state.heartbeats.insert(heartbeat.id, *heartbeat);

@@ -79,10 +79,11 @@ enum Table {
     ShiftNotices = 33,
     IntermittentWarning = 34,
     Disruptions = 35,
+    AddressWarning = 36,
 }
 
 impl Table {
-    const ALL: [Self; 35] = [
+    const ALL: [Self; 36] = [
         Self::Mark,
         Self::Monitor,
         Self::Durable,
@@ -118,11 +119,13 @@ impl Table {
         Self::ShiftNotices,
         Self::IntermittentWarning,
         Self::Disruptions,
+        Self::AddressWarning,
     ];
 
     const fn of_warning(kind: PartialFailure) -> Self {
         match kind {
             PartialFailure::Intermittent => Self::IntermittentWarning,
+            PartialFailure::Address => Self::AddressWarning,
         }
     }
 }
@@ -259,6 +262,10 @@ impl Writes {
             Change::RemoveIntermittentWarning(id) => {
                 self.remove(monitor_key(Table::IntermittentWarning, id));
             }
+            Change::PutAddressWarning(id, it) => {
+                self.put(monitor_key(Table::AddressWarning, id), &*it)
+            }
+            Change::RemoveAddressWarning(id) => self.remove(monitor_key(Table::AddressWarning, id)),
             Change::PutDurable(id, durable) => {
                 let value = frame(&monitor::durable_message(&durable));
                 self.writes.push((monitor_key(Durable, id), Some(value)));
@@ -767,9 +774,11 @@ fn load_entry(
                 .extend(incident.map(|incident| (id, incident)));
             state.durables.insert(id, durable);
         }
-        // These two are only validated here. See `read_by_monitor`.
+        // These are only validated here. See `read_by_monitor`.
         Table::Disruptions => drop(read_record::<Disruptions>(value)?),
-        Table::IntermittentWarning => drop(read_record::<DegradedWarning>(value)?),
+        Table::IntermittentWarning | Table::AddressWarning => {
+            drop(read_record::<DegradedWarning>(value)?)
+        }
         Table::Heartbeat => put!(heartbeats, id),
         Table::HeartbeatDurable => {
             let (id, durable, incident) =

@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use vigilmon_common::id::{AgentId, BootId, MonitorId};
+use vigilmon_common::monitor::CheckHash;
 use vigilmon_common::name::{Name, Region};
-use vigilmon_common::outcome::Reason;
+use vigilmon_common::outcome::{Reason, ReasonCode};
 use vigilmon_common::session::messages::{
-    AgentMessage, Batch, ClockReport, Gap, GapReason, Health, Hello, Keepalive, Protocols, Waiting,
+    AddressReport, AgentMessage, Batch, ClockReport, Gap, GapReason, Health, Hello, Keepalive,
+    Protocols, Waiting,
 };
 use vigilmon_common::time::Time;
 
@@ -55,6 +57,11 @@ pub fn agent_message_to_wire(message: &AgentMessage, sent: Time) -> v1::AgentMes
                 Err(reason) => v1::check_answer::Answer::Refused(reason.into()),
             }),
         }),
+        AgentMessage::AddressReport(report) => Message::AddressReport(v1::AddressReport {
+            monitor: id_bytes(report.monitor.as_bytes()),
+            meaning: report.check_hash.0,
+            text: report.reason.text.clone(),
+        }),
         AgentMessage::AskSnapshot => Message::AskSnapshot(v1::AskSnapshot { scope: 0 }),
     };
     v1::AgentMessage {
@@ -101,6 +108,11 @@ pub fn agent_message_from_wire(
         },
         Message::Gap(gap) => AgentMessage::Gap(gap_from_wire(&gap, received)?),
         Message::CheckAnswer(answer) => answer_from_wire(answer, agent, received)?,
+        Message::AddressReport(report) => AgentMessage::AddressReport(AddressReport {
+            monitor: MonitorId::from_bytes(id16("AddressReport", "monitor", &report.monitor)?),
+            check_hash: CheckHash(report.meaning),
+            reason: Reason::new(ReasonCode::AddressFailing, report.text),
+        }),
         Message::AskSnapshot(_) => AgentMessage::AskSnapshot,
     })
 }

@@ -12,8 +12,8 @@ use super::{AgentEnd, DisconnectReason, Effect, SUMMARY_MAX, WELCOME_WAIT};
 use crate::id::MonitorId;
 use crate::session::assignment::Position;
 use crate::session::messages::{
-    AgentMessage, CloseReason, CoordinatorMessage, Health, Hello, Keepalive, PROTOCOLS, Sync,
-    Welcome,
+    ADDRESS_REPORTS_SINCE, AgentMessage, CloseReason, CoordinatorMessage, Health, Hello, Keepalive,
+    PROTOCOLS, Sync, Welcome,
 };
 use crate::time::Time;
 
@@ -167,6 +167,13 @@ impl AgentEnd {
                 }
             }
         }
+    }
+
+    /// Whether the current coordinator understands [`AgentMessage::AddressReport`].
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn can_report_addresses(&self) -> bool {
+        matches!(&self.link, Link::Up(up) if up.protocol >= ADDRESS_REPORTS_SINCE)
     }
 
     /// How many more rejected monitors an acknowledgment can list.

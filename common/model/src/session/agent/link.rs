@@ -33,6 +33,7 @@ pub(super) enum Link {
 #[derive(Debug)]
 pub(super) struct Up {
     pub(super) session: SessionId,
+    pub(super) protocol: u32,
     pub(super) credits: usize,
     pub(super) last_received: Time,
     /// Whether pending results must be sent without a batching delay.
@@ -81,6 +82,7 @@ impl Up {
     pub(super) fn new(welcome: &Welcome, now: Time) -> Self {
         Self {
             session: welcome.session,
+            protocol: welcome.protocol,
             credits: usize::try_from(welcome.credits).unwrap_or(usize::MAX),
             last_received: now,
             urgent: false,

@@ -307,6 +307,7 @@ impl World {
                 | coordinator::Effect::Health(_)
                 | coordinator::Effect::Gap(_)
                 | coordinator::Effect::Answer { .. }
+                | coordinator::Effect::AddressReport(_)
                 | coordinator::Effect::ClockOff(_) => {}
             }
         }
@@ -441,6 +442,7 @@ impl World {
             | AgentMessage::AssignmentAck { .. }
             | AgentMessage::Gap(_)
             | AgentMessage::Answer { .. }
+            | AgentMessage::AddressReport(_)
             | AgentMessage::AskSnapshot => 0,
         });
         let credits = usize::try_from(CREDITS).unwrap_or(usize::MAX);

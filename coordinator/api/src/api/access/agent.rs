@@ -10,7 +10,7 @@ use vigilmon_common::outcome::Reason;
 use vigilmon_common::result::CheckResult;
 use vigilmon_common::session::admission::Fences;
 use vigilmon_common::session::assignment::{Reject, Snapshot};
-use vigilmon_common::session::messages::Health;
+use vigilmon_common::session::messages::{AddressReport, Health};
 use vigilmon_common::vote::SummaryEntry;
 use vigilmon_engine::engine::HandedOver;
 use vigilmon_runtime::clock::SharedClock;
@@ -40,6 +40,7 @@ impl AgentAccess {
         ) -> Result<Snapshot, CommandError>;
         pub async fn disconnect(agent: AgentId, session: SessionId);
         pub async fn snapshot(agent: AgentId) -> Result<Snapshot, CommandError>;
+        pub async fn report_address(agent: AgentId, report: AddressReport) -> Result<(), CommandError>;
         pub async fn summary(agent: AgentId, entries: Vec<SummaryEntry>) -> Result<(), CommandError>;
         pub async fn results(region: &Region, results: Vec<CheckResult>) -> Result<HandedOver, CommandError>;
         pub async fn backfill(region: &Region, results: Vec<CheckResult>) -> Result<(), CommandError>;

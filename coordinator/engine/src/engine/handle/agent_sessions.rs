@@ -9,7 +9,7 @@ use vigilmon_common::name::Region;
 use vigilmon_common::outcome::Reason;
 use vigilmon_common::result::CheckResult;
 use vigilmon_common::session::assignment::{Reject, Snapshot};
-use vigilmon_common::session::messages::Health;
+use vigilmon_common::session::messages::{AddressReport, Health};
 use vigilmon_common::vote::SummaryEntry;
 use vigilmon_store::{RegionResult, StoreError};
 
@@ -182,6 +182,17 @@ impl Handle {
             }
         }
         Ok(())
+    }
+
+    /// Applies an agent's report of a failing address.
+    #[doc(hidden)]
+    pub async fn report_address(
+        &self,
+        agent: AgentId,
+        report: AddressReport,
+    ) -> Result<(), CommandError> {
+        let owner = &self.owners[owner_of(report.monitor, self.owners.len())];
+        send(owner, ShardMessage::AddressReport(agent, report)).await
     }
 
     /// Delivers the result of an on-demand check to the waiting caller.

@@ -39,6 +39,15 @@ impl Owner {
             }
             ShardMessage::Replayed => self.decide_all(&Input::Replayed, now, out),
             ShardMessage::Summary { agent, entries } => self.summary(agent, entries, now, out),
+            ShardMessage::AddressReport(agent, report) => {
+                if let Some(watched) = self.monitors.get_mut(&report.monitor) {
+                    watched.update_maintenance(&self.context, now);
+                    watched
+                        .state
+                        .report_address(agent, &report, now, &mut self.effects);
+                    let _ = self.decide(report.monitor, Input::Tick, now, out);
+                }
+            }
             ShardMessage::AgentStatus(changes) => {
                 for change in changes {
                     self.agent_status(change, now, out);

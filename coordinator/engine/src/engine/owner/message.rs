@@ -11,6 +11,7 @@ use vigilmon_common::name::Region;
 use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::outcome::OutcomeKind;
 use vigilmon_common::recent_history::RecentHistory;
+use vigilmon_common::session::messages::AddressReport;
 use vigilmon_common::vote::SummaryEntry;
 use vigilmon_store::RegionResult;
 
@@ -36,6 +37,8 @@ pub(crate) enum ShardMessage {
         agent: AgentId,
         entries: Vec<SummaryEntry>,
     },
+    /// An agent has found a failing address.
+    AddressReport(AgentId, AddressReport),
     /// Agents were assigned, connected or lost.
     AgentStatus(Vec<AgentStatusChange>),
     /// An agent has started or stopped declining these monitors.

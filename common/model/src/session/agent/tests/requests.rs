@@ -99,3 +99,20 @@ fn the_summary_has_the_newest_result_its_streak_and_the_result_before_it() {
     assert_eq!(entry.run_age.as_secs(), 2);
     assert_eq!(entry.other_age.map(|age| age.as_secs()), Some(3));
 }
+
+#[test]
+fn address_reports_depend_on_the_protocol_of_the_current_session() {
+    let mut fixture = Fixture::new(settings());
+    for (protocol, expected) in [(2, true), (1, false)] {
+        fixture.connect(
+            at(0),
+            Welcome {
+                protocol,
+                ..welcome(Sync::Snapshot, 4096)
+            },
+        );
+        assert_eq!(fixture.end.can_report_addresses(), expected);
+        fixture.disconnect(at(0));
+        assert!(!fixture.end.can_report_addresses());
+    }
+}
