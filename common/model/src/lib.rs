@@ -18,7 +18,9 @@ pub use formats::{
     csv, difference, exposition, form_data, percent, phrase, plural, redact, scalar, shell, text,
     time_input, zones,
 };
-pub use network::{address, certificate, join_token, proxy, public_url, rdap, server_names};
+pub use network::{
+    address, address_checks, certificate, join_token, proxy, public_url, rdap, server_names,
+};
 pub use primitives::{duration, id, identity, interner, name, problem, rate_limit, time};
 pub use results::{outcome, result, trace, vote};
 pub use settings::{annotations, dependency, quorum};

@@ -1,6 +1,7 @@
 //! Addresses, proxies, certificates and domain registrations.
 
 pub mod address;
+pub mod address_checks;
 pub mod certificate;
 pub mod join_token;
 pub mod proxy;
