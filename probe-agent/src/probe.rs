@@ -2,9 +2,10 @@
 
 use std::future::Future;
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use vigilmon_model::address_checks::ServerAttempts;
 use vigilmon_model::certificate::Expiry;
 use vigilmon_model::monitor::{CAPABILITIES, Kind, MinValidity};
 use vigilmon_model::outcome::{Outcome, Reason};
@@ -12,6 +13,8 @@ use vigilmon_model::result::{Observation, Phases};
 use vigilmon_model::schedule::CheckSpec;
 use vigilmon_model::time::Time;
 use vigilmon_model::trace::{CheckTrace, address_text};
+
+use crate::check::addresses::Server;
 
 /// The output of one check. The runner adds the start time.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -106,6 +109,26 @@ impl Checked {
 pub struct RunContext {
     /// Whether a user requested the check, and waits for its result.
     pub(crate) is_manual: bool,
+    servers: OnceLock<Vec<Server>>,
+}
+
+impl RunContext {
+    pub(crate) const fn new(is_manual: bool) -> Self {
+        Self {
+            is_manual,
+            servers: OnceLock::new(),
+        }
+    }
+
+    /// The servers with several addresses that a passed check reached.
+    pub(crate) fn servers(&self) -> &[Server] {
+        self.servers.get().map_or(&[], Vec::as_slice)
+    }
+
+    pub(crate) fn set_servers(&self, servers: Vec<Server>) {
+        // The retry after a rejected OAuth2 token reaches the same servers.
+        let _ = self.servers.set(servers);
+    }
 }
 
 /// Runs checks.
@@ -123,6 +146,16 @@ pub trait Probe: Send + Sync + 'static {
         timeout: Duration,
     ) -> impl Future<Output = Checked> + Send {
         self.check(spec, timeout)
+    }
+
+    /// Connects to every address of the servers that a check in `context` reached.
+    #[doc(hidden)]
+    fn check_addresses(
+        &self,
+        _context: &RunContext,
+        _spec: &CheckSpec,
+    ) -> impl Future<Output = Vec<ServerAttempts>> + Send {
+        std::future::ready(Vec::new())
     }
 
     /// The capabilities available on this host. Monitors that need others go to other agents.

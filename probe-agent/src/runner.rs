@@ -3,6 +3,7 @@
 //! `select` waits without changing state, and `apply` changes state without waiting. The scheduler
 //! decides when a check task starts, and the session decides when its result is sent.
 
+mod addresses;
 mod checks;
 mod effects;
 mod warnings;
@@ -18,6 +19,7 @@ use tokio::time::Sleep;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::address_checks::AddressChecks;
 use vigilmon_model::schedule;
 use vigilmon_model::schedule::Scheduler;
 use vigilmon_model::session::agent;
@@ -33,6 +35,7 @@ use crate::probe::Probe;
 use crate::storage::{self, Storage};
 use crate::threads::{Balancer, Threads};
 use crate::time::AgentClock;
+use addresses::FinishedAddressCheck;
 use checks::{CheckTaskResult, FinishedCheck, OVERDUE_SCAN_INTERVAL, RunningCheck};
 use warnings::Warnings;
 
@@ -92,6 +95,8 @@ pub(crate) struct Runner<P> {
     /// Session effects that are still to be performed, in order.
     pending_effects: VecDeque<agent::Effect>,
     checks: JoinSet<FinishedCheck>,
+    address_checks: AddressChecks,
+    address_tasks: JoinSet<FinishedAddressCheck>,
     balancer: Balancer,
     running: HashMap<Id, RunningCheck>,
     /// The timer for the next scan for hung checks.
@@ -111,6 +116,7 @@ pub(crate) struct Runner<P> {
 enum Wakeup {
     Link(Event),
     Checked(CheckTaskResult),
+    AddressesChecked(FinishedAddressCheck),
     Command(ControlCommand),
     Storage(storage::Event),
     Time,
@@ -136,6 +142,8 @@ impl<P: Probe> Runner<P> {
             session: AgentEnd::new(parts.settings, now.wall).with_compact_upserts(),
             pending_effects: VecDeque::new(),
             checks: JoinSet::new(),
+            address_checks: AddressChecks::default(),
+            address_tasks: JoinSet::new(),
             balancer: Balancer::new(parts.threads),
             running: HashMap::new(),
             overdue: Box::pin(tokio::time::sleep(OVERDUE_SCAN_INTERVAL)),
@@ -167,6 +175,7 @@ impl<P: Probe> Runner<P> {
         tokio::select! {
             event = self.events.recv() => event.map_or(Wakeup::Time, Wakeup::Link),
             Some(ended) = self.checks.join_next_with_id() => Wakeup::Checked(ended),
+            Some(Ok(done)) = self.address_tasks.join_next() => Wakeup::AddressesChecked(done),
             Some(order) = self.commands.recv() => Wakeup::Command(order),
             Some(event) = Storage::event(self.storage.as_mut()) => Wakeup::Storage(event),
             () = tokio::time::sleep(sleep) => Wakeup::Time,
@@ -209,6 +218,7 @@ impl<P: Probe> Runner<P> {
                     self.on_check_finished(ended);
                 }
             }
+            Wakeup::AddressesChecked(done) => self.on_addresses_checked(done),
             // The caller may have stopped waiting.
             Wakeup::Command(ControlCommand::Ping(reply)) => drop(reply.send(())),
             Wakeup::Command(ControlCommand::SetDialer(dialer, token)) => {

@@ -1,7 +1,7 @@
 //! The runtime for in-process servers, and a blocking HTTP client for tests.
 
 use std::future::Future;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
@@ -51,10 +51,10 @@ impl<S: Default + Send + 'static> Served<S> {
     }
 
     /// Serves on a free port of a local address.
-    pub fn start_at(ip: Ipv4Addr, router: axum::Router<Shared<S>>) -> Self {
+    pub fn start_at(ip: impl Into<IpAddr>, router: axum::Router<Shared<S>>) -> Self {
         let shared = Shared(Arc::default());
         let router = router.with_state(shared.clone());
-        let listener = wait_for(TcpListener::bind((ip, 0))).expect("the address is local");
+        let listener = wait_for(TcpListener::bind((ip.into(), 0))).expect("the address is local");
         let address = listener.local_addr().expect("a listener has an address");
         let task = runtime().spawn(async move {
             axum::serve(listener, router)

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 static HOOK: OnceLock<fn(&str)> = OnceLock::new();
 static CLOCK_BEHIND: OnceLock<Duration> = OnceLock::new();
+static ADDRESS_CHECK_SPEED: OnceLock<u32> = OnceLock::new();
 
 /// Sets the wall clock of this process back, so that a test can cross a calendar boundary. Only the
 /// first call has an effect.
@@ -19,6 +20,17 @@ pub fn set_clock_behind(by: Duration) {
 
 pub(crate) fn clock_behind() -> Duration {
     CLOCK_BEHIND.get().copied().unwrap_or_default()
+}
+
+/// Divides the waits between address checks by `factor`. Only the first call has an effect.
+#[doc(hidden)]
+pub fn set_address_check_speed(factor: u32) {
+    let _ = ADDRESS_CHECK_SPEED.set(factor);
+}
+
+#[doc(hidden)]
+pub fn address_check_speed() -> u32 {
+    ADDRESS_CHECK_SPEED.get().copied().unwrap_or(1)
 }
 
 /// Sets the hook that [`point`] calls with its name. Only the first call has an effect.

@@ -13,10 +13,12 @@
 //! | [`transport`] | Name resolution, sockets, proxies and TLS |
 //! | [`http_client`] | HTTP requests and responses, redirects, cookies and OAuth2 |
 //! | [`protocol`] | Protocol detection from a server's first bytes |
+//! | [`addresses`] | Connections to every address of a target |
 //! | [`references`] | Reference targets, which detect the agent's own loss of connectivity |
 //! | [`pause`] | Detection of process stalls during a check |
 //! | [`failure`] | Classification of I/O errors |
 
+pub(crate) mod addresses;
 mod driver;
 mod failure;
 mod http_client;
@@ -28,13 +30,14 @@ mod trace;
 mod transport;
 
 use http_client::exchange;
-use protocols::{dns, domain, http, multistep, ping, script, websocket};
+use protocols::{dns, domain, http, multistep, ping, script, tcp, websocket};
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use rustls_pki_types::CertificateDer;
 use vigilmon_model::address::AddressPolicy;
+use vigilmon_model::address_checks::ServerAttempts;
 use vigilmon_model::monitor::{self, CAPABILITIES, Kind};
 use vigilmon_model::name::Region;
 use vigilmon_model::schedule::CheckSpec;
@@ -142,7 +145,7 @@ impl Probe for Checker {
             }
             Kind::Ws(ws) => websocket::check(checker, ws, timeout).await,
             Kind::Tcp(tcp) => driver::check(checker, tcp.as_ref(), timeout).await,
-            Kind::Tls(tls) => driver::check(checker, tls.as_ref(), timeout).await,
+            Kind::Tls(tls) => driver::check(checker, &tcp::TlsCheck(tls, context), timeout).await,
             Kind::Udp(udp) => driver::check(checker, udp.as_ref(), timeout).await,
             Kind::Ssh(ssh) => driver::check(checker, ssh.as_ref(), timeout).await,
             Kind::Mail(mail) => driver::check(checker, mail.as_ref(), timeout).await,
@@ -163,6 +166,10 @@ impl Probe for Checker {
             Some(minimum) => checked.with_cert_min_validity(minimum, SystemClock::shared().now()),
             None => checked,
         }
+    }
+
+    async fn check_addresses(&self, context: &RunContext, spec: &CheckSpec) -> Vec<ServerAttempts> {
+        addresses::check(self, &spec.kind, context.servers(), spec.timeout).await
     }
 
     fn capabilities(&self) -> Vec<&'static str> {

@@ -15,7 +15,7 @@ use std::time::Duration;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
-use vigilmon_model::address::AddressClass;
+use vigilmon_model::address_checks::ServerAttempts;
 use vigilmon_model::monitor::HostPort;
 use vigilmon_model::monitor::http::IpFamily;
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
@@ -25,6 +25,7 @@ use vigilmon_runtime::clock::{Stopwatch, by_timers};
 use vigilmon_runtime::settings::Sourced;
 
 use super::Checker;
+use super::addresses::is_public;
 use super::failure::{self, SystemRoutes};
 use super::trace::Phase;
 use crate::probe::{Checked, Probe, RunContext};
@@ -73,7 +74,7 @@ impl Path {
         let ip = ip.to_canonical();
         Self::Network {
             ipv6: ip.is_ipv6(),
-            private: !matches!(AddressClass::of(ip), None | Some(AddressClass::Reserved)),
+            private: !is_public(ip),
         }
     }
 
@@ -347,6 +348,10 @@ impl Probe for WithReferences {
             Box::pin(self.mark_inconclusive_if_blind(&mut checked, paths)).await;
         }
         checked
+    }
+
+    async fn check_addresses(&self, context: &RunContext, spec: &CheckSpec) -> Vec<ServerAttempts> {
+        self.checker.check_addresses(context, spec).await
     }
 
     fn capabilities(&self) -> Vec<&'static str> {

@@ -16,6 +16,7 @@ pub(super) use vigilmon_model::trace::Phase;
 use vigilmon_model::trace::{CheckTrace, ServerCertificate, address_text};
 use vigilmon_runtime::clock::Stopwatch;
 
+use super::addresses::Server;
 use super::failure::Failure;
 use super::http_client::intermediary::Detour;
 use super::pause::{self, RunResult};
@@ -29,7 +30,7 @@ pub(super) struct Trace {
     since: Stopwatch,
     pub(super) phases: Phases,
     pub(super) address: Option<SocketAddr>,
-    /// The host's other addresses, which were raced against the first.
+    /// The host's other addresses, which were raced against `address`.
     pub(super) raced: Vec<IpAddr>,
     /// Whether the address policy denied the host, and all its addresses are loopback addresses.
     pub(super) is_denied_loopback: bool,
@@ -40,6 +41,8 @@ pub(super) struct Trace {
     pub(super) status: Option<u16>,
     pub(super) redirects: Vec<String>,
     pub(super) detour: Detour,
+    /// The servers of all hops that have several addresses.
+    pub(super) servers: Vec<Server>,
     /// Set when a server requires HTTP/1.1. The rest of the check then offers no other version.
     pub(super) http1_only: bool,
     /// Whether any byte of an HTTP/1 response has arrived.
@@ -63,6 +66,7 @@ impl Trace {
             status: None,
             redirects: Vec::new(),
             detour: Detour::default(),
+            servers: Vec::new(),
             http1_only: false,
             has_received: false,
             secrets: SentSecrets::default(),
@@ -98,6 +102,7 @@ impl Trace {
         *self = Self {
             redirects,
             detour: std::mem::take(&mut self.detour),
+            servers: std::mem::take(&mut self.servers),
             expiry: self.expiry.take(),
             http1_only: self.http1_only,
             secrets: std::mem::take(&mut self.secrets),

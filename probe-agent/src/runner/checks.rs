@@ -42,6 +42,7 @@ pub(super) struct RunningCheck {
 #[derive(Debug)]
 pub(super) struct FinishedCheck {
     checked: Checked,
+    context: RunContext,
     started: Now,
     took: Duration,
     time: ThreadTime,
@@ -106,16 +107,17 @@ impl<P: Probe> Runner<P> {
         let (probe, clock) = (self.probe.clone(), self.clock.clone());
         let (spec, timeout) = (run.check.clone(), run.timeout);
         let (runtime, load) = self.balancer.select(spawned_at.monotonic);
-        let context = RunContext {
-            is_manual: run.answer_only,
-        };
+        let context = RunContext::new(run.answer_only);
         let check = async move {
             let started = clock.now();
-            let check = pin!(probe.check_in(&context, &spec, timeout));
-            let (checked, time) = load.measure(&clock, check).await;
+            let (checked, time) = {
+                let check = pin!(probe.check_in(&context, &spec, timeout));
+                load.measure(&clock, check).await
+            };
             let took = clock.monotonic().saturating_sub(started.monotonic);
             FinishedCheck {
                 checked,
+                context,
                 started,
                 took,
                 time,
@@ -165,6 +167,7 @@ impl<P: Probe> Runner<P> {
             let now = self.clock.now().monotonic;
             FinishedCheck {
                 checked: Checked::bare(Outcome::Inconclusive(internal_failure(text))),
+                context: RunContext::default(),
                 started: running.spawned_at,
                 took: now.saturating_sub(running.spawned_at.monotonic),
                 time: ThreadTime::default(),
@@ -178,6 +181,12 @@ impl<P: Probe> Runner<P> {
         running.run.lateness += waited;
         let took = finished.checked.took.unwrap_or(finished.took);
         running.ticket.record(&finished.checked.outcome);
+        self.follow_up_addresses(
+            &running.run,
+            finished.context,
+            &mut finished.checked,
+            finished.started,
+        );
         // After the probe, so that a blind agent's timeout is already inconclusive.
         let checked = match running.run.check.invert {
             true => finished.checked.inverted(&running.run.check.kind),

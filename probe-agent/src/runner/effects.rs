@@ -86,7 +86,7 @@ impl<P: Probe> Runner<P> {
         ));
     }
 
-    fn send(&mut self, mut message: AgentMessage) {
+    pub(super) fn send(&mut self, mut message: AgentMessage) {
         if let AgentMessage::Pulse(keepalive) = &mut message {
             let load = self.scheduler.take_load();
             let mut faults = self.probe.faults();
@@ -141,6 +141,7 @@ impl<P: Probe> Runner<P> {
                 }
             }
         }
+        self.address_checks.forget(&removes);
         self.schedule(schedule::Input::Unassign(removes));
         self.with_scheduler(|scheduler, now, effects| {
             scheduler.assign_compact(upserts, now, effects)

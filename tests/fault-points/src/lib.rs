@@ -2,7 +2,7 @@
 //!
 //! `VIGILMON_FAULT` has the form `NAME[:N][@FILE]`. `:N` skips the first N hits. With `@FILE`, hits
 //! count only once that file exists. `VIGILMON_FAULT_CLOCK_BEHIND` sets the wall clock back by that many
-//! seconds.
+//! seconds. `VIGILMON_FAULT_ADDRESS_CHECK_SPEED` divides the waits between address checks.
 
 use std::path::PathBuf;
 use std::sync::OnceLock;
@@ -24,6 +24,9 @@ pub fn install() {
     if let Ok(seconds) = std::env::var("VIGILMON_FAULT_CLOCK_BEHIND") {
         let seconds = seconds.parse().expect("the offset is a number");
         fault::set_clock_behind(Duration::from_secs(seconds));
+    }
+    if let Ok(factor) = std::env::var("VIGILMON_FAULT_ADDRESS_CHECK_SPEED") {
+        fault::set_address_check_speed(factor.parse().expect("the factor is a number"));
     }
     let Ok(text) = std::env::var("VIGILMON_FAULT") else {
         return;

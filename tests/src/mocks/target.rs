@@ -3,7 +3,7 @@
 //! It identifies the region by the agent's `User-Agent`.
 
 use std::collections::HashMap;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::time::{Duration, Instant};
 
 use axum::extract::{Request, State};
@@ -122,7 +122,7 @@ impl Target {
 
     /// Starts a healthy site on a local address.
     #[must_use]
-    pub fn start_at(ip: Ipv4Addr) -> Self {
+    pub fn start_at(ip: impl Into<IpAddr>) -> Self {
         let router = axum::Router::new().fallback(respond);
         Self {
             served: Served::start_at(ip, router),

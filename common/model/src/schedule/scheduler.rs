@@ -132,6 +132,12 @@ impl Scheduler {
         self.assigned.len()
     }
 
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_assigned(&self, monitor: crate::id::MonitorId) -> bool {
+        self.assigned.find(monitor).is_some()
+    }
+
     /// Returns the statistics and resets the counters.
     pub fn take_load(&mut self) -> Load {
         let fresh = Load {

@@ -17,6 +17,7 @@ use vigilmon_model::redact::SentSecrets;
 use vigilmon_model::result::Observation;
 use vigilmon_runtime::clock::{self, Stopwatch, SystemClock};
 
+use crate::check::addresses::Server;
 use crate::check::failure::Failure;
 use crate::check::http_client::cookies::Cookies;
 use crate::check::http_client::exchange::{BodyMode, ExchangeError, HttpResponse, ReadOptions};
@@ -146,6 +147,13 @@ async fn check_until(
     if let Some(stall) = stall.filter(|_| !pause::is_definite(&checked.outcome)) {
         checked = *trace.stalled(stall);
     }
+    if !trace.servers.is_empty()
+        && !checked.outcome.is_down()
+        && spec.extras().proxy.is_none()
+        && spec.backend_of(&spec.url).is_none()
+    {
+        context.set_servers(trace.servers);
+    }
     redirect::name_hop(&mut checked.outcome, &trace.redirects);
     checked
 }
@@ -263,6 +271,16 @@ async fn follow_redirects(
             }
             Ok(response) => response,
         };
+        let host = hop.url.host_str().unwrap_or_default();
+        let server = Server::of(
+            host,
+            || redirect::shown_host(host, &spec.url, &trace.secrets),
+            hop.url.scheme() == "https",
+            trace,
+        );
+        trace
+            .servers
+            .extend(server.filter(|it| !trace.servers.contains(it)));
         let location = redirect::location(&response.headers);
         let status = response.status.as_u16();
         if spec.follow_redirects == 0 || !redirect::is_redirect(status) {
@@ -315,14 +333,7 @@ async fn send_hop(
         return send_plaintext(checker, request, hop, cookies, stream, &options, trace).await;
     }
     let host = hop.url.host_str().unwrap_or_default();
-    // By host, not by origin: a redirect from http to https must keep the client certificate.
-    let own = match hop.url.host() == connection.url.host() {
-        true => Cow::Borrowed(&connection.own),
-        false => Cow::Owned(OwnCertificates {
-            authorities: connection.own.authorities.clone(),
-            client: None,
-        }),
-    };
+    let own = certificates_for(host, connection);
     let peer = Peer {
         host,
         insecure: connection.insecure,
@@ -337,6 +348,18 @@ async fn send_hop(
     };
     let request = request::build(spec, hop, cookies, version, &checker.user_agent)?;
     exchange::run(stream, true, request, &options, trace).await
+}
+
+/// The monitor's certificates for a hop. They apply by host instead of by origin, because a redirect
+/// from HTTP to HTTPS must keep the client certificate.
+pub(crate) fn certificates_for<'a>(host: &str, spec: &'a HttpSpec) -> Cow<'a, OwnCertificates> {
+    match spec.url.host_str() == Some(host) {
+        true => Cow::Borrowed(&spec.own),
+        false => Cow::Owned(OwnCertificates {
+            authorities: spec.own.authorities.clone(),
+            client: None,
+        }),
+    }
 }
 
 async fn send_plaintext(

@@ -4,11 +4,13 @@ use vigilmon_model::duration;
 use vigilmon_model::monitor::{Escaped, TcpSpec, TlsSpec};
 use vigilmon_model::outcome::ReasonCode;
 
+use crate::check::addresses::Server;
 use crate::check::driver::{Exchange, READ_LIMIT, Session, Target};
 use crate::check::failure::Failure;
 use crate::check::protocol;
 use crate::check::protocol::Protocol;
 use crate::check::trace::Phase;
+use crate::probe::RunContext;
 
 impl Exchange for TlsSpec {
     fn target(&self) -> Target<'_> {
@@ -20,6 +22,23 @@ impl Exchange for TlsSpec {
 
     async fn run(&self, session: &mut Session<'_>) -> Result<(), Failure> {
         session.connect().await
+    }
+}
+
+/// A TLS check that records its server in the context.
+pub(crate) struct TlsCheck<'a>(pub(crate) &'a TlsSpec, pub(crate) &'a RunContext);
+
+impl Exchange for TlsCheck<'_> {
+    fn target(&self) -> Target<'_> {
+        Exchange::target(self.0)
+    }
+
+    async fn run(&self, session: &mut Session<'_>) -> Result<(), Failure> {
+        self.0.run(session).await?;
+        let host = self.0.address.host_str();
+        let server = Server::of(host, || host.to_owned(), true, &session.trace);
+        self.1.set_servers(Vec::from_iter(server));
+        Ok(())
     }
 }
 

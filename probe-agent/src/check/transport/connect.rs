@@ -125,6 +125,9 @@ where
     }
     trace.raced = addresses.iter().map(SocketAddr::ip).collect();
     let (done, address) = race(first, addresses, attempt).await?;
+    if let Some(winner) = trace.raced.iter_mut().find(|ip| **ip == address.ip()) {
+        *winner = first.ip();
+    }
     trace.address = Some(address);
     Ok(done)
 }

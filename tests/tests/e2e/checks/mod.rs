@@ -1,5 +1,6 @@
 //! Each check type against a real server, and the helpers that those tests share.
 
+mod addresses;
 mod certificate_chains;
 mod client_certificates;
 mod databases;
