@@ -5,7 +5,7 @@
 //! - If another address of the server works, a failed TLS handshake and an unreachable family are
 //!   failures. An unreachable address beside a working one of its family may be a standby.
 //! - [`STREAK`] consecutive failures confirm one, and as many address checks without it end it. An
-//!   unreachable IPv6 family also needs proof that the agent's own IPv6 works.
+//!   unreachable IPv6 family counts again only if the agent's own IPv6 has worked in the meantime.
 //!
 //! Times are monotonic.
 
@@ -48,6 +48,8 @@ enum Culprit {
     Address(IpAddr),
     Family { is_ipv6: bool },
 }
+
+const IPV6: Culprit = Culprit::Family { is_ipv6: true };
 
 /// A culprit with its hostname and port.
 type Key = (Culprit, String, u16);
@@ -184,9 +186,9 @@ impl AddressChecks {
         });
         let mut confirmed = None;
         for (key, text) in failures {
-            let can_confirm = has_ipv6 || key.0 != Culprit::Family { is_ipv6: true };
+            let can_confirm = has_ipv6 || key.0 != IPV6;
             let streak = target.streaks.entry(key).or_default();
-            let limit = if can_confirm { STREAK } else { STREAK - 1 };
+            let limit = if can_confirm { STREAK } else { 1 };
             streak.failures += u8::from(streak.failures < limit);
             streak.passes = 0;
             if streak.failures == STREAK {
@@ -198,7 +200,11 @@ impl AddressChecks {
             .min_by_key(|it| it.validity.not_after)
             .map(Box::new);
         target.checked_at = now;
-        if !target.streaks.is_empty() {
+        // An agent whose IPv6 is broken would otherwise keep retesting most targets.
+        let had_ipv6 = self.ipv6_connected_at.is_some_and(|at| now < at + INTERVAL);
+        let needs_retest =
+            |(key, streak): (&Key, &Streak)| had_ipv6 || key.0 != IPV6 || streak.failures == STREAK;
+        if target.streaks.iter().any(needs_retest) {
             target.due = now + SHORT_INTERVAL;
         } else if servers.is_empty() {
             self.forget(&[monitor]);

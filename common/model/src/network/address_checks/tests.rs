@@ -114,3 +114,15 @@ fn the_earliest_of_different_dates_applies_until_the_next_address_check() {
         assert_eq!(reported, expected, "{words}");
     }
 }
+
+#[test]
+fn broken_ipv6_causes_no_retests_and_one_connection_confirms_nothing() {
+    let mut checks = AddressChecks::default();
+    run(&mut checks, "Up Up Up", false);
+    let due = checks.targets[&CHECK.0].due;
+    assert_eq!(due, SHORT_INTERVAL + INTERVAL * 3);
+    checks.note_ipv6_connection(due);
+    for now in [due, due + SHORT_INTERVAL] {
+        assert_eq!(checks.finish(CHECK, &servers("Up"), now), None);
+    }
+}
