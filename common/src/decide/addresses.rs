@@ -10,6 +10,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use vigilmon_model::id::AgentId;
+use vigilmon_model::monitor::Kind;
+use vigilmon_model::monitor::http::IpFamily;
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::session::messages::AddressReport;
@@ -53,6 +55,14 @@ impl AddressFailures {
             .chain([&mut self.clears_at])
             .chain(&mut self.interrupted_at)
     }
+}
+
+/// The address family of a check whose addresses are tested.
+pub(super) fn family_of(kind: &Kind) -> Option<IpFamily> {
+    if let Kind::Tls(tls) = kind {
+        return Some(tls.options.ip);
+    }
+    Some(kind.http()?.ip)
 }
 
 fn report_lifetime(rules: &Rules) -> Duration {
@@ -134,7 +144,7 @@ impl MonitorState {
         }
     }
 
-    /// Discards the reports after a change of the check, but keeps an open warning.
+    /// Discards the reports after a change of the check or its interval, but keeps an open warning.
     pub(super) fn reset_address_reports(&mut self, now: Time) {
         let open = self.partial.address.take().and_then(|it| it.warning);
         self.partial.address = open.map(|it| AddressFailures::new(Some(it), &self.rules, now));

@@ -16,6 +16,7 @@ use vigilmon_model::name::Region;
 use vigilmon_model::outcome::{Reason, ReasonCode};
 use vigilmon_model::time::Time;
 
+use super::addresses::family_of;
 use super::backstop::Backstop;
 use super::facts::Facts;
 use super::region::RegionState;
@@ -45,14 +46,18 @@ impl MonitorState {
         let check_hash = self.facts.0.spec.meaning();
         let resumed = !monitor.paused && self.activity == Activity::Paused;
         if resumed || check_hash != self.check_hash {
-            if resumed || previous.target_hash() != self.facts.target_hash() {
+            let has_new_target = previous.target_hash() != self.facts.target_hash();
+            if resumed || has_new_target {
                 self.forget_reachability();
+            }
+            if has_new_target
+                || family_of(&previous.0.spec.kind.expand()) != family_of(&monitor.spec.kind)
+            {
                 let reason = Reason::new(ReasonCode::TargetChanged, "the target was changed");
                 self.clear_partial(&reason, now, effects);
             }
             self.forget_votes();
             self.reset_intermittent(now);
-            self.reset_address_reports(now);
             self.status_before_restart = None;
             self.backstop = Backstop::new(now);
             self.votes_reset_at = Some(now);
@@ -80,7 +85,11 @@ impl MonitorState {
             .detection_bound
             .saturating_sub(rules.detection_bound);
         self.backstop.keep_deadline(shortened_by, now);
+        let has_new_interval = rules.interval != self.rules.interval;
         self.rules = rules;
+        if has_new_interval || check_hash != self.check_hash {
+            self.reset_address_reports(now);
+        }
         self.check_hash = check_hash;
         for voter in &mut self.voters {
             // The new thresholds may already have been reached.

@@ -1,5 +1,7 @@
 //! Tests the warning about a failing address.
 
+use vigilmon_model::monitor::Kind;
+use vigilmon_model::monitor::http::IpFamily;
 use vigilmon_model::phrase::split_notes;
 use vigilmon_model::session::messages::AddressReport;
 
@@ -129,4 +131,16 @@ fn a_latency_warning_does_not_hide_it_and_a_pause_clears_both() {
             .map(|it| it.id)
             .eq(raised.iter().map(|it| it.id))
     );
+}
+
+#[test]
+fn a_longer_interval_extends_the_warning_and_another_family_clears_it() {
+    let (mut world, _) = warned();
+    world.save(|it| it.spec.interval = secs(7200));
+    world.advance_with(secs(4 * 7200), &vec![Outcome::Up; 3]);
+    assert_eq!(world.warnings(), []);
+    let mut http = world.monitor.spec.kind.http().unwrap().clone();
+    http.ip = IpFamily::V6;
+    world.save(|it| it.spec.kind = Kind::Http(Box::new(http)));
+    assert_eq!(world.warnings()[0].reason.code, ReasonCode::TargetChanged);
 }
