@@ -66,6 +66,10 @@ impl Backstop {
         }
     }
 
+    pub(super) const fn is_overdue(self) -> bool {
+        matches!(self.phase, Phase::Overdue)
+    }
+
     pub(super) const fn awaits_check(self) -> bool {
         matches!(self.phase, Phase::Requested(_))
     }
@@ -87,7 +91,7 @@ impl MonitorState {
     pub fn unreported(&self, now: Time) -> Option<Unreported> {
         if self.activity != Activity::Active {
             None
-        } else if self.backstop.phase != Phase::Overdue {
+        } else if !self.backstop.is_overdue() {
             (self.is_quorum_unreachable() && !self.is_reported(now))
                 .then_some(Unreported::QuorumUnreachable)
         } else if self.voters.iter().any(|it| self.confirms_outage(it, now)) {

@@ -150,7 +150,11 @@ impl MonitorState {
         let mut began: Vec<Time> = confirmed.map(|it| it.down_since).collect();
         began.sort_unstable();
         let since = *began.get(usize::from(required) - 1)?;
-        Some(since + self.rules.constants.relapse_after)
+        // An overdue monitor has waited long enough, and would be reported as lacking a quorum.
+        match self.backstop.is_overdue() {
+            true => Some(since),
+            false => Some(since + self.rules.constants.relapse_after),
+        }
     }
 
     /// When a relapse must be notified. It is recognized only after `down_after`.

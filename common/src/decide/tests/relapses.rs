@@ -119,3 +119,12 @@ fn an_old_acknowledgment_does_not_cover_a_monitor_that_cannot_be_evaluated() {
         assert!(world.state.unreported(world.now).is_some(), "{failed_for}");
     }
 }
+
+#[test]
+fn a_relapse_after_up_for_now_is_notified_immediately_if_the_monitor_is_overdue() {
+    let mut world = flapping();
+    run(&mut world, 300, &inconclusive());
+    run(&mut world, 30, &down());
+    assert_eq!(world.transitions(), [Flapping]);
+    assert_eq!(world.state.unreported(world.now), None);
+}
