@@ -157,7 +157,7 @@ impl Message {
         if let Some(channel) = copy_of {
             message.add_fact(
                 "Copy",
-                format!("{channel} could not deliver this notification"),
+                format!("{channel} could not deliver this or an earlier notification"),
             );
         }
         let incident = data.incident.as_ref().map(|incident| &incident.url);

@@ -108,7 +108,7 @@ fn an_alert_that_is_not_critical_ends_with_its_severity() {
         (Severity::Warning, "Severity: warning"),
         (
             Severity::Critical,
-            "Copy: pager could not deliver this notification",
+            "Copy: pager could not deliver this or an earlier notification",
         ),
     ] {
         let mut incident = incident(Scope::Global);
@@ -231,7 +231,7 @@ fn custom_region_names_are_shown() {
         "{text}"
     );
     assert!(
-        text.contains("Copy: ops-slack could not deliver this notification\n"),
+        text.contains("Copy: ops-slack could not deliver this or an earlier notification\n"),
         "{text}"
     );
 }

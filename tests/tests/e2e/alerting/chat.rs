@@ -255,7 +255,7 @@ fn an_undeliverable_slack_notification_goes_to_the_fallback() {
     let copy = chat.discord.wait_for("🔴 DOWN: ", WAIT_TIMEOUT);
     assert_eq!(
         copy.field("Copy"),
-        "gone could not deliver this notification"
+        "gone could not deliver this or an earlier notification"
     );
 }
 

@@ -298,7 +298,7 @@ async fn a_gone_endpoint_disables_its_channel_and_notifies_the_fallback() {
     assert_eq!(copy.subject, "DOWN: api.example.com/health (api)");
     assert!(
         copy.text
-            .contains("Copy: channel-1 could not deliver this notification"),
+            .contains("Copy: channel-1 could not deliver this or an earlier notification"),
         "{}",
         copy.text
     );
