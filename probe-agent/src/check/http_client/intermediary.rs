@@ -49,8 +49,8 @@ pub(crate) fn hint(
     {
         let [last, left] = [host(url), left.as_str()].map(|it| shown_host(it, target, secrets));
         return Some(format!(
-            "the check ends at {last}, so it may pass while {left} is down; if that is a sign-in page, \
-             monitor a health URL that is exempt from sign-in"
+            "the check ends at {last}, so it may pass while {left} is down; if it was redirected to a \
+             sign-in page, monitor a health URL that is exempt from sign-in"
         ));
     }
     let hint = "the response comes from a cache, so the check may pass while the application is down; \
