@@ -58,14 +58,12 @@ fn a_stale_record_warns_once_across_a_restart_and_a_standby_does_not() {
     assert_eq!(fixture.cli.rows(&["channel", "deliveries", HOOK]).len(), 1);
     // The fixture has a monitor of its own.
     let operator = Visitor::operator(&fixture.up);
-    for (path, headline) in [
+    for (path, text) in [
         ("/?status=degraded", "1 of 3 monitors is degraded"),
         ("/?q=address+fails", "The matching monitor is degraded"),
+        ("/monitors/stale", "some visitors may be affected"),
         ("/wall", "1 of 3 monitors is degraded"),
     ] {
-        let _ = operator
-            .open(path)
-            .shows(headline)
-            .shows("an address fails");
+        let _ = operator.open(path).shows(text).shows("an address fails");
     }
 }

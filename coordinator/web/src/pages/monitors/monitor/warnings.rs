@@ -1,10 +1,11 @@
-//! Conditions that make a monitor's alerts late, missing or unreliable.
+//! Conditions that make a monitor's alerts late, missing or unreliable, or that its status hides.
 
 use vigilmon_api::api::Resources;
 use vigilmon_common::decide::{Status, View, quorum_advice};
 use vigilmon_common::duration;
 use vigilmon_common::incident::VoteState;
 use vigilmon_common::monitor::Monitor;
+use vigilmon_common::phrase::split_notes;
 use vigilmon_common::plural::counted;
 use vigilmon_proto::keys::without_flags;
 
@@ -30,7 +31,10 @@ pub(super) fn of(
             duration::format(hold)
         )
     });
+    let (notes, _) = split_notes(&view.reason);
+    let partial = (!notes.is_empty()).then(|| format!("{notes}, so some visitors may be affected"));
     let all = [
+        ("Degraded", partial),
         (super::HINT, hint),
         ("Flapping", flapping),
         ("Quorum warning", quorum_advice(spec, Some(view))),
