@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use vigilmon_model::address::AddressClass;
 use vigilmon_model::address_checks::{Attempt, ServerAttempts};
 use vigilmon_model::monitor::Kind;
-use vigilmon_model::outcome::Outcome;
+use vigilmon_model::outcome::{Outcome, ReasonCode};
 
 use super::Checker;
 use super::failure::Failure;
@@ -156,6 +156,9 @@ async fn attempt(
             Attempt::HandshakeFailed(format!("the TLS handshake failed ({})", reason.code))
         }
         true => Attempt::HandshakeFailed(reason.text),
+        false if reason.code == ReasonCode::TcpRefused => {
+            Attempt::Unreachable("the connection was refused".to_owned())
+        }
         false => Attempt::Unreachable(reason.text),
     }
 }

@@ -117,6 +117,7 @@ fn a_warning_names_the_intermediate_or_the_redirect_target_that_expires() {
         assert_eq!(fixture.monitor(monitor)["certificate"]["name"], name);
         for command in ["show", "check"] {
             let printed = fixture.cli.run(&["monitor", command, monitor]).out;
+            let printed = Vec::from_iter(printed.split_whitespace()).join(" ");
             assert!(
                 printed.contains(&format!("3 days left ({name})")),
                 "{printed}"

@@ -159,7 +159,11 @@ fn lines(monitor: &v1::Monitor) -> Vec<String> {
     let certificate = format::time(state.certificate_expire_time.as_ref());
     let certificate =
         certificate.map(|end| certificate::describe(end, &state.certificate_name, format::now()));
-    lines.extend(certificate.map(|valid| format::field("Certificate", &valid)));
+    lines.extend(
+        certificate
+            .iter()
+            .flat_map(|valid| format::wrapped_field("Certificate", valid)),
+    );
     let domain = format::time(state.domain_expire_time.as_ref());
     let domain = domain.map(|end| certificate::valid_until(end, format::now()));
     lines.extend(domain.map(|valid| format::field("Registration", &valid)));
