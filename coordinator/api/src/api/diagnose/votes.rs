@@ -45,7 +45,7 @@ pub(super) async fn agent_issues(ctx: &Operator) -> Result<Vec<Finding>> {
 pub(super) fn intermediaries(ctx: &Operator) -> Option<Finding> {
     let directory = ctx.directory();
     let requires_text = |http: &HttpSpec| !http.contains.is_empty() || !http.matches.is_empty();
-    let remarks = ctx.remarks().read();
+    let remarks = ctx.remarks().read().clone();
     let names: BTreeSet<&str> = remarks
         .iter()
         .filter(|(_, remarks)| remarks.hint.is_some())

@@ -73,7 +73,8 @@ pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
     let catalog = ctx.resources().catalog();
     let mut entries = Vec::with_capacity(catalog.monitors.len());
     let statuses = catalog.statuses(ctx.statuses());
-    let remarks = ctx.remarks().read();
+    // A copy, so that a search does not block the shard owners.
+    let remarks = ctx.remarks().read().clone();
     for (position, (listed, status)) in catalog.monitors.iter().zip(statuses).enumerate() {
         entries.extend(status.map(|summary| {
             Entry {
@@ -91,7 +92,6 @@ pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
     if query.is_filtered() {
         entries.retain(|entry| query.matches(&entry.listed.monitor, remarks.get(&entry.listed.id)));
     }
-    drop(remarks);
     let mut counts = Counts::default();
     for entry in &entries {
         counts[rank(&entry.summary)] += 1;
