@@ -15,6 +15,8 @@ pub mod disk;
 pub mod lost_commits;
 pub mod outage;
 #[doc(hidden)]
+pub mod outage_protocol;
+#[doc(hidden)]
 pub mod retention;
 #[doc(hidden)]
 pub mod timers;

@@ -18,6 +18,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use vigilmon_common::cluster::{Identity, LEASE, Listed, Member, RENEW_EVERY, Step};
 use vigilmon_common::id::Epoch;
+use vigilmon_common::storage::outage_protocol::Input;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 use vigilmon_store::keys::Keys;
@@ -114,6 +115,7 @@ impl Election {
             },
         };
         process.serve_grpc(grpc, &keys)?;
+        tracker.keys = Some(keys.secret.clone());
         let (own, cluster) =
             prepare(&process, &url, &membership, &keys.fingerprint(), tracker).await?;
         let election = Self {
@@ -175,13 +177,15 @@ impl Election {
                     let error: DatabaseError = error.downcast()?;
                     // Without the database, keep forwarding to the known leader while it responds.
                     if let Some(following) = self.following.as_ref().filter(|_| self.forwards()) {
-                        tracker.leader_found(following.term, &self.peers).await;
+                        tracker
+                            .apply_and_probe(Input::LeaderFound(following.term), &self.peers)
+                            .await;
                     } else {
                         self.stop_following().await;
                         let error = error.to_string();
                         set_not_ready(&self.process, &error);
                         tracker.failed(Some(error));
-                        tracker.notify_if_due(&self.keys, &self.peers).await;
+                        tracker.apply_and_probe(Input::Tick, &self.peers).await;
                     }
                 }
             }
@@ -218,10 +222,11 @@ impl Election {
             Step::Follow(_) if self.token.is_none() => {}
             Step::Follow(leader) => {
                 self.follow(leader, &cluster).await;
-                match self.has_working_leader() {
-                    true => tracker.leader_found(cluster.lease.term, &self.peers).await,
-                    false => tracker.leader_missing(),
-                }
+                let input = match self.has_working_leader() {
+                    true => Input::LeaderFound(cluster.lease.term),
+                    false => Input::LeaderMissing,
+                };
+                tracker.apply_and_probe(input, &self.peers).await;
             }
             Step::TooOld => {
                 self.stop_following().await;
@@ -234,7 +239,7 @@ impl Election {
             }
             Step::Take => {
                 self.stop_following().await;
-                tracker.leader_missing();
+                tracker.apply(Input::LeaderMissing);
                 if tracker.defers(&cluster) {
                     return Ok(None);
                 }
@@ -326,7 +331,7 @@ impl Election {
         tracing::warn!(term = lease.term, reason = why, "leadership lost");
         self.process.dispatcher.set_waiting(&why, self.since);
         tracker.failed(error);
-        tracker.notify_if_due(&self.keys, &self.peers).await;
+        tracker.apply_and_probe(Input::Tick, &self.peers).await;
         // This coordinator may be at fault, so let the others try first.
         sleep(POLL_INTERVAL).await;
         Ok(())
@@ -388,7 +393,7 @@ impl Election {
         let ended = term.shut_down().await.and(worked);
         if let Some(engine) = serving {
             tracker.members = others;
-            tracker.term_ended(lease.term, &engine);
+            tracker.term_ended(&engine);
         }
         ended
     }

@@ -10,6 +10,7 @@ use vigilmon_common::incident::Incident;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::storage::outage::{self, AlertState, Outage};
+use vigilmon_common::storage::outage_protocol::Alert;
 use vigilmon_engine::engine::Handle;
 use vigilmon_engine::notify::Senders;
 
@@ -32,7 +33,6 @@ pub(super) struct OutageAlert {
     process: Arc<Process>,
     /// What this process has notified, and must resolve unless a leader does.
     unstored: Option<(Incident, Recipients)>,
-    /// Other coordinators may notice the end of an outage slightly later.
     last_ended: Option<IncidentId>,
     sending: JoinSet<()>,
     /// Sets the outage marker. It blocks while the disk hangs.
@@ -61,8 +61,11 @@ impl OutageAlert {
         )
     }
 
-    pub(super) fn has_ended(&self, outage: Outage) -> bool {
-        self.last_ended == Some(outage.id)
+    pub(super) fn state(&self) -> Alert {
+        Alert {
+            current: self.process.dispatcher.outage(),
+            last_ended: self.last_ended,
+        }
     }
 
     /// Sets the current outage, unless one has been notified.

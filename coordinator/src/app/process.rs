@@ -153,9 +153,9 @@ impl Process {
     }
 
     /// The senders for notifications that cannot be stored.
-    pub(super) fn unstored_senders(&self, keys: &Keys) -> anyhow::Result<Senders> {
+    pub(super) fn unstored_senders(&self, key: &SecretKey) -> anyhow::Result<Senders> {
         let settings = Arc::clone(&self.settings.borrow());
-        self.senders(&settings, &keys.secret, Inbox::default())
+        self.senders(&settings, key, Inbox::default())
     }
 
     /// The address policy of the agents in this process, if there are any. A caller's own policy

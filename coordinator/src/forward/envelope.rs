@@ -22,6 +22,7 @@ use http::{HeaderValue, StatusCode, Uri, Version};
 use subtle::ConstantTimeEq;
 use vigilmon_common::cluster::Identity;
 use vigilmon_common::storage::outage::{AlertState, Outage};
+use vigilmon_common::storage::outage_protocol::PeerStatus;
 use vigilmon_common::time::Time;
 use vigilmon_store::secret::SecretKey;
 use vigilmon_web::hosts::{KnownHost, request_host};
@@ -33,14 +34,6 @@ const FORWARDED: &str = "vigilmon-forwarded";
 const COORDINATOR: &str = "vigilmon-coordinator";
 /// The response header with a probed coordinator's outage, as the JSON array `[ID, SINCE-MS, STATE]`.
 const OUTAGE: &str = "vigilmon-outage";
-
-/// What a probed coordinator reports about itself.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) struct PeerStatus {
-    pub(crate) leads: bool,
-    /// The store outage that it tracks. Older versions do not report it.
-    pub(crate) outage: Option<(Outage, AlertState)>,
-}
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Kind {

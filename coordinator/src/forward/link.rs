@@ -25,11 +25,12 @@ use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::cluster::Identity;
 use vigilmon_common::join_token::SERVER_NAME;
+use vigilmon_common::storage::outage_protocol::PeerStatus;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_store::keys::Keys;
 use vigilmon_store::tls::CA_FILE;
 
-use super::envelope::{self, Kind, PeerStatus, Proof};
+use super::envelope::{self, Kind, Proof};
 
 /// Timeout for connecting and for a probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);

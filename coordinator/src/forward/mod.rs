@@ -22,6 +22,7 @@ use vigilmon_api::rest;
 use vigilmon_common::cluster::Identity;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_common::storage::outage::{AlertState, Outage};
+use vigilmon_common::storage::outage_protocol::PeerStatus;
 use vigilmon_common::time::Time;
 use vigilmon_engine::metrics::HttpMetrics;
 use vigilmon_runtime::clock::by_timers;
@@ -36,7 +37,7 @@ mod health;
 mod link;
 
 use envelope::Kind;
-pub(crate) use envelope::{PeerStatus, Proof};
+pub(crate) use envelope::Proof;
 pub(crate) use link::{Link, Peers};
 
 /// How long a request waits for a leader; agents and `curl -m 10` give up after ten seconds.
