@@ -32,6 +32,7 @@ mod disk;
 mod election;
 mod embedded;
 mod listeners;
+mod lost_commits;
 mod memory;
 mod outage_alert;
 mod process;

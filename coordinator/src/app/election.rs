@@ -14,11 +14,12 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use async_trait::async_trait;
 use tokio::net::TcpListener;
+use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use vigilmon_common::cluster::{Identity, LEASE, Listed, Member, RENEW_EVERY, Step};
 use vigilmon_common::id::Epoch;
-use vigilmon_common::storage::outage_protocol::Input;
+use vigilmon_common::storage::outage_protocol::{Alert, Cause, Input, OutageProtocol};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 use vigilmon_store::keys::Keys;
@@ -27,7 +28,8 @@ use vigilmon_store::postgres::{
 };
 use vigilmon_store::{DataDir, keys, postgres};
 
-use super::database_outage::OutageTracker;
+use super::database_outage::{OutageTracker, database_failed};
+use super::lost_commits::LostCommits;
 use super::process::Process;
 use super::term::{STEP_TIMEOUT, Term};
 use crate::context;
@@ -38,6 +40,8 @@ use crate::grpc::Coordinators;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The poll interval while requests are waiting for a leader.
 const WAITING_POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// How often a standby reads the channels, which it needs if no leader can start.
+const CHANNELS_INTERVAL: Duration = Duration::from_secs(10);
 /// Timeout for releasing the lease and for leaving the cluster.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -48,20 +52,21 @@ pub(super) async fn run(
     grpc: TcpListener,
 ) -> anyhow::Result<()> {
     let stop = process.servers.stop_token();
-    let mut tracker = OutageTracker::new(Arc::clone(&process));
     let Some(joined) = stop
-        .run_until_cancelled(Election::join(process, url, grpc, &mut tracker))
+        .run_until_cancelled(Election::join(process, url, grpc))
         .await
     else {
         return Ok(());
     };
     let mut election = joined?;
+    let (mut lost, mut tracking) = (LostCommits::default(), JoinSet::new());
+    tracking.spawn(OutageTracker::run(
+        Arc::clone(&election.tracker),
+        election.peers.clone(),
+    ));
     let ended = async {
-        while let Some(taken) = stop
-            .run_until_cancelled(election.stand_by(&mut tracker))
-            .await
-        {
-            Box::pin(election.lead(taken?, &mut tracker)).await?;
+        while let Some(taken) = stop.run_until_cancelled(election.stand_by(&mut lost)).await {
+            Box::pin(election.lead(taken?, &mut lost)).await?;
         }
         Ok(())
     };
@@ -77,6 +82,11 @@ struct Election {
     keys: Keys,
     peers: Peers,
     me: Member,
+    tracker: Arc<Mutex<OutageTracker>>,
+    /// The monotonic times at which a standby next announces itself, and reads the channels.
+    announce_at: Duration,
+    read_channels_at: Duration,
+    channels_error: Option<String>,
     /// When this coordinator entered its current role.
     since: Time,
     has_led: bool,
@@ -101,13 +111,13 @@ impl Election {
         process: Arc<Process>,
         url: DatabaseUrl,
         grpc: TcpListener,
-        tracker: &mut OutageTracker,
     ) -> anyhow::Result<Self> {
+        let mut protocol = OutageProtocol::new(process.options.store_alert_after);
         let membership = Arc::new(Membership::new(url.clone(), Arc::clone(&process.clock)));
         let keys_dir = process.keys_dir();
         let keys = match Keys::existing(keys_dir)? {
             Some(keys) => keys,
-            None => match prepare(&process, &url, &membership, &[], tracker).await? {
+            None => match prepare(&process, &url, &membership, &[], &mut protocol).await? {
                 (_, cluster) if cluster.keys.is_empty() => Keys::open(keys_dir)?,
                 // Another coordinator may have just created them in the same directory.
                 _ => Keys::existing(keys_dir)?
@@ -115,12 +125,29 @@ impl Election {
             },
         };
         process.serve_grpc(grpc, &keys)?;
-        tracker.keys = Some(keys.secret.clone());
-        let (own, cluster) =
-            prepare(&process, &url, &membership, &keys.fingerprint(), tracker).await?;
+        let (own, cluster) = prepare(
+            &process,
+            &url,
+            &membership,
+            &keys.fingerprint(),
+            &mut protocol,
+        )
+        .await?;
+        let me = process.member(own);
+        let mut tracker = OutageTracker::new(
+            Arc::clone(&process),
+            protocol,
+            me.identity.clone(),
+            keys.secret.clone(),
+        );
+        tracker.apply(Input::Joined(cluster.abandoned_for));
         let election = Self {
             peers: Peers::new(&keys)?,
-            me: process.member(own),
+            me,
+            tracker: Arc::new(Mutex::new(tracker)),
+            announce_at: Duration::ZERO,
+            read_channels_at: Duration::ZERO,
+            channels_error: None,
             since: process.clock.now(),
             has_led: false,
             following: None,
@@ -163,10 +190,10 @@ impl Election {
     }
 
     /// Follows the leader until this coordinator acquires the lease.
-    async fn stand_by(&mut self, tracker: &mut OutageTracker) -> anyhow::Result<Arc<Lease>> {
-        let mut announce_at = Duration::ZERO;
+    async fn stand_by(&mut self, lost: &mut LostCommits) -> anyhow::Result<Arc<Lease>> {
+        self.announce_at = Duration::ZERO;
         loop {
-            let polled = self.poll_lease(&mut announce_at, tracker).await;
+            let polled = self.poll_lease(lost).await;
             let failure = polled.as_ref().err().map(ToString::to_string);
             self.process.dispatcher.set_database_error(failure);
             match polled {
@@ -177,15 +204,12 @@ impl Election {
                     let error: DatabaseError = error.downcast()?;
                     // Without the database, keep forwarding to the known leader while it responds.
                     if let Some(following) = self.following.as_ref().filter(|_| self.forwards()) {
-                        tracker
-                            .apply_and_probe(Input::LeaderFound(following.term), &self.peers)
-                            .await;
+                        self.track(Input::LeaderFound(following.term)).await;
                     } else {
                         self.stop_following().await;
-                        let error = error.to_string();
-                        set_not_ready(&self.process, &error);
-                        tracker.failed(Some(error));
-                        tracker.apply_and_probe(Input::Tick, &self.peers).await;
+                        set_not_ready(&self.process, &error.to_string());
+                        lost.restart_head_start();
+                        self.track(database_failed(&error)).await;
                     }
                 }
             }
@@ -198,18 +222,10 @@ impl Election {
         }
     }
 
-    async fn poll_lease(
-        &mut self,
-        announce_at: &mut Duration,
-        tracker: &mut OutageTracker,
-    ) -> anyhow::Result<Option<Arc<Lease>>> {
+    async fn poll_lease(&mut self, lost: &mut LostCommits) -> anyhow::Result<Option<Arc<Lease>>> {
         let cluster = self.membership.read().await?;
         self.check(&cluster)?;
-        let now = self.process.clock.monotonic();
-        if now >= *announce_at {
-            self.membership.announce(&self.me, self.since).await?;
-            *announce_at = now + RENEW_EVERY;
-        }
+        self.refresh().await?;
         if let Ok(token) = self.keys.secret.unseal_text(&cluster.context)
             && self.token.as_ref() != Some(&token)
         {
@@ -224,9 +240,9 @@ impl Election {
                 self.follow(leader, &cluster).await;
                 let input = match self.has_working_leader() {
                     true => Input::LeaderFound(cluster.lease.term),
-                    false => Input::LeaderMissing,
+                    false => Input::LeaderMissing(Cause::NotStarted),
                 };
-                tracker.apply_and_probe(input, &self.peers).await;
+                self.track(input).await;
             }
             Step::TooOld => {
                 self.stop_following().await;
@@ -236,18 +252,84 @@ impl Election {
                     cluster.lease.format, self.me.format
                 );
                 set_not_ready(&self.process, &reason);
+                self.track(Input::LeaderMissing(Cause::Permanent(reason)))
+                    .await;
             }
-            Step::Take => {
-                self.stop_following().await;
-                tracker.apply(Input::LeaderMissing);
-                if tracker.defers(&cluster) {
-                    return Ok(None);
-                }
-                let lease = self.membership.take(&self.me, &cluster).await?;
-                return Ok(lease.inspect(|lease| tracker.lease_taken(&cluster, lease)));
-            }
+            Step::Take => return self.take(&cluster, lost).await,
         }
         Ok(None)
+    }
+
+    /// Announces this standby, and reads what it needs to report an outage.
+    async fn refresh(&mut self) -> Result<(), DatabaseError> {
+        let now = self.process.clock.monotonic();
+        if now >= self.announce_at {
+            let members = self.announce().await?;
+            self.tracker.lock().await.set_members(&members);
+            self.announce_at = now + RENEW_EVERY;
+        }
+        if now >= self.read_channels_at {
+            self.read_channels_at = now + CHANNELS_INTERVAL;
+            // After an error, such as a record in a newer format, the previous copy remains.
+            let error = self.read_channels().await.err().map(|it| it.to_string());
+            if error.is_some() && error != self.channels_error {
+                tracing::warn!(
+                    error,
+                    "cannot read the channels for reporting a missing leader"
+                );
+            }
+            self.channels_error = error;
+        }
+        Ok(())
+    }
+
+    async fn read_channels(&self) -> anyhow::Result<()> {
+        let records = self.membership.routing_records().await?;
+        if let Some(loaded) = records.decode(&self.keys.secret)? {
+            self.tracker.lock().await.set_stored(&loaded);
+        }
+        Ok(())
+    }
+
+    /// Registers this coordinator as running, and returns all coordinators.
+    async fn announce(&self) -> Result<Vec<Listed>, DatabaseError> {
+        self.membership.announce(&self.me, self.since).await?;
+        self.membership.members().await
+    }
+
+    async fn take(
+        &mut self,
+        cluster: &Cluster,
+        lost: &mut LostCommits,
+    ) -> anyhow::Result<Option<Arc<Lease>>> {
+        self.stop_following().await;
+        let mut tracker = self.tracker.lock().await;
+        tracker.apply(Input::LeaderMissing(Cause::NotStarted));
+        if tracker.take_has_seen_leader() {
+            *lost = LostCommits::default();
+        }
+        let is_report_due = cluster.has_lost_commits || tracker.is_reportable(cluster);
+        drop(tracker);
+        if is_report_due && lost.defers(self.process.clock.monotonic()) {
+            return Ok(None);
+        }
+        let lease = self.membership.take(&self.me, cluster).await?;
+        if let Some(lease) = &lease {
+            let (term, abandoned_for) = (cluster.lease.term, cluster.abandoned_for);
+            self.track(Input::LeaseTaken {
+                term,
+                abandoned_for,
+            })
+            .await;
+            if lease.follows_lost_commits {
+                lost.found_in(term);
+            }
+        }
+        Ok(lease)
+    }
+
+    async fn track(&self, input: Input) {
+        self.tracker.lock().await.apply(input);
     }
 
     fn forwards(&self) -> bool {
@@ -311,13 +393,13 @@ impl Election {
     }
 
     /// Leads for one term. An error ends the process, unless the lease was lost.
-    async fn lead(&mut self, lease: Arc<Lease>, tracker: &mut OutageTracker) -> anyhow::Result<()> {
+    async fn lead(&mut self, lease: Arc<Lease>, lost: &mut LostCommits) -> anyhow::Result<()> {
         (self.has_led, self.since) = (true, self.process.clock.now());
         // Renew in a separate task, because startup is CPU-bound for a while.
         let mut renewing = JoinSet::new();
         let (membership, kept) = (Arc::clone(&self.membership), Arc::clone(&lease));
         renewing.spawn(async move { membership.keep(&kept).await });
-        let ended = self.run_term(&lease, tracker).await;
+        let ended = self.run_term(&lease, lost).await;
         let was_lost = !lease.holds();
         // If this fails, the lease expires.
         let _ = timeout(RELEASE_TIMEOUT, self.membership.release(&lease)).await;
@@ -330,51 +412,51 @@ impl Election {
         let why = why.unwrap_or_else(|| DatabaseError::TermOver.to_string());
         tracing::warn!(term = lease.term, reason = why, "leadership lost");
         self.process.dispatcher.set_waiting(&why, self.since);
-        tracker.failed(error);
-        tracker.apply_and_probe(Input::Tick, &self.peers).await;
+        lost.restart_head_start();
+        let cause = error.map_or(Cause::SlowRenewal, Cause::Transient);
+        self.track(Input::TermFailed(lease.term, cause)).await;
         // This coordinator may be at fault, so let the others try first.
         sleep(POLL_INTERVAL).await;
         Ok(())
     }
 
-    async fn run_term(
-        &self,
-        lease: &Arc<Lease>,
-        tracker: &mut OutageTracker,
-    ) -> anyhow::Result<()> {
+    async fn run_term(&self, lease: &Arc<Lease>, lost: &mut LostCommits) -> anyhow::Result<()> {
         let (process, keys) = (&self.process, &self.keys);
         let session = self.membership.session(Arc::clone(lease)).await?;
         let fresh = Epoch::new(self.since, random::bytes());
         let stores =
             postgres::open(Arc::clone(&session), fresh, Arc::new(keys.secret.clone())).await?;
         let term = Term::new(Arc::clone(process), stores.clone());
-        let (mut serving, mut others) = (None, Vec::new());
+        let (mut serving, members) = (None, watch::Sender::new(Vec::new()));
         let work = async {
-            self.announce_leading(&mut tracker.members).await;
-            others.clone_from(&tracker.members);
+            self.announce_leading(&members).await;
             let loaded = stores.state.load_compact().await?;
-            tracker.inspect(lease.term, &loaded, &stores).await?;
+            self.tracker.lock().await.set_stored(&loaded);
+            lost.narrow(&stores, process.clock.now()).await?;
             let engine = term.start(loaded, keys, Some(Arc::clone(lease))).await?;
             let token = context::token(process.data_dir.path(), &engine).await?;
             session
                 .share_context(&keys.secret.seal(token.as_bytes()))
                 .await?;
             process.write_context(keys, &token)?;
-            let members = Members {
+            let coordinators = Members {
                 session,
                 peers: self.peers.clone(),
             };
-            tracker.report_lost_commits(&engine).await?;
+            lost.report(&engine).await?;
             serving = Some(engine.clone());
-            term.serve(engine.clone(), keys, Arc::new(members)).await?;
+            term.serve(engine.clone(), keys, Arc::new(coordinators))
+                .await?;
             tracing::info!(term = lease.term, "became the leader");
             let announce = async {
                 loop {
                     sleep(RENEW_EVERY).await;
-                    self.announce_leading(&mut others).await;
+                    self.announce_leading(&members).await;
                 }
             };
             let senders = term.senders()?;
+            // Holding the lock suspends the timer for a missing leader.
+            let mut tracker = self.tracker.lock().await;
             tokio::select! {
                 () = tracker.lead(&engine, senders, &self.peers) => Ok(()),
                 () = announce => Ok(()),
@@ -392,23 +474,22 @@ impl Election {
         }
         let ended = term.shut_down().await.and(worked);
         if let Some(engine) = serving {
-            tracker.members = others;
+            lost.term_ended(&engine);
+            let mut tracker = self.tracker.lock().await;
+            tracker.set_members(&members.borrow());
             tracker.term_ended(&engine);
         }
         ended
     }
 
     /// Errors are ignored: lease renewal uses the same connection and reports them.
-    async fn announce_leading(&self, others: &mut Vec<Identity>) {
-        if self.membership.announce(&self.me, self.since).await.is_ok()
+    async fn announce_leading(&self, members: &watch::Sender<Vec<Listed>>) {
+        // Reading the cluster also detects lost commits.
+        if let Ok(current) = self.announce().await
             && let Ok(cluster) = self.membership.read().await
         {
             self.process.intake.set_forwarded(cluster.running > 1);
-            if cluster.running > 1
-                && let Ok(running) = self.membership.others(&self.me.identity).await
-            {
-                *others = running;
-            }
+            members.send_replace(current);
         }
     }
 
@@ -429,7 +510,7 @@ async fn prepare(
     url: &DatabaseUrl,
     membership: &Membership,
     keys: &[u8],
-    tracker: &mut OutageTracker,
+    protocol: &mut OutageProtocol,
 ) -> anyhow::Result<(IpAddr, Cluster)> {
     loop {
         let attempt = async {
@@ -444,7 +525,7 @@ async fn prepare(
         };
         match attempt.await {
             Err(error @ (DatabaseError::Unavailable(_) | DatabaseError::Timeout)) => {
-                tracker.failed(Some(error.to_string()));
+                protocol.on(database_failed(&error), Alert::default(), process.moment());
                 set_not_ready(process, &error.to_string());
             }
             done => return done.with_context(|| url.to_string()),

@@ -15,7 +15,7 @@ use url::Url;
 use vigilmon_api::api::Setup;
 use vigilmon_api::disk_space::DiskSpace;
 use vigilmon_common::address::AddressPolicy;
-use vigilmon_common::cluster::{Identity, Member};
+use vigilmon_common::cluster::{Identity, Member, Moment};
 use vigilmon_common::public_url::{self, BasePath};
 use vigilmon_common::storage::disk::MinFree;
 use vigilmon_engine::demo::DemoSite;
@@ -58,7 +58,7 @@ pub(super) struct Process {
     /// The public URL without the stored settings. Its path cannot change at runtime.
     public_url: Url,
     pub(super) configured: Arc<Configured>,
-    /// The server settings that this coordinator applied when it last was the leader.
+    /// The server settings that this coordinator last read or applied.
     pub(super) settings: watch::Sender<Arc<Effective>>,
     pub(super) setup: Setup,
     pub(super) readiness: Readiness,
@@ -171,6 +171,13 @@ impl Process {
             }
             .clone(),
         )
+    }
+
+    pub(super) fn moment(&self) -> Moment {
+        Moment {
+            wall: self.clock.now(),
+            monotonic: self.clock.monotonic(),
+        }
     }
 
     pub(super) fn keys_dir(&self) -> &Path {

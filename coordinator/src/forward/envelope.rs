@@ -34,6 +34,8 @@ const FORWARDED: &str = "vigilmon-forwarded";
 const COORDINATOR: &str = "vigilmon-coordinator";
 /// The response header with a probed coordinator's outage, as the JSON array `[ID, SINCE-MS, STATE]`.
 const OUTAGE: &str = "vigilmon-outage";
+/// The response header of a probed coordinator that forwards to a leader.
+const FORWARDS: &str = "vigilmon-forwards";
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Kind {
@@ -130,7 +132,8 @@ pub(super) fn probe_response(me: Option<&Identity>, status: PeerStatus) -> Respo
         [(OUTAGE, fields.to_string())]
     });
     let identity = [(COORDINATOR, me.map(encode_identity).unwrap_or_default())];
-    (code, outage, identity).into_response()
+    let forwards = status.forwards.then_some([(FORWARDS, "true")]);
+    (code, outage, forwards, identity).into_response()
 }
 
 /// Decodes the response to a probe. `None` if a different coordinator responded.
@@ -141,6 +144,7 @@ pub(super) fn peer_status<B>(
     let identity = response.headers().get(COORDINATOR)?;
     (*identity == encode_identity(probed)).then(|| PeerStatus {
         leads: response.status().is_success(),
+        forwards: response.headers().contains_key(FORWARDS),
         outage: response.headers().get(OUTAGE).and_then(decode_outage),
     })
 }

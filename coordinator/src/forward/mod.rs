@@ -174,8 +174,12 @@ impl Dispatcher {
             )
                 .into_response(),
             (Ok(Some(Kind::Probe)), role) => {
-                let (leads, outage) = (matches!(role, Role::Leader(_)), self.outage());
-                envelope::probe_response(self.0.identity.get(), PeerStatus { leads, outage })
+                let status = PeerStatus {
+                    leads: matches!(role, Role::Leader(_)),
+                    forwards: matches!(role, Role::Standby(_)),
+                    outage: self.outage(),
+                };
+                envelope::probe_response(self.0.identity.get(), status)
             }
             (Ok(None), _) if health::matches(&request) => {
                 health::respond(self.0.role.subscribe(), request).await

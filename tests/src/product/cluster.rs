@@ -16,7 +16,8 @@ pub const TAKE_OVER_WITHIN: Duration = Duration::from_secs(15);
 pub struct Cluster {
     pub nodes: Vec<Up>,
     metrics: Vec<u16>,
-    url: String,
+    /// The database URL of the nodes that start next.
+    pub url: String,
     directory: TempDir,
 }
 

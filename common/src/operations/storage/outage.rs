@@ -15,6 +15,7 @@ use vigilmon_model::plural::counted;
 use vigilmon_model::time::Time;
 
 use super::{Snapshot, timestamp};
+use crate::cluster::Identity;
 use crate::fleet::system::{self, Cause, cause_key};
 use crate::incident::{Author, Incident, IncidentLog, Resolution, TransitionKind};
 use crate::notify::plan::plan;
@@ -90,6 +91,23 @@ impl Outage {
         self.open_with(summary, routing, now)
     }
 
+    /// Like [`Self::open`], for a coordinator that cannot rule out that another one leads.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn open_uncertain(
+        self,
+        sender: &Identity,
+        error: &str,
+        routing: &Routing,
+        now: Time,
+    ) -> (Incident, Vec<OutboxEntry>) {
+        let Identity { name, address } = sender;
+        let summary = format!(
+            "monitoring may have stopped, because coordinator {name} ({address}) cannot reach a leader: {error}"
+        );
+        self.open_with(summary, routing, now)
+    }
+
     /// Like [`Self::open`], for tasks that do not respond. Other tasks may still send alerts.
     #[doc(hidden)]
     #[must_use]
@@ -136,7 +154,7 @@ impl Outage {
 /// Returns the notifications that resolve an incident that no leader has stored.
 #[must_use]
 pub fn resolve_unstored(mut incident: Incident, routing: &Routing, now: Time) -> Vec<OutboxEntry> {
-    let summary = "monitoring is running again".to_owned();
+    let summary = "monitoring is running".to_owned();
     system::revise(&mut incident, cause(summary, Vec::new(), now));
     incident.end(Resolution::Recovered, now, now);
     incident.add(TransitionKind::Resolved, Author::default(), None, now);
@@ -249,8 +267,8 @@ impl Report {
             count => format!("{} had failed checks", counted(count, "monitor")),
         };
         let summary = format!(
-            "monitoring was interrupted from {} to {} UTC because the store was unavailable or too \
-             slow; {finding}",
+            "monitoring was interrupted from {} to {} UTC because the store or the coordinator was \
+             unavailable or too slow; {finding}",
             timestamp(self.from),
             timestamp(self.to),
         );

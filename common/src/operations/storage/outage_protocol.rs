@@ -3,6 +3,9 @@
 //! Failing leaders can alternate. To notify once, a coordinator publishes a claim and then probes the
 //! others. It withdraws if it finds another claim, and tries again later. Coordinators that cannot reach
 //! each other both notify.
+//!
+//! A coordinator without a leader keeps probing. A single probe could fall into the gap of an ordinary
+//! failover, and a standby that lacks only the database would then report an outage.
 
 use std::time::Duration;
 
@@ -11,15 +14,51 @@ use vigilmon_model::time::Time;
 
 use super::outage::{AlertState, Outage};
 use super::timers::{LeaderTimer, PROBE_INTERVAL};
-use crate::cluster::Moment;
+use crate::cluster::{HOLD, LEASE, Moment};
 
-/// The reason of an outage in which the database returned no error.
-const TOO_SLOW: &str = "the leader could not renew its database lease in time";
+/// How much longer a standby waits than a former leader, which knows the cause best.
+const STANDBY_DELAY: Duration = Duration::from_secs(10);
+/// A standby that reaches nothing is probably at fault itself, so it waits this many times as long.
+const ISOLATED_FACTOR: u32 = 5;
+
+/// Why there is no leader. An outage reports its first cause of the highest rank.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Cause {
+    NotStarted,
+    /// A term ended without an error from the database.
+    SlowRenewal,
+    Transient(String),
+    /// An operator must fix it, such as a rejected password.
+    Permanent(String),
+}
+
+impl Cause {
+    const fn rank(&self) -> u8 {
+        match self {
+            Self::NotStarted => 0,
+            Self::SlowRenewal => 1,
+            Self::Transient(_) => 2,
+            Self::Permanent(_) => 3,
+        }
+    }
+
+    fn text(&self) -> &str {
+        match self {
+            Self::NotStarted => {
+                "no coordinator has finished starting as the leader; check their logs, and the database for blocked statements"
+            }
+            Self::SlowRenewal => "the leader could not renew its database lease in time",
+            Self::Transient(text) | Self::Permanent(text) => text,
+        }
+    }
+}
 
 /// What a probed coordinator reports about itself.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct PeerStatus {
     pub leads: bool,
+    /// Whether it forwards requests to a leader. Older versions do not report this.
+    pub forwards: bool,
     /// The store outage that it tracks. Older versions do not report it.
     pub outage: Option<(Outage, AlertState)>,
 }
@@ -53,13 +92,17 @@ impl Alert {
 #[derive(Debug)]
 pub enum Input {
     /// The database failed while no working leader is known.
-    DatabaseFailed(Option<String>),
+    DatabaseFailed(Cause),
+    /// This coordinator lost the lease of this term.
+    TermFailed(i64, Cause),
     /// The database responds, but no leader works.
-    LeaderMissing,
+    LeaderMissing(Cause),
     /// Another coordinator works as the leader in this term.
     LeaderFound(i64),
-    /// This coordinator loaded the channels as the leader of this term.
-    Led(i64),
+    /// This coordinator joined the cluster. The argument is the age of an abandoned lease.
+    Joined(Duration),
+    /// This coordinator knows the channels from now on.
+    ChannelsLoaded,
     /// This coordinator acquired the lease that was last held in `term`.
     LeaseTaken {
         term: i64,
@@ -86,6 +129,8 @@ pub enum Effect {
     Notify {
         outage: Outage,
         reason: String,
+        /// Whether the database or every peer confirms that there is no leader.
+        is_certain: bool,
     },
     /// End the outage, if there is one. Unless a leader has stored it, also send its resolution.
     Resolve {
@@ -98,7 +143,10 @@ pub enum Effect {
 struct Failure {
     timer: LeaderTimer,
     since: Time,
-    first_error: Option<String>,
+    cause: Cause,
+    has_database_error: bool,
+    /// The last term that this coordinator has lost in this failure.
+    led_term: Option<i64>,
     /// The term of the other coordinator that was last seen working.
     other_term: Option<i64>,
     /// Whether the last probe found another leader.
@@ -112,8 +160,11 @@ struct Failure {
 pub struct OutageProtocol {
     alert_after: Duration,
     failure: Option<Failure>,
-    /// This coordinator's last term, until another leader has settled.
-    led_term: Option<i64>,
+    /// The monotonic time since which the channels are known.
+    has_channels_since: Option<Duration>,
+    reaches_database: bool,
+    /// Whether any peer responded to the last probe.
+    reaches_peer: bool,
     /// The earliest monotonic time of the next probe.
     probe_at: Duration,
     is_probing: bool,
@@ -132,12 +183,18 @@ impl OutageProtocol {
 
     pub fn on(&mut self, input: Input, alert: Alert, now: Moment) -> Vec<Effect> {
         match input {
-            Input::DatabaseFailed(error) => self.fail(error, now),
-            Input::LeaderMissing => {
-                if let Some(failure) = &mut self.failure {
-                    failure.has_other_leader = false;
-                    failure.timer.resume(now.monotonic);
-                }
+            Input::DatabaseFailed(cause) => {
+                self.reaches_database = false;
+                self.fail_with_database(cause, now);
+            }
+            Input::TermFailed(term, cause) => {
+                self.fail_with_database(cause, now).led_term = Some(term)
+            }
+            Input::LeaderMissing(cause) => {
+                self.reaches_database = true;
+                let failure = self.fail(LeaderTimer::start_at(now.monotonic), cause, now);
+                failure.has_other_leader = false;
+                failure.timer.resume(now.monotonic);
             }
             Input::LeaderFound(term) => {
                 if let Some(failure) = &mut self.failure
@@ -145,13 +202,13 @@ impl OutageProtocol {
                 {
                     failure.timer.resume(now.monotonic);
                 }
-                let mut effects = self.other_leads(now.monotonic);
-                if alert.is_notified() && self.failure.as_ref().is_some_and(|it| !it.is_delegated) {
-                    effects.extend(self.probe(now.monotonic));
-                }
-                return effects;
+                return self.other_leads(alert, now.monotonic);
             }
-            Input::Led(term) => self.led_term = Some(term),
+            // Waiting for the database in a cold start has interrupted nothing.
+            Input::Joined(abandoned_for) => drop(self.failure.take_if(|_| abandoned_for < LEASE)),
+            Input::ChannelsLoaded => {
+                self.has_channels_since = self.has_channels_since.or(Some(now.monotonic))
+            }
             Input::LeaseTaken {
                 term,
                 abandoned_for,
@@ -161,7 +218,8 @@ impl OutageProtocol {
                 }
             }
             Input::Serving => {
-                self.is_probing = false;
+                (self.is_probing, self.reaches_database) = (false, false);
+                self.failure.take_if(|it| !it.has_database_error);
                 if let Some(failure) = &mut self.failure {
                     failure.timer.pause(now.monotonic);
                 }
@@ -181,91 +239,123 @@ impl OutageProtocol {
         Vec::new()
     }
 
-    /// The start of the outage, if it is long enough to be reported. This process may have started
+    /// The start of a database outage, if it is long enough to be reported. This process may have started
     /// during the outage, so the age of an abandoned lease counts too.
     #[must_use]
     pub fn reportable(&self, abandoned_for: Duration, now: Moment) -> Option<Time> {
-        let failure = self.failure.as_ref()?;
+        let failure = self.failure.as_ref().filter(|it| it.has_database_error)?;
         let lasted = failure.timer.total(now.monotonic).max(abandoned_for);
         (lasted >= self.alert_after).then(|| failure.since.min(now.wall - lasted))
     }
 
-    fn fail(&mut self, error: Option<String>, now: Moment) {
-        let timer = LeaderTimer::start(now.monotonic);
+    fn fail(&mut self, timer: LeaderTimer, cause: Cause, now: Moment) -> &mut Failure {
         let failure = self.failure.get_or_insert(Failure {
             timer,
             since: now.wall - timer.total(now.monotonic),
-            first_error: None,
+            cause: Cause::NotStarted,
+            has_database_error: false,
+            led_term: None,
             other_term: None,
             has_other_leader: false,
             is_delegated: false,
         });
-        failure.first_error = failure.first_error.take().or(error);
+        if cause.rank() > failure.cause.rank() {
+            failure.cause = cause;
+        }
+        failure
+    }
+
+    fn fail_with_database(&mut self, cause: Cause, now: Moment) -> &mut Failure {
+        let failure = self.fail(LeaderTimer::start(now.monotonic), cause, now);
+        failure.has_database_error = true;
         if !failure.has_other_leader {
             failure.timer.resume(now.monotonic);
         }
+        failure
+    }
+
+    fn is_due(&self, now: Duration) -> bool {
+        let (Some(failure), Some(has_channels_since)) = (&self.failure, self.has_channels_since)
+        else {
+            return false;
+        };
+        let delay = match failure.led_term {
+            Some(_) => self.alert_after,
+            None if self.reaches_database || self.reaches_peer => self.alert_after + STANDBY_DELAY,
+            None => self.alert_after * ISOLATED_FACTOR,
+        };
+        // A coordinator that joins at the end of an outage must not report that monitoring has stopped.
+        let observed = failure.timer.total(now).min(now - has_channels_since);
+        failure.timer.is_running() && observed >= delay
     }
 
     fn tick(&mut self, alert: Alert, now: Duration) -> Vec<Effect> {
-        let (Some(term), Some(failure)) = (self.led_term, &self.failure) else {
+        let Some(failure) = self
+            .failure
+            .as_ref()
+            .filter(|_| !self.is_probing && now >= self.probe_at)
+        else {
             return Vec::new();
         };
-        let own = alert.outage().unwrap_or(Outage::new(term, failure.since));
-        if failure.timer.total(now) < self.alert_after || self.probe(now).is_none() {
-            return Vec::new();
+        self.is_probing = true;
+        if alert.is_notified() || !self.is_due(now) {
+            return vec![Effect::Probe];
         }
+        // Any other term may continue and fail again, which must not repeat the idempotency keys.
+        let number = failure.led_term.unwrap_or(failure.since.as_millis());
+        let own = alert.outage().unwrap_or(Outage::new(number, failure.since));
         self.claim = Some(own);
         vec![Effect::Publish(own, AlertState::Claimed), Effect::Probe]
     }
 
-    fn probe(&mut self, now: Duration) -> Option<Effect> {
-        (now >= self.probe_at && !std::mem::replace(&mut self.is_probing, true))
-            .then_some(Effect::Probe)
-    }
-
     fn probed(&mut self, peers: &[Option<PeerStatus>], alert: Alert, now: Duration) -> Vec<Effect> {
+        let responses = || peers.iter().flatten();
+        self.reaches_peer = responses().next().is_some();
+        let is_due = self.is_due(now);
         let Some(failure) = &mut self.failure else {
             return Vec::new();
         };
-        let responses = || peers.iter().flatten();
         let mut of_leaders = responses().filter(|it| it.leads).filter_map(|it| it.outage);
         failure.is_delegated |=
             of_leaders.any(|(it, _)| alert.outage().is_some_and(|own| own.id == it.id));
-        // A leader that misses a single probe has not failed.
-        let had_leader = failure.has_other_leader;
-        failure.has_other_leader = responses().any(|it| it.leads);
+        failure.has_other_leader = responses().any(|it| it.leads || it.forwards);
         // If only this coordinator is cut off from the database, monitoring has not stopped.
         if failure.has_other_leader {
-            return self.other_leads(now);
+            return self.other_leads(alert, now);
         }
-        let Some(own) = self.claim.take() else {
+        let furthest = alert.furthest(peers);
+        // Even without a claim, remember a notified outage. Its sender may be gone before it ends.
+        let has_lasted = failure.timer.total(now) + HOLD >= self.alert_after;
+        let notified = furthest.filter(|(_, state)| has_lasted && *state == AlertState::Notified);
+        let claimed = self
+            .claim
+            .take()
+            .map(|own| furthest.unwrap_or((own, AlertState::Known)));
+        let Some((outage, state)) = notified.or(claimed) else {
             return Vec::new();
         };
-        let (outage, state) = alert.furthest(peers).unwrap_or((own, AlertState::Known));
         vec![match state {
             AlertState::Notified => Effect::Publish(outage, state),
-            AlertState::Known if !had_leader && !alert.is_notified() => Effect::Notify {
+            AlertState::Known if is_due => Effect::Notify {
                 outage,
-                reason: failure
-                    .first_error
-                    .as_deref()
-                    .unwrap_or(TOO_SLOW)
-                    .to_owned(),
+                reason: failure.cause.text().to_owned(),
+                is_certain: self.reaches_database || peers.iter().all(Option::is_some),
             },
             AlertState::Known | AlertState::Claimed => Effect::Publish(outage, AlertState::Known),
         }]
     }
 
-    fn other_leads(&mut self, now: Duration) -> Vec<Effect> {
+    fn other_leads(&mut self, alert: Alert, now: Duration) -> Vec<Effect> {
         let mut effects = self.withdraw();
-        // A coordinator that has not led may only have been cut off from the database.
-        if let Some(failure) = self.failure.as_mut().filter(|_| self.led_term.is_some()) {
+        // A standby does not add up failovers, because it cannot distinguish them from a rolling restart.
+        if let Some(failure) = &mut self.failure
+            && (failure.led_term.is_some() || alert.is_notified())
+        {
             failure.timer.pause(now);
             if !failure.timer.is_settled(self.alert_after, now) {
                 return effects;
             }
         }
-        self.led_term = None;
         let is_stored = self.failure.take().is_some_and(|it| it.is_delegated);
         effects.push(Effect::Resolve { is_stored });
         effects

@@ -72,7 +72,7 @@ impl StallTimer {
     }
 }
 
-/// Adds up the time without a working leader since a database failure. A leadership term only pauses it.
+/// Adds up the time without a working leader since a failure. A leadership term only pauses it.
 /// All times are monotonic.
 #[derive(Clone, Copy, Debug)]
 pub struct LeaderTimer {
@@ -84,15 +84,23 @@ pub struct LeaderTimer {
 }
 
 impl LeaderTimer {
-    /// Starts at the first failure.
+    /// Starts at the first database error.
     #[must_use]
     pub const fn start(now: Duration) -> Self {
+        // A leader notices a failure up to `HOLD` after it began.
+        Self::start_at(now.saturating_sub(HOLD))
+    }
+
+    pub(super) const fn start_at(since: Duration) -> Self {
         Self {
             earlier: Duration::ZERO,
-            // A leader notices a failure up to `HOLD` after it began.
-            since: now.saturating_sub(HOLD),
+            since,
             has_leader: false,
         }
+    }
+
+    pub(super) const fn is_running(&self) -> bool {
+        !self.has_leader
     }
 
     /// Records that no leader works.

@@ -116,7 +116,7 @@ pub fn start_from(
     ))
 }
 
-/// The channels and routes of `default`, with which an engine that cannot start is reported.
+/// The channels and routes of `default`, for a coordinator without a running engine.
 #[doc(hidden)]
 pub fn stored_routing(loaded: &Loaded, public_url: &str, clock: &SharedClock) -> Arc<Routing> {
     let state = State {

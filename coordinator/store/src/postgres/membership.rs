@@ -31,6 +31,11 @@ use super::{DatabaseUrl, schema};
 
 /// The statement timeout, short enough to retry a hung renewal before the lease expires.
 const TIMEOUT: Duration = Duration::from_secs(2);
+const MEMBERS: &str = "SELECT m.name, m.address, version, m.format, settings, since_ms, clock_ms,
+           (m.name, m.address) = (l.name, l.address) AS leads,
+           (extract(epoch FROM seen) * 1000)::bigint AS seen_ms,
+           (extract(epoch FROM now()) * 1000)::bigint AS now_ms
+      FROM vigilmon.member m, vigilmon.leader l WHERE l.id = 1 ORDER BY 1, 2";
 
 /// The cluster state stored in the database.
 #[derive(Clone, Debug)]
@@ -161,6 +166,12 @@ impl Membership {
             "SELECT name, address FROM vigilmon.member WHERE seen > now() - $1 * interval '1 s'";
         let rows = self.query(sql, &[seconds(GONE_AFTER)]).await?;
         Ok(rows.iter().map(identity).filter(|it| it != me).collect())
+    }
+
+    /// Like [`Session::members`], in any role.
+    #[doc(hidden)]
+    pub async fn members(&self) -> Result<Vec<Listed>, DatabaseError> {
+        Ok(self.query(MEMBERS, &[]).await?.iter().map(listed).collect())
     }
 
     async fn report_lost_commits(&self) -> Result<(), DatabaseError> {
@@ -318,7 +329,11 @@ impl Membership {
             .map(Arc::new)
     }
 
-    async fn query(&self, sql: &str, values: &[Value<'_>]) -> Result<Vec<Row>, DatabaseError> {
+    pub(super) async fn query(
+        &self,
+        sql: &str,
+        values: &[Value<'_>],
+    ) -> Result<Vec<Row>, DatabaseError> {
         self.connection
             .lock()
             .await
@@ -331,28 +346,7 @@ impl Membership {
 impl Session {
     /// All coordinators, by name and address.
     pub async fn members(&self) -> Result<Vec<Listed>, DatabaseError> {
-        let sql = "SELECT m.name, m.address, version, m.format, settings, since_ms, clock_ms,
-                   (m.name, m.address) = (l.name, l.address) AS leads,
-                   (extract(epoch FROM seen) * 1000)::bigint AS seen_ms,
-                   (extract(epoch FROM now()) * 1000)::bigint AS now_ms
-              FROM vigilmon.member m, vigilmon.leader l WHERE l.id = 1 ORDER BY 1, 2";
-        let listed = |row: &Row| {
-            let time = |column| Time::from_millis(row.int(column));
-            Listed {
-                member: Member {
-                    identity: identity(row),
-                    version: row.text("version").to_owned(),
-                    format: format(row),
-                    settings: serde_json::from_str(row.text("settings")).unwrap_or_default(),
-                },
-                leads: row.flag("leads"),
-                since: time("since_ms"),
-                last_seen: time("seen_ms"),
-                silent_for: time("now_ms").since(time("seen_ms")),
-                clock_off: Duration::from_millis(row.int("clock_ms").abs_diff(row.int("seen_ms"))),
-            }
-        };
-        Ok(self.query(sql, &[]).await?.iter().map(listed).collect())
+        Ok(self.query(MEMBERS, &[]).await?.iter().map(listed).collect())
     }
 
     /// Stores the encrypted token of `context.toml` for the other coordinators.
@@ -376,6 +370,23 @@ impl Session {
             return Err(self.fail(DatabaseError::TermOver));
         }
         Ok(())
+    }
+}
+
+fn listed(row: &Row) -> Listed {
+    let time = |column| Time::from_millis(row.int(column));
+    Listed {
+        member: Member {
+            identity: identity(row),
+            version: row.text("version").to_owned(),
+            format: format(row),
+            settings: serde_json::from_str(row.text("settings")).unwrap_or_default(),
+        },
+        leads: row.flag("leads"),
+        since: time("since_ms"),
+        last_seen: time("seen_ms"),
+        silent_for: time("now_ms").since(time("seen_ms")),
+        clock_off: Duration::from_millis(row.int("clock_ms").abs_diff(row.int("seen_ms"))),
     }
 }
 

@@ -19,6 +19,7 @@ use super::{DiskHistory, DiskState, Seal, StoreError, Stores};
 mod connection;
 mod lease;
 mod membership;
+mod records;
 mod schema;
 mod session;
 mod state;

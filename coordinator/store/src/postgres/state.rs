@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
+use super::connection::Value;
 use super::connection::Value::{Bytes, Int};
-use super::connection::{Row, Value};
-use super::schema;
 use super::session::{Changes, ClaimLog, Session};
+use super::{records, schema};
 use crate::disk_state::Tree;
 use crate::error::Cause;
 use crate::record::state::{Write, applied_key, commit_key, number, read_number};
@@ -36,9 +36,7 @@ impl PostgresTree {
     }
 
     fn select(&self, sql: &str, values: &[Value<'_>]) -> Result<Vec<Entry>, Cause> {
-        let rows = self.0.wait(self.0.query(sql, values))?;
-        let entry = |row: Row| (row.bytes("k").to_vec(), row.bytes("v").to_vec());
-        Ok(rows.into_iter().map(entry).collect())
+        self.0.wait(self.0.query(sql, values)).map(records::entries)
     }
 }
 

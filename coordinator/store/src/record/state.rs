@@ -155,6 +155,18 @@ fn fleet(table: Table, id: &[u8]) -> Vec<u8> {
     key(FLEET_SHARD, table, id)
 }
 
+/// The key prefixes of the records that a standby needs to notify the channels.
+pub(crate) fn routing_prefixes() -> [Vec<u8>; 6] {
+    [
+        fleet(Table::Mark, EPOCH),
+        fleet(Table::Mark, SETTINGS),
+        fleet(Table::Channel, &[]),
+        fleet(Table::Route, &[]),
+        fleet(Table::Report, &[]),
+        fleet(Table::Overrides, &[]),
+    ]
+}
+
 fn monitor_key(table: Table, monitor: MonitorId) -> Vec<u8> {
     key(identity::shard(monitor), table, monitor.as_bytes())
 }

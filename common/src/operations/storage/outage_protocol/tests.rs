@@ -18,6 +18,9 @@ struct Node {
     /// The responses to the current probe so far.
     responses: Option<Vec<Option<PeerStatus>>>,
     has_database: bool,
+    /// Neither sends nor receives probes.
+    is_isolated: bool,
+    is_dead: bool,
 }
 
 #[derive(Default)]
@@ -31,6 +34,8 @@ struct World {
     random: u64,
     notified: Vec<IncidentId>,
     resolved: Vec<IncidentId>,
+    /// The reason and certainty of the last notification.
+    last_text: Option<(String, bool)>,
 }
 
 impl World {
@@ -42,6 +47,7 @@ impl World {
         };
         for at in 0..3 {
             world.nodes[at].protocol = OutageProtocol::new(Duration::from_secs(ALERT_AFTER));
+            world.input(at, Input::ChannelsLoaded);
         }
         world.set_database(true);
         world.serve(0);
@@ -80,7 +86,12 @@ impl World {
             Effect::Publish(..) if node.alert.is_notified() => {}
             Effect::Publish(outage, state) => node.alert.current = Some((outage, state)),
             Effect::Probe => node.responses = Some(Vec::new()),
-            Effect::Notify { outage, .. } => {
+            Effect::Notify {
+                outage,
+                reason,
+                is_certain,
+            } => {
+                self.last_text = Some((reason, is_certain));
                 node.alert.current = Some((outage, AlertState::Notified));
                 node.sent = Some(outage.id);
                 self.notified.push(outage.id);
@@ -101,15 +112,19 @@ impl World {
 
     fn probe(&mut self, from: usize, nth: usize) -> Option<PeerStatus> {
         let to = (from + 1 + nth) % 3;
-        let is_lost = self.loses_probes && self.random() < 100;
+        let is_lost = self.loses_probes && self.random() < 100
+            || [from, to]
+                .iter()
+                .any(|it| self.nodes[*it].is_isolated || self.nodes[*it].is_dead);
         (!is_lost).then(|| PeerStatus {
             leads: self.leads(to),
+            forwards: self.leader.is_some() && !self.leads(to) && self.nodes[to].has_database,
             outage: self.nodes[to].alert.current,
         })
     }
 
     fn serve(&mut self, at: usize) {
-        self.input(at, Input::LeaderMissing);
+        self.input(at, Input::LeaderMissing(Cause::NotStarted));
         self.input(
             at,
             Input::LeaseTaken {
@@ -118,7 +133,6 @@ impl World {
             },
         );
         self.term += 1;
-        self.input(at, Input::Led(self.term));
         self.leader = Some((at, self.elapsed));
         self.input(at, Input::Serving);
         let peers = [0, 1].map(|nth| self.probe(at, nth));
@@ -130,7 +144,7 @@ impl World {
 
     fn fail_term(&mut self) {
         let (at, _) = self.leader.take().unwrap();
-        self.input(at, Input::DatabaseFailed(None));
+        self.input(at, Input::TermFailed(self.term, Cause::SlowRenewal));
     }
 
     fn run(&mut self, seconds: u64) {
@@ -154,12 +168,16 @@ impl World {
                     self.input(at, Input::Settled);
                 }
             }
-            _ if !self.nodes[at].has_database => {
-                self.input(at, Input::DatabaseFailed(None));
-                self.input(at, Input::Tick);
-            }
+            _ if self.nodes[at].is_dead => return,
+            _ if !self.nodes[at].has_database => self.input(
+                at,
+                Input::DatabaseFailed(Cause::Transient("down".to_owned())),
+            ),
             Some(_) => self.input(at, Input::LeaderFound(self.term)),
-            None => self.input(at, Input::LeaderMissing),
+            None => self.input(at, Input::LeaderMissing(Cause::NotStarted)),
+        }
+        if !self.leads(at) {
+            self.input(at, Input::Tick);
         }
         if self.random() < 200
             && let Some(mut peers) = self.nodes[at].responses.take()
@@ -180,20 +198,25 @@ proptest! {
     fn each_lasting_outage_is_notified_once_and_resolved(
         seed: u64,
         loses_probes: bool,
+        has_database: bool,
+        is_graceful: bool,
         // The node and the seconds with and without a leader of each failing term, and the next leader.
         outages in prop::collection::vec((prop::collection::vec((0..3_usize, 0..3_u64, 0..3_u64), 0..4), 0..3_usize), 2),
     ) {
         let (mut world, mut earlier) = (World::new(seed), Vec::new());
         for (terms, successor) in outages {
             world.loses_probes = loses_probes;
-            world.fail_term();
+            match is_graceful {
+                true => world.leader = None,
+                false => world.fail_term(),
+            }
             for (node, with, without) in terms {
                 world.serve(node);
                 world.run(with);
                 world.fail_term();
                 world.run(without);
             }
-            world.set_database(false);
+            world.set_database(has_database);
             world.run(LASTING);
             prop_assert!(!world.notified.is_empty() && world.resolved.is_empty());
 
@@ -235,4 +258,110 @@ proptest! {
         world.run(LASTING);
         prop_assert!(world.notified.is_empty() && world.resolved.is_empty());
     }
+}
+
+#[test]
+fn the_delay_and_the_certainty_depend_on_what_the_sender_reaches() {
+    type Fault = fn(&mut World);
+    fn kill_leader(world: &mut World) {
+        (world.leader, world.nodes[0].is_dead) = (None, true);
+    }
+    // The fault, the seconds without a notification, and its certainty. Database errors are backdated.
+    let cases: [(Fault, u64, bool); 5] = [
+        (
+            |world| {
+                world.set_database(false);
+                world.fail_term();
+            },
+            3,
+            true,
+        ),
+        (kill_leader, 19, true),
+        (
+            |world| {
+                world.set_database(false);
+                kill_leader(world);
+            },
+            13,
+            false,
+        ),
+        (
+            |world| (world.nodes[1].is_isolated, world.nodes[1].has_database) = (true, false),
+            43,
+            false,
+        ),
+        (
+            |world| {
+                (world.nodes[0].is_isolated, world.nodes[0].has_database) = (true, false);
+                world.fail_term();
+                world.serve(1);
+            },
+            3,
+            false,
+        ),
+    ];
+    for (fault, quiet, is_certain) in cases {
+        let mut world = World::new(1);
+        fault(&mut world);
+        world.run(quiet);
+        assert_eq!(world.notified, [], "{quiet}");
+        world.run(15);
+        assert_eq!(
+            (world.notified.len(), world.last_text.unwrap().1),
+            (1, is_certain),
+            "{quiet}"
+        );
+    }
+}
+
+#[test]
+fn a_standby_that_is_isolated_twice_in_one_term_uses_two_ids() {
+    let mut world = World::new(1);
+    for is_isolated in [true, false, true, false] {
+        (world.nodes[1].is_isolated, world.nodes[1].has_database) = (is_isolated, !is_isolated);
+        world.run(LASTING);
+    }
+    assert_ne!(world.notified[0], world.notified[1]);
+    assert_eq!(world.resolved, world.notified);
+}
+
+#[test]
+fn a_peer_that_forwards_to_a_leader_prevents_a_notification() {
+    let mut world = World::new(1);
+    (world.nodes[0].is_isolated, world.nodes[1].has_database) = (true, false);
+    world.run(LASTING);
+    assert_eq!(world.notified, []);
+}
+
+#[test]
+fn a_cold_start_before_the_database_is_reported_only_after_an_abandoned_lease() {
+    for (abandoned_for, resolutions) in [(0, 0), (600, 1)] {
+        let mut world = World::default();
+        world.nodes[0].protocol = OutageProtocol::new(Duration::from_secs(ALERT_AFTER));
+        world.run(LASTING);
+        world.set_database(true);
+        world.input(0, Input::Joined(Duration::from_secs(abandoned_for)));
+        world.input(0, Input::ChannelsLoaded);
+        world.run(8);
+        world.serve(0);
+        world.run(LASTING);
+        assert_eq!(
+            (world.notified.len(), world.resolved.len()),
+            (0, resolutions)
+        );
+    }
+}
+
+#[test]
+fn an_error_that_an_operator_must_fix_replaces_the_first_error() {
+    let mut world = World::new(1);
+    world.set_database(false);
+    world.fail_term();
+    world.run(1);
+    world.input(
+        0,
+        Input::DatabaseFailed(Cause::Permanent("wrong CA".to_owned())),
+    );
+    world.run(LASTING);
+    assert_eq!(world.last_text.unwrap().0, "wrong CA");
 }

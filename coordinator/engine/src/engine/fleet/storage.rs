@@ -233,7 +233,11 @@ impl ProjectFleet<'_> {
         let (routing, now) = (self.project.routing(), self.fleet.context.clock.now());
         // These notifications were due during the outage. Planning them again marks their channels
         // as notified, so that they receive the resolution.
-        let (incident, _) = outage.open("the store was unavailable or too slow", &routing, now);
+        let (incident, _) = outage.open(
+            "the store or the coordinator was unavailable or too slow",
+            &routing,
+            now,
+        );
         log.open = Some(incident.clone());
         let mut changes = vec![Change::PutIncident(Box::new(incident.clone()))];
         changes.extend(

@@ -20,6 +20,7 @@ use crate::fixture::{HOOK, WAIT_TIMEOUT};
 mod connecting;
 mod copying;
 mod database_faults;
+mod failed_takeover;
 mod forwarding;
 mod reports;
 mod rotations;
@@ -41,17 +42,8 @@ struct ClusterFixture {
 impl ClusterFixture {
     fn with_cluster(cluster: Cluster) -> Self {
         let agents = cluster.agents();
-        let (receiver, site, calm) = (Receiver::start(), Target::start(), Target::start());
         let cli = cluster.nodes.last().unwrap().cli();
-        cli.ok(&[
-            "channel",
-            "add",
-            HOOK,
-            "--webhook",
-            &receiver.url(HOOK),
-            "--secret",
-            receiver::SECRET,
-        ]);
+        let (receiver, site, calm) = (add_hook(&cli), Target::start(), Target::start());
         wait::until_true_slow("all agents are connected", WAIT_TIMEOUT, || {
             cli.rows(&["agent", "list"]).len() == REGIONS.len()
         });
@@ -170,6 +162,21 @@ impl ClusterFixture {
             );
         }
     }
+}
+
+/// Adds the channel [`HOOK`].
+fn add_hook(cli: &Cli) -> Receiver {
+    let receiver = Receiver::start();
+    cli.ok(&[
+        "channel",
+        "add",
+        HOOK,
+        "--webhook",
+        &receiver.url(HOOK),
+        "--secret",
+        receiver::SECRET,
+    ]);
+    receiver
 }
 
 /// Adds a heartbeat and returns the path of its ping URL.
