@@ -9,6 +9,9 @@ use std::time::Duration;
 
 use vigilmon_model::time::Time;
 
+#[doc(hidden)]
+pub mod handover;
+
 /// How long a lease lasts, by the database's clock.
 pub const LEASE: Duration = Duration::from_secs(8);
 pub const RENEW_EVERY: Duration = Duration::from_secs(2);

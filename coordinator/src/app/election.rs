@@ -2,7 +2,7 @@
 //!
 //! A coordinator starts as a standby. When the lease is free, it acquires the lease, takes over the
 //! claims and starts the engine as after a crash. It stops the engine and returns to standby if
-//! another coordinator becomes the leader or the database is unavailable for 6 s.
+//! another coordinator becomes the leader or the database is unavailable for 6 s, or for a `handover`.
 //!
 //! The process does not exit during a database outage, because repeated exits would trigger a
 //! restart backoff.
@@ -29,6 +29,7 @@ use super::process::Process;
 use super::term::STEP_TIMEOUT;
 use crate::forward::{Link, Peers, Role};
 
+mod handover;
 mod leading;
 
 /// How often a standby reads the lease, and probes the leader.
@@ -85,6 +86,8 @@ struct Election {
     /// When this coordinator entered its current role.
     since: Time,
     has_led: bool,
+    /// The monotonic time at which this process last handed over its lease.
+    last_handover: Option<Duration>,
     following: Option<Following>,
     /// The `context.toml` token, as stored in the database.
     token: Option<String>,
@@ -145,6 +148,7 @@ impl Election {
             channels_error: None,
             since: process.clock.now(),
             has_led: false,
+            last_handover: None,
             following: None,
             token: None,
             process,
@@ -158,6 +162,13 @@ impl Election {
         } = &election;
         process.data_dir.mark_in_database(url)?;
         process.dispatcher.set_identity(me.identity.clone());
+        let (weak, key) = (Arc::downgrade(process), election.keys.secret.clone());
+        process
+            .dispatcher
+            .set_connection_test(Box::new(move |endpoints| {
+                let senders = weak.upgrade().and_then(|it| it.unstored_senders(&key).ok());
+                Box::pin(async move { Some(senders?.reachable(endpoints).await) })
+            }));
         tracing::info!(database = %url, address = me.identity.address, "joined the database cluster");
         Ok(election)
     }
@@ -227,7 +238,15 @@ impl Election {
             self.process.write_context(&self.keys, &token)?;
             self.token = Some(token.to_string());
         }
-        match cluster.lease.step(&self.me, self.has_led) {
+        // If another coordinator began this term, a lease in this one's name was handed over to it.
+        let is_others_term = self
+            .following
+            .as_ref()
+            .is_some_and(|it| it.term == cluster.lease.term && it.link.leader != self.me.identity);
+        match cluster
+            .lease
+            .step(&self.me, self.has_led && !is_others_term)
+        {
             // Wait for `context.toml`, because the local CLI must work once the coordinator is
             // ready.
             Step::Follow(_) if self.token.is_none() => {}

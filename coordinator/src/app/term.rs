@@ -162,7 +162,7 @@ impl Term {
         engine: Handle,
         keys: &Keys,
         coordinators: Arc<dyn Coordinators>,
-    ) -> anyhow::Result<()> {
+    ) -> anyhow::Result<AgentSessions> {
         let process = &self.process;
         let key = &keys.secret;
         let stop = self.streams.stop_token();
@@ -178,6 +178,7 @@ impl Term {
             places: Arc::new(Semaphore::new(PAGES_MAX)),
             stop: stop.clone(),
         });
+        let agents = AgentSessions::new(engine.clone(), self.streams.clone());
         let builder = ServiceBuilder {
             process: Arc::clone(process),
             engine: engine.clone(),
@@ -188,7 +189,7 @@ impl Term {
                 ca,
             }),
             web_sessions: web_sessions.clone(),
-            agents: AgentSessions::new(engine.clone(), self.streams.clone()),
+            agents: agents.clone(),
             pings: Pings::new(engine.clone(), key.clone()),
             demo: demo.clone(),
             stop: stop.clone(),
@@ -231,7 +232,7 @@ impl Term {
             demo,
             ca,
         }));
-        Ok(())
+        Ok(agents)
     }
 
     /// The notifier's senders.

@@ -42,7 +42,7 @@ pub(super) enum Kind {
     Grpc,
     /// An HTTP request from this client address.
     Http(IpAddr),
-    /// Queries a coordinator's identity and its [`PeerStatus`].
+    /// A request for the coordinator itself. The path selects one of those in `probes`.
     Probe,
 }
 

@@ -24,6 +24,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::cluster::Identity;
+use vigilmon_common::cluster::handover::{CONNECTION_TEST_TIMEOUT, Endpoints};
 use vigilmon_common::join_token::SERVER_NAME;
 use vigilmon_common::storage::outage_protocol::PeerStatus;
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
@@ -31,6 +32,7 @@ use vigilmon_store::keys::Keys;
 use vigilmon_store::tls::CA_FILE;
 
 use super::envelope::{self, Kind, Proof};
+use super::probes;
 
 /// Timeout for connecting and for a probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -77,7 +79,34 @@ impl Peers {
     pub(crate) async fn reach(&self, to: &Identity) -> anyhow::Result<PeerStatus> {
         let cut = CancellationToken::new();
         let _close = cut.drop_guard_ref();
-        with_probe_timeout(async { self.status(&*self.connect(to, &cut).await?, to).await }).await
+        with_probe_timeout(async {
+            let connection = self.connect(to, &cut).await?;
+            Ok(self
+                .probe(&connection, to, probes::STATUS, Body::empty())
+                .await?
+                .0)
+        })
+        .await
+    }
+
+    /// The endpoints to which another coordinator can connect. Empty if it does not respond.
+    pub(crate) async fn reachable_from(&self, peer: &Identity, endpoints: &Endpoints) -> Endpoints {
+        let cut = CancellationToken::new();
+        let _close = cut.drop_guard_ref();
+        let test = Box::pin(async {
+            let connection = self.connect(peer, &cut).await?;
+            let (_, body) = self
+                .probe(
+                    &connection,
+                    peer,
+                    probes::CONNECT,
+                    probes::encode(endpoints),
+                )
+                .await?;
+            probes::decode(body).await
+        });
+        let reached = timeout(PROBE_TIMEOUT + CONNECTION_TEST_TIMEOUT, test).await;
+        reached.ok().and_then(Result::ok).unwrap_or_default()
     }
 
     async fn connect(
@@ -115,12 +144,19 @@ impl Peers {
         Ok(Arc::new(connection))
     }
 
-    async fn status(&self, connection: &Connection, peer: &Identity) -> anyhow::Result<PeerStatus> {
-        let mut probe = Request::default();
+    async fn probe(
+        &self,
+        connection: &Connection,
+        peer: &Identity,
+        path: &str,
+        body: Body,
+    ) -> anyhow::Result<(PeerStatus, Body)> {
+        let mut probe = Request::post(path).body(body)?;
         self.proof.wrap(&mut probe, Kind::Probe);
         let response = connection.sender.clone().send_request(probe).await?;
-        envelope::peer_status(&response, peer)
-            .context("a different coordinator responded at this address")
+        let status = envelope::peer_status(&response, peer)
+            .context("a different coordinator responded at this address")?;
+        Ok((status, Body::new(response.into_body())))
     }
 }
 
@@ -263,7 +299,12 @@ impl Link {
     }
 
     async fn probe(&self, connection: &Connection) -> anyhow::Result<()> {
-        let leads = self.peers.status(connection, &self.leader).await?.leads;
+        let leads = self
+            .peers
+            .probe(connection, &self.leader, probes::FOLLOW, Body::empty())
+            .await?
+            .0
+            .leads;
         self.is_not_serving.store(!leads, Ordering::Relaxed);
         anyhow::ensure!(
             leads,

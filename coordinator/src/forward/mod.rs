@@ -6,6 +6,7 @@
 //! not retried, except for pings, which are delivered at least once.
 
 use std::net::IpAddr;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -22,7 +23,6 @@ use vigilmon_api::rest;
 use vigilmon_common::cluster::Identity;
 use vigilmon_common::public_url::BasePath;
 use vigilmon_common::storage::outage::{AlertState, Outage};
-use vigilmon_common::storage::outage_protocol::PeerStatus;
 use vigilmon_common::time::Time;
 use vigilmon_engine::metrics::HttpMetrics;
 use vigilmon_runtime::clock::by_timers;
@@ -35,6 +35,7 @@ use crate::http::{Admission, BufferedPing, Client, Handler, Routes, readiness_pa
 mod envelope;
 mod health;
 mod link;
+mod probes;
 
 use envelope::Kind;
 pub(crate) use envelope::Proof;
@@ -79,6 +80,8 @@ struct Inner {
     /// Why the latest attempt to read the lease failed, if it did.
     database_error: watch::Sender<Option<String>>,
     outage: watch::Sender<Option<(Outage, AlertState)>>,
+    probes: AtomicU64,
+    connection_test: OnceLock<probes::ConnectionTest>,
     hosts: Arc<Hosts>,
     base: BasePath,
     counters: Arc<HttpMetrics>,
@@ -98,6 +101,8 @@ impl Dispatcher {
             identity: OnceLock::new(),
             database_error: watch::Sender::new(None),
             outage: watch::Sender::new(None),
+            probes: AtomicU64::new(0),
+            connection_test: OnceLock::new(),
             hosts,
             base,
             counters,
@@ -173,14 +178,7 @@ impl Dispatcher {
                 "only coordinators can forward requests\n",
             )
                 .into_response(),
-            (Ok(Some(Kind::Probe)), role) => {
-                let status = PeerStatus {
-                    leads: matches!(role, Role::Leader(_)),
-                    forwards: matches!(role, Role::Standby(_)),
-                    outage: self.outage(),
-                };
-                envelope::probe_response(self.0.identity.get(), status)
-            }
+            (Ok(Some(Kind::Probe)), role) => Box::pin(self.respond_to_probe(request, role)).await,
             (Ok(None), _) if health::matches(&request) => {
                 health::respond(self.0.role.subscribe(), request).await
             }

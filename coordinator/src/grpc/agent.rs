@@ -10,6 +10,7 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -53,6 +54,7 @@ struct Service {
     fences: Mutex<Fences>,
     live: Mutex<HashMap<SessionId, LiveSession>>,
     rejections: RejectionLog,
+    remote_messages: AtomicU64,
 }
 
 /// The parts of a live session that a backfill needs.
@@ -76,8 +78,14 @@ impl AgentSessions {
                 fences: Mutex::default(),
                 live: Mutex::default(),
                 rejections: RejectionLog::default(),
+                remote_messages: AtomicU64::new(0),
             }),
         }
+    }
+
+    /// The number of messages that have arrived from other hosts.
+    pub(crate) fn remote_messages(&self) -> u64 {
+        self.inner.remote_messages.load(Ordering::Relaxed)
     }
 }
 
@@ -129,8 +137,17 @@ impl AgentService for AgentSessions {
     ) -> Result<Response<Self::SessionStream>, Status> {
         let token = self.inner.authenticate(&request)?;
         let (out, messages) = mpsc::channel(SESSION_OUT_QUEUE);
+        let local = request.local_addr().map(|it| it.ip().to_canonical());
         let (peer, inbound) = (peer(&request), request.into_inner());
-        let serve = stream::serve(Arc::clone(&self.inner), token, peer, inbound, out);
+        let is_remote = peer != local && peer.is_some_and(|it| !it.is_loopback());
+        let serve = stream::serve(
+            Arc::clone(&self.inner),
+            token,
+            peer,
+            is_remote,
+            inbound,
+            out,
+        );
         let tasks = &self.inner.tasks;
         tasks.spawn("agent session", Policy::BestEffort, async move {
             serve.await;

@@ -1,6 +1,7 @@
 //! Performs one delivery attempt: renders the notification and passes it to the sender for its
 //! channel type.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use reqwest::header::{CONTENT_TYPE, HeaderMap};
@@ -24,6 +25,8 @@ use super::webhook;
 use crate::channels::{MAIL_REMEDY, MEMBERS_REMEDY, NO_TEMPLATES, NO_TEMPLATES_REMEDY};
 use crate::demo::inbox::{Inbox, InboxMessage};
 use crate::smtp::{Authorities, Smtp};
+
+mod endpoints;
 
 pub struct Senders {
     key: SecretKey,
@@ -170,10 +173,7 @@ impl Senders {
             ChannelKind::Post {
                 service, settings, ..
             } => {
-                let mut decrypted = Settings::default();
-                for (name, value) in settings {
-                    decrypted.set(name, &self.plain_value(value)?);
-                }
+                let decrypted = self.plain_settings(settings)?;
                 let outgoing = Outgoing {
                     message: self.message(channel, attempt)?,
                     body: (attempt.entries.len() == 1)
@@ -269,6 +269,17 @@ impl Senders {
             }),
             ..Message::render_in(zone, &body, &entry.region_names, copy_of)
         })
+    }
+
+    fn plain_settings(
+        &self,
+        settings: &BTreeMap<String, StoredValue>,
+    ) -> Result<Settings, Failure> {
+        let mut decrypted = Settings::default();
+        for (name, value) in settings {
+            decrypted.set(name, &self.plain_value(value)?);
+        }
+        Ok(decrypted)
     }
 
     fn plain_value(&self, value: &StoredValue) -> Result<Zeroizing<String>, Failure> {

@@ -23,6 +23,8 @@ use crate::smtp::{self, Replies, Session, Sessions, Smtp, address};
 mod report;
 
 pub(super) struct Mailer {
+    /// The SMTP server's host and port.
+    pub(super) server: (String, u16),
     sessions: Sessions,
     from: Mailbox,
     notified: Mutex<Notified>,
@@ -61,9 +63,11 @@ impl Mailer {
     /// # Errors
     /// TLS cannot be set up for the SMTP server's name.
     pub(super) fn new(smtp: Smtp) -> anyhow::Result<Self> {
-        let from = smtp.sender();
+        let (from, (host, port)) = (smtp.sender(), smtp.address());
+        let server = (host.to_owned(), port);
         let sessions = Sessions::new(smtp)?;
         Ok(Self {
+            server,
             sessions,
             from,
             notified: Mutex::default(),

@@ -9,10 +9,12 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::stream::{FuturesUnordered, StreamExt};
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, RETRY_AFTER};
 use reqwest::{Client, Method, Request, Response, StatusCode, Url, redirect};
 use rustls_pki_types::CertificateDer;
+use tokio::net::TcpStream;
 use vigilmon_common::address::{AddressPolicy, Denied};
 use vigilmon_common::notify::delivery::{
     Attempted, DeliveryOutcome, Failure, FailureKind, Refusal, retry_after,
@@ -251,6 +253,25 @@ impl Poster {
         request
             .build()
             .map_err(|error| failure::of_request(&error, None))
+    }
+
+    /// Opens the connection that a request would use, without TLS.
+    pub(super) async fn connect(&self, url: &Url) -> Option<TcpStream> {
+        if let Some(proxy) = self.proxy.proxy_for(url) {
+            return self.open_tunnel(proxy, url).await.ok();
+        }
+        let port = url.port_or_known_default()?;
+        let allowed = self
+            .resolve(url)
+            .await
+            .into_iter()
+            .filter(|it| self.policy.check(*it).is_ok());
+        let attempts: FuturesUnordered<_> =
+            allowed.map(|it| TcpStream::connect((it, port))).collect();
+        attempts
+            .filter_map(|it| std::future::ready(it.ok()))
+            .next()
+            .await
     }
 
     /// Checks an IP address in the URL, which never reaches the resolver.

@@ -5,7 +5,7 @@
 //! mailbox overflows, the worker reloads the entries from the store.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -13,10 +13,12 @@ use async_trait::async_trait;
 use tokio::sync::oneshot;
 use tokio::task::{Id, JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
+use vigilmon_common::cluster::handover::UnreachableChannels;
 use vigilmon_common::id::ChannelId;
 use vigilmon_common::notify::channel::Channel;
 use vigilmon_common::notify::delivery::{
-    Attempted, Change, Delivery, DeliveryOutcome, Effects, Failure, Input, Limits, Report,
+    Attempted, Change, Delivery, DeliveryOutcome, Effects, Failure, FailureKind, Input, Limits,
+    Report,
 };
 use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowState};
 use vigilmon_common::time::Time;
@@ -141,7 +143,17 @@ pub struct Worker {
 struct Shared {
     channels: Arc<dyn Channels>,
     senders: ArcSwap<Senders>,
+    /// Only channels of `default`, because other projects must not cause a handover.
+    unreachable: Mutex<UnreachableChannels>,
     clock: SharedClock,
+}
+
+impl Shared {
+    fn unreachable(&self) -> MutexGuard<'_, UnreachableChannels> {
+        self.unreachable
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 /// Replaces the senders of a running worker. Attempts in progress keep the previous ones.
@@ -154,6 +166,12 @@ impl SendersSlot {
     #[must_use]
     pub fn current(&self) -> Arc<Senders> {
         self.0.senders.load_full()
+    }
+
+    /// The unreachable channels that the standbys should test now.
+    #[must_use]
+    pub fn take_unreachable(&self) -> Vec<ChannelId> {
+        self.0.unreachable().take_due(self.0.clock.monotonic())
     }
 
     pub fn replace(&self, senders: Senders) {
@@ -179,6 +197,7 @@ impl Worker {
             shared: Arc::new(Shared {
                 channels: options.channels,
                 senders: ArcSwap::from_pointee(options.senders),
+                unreachable: Mutex::default(),
                 clock: options.clock,
             }),
             attempts: JoinSet::new(),
@@ -503,7 +522,7 @@ fn undelivered<'a>(change: &'a Change, finished: Option<&Finished>) -> Option<&'
 /// Sends one entry, or several entries of one channel as a digest.
 async fn attempt(shared: &Shared, entries: &[OutboxEntry]) -> Finished {
     let entry = &entries[0];
-    let at = shared.clock.now();
+    let (at, started) = (shared.clock.now(), shared.clock.monotonic());
     let watch = Stopwatch::start();
     let outcome = match shared.channels.channel(entry.channel) {
         None => Attempted::withheld("the channel was removed".to_owned()),
@@ -529,6 +548,14 @@ async fn attempt(shared: &Shared, entries: &[OutboxEntry]) -> Finished {
                     outcome.detail,
                     entries.len()
                 );
+            }
+            if channel.project.is_default()
+                && !matches!(outcome.answer, DeliveryOutcome::Skipped(_))
+            {
+                let is_unreachable = matches!(&outcome.answer, DeliveryOutcome::Failed(it) if it.kind == FailureKind::Unreachable);
+                shared
+                    .unreachable()
+                    .record(channel.id, is_unreachable, started);
             }
             log(&channel, entry, &outcome, watch.elapsed());
             outcome

@@ -172,7 +172,7 @@ impl Smtp {
         Mailbox::new(self.from.name.clone(), wire_form(&self.from.email))
     }
 
-    pub(super) fn address(&self) -> (&str, u16) {
+    pub(crate) fn address(&self) -> (&str, u16) {
         (&self.relay.host, self.relay.port)
     }
 

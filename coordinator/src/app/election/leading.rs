@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use anyhow::bail;
 use async_trait::async_trait;
+use futures_util::future::join_all;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -12,6 +14,7 @@ use vigilmon_common::storage::outage_protocol::{Cause, Input};
 use vigilmon_runtime::random;
 use vigilmon_store::postgres::{self, DatabaseError, Lease, Session};
 
+use super::handover::{Handover, HandoverWatch};
 use super::{Election, POLL_INTERVAL, RELEASE_TIMEOUT};
 use crate::app::lost_commits::LostCommits;
 use crate::app::term::Term;
@@ -33,11 +36,23 @@ impl Election {
         renewing.spawn(async move { membership.keep(&kept).await });
         let ended = self.run_term(&lease, lost).await;
         let was_lost = !lease.holds();
+        let successor = ended
+            .as_ref()
+            .ok()
+            .and_then(Option::as_ref)
+            .filter(|_| !was_lost);
         // If this fails, the lease expires.
-        let _ = timeout(RELEASE_TIMEOUT, self.membership.release(&lease)).await;
+        let _ = match successor {
+            Some(to) => timeout(RELEASE_TIMEOUT, self.membership.hand_over(&lease, to)).await,
+            None => timeout(RELEASE_TIMEOUT, self.membership.release(&lease)).await,
+        };
         self.since = self.process.clock.now();
+        if successor.is_some() {
+            self.last_handover = Some(self.process.clock.monotonic());
+            self.track(Input::LeaderMissing(Cause::NotStarted)).await;
+        }
         if !was_lost {
-            return ended;
+            return ended.map(drop);
         }
         let error = lease.first_error();
         let why = error.clone().or(ended.err().map(|it| format!("{it:#}")));
@@ -52,7 +67,12 @@ impl Election {
         Ok(())
     }
 
-    async fn run_term(&self, lease: &Arc<Lease>, lost: &mut LostCommits) -> anyhow::Result<()> {
+    /// Returns the successor if the term ends with a handover.
+    async fn run_term(
+        &self,
+        lease: &Arc<Lease>,
+        lost: &mut LostCommits,
+    ) -> anyhow::Result<Option<Identity>> {
         let (process, keys) = (&self.process, &self.keys);
         let session = self.membership.session(Arc::clone(lease)).await?;
         let fresh = Epoch::new(self.since, random::bytes());
@@ -77,7 +97,8 @@ impl Election {
             };
             lost.report(&engine).await?;
             serving = Some(engine.clone());
-            term.serve(engine.clone(), keys, Arc::new(coordinators))
+            let agents = term
+                .serve(engine.clone(), keys, Arc::new(coordinators))
                 .await?;
             tracing::info!(term = lease.term, "became the leader");
             let announce = async {
@@ -89,15 +110,30 @@ impl Election {
             let senders = term.senders()?;
             // Holding the lock suspends the timer for a missing leader.
             let mut tracker = self.tracker.lock().await;
-            tokio::select! {
-                () = tracker.lead(&engine, senders, &self.peers) => Ok(()),
-                () = announce => Ok(()),
-            }
+            let watch = HandoverWatch {
+                election: self,
+                members: &members,
+            };
+            let Handover { successor, reason } = tokio::select! {
+                () = tracker.lead(&engine, senders.clone(), &self.peers) => return Ok(None),
+                () = announce => return Ok(None),
+                handover = watch.isolated(&agents) => handover,
+                handover = watch.cut_off_from_channel(&engine, &senders) => handover,
+            };
+            tracing::warn!(
+                successor = successor.address,
+                reason,
+                "handing over the leadership"
+            );
+            process
+                .dispatcher
+                .set_waiting("a new leader is starting", process.clock.now());
+            Ok(Some(successor))
         };
-        let worked: anyhow::Result<()> = tokio::select! {
-            failed = work => failed,
-            () = term.wait() => Ok(()),
-            () = lease.over() => Ok(()),
+        let worked: anyhow::Result<_> = tokio::select! {
+            ended = work => ended,
+            () = term.wait() => Ok(None),
+            () = lease.over() => Ok(None),
         };
         if !lease.holds() {
             process
@@ -141,6 +177,28 @@ impl Coordinators for Members {
     }
 
     async fn reach(&self, other: &Identity) -> anyhow::Result<()> {
-        self.peers.reach(other).await.map(drop)
+        if !self.peers.reach(other).await?.leads {
+            return Ok(());
+        }
+        // The leader reaches itself even if a firewall blocks everyone else.
+        let mut standbys = self.list().await?;
+        standbys.retain(|it| {
+            !it.leads && !it.is_gone() && it.member.version == env!("CARGO_PKG_VERSION")
+        });
+        let statuses = join_all(
+            standbys
+                .iter()
+                .map(|it| self.peers.reach(&it.member.identity)),
+        )
+        .await;
+        for (standby, status) in standbys.iter().zip(statuses) {
+            if status.is_ok_and(|it| !it.forwards) {
+                bail!(
+                    "the standby at {} cannot connect to it",
+                    standby.member.identity.address
+                );
+            }
+        }
+        Ok(())
     }
 }

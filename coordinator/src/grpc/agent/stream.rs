@@ -8,6 +8,7 @@ use std::future::ready;
 use std::net::IpAddr;
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Either, FutureExt};
@@ -57,6 +58,7 @@ pub(super) async fn serve(
     service: Arc<Service>,
     token: AgentTokenRecord,
     peer: Option<IpAddr>,
+    is_remote: bool,
     mut inbound: Streaming<v1::AgentMessage>,
     out: Outbound,
 ) {
@@ -66,7 +68,7 @@ pub(super) async fn serve(
             Session::open(&service, &token, peer, hello, inbound, out.clone()).await?;
         let (agent, id) = (session.agent, session.id);
         let access = session.access.clone();
-        let ended = session.run(effects).await;
+        let ended = session.run(effects, is_remote).await;
         service.live().remove(&id);
         access.disconnect(agent, id).await;
         ended
@@ -211,12 +213,15 @@ impl Session {
         self.service.access.clock()
     }
 
-    async fn run(mut self, mut effects: Vec<Effect>) -> Result<(), Status> {
+    async fn run(mut self, mut effects: Vec<Effect>, is_remote: bool) -> Result<(), Status> {
         if self.perform(&mut effects).await?.is_break() {
             return Ok(());
         }
         loop {
             let event = self.select().await;
+            if is_remote && matches!(event, Event::Message(Ok(Some(_)))) {
+                self.service.remote_messages.fetch_add(1, Ordering::Relaxed);
+            }
             if self.apply(event, &mut effects).await?.is_break() {
                 return Ok(());
             }

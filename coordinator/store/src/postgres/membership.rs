@@ -322,6 +322,27 @@ impl Membership {
         self.query(sql, &[Int(lease.term)]).await.map(drop)
     }
 
+    /// Ends a term like [`Self::release`], but reserves the lease for `successor` until it would expire.
+    /// The successor still has to [take](Self::take) it, which starts a new term.
+    #[doc(hidden)]
+    pub async fn hand_over(
+        &self,
+        lease: &Lease,
+        successor: &Identity,
+    ) -> Result<(), DatabaseError> {
+        lease.end();
+        self.report_lost_commits().await?;
+        let sql = "UPDATE vigilmon.leader SET name = $2, address = $3, until = now() + $4 * interval '1 s'
+                    WHERE term = $1 AND name <> ''";
+        let values = [
+            Int(lease.term),
+            Text(&successor.name),
+            Text(&successor.address),
+            seconds(LEASE),
+        ];
+        self.query(sql, &values).await.map(drop)
+    }
+
     /// Fences off former leaders, and returns the session for this term.
     pub async fn session(&self, lease: Arc<Lease>) -> Result<Arc<Session>, DatabaseError> {
         Session::acquire(&self.database, lease, self.seen.clone())

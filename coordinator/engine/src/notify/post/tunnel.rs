@@ -73,7 +73,7 @@ impl Poster {
         })
     }
 
-    async fn open_tunnel(&self, proxy: &Proxy, url: &Url) -> Result<TcpStream, Failure> {
+    pub(super) async fn open_tunnel(&self, proxy: &Proxy, url: &Url) -> Result<TcpStream, Failure> {
         let host = url.host_str().unwrap_or_default();
         let port = url.port_or_known_default().unwrap_or_default();
         let resolved = match url.domain().filter(|_| self.policy.is_public_only()) {
@@ -121,7 +121,7 @@ impl Poster {
     }
 
     /// The addresses of the URL's host, or none if the lookup fails.
-    async fn resolve(&self, url: &Url) -> Vec<IpAddr> {
+    pub(super) async fn resolve(&self, url: &Url) -> Vec<IpAddr> {
         let limit = if self.proxy.remote_dns {
             OPTIONAL_LOOKUP_TIMEOUT
         } else {

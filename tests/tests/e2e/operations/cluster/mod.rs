@@ -22,6 +22,7 @@ mod copying;
 mod database_faults;
 mod failed_takeover;
 mod forwarding;
+mod handover;
 mod reports;
 mod rotations;
 mod storage_alerts;

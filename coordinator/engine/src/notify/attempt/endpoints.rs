@@ -1,0 +1,65 @@
+//! Tests whether this host can connect to the receivers of channels, without sending them anything.
+
+use std::collections::BTreeMap;
+
+use futures_util::stream::{self, StreamExt};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+use url::Url;
+use vigilmon_common::cluster::handover::{CONNECTION_TEST_TIMEOUT, Endpoint, Endpoints};
+use vigilmon_common::notify::body::Body;
+use vigilmon_common::notify::channel::{Channel, ChannelKind};
+use vigilmon_common::notify::message::Message;
+use vigilmon_common::notify::service::Outgoing;
+use vigilmon_common::time::Time;
+
+use super::Senders;
+
+const CONCURRENT_TESTS_MAX: usize = 128;
+
+impl Senders {
+    /// `None` if the channel opens no connections.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn endpoint(&self, channel: &Channel) -> Option<Endpoint> {
+        let url = match &channel.kind {
+            _ if channel.disabled.is_some() => return None,
+            ChannelKind::Webhook { url, .. } => Url::parse(&self.unseal(url).ok()?),
+            ChannelKind::Post {
+                service, settings, ..
+            } => {
+                let body = Body::of_test(Time::EPOCH);
+                let outgoing = Outgoing {
+                    message: Message::render(&body, &BTreeMap::new(), None),
+                    body: Some(body),
+                    key: String::new(),
+                };
+                let requests = (service.requests)(&self.plain_settings(settings).ok()?, &outgoing);
+                Url::parse(&requests.first()?.url)
+            }
+            ChannelKind::Email { .. } => return Some(Endpoint::Smtp),
+            ChannelKind::Rotation(_) | ChannelKind::Inbox => return None,
+        };
+        Some(Endpoint::Http(url.ok()?.origin().ascii_serialization()))
+    }
+
+    /// The endpoints that accept a TCP connection.
+    #[doc(hidden)]
+    pub async fn reachable(&self, endpoints: Endpoints) -> Endpoints {
+        let tests = stream::iter(endpoints).map(|it| async move {
+            (timeout(CONNECTION_TEST_TIMEOUT, self.connect(&it))
+                .await
+                .ok()?)
+            .map(|_| it)
+        });
+        let results = tests.buffer_unordered(CONCURRENT_TESTS_MAX);
+        results.filter_map(std::future::ready).collect().await
+    }
+
+    async fn connect(&self, endpoint: &Endpoint) -> Option<TcpStream> {
+        match endpoint {
+            Endpoint::Http(origin) => self.poster.connect(&origin.parse().ok()?).await,
+            Endpoint::Smtp => TcpStream::connect(&self.mailer.as_ref()?.server).await.ok(),
+        }
+    }
+}
