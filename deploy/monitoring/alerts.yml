@@ -44,6 +44,20 @@ groups:
             the same database, and that Prometheus scrapes each metrics listener once. If they are separate
             installations, give them different job or cluster labels.
 
+      - alert: VigilmonNoStandby
+        expr: |
+          max by (cluster, namespace, job) (vigilmon_standbys) == 0
+          and
+          max by (cluster, namespace, job) (max_over_time(vigilmon_standbys[1d])) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Vigilmon has no standby.
+          description: >-
+            No coordinator of job {{ $labels.job }} can replace the leader. Run `vigilmon doctor` to find those that
+            are offline, cannot reach the database or are too old.
+
       - alert: VigilmonRegionWithoutAgents
         expr: max by (cluster, namespace, job, region) (vigilmon_region_agents{state="connected"}) == 0
         for: 5m

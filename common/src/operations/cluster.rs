@@ -159,6 +159,13 @@ impl Listed {
         self.silent_for > GONE_AFTER
     }
 
+    /// Whether this is a standby that could replace the leader.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn can_take_over(&self, leader: &Member) -> bool {
+        !self.leads && !self.is_gone() && self.member.format >= leader.format
+    }
+
     /// The warnings about this coordinator, including differences from the leader.
     #[must_use]
     pub fn concerns<'a>(&'a self, leader: &'a Member) -> Vec<Concern<'a>> {

@@ -89,6 +89,7 @@ pub struct Metrics {
     exported: Mutex<Exported>,
     batches: Mutex<Vec<Weak<Stopwatch>>>,
     batch_age: Gauge<f64, AtomicU64>,
+    standbys: Gauge,
     subscriptions_dropped: Family<DropLabel, Counter>,
     /// Results stored, by region and outcome.
     pub results: Family<ResultLabels, Counter>,
@@ -127,6 +128,11 @@ impl Metrics {
         Self::with_http(Arc::default())
     }
 
+    #[doc(hidden)]
+    pub fn set_standbys(&self, count: usize) {
+        self.standbys.set(saturate(count));
+    }
+
     /// Creates the metrics of one leadership term. The HTTP metrics outlive it.
     #[doc(hidden)]
     pub fn with_http(http: Arc<HttpMetrics>) -> Self {
@@ -151,8 +157,14 @@ impl Metrics {
             exported: Mutex::default(),
             batches: Mutex::default(),
             batch_age: Gauge::default(),
+            standbys: Gauge::default(),
             subscriptions_dropped: Family::default(),
         };
+        registry.register(
+            "standbys",
+            "Standby coordinators that can become the leader",
+            metrics.standbys.clone(),
+        );
         registry.register(
             "results",
             "Check results stored, by region and outcome",

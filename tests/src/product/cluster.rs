@@ -87,12 +87,16 @@ impl Cluster {
     /// Whether a node's metrics report it as the leader. `None` if they are unavailable.
     #[must_use]
     pub fn leads(&self, node: usize) -> Option<bool> {
+        Some(self.gauge(node, "vigilmon_coordinator_leads")? == 1)
+    }
+
+    /// The value of a node's metric without labels.
+    #[must_use]
+    pub fn gauge(&self, node: usize, name: &str) -> Option<u32> {
         let page =
             background::get(&format!("http://127.0.0.1:{}/metrics", self.metrics[node]))?.body;
-        let value = page
-            .lines()
-            .find_map(|line| line.strip_prefix("vigilmon_coordinator_leads "));
-        value.map(|value| value == "1")
+        page.lines()
+            .find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
     }
 
     /// Waits until all these nodes are ready and one leads. Returns the leader.

@@ -103,6 +103,12 @@ impl Election {
             tracing::info!(term = lease.term, "became the leader");
             let announce = async {
                 loop {
+                    let standbys = members
+                        .borrow()
+                        .iter()
+                        .filter(|it| it.can_take_over(&self.me))
+                        .count();
+                    engine.metrics().set_standbys(standbys);
                     sleep(RENEW_EVERY).await;
                     self.announce_leading(&members).await;
                 }

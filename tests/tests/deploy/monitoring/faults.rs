@@ -19,7 +19,8 @@ use super::prometheus::Prometheus;
 use super::{apply, dashboard, rules};
 
 /// Each alert, with the installation whose fault must fire it. No other may fire.
-const ALERTS: [(&str, &str); 9] = [
+const ALERTS: [(&str, &str); 10] = [
+    ("VigilmonNoStandby", "replicated"),
     ("VigilmonRegionWithoutAgents", "replicated"),
     ("VigilmonAgentLost", "replicated"),
     ("VigilmonChecksLate", "replicated"),
@@ -65,6 +66,8 @@ fn healthy_daemons_fill_the_dashboard_and_faults_fire_every_alert() {
     dashboard::assert_daemon_queries_return_data(&prometheus, "uptime");
     prometheus.wait_for_alerts(&[]);
 
+    prometheus.wait_for_data("vigilmon_standbys == 1");
+    replicated.coordinators[0].process().kill();
     replicated.lose_agents();
     replicated.overload_the_remaining_agent();
     replicated.delay_commits(1.1);

@@ -49,6 +49,18 @@ tests:
         eval_time: 13m
         exp_samples: [{labels: '{alertname="VigilmonNoLeader",job="j",namespace="prod"}', value: 1}]
 
+  - name: the last standby becomes the leader, next to an installation that never had one
+    interval: 1m
+    input_series:
+      - {series: 'vigilmon_coordinator_leads{job="j"}', values: 1x1500}
+      - {series: 'vigilmon_standbys{job="j",instance="a"}', values: 1x9 stale}
+      - {series: 'vigilmon_standbys{job="j",instance="b"}', values: _x10 0x1490}
+      - {series: 'vigilmon_standbys{job="single"}', values: 0x1500}
+    promql_expr_test:
+      - {expr: *ever, eval_time: 24m, exp_samples: []}
+      - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="VigilmonNoStandby",job="j"}', value: 1}]}
+      - {expr: *firing, eval_time: 25h, exp_samples: []}
+
   - name: an installation that is down keeps firing, and one that was removed stops after an hour
     interval: 1m
     input_series:

@@ -280,3 +280,22 @@ fn grpc_health_is_not_serving_while_the_database_is_down() {
         assert_contains_all(&check(node), &[NOT_SERVING]);
     }
 }
+
+#[test]
+fn the_leader_counts_the_standbys_that_can_take_over() {
+    let database = Database::create();
+    let mut cluster = Cluster::start(&database.url(), 3);
+    let wait_for_count = |cluster: &Cluster, count| {
+        wait::until_true_slow(&format!("{count} standbys"), WAIT_TIMEOUT, || {
+            cluster.gauge(0, "vigilmon_standbys") == Some(count)
+        });
+    };
+    wait_for_count(&cluster, 2);
+    cluster.nodes[1].process().kill();
+    wait_for_count(&cluster, 1);
+    database.sql(
+        "CREATE FUNCTION old() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.format = 1; RETURN NEW; END';
+         CREATE TRIGGER old BEFORE UPDATE ON vigilmon.member FOR EACH ROW EXECUTE FUNCTION old()",
+    );
+    wait_for_count(&cluster, 0);
+}
