@@ -14,7 +14,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use tokio::net::TcpListener;
 use tokio::sync::Mutex;
-use tokio::task::JoinSet;
+use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{sleep, timeout};
 use vigilmon_common::cluster::{Identity, LEASE, Listed, Member, RENEW_EVERY, Step};
 use vigilmon_common::storage::outage_protocol::{Alert, Cause, Input, OutageProtocol};
@@ -157,6 +157,9 @@ impl Election {
             keys,
         };
         election.check(&cluster)?;
+        if election.me.format > cluster.lease.format {
+            election.check_readable().await?;
+        }
         let Self {
             process, url, me, ..
         } = &election;
@@ -193,6 +196,22 @@ impl Election {
             keys::wrong_keys_error(url, &self.keys.directory)
         );
         Ok(())
+    }
+
+    /// Fails if this version cannot read the state. Acquiring the lease would raise the data format, after
+    /// which the previous version could not lead either.
+    async fn check_readable(&self) -> anyhow::Result<()> {
+        let records = loop {
+            match self.membership.all_records().await {
+                Ok(records) => break records,
+                Err(error) => set_not_ready(&self.process, &error.to_string()),
+            }
+            sleep(POLL_INTERVAL).await;
+        };
+        let key = self.keys.secret.clone();
+        spawn_blocking(move || records.decode(&key).map(drop)).await?.context(
+            "this version cannot read the database, and has not changed it; keep the previous version running",
+        )
     }
 
     /// Follows the leader until this coordinator acquires the lease.

@@ -77,7 +77,7 @@ impl Status {
 /// This coordinator's membership in the cluster. Calls return database errors without retrying.
 pub struct Membership {
     database: Arc<Database>,
-    connection: Mutex<Connection>,
+    pub(super) connection: Mutex<Connection>,
     seen: SeenClaims,
     clock: SharedClock,
 }
@@ -160,7 +160,7 @@ impl Membership {
         })
     }
 
-    /// Lists the running coordinators other than `me`.
+    /// Lists the running coordinators other than `me`. It remains only because it is released.
     pub async fn others(&self, me: &Identity) -> Result<Vec<Identity>, DatabaseError> {
         let sql =
             "SELECT name, address FROM vigilmon.member WHERE seen > now() - $1 * interval '1 s'";

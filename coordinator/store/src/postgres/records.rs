@@ -3,6 +3,7 @@
 use super::Membership;
 use super::connection::Value::List;
 use super::connection::{DatabaseError, Row};
+use super::session::TIMEOUT_MAX;
 use crate::record::state::routing_prefixes;
 use crate::tables::END;
 use crate::{Entry, Loaded, Seal, StoreError};
@@ -21,6 +22,16 @@ impl Records {
 }
 
 impl Membership {
+    /// The entire state.
+    #[doc(hidden)]
+    pub async fn all_records(&self) -> Result<Records, DatabaseError> {
+        let mut connection = self.connection.lock().await;
+        let rows = connection
+            .query("SELECT k, v FROM vigilmon.state", &[], TIMEOUT_MAX)
+            .await?;
+        Ok(Records(entries(rows)))
+    }
+
     /// The server settings, and what determines the channels of a system incident.
     #[doc(hidden)]
     pub async fn routing_records(&self) -> Result<Records, DatabaseError> {

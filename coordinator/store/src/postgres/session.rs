@@ -31,7 +31,7 @@ const READERS: usize = 4;
 /// The initial statement timeout, which detects a dead server. It doubles with each attempt, so
 /// that large statements can finish.
 const TIMEOUT_FIRST: Duration = Duration::from_secs(5);
-const TIMEOUT_MAX: Duration = Duration::from_secs(40);
+pub(super) const TIMEOUT_MAX: Duration = Duration::from_secs(40);
 pub(super) const RETRY_AFTER: Duration = Duration::from_millis(200);
 /// The minimum number of claims retained per log.
 const CLAIMS_KEPT: i64 = 1000;

@@ -312,3 +312,34 @@ fn transaction_pooling_is_supported() {
     fixture.end_outage(1);
     fixture.assert_results_stored(1);
 }
+
+#[test]
+fn a_version_that_cannot_read_the_state_exits_without_raising_the_format() {
+    let (database, folder) = (Database::create(), tempfile::tempdir().unwrap());
+    let mut cluster = Cluster::start(&database.url(), 1);
+    super::add_job(&cluster.nodes[0].cli(), "damaged-job", "1h");
+    let format = || database.sql("SELECT format FROM vigilmon.leader");
+    let current = format();
+    database.sql(
+        "UPDATE vigilmon.leader SET format = 28;
+         CREATE TABLE intact AS SELECT * FROM vigilmon.state WHERE position('damaged-job' IN v) > 0 AND get_byte(k, 5) = 14;
+         UPDATE vigilmon.state SET v = substring(v FOR 10) WHERE k IN (SELECT k FROM intact)",
+    );
+    let (url, keys) = (database.url(), cluster.keys().display().to_string());
+    let assert_exits = || {
+        assert_startup_fails(
+            folder.path(),
+            &["--store", &url, "--keys", &keys],
+            1,
+            &["keep the previous version", "heartbeat"],
+        );
+        assert_eq!(format(), "28");
+    };
+    assert_exits();
+    cluster.nodes[0].stop();
+    assert_exits();
+
+    database.sql("UPDATE vigilmon.state s SET v = intact.v FROM intact WHERE s.k = intact.k");
+    cluster.start_again(0);
+    assert_eq!(format(), current);
+}
