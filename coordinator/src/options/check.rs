@@ -354,7 +354,7 @@ fn smtp(daemon: &DaemonFlags, file: &mut Settings, problems: &mut Problems) -> O
     let from = file.text_under("--smtp-from", &flags.smtp_from, "smtp.from");
     let setting = ("--smtp-url", &flags.smtp_url, &daemon.smtp_url_file);
     let url = match secret_url("smtp", "SMTP server", setting, file) {
-        Ok(Some(url)) => url,
+        Ok(Some((url, _))) => url,
         Err(found) => {
             problems.extend(found);
             return None;
@@ -442,6 +442,9 @@ fn read_authorities(
     }
 }
 
+/// A URL, and the file that contains it if there is one.
+type SecretUrl = (Sourced<String>, Option<PathBuf>);
+
 fn store(flags: &Flags, file: &mut Settings) -> Result<Option<DatabaseUrl>, Problems> {
     let url = secret_url(
         "store",
@@ -449,7 +452,7 @@ fn store(flags: &Flags, file: &mut Settings) -> Result<Option<DatabaseUrl>, Prob
         ("--store", &flags.store, &flags.store_file),
         file,
     )?;
-    url.map(|url| DatabaseUrl::parse(&url.value, &url.place))
+    url.map(|(url, path)| Ok(DatabaseUrl::parse(&url.value, &url.place)?.with_file(path)))
         .transpose()
 }
 
@@ -462,7 +465,7 @@ fn alive(flags: &Flags, file: &mut Settings) -> Result<Option<Alive>, Problems> 
         file,
     )?;
     let mut problems = Problems::none();
-    let Some(url) = url else {
+    let Some((url, _)) = url else {
         if let Some(every) = every {
             problems.add(
                 every.place,
@@ -501,7 +504,7 @@ fn secret_url(
     of: &str,
     (flag, url, url_file): (&str, &Option<String>, &Option<PathBuf>),
     file: &mut Settings,
-) -> Result<Option<Sourced<String>>, Problems> {
+) -> Result<Option<SecretUrl>, Problems> {
     let in_file = (
         file.text(&format!("{section}.url")),
         file.path(&format!("{section}.url_file")),
@@ -517,14 +520,14 @@ fn secret_url(
     };
     let mut problems = Problems::none();
     match setting {
-        (url, None) => return Ok(url),
+        (url, None) => return Ok(url.map(|it| (it, None))),
         (Some(url), Some(path)) => problems.add(
             url.place,
             format!("conflicts with {}", path.place),
             "specify only one of them",
         ),
         (None, Some(Sourced { value: path, place })) => match files::value(&path) {
-            Ok(value) => return Ok(Some(Sourced { value, place })),
+            Ok(value) => return Ok(Some((Sourced { value, place }, Some(path)))),
             Err(error) => {
                 let message = match path.to_string_lossy() {
                     // Do not repeat the value, which may contain a password.

@@ -23,6 +23,7 @@ use tokio_postgres::{AsyncMessage, Client, Config, Error};
 use tokio_postgres_rustls::MakeRustlsConnect;
 use tokio_util::either::Either;
 
+use super::credentials::Credentials;
 use super::tls::Requirement;
 use super::url::{DatabaseUrl, Server};
 
@@ -111,7 +112,7 @@ impl Row {
 
 /// The state shared by all connections of a process.
 pub(super) struct Database {
-    pub(super) url: DatabaseUrl,
+    credentials: Credentials,
     /// The index of the last known primary among the URL's servers.
     primary: AtomicUsize,
 }
@@ -155,7 +156,8 @@ impl Connection {
         time_limit: Duration,
     ) -> Result<Vec<Row>, DatabaseError> {
         let mut open = self.take().await?;
-        let done = timeout(time_limit, open.query(sql, values, &self.database.url)).await;
+        let url = self.database.credentials.url();
+        let done = timeout(time_limit, open.query(sql, values, &url)).await;
         let done = done.unwrap_or(Err(DatabaseError::Timeout));
         if matches!(done, Ok(_) | Err(DatabaseError::Statement { .. })) {
             self.open = Some(open);
@@ -222,7 +224,7 @@ impl Open {
 impl Database {
     pub(super) fn new(url: DatabaseUrl) -> Arc<Self> {
         Arc::new(Self {
-            url,
+            credentials: Credentials::new(url),
             primary: AtomicUsize::new(NO_PRIMARY),
         })
     }
@@ -236,28 +238,36 @@ impl Database {
         }
     }
 
+    /// Connects to the primary. A failed attempt is repeated immediately if the credentials were rotated.
+    async fn connect(&self) -> Result<Open, DatabaseError> {
+        let url = self.credentials.url();
+        match self.connect_with(&url).await {
+            Err(error) => {
+                let rotated = self.credentials.reload(&url).await.ok_or(error)?;
+                self.connect_with(&rotated).await
+            }
+            connected => connected,
+        }
+    }
+
     /// Connects to the primary, trying all servers concurrently so that a dead one does not use
     /// up the lease.
     ///
     /// A process stays with its primary while that accepts writes. Without one, it cannot know
     /// which of two writable servers has the current data, so it uses neither.
-    async fn connect(&self) -> Result<Open, DatabaseError> {
+    async fn connect_with(&self, url: &DatabaseUrl) -> Result<Open, DatabaseError> {
         let primary = self.primary.load(Ordering::Relaxed);
         let attempt = |at: usize| async move {
             if primary != NO_PRIMARY && at != primary {
                 sleep(HEAD_START).await;
             }
-            let open = timeout(
-                self.url.connect_timeout,
-                self.connect_to(&self.url.servers[at]),
-            )
-            .await;
+            let open = timeout(url.connect_timeout, Self::connect_to(url, &url.servers[at])).await;
             (
                 at,
                 open.unwrap_or_else(|_| Err(unavailable("connection timed out"))),
             )
         };
-        let mut attempts: FuturesUnordered<_> = (0..self.url.servers.len()).map(attempt).collect();
+        let mut attempts: FuturesUnordered<_> = (0..url.servers.len()).map(attempt).collect();
         let (mut reasons, mut rejection) = (Vec::new(), None);
         let mut writable = Vec::new();
         let mut grace = None;
@@ -285,8 +295,8 @@ impl Database {
         }
         if writable.len() > 1 {
             timeout(
-                self.url.connect_timeout,
-                self.ensure_same_server(&mut writable),
+                url.connect_timeout,
+                Self::ensure_same_server(url, &mut writable),
             )
             .await
             .unwrap_or(Err(DatabaseError::Timeout))?;
@@ -302,14 +312,14 @@ impl Database {
 
     /// Rejects a split brain, but allows several addresses or poolers for one server.
     async fn ensure_same_server(
-        &self,
+        url: &DatabaseUrl,
         writable: &mut [(usize, Open)],
     ) -> Result<(), DatabaseError> {
         // A promoted replica keeps its primary's system identifier, so compare start times (in µs).
         let sql = "SELECT extract(epoch FROM pg_postmaster_start_time())::text AS started";
         let mut servers = BTreeMap::new();
         for (_, open) in writable {
-            for row in open.query(sql, &[], &self.url).await? {
+            for row in open.query(sql, &[], url).await? {
                 servers.insert(row.text("started").to_owned(), open.server.to_string());
             }
         }
@@ -324,8 +334,7 @@ impl Database {
         )))
     }
 
-    async fn connect_to(&self, server: &Server) -> Result<Open, DatabaseError> {
-        let url = &self.url;
+    async fn connect_to(url: &DatabaseUrl, server: &Server) -> Result<Open, DatabaseError> {
         let mut config = config(url, server);
         let (stream, local) = socket(server).await.map_err(unavailable)?;
         let mut connected = config.connect_raw(stream, tls(server)).await;

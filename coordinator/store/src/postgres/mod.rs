@@ -17,6 +17,7 @@ use super::record::state::first_write;
 use super::{DiskHistory, DiskState, Seal, StoreError, Stores};
 
 mod connection;
+mod credentials;
 mod lease;
 mod membership;
 mod records;

@@ -107,6 +107,20 @@ impl Files {
         files
     }
 
+    /// The trusted certificates, followed by the client's.
+    pub(super) fn certificates(&self) -> Vec<CertificateDer<'static>> {
+        let client = self
+            .client
+            .iter()
+            .flat_map(|it| it.certified().cert.clone());
+        self.trusted
+            .iter()
+            .flatten()
+            .cloned()
+            .chain(client)
+            .collect()
+    }
+
     pub(super) fn tls(&self, mode: &str, direct: bool) -> Tls {
         let provider = rustls::crypto::aws_lc_rs::default_provider();
         let trusted = self

@@ -6,12 +6,14 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::redact::Secret;
 
+use super::credentials::Source;
 use super::tls::{self, Requirement, Tls};
 
 const PORT: u16 = 5432;
@@ -72,6 +74,7 @@ pub struct DatabaseUrl {
     pub(super) options: Option<String>,
     pub(super) channel_binding: Requirement,
     pub(super) connect_timeout: Duration,
+    pub(super) source: Source,
 }
 
 #[derive(Clone, Debug)]
@@ -203,7 +206,29 @@ impl DatabaseUrl {
             options: get("options").map(str::to_owned),
             channel_binding: Requirement::from_mode(get("channel_binding").unwrap_or("prefer")),
             connect_timeout,
+            source: Source {
+                text: Secret::new(text),
+                file: None,
+                tls_files: ["sslrootcert", "sslcert", "sslkey"]
+                    .into_iter()
+                    .filter_map(get)
+                    .map(PathBuf::from)
+                    .collect(),
+                certificates: files.certificates(),
+                parameters: params
+                    .into_iter()
+                    .filter(|(name, _)| !["user", "password"].contains(name))
+                    .collect(),
+            },
         })
+    }
+
+    /// Records the file that contains this URL, from which rotated credentials are read.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_file(mut self, file: Option<PathBuf>) -> Self {
+        self.source.file = file;
+        self
     }
 
     /// The role and the database as quoted SQL identifiers, for error hints.

@@ -343,3 +343,49 @@ fn a_version_that_cannot_read_the_state_exits_without_raising_the_format() {
     cluster.start_again(0);
     assert_eq!(format(), current);
 }
+
+#[test]
+fn a_rotated_password_and_ca_are_read_after_a_database_restart() {
+    let folder = tempfile::tempdir().unwrap();
+    let [ca, file] = ["ca.pem", "url"].map(|name| folder.path().join(name).display().to_string());
+    let rotate_ca = |data: &Path| {
+        let authority = Authority::new();
+        authority.issue(data, |_| {});
+        fs::write(&ca, authority.pem()).unwrap();
+    };
+    let mut postgres = Postgres::start_with(|data| {
+        rotate_ca(data);
+        "ssl = on\nssl_cert_file = 'cert.pem'\nssl_key_file = 'key.pem'".to_owned()
+    });
+    let rotate_password = |postgres: &Postgres, password: &str| {
+        postgres.sql(&format!("ALTER ROLE mon PASSWORD '{password}'"));
+        let url = postgres.url().replace("app@", &format!("mon:{password}@"));
+        fs::write(
+            &file,
+            format!("{url}?sslmode=verify-full&sslrootcert={ca}\n"),
+        )
+        .unwrap();
+    };
+    postgres.sql("CREATE ROLE mon SUPERUSER LOGIN");
+    rotate_password(&postgres, "hunter2");
+    let mut up = Up::start(
+        &Options::coordinator()
+            .embedded()
+            .args(&["--store-file", &file]),
+    );
+    let job = up.url(&super::add_job(&up.cli(), "job", "1h"));
+
+    for has_valid_url in [true, false] {
+        rotate_ca(Path::new(&postgres.sql("SHOW data_directory")));
+        match has_valid_url {
+            true => rotate_password(&postgres, "hunter3"),
+            false => fs::write(&file, "postgres://mon:hunter4").unwrap(),
+        }
+        postgres.stop();
+        postgres.start_again();
+        wait::until_true_slow("a ping is stored", WAIT_TIMEOUT, || curl(&[&job]) == "OK");
+    }
+    let log = up.process().log();
+    assert_eq!(log.matches("ignoring a changed database URL").count(), 1);
+    assert!(!log.contains("hunter"));
+}
