@@ -158,6 +158,7 @@ discovery.endpoint is set, but discovery uses the coordinator of this release. R
   "VIGILMON_SMTP_FROM" "smtp.from"
   "VIGILMON_SMTP_URL" "smtp.existingSecret"
   "VIGILMON_STORE" "postgres.existingSecret"
+  "VIGILMON_STORE_FILE" "postgres.existingSecret"
   "VIGILMON_TOKEN" "discovery.existingSecret"
 }}
 {{- with .values.image }}
@@ -177,18 +178,19 @@ discovery.endpoint is set, but discovery uses the coordinator of this release. R
 {{- end }}
 {{- $own := list }}
 {{- range fromYamlArray .env }}{{ $own = append $own .name }}{{ end }}
+{{- if has "VIGILMON_STORE_FILE" $own }}{{ $own = append $own "VIGILMON_STORE" }}{{ end }}
 {{- range .values.extraEnv }}
 {{- if has .name $own }}
 {{ $.path }}.extraEnv contains {{ .name }}, which the chart sets. Remove it{{ with get $valueOf .name }}, and use {{ . }}{{ end }}.
 {{- end }}
 {{- end }}
 {{- range .values.extraVolumes }}
-{{- if has .name (list "data" "credentials") }}
+{{- if has .name (list "data" "credentials" "vigilmon-store") }}
 {{ $.path }}.extraVolumes contains the name {{ .name }}, which the chart uses. Rename the volume.
 {{- end }}
 {{- end }}
 {{- range .values.extraVolumeMounts }}
-{{- if has (clean .mountPath) (list $.data "/run/vigilmon") }}
+{{- if has (clean .mountPath) (list $.data "/run/vigilmon" "/run/vigilmon-store") }}
 {{ $.path }}.extraVolumeMounts contains the path {{ .mountPath }}, which the chart mounts. Use another path.
 {{- end }}
 {{- end }}

@@ -45,10 +45,8 @@
 {{- with $values.allowNet }}
 - {name: VIGILMON_ALLOW_NET, value: {{ join "," . | quote }}}
 {{- end }}
-{{- with .Values.postgres.existingSecret }}
-- name: VIGILMON_STORE
-  valueFrom:
-    secretKeyRef: {name: {{ quote . }}, key: {{ quote $.Values.postgres.key }}}
+{{- if .Values.postgres.existingSecret }}
+- {name: VIGILMON_STORE_FILE, value: /run/vigilmon-store/url}
 - name: POD_IP
   valueFrom:
     fieldRef: {fieldPath: status.podIP}

@@ -52,6 +52,9 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/vigilmon}
             - {name: credentials, mountPath: /run/vigilmon, readOnly: true}
+            {{- if .Values.postgres.existingSecret }}
+            - {name: vigilmon-store, mountPath: /run/vigilmon-store, readOnly: true}
+            {{- end }}
             {{- with $values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -75,6 +78,15 @@ spec:
               {{- range include "vigilmon.provisionedRegions" . | splitList "," | compact }}
               - {key: {{ . }}.token, path: {{ . }}.token}
               {{- end }}
+        {{- with .Values.postgres.existingSecret }}
+        # Unlike an environment variable, the file follows a rotated password.
+        - name: vigilmon-store
+          secret:
+            secretName: {{ quote . }}
+            defaultMode: 0440
+            items:
+              - {key: {{ quote $.Values.postgres.key }}, path: url}
+        {{- end }}
         {{- with $values.extraVolumes }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
