@@ -33,6 +33,8 @@ pub mod comparison;
 #[doc(hidden)]
 pub mod context;
 mod dependencies;
+#[doc(hidden)]
+pub mod failures;
 mod filter;
 mod jumps;
 mod latest;

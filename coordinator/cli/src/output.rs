@@ -15,6 +15,7 @@ use crate::format;
 
 mod fit;
 mod selected_project;
+pub(crate) mod verbatim;
 
 pub(crate) use fit::{widths, wrapped};
 pub(crate) use selected_project::{select_project, with_selected_project};

@@ -49,6 +49,8 @@ pub fn incident_to_wire(
         reason: Some((&incident.reason).into()),
         down_ancestors: Vec::new(),
         affected_dependents: None,
+        opening_failure: None,
+        other_failures: Vec::new(),
         excluded: false,
         latest_reason: incident.latest.reason.as_ref().map(Into::into),
         start_time: Some(timestamp(incident.started_at)),

@@ -2,14 +2,17 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use vigilmon_common::id::{IncidentId, MonitorId};
-use vigilmon_common::incident::{Incident, IncidentFilter, IncidentStatus};
+use vigilmon_common::incident::failures::{Failures, RegionCheck};
+use vigilmon_common::incident::{Incident, IncidentFilter, IncidentStatus, Subject};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::DEFAULT_PROJECT;
+use vigilmon_common::time::Time;
 use vigilmon_engine::engine::IncidentPlace;
 use vigilmon_proto::convert::incident::{Detail, incident_to_wire};
-use vigilmon_proto::convert::time;
+use vigilmon_proto::convert::{time, timestamp};
 use vigilmon_proto::v1;
 
 use super::{Editor, Object, Result, Viewer, dependency, error, incident_context, page};
@@ -18,6 +21,9 @@ use super::{Editor, Object, Result, Viewer, dependency, error, incident_context,
 pub const NOTE_MAX: usize = 2000;
 /// The minimum length of an abbreviated incident ID.
 const PREFIX_MIN: usize = 4;
+/// How many results are searched for the failure that opened an incident, and for its other failures.
+const OPENING_RESULTS_MAX: usize = 500;
+const LAST_RESULTS_MAX: usize = 50;
 
 pub(crate) async fn list(
     ctx: &Viewer,
@@ -108,7 +114,7 @@ pub async fn filter(ctx: &Viewer, request: &v1::ListIncidentsRequest) -> Result<
 
 pub(crate) async fn get(ctx: &Viewer, request: v1::GetIncidentRequest) -> Result<v1::Incident> {
     let incident = find(ctx, &request.r#ref).await?;
-    with_dependencies(ctx, &incident, Detail::Transitions).await
+    with_lookups(ctx, &incident, Detail::Transitions).await
 }
 
 pub async fn acknowledge(
@@ -162,17 +168,58 @@ pub(crate) async fn explain(
     let context = incident_context::of(ctx, &incident).await;
     Ok(v1::ExplainIncidentResponse {
         context: incident_context::to_wire(context),
-        incident: Some(with_dependencies(ctx, &incident, Detail::Evidence).await?),
+        incident: Some(with_lookups(ctx, &incident, Detail::Evidence).await?),
     })
 }
 
-async fn with_dependencies(
-    ctx: &Viewer,
-    incident: &Incident,
-    detail: Detail,
-) -> Result<v1::Incident> {
+/// The failed checks of an incident. They are omitted if the history is unavailable.
+pub async fn failures(ctx: &Viewer, incident: &Incident) -> Failures {
+    let Subject::Monitor(facts) = &incident.subject else {
+        return Failures::default();
+    };
+    let Some(monitor) = &ctx
+        .resources()
+        .monitor_by_id(facts.id)
+        .map(|it| it.expand())
+    else {
+        return Failures::default();
+    };
+    let results = |end: Time, limit| async move {
+        let found = ctx
+            .results(monitor, None, (incident.started_at, end), limit)
+            .await;
+        found
+            .into_iter()
+            .flatten()
+            .map(|it| (it.region, it.result))
+            .collect::<Vec<_>>()
+    };
+    let until_opening = results(
+        incident.decided_at + Duration::from_millis(1),
+        OPENING_RESULTS_MAX,
+    )
+    .await;
+    let last = results(
+        incident.ended_at.unwrap_or(Time::FAR_FUTURE),
+        LAST_RESULTS_MAX,
+    )
+    .await;
+    Failures::select(&incident.reason, until_opening, last)
+}
+
+/// Adds the fields that would be too expensive for a list.
+async fn with_lookups(ctx: &Viewer, incident: &Incident, detail: Detail) -> Result<v1::Incident> {
     let down_ancestors = dependency::down_ancestors(ctx, incident).await?;
+    let failures = failures(ctx, incident).await;
+    let failure_to_wire = |(region, result): &RegionCheck| v1::FailedCheck {
+        region: region.to_string(),
+        start_time: Some(timestamp(result.started)),
+        reason: result.outcome.reason().map(Into::into),
+        observation: result.observation.as_deref().map(Into::into),
+    };
     Ok(v1::Incident {
+        opening_failure: failures.opening.as_ref().map(failure_to_wire),
+        other_failures: failures.others.iter().map(failure_to_wire).collect(),
         down_ancestors,
         affected_dependents: dependency::affected_summary(ctx, incident),
         ..to_wire(ctx, incident, detail)

@@ -15,6 +15,7 @@ use crate::{format, pages};
 mod comparison;
 mod context;
 mod facts;
+mod failures;
 mod filter;
 mod list;
 mod why;
@@ -444,6 +445,8 @@ fn to_json(incident: &v1::Incident) -> Value {
         "heartbeat": incident.heartbeat.as_ref().map(facts::to_json),
         "comparison": incident.comparison.as_ref().map(comparison::to_json),
         "down_ancestors": super::dependencies::ancestors_json(&incident.down_ancestors),
+        "opening_failure": incident.opening_failure.as_ref().map(failures::to_json),
+        "other_failures": incident.other_failures.iter().map(failures::to_json).collect::<Value>(),
         "affected_dependents": incident.affected_dependents.as_ref().map(|it| &it.names),
         "affected_dependent_count": incident.affected_dependents.as_ref().map(|it| it.count),
         "transitions": incident.transitions.iter().map(why::transition_json).collect::<Value>(),

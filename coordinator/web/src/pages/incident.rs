@@ -24,13 +24,13 @@ use vigilmon_common::outcome::OutcomeKind;
 use vigilmon_common::time::Time;
 
 use self::comparison::ComparisonTable;
+use self::failures::FailuresView;
 use super::incidents::{has_quorum, span, what};
 use super::{
     Frame, PageResult, Pages, RenderMode, error_page, heartbeats, see_other, unknown, unprocessable,
 };
 use crate::pages::alerts::silences::{is_silenced, silence_for_an_hour};
 use crate::pages::components::dependencies::RelatedOutages;
-use crate::pages::components::failure::LatestFailure;
 use crate::pages::components::format::{HtmlTime, event_label, format_duration, vote};
 use crate::pages::components::incident_context::ContextView;
 use crate::pages::components::schedule;
@@ -39,11 +39,10 @@ use crate::pages::monitors::monitor;
 use crate::pages::status_pages::posts::{PostLink, post_links};
 
 mod comparison;
+mod failures;
 
 /// The maximum number of delivery attempts searched per channel.
 const ATTEMPTS_MAX: usize = 500;
-/// The maximum number of results searched for the latest failure.
-const RESULTS_MAX: usize = 50;
 
 struct TimelineEntry {
     seq: u32,
@@ -128,7 +127,7 @@ struct IncidentPage {
     /// Whether several regions voted.
     has_quorum: bool,
     reason: String,
-    failure: Option<LatestFailure>,
+    failures: FailuresView,
     /// Where an update can be posted.
     post_links: Vec<PostLink>,
     regions: String,
@@ -172,7 +171,7 @@ async fn respond(
     let frame = Frame::new(pages, ctx, "incidents", "Incident");
     let deliveries = deliveries(ctx, incident).await?;
     let outages = RelatedOutages::of(ctx, incident).await?;
-    let failure = latest_failure(ctx, incident).await;
+    let failures = FailuresView::of(ctx, incident).await;
     let failure_ping = failure_ping(ctx, incident).await;
     let context = ContextView::of(ctx, incident).await;
     let now = ctx.now();
@@ -185,7 +184,7 @@ async fn respond(
         &ctx.routing(),
         now,
     );
-    page.failure = failure;
+    page.failures = failures;
     page.failure_ping = failure_ping;
     page.context = context;
     page.rejected_comment = rejected_comment;
@@ -199,16 +198,6 @@ fn subject_id(incident: &Incident) -> Option<MonitorId> {
         Subject::Monitor(facts) => Some(facts.id),
         Subject::System(_) => None,
     }
-}
-
-/// The last failed check during the incident. The page also works if the history is unavailable.
-async fn latest_failure(ctx: &Viewer, incident: &Incident) -> Option<LatestFailure> {
-    let id = subject_id(incident)?;
-    let monitor = ctx.resources().monitor_by_id(id)?.expand();
-    let end = incident.ended_at.unwrap_or(Time::FAR_FUTURE);
-    let region = incident.named.first().cloned();
-    let results = ctx.results(&monitor, region, (incident.started_at, end), RESULTS_MAX);
-    LatestFailure::of(&monitor, results.await.ok()?.iter())
 }
 
 /// The heartbeat and its last retained failure ping during the incident.
@@ -273,7 +262,7 @@ fn build_page(
         is_excluded: false,
         has_quorum: has_quorum(incident),
         reason: incident.current_reason().to_string(),
-        failure: None,
+        failures: FailuresView::default(),
         failure_ping: None,
         context: None,
         post_links: subject_id(incident)

@@ -11,10 +11,11 @@ use vigilmon_tests::wait;
 
 use crate::fixture::{Fixture, WAIT_TIMEOUT};
 
-/// The output of `incident why` without the section that is computed when it is read.
+/// The output of `incident why` without the sections that are computed when it is read.
 pub(crate) fn without_context(why: &str) -> String {
     let sections = why.split("\n\n");
-    let stored = sections.filter(|it| !it.starts_with("What led to it\n"));
+    let computed = ["What led to it\n", "Opening failure, ", "Other failure, "];
+    let stored = sections.filter(|it| !computed.iter().any(|title| it.starts_with(title)));
     stored.collect::<Vec<_>>().join("\n\n")
 }
 

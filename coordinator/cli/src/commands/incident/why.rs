@@ -1,10 +1,10 @@
-//! `vigilmon incident why`: the evidence of each decision, which never changes, what led to the
-//! incident, and the related outages of ancestors and dependents.
+//! `vigilmon incident why`: the evidence of each decision, which never changes, the failed checks, what led
+//! to the incident, and the related outages of ancestors and dependents.
 
 use serde_json::{Value, json};
 use vigilmon_proto::v1;
 
-use super::{annotations, comparison, context, facts, headline, kind, scope};
+use super::{annotations, comparison, context, facts, failures, headline, kind, scope};
 use crate::commands::dependencies;
 use crate::failure::exit;
 use crate::format;
@@ -35,6 +35,7 @@ fn lines(incident: &v1::Incident, led_to: Option<&v1::IncidentContext>) -> Vec<S
         }
         lines.extend(facts.affected.iter().map(|name| format!("    {name}")));
     }
+    lines.extend(failures::lines(incident));
     if let Some(led_to) = led_to {
         lines.push(String::new());
         lines.extend(context::lines(led_to));

@@ -9,13 +9,14 @@ use vigilmon_common::assertion::white_space;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::outcome::OutcomeKind;
+use vigilmon_common::result::CheckResult;
 use vigilmon_proto::convert::monitor::spec_to_edit;
 use vigilmon_proto::v1;
 
 use super::steps::{StepRow, step_rows};
 
 /// The data for `pages/components/failure.html`.
-pub(crate) struct LatestFailure {
+pub(crate) struct FailedResponse {
     pub(crate) monitor: MonitorId,
     pub(crate) caption: &'static str,
     pub(crate) excerpt: String,
@@ -24,14 +25,18 @@ pub(crate) struct LatestFailure {
     pub(crate) assertion: Option<String>,
 }
 
-impl LatestFailure {
+impl FailedResponse {
     /// The first failure in `results`, which are newest first. `None` if it has no details.
     pub(crate) fn of<'a>(
         monitor: &Monitor,
         mut results: impl Iterator<Item = &'a RegionResult>,
     ) -> Option<Self> {
         let failed = results.find(|it| it.result.outcome.kind() == OutcomeKind::Down)?;
-        let observation = failed.result.observation.as_deref()?;
+        Self::of_result(monitor, &failed.result)
+    }
+
+    pub(crate) fn of_result(monitor: &Monitor, result: &CheckResult) -> Option<Self> {
+        let observation = result.observation.as_deref()?;
         Some(Self {
             monitor: monitor.id,
             caption: match monitor.spec.kind.as_str() {
@@ -39,7 +44,7 @@ impl LatestFailure {
                 _ => "Response body",
             },
             excerpt: observation.body_excerpt.trim().to_owned(),
-            steps: step_rows(&failed.result),
+            steps: step_rows(result),
             assertion: white_space::suggested(&observation.hint)
                 .filter(|assertion| with_assertion(monitor, assertion).is_some()),
         })

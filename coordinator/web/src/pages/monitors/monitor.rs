@@ -25,7 +25,7 @@ use vigilmon_proto::keys::without_flags;
 use super::overview::rows;
 use crate::pages::alerts::silences::Silences;
 use crate::pages::components::dependencies::Dependencies;
-use crate::pages::components::failure::LatestFailure;
+use crate::pages::components::failure::FailedResponse;
 use crate::pages::components::format::{
     HtmlTime, failing_since, format_latency, region_summary, status_reason, vote,
 };
@@ -154,7 +154,7 @@ struct MonitorPage {
     duration: HtmlTime,
     why: String,
     /// The latest failed check of the regions that vote down.
-    failure: Option<LatestFailure>,
+    failure: Option<FailedResponse>,
     /// From a region that votes down, if there is one.
     steps: Option<LatestSteps>,
     /// Whether no channel is notified when the monitor is down.
@@ -256,7 +256,7 @@ async fn build_page(
         since: HtmlTime::at(since),
         duration: HtmlTime::ongoing(since),
         why: why(&view, &results, &directory),
-        failure: LatestFailure::of(monitor, failing.clone()),
+        failure: FailedResponse::of(monitor, failing.clone()),
         steps: LatestSteps::of(failing.chain(&results), &directory),
         recipients,
         is_unrouted: !unheard([monitor.into()], &ctx.routing()).names.is_empty(),

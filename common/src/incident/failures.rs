@@ -1,0 +1,142 @@
+//! Selects the failed checks that an incident shows.
+//!
+//! They are read from the raw results instead of being stored with the incident. A response can contain
+//! secrets, and incidents are backed up and kept indefinitely.
+
+use vigilmon_model::name::Region;
+use vigilmon_model::outcome::Reason;
+use vigilmon_model::result::CheckResult;
+
+/// Reasons that contain a measurement differ in every result.
+const OTHERS_MAX: usize = 5;
+
+pub type RegionCheck = (Region, CheckResult);
+
+#[derive(Debug, Default)]
+pub struct Failures {
+    /// The failure that opened the incident.
+    pub opening: Option<RegionCheck>,
+    /// One recent failure of each reason, unless it adds nothing to `opening`.
+    pub others: Vec<RegionCheck>,
+}
+
+impl Failures {
+    /// Takes the results up to the opening of an incident with this reason, and its last results. Both
+    /// are newest first.
+    #[must_use]
+    pub fn select(
+        reason: &Reason,
+        until_opening: Vec<RegionCheck>,
+        last: Vec<RegionCheck>,
+    ) -> Self {
+        let failed = |all: Vec<RegionCheck>| all.into_iter().filter(|(_, it)| it.outcome.is_down());
+        let opening =
+            failed(until_opening).min_by_key(|(_, it)| it.outcome.reason() != Some(reason));
+        let mut others: Vec<RegionCheck> = Vec::new();
+        for failure in failed(last) {
+            match others
+                .iter_mut()
+                .find(|(_, it)| it.outcome == failure.1.outcome)
+            {
+                // Only some regions may have a network path.
+                Some(newer) if hint_lines(&failure.1) > hint_lines(&newer.1) => *newer = failure,
+                Some(_) => {}
+                None => others.push(failure),
+            }
+        }
+        if let Some((_, first)) = &opening {
+            others.retain(|(_, it)| {
+                it.outcome != first.outcome
+                    || [excerpt, hint]
+                        .iter()
+                        .any(|text| text(it).is_some() && text(it) != text(first))
+            });
+        }
+        others.truncate(OTHERS_MAX);
+        Self { opening, others }
+    }
+}
+
+fn excerpt(result: &CheckResult) -> Option<&str> {
+    Some(result.observation.as_ref()?.body_excerpt.as_str()).filter(|it| !it.is_empty())
+}
+
+fn hint(result: &CheckResult) -> Option<&str> {
+    Some(result.observation.as_ref()?.hint.as_str()).filter(|it| !it.is_empty())
+}
+
+fn hint_lines(result: &CheckResult) -> usize {
+    hint(result).map_or(0, |it| it.lines().count())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use vigilmon_model::id::{AgentId, MonitorId};
+    use vigilmon_model::monitor::CheckHash;
+    use vigilmon_model::outcome::{Outcome, ReasonCode};
+    use vigilmon_model::result::{Observation, Phases, Run};
+    use vigilmon_model::time::Time;
+
+    use super::*;
+
+    fn reason(text: &str) -> Reason {
+        Reason::new(ReasonCode::Timeout, text)
+    }
+
+    /// Parses words of the form `REASON/EXCERPT/HINT`, or `up`.
+    fn results(words: &str) -> Vec<RegionCheck> {
+        let result = |word: &str| {
+            let part = |n| word.split('/').nth(n).unwrap_or_default().to_owned();
+            CheckResult {
+                monitor: MonitorId::from_bytes([1; 16]),
+                agent: AgentId::from_bytes([1; 16]),
+                run: Run::Slot(Time::EPOCH),
+                meaning: CheckHash(0),
+                started: Time::EPOCH,
+                took: Duration::ZERO,
+                lateness: Duration::ZERO,
+                outcome: if word == "up" {
+                    Outcome::Up
+                } else {
+                    Outcome::Down(reason(&part(0)))
+                },
+                phases: Phases::default(),
+                observation: Some(Box::new(Observation {
+                    body_excerpt: part(1),
+                    hint: part(2),
+                    ..Observation::default()
+                })),
+                certificate: None,
+                trace: None,
+            }
+        };
+        words
+            .split_whitespace()
+            .map(|it| (Region::parse("eu").unwrap(), result(it)))
+            .collect()
+    }
+
+    #[test]
+    fn the_opening_failure_is_followed_by_those_that_add_something() {
+        for (until_opening, last, opening, others) in [
+            (
+                "up 502 503/new 503/old",
+                "up 502/b 502/a 503/new",
+                "503/new",
+                "502/b",
+            ),
+            ("up 502/new 502/old", "502", "502/new", ""),
+            ("503", "503 503//path 503//older", "503", "503//path"),
+            ("503/a", "503/b", "503/a", "503/b"),
+            ("", "1 2 3 4 5 6", "", "1 2 3 4 5"),
+        ] {
+            let selected = Failures::select(&reason("503"), results(until_opening), results(last));
+            assert_eq!(
+                (selected.opening, selected.others),
+                (results(opening).pop(), results(others))
+            );
+        }
+    }
+}
