@@ -11,6 +11,7 @@ use url::Url;
 mod echo;
 mod tokens;
 mod unescape;
+mod url_passwords;
 
 pub use echo::SentSecrets;
 pub(crate) use echo::is_credential;

@@ -1,4 +1,4 @@
-//! Masks the secrets of a request where the target echoes them in its response.
+//! Masks the secrets of a request where the target echoes them in its response, and the passwords of URLs.
 //!
 //! Mask only text from the response: masking a user's text would confirm guesses of a secret. Only
 //! complete secrets are recognized, so pass the text before it is truncated.
@@ -9,7 +9,7 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD};
 use url::{Position, Url};
 
-use super::{is_masked_header, push_query, unescape};
+use super::{is_masked_header, push_query, unescape, url_passwords};
 use crate::monitor::HttpSpec;
 use crate::monitor::http::Header;
 use crate::result::EXCERPT_MAX;
@@ -199,10 +199,12 @@ impl SentSecrets {
     /// starts before the limit.
     fn mask_start(&self, text: &str, limit: usize, is_partial: bool) -> String {
         let mut limit = text.floor_char_boundary(limit);
-        let Some(longest) = self.needles.iter().map(|needle| needle.text.len()).max() else {
+        let passwords = url_passwords::find(text, limit, is_partial);
+        let longest = self.needles.iter().map(|needle| needle.text.len()).max();
+        if longest.is_none() && passwords.is_empty() {
             return text[..limit].to_owned();
-        };
-        let reach = longest + ESCAPE_MAX;
+        }
+        let reach = longest.map_or(0, |it| it + ESCAPE_MAX);
         let window = text.len().min(limit + reach * ESCAPE_MAX);
         let layers = unescape::layers(&text.as_bytes()[..window]);
         if is_partial && let Some(decoded) = layers.last() {
@@ -211,6 +213,9 @@ impl SentSecrets {
         }
         // For each offset, the end of the longest secret that starts there.
         let mut ends = vec![0; window + 1];
+        for password in passwords {
+            ends[password.start] = ends[password.start].max(password.end);
+        }
         for needle in &self.needles {
             needle.mark(&layers, limit, &mut ends);
         }
