@@ -7,6 +7,7 @@ mod chains;
 mod dns;
 mod domain;
 mod driver;
+mod evidence;
 mod faults;
 mod grpc;
 mod hints;

@@ -2,11 +2,12 @@
 //! place of the application.
 
 use http::HeaderMap;
-use http::header::{AGE, CONTENT_TYPE};
+use http::header::AGE;
 use url::Url;
 use vigilmon_model::redact::SentSecrets;
 
 use super::redirect::shown_host;
+use super::text::is_html;
 
 const CHALLENGE_HEADERS: [&str; 3] = ["x-amzn-waf-action", "cf-mitigated", "x-vercel-mitigated"];
 const CACHE_HEADERS: [&str; 3] = ["x-cache-status", "cf-cache-status", "x-cache"];
@@ -45,7 +46,7 @@ pub(crate) fn hint(
         return Some(hint.to_owned());
     }
     if let Some(left) = &detour.0
-        && values(headers, &[CONTENT_TYPE.as_str()]).any(|it| it.contains("html"))
+        && is_html(headers)
     {
         let [last, left] = [host(url), left.as_str()].map(|it| shown_host(it, target, secrets));
         return Some(format!(

@@ -7,6 +7,7 @@ pub(crate) mod exchange_error;
 pub(crate) mod http1;
 pub(crate) mod intermediary;
 pub(crate) mod oauth;
+pub(crate) mod page_text;
 pub(crate) mod redirect;
 pub(crate) mod request;
 pub(crate) mod status_hint;

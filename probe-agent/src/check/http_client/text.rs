@@ -13,6 +13,10 @@ use icu_normalizer::ComposingNormalizerBorrowed;
 use vigilmon_model::assertion::{JsonAssertion, Pattern};
 use vigilmon_model::monitor::HttpSpec;
 use vigilmon_model::redact::SentSecrets;
+use vigilmon_model::result::EXCERPT_MAX;
+
+use super::exchange::HttpResponse;
+use super::page_text;
 
 /// How far browsers look into a page for its charset, in bytes.
 const DECLARED_WITHIN: usize = 1024;
@@ -30,20 +34,26 @@ pub(crate) fn decode<'a>(headers: &HeaderMap, body: &'a [u8]) -> Cow<'a, str> {
     }
 }
 
-/// The start of a body, with secrets masked. `is_partial` means that it was not read to its end.
-pub(crate) fn excerpt(
-    headers: &HeaderMap,
-    body: &[u8],
-    is_partial: bool,
-    secrets: &SentSecrets,
-) -> String {
+/// The start of the body, or of the text of a long HTML error page, with secrets masked.
+pub(crate) fn excerpt(response: &HttpResponse, secrets: &SentSecrets) -> String {
     /// Limits the work of decoding, but leaves room for a long secret that starts in the excerpt.
     const DECODED_MAX: usize = 64 * 1024;
+    let HttpResponse { headers, body, .. } = response;
     let start = &body[..body.len().min(DECODED_MAX)];
-    secrets.excerpt(
-        &decoded(headers, start),
-        is_partial || start.len() < body.len(),
-    )
+    let (source, is_partial) = (
+        decoded(headers, start),
+        response.truncated || start.len() < body.len(),
+    );
+    let is_error_page =
+        response.status.as_u16() >= 400 && source.len() > EXCERPT_MAX && is_html(headers);
+    let text = is_error_page.then(|| page_text::excerpt(&source, is_partial, secrets));
+    text.flatten()
+        .unwrap_or_else(|| secrets.excerpt(&source, is_partial))
+}
+
+pub(super) fn is_html(headers: &HeaderMap) -> bool {
+    let content_type = headers.get(CONTENT_TYPE).and_then(|it| it.to_str().ok());
+    content_type.is_some_and(|it| it.to_ascii_lowercase().contains("html"))
 }
 
 /// The specification with its expected text normalized to NFC, like bodies.

@@ -509,12 +509,7 @@ fn evaluate(
     };
     let verdict = assertion::judge_masked(spec, &checked_response, secrets);
     let excerpt = if verdict.outcome.is_down() {
-        text::excerpt(
-            &response.headers,
-            &response.body,
-            response.truncated,
-            secrets,
-        )
+        text::excerpt(response, secrets)
     } else {
         String::new()
     };

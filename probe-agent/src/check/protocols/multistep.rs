@@ -372,11 +372,10 @@ async fn withhold(response: &HttpResponse, secrets: &mut SentSecrets) -> Outline
 /// The result of a step whose capture failed.
 fn uncaptured(text: String, response: &HttpResponse, trace: &Trace) -> Checked {
     let reason = Reason::new(ReasonCode::HttpCapture, text).with_status(response.status.as_u16());
-    let (headers, body) = (&response.headers, &response.body);
     Checked {
         phases: trace.phases,
         observation: Some(Box::new(Observation {
-            body_excerpt: text::excerpt(headers, body, response.truncated, &trace.secrets),
+            body_excerpt: text::excerpt(response, &trace.secrets),
             ..trace.observation(String::new())
         })),
         certificate: trace.expiry.clone(),

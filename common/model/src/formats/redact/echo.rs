@@ -111,6 +111,21 @@ impl SentSecrets {
         self.mask_start(text, text.len(), false)
     }
 
+    /// Masks the secrets that parsing `html` could alter beyond recognition. Mask the extracted text too:
+    /// other secrets are left in place here, because one may equal the name of a tag.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn mask_in_markup(&self, html: &str) -> String {
+        let is_alterable = |it: &&Needle| {
+            it.text
+                .contains(|it: char| it.is_whitespace() || "<>&%+".contains(it))
+        };
+        Self {
+            needles: self.needles.iter().filter(is_alterable).cloned().collect(),
+        }
+        .mask(html)
+    }
+
     /// The first `characters` characters of `text`, masked.
     #[must_use]
     pub fn quote(&self, text: &str, characters: usize) -> String {

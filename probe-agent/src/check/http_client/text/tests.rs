@@ -1,10 +1,19 @@
 use http::HeaderValue;
 use proptest::prelude::*;
 use vigilmon_model::monitor::HttpDraft;
-use vigilmon_model::result::EXCERPT_MAX;
 
 use super::*;
 use crate::check::tests::support::{self, list};
+
+fn excerpt_of(headers: HeaderMap, body: &[u8]) -> String {
+    let response = HttpResponse {
+        status: http::StatusCode::OK,
+        headers,
+        body: body.to_vec().into(),
+        truncated: false,
+    };
+    excerpt(&response, &SentSecrets::default())
+}
 
 fn with_content_type(content_type: &str) -> HeaderMap {
     let mut headers = HeaderMap::new();
@@ -133,12 +142,7 @@ fn an_excerpt_is_bounded_and_cut_between_characters() {
         .encode_utf16()
         .flat_map(u16::to_le_bytes)
         .collect();
-    let excerpt = excerpt(
-        &with_content_type("text/plain; charset=utf-16le"),
-        &wide,
-        false,
-        &SentSecrets::default(),
-    );
+    let excerpt = excerpt_of(with_content_type("text/plain; charset=utf-16le"), &wide);
     assert!("ä€".repeat(2000).starts_with(&excerpt), "{excerpt}");
     assert!((EXCERPT_MAX - 3..=EXCERPT_MAX).contains(&excerpt.len()));
 }
@@ -155,6 +159,6 @@ proptest! {
         let whole = [page.as_bytes(), &bytes].concat();
         let body = &whole[cut.min(whole.len())..];
         let _ = decode(&headers, body);
-        prop_assert!(excerpt(&headers, body, false, &SentSecrets::default()).len() <= EXCERPT_MAX);
+        prop_assert!(excerpt_of(headers, body).len() <= EXCERPT_MAX);
     }
 }

@@ -1,0 +1,62 @@
+//! Extracts the visible text of an HTML error page, whose source usually begins with styles.
+
+use html5gum::{DefaultEmitter, Token, Tokenizer};
+use vigilmon_model::redact::SentSecrets;
+
+/// Debug pages continue with variables and settings.
+const CHARACTERS_MAX: usize = 300;
+/// How many bytes of text are extracted. A long token that starts in the excerpt must fit, to be recognized.
+const EXTRACTED_MAX: usize = 8 * 1024;
+const INVISIBLE: [&str; 6] = ["script", "style", "svg", "template", "noscript", "iframe"];
+/// Elements that do not separate words.
+const INLINE: [&str; 14] = [
+    "a", "b", "code", "em", "font", "i", "kbd", "mark", "samp", "small", "span", "strong", "u",
+    "wbr",
+];
+
+/// The masked start of the page's text, unless it has none.
+pub(crate) fn excerpt(html: &str, is_partial: bool, secrets: &SentSecrets) -> Option<String> {
+    let text = visible_text(&secrets.mask_in_markup(html));
+    let masked = secrets.excerpt(&text, is_partial || text.len() >= EXTRACTED_MAX);
+    let start: String = masked.chars().take(CHARACTERS_MAX).collect();
+    Some(start.trim_end().to_owned()).filter(|it| !it.is_empty())
+}
+
+fn visible_text(html: &str) -> String {
+    let is_among = |names: &[&str], name: &[u8]| names.iter().any(|it| it.as_bytes() == name);
+    let mut emitter = DefaultEmitter::default();
+    emitter.naively_switch_states(true);
+    let (mut text, mut invisible_depth) = (String::new(), 0_usize);
+    for Ok(token) in Tokenizer::new_with_emitter(html, emitter) {
+        match token {
+            // Only in SVG does `/>` close an element.
+            Token::StartTag(tag) if is_among(&INVISIBLE, &tag.name) => {
+                invisible_depth +=
+                    usize::from(!(tag.self_closing && tag.name.as_slice() == b"svg"));
+            }
+            Token::EndTag(tag) if is_among(&INVISIBLE, &tag.name) => {
+                invisible_depth = invisible_depth.saturating_sub(1)
+            }
+            _ if invisible_depth > 0 => {}
+            Token::StartTag(tag) if !is_among(&INLINE, &tag.name) => append(&mut text, " "),
+            Token::EndTag(tag) if !is_among(&INLINE, &tag.name) => append(&mut text, " "),
+            Token::String(string) => append(&mut text, &String::from_utf8_lossy(&string)),
+            _ => {}
+        }
+        if text.len() >= EXTRACTED_MAX {
+            break;
+        }
+    }
+    text
+}
+
+/// Appends `more`, with each run of whitespace as one space.
+fn append(text: &mut String, more: &str) {
+    for character in more.chars() {
+        if !character.is_whitespace() {
+            text.push(character);
+        } else if !text.is_empty() && !text.ends_with(' ') {
+            text.push(' ');
+        }
+    }
+}
