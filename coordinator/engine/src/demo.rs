@@ -14,6 +14,7 @@ use axum::routing::get;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::name::Region;
+use vigilmon_runtime::random;
 
 pub mod inbox;
 pub mod job;
@@ -97,9 +98,18 @@ fn region_of(agent: &str) -> Option<Region> {
     Region::parse(region).ok()
 }
 
+fn request_id() -> [(&'static str, String); 1] {
+    [("x-request-id", format!("{:016x}", random::number()))]
+}
+
 async fn shop(State(site): State<DemoSite>, headers: HeaderMap) -> Response {
     if site.is_broken_for(&headers) {
-        return (StatusCode::INTERNAL_SERVER_ERROR, "out of order\n").into_response();
+        return (
+            StatusCode::INTERNAL_SERVER_ERROR,
+            request_id(),
+            "out of order\n",
+        )
+            .into_response();
     }
     "the demo shop is open\n".into_response()
 }
@@ -110,7 +120,7 @@ async fn health(State(site): State<DemoSite>, headers: HeaderMap) -> Response {
         false => (StatusCode::OK, "ok", "ok"),
     };
     let body = serde_json::json!({ "status": status, "checks": { "database": database } });
-    (code, axum::Json(body)).into_response()
+    (code, request_id(), axum::Json(body)).into_response()
 }
 
 #[cfg(test)]

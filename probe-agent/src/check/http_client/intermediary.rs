@@ -40,7 +40,7 @@ pub(crate) fn hint(
     is_manual: bool,
     secrets: &SentSecrets,
 ) -> Option<String> {
-    if values(headers, &CHALLENGE_HEADERS).any(|it| it == "challenge") {
+    if is_challenge(headers) {
         let hint = "the response is a bot challenge, so the check may pass while the application is down; \
                     monitor a health URL that is exempt from the challenge";
         return Some(hint.to_owned());
@@ -57,6 +57,10 @@ pub(crate) fn hint(
     let hint = "the response comes from a cache, so the check may pass while the application is down; \
                 monitor a health URL that is never cached";
     (is_manual && is_cached(headers)).then(|| hint.to_owned())
+}
+
+pub(super) fn is_challenge(headers: &HeaderMap) -> bool {
+    values(headers, &CHALLENGE_HEADERS).any(|it| it == "challenge")
 }
 
 fn is_cached(headers: &HeaderMap) -> bool {

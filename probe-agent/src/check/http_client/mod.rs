@@ -10,5 +10,6 @@ pub(crate) mod oauth;
 pub(crate) mod page_text;
 pub(crate) mod redirect;
 pub(crate) mod request;
+pub(crate) mod request_ids;
 pub(crate) mod status_hint;
 pub(crate) mod text;

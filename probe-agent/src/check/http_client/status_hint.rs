@@ -6,6 +6,7 @@ use vigilmon_model::redact;
 use vigilmon_model::redact::SentSecrets;
 
 use super::exchange::HttpResponse;
+use super::intermediary;
 use super::redirect::{self, Hop};
 
 /// Schemes that need several requests, so that a fixed `Authorization` header cannot satisfy them.
@@ -13,6 +14,8 @@ const CHALLENGE_SCHEMES: [&str; 4] = ["digest", "ntlm", "negotiate", "kerberos"]
 /// Limits on what a hint quotes from a response.
 const SCHEMES_MAX: usize = 5;
 const QUOTED_MAX: usize = 60;
+const BOT_CHALLENGE: &str = "the response is a bot challenge, so the check did not reach the application; \
+                         monitor a health URL that is exempt from the challenge";
 
 /// The hint for the response `page` to the last request `hop`, if there is one that applies.
 pub(crate) fn of(
@@ -27,6 +30,7 @@ pub(crate) fn of(
         Some(String::from_utf8_lossy(value.as_bytes()))
     };
     match status {
+        _ if intermediary::is_challenge(&page.headers) => Some(BOT_CHALLENGE.to_owned()),
         400 if hop.url.scheme() == "http" && asks_for_tls(&page.body) => {
             Some("the server expects TLS on this port; use https:// in the URL".to_owned())
         }

@@ -24,7 +24,7 @@ use crate::check::http_client::exchange::{BodyMode, ExchangeError, HttpResponse,
 use crate::check::http_client::oauth::Attempt;
 use crate::check::http_client::redirect::Hop;
 use crate::check::http_client::{
-    exchange, intermediary, oauth, redirect, request, status_hint, text,
+    exchange, intermediary, oauth, redirect, request, request_ids, status_hint, text,
 };
 use crate::check::pause::RunResult;
 use crate::check::trace::Trace;
@@ -136,11 +136,13 @@ async fn check_until(
                 context.is_manual,
                 &trace.secrets,
             );
-            let mut checked = build_result(spec, &hop, response, took, &trace).await;
+            let mut checked = build_result(spec, &hop, &response, took, &trace).await;
             if let (Outcome::Up, Some(hint)) = (&checked.outcome, hint) {
                 checked.observation.get_or_insert_default().hint = hint;
             }
-            trace.explained(checked)
+            let mut checked = trace.explained(checked);
+            request_ids::add_hint(&mut checked, &response.headers, &trace.secrets);
+            checked
         }
         Err(checked) => *checked,
     };
@@ -449,23 +451,23 @@ fn expected_headers<'a>(spec: &HttpSpec, headers: &'a HeaderMap) -> Vec<(&'a str
 pub(super) async fn build_result(
     spec: &HttpSpec,
     hop: &Hop,
-    response: HttpResponse,
+    response: &HttpResponse,
     took: Duration,
     trace: &Trace,
 ) -> Checked {
     let status_hint = match spec.expect_status.contains(response.status.as_u16()) {
         true => None,
-        false => status_hint::of(spec, hop, &response, &trace.secrets),
+        false => status_hint::of(spec, hop, response, &trace.secrets),
     };
     let (verdict, excerpt) = if spec.reads_body() && response.body.len() > INLINE_EVALUATION_MAX {
-        let (spec, secrets) = (spec.clone(), trace.secrets.clone());
+        let (spec, response, secrets) = (spec.clone(), response.clone(), trace.secrets.clone());
         let evaluation =
             tokio::task::spawn_blocking(move || evaluate(&spec, &response, took, &secrets));
         evaluation
             .await
             .unwrap_or_else(|_| (evaluation_panicked(), String::new()))
     } else {
-        evaluate(spec, &response, took, &trace.secrets)
+        evaluate(spec, response, took, &trace.secrets)
     };
     let observation = match verdict.outcome {
         Outcome::Up => None,

@@ -25,7 +25,7 @@ use super::http::{self, Request};
 use crate::check::http_client::cookies::Cookies;
 use crate::check::http_client::exchange::HttpResponse;
 use crate::check::http_client::redirect::{self, Hop};
-use crate::check::http_client::text;
+use crate::check::http_client::{request_ids, text};
 use crate::check::trace::Trace;
 use crate::check::{Checker, pause};
 use crate::probe::Checked;
@@ -202,21 +202,20 @@ impl<'a> Run<'a> {
         };
         let mut checked = match trace.conclude(ran, limit) {
             Ok((response, hop)) => {
-                let mut checked =
-                    http::build_result(spec, &hop, response.clone(), took, &trace).await;
+                let mut checked = http::build_result(spec, &hop, &response, took, &trace).await;
                 let has_failed = checked.outcome.is_down() || capture_error.is_some();
                 let mut outline = None;
                 if has_failed && step.withholds_values(response.status.as_u16()) {
                     outline = Some(withhold(&response, &mut trace.secrets).await);
                     // Again, because values must be masked before a reason truncates them.
-                    let again = http::build_result(spec, &hop, response.clone(), took, &trace);
+                    let again = http::build_result(spec, &hop, &response, took, &trace);
                     checked = Box::pin(again).await;
                 }
                 self.mask_assertions(&mut checked);
                 if let Some(error) = capture_error.filter(|_| !checked.outcome.is_down()) {
                     checked = uncaptured(error, &response, &trace);
                 }
-                if let (Some(outline), Some(observation)) = (outline, &mut checked.observation) {
+                if let (Some(outline), Some(observation)) = (&outline, &mut checked.observation) {
                     observation.body_excerpt = outline.excerpt(&trace.secrets);
                 }
                 if let Some(minimum) = base.extras().cert_min_validity
@@ -224,7 +223,11 @@ impl<'a> Run<'a> {
                 {
                     checked = checked.with_cert_min_validity(minimum, SystemClock::shared().now());
                 }
-                trace.explained(checked)
+                let mut checked = trace.explained(checked);
+                if outline.is_none() {
+                    request_ids::add_hint(&mut checked, &response.headers, &trace.secrets);
+                }
+                checked
             }
             Err(checked) => *checked,
         };

@@ -78,3 +78,54 @@ async fn other_responses_keep_their_source() {
         assert_eq!(excerpt, body[..body.len().min(1024)]);
     }
 }
+
+#[tokio::test]
+async fn a_failure_lists_at_most_two_plain_request_ids() {
+    let long = format!("x-request-id: {}", "a".repeat(149));
+    for (headers, expected) in [
+        (
+            &["CF-Ray: c", "X-Request-ID: a", "x-vercel-id: d"][..],
+            Some("x-request-id a or cf-ray c"),
+        ),
+        (
+            &[
+                "x-amzn-RequestId: a",
+                "x-correlation-id: b",
+                "x-trace-id: c",
+            ],
+            Some("x-amzn-requestid a or x-correlation-id b"),
+        ),
+        (&[&long, "x-azure-ref: z"], Some("x-azure-ref z")),
+        (
+            &[
+                "request-id: a b",
+                "trace-id: é",
+                "x-trace-id:",
+                "cf-ray: 1-hunter2",
+                "etag: 1",
+            ],
+            None,
+        ),
+    ] {
+        for status in ["200 OK", "503 Busy"] {
+            let hint = observe(status, headers, "", "hunter2").await.hint;
+            assert_eq!(hint.strip_prefix("search the logs for "), expected);
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_hint_for_a_bot_challenge_replaces_the_request_ids() {
+    let hint = observe(
+        "403 No",
+        &["cf-mitigated: challenge", "cf-ray: 1"],
+        "",
+        "hunter2",
+    )
+    .await
+    .hint;
+    assert!(
+        hint.contains("exempt from the challenge") && !hint.contains("cf-ray"),
+        "{hint}"
+    );
+}

@@ -12,6 +12,7 @@ mod delivery;
 mod dependency_holds;
 mod depends_on;
 mod down_after;
+mod failure_evidence;
 mod fallback_pagers;
 mod hosted_channels;
 pub(crate) mod incident_context;

@@ -11,7 +11,7 @@ use super::{CheckArgs, check_bare_url, read_new, show};
 use crate::client::Client;
 use crate::failure::{Failure, exit};
 use crate::format;
-use crate::output::{self, Format};
+use crate::output::{self, Format, verbatim};
 
 /// The quorum of an on-demand check.
 enum Required {
@@ -177,6 +177,13 @@ fn print(rows: &[v1::CheckRow]) {
     }
     output::lines(earliest_certificate(rows).as_slice());
     output::lines(earliest_domain_expiry(rows).as_slice());
+    let mut observed = rows
+        .iter()
+        .filter_map(|row| Some((row, row.observation.as_ref()?)));
+    if let Some((row, seen)) = observed.find(|(_, it)| !it.body_excerpt.trim().is_empty()) {
+        output::print_line(&format!("Excerpt from {}:", row.region));
+        output::lines(&verbatim::quotation(&seen.body_excerpt));
+    }
     let mut hints: Vec<&str> = rows
         .iter()
         .filter_map(|row| Some(row.observation.as_ref()?.hint.as_str()))
@@ -185,7 +192,7 @@ fn print(rows: &[v1::CheckRow]) {
     hints.sort_unstable();
     hints.dedup();
     for hint in hints {
-        output::note(&format!("hint: {hint}"));
+        output::note(&format!("hint: {}", verbatim::escaped(hint)));
     }
 }
 
