@@ -8,6 +8,7 @@ use std::time::Duration;
 use vigilmon_model::address_checks::ServerAttempts;
 use vigilmon_model::certificate::Expiry;
 use vigilmon_model::monitor::{CAPABILITIES, Kind, MinValidity};
+use vigilmon_model::network_path::NetworkPath;
 use vigilmon_model::outcome::{Outcome, Reason};
 use vigilmon_model::result::{Observation, Phases};
 use vigilmon_model::schedule::CheckSpec;
@@ -156,6 +157,16 @@ pub trait Probe: Send + Sync + 'static {
         _spec: &CheckSpec,
     ) -> impl Future<Output = Vec<ServerAttempts>> + Send {
         std::future::ready(Vec::new())
+    }
+
+    /// Traces the path to one of the addresses that a check attempted.
+    #[doc(hidden)]
+    fn trace_path(
+        &self,
+        _addresses: &[IpAddr],
+        _port: u16,
+    ) -> impl Future<Output = Option<NetworkPath>> + Send {
+        std::future::ready(None)
     }
 
     /// The capabilities available on this host. Monitors that need others go to other agents.

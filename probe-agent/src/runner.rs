@@ -6,6 +6,7 @@
 mod addresses;
 mod checks;
 mod effects;
+mod paths;
 mod warnings;
 
 use std::collections::{HashMap, VecDeque};
@@ -20,6 +21,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 use vigilmon_model::address::AddressPolicy;
 use vigilmon_model::address_checks::AddressChecks;
+use vigilmon_model::network_path::Paths;
 use vigilmon_model::schedule;
 use vigilmon_model::schedule::Scheduler;
 use vigilmon_model::session::agent;
@@ -97,6 +99,9 @@ pub(crate) struct Runner<P> {
     checks: JoinSet<FinishedCheck>,
     address_checks: AddressChecks,
     address_tasks: JoinSet<FinishedAddressCheck>,
+    paths: Paths,
+    /// The running trace, which returns the description of its path.
+    trace: JoinSet<Option<String>>,
     balancer: Balancer,
     running: HashMap<Id, RunningCheck>,
     /// The timer for the next scan for hung checks.
@@ -117,6 +122,7 @@ enum Wakeup {
     Link(Event),
     Checked(CheckTaskResult),
     AddressesChecked(FinishedAddressCheck),
+    Traced(Option<String>),
     Command(ControlCommand),
     Storage(storage::Event),
     Time,
@@ -144,6 +150,8 @@ impl<P: Probe> Runner<P> {
             checks: JoinSet::new(),
             address_checks: AddressChecks::default(),
             address_tasks: JoinSet::new(),
+            paths: Paths::default(),
+            trace: JoinSet::new(),
             balancer: Balancer::new(parts.threads),
             running: HashMap::new(),
             overdue: Box::pin(tokio::time::sleep(OVERDUE_SCAN_INTERVAL)),
@@ -176,6 +184,7 @@ impl<P: Probe> Runner<P> {
             event = self.events.recv() => event.map_or(Wakeup::Time, Wakeup::Link),
             Some(ended) = self.checks.join_next_with_id() => Wakeup::Checked(ended),
             Some(Ok(done)) = self.address_tasks.join_next() => Wakeup::AddressesChecked(done),
+            Some(path) = self.trace.join_next() => Wakeup::Traced(path.ok().flatten()),
             Some(order) = self.commands.recv() => Wakeup::Command(order),
             Some(event) = Storage::event(self.storage.as_mut()) => Wakeup::Storage(event),
             () = tokio::time::sleep(sleep) => Wakeup::Time,
@@ -219,6 +228,7 @@ impl<P: Probe> Runner<P> {
                 }
             }
             Wakeup::AddressesChecked(done) => self.on_addresses_checked(done),
+            Wakeup::Traced(path) => self.paths.finish(path),
             // The caller may have stopped waiting.
             Wakeup::Command(ControlCommand::Ping(reply)) => drop(reply.send(())),
             Wakeup::Command(ControlCommand::SetDialer(dialer, token)) => {

@@ -19,7 +19,8 @@ pub use formats::{
     time_input, zones,
 };
 pub use network::{
-    address, address_checks, certificate, join_token, proxy, public_url, rdap, server_names,
+    address, address_checks, certificate, join_token, network_path, proxy, public_url, rdap,
+    server_names,
 };
 pub use primitives::{duration, id, identity, interner, name, problem, rate_limit, time};
 pub use results::{outcome, result, trace, vote};

@@ -14,6 +14,7 @@
 //! | [`http_client`] | HTTP requests and responses, redirects, cookies and OAuth2 |
 //! | [`protocol`] | Protocol detection from a server's first bytes |
 //! | [`addresses`] | Connections to every address of a target |
+//! | `traceroute` | The network path to a target that does not respond |
 //! | [`references`] | Reference targets, which detect the agent's own loss of connectivity |
 //! | [`pause`] | Detection of process stalls during a check |
 //! | [`failure`] | Classification of I/O errors |
@@ -27,6 +28,8 @@ mod protocol;
 mod protocols;
 pub mod references;
 mod trace;
+#[cfg(target_os = "linux")]
+mod traceroute;
 mod transport;
 
 use http_client::exchange;
@@ -170,6 +173,15 @@ impl Probe for Checker {
 
     async fn check_addresses(&self, context: &RunContext, spec: &CheckSpec) -> Vec<ServerAttempts> {
         addresses::check(self, &spec.kind, context.servers(), spec.timeout).await
+    }
+
+    #[cfg(target_os = "linux")]
+    async fn trace_path(
+        &self,
+        addresses: &[std::net::IpAddr],
+        port: u16,
+    ) -> Option<vigilmon_model::network_path::NetworkPath> {
+        traceroute::trace(addresses, port).await
     }
 
     fn capabilities(&self) -> Vec<&'static str> {

@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use vigilmon_model::address_checks::ServerAttempts;
 use vigilmon_model::monitor::HostPort;
 use vigilmon_model::monitor::http::IpFamily;
+use vigilmon_model::network_path::NetworkPath;
 use vigilmon_model::outcome::{Outcome, Reason, ReasonCode};
 use vigilmon_model::problem::Problems;
 use vigilmon_model::schedule::CheckSpec;
@@ -352,6 +353,10 @@ impl Probe for WithReferences {
 
     async fn check_addresses(&self, context: &RunContext, spec: &CheckSpec) -> Vec<ServerAttempts> {
         self.checker.check_addresses(context, spec).await
+    }
+
+    async fn trace_path(&self, addresses: &[IpAddr], port: u16) -> Option<NetworkPath> {
+        self.checker.trace_path(addresses, port).await
     }
 
     fn capabilities(&self) -> Vec<&'static str> {

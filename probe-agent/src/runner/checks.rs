@@ -187,6 +187,7 @@ impl<P: Probe> Runner<P> {
             &mut finished.checked,
             finished.started,
         );
+        self.follow_up_path(&running.run, &mut finished.checked);
         // After the probe, so that a blind agent's timeout is already inconclusive.
         let checked = match running.run.check.invert {
             true => finished.checked.inverted(&running.run.check.kind),

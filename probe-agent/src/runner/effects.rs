@@ -142,6 +142,8 @@ impl<P: Probe> Runner<P> {
             }
         }
         self.address_checks.forget(&removes);
+        self.paths.reassign(&upserts, &removes);
+        self.cancel_discarded_trace();
         self.schedule(schedule::Input::Unassign(removes));
         self.with_scheduler(|scheduler, now, effects| {
             scheduler.assign_compact(upserts, now, effects)

@@ -138,15 +138,15 @@ impl Evidence {
 
     fn of_check(reason: &Reason, kind: &Kind, trace: &CheckTrace) -> Self {
         use ReasonCode as Code;
-        let (proxy, awaits_message) = match kind {
-            Kind::Http(http) => (http.extras().proxy.as_ref(), false),
-            Kind::Multistep(steps) => (steps.base.extras().proxy.as_ref(), false),
-            Kind::Ws(ws) => (ws.request.extras().proxy.as_ref(), ws.expect.is_some()),
-            Kind::Mqtt(mqtt) => (None, mqtt.subscription.is_some()),
-            _ => (None, false),
+        let awaits_message = match kind {
+            Kind::Ws(ws) => ws.expect.is_some(),
+            Kind::Mqtt(mqtt) => mqtt.subscription.is_some(),
+            _ => false,
         };
         // A SOCKS5 proxy responds before it contacts the target, so its silence is detected.
-        let has_http_proxy = proxy.is_some_and(|proxy| proxy.protocol == ProxyProtocol::Http);
+        let has_http_proxy = kind
+            .proxy()
+            .is_some_and(|proxy| proxy.protocol == ProxyProtocol::Http);
         let is_transfer = trace.phase == Some(Phase::Transfer);
         let has_replied = is_transfer || trace.status.is_some() || trace.certificate.is_some();
         let is_connected = matches!(trace.phase, Some(Phase::Tls | Phase::FirstByte));

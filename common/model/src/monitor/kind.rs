@@ -289,6 +289,19 @@ impl Kind {
         self.needs().contains(&resolver::CAPABILITY)
     }
 
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "only HTTP requests use a proxy"
+    )]
+    pub(crate) fn proxy(&self) -> Option<&CheckProxy> {
+        let request = match self {
+            Self::Multistep(steps) => &steps.base,
+            Self::Ws(ws) => &ws.request,
+            _ => self.http()?,
+        };
+        request.extras().proxy.as_ref()
+    }
+
     /// The first required capability that is not in `capabilities`.
     #[must_use]
     pub fn lacks<T: AsRef<str>>(&self, capabilities: &[T]) -> Option<&'static str> {

@@ -4,6 +4,7 @@ pub mod address;
 pub mod address_checks;
 pub mod certificate;
 pub mod join_token;
+pub mod network_path;
 pub mod proxy;
 pub mod public_url;
 pub mod rdap;

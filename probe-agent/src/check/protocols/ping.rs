@@ -2,7 +2,7 @@
 //!
 //! Each check has its own ICMP identifier, so a router's stale NAT entry does not outlive it.
 
-mod packet;
+pub(crate) mod packet;
 mod raw;
 mod socket;
 

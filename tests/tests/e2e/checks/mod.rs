@@ -14,6 +14,7 @@ mod mail;
 mod mqtt;
 mod multistep;
 mod multistep_editing;
+mod network_path;
 mod oauth;
 mod options;
 pub(crate) mod ping;

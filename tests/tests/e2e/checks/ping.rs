@@ -26,7 +26,7 @@ const NO_RAW_SOCKETS: [&str; 4] = [
     "--",
 ];
 /// Allows them for group 0. The test user is root in the namespace.
-const ALLOW_DATAGRAM_SOCKETS: &str = "echo '0 0' >/proc/sys/net/ipv4/ping_group_range";
+pub(super) const ALLOW_DATAGRAM_SOCKETS: &str = "echo '0 0' >/proc/sys/net/ipv4/ping_group_range";
 
 /// `vigilmon up` in its own network namespace.
 pub(crate) struct Machine {
@@ -90,7 +90,7 @@ impl Machine {
 
 /// Runs a command on a machine.
 #[track_caller]
-fn run(network: &Network, machine: &str, command: &[&str]) {
+pub(super) fn run(network: &Network, machine: &str, command: &[&str]) {
     let words = network.enter(machine);
     let done = Command::new(&words[0])
         .args(&words[1..])

@@ -27,7 +27,7 @@ pub(super) struct Response {
     pub(super) at: Instant,
 }
 
-pub(super) fn request(target: IpAddr, identifier: u16, sequence: u16) -> [u8; REQUEST_SIZE] {
+pub(crate) fn request(target: IpAddr, identifier: u16, sequence: u16) -> [u8; REQUEST_SIZE] {
     let mut packet = [0; REQUEST_SIZE];
     packet[4..6].copy_from_slice(&identifier.to_be_bytes());
     packet[6..8].copy_from_slice(&sequence.to_be_bytes());
