@@ -16,8 +16,10 @@ use super::{POSTS_MAX, Post, PostStatus};
 mod affected;
 mod correction;
 mod entry_names;
+mod suggestion;
 
 pub use affected::{Affected, Impact, Impacts};
+pub use suggestion::Suggestion;
 
 /// Longest title of a notice, in characters.
 pub const TITLE_MAX: usize = 100;

@@ -231,7 +231,7 @@ fn a_page_is_built_from_the_overview_and_a_notice_degrades_one_entry() {
     wait_for_value(&browser, "#post input:checked", "resolved");
     wait_for(
         &browser,
-        "document.getElementById('affects')?.open === false",
+        "document.getElementById('affects')?.open === true",
     );
     post(&browser, 2, "Payments work again.");
     browser.open(&up.url("/"));

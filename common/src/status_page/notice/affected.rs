@@ -5,13 +5,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use vigilmon_model::id::MonitorId;
-use vigilmon_model::problem::Problems;
 use vigilmon_model::time::Time;
 
-use super::{Notice, PageDetails, Post, title};
-use crate::status_page::{
-    EntryStatus, PageEntry, PageEntryStatus, PostStatus, PublicStatus, StatusPage,
-};
+use super::{Notice, PageDetails, Post};
+use crate::status_page::{EntryStatus, PageEntryStatus, PostStatus, PublicStatus, StatusPage};
 
 /// The effect of a notice on an entry.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -162,24 +159,6 @@ impl PageDetails {
             (impact != Impact::Recovered).then(|| (post.at, details.title.clone()))
         };
         posts.iter().filter_map(mention).collect()
-    }
-
-    /// The number of the latest notice with a post since `since` that lists the entry, or has its
-    /// name as the title.
-    #[must_use]
-    pub fn notice_about(
-        &self,
-        page: &StatusPage,
-        posts: &[Post],
-        entry: &PageEntry,
-        since: Time,
-    ) -> Option<u64> {
-        let name = title(&page.label(entry), &mut Problems::none());
-        let found = self.notices(posts).into_iter().find(|it| {
-            let is_named = name.is_some() && it.has_title(name.as_deref());
-            it.latest().at >= since && (is_named || self.lists(it, entry.watched))
-        });
-        found.map(|it| it.number)
     }
 
     /// Copies the impacts of a post to the next update of its open notice, before the limit removes it.

@@ -36,7 +36,7 @@ use crate::pages::components::incident_context::ContextView;
 use crate::pages::components::schedule;
 use crate::pages::heartbeat::pings::PingRow;
 use crate::pages::monitors::monitor;
-use crate::pages::status_pages::posts::{PostLink, post_links};
+use crate::pages::status_pages::post_links::{PostLink, post_links};
 
 mod comparison;
 mod failures;
@@ -187,6 +187,8 @@ async fn respond(
     page.failures = failures;
     page.failure_ping = failure_ping;
     page.context = context;
+    page.post_links =
+        subject_id(incident).map_or_else(Vec::new, |id| post_links(ctx, id, incident));
     page.rejected_comment = rejected_comment;
     page.is_archived = api::incident::is_archived(ctx, incident);
     page.is_excluded = ctx.is_excluded(incident);
@@ -265,8 +267,7 @@ fn build_page(
         failures: FailuresView::default(),
         failure_ping: None,
         context: None,
-        post_links: subject_id(incident)
-            .map_or_else(Vec::new, |id| post_links(id, incident, directory)),
+        post_links: Vec::new(),
         regions: regions.collect::<Vec<_>>().join(", "),
         started: HtmlTime::at(incident.started_at),
         ended: incident.ended_at.map(HtmlTime::at),

@@ -16,6 +16,7 @@ use super::{Frame, Pages, RenderMode};
 
 pub(super) mod form;
 pub(super) mod one;
+pub(super) mod post_links;
 pub(super) mod posts;
 pub(super) mod selection;
 pub(super) mod subscribers;

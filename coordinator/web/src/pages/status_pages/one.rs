@@ -66,8 +66,7 @@ impl DetailPage {
     fn shows_impacts(&self) -> bool {
         let is_useful =
             self.entries.len() <= EXPANDED_MAX || self.entries.iter().any(|it| it.impact.is_some());
-        let is_resolution = self.post_form.status == PostStatus::Resolved.as_str();
-        self.post_form.has_impacts() || (is_useful && !is_resolution)
+        self.post_form.has_impacts() || is_useful
     }
 }
 
@@ -83,6 +82,7 @@ pub(crate) async fn page(
         title: params.one("title").to_owned(),
         status: params.one("status").to_owned(),
         notice: params.one("notice").parse().ok(),
+        recovered: params.all("recovered").map(str::to_owned).collect(),
         ..PostForm::default()
     };
     respond(

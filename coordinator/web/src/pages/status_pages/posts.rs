@@ -6,20 +6,18 @@ use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use serde::Deserialize;
 use vigilmon_api::api;
-use vigilmon_api::api::{Editor, PublicPage, Resources};
+use vigilmon_api::api::{Editor, PublicPage};
 use vigilmon_api::markdown::Markdown;
 use vigilmon_api::texts::Texts;
-use vigilmon_common::id::MonitorId;
-use vigilmon_common::incident::Incident;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::status_page::notice::{Notice, PageDetails};
 use vigilmon_common::status_page::{Language, Post, PostStatus};
 use vigilmon_proto::v1;
 
 use super::one::respond;
+use super::post_links::notice_form_path;
 use super::{LIST, path};
 use crate::pages::components::format::HtmlTime;
-use crate::pages::components::params::link;
 use crate::pages::forms::fields::{FormValues, format_problem};
 use crate::pages::forms::form_page::field_problems;
 use crate::pages::{PageResult, Pages, RenderMode, see_other};
@@ -34,8 +32,8 @@ pub(super) struct NoticeRow {
     /// Set if it is the newest post, and a resolution that resolved nothing.
     pub(super) warning: Option<String>,
     pub(super) update_path: String,
+    /// Adds a follow-up if the notice is already resolved.
     pub(super) resolve_path: String,
-    pub(super) follow_up_path: String,
     status: &'static str,
     /// Newest first.
     pub(super) posts: Vec<PostRow>,
@@ -54,10 +52,10 @@ impl NoticeRow {
                 url: notice.url(url),
                 is_open: notice.is_open(),
                 warning: newest.and_then(|number| details.warning(&one.posts, number)),
-                update_path: form_path(&page, title, notice.current.status.as_str()),
-                follow_up_path: resolved_form_path(&page, notice.number),
+                update_path: notice_form_path(&page, notice.number, notice.current.status, &[]),
+
                 status: notice.current.status.as_str(),
-                resolve_path: form_path(&page, title, PostStatus::Resolved.as_str()),
+                resolve_path: notice_form_path(&page, notice.number, PostStatus::Resolved, &[]),
                 posts: notice
                     .posts
                     .iter()
@@ -179,64 +177,6 @@ impl EditForm {
 fn field_error(problems: &Problems, field: &str) -> String {
     let own = problems.as_slice().iter().filter(|one| one.field == field);
     own.map(format_problem).collect::<Vec<_>>().join("\n")
-}
-
-/// A link from an incident to the form for a new post.
-pub(crate) struct PostLink {
-    /// The title of the status page.
-    pub(crate) page: String,
-    pub(crate) path: String,
-}
-
-/// A link for each status page that shows the monitor or heartbeat, with its public name as the
-/// post's title. A resolved incident selects its notice instead, if it has one. If no page shows it,
-/// the link leads to the only page or to the list.
-pub(crate) fn post_links(
-    id: MonitorId,
-    incident: &Incident,
-    directory: &Resources,
-) -> Vec<PostLink> {
-    let is_resolved = !incident.is_open();
-    let status = if is_resolved {
-        PostStatus::Resolved.as_str()
-    } else {
-        ""
-    };
-    let all = directory.status_pages();
-    let showing = all.values().filter_map(|one| {
-        let entry = one.page.entries.iter().find(|it| it.watched == id)?;
-        let (page, details) = (path(one.page.id), directory.page_details(one.page.id));
-        let notice = details.notice_about(&one.page, &one.posts, entry, incident.started_at);
-        Some(PostLink {
-            page: one.page.title.clone(),
-            path: match notice.filter(|_| is_resolved) {
-                Some(number) => resolved_form_path(&page, number),
-                None => form_path(&page, &one.page.label(entry), status),
-            },
-        })
-    });
-    let mut links: Vec<_> = showing.collect();
-    links.sort_by(|a, b| a.page.cmp(&b.page));
-    if let Some(first) = all.values().next().filter(|_| links.is_empty()) {
-        links.push(PostLink {
-            page: String::new(),
-            path: match all.len() {
-                1 => form_path(&path(first.page.id), "", status),
-                _ => LIST.to_owned(),
-            },
-        });
-    }
-    links
-}
-
-/// The path of a page's prefilled form for a new post.
-fn form_path(page: &str, title: &str, status: &str) -> String {
-    link(page, &[("title", title), ("status", status)]) + "#new-post"
-}
-
-/// The path of the form that resolves a notice, or adds a follow-up if it is already resolved.
-fn resolved_form_path(page: &str, notice: u64) -> String {
-    format!("{page}?notice={notice}&status=resolved#new-post")
 }
 
 pub(crate) async fn add(

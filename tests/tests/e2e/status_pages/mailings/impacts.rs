@@ -184,3 +184,66 @@ fn the_end_of_an_outage_links_to_the_notice_that_still_affects_its_entry() {
         .shows("2 entries, 2 down")
         .shows(">Post and email 1 subscriber<");
 }
+
+#[test]
+fn the_post_form_of_an_incident_neither_resolves_other_entries_nor_opens_a_second_notice() {
+    let (acme, visitor) = start(0);
+    let operator = Visitor::operator(&acme.up);
+    let ping = |suffix: &str| background::get(&format!("{}{suffix}", acme.ping_urls[0])).unwrap();
+    ping("/fail");
+    ok(
+        &acme.cli,
+        &format!("{POST} --title Errors --status investigating --down API --down Shop"),
+    );
+    let incident = format!(
+        "/incidents/{}",
+        acme.cli.rows(&["incident", "list"])[0]["id"]
+            .as_str()
+            .unwrap()
+    );
+    let assert_form = |status: &str, is_recovered: bool| {
+        let page = operator.get(&incident).body.replace("&#38;", "&");
+        let link = page
+            .split(r#"id="post-update" class="button" href=""#)
+            .nth(1)
+            .unwrap()
+            .split('#')
+            .next()
+            .unwrap();
+        let form = operator
+            .get(link)
+            .shows(r#"name="notice" value="1""#)
+            .shows(r#"id="affects" open"#)
+            .shows(&format!(r#"value="{status}" checked"#));
+        assert_eq!(
+            form.body.matches(r#""recovered" selected"#).count(),
+            usize::from(is_recovered)
+        );
+    };
+    assert_form("investigating", false);
+    ping("");
+    assert_form("investigating", true);
+    ok(
+        &acme.cli,
+        &format!("{POST} --notice 1 --status monitoring --recovered Shop"),
+    );
+    assert_form("resolved", false);
+    ping("/fail");
+    assert_form("monitoring", false);
+
+    operator
+        .get("/publish/pages/acme")
+        .shows("?notice=1&#38;status=monitoring");
+    ok(&acme.cli, &format!("{POST} --notice 1 --status resolved"));
+    let late = [
+        ("notice", "1"),
+        ("title", "Errors"),
+        ("status", "monitoring"),
+        ("text", "Too late"),
+    ];
+    operator
+        .post("/publish/pages/acme", &late)
+        .expect(422)
+        .shows("Too late");
+    assert_eq!(summary(&visitor)["posts"][0]["status"], "resolved");
+}

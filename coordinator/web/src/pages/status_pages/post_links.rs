@@ -1,0 +1,95 @@
+//! Links to the prefilled form for a new post.
+
+use vigilmon_api::api::{PublicPage, Viewer};
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::incident::Incident;
+use vigilmon_common::status_page::{PostStatus, PublicStatus};
+
+use super::{LIST, path};
+use crate::pages::components::params::link;
+
+/// A link from an incident.
+pub(crate) struct PostLink {
+    /// The title of the status page.
+    pub(crate) page: String,
+    pub(crate) path: String,
+}
+
+/// A link for each status page that shows the monitor or heartbeat. If none does, the link leads to the
+/// only page or to the list.
+pub(crate) fn post_links(ctx: &Viewer, id: MonitorId, incident: &Incident) -> Vec<PostLink> {
+    let all: Vec<_> = ctx.resources().status_pages().values().cloned().collect();
+    let mut links: Vec<_> = all
+        .iter()
+        .filter_map(|one| post_link(ctx, one, id, incident))
+        .collect();
+    links.sort_by(|a, b| a.page.cmp(&b.page));
+    if let Some(first) = all.first().filter(|_| links.is_empty()) {
+        links.push(PostLink {
+            page: String::new(),
+            path: match all.len() {
+                // A preselected resolution could end an unrelated notice without a title.
+                1 => form_path(&path(first.page.id), "", false),
+                _ => LIST.to_owned(),
+            },
+        });
+    }
+    links
+}
+
+/// Leads to the entry's notice, or else to a new one with its public name as the title.
+fn post_link(
+    ctx: &Viewer,
+    one: &PublicPage,
+    id: MonitorId,
+    incident: &Incident,
+) -> Option<PostLink> {
+    let name = one
+        .page
+        .label(one.page.entries.iter().find(|it| it.watched == id)?);
+    let (members, own) = ([id], [id]);
+    let statuses = ctx.entry_statuses(&members);
+    let is_down = statuses
+        .iter()
+        .flatten()
+        .any(|it| it.standing.status == PublicStatus::Down);
+    let has_recovered = !incident.is_open() && !is_down;
+    let (page, details) = (path(one.page.id), ctx.resources().page_details(one.page.id));
+    Some(PostLink {
+        page: one.page.title.clone(),
+        path: match details.suggest(
+            &one.page,
+            &one.posts,
+            &own,
+            &name,
+            incident.started_at,
+            has_recovered,
+        ) {
+            Some(it) => notice_form_path(&page, it.notice, it.status, &it.recovered),
+            None => form_path(&page, &name, has_recovered),
+        },
+    })
+}
+
+fn form_path(page: &str, title: &str, is_resolved: bool) -> String {
+    let status = if is_resolved {
+        PostStatus::Resolved.as_str()
+    } else {
+        ""
+    };
+    link(page, &[("title", title), ("status", status)]) + "#new-post"
+}
+
+/// Selects the notice by its number. Its title would open a second one if someone resolves it meanwhile.
+pub(super) fn notice_form_path(
+    page: &str,
+    notice: u64,
+    status: PostStatus,
+    recovered: &[MonitorId],
+) -> String {
+    let recovered = Vec::from_iter(recovered.iter().map(|id| format!("&recovered={id}"))).concat();
+    format!(
+        "{page}?notice={notice}&status={}{recovered}#new-post",
+        status.as_str()
+    )
+}
