@@ -221,7 +221,7 @@ impl Texts {
         }
     }
 
-    /// One line for each impact that a post sets. A resolution lists all entries of its notice.
+    /// One line for each impact of a notice as of a post. A resolution lists all entries of its notice.
     pub fn impacts(
         &self,
         page: &StatusPage,
@@ -229,16 +229,22 @@ impl Texts {
         notice: &Notice<'_>,
         post: &Post,
     ) -> Vec<String> {
-        if post.status == PostStatus::Resolved && !details.is_follow_up(post.number) {
+        if details.is_follow_up(post.number) {
+            return Vec::new();
+        }
+        if post.status == PostStatus::Resolved {
             let names = details.listed_names(page, notice);
             return Vec::from_iter((!names.is_empty()).then(|| self.affected(&names)));
         }
-        let line = |impact: Impact| {
-            let names = details.affected_names(page, post.number, &[impact]);
-            let (status, names) = (self.impact_label(impact), names.join(&self.list_separator));
-            (!names.is_empty()).then(|| format!("{status}{}{names}", self.colon))
-        };
-        Impact::ALL.into_iter().filter_map(line).collect()
+        let all = details.names_as_of(page, notice, post);
+        all.iter()
+            .filter_map(|(impact, names)| self.impact_line(*impact, names))
+            .collect()
+    }
+
+    pub fn impact_line(&self, impact: Impact, names: &[String]) -> Option<String> {
+        let (label, names) = (self.impact_label(impact), names.join(&self.list_separator));
+        (!names.is_empty()).then(|| format!("{label}{}{names}", self.colon))
     }
 
     /// Starts a line, but some languages write statuses in lowercase.

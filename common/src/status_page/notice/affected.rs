@@ -138,10 +138,27 @@ impl PageDetails {
     /// The public names of the entries for which a post sets one of `impacts`.
     #[must_use]
     pub fn affected_names(&self, page: &StatusPage, post: u64, impacts: &[Impact]) -> Vec<String> {
-        let listed = self.impacts(post);
-        labels(page, |id| {
-            listed.get(&id).is_some_and(|it| impacts.contains(it))
-        })
+        names_with(page, self.impacts(post), impacts)
+    }
+
+    /// The public names with each impact as of an update. Only those that it recovers count as recovered.
+    #[must_use]
+    pub fn names_as_of(
+        &self,
+        page: &StatusPage,
+        notice: &Notice<'_>,
+        update: &Post,
+    ) -> [(Impact, Vec<String>); 3] {
+        let mut impacts = Impacts::new();
+        for post in notice
+            .posts
+            .iter()
+            .take_while(|it| it.number <= update.number)
+        {
+            impacts.retain(|_, it| *it != Impact::Recovered);
+            impacts.extend(self.impacts(post.number));
+        }
+        Impact::ALL.map(|it| (it, names_with(page, &impacts, &[it])))
     }
 
     /// The public names of the entries that any post of a notice lists.
@@ -190,6 +207,13 @@ impl PageDetails {
 /// The worse status, or the earlier of two equal ones.
 fn worse(a: PageEntryStatus, b: PageEntryStatus) -> PageEntryStatus {
     std::cmp::max_by_key(a, b, |it| (it.status, Reverse(it.since)))
+}
+
+/// The public names of the entries whose impact is among `wanted`.
+fn names_with(page: &StatusPage, impacts: &Impacts, wanted: &[Impact]) -> Vec<String> {
+    labels(page, |id| {
+        impacts.get(&id).is_some_and(|it| wanted.contains(it))
+    })
 }
 
 /// The current public names of the matching entries, in display order.

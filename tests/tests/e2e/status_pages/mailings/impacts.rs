@@ -123,6 +123,11 @@ fn the_page_badges_summary_feed_and_email_agree_throughout_an_outage() {
                 text.contains(&title) && text.contains("/notices/1"),
                 "{text}"
             );
+            assert_eq!(
+                text.contains("Outage: Shop"),
+                (api, shop) == ("up", "down"),
+                "{text}"
+            );
             match step.impact {
                 Some(line) => assert!(text.contains(line), "{text}"),
                 None => assert!(!text.contains("Shop"), "{text}"),
