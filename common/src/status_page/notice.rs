@@ -18,7 +18,7 @@ mod correction;
 mod entry_names;
 mod suggestion;
 
-pub use affected::{Affected, Impact, Impacts};
+pub use affected::{Affected, Impact, ImpactPeriod, Impacts};
 pub use suggestion::Suggestion;
 
 /// Longest title of a notice, in characters.

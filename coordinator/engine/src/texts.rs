@@ -248,7 +248,7 @@ impl Texts {
     }
 
     /// Starts a line, but some languages write statuses in lowercase.
-    fn impact_label(&self, impact: Impact) -> String {
+    pub fn impact_label(&self, impact: Impact) -> String {
         let mut chars = self.status(impact.status()).chars();
         let first = chars.next().into_iter().flat_map(char::to_uppercase);
         first.chain(chars).collect()

@@ -37,12 +37,21 @@ impl Impact {
     }
 }
 
+/// A time in which a notice listed an entry as degraded or down. Both ends are included.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct ImpactPeriod {
+    pub from: Time,
+    pub to: Time,
+    pub is_down: bool,
+    pub title: Option<String>,
+}
+
 /// The entries that are degraded or down according to open notices.
 #[derive(Debug, Default)]
 pub struct Affected {
     current: BTreeMap<MonitorId, PageEntryStatus>,
     /// Former impacts, and when they ended.
-    ended: Vec<(MonitorId, PublicStatus, Time)>,
+    ended: Vec<(MonitorId, PageEntryStatus, Time)>,
 }
 
 impl Affected {
@@ -61,8 +70,8 @@ impl Affected {
         if standing.status != PublicStatus::Down {
             standing.since = standing.since.max(measured.standing.since);
         }
-        for &(id, status, ended_at) in &self.ended {
-            if id == entry && status > standing.status {
+        for &(id, former, ended_at) in &self.ended {
+            if id == entry && former.status > standing.status {
                 standing.since = standing.since.max(ended_at);
             }
         }
@@ -106,16 +115,14 @@ impl PageDetails {
                     let former = affected
                         .current
                         .insert(*id, PageEntryStatus { status, since });
-                    affected
-                        .ended
-                        .extend(former.map(|it| (*id, it.status, since)));
+                    affected.ended.extend(former.map(|it| (*id, it, since)));
                 }
             }
         }
         affected.current.retain(|_, it| it.is_failing());
         if !notice.is_open() {
             for (id, former) in std::mem::take(&mut affected.current) {
-                affected.ended.push((id, former.status, notice.current.at));
+                affected.ended.push((id, former, notice.current.at));
             }
         }
         affected
@@ -167,15 +174,43 @@ impl PageDetails {
         labels(page, |id| self.lists(notice, id))
     }
 
-    /// The time and title of each post that lists an entry as degraded or down.
+    /// The periods in which a notice listed an entry as degraded or down, by entry.
     #[must_use]
-    pub fn mentions(&self, posts: &[Post], entry: MonitorId) -> Vec<(Time, Option<String>)> {
-        let mention = |post: &Post| {
-            let details = self.posts.get(&post.number)?;
-            let impact = *details.impacts.get(&entry)?;
-            (impact != Impact::Recovered).then(|| (post.at, details.title.clone()))
-        };
-        posts.iter().filter_map(mention).collect()
+    pub fn impact_periods(
+        &self,
+        posts: &[Post],
+        now: Time,
+    ) -> BTreeMap<MonitorId, Vec<ImpactPeriod>> {
+        let mut periods: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for notice in self.notices(posts) {
+            let Affected { current, mut ended } = self.affected_by(&notice);
+            ended.extend(current.into_iter().map(|(id, it)| (id, it, now)));
+            // A report of a past problem lists its entries only in the resolution.
+            let since = notice.current.at;
+            let last = self
+                .impacts(notice.current.number)
+                .iter()
+                .filter(|_| !notice.is_open());
+            ended.extend(last.map(|(id, it)| {
+                (
+                    *id,
+                    PageEntryStatus {
+                        status: it.status(),
+                        since,
+                    },
+                    since,
+                )
+            }));
+            for (id, it, to) in ended.into_iter().filter(|(_, it, _)| it.is_failing()) {
+                periods.entry(id).or_default().push(ImpactPeriod {
+                    from: it.since,
+                    to,
+                    is_down: it.status == PublicStatus::Down,
+                    title: notice.title.map(str::to_owned),
+                });
+            }
+        }
+        periods
     }
 
     /// Copies the impacts of a post to the next update of its open notice, before the limit removes it.

@@ -272,7 +272,13 @@ fn the_worst_of_the_latest_impacts_applies_even_beyond_the_post_limit() {
         page.post(Identified, title).unwrap();
         assert_eq!(shown(&page), Some(expected));
     }
-    assert_eq!(page.details.mentions(&page.posts, id).len(), 2);
+    let periods = &page.details.impact_periods(&page.posts, Time::FAR_FUTURE)[&id];
+    let periods = Vec::from_iter(periods.iter().map(|it| (it.is_down, it.from, it.to)));
+    let at = |index: usize| page.posts[index].at;
+    assert_eq!(
+        periods,
+        [(true, at(0), at(2)), (false, at(1), Time::FAR_FUTURE)]
+    );
     for _ in 0..POSTS_MAX {
         page.post(Identified, "A").unwrap();
     }

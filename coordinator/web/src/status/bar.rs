@@ -1,13 +1,14 @@
 //! The daily uptime bar of an entry. Days that were simply up add no markup of their own.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use askama::Template;
 use askama::filters::HtmlSafe;
 use vigilmon_api::texts::{Texts, utc};
+use vigilmon_common::status_page::notice::{Impact, ImpactPeriod};
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::Uptime;
+use vigilmon_common::uptime::{DAY, Uptime};
 
 /// The width of one day, including the gap. These sizes must match `page.css` and `days.js`.
 const DAY_WIDTH: usize = 8;
@@ -40,7 +41,11 @@ pub(super) struct Bar {
     brief: String,
     /// Days with more.
     down: String,
-    /// Days on which a post listed the entry as degraded or down.
+    /// Days without downtime on which a notice listed the entry as degraded.
+    posted_degraded: String,
+    /// Like `posted_degraded`, for an outage.
+    posted_down: String,
+    /// Days on which a notice listed the entry as degraded or down.
     markers: String,
     notes: Vec<Note>,
 }
@@ -59,22 +64,14 @@ struct Note {
 }
 
 impl Bar {
-    pub(super) fn of(
-        days: &[Uptime],
-        mentions: &[(Time, Option<String>)],
-        now: Time,
-        texts: &Texts,
-    ) -> Self {
-        let mut by_date: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
-        for (at, title) in mentions {
-            let title = title.as_ref().unwrap_or(&texts.notice);
-            by_date.entry(date(*at)).or_default().insert(title.as_str());
-        }
-        // Most entries have no notice, and need no formatted dates.
-        let titles = |day: &Uptime| match by_date.is_empty() {
-            true => None,
-            false => by_date.get(&date_of(day)),
+    pub(super) fn of(days: &[Uptime], impacts: &[ImpactPeriod], now: Time, texts: &Texts) -> Self {
+        let impacts_on = |day: &Uptime| {
+            let start = start_of(day);
+            impacts
+                .iter()
+                .filter(move |it| it.from < start + DAY && start <= it.to)
         };
+        let is_marked = |day: &Uptime| !impacts.is_empty() && impacts_on(day).next().is_some();
         let width = |days: usize| (days * DAY_WIDTH).saturating_sub(SPACE);
         let has_data = |day: &Uptime| !(day.observed + day.maintenance).is_zero();
         let mut bar = Self {
@@ -83,15 +80,14 @@ impl Bar {
         };
         let mut x = 0;
         // A day with a notice has its own tooltip, so it forms its own run.
-        let is_same_run = |a: &Uptime, b: &Uptime| {
-            has_data(a) == has_data(b) && titles(a).is_none() && titles(b).is_none()
-        };
+        let is_same_run =
+            |a: &Uptime, b: &Uptime| has_data(a) == has_data(b) && !is_marked(a) && !is_marked(b);
         for run in days.chunk_by(is_same_run) {
             let line = format!("M{x} {}h{}", HEIGHT - DAY_HEIGHT / 2.0, width(run.len()));
             if run.iter().any(has_data) {
                 bar.known.push_str(&line);
                 for (index, day) in run.iter().enumerate() {
-                    bar.add_day(x + index * DAY_WIDTH, day, now, texts);
+                    bar.add_day(x + index * DAY_WIDTH, day, is_marked(day), now, texts);
                 }
             } else {
                 bar.unknown.push_str(&line);
@@ -104,8 +100,8 @@ impl Bar {
                     text: format!("{}\n{}", dates.join(" – "), texts.day_unknown),
                 });
             }
-            if let Some(titles) = titles(&run[0]) {
-                bar.add_marker(x, &run[0], titles, texts);
+            if is_marked(&run[0]) {
+                bar.add_marker(x, &run[0], &Vec::from_iter(impacts_on(&run[0])), texts);
             }
             x += run.len() * DAY_WIDTH;
         }
@@ -113,21 +109,35 @@ impl Bar {
     }
 
     /// Marks the day that was added last.
-    fn add_marker(&mut self, x: usize, day: &Uptime, titles: &BTreeSet<&str>, texts: &Texts) {
+    fn add_marker(&mut self, x: usize, day: &Uptime, impacts: &[&ImpactPeriod], texts: &Texts) {
         self.markers.push_str(&block(x, MARKER_TOP, MARKER_HEIGHT));
         let existing = self.notes.pop_if(|note| note.x == x);
         let mut note = existing.unwrap_or_else(|| Note {
             x,
             width: DAY_WIDTH,
             is_down: false,
-            text: format!("{}\n{}", date_of(day), texts.day_up),
+            text: date_of(day),
         });
+        if !note.is_down {
+            note.is_down = impacts.iter().any(|it| it.is_down);
+            let (path, worst) = match note.is_down {
+                true => (&mut self.posted_down, Impact::Down),
+                false => (&mut self.posted_degraded, Impact::Degraded),
+            };
+            path.push_str(&block(x, HEIGHT - DAY_HEIGHT, DAY_HEIGHT));
+            note.text.extend(["\n", &texts.impact_label(worst)]);
+        }
+        let titles = BTreeSet::from_iter(
+            impacts
+                .iter()
+                .map(|it| it.title.as_deref().unwrap_or(&texts.notice)),
+        );
         note.text
             .extend(titles.iter().flat_map(|title| ["\n", *title]));
         self.notes.push(note);
     }
 
-    fn add_day(&mut self, x: usize, day: &Uptime, now: Time, texts: &Texts) {
+    fn add_day(&mut self, x: usize, day: &Uptime, is_marked: bool, now: Time, texts: &Texts) {
         let known = day.observed + day.maintenance;
         // The rest of today is not missing data.
         let elapsed = day.span.to.min(now).since(day.span.from).max(known);
@@ -146,7 +156,7 @@ impl Bar {
             };
             path.push_str(&block(x, 0.0, HEIGHT));
             lines.push(texts.day_down(day.down));
-        } else if !day.observed.is_zero() {
+        } else if !day.observed.is_zero() && !is_marked {
             lines.push(texts.day_up.clone());
         }
         if has_maintenance {
@@ -175,8 +185,12 @@ fn block(x: usize, top: f64, height: f64) -> String {
 }
 
 /// The span of a day before the monitor's creation is empty, and lies at the end of the day.
+fn start_of(day: &Uptime) -> Time {
+    day.span.from.min(day.span.to.moved(-1)).floor(DAY)
+}
+
 fn date_of(day: &Uptime) -> String {
-    date(day.span.from.min(day.span.to.moved(-1)))
+    date(start_of(day))
 }
 
 /// The UTC date, such as `2026-01-31`.
@@ -187,7 +201,7 @@ pub(super) fn date(time: Time) -> String {
 #[cfg(test)]
 mod tests {
     use vigilmon_common::status_page::Language;
-    use vigilmon_common::uptime::{DAY, Span};
+    use vigilmon_common::uptime::Span;
 
     use super::*;
 
@@ -237,16 +251,30 @@ mod tests {
             text: text.to_owned(),
         };
         let (days, texts) = (Vec::from_iter(days), Texts::of(Language::English));
-        let mentions =
-            [1_u32, 2, 2, 3].map(|day| (Time::EPOCH + DAY * day, Some("Cards".to_owned())));
-        let marked = Bar::of(&days, &mentions, now, texts);
+        let impacts =
+            [(1, 3, false), (2, 2, true)].map(|(from, to, is_down): (u32, u32, _)| ImpactPeriod {
+                from: Time::EPOCH + DAY * from + DAY / 2,
+                to: Time::EPOCH + DAY * to + DAY / 2,
+                is_down,
+                title: Some("Cards".to_owned()),
+            });
+        let marked = Bar::of(&days, &impacts, now, texts);
+        assert_eq!(
+            [&marked.posted_degraded, &marked.posted_down],
+            ["M8 11h6v25h-6z", "M16 11h6v25h-6z"]
+        );
         assert_eq!(marked.markers, "M8 4h6v4h-6zM16 4h6v4h-6zM24 4h6v4h-6z");
         assert_eq!(
             marked.notes[..4],
             [
                 note(0, 8, false, "1970-01-01\nNo data"),
-                note(8, 8, false, "1970-01-02\nNo data\nCards"),
-                note(16, 8, false, "1970-01-03\nNo downtime\nCards"),
+                note(
+                    8,
+                    8,
+                    false,
+                    "1970-01-02\nNo data\nDegraded performance\nCards"
+                ),
+                note(16, 8, true, "1970-01-03\nOutage\nCards"),
                 note(24, 8, true, "1970-01-04\nDown for 2 min\nCards")
             ]
         );
@@ -261,6 +289,8 @@ mod tests {
                 brief: "M24 0h6v36h-6z".to_owned(),
                 down: "M32 0h6v36h-6z".to_owned(),
                 markers: String::new(),
+                posted_degraded: String::new(),
+                posted_down: String::new(),
                 notes: vec![
                     note(0, 16, false, "1970-01-01 – 1970-01-02\nNo data"),
                     note(24, 8, true, "1970-01-04\nDown for 2 min"),

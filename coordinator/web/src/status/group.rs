@@ -86,7 +86,7 @@ fn entry_view<'a>(entry: &'a Entry, now: Time, texts: &'static Texts) -> EntryVi
         status: entry.status.standing.status.as_str(),
         status_text: texts.entry_status(&entry.status),
         uptime: texts.uptime(&entry.daily.whole, DAYS),
-        bar: Bar::of(&entry.daily.days, &entry.mentions, now, texts),
+        bar: Bar::of(&entry.daily.days, &entry.impacts, now, texts),
         response_times: ResponseRow::of(&entry.response_times, texts),
         heading: texts.outages(outages.len()),
         outages: outages

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use vigilmon_api::api::access::status_page::{PublicPage, StatusPageAccess};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::maintenance::PublicWindow;
-use vigilmon_common::status_page::notice::PageDetails;
+use vigilmon_common::status_page::notice::{ImpactPeriod, PageDetails};
 use vigilmon_common::status_page::response_times::ResponseTimes;
 use vigilmon_common::status_page::{EntryStatus, PublicStatus};
 use vigilmon_common::time::Time;
@@ -39,8 +39,7 @@ pub(super) struct Entry {
     pub(super) status: EntryStatus,
     pub(super) daily: Daily,
     pub(super) response_times: ResponseTimes,
-    /// The time and title of each post that lists it as degraded or down.
-    pub(super) mentions: Vec<(Time, Option<String>)>,
+    pub(super) impacts: Vec<ImpactPeriod>,
 }
 
 impl View {
@@ -51,6 +50,7 @@ impl View {
         access: &StatusPageAccess,
     ) -> Self {
         let details = access.details(one);
+        let impacts = details.impact_periods(&one.posts, access.clock().now());
         let entries = one.page.entries.iter().zip(statuses);
         let entries = entries.zip(access.daily(one, DAYS));
         let entries = entries.zip(access.response_times(one));
@@ -64,7 +64,7 @@ impl View {
                 status: (*status)?,
                 daily: daily?,
                 response_times,
-                mentions: details.mentions(&one.posts, entry.watched),
+                impacts: impacts.get(&entry.watched).cloned().unwrap_or_default(),
             })
         });
         let mut entries: Vec<Entry> = entries.collect();

@@ -91,7 +91,7 @@ fn the_page_badges_summary_feed_and_email_agree_throughout_an_outage() {
             .shows(&format!("id=\"banner\" class=\"{overall}\""))
             .shows(&format!("id=\"notice-1\" class=\"card notice {notice}\""))
             .shows(&format!("<strong>{}</strong>", step.label))
-            .shows("\nCards</title></rect>")
+            .shows("\nOutage\nCards</title></rect>")
             .body;
         assert_eq!(page.matches("<article id=\"notice-").count(), 1);
 
