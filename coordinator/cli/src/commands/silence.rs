@@ -375,7 +375,10 @@ async fn print_saved(saved: &v1::Silence, client: &Client, format: Format) -> u8
         format => output::data(format, &show::to_json(saved)),
     }
     super::member::warn(&saved.warnings);
-    if saved.matches_nothing {
+    let has_matchers = saved.r#match.as_ref().is_some_and(|it| {
+        !(it.monitors.is_empty() && it.labels.is_empty() && it.severities.is_empty())
+    });
+    if saved.matches_nothing && has_matchers {
         output::note(
             "warning: no existing monitor or heartbeat matches; check --label and --severity",
         );

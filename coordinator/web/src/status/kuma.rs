@@ -58,6 +58,7 @@ pub(super) fn redirect(visit: &Visit) -> Option<Response> {
     };
     let target = match segments[..] {
         ["rss"] => visit.link("feed.atom"),
+        ["status" | "status-page"] if visit.mount == Mount::CustomDomain => visit.page_link(),
         ["status", slug] if is_own(slug) => visit.page_link(),
         ["status", slug, "rss"] if is_own(slug) => visit.link("feed.atom"),
         _ => return None,

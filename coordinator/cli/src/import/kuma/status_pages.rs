@@ -40,6 +40,13 @@ pub(super) fn import(tables: &Tables, monitors: &Monitors, import: &mut Import) 
             }
         }
         set_host(&ordered(&domains, row.id()), &mut page);
+        if !domains.contains_key(&row.id())
+            && tables
+                .setting("entryPage")
+                .is_some_and(|it| it == format!("statusPage-{slug}"))
+        {
+            page.warn("it is the entry page, and has no domain; set `host` to Uptime Kuma's hostname, or visitors will not reach it there");
+        }
         set_logo(row, &mut page);
         set_footer(row, &mut page);
         let incidents = ordered(&incidents, row.id());

@@ -88,3 +88,25 @@ fn a_footer_is_imported_only_if_it_can_be_displayed() {
         assert_eq!(warnings.contains("its footer"), !is_kept, "{footer}");
     }
 }
+
+#[test]
+fn an_entry_page_without_a_domain_needs_a_host() {
+    let domain = json!([{"id": 1, "status_page_id": 1, "domain": "status.example.com"}]);
+    for (entry_page, domains, warnings) in [
+        ("statusPage-acme", json!([]), 1),
+        ("statusPage-acme", domain, 0),
+        ("dashboard", json!([]), 0),
+    ] {
+        let finished = imported(json!({
+            "setting": [{"key": "entryPage", "value": json!(entry_page).to_string()}],
+            "status_page": [{"id": 1, "slug": "acme", "title": "Acme"}],
+            "status_page_cname": domains,
+            "group": [{"id": 1, "name": "All", "status_page_id": 1}],
+            "monitor_group": [{"id": 1, "group_id": 1, "monitor_id": 1}],
+        }));
+        assert_eq!(
+            finished.warnings.concat().matches("set `host`").count(),
+            warnings
+        );
+    }
+}

@@ -162,6 +162,8 @@ fn follow_links(up: &Up, status: u16) {
             "/status/acme/feed.atom?a=b",
         ),
         (DOMAIN, "/rss", "/feed.atom"),
+        (DOMAIN, "/status", "/"),
+        (DOMAIN, "/status-page/", "/"),
         (DOMAIN, "/status/acme", "/"),
         (DOMAIN, "/status/Acme/", "/"),
         (PROXIED, "/status/acme/rss", "/feed.atom"),
