@@ -34,6 +34,7 @@ impl Element {
 }
 
 pub(super) fn nodes(source: &str) -> Vec<Node> {
+    let source = &with_separate_captions(source);
     let events: Vec<_> = Parser::new(source).into_offset_iter().collect();
     let scope = Scope {
         source,
@@ -42,6 +43,37 @@ pub(super) fn nodes(source: &str) -> Vec<Node> {
         indent: 0,
     };
     scope.nodes(&events)
+}
+
+/// Puts blank lines around a caption between two lists, such as `Not affected:`. CommonMark would continue
+/// the previous item with it, as with any hard-wrapped line.
+fn with_separate_captions(source: &str) -> String {
+    let is_unindented =
+        |at: usize| last_line(&source[..at]).is_empty() && !source[at..].starts_with([' ', '\t']);
+    let items = Parser::new(source)
+        .into_offset_iter()
+        .filter(|(event, _)| matches!(event, Event::Start(Tag::Item)));
+    // Items with `+` remain text, where blank lines would be visible.
+    let items: Vec<_> = items
+        .map(|(_, it)| trimmed(source, it))
+        .filter(|it| is_unindented(it.start) && !source[it.start..].starts_with('+'))
+        .collect();
+    let mut separated = source.to_owned();
+    for (item, next) in items.iter().zip(items.iter().skip(1)).rev() {
+        let line = last_line(&source[item.clone()]);
+        let start = item.end - line.len();
+        if start > item.start
+            && is_unindented(start)
+            && line.trim_end_matches("**").ends_with([':', '：'])
+            && source
+                .get(item.end..next.start)
+                .is_some_and(|it| it.trim_ascii().is_empty())
+        {
+            separated.insert(item.end, '\n');
+            separated.insert(start, '\n');
+        }
+    }
+    separated
 }
 
 /// The whole text, or the content of a construct.
@@ -136,8 +168,9 @@ impl Scope<'_> {
                     trimmed(self.source, after_markers('#')..content_end()?),
                 )
             }
+            // An unclosed fence would turn the rest of the text into code.
             Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(_)))
-                if text.starts_with('`') && starts_line() =>
+                if text.starts_with('`') && starts_line() && content_end()? < end =>
             {
                 let code = self
                     .source

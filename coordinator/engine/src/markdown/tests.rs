@@ -42,8 +42,16 @@ fn the_accepted_constructs_are_converted() {
             "<pre><code> a\n\n**b**</code></pre>c",
         ),
         (
-            "```error: full\nunclosed",
-            "<pre><code>error: full\nunclosed</code></pre>",
+            "```error: full\ndisk\n```",
+            "<pre><code>error: full\ndisk</code></pre>",
+        ),
+        (
+            "A:\n- b\nNot:\n- c\n**未：**\n\n1. d",
+            "A:<ul><li>b</li></ul>Not:<ul><li>c</li></ul><strong>未：</strong><ol><li value=\"1\">d</li></ol>",
+        ),
+        (
+            "- a\nwrapped\n- b\n  indented:\n- c\nnested:\n  - d\n- e\nlast:",
+            "<ul><li>a<br>wrapped</li><li>b<br>indented:</li><li>c<br>nested:<ul><li>d</li></ul></li><li>e<br>last:</li></ul>",
         ),
         (
             "- a\n  ```\n  b\n   c\n  ```",
@@ -75,6 +83,8 @@ fn everything_else_remains_text() {
         "# 1 cause\n##\n##a\n---\nb\n===\n\n* * *",
         "+ a\n+ b\n\n503.\n\n-",
         "a  \nb\\\n\n\n    - **c**\n\td",
+        "```ECONNRESET\nretrying```\nSee https://a.test/x",
+        "+ a\nb:\n+ c",
         "~~~\n**a**\n~~~\n```",
         "> ## a\n> ```\n> b\n> ```",
         "![**a**](http://a.test) <http://a.test>",
@@ -149,7 +159,7 @@ fn checked_text(html: &str) -> String {
 
 /// Markers and text, separated by `|`. No word is ASCII, so none is the language of a fence.
 const FRAGMENTS: &str = "\n|\n|\n\n|\r\n| |  |    |\t|*|**|**|`|```|~~~|## |#|- |- |* |+ |7. |7) |> |\
-    [|![|]|[é]: é|[é]|](mailto:)|](data:é)|<é>|<p>|&lt;|\\|_|__|=|\"|/|é|语|\u{a0}";
+    [|![|]|[é]: é|[é]|](mailto:)|](data:é)|<é>|<p>|&lt;|\\|_|__|=|:|\"|/|é|语|\u{a0}";
 
 fn fragment() -> impl Strategy<Value = String> {
     prop::sample::select(FRAGMENTS.split('|').map(str::to_owned).collect::<Vec<_>>())
