@@ -10,7 +10,7 @@ use vigilmon_model::time::Time;
 /// The number of posts kept per page. Older ones are deleted.
 pub const POSTS_MAX: usize = 100;
 /// Longest text of a post, in characters.
-pub const TEXT_MAX: usize = 4_000;
+pub const TEXT_MAX: usize = 8_000;
 
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Post {
@@ -87,7 +87,7 @@ pub fn text(input: &str) -> Result<String, String> {
 #[doc(hidden)]
 pub fn post_text(input: &str, problems: &mut Problems) -> String {
     text(input).unwrap_or_else(|cause| {
-        problems.add("text", cause, "enter a message of at most 4,000 characters");
+        problems.add("text", cause, "enter a message of at most 8,000 characters");
         String::new()
     })
 }

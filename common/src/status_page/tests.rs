@@ -307,7 +307,7 @@ fn post_text_is_normalized() {
     assert!(
         text(&"a".repeat(TEXT_MAX + 1))
             .unwrap_err()
-            .contains("4001")
+            .contains("8001")
     );
 }
 

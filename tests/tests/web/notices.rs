@@ -98,10 +98,10 @@ fn two_notices_are_resolved_and_corrected_separately() {
 
     browser.press("#post-2 a[href$='/edit']");
     wait_for_value(&browser, "#edited-text", "Results are slwo.");
-    let long = "a".repeat(4_001);
+    let long = "a".repeat(8_001);
     fill(&browser, &[("edited-text", &long)]);
     browser.press("#edit-post button");
-    wait_for_text(&browser, "#edited-text-wrong", "4001 characters");
+    wait_for_text(&browser, "#edited-text-wrong", "8001 characters");
     wait_for_value(&browser, "#edited-text", &long);
     assert_responsive_and_accessible(&browser, "the form that edits a post");
     fill(&browser, &[("edited-text", "Results are slow.")]);

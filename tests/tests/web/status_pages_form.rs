@@ -248,14 +248,14 @@ fn editors_can_post_updates_and_viewers_cannot() {
     viewer.open(&up.url("/publish/pages/acme"));
     wait_for_heading(&viewer, "Acme");
 
-    let long = "a".repeat(4_001);
+    let long = "a".repeat(8_001);
     write(&browser, "text", &long);
     browser.press("input[value=identified]");
     browser.press("#post button.main");
     wait::until_true(
         "the form rejects the text as too long",
         WAIT_TIMEOUT,
-        || browser.text("#text-wrong").contains("4001 characters"),
+        || browser.text("#text-wrong").contains("8001 characters"),
     );
     assert_eq!(value(&browser, "text"), long);
     let chosen = "document.querySelector('#post input:checked').value";

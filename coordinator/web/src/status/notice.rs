@@ -19,6 +19,7 @@ pub(super) struct NoticeView<'a> {
     link: Option<String>,
     /// Newest first.
     posts: Vec<PostView>,
+    is_collapsed: bool,
 }
 
 /// The template escapes user input.
@@ -61,6 +62,7 @@ impl<'a> NoticeView<'a> {
             heading: notice.title.unwrap_or(texts.notice.as_str()),
             state: details.notice_status(page, notice).as_str(),
             posts: posts.collect(),
+            is_collapsed: is_listed && !notice.is_open(),
             link,
         }
     }

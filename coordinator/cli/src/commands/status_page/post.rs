@@ -40,7 +40,7 @@ pub(crate) struct PostArgs {
         value_parser = PossibleValuesParser::new(PostStatus::ALL.map(PostStatus::as_str))
     )]
     status: Option<String>,
-    /// Text of the post, at most 4,000 characters. Supports basic Markdown. Use @FILE to read it
+    /// Text of the post, at most 8,000 characters. Supports basic Markdown. Use @FILE to read it
     /// from a file, or - to read it from standard input
     #[arg(
         long,

@@ -252,3 +252,25 @@ fn the_post_form_of_an_incident_neither_resolves_other_entries_nor_opens_a_secon
         .shows("Too late");
     assert_eq!(summary(&visitor)["posts"][0]["status"], "resolved");
 }
+
+#[test]
+fn a_long_write_up_fits_the_form_and_is_collapsed_only_on_the_status_page() {
+    let (acme, visitor) = start(0);
+    let (operator, text) = (Visitor::operator(&acme.up), "障".repeat(8_000));
+    operator
+        .post(
+            "/publish/pages/acme",
+            &[("status", "resolved"), ("text", &text)],
+        )
+        .expect(303);
+    visitor
+        .get("/status/acme")
+        .shows("<details><summary><span>Resolved");
+    assert!(
+        !visitor
+            .get("/status/acme/notices/1")
+            .shows(&text)
+            .body
+            .contains("<details")
+    );
+}
