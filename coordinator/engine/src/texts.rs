@@ -56,8 +56,6 @@ texts! {
     monitoring,
     resolved,
     follow_up,
-    days_ago,
-    pub today,
     uptime,
     uptime_in,
     pub no_data,
@@ -252,10 +250,6 @@ impl Texts {
         let mut chars = self.status(impact.status()).chars();
         let first = chars.next().into_iter().flat_map(char::to_uppercase);
         first.chain(chars).collect()
-    }
-
-    pub fn days_ago(&self, days: u32) -> String {
-        self.days_ago.replace("{days}", &days.to_string())
     }
 
     pub fn bar(&self, days: u32) -> String {

@@ -31,7 +31,7 @@ fn the_response_times_of_the_demo_fit_a_phone_in_both_color_schemes() {
         browser.show_as(360, is_dark);
         browser.open(&up.url("/status/demo"));
         wait_for(&browser, "document.querySelector('.response span') != null");
-        assert_eq!(browser.eval(MEASURE_LINE), "32,true,true");
+        assert_eq!(browser.eval(MEASURE_LINE), "19,true,true");
         assert_eq!(browser.accessibility_findings(), [""; 0]);
         assert_eq!(browser.errors(), [""; 0]);
     }

@@ -18,9 +18,11 @@ const HEIGHT: f64 = 36.0;
 const DAY_HEIGHT: f64 = 25.0;
 /// The minimum height of maintenance, so that short windows are visible.
 const MAINTENANCE_MIN: f64 = 6.0;
-/// The marker of a notice is above a day without downtime.
-const MARKER_TOP: f64 = 4.0;
-const MARKER_HEIGHT: f64 = 4.0;
+/// The height of the track of days without data.
+const TRACK_HEIGHT: f64 = 8.0;
+/// The marker of a notice is below its day.
+const MARKER_TOP: f64 = 38.0;
+const MARKER_HEIGHT: f64 = 3.0;
 /// Less downtime in a day has a milder color.
 const BRIEF_MAX: Duration = Duration::from_mins(15);
 
@@ -83,14 +85,14 @@ impl Bar {
         let is_same_run =
             |a: &Uptime, b: &Uptime| has_data(a) == has_data(b) && !is_marked(a) && !is_marked(b);
         for run in days.chunk_by(is_same_run) {
-            let line = format!("M{x} {}h{}", HEIGHT - DAY_HEIGHT / 2.0, width(run.len()));
+            let line = |height: f64| format!("M{x} {}h{}", HEIGHT - height / 2.0, width(run.len()));
             if run.iter().any(has_data) {
-                bar.known.push_str(&line);
+                bar.known.push_str(&line(DAY_HEIGHT));
                 for (index, day) in run.iter().enumerate() {
                     bar.add_day(x + index * DAY_WIDTH, day, is_marked(day), now, texts);
                 }
             } else {
-                bar.unknown.push_str(&line);
+                bar.unknown.push_str(&line(TRACK_HEIGHT));
                 let ends = run.first().into_iter().chain(run[1..].last());
                 let dates: Vec<String> = ends.map(date_of).collect();
                 bar.notes.push(Note {
@@ -263,7 +265,7 @@ mod tests {
             [&marked.posted_degraded, &marked.posted_down],
             ["M8 11h6v25h-6z", "M16 11h6v25h-6z"]
         );
-        assert_eq!(marked.markers, "M8 4h6v4h-6zM16 4h6v4h-6zM24 4h6v4h-6z");
+        assert_eq!(marked.markers, "M8 38h6v3h-6zM16 38h6v3h-6zM24 38h6v3h-6z");
         assert_eq!(
             marked.notes[..4],
             [
@@ -282,7 +284,7 @@ mod tests {
             Bar::of(&days, &[], now, texts),
             Bar {
                 width: 62,
-                unknown: "M0 23.5h14".to_owned(),
+                unknown: "M0 32h14".to_owned(),
                 known: "M16 23.5h46".to_owned(),
                 gaps: "M40 11h6v5h-6z".to_owned(),
                 maintenance: "M48 11h6v25h-6z".to_owned(),

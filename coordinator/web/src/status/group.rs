@@ -30,7 +30,6 @@ pub(super) struct Group<'a> {
     is_open: bool,
     entries: Vec<EntryView<'a>>,
     bar_label: String,
-    days_ago: String,
 }
 
 /// The template escapes user input.
@@ -71,7 +70,6 @@ pub(super) fn groups<'a>(view: &'a View, texts: &'static Texts) -> Vec<Group<'a>
                 .map(|one| entry_view(one, view.now, texts))
                 .collect(),
             bar_label: texts.bar(DAYS),
-            days_ago: texts.days_ago(DAYS),
         }
     };
     view.groups().into_iter().map(group).collect()

@@ -4,8 +4,8 @@ use askama::Template;
 use askama::filters::HtmlSafe;
 use vigilmon_api::markdown::Markdown;
 use vigilmon_api::texts::{Texts, utc};
-use vigilmon_common::status_page::StatusPage;
-use vigilmon_common::status_page::notice::{Notice, PageDetails};
+use vigilmon_common::status_page::notice::{Impact, Notice, PageDetails};
+use vigilmon_common::status_page::{Post, StatusPage};
 
 const PATH_PREFIX: &str = "notices/";
 
@@ -31,6 +31,8 @@ struct PostView {
     status: &'static str,
     at: String,
     at_text: String,
+    /// The state and text of each impact that still applies. Only the latest post of an open notice has them.
+    current_impacts: Vec<(&'static str, String)>,
     impacts: Vec<String>,
     text: Markdown,
 }
@@ -47,9 +49,24 @@ impl<'a> NoticeView<'a> {
         texts: &'static Texts,
     ) -> Self {
         let is_listed = link.is_some();
+        let is_current = |post: &Post| notice.is_open() && post.number == notice.current.number;
+        let styled = |(impact, names): (Impact, Vec<String>)| {
+            Some((impact.status().as_str(), texts.impact_line(impact, &names)?))
+        };
         let posts = notice.posts.iter().rev().map(|&post| PostView {
             status: texts.post_label(details, post),
-            impacts: texts.impacts(page, details, notice, post),
+            current_impacts: match is_current(post) {
+                true => details
+                    .names_as_of(page, notice, post)
+                    .into_iter()
+                    .filter_map(styled)
+                    .collect(),
+                false => Vec::new(),
+            },
+            impacts: match is_current(post) {
+                true => Vec::new(),
+                false => texts.impacts(page, details, notice, post),
+            },
             at: post.at.to_rfc3339(),
             at_text: utc(post.at),
             text: match is_listed {

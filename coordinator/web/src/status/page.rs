@@ -23,7 +23,7 @@ use super::document::{CACHING, Document};
 use super::group::{Group, groups};
 use super::maintenance::{Announcement, announcements};
 use super::notice::{self, NoticeView};
-use super::view::{Entry, View};
+use super::view::{DAYS, Entry, View};
 use super::visit::Mount;
 
 /// The maximum number of entries named below the headline.
@@ -86,6 +86,8 @@ struct Page<'a> {
     open: Vec<NoticeView<'a>>,
     announcements: Vec<Announcement>,
     groups: Vec<Group<'a>>,
+    /// The caption of all bars.
+    period: String,
     past: Vec<NoticeView<'a>>,
     today: String,
     now: String,
@@ -181,6 +183,7 @@ pub(super) fn page(
             Some(_) => Vec::new(),
             None => groups(view, texts),
         },
+        period: texts.bar(DAYS),
         past: listed(false, PAST_MAX),
         today: date(view.now),
         now: view.now.to_rfc3339(),
