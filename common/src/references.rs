@@ -15,7 +15,7 @@
 //! The caller commits the [`Updates`] together with the edit. To add a kind of referrer, add it to
 //! [`Referrers`] and [`Updates`], and implement `Referrer` for it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use vigilmon_model::id::{ChannelId, MonitorId};
@@ -356,12 +356,21 @@ impl Referrer for StatusPage {
             .entries
             .iter()
             .filter_map(|entry| removed.get(&entry.watched));
-        let lost = lost.map(Name::as_str).collect::<Vec<_>>().join(", ");
+        let mut seen = HashSet::new();
+        let mut lost: Vec<_> = lost
+            .map(Name::to_string)
+            .filter(|it| seen.insert(it.clone()))
+            .collect();
         if lost.is_empty() {
             return None;
         }
-        self.entries
-            .retain(|entry| !removed.contains_key(&entry.watched));
+        let components = self.remove_deleted(|id| removed.contains_key(id));
+        lost.extend(
+            components
+                .iter()
+                .map(|name| format!("the entire component {name}")),
+        );
+        let lost = lost.join(", ");
         Some(match self.entries.is_empty() {
             true => format!(
                 "status page {} is empty without {lost}; edit or remove it",

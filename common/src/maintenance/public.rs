@@ -1,7 +1,7 @@
 //! The maintenance windows that a status page announces. Their names and reasons stay private.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use vigilmon_model::id::SilenceId;
@@ -109,7 +109,13 @@ impl MaintenanceLog {
                 (valid.from..valid.to).contains(&time) && revision.matches(identity)
             })
         });
-        matching.map(|(name, _)| name.clone()).collect()
+        // The members of a component have the same name.
+        let mut seen = BTreeSet::new();
+        matching
+            .map(|(name, _)| name)
+            .filter(|it| seen.insert(*it))
+            .cloned()
+            .collect()
     }
 }
 

@@ -15,8 +15,8 @@ use vigilmon_model::{duration, server_names};
 
 use super::notice::PageDetails;
 use super::{
-    Accent, Language, Logo, NOTIFY_AFTER_DEFAULT, PageEntry, PasswordHash, Slug, StatusPage,
-    public_text,
+    Accent, Component, Language, Logo, NOTIFY_AFTER_DEFAULT, PageEntry, PasswordHash, Slug,
+    StatusPage, public_text,
 };
 
 /// The maximum number of entries on a page.
@@ -210,24 +210,38 @@ impl StatusPageDraft {
             problems.add("monitors", message, remedy);
             return Vec::new();
         }
-        let mut names = BTreeSet::new();
+        let mut listed = BTreeSet::new();
         let mut follows_public_name = false;
         let entries = texts.into_iter().filter_map(|text| {
             let entry = entry(text, follows_public_name, context, problems);
             follows_public_name = text.contains('=');
             let entry = entry?;
-            if !names.insert((entry.group.clone(), entry.name.clone())) {
-                let mut message = format!("two entries are named `{}`", entry.name);
-                if !entry.group.is_empty() {
-                    message.push_str(&format!(" in group `{}`", entry.group));
-                }
-                let remedy =
-                    "give one of them a different public name or group: GROUP/NAME=PUBLIC NAME";
-                problems.add("monitors", message, remedy);
+            if !listed.insert((entry.group.clone(), entry.name.clone(), entry.watched)) {
+                let message = format!("`{}` is listed twice", excerpt(text));
+                problems.add(
+                    "monitors",
+                    message,
+                    "remove one, or give it a different public name or group",
+                );
             }
             Some(entry)
         });
-        entries.collect()
+        let entries: Vec<_> = entries.collect();
+        for component in Component::all(&entries)
+            .iter()
+            .filter(|it| it.keys.is_empty())
+        {
+            let message = format!(
+                "every member of the component `{}` is also in another entry",
+                component.first.name
+            );
+            problems.add(
+                "monitors",
+                message,
+                "give it a monitor or heartbeat that no other entry of the page lists",
+            );
+        }
+        entries
     }
 
     fn host(&self, public_url: Option<&Url>, problems: &mut Problems) -> Option<String> {

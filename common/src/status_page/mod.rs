@@ -14,6 +14,7 @@ use vigilmon_model::id::{MonitorId, ProjectId, StatusPageId};
 use vigilmon_model::time::Time;
 
 mod appearance;
+mod component;
 mod draft;
 mod image;
 mod links;
@@ -28,6 +29,8 @@ mod status;
 pub mod subscriber;
 
 pub use appearance::{Accent, LOGO_MAX, Language, Logo, LogoKind};
+#[doc(hidden)]
+pub use component::Component;
 pub use draft::{ENTRIES_MAX, EntryParts, Known, StatusPageDraft, host_taken};
 pub use links::{Text, parts};
 pub use password::{Digest, PasswordHash, VerifiedReaders, parse_password};

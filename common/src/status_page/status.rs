@@ -124,6 +124,21 @@ pub struct EntryStatus {
 }
 
 impl EntryStatus {
+    /// The status of a component: the worst of its active members, or else that of the first.
+    #[must_use]
+    pub fn combined(members: &[Self]) -> Option<Self> {
+        let active = members.iter().filter(|it| it.inactivity.is_none());
+        let mut worst = *active
+            .max_by_key(|it| it.standing.status)
+            .or(members.first())?;
+        let down = members
+            .iter()
+            .filter(|it| it.measured() == Some(PublicStatus::Down));
+        let since = |it: &Self| it.standing.since;
+        worst.standing.since = down.map(since).min().or(members.iter().map(since).max())?;
+        Some(worst)
+    }
+
     /// The status that counts toward that of the page. An inactive entry has none.
     #[must_use]
     pub fn measured(&self) -> Option<PublicStatus> {

@@ -112,8 +112,14 @@ fn an_entry_has_a_group_and_a_public_name_of_its_own() {
         (&["/api"], "`/api` is not a valid entry"),
         (&["api=a\u{1b}b"], "on a single line"),
         (&["api=Paris", "Texas"], "write a comma in a public name as"),
-        (&["EU/api=Web", "EU/shop=Web"], "named `Web` in group `EU`"),
-        (&["api", "shop=api"], "two entries are named `api`"),
+        (
+            &["EU/api=Web", "EU/api=Web"],
+            "`EU/api=Web` is listed twice",
+        ),
+        (
+            &["api=Web", "shop=Web", "api", "EU/shop"],
+            "every member of the component `Web`",
+        ),
     ] {
         let error = read(invalid).unwrap_err();
         assert!(error.contains(expected), "{invalid:?}: {error}");
@@ -324,4 +330,57 @@ fn a_page_stores_only_a_logo_that_browsers_display() {
             .unwrap_err()
             .contains("not closed")
     );
+}
+
+#[test]
+fn a_component_ends_with_its_last_exclusive_member() {
+    let monitors = [
+        "api=API",
+        "shop=Shop",
+        "nightly import=API",
+        "nightly import=Shop",
+    ]
+    .map(str::to_owned)
+    .into();
+    let mut page = check(&StatusPageDraft {
+        monitors,
+        ..draft()
+    })
+    .unwrap();
+    let [api, shop, shared] = [1, 2, 3].map(|it| MonitorId::from_bytes([it; 16]));
+    let keys = |page: &StatusPage| Vec::from_iter(page.components().into_iter().map(|it| it.keys));
+    assert_eq!(keys(&page), [[api], [shop]]);
+    assert_eq!(page.remove_deleted(|it| *it == api), ["API"]);
+    assert_eq!(keys(&page), [[shop, shared]]);
+    assert!(page.remove_deleted(|it| *it == shop).is_empty());
+    assert_eq!(keys(&page), [[shared]]);
+}
+
+#[test]
+fn a_component_has_the_worst_status_of_its_active_members() {
+    let active = |status, since| EntryStatus {
+        standing: PageEntryStatus {
+            status,
+            since: Time::from_secs(since),
+        },
+        inactivity: None,
+    };
+    let paused = |since| EntryStatus {
+        inactivity: Some(Inactivity::Paused),
+        ..active(Unknown, since)
+    };
+    for (members, expected) in [
+        (
+            [active(Up, 1), active(Down, 5), active(Down, 3)],
+            active(Down, 3),
+        ),
+        (
+            [active(Up, 7), active(Degraded, 5), active(Unknown, 3)],
+            active(Degraded, 7),
+        ),
+        ([paused(9), active(Up, 1), active(Up, 2)], active(Up, 9)),
+        ([paused(1), paused(2), paused(3)], paused(3)),
+    ] {
+        assert_eq!(EntryStatus::combined(&members), Some(expected));
+    }
 }

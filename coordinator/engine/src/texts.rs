@@ -198,7 +198,8 @@ impl Texts {
             PublicStatus::Unknown => &self.unknown,
             PublicStatus::Maintenance => &self.maintenance,
             PublicStatus::Degraded => &self.degraded,
-            PublicStatus::Partial | PublicStatus::Down => &self.down,
+            PublicStatus::Partial => &self.some_down,
+            PublicStatus::Down => &self.down,
         }
     }
 
@@ -261,10 +262,15 @@ impl Texts {
     }
 
     /// The title and text of the feed entry for the start of an outage.
-    pub fn outage_started(&self, name: &str, time: &str) -> (String, String) {
+    pub fn outage_started(&self, name: &str, is_combined: bool, time: &str) -> (String, String) {
         // The name is inserted last, because it may contain a placeholder.
         let fill = |text: &str| text.replace("{time}", time).replace("{name}", name);
-        (fill(&self.started_title), fill(&self.started_text))
+        // "API is down" would overstate the failure of one member.
+        let title = match is_combined {
+            true => format!("{}{}{name}", self.impact_label(Impact::Down), self.colon),
+            false => fill(&self.started_title),
+        };
+        (title, fill(&self.started_text))
     }
 
     /// The title and text of the feed entry for the end of an outage.

@@ -19,10 +19,12 @@ pub static STATUS_PAGE: Table<v1::StatusPage> = Table {
         key("title", Text(page!(title)), "Page title").required()
             .flag("--title <TEXT>"),
         key("monitors", Names(page!(monitors)),
-            "Up to 200 monitors and heartbeats to show, each as [GROUP/]NAME[=PUBLIC NAME]").required()
+            "Up to 200 monitors and heartbeats to show, each as [GROUP/]NAME[=PUBLIC NAME]. \
+            Those with the same group and public name appear as one entry").required()
             .flag_with_help("--monitors <ENTRY>",
-                "Up to 200 monitors and heartbeats to show, each as [GROUP/]NAME[=PUBLIC NAME]; \
-                put a backslash before a comma that is part of an entry"),
+                "Up to 200 monitors and heartbeats to show, each as [GROUP/]NAME[=PUBLIC NAME]. \
+                Those with the same group and public name appear as one entry. \
+                Put a backslash before a comma that is part of an entry"),
         key("logo", Image(page!(logo)), "Logo next to the title: an SVG or PNG file of at most 100 kB")
             .flag("--logo <FILE>"),
         key("accent", Text(page!(accent)), "Header color as '#RRGGBB'")

@@ -43,6 +43,8 @@ pub use log::{Judged, UptimeLog, next_mark, until_next_mark};
 pub use outage::outages;
 pub(crate) use outage::since_last_jump;
 pub use query::UptimeAt;
+#[doc(hidden)]
+pub use query::components::{CombinedPeriod, ComponentUptime};
 pub use spans::{Span, Spans};
 pub use timeline::{Observed, Timeline};
 

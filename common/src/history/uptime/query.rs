@@ -13,6 +13,8 @@ use super::{
     Timeline, Uptime, UptimeLog,
 };
 
+pub(super) mod components;
+
 /// A new monitor gets its first status only after it is stored. If it cannot be evaluated within this
 /// time of its creation, the gap does not count as observed, which would report 100% uptime.
 const CREATION_MAX: Duration = Duration::from_secs(1);
@@ -93,25 +95,7 @@ impl<'a> UptimeAt<'a> {
     /// Like [`Self::of`], for each of the last `days` days up to today.
     #[must_use]
     pub fn daily(&self, id: MonitorId, created: Time, evaluation: Judged, days: u32) -> Daily {
-        let view = self.monitor_view(id, created, evaluation);
-        let today = self.now.floor(DAY);
-        let day = |back: u32| Span {
-            from: today - DAY * back,
-            to: today - DAY * back + DAY,
-        };
-        let whole = Span {
-            from: day(days.saturating_sub(1)).from,
-            to: self.now,
-        };
-        Daily {
-            whole: view.measure(whole),
-            days: (0..days)
-                .rev()
-                .map(|back| view.measure(day(back)))
-                .collect(),
-            outages: view.outages(whole),
-            periods: view.periods(whole),
-        }
+        self.monitor_view(id, created, evaluation).daily(days)
     }
 
     /// When a monitor or heartbeat was up, down or unobserved within a window.
@@ -132,6 +116,14 @@ impl<'a> UptimeAt<'a> {
             ran,
             outages: outages.collect(),
             unevaluated: view.unevaluated,
+        }
+    }
+
+    /// These UTC days, including today so far.
+    fn last_days(&self, days: u32) -> Span {
+        Span {
+            from: self.now.floor(DAY) - DAY * days.saturating_sub(1),
+            to: self.now,
         }
     }
 
@@ -270,6 +262,24 @@ struct MonitorView<'a> {
 }
 
 impl MonitorView<'_> {
+    fn daily(&self, days: u32) -> Daily {
+        let today = self.at.now.floor(DAY);
+        let day = |back: u32| Span {
+            from: today - DAY * back,
+            to: today - DAY * back + DAY,
+        };
+        let whole = self.at.last_days(days);
+        Daily {
+            whole: self.measure(whole),
+            days: (0..days)
+                .rev()
+                .map(|back| self.measure(day(back)))
+                .collect(),
+            outages: self.outages(whole),
+            periods: self.periods(whole),
+        }
+    }
+
     fn measure(&self, span: Span) -> Uptime {
         let span = self.clip_to_lifetime(span);
         let count = count(self.spans(), span);

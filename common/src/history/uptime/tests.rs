@@ -13,6 +13,7 @@ use crate::incident::{
     TransitionKind,
 };
 
+mod components;
 mod jumps;
 mod windows;
 

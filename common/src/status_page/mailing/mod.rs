@@ -13,6 +13,7 @@ use crate::silence::Window;
 
 use super::{Post, StatusPage};
 
+mod components;
 mod outages;
 mod progress;
 mod retry;
@@ -57,9 +58,10 @@ impl Event {
     pub fn is_shown(&self, page: &StatusPage, posts: &[Post]) -> bool {
         match self {
             Self::Post(number) => posts.iter().any(|post| post.number == *number),
-            Self::OutagesStarted(outages) | Self::OutagesEnded(outages) => outages
-                .iter()
-                .any(|outage| page.entries.iter().any(|it| it.watched == outage.watched)),
+            Self::OutagesStarted(outages) | Self::OutagesEnded(outages) => {
+                let mut keys = page.components().into_iter().flat_map(|it| it.keys);
+                keys.any(|key| outages.iter().any(|it| it.watched == key))
+            }
             Self::Maintenance(..) => true,
         }
     }

@@ -136,9 +136,10 @@ impl PageDetails {
         }
         let affected = self.affected_by(notice);
         let impacts = page
-            .entries
-            .iter()
-            .filter_map(|it| affected.impact(it.watched));
+            .components()
+            .into_iter()
+            .flat_map(|it| it.keys)
+            .filter_map(|it| affected.impact(it));
         impacts.max().unwrap_or(PublicStatus::Degraded)
     }
 
@@ -171,7 +172,7 @@ impl PageDetails {
     /// The public names of the entries that any post of a notice lists.
     #[must_use]
     pub fn listed_names(&self, page: &StatusPage, notice: &Notice<'_>) -> Vec<String> {
-        labels(page, |id| self.lists(notice, id))
+        labels(page, |keys| self.lists(notice, keys))
     }
 
     /// The periods in which a notice listed an entry as degraded or down, by entry.
@@ -228,9 +229,12 @@ impl PageDetails {
         }
     }
 
-    pub(super) fn lists(&self, notice: &Notice<'_>, entry: MonitorId) -> bool {
+    pub(super) fn lists(&self, notice: &Notice<'_>, keys: &[MonitorId]) -> bool {
         let mut posts = notice.posts.iter();
-        posts.any(|post| self.impacts(post.number).contains_key(&entry))
+        posts.any(|post| {
+            keys.iter()
+                .any(|it| self.impacts(post.number).contains_key(it))
+        })
     }
 
     fn impacts(&self, post: u64) -> &Impacts {
@@ -244,15 +248,20 @@ fn worse(a: PageEntryStatus, b: PageEntryStatus) -> PageEntryStatus {
     std::cmp::max_by_key(a, b, |it| (it.status, Reverse(it.since)))
 }
 
-/// The public names of the entries whose impact is among `wanted`.
+/// The public names of the entries whose worst impact is among `wanted`.
 fn names_with(page: &StatusPage, impacts: &Impacts, wanted: &[Impact]) -> Vec<String> {
-    labels(page, |id| {
-        impacts.get(&id).is_some_and(|it| wanted.contains(it))
+    if impacts.is_empty() {
+        return Vec::new();
+    }
+    labels(page, |keys| {
+        let own = keys.iter().filter_map(|it| impacts.get(it));
+        own.max_by_key(|it| it.status())
+            .is_some_and(|it| wanted.contains(it))
     })
 }
 
-/// The current public names of the matching entries, in display order.
-pub(super) fn labels(page: &StatusPage, matches: impl Fn(MonitorId) -> bool) -> Vec<String> {
-    let entries = page.entries.iter().filter(|entry| matches(entry.watched));
-    entries.map(|entry| page.label(entry)).collect()
+/// The current public names of the components whose keys match, in display order.
+pub(super) fn labels(page: &StatusPage, matches: impl Fn(&[MonitorId]) -> bool) -> Vec<String> {
+    let components = page.components().into_iter().filter(|it| matches(&it.keys));
+    components.map(|it| page.label(it.first)).collect()
 }

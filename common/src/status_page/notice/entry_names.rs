@@ -9,7 +9,7 @@ use vigilmon_model::text::excerpt;
 
 use super::affected::labels;
 use super::{Impact, Impacts, PageDetails, Post, PostDraft, title, title_key};
-use crate::status_page::{ENTRIES_MAX, PageEntry, StatusPage};
+use crate::status_page::{Component, ENTRIES_MAX, StatusPage};
 
 impl PageDetails {
     /// The impacts that a draft sets. Invalid entries are added to `problems`.
@@ -26,8 +26,9 @@ impl PageDetails {
         let mut impacts = Impacts::from_iter(degraded.into_iter().map(|id| (id, Impact::Degraded)));
         impacts.extend(down.into_iter().map(|id| (id, Impact::Down)));
 
-        let conflicting = labels(page, |id| {
-            recovered.contains(&id) && impacts.contains_key(&id)
+        let conflicting = labels(page, |keys| {
+            keys.iter()
+                .any(|id| recovered.contains(id) && impacts.contains_key(id))
         });
         if !conflicting.is_empty() {
             let names = conflicting.join("`, `");
@@ -36,8 +37,10 @@ impl PageDetails {
         }
         let title = title(&draft.title, &mut Problems::none());
         let notice = self.target(posts, title.as_deref(), draft.notice);
-        let is_listed = |id| notice.as_ref().is_some_and(|it| self.lists(it, id));
-        let unlisted = labels(page, |id| recovered.contains(&id) && !is_listed(id));
+        let is_listed = |keys: &[MonitorId]| notice.as_ref().is_some_and(|it| self.lists(it, keys));
+        let unlisted = labels(page, |keys| {
+            keys.iter().any(|id| recovered.contains(id)) && !is_listed(keys)
+        });
         if !unlisted.is_empty() {
             let message = format!("this notice never listed `{}`", unlisted.join("`, `"));
             let remedy = "use the title of the open notice that affects the entry";
@@ -48,7 +51,7 @@ impl PageDetails {
     }
 }
 
-/// Finds entries by `[GROUP/]PUBLIC NAME` or ID. Unknown and ambiguous ones are added to `problems`.
+/// The keys of entries, by `[GROUP/]PUBLIC NAME` or ID. Unknown and ambiguous ones are added to `problems`.
 fn find_entries(
     page: &StatusPage,
     field: &str,
@@ -61,24 +64,32 @@ fn find_entries(
         problems.add(field, message, format!("list at most {ENTRIES_MAX}"));
         return ids;
     }
-    let keys = |entry: &PageEntry| {
-        [
-            name_key(&entry.name),
-            name_key(&format!("{}/{}", entry.group, entry.name)),
-            name_key(&entry.watched.to_string()),
-        ]
+    let spellings = |it: &Component<'_>| {
+        let names = [
+            it.first.name.clone(),
+            format!("{}/{}", it.first.group, it.first.name),
+        ];
+        Vec::from_iter(
+            names
+                .into_iter()
+                .chain(it.keys.iter().map(ToString::to_string))
+                .map(|it| name_key(&it)),
+        )
     };
-    let entries = page.entries.iter();
-    let entries: Vec<_> = entries
-        .map(|entry| (entry.watched, page.label(entry), keys(entry)))
+    let components = page.components();
+    let entries: Vec<_> = components
+        .iter()
+        .map(|it| (&it.keys, page.label(it.first), spellings(it)))
         .collect();
     for name in names.iter().map(|name| name.trim()) {
         let key = name_key(name);
         let exact = entries.iter().find(|(_, label, _)| label == name);
-        let mut similar = entries.iter().filter(|(.., keys)| keys.contains(&key));
+        let mut similar = entries
+            .iter()
+            .filter(|(.., spellings)| spellings.contains(&key));
         match exact.or_else(|| similar.next()) {
-            Some((id, ..)) if exact.is_some() || similar.all(|(other, ..)| other == id) => {
-                ids.insert(*id);
+            Some((keys, ..)) if exact.is_some() || similar.all(|(other, ..)| other == keys) => {
+                ids.extend(*keys);
             }
             Some(_) => errors.push(format!("`{}` matches several entries", excerpt(name))),
             None => errors.push(format!("`{}` is not an entry of this page", excerpt(name))),

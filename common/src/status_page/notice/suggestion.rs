@@ -16,7 +16,8 @@ pub struct Suggestion {
 }
 
 impl PageDetails {
-    /// The post for an incident of the entries `own`, if a notice lists one of them or has `name` as its title.
+    /// The post for an incident of the components with the keys `own`, if a notice lists one of them or has
+    /// `name` as its title.
     #[must_use]
     pub fn suggest(
         &self,
@@ -29,10 +30,8 @@ impl PageDetails {
     ) -> Option<Suggestion> {
         let name = title(name, &mut Problems::none());
         let mut notices = self.notices(posts);
-        notices.retain(|it| {
-            (name.is_some() && it.has_title(name.as_deref()))
-                || own.iter().any(|id| self.lists(it, *id))
-        });
+        notices
+            .retain(|it| (name.is_some() && it.has_title(name.as_deref())) || self.lists(it, own));
         // A notice without a post since the incident began may be about another problem, which continues.
         let is_recovery = |it: &&Notice<'_>| has_recovered && it.latest().at >= started_at;
         let notice = notices
@@ -46,10 +45,10 @@ impl PageDetails {
         };
         if is_recovery(&notice) {
             let affected = self.affected_by(notice);
-            let impacted = page
-                .watched()
-                .into_iter()
-                .filter(|it| affected.impact(*it).is_some());
+            let components = page.components().into_iter();
+            let impacted = components
+                .filter(|it| it.keys.iter().any(|key| affected.impact(*key).is_some()))
+                .map(|it| it.keys[0]);
             let (recovered, others): (Vec<_>, Vec<_>) = impacted.partition(|it| own.contains(it));
             match others.is_empty() {
                 true => suggestion.status = PostStatus::Resolved,

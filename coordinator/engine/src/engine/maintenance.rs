@@ -135,7 +135,14 @@ impl ProjectState {
     pub(crate) fn entry_statuses(&self, ids: &[MonitorId], now: Time) -> Vec<Option<EntryStatus>> {
         let measured = ids.iter().zip(self.measured_statuses(ids));
         let current = measured.map(|(id, status)| status.map(|it| self.apply_flapping(*id, it)));
-        let statuses = self.apply_maintenance(ids, current.collect(), now);
+        self.with_inactivity(ids, self.apply_maintenance(ids, current.collect(), now))
+    }
+
+    pub(super) fn with_inactivity(
+        &self,
+        ids: &[MonitorId],
+        statuses: Vec<Option<PageEntryStatus>>,
+    ) -> Vec<Option<EntryStatus>> {
         let (monitors, heartbeats) = (self.statuses.read(), self.heartbeat_statuses.read());
         let entry = |(id, status): (&MonitorId, Option<PageEntryStatus>)| {
             let monitor = monitors.get(id).map(|it| it.status);

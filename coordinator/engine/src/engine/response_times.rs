@@ -52,7 +52,9 @@ fn published_monitors(directory: &Directory) -> HashSet<MonitorId> {
     let pages = directory.status_pages().values();
     pages
         .filter(|public| directory.page_details(public.page.id).response_times)
-        .flat_map(|public| public.page.watched())
+        .flat_map(|public| public.page.components())
+        .filter(|it| !it.is_combined())
+        .map(|it| it.first.watched)
         .filter(|id| directory.compact_by_id(*id).is_some())
         .collect()
 }

@@ -1,7 +1,9 @@
 //! The text of a subscriber email, in the page's language. It includes only what the page shows.
 
-use vigilmon_common::id::MonitorId;
+use std::collections::HashSet;
+
 use vigilmon_common::status_page::mailing::{Announcement, Event, Outage, WindowChange};
+use vigilmon_common::status_page::notice::Impact;
 use vigilmon_common::status_page::{PostStatus, StatusPage};
 
 use crate::engine::SubscriberEmail;
@@ -123,13 +125,24 @@ fn of_post(number: u64, email: &SubscriberEmail, page_url: &str, texts: &Texts) 
 fn of_outages(outages: &[Outage], have_ended: bool, page: &StatusPage, texts: &Texts) -> Update {
     let mut names = Vec::new();
     let mut update = Update::default();
-    for outage in outages {
-        let Some(name) = public_name(page, outage.watched) else {
+    let (mut seen, mut has_combined) = (HashSet::new(), false);
+    // A monitor may be listed in several groups.
+    for component in page
+        .components()
+        .iter()
+        .filter(|it| seen.insert(it.keys.clone()))
+    {
+        let own = outages
+            .iter()
+            .filter(|it| component.keys.contains(&it.watched));
+        let Some(outage) = own.min_by_key(|it| it.since) else {
             continue;
         };
+        let name = page.label(component.first);
+        has_combined |= component.is_combined();
         let (heading, text) = match outage.ended_at.filter(|_| have_ended) {
             Some(end) => texts.outage_ended(&name, &utc(end), end.since(outage.since)),
-            None => texts.outage_started(&name, &utc(outage.since)),
+            None => texts.outage_started(&name, component.is_combined(), &utc(outage.since)),
         };
         update.heading = heading;
         update.paragraphs.push(text);
@@ -138,6 +151,7 @@ fn of_outages(outages: &[Outage], have_ended: bool, page: &StatusPage, texts: &T
     if names.len() > 1 {
         let heading = match have_ended {
             true => &texts.email_outages_ended,
+            false if has_combined => &texts.impact_label(Impact::Down),
             false => &texts.email_outages_started,
         };
         update.heading.clone_from(heading);
@@ -188,8 +202,13 @@ fn of_maintenance(
     if !announcement.recurrence.is_empty() && change != WindowChange::Canceled {
         paragraphs.push(texts.email_maintenance_recurs.clone());
     }
-    let affected = announcement.affected.iter();
-    let names: Vec<String> = affected.filter_map(|id| public_name(page, *id)).collect();
+    let mut affected = page.components();
+    affected.retain(|it| {
+        it.members
+            .iter()
+            .any(|id| announcement.affected.contains(id))
+    });
+    let names: Vec<String> = affected.iter().map(|it| page.label(it.first)).collect();
     if !names.is_empty() {
         paragraphs.push(texts.affected(&names));
     }
@@ -200,9 +219,4 @@ fn of_maintenance(
         paragraphs,
         notice_url: None,
     }
-}
-
-fn public_name(page: &StatusPage, watched: MonitorId) -> Option<String> {
-    let entry = page.entries.iter().find(|it| it.watched == watched)?;
-    Some(page.label(entry))
 }

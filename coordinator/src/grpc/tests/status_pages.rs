@@ -250,7 +250,7 @@ async fn all_problems_of_a_page_are_reported_together() {
         logo: "https://example.com/logo.png".to_owned(),
         accent: "gold".to_owned(),
         host: "127.0.0.1".to_owned(),
-        ..page("Acme Inc.", &["api", "ghost", "shop=api"])
+        ..page("Acme Inc.", &["api", "ghost", "api=api"])
     };
     let rejected = pages
         .create_status_page(create_request(invalid))

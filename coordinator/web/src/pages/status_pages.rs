@@ -41,12 +41,21 @@ impl Row {
         let page = &one.page;
         let details = ctx.resources().page_details(page.id);
         let affected = details.affected(&one.posts);
-        let all = page.entries.iter().zip(ctx.entry_statuses(&page.watched()));
+        let current = ctx.entry_statuses(&page.watched());
         let all = Vec::from_iter(
-            all.filter_map(|(entry, status)| Some(affected.status(entry.watched, status?))),
+            page.components()
+                .iter()
+                .map(|it| it.statuses(&current, &affected)),
         );
-        let statuses: Vec<_> = all.iter().map(|one| one.standing.status).collect();
-        let measured: Vec<_> = all.iter().filter_map(EntryStatus::measured).collect();
+        let statuses: Vec<_> = all
+            .iter()
+            .filter_map(|it| Some(EntryStatus::combined(it)?.standing.status))
+            .collect();
+        let measured: Vec<_> = all
+            .iter()
+            .flatten()
+            .filter_map(EntryStatus::measured)
+            .collect();
         let open_notices = details.open_notices(&one.posts).len();
         Self {
             path: path(page.id),

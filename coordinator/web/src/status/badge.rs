@@ -34,7 +34,7 @@ pub(super) fn badge(
     let status_text = match uptime {
         Some(Some(share)) => texts.percent(share),
         Some(None) => texts.no_data.clone(),
-        None => texts.entry_status(&entry.status).to_owned(),
+        None => entry.status_text(texts).to_owned(),
     };
     let width = |text: &str| (text.width() * COLUMN).div_ceil(10) + 2 * MARGIN;
     let (left, right) = (width(&entry.label), width(&status_text));

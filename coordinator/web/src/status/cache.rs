@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
-use vigilmon_api::api::access::status_page::{PublicPage, StatusPageAccess};
+use vigilmon_api::api::access::status_page::PublicPage;
 use vigilmon_api::texts::Texts;
 use vigilmon_common::id::StatusPageId;
 use vigilmon_common::name::composed;
@@ -169,10 +169,10 @@ impl Rendered {
         self.feed.get_or_init(render).as_ref()
     }
 
-    pub(super) fn kuma(&self, endpoint: Endpoint, access: &StatusPageAccess) -> &Document {
+    pub(super) fn kuma(&self, endpoint: Endpoint) -> &Document {
         self.kuma[endpoint as usize].get_or_init(|| match endpoint {
             Endpoint::Page => kuma::page(&self.one, &self.view),
-            Endpoint::Heartbeats => kuma::heartbeats(&self.view, &access.day_uptime(&self.one)),
+            Endpoint::Heartbeats => kuma::heartbeats(&self.view),
         })
     }
 
@@ -190,7 +190,7 @@ impl Rendered {
         let entry = self.view.entries.iter().find(|entry| {
             entry.name == name && group.as_ref().is_none_or(|group| entry.group == *group)
         })?;
-        let uptime = days.map(|days| entry.daily.uptime(days));
+        let uptime = days.map(|days| entry.uptime.daily.uptime(days));
         badge::badge(entry, Texts::of(self.one.page.language), uptime)
     }
 }

@@ -9,12 +9,12 @@ use vigilmon_api::api::access::status_page::PublicPage;
 use vigilmon_api::markdown::Markdown;
 use vigilmon_api::texts::{Texts, utc};
 use vigilmon_api::token;
-use vigilmon_common::id::StatusPageId;
+use vigilmon_common::id::{MonitorId, StatusPageId};
 use vigilmon_common::maintenance::PublicWindow;
 use vigilmon_common::status_page::notice::{Impact, Notice, PageDetails};
 use vigilmon_common::status_page::{Post, StatusPage};
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{OutagePeriod, Percent, Span};
+use vigilmon_common::uptime::{CombinedPeriod, OutagePeriod, Percent, Span};
 
 use super::document::Document;
 use super::view::{Entry, View};
@@ -70,7 +70,7 @@ pub(super) fn feed(public: &PublicPage, view: &View, url: &str) -> Option<Docume
     let outages = view
         .entries
         .iter()
-        .filter(|entry| seen.insert(entry.watched))
+        .filter(|entry| seen.insert(&entry.keys))
         .flat_map(|entry| of_entry(entry, texts, page.id));
     let mut items: Vec<Item> = outages.chain(posts).collect();
     items.extend(of_windows(view, texts, page.id));
@@ -182,46 +182,59 @@ fn of_post(
 /// The most recent outage updates of an entry, oldest first. Their IDs contain no name, so they survive
 /// renames.
 fn of_entry(entry: &Entry, texts: &Texts, page: StatusPageId) -> Vec<Item> {
-    let periods = &entry.daily.periods;
+    let periods = &entry.uptime.periods;
     let mut items = Vec::new();
     let skipped = periods.len().saturating_sub(ITEMS_MAX);
     for (index, period) in periods.iter().enumerate().skip(skipped) {
-        let item = |event: &str, at, (title, text)| Item {
+        let item = |event: &str, of, at, (title, text)| Item {
             at,
             updated: at,
-            id: id(
-                page,
-                &format!("outage {} {} {event}", period.incident, period.number),
-            ),
+            id: id(page, &outage_update(entry, of, event)),
             title,
             content_type: "text",
             text,
             link: None,
         };
-        let from = period.from;
+        let (from, last) = (period.first.1.from, period.last.1);
         items.push(item(
             "start",
+            period.first,
             from,
-            texts.outage_started(&entry.label, &utc(from)),
+            texts.outage_started(&entry.label, entry.is_combined, &utc(from)),
         ));
-        if let Some(to) = period.to {
+        if let Some(to) = last.to {
             let length = Span { from, to }.length() + downtime_before(period, &periods[..index]);
-            let update = match period.is_interrupted {
+            let update = match last.is_interrupted {
                 true => texts.outage_interrupted(&entry.label, &utc(to), length),
                 false => texts.outage_ended(&entry.label, &utc(to), length),
             };
-            items.push(item("end", to, update));
+            items.push(item("end", period.last, to, update));
         }
     }
     items
 }
 
+/// Identifies the start or end of a member's outage period.
+fn outage_update(
+    entry: &Entry,
+    (member, period): (MonitorId, OutagePeriod),
+    event: &str,
+) -> String {
+    let update = format!("outage {} {} {event}", period.incident, period.number);
+    // The period of a shared member also appears in other entries.
+    match entry.keys.first().filter(|_| !entry.keys.contains(&member)) {
+        Some(key) => format!("{update} {key}"),
+        None => update,
+    }
+}
+
 /// The length of the earlier parts of an outage that maintenance windows interrupted.
-fn downtime_before(period: &OutagePeriod, earlier: &[OutagePeriod]) -> Duration {
-    let parts = earlier.iter().rev();
+fn downtime_before(period: &CombinedPeriod, earlier: &[CombinedPeriod]) -> Duration {
+    let incidents = [period.first.1.incident, period.last.1.incident];
+    let parts = earlier.iter().rev().map(|it| (it.first.1.from, it.last.1));
     parts
-        .take_while(|it| it.incident == period.incident && it.is_interrupted)
-        .filter_map(|it| it.to.map(|to| to.since(it.from)))
+        .take_while(|(_, last)| incidents.contains(&last.incident) && last.is_interrupted)
+        .filter_map(|(from, last)| Some(last.to?.since(from)))
         .sum()
 }
 
@@ -302,7 +315,7 @@ pub(super) fn summary(public: &PublicPage, view: &View) -> Option<Document> {
 
 impl<'a> From<&'a Entry> for EntryJson<'a> {
     fn from(entry: &'a Entry) -> Self {
-        let whole = &entry.daily.whole;
+        let whole = &entry.uptime.daily.whole;
         Self {
             name: &entry.name,
             group: &entry.group,

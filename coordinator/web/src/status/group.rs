@@ -56,7 +56,7 @@ struct OutageView {
 
 pub(super) fn groups<'a>(view: &'a View, texts: &'static Texts) -> Vec<Group<'a>> {
     let group = |(name, entries): (&'a str, Vec<&'a Entry>)| {
-        let measured = Vec::from_iter(entries.iter().filter_map(|one| one.status.measured()));
+        let measured = Vec::from_iter(entries.iter().flat_map(|one| &one.active).copied());
         let status = PublicStatus::of_all(&measured, false);
         let entries = entries.into_iter();
         Group {
@@ -76,15 +76,15 @@ pub(super) fn groups<'a>(view: &'a View, texts: &'static Texts) -> Vec<Group<'a>
 }
 
 fn entry_view<'a>(entry: &'a Entry, now: Time, texts: &'static Texts) -> EntryView<'a> {
-    let outages = &entry.daily.outages;
+    let outages = &entry.uptime.daily.outages;
     let more = outages.len().saturating_sub(OUTAGES_MAX);
     EntryView {
         id: short_digest(format!("{}\n{}", entry.group, entry.name).as_bytes()),
         name: &entry.name,
         status: entry.status.standing.status.as_str(),
-        status_text: texts.entry_status(&entry.status),
-        uptime: texts.uptime(&entry.daily.whole, DAYS),
-        bar: Bar::of(&entry.daily.days, &entry.impacts, now, texts),
+        status_text: entry.status_text(texts),
+        uptime: texts.uptime(&entry.uptime.daily.whole, DAYS),
+        bar: Bar::of(&entry.uptime.daily.days, &entry.impacts, now, texts),
         response_times: ResponseRow::of(&entry.response_times, texts),
         heading: texts.outages(outages.len()),
         outages: outages

@@ -4,7 +4,6 @@
 //! See <https://github.com/louislam/uptime-kuma/blob/master/server/routers/status-page-router.js>.
 
 use std::cmp::Reverse;
-use std::collections::HashMap;
 
 use axum::Json;
 use axum::http::{Method, StatusCode};
@@ -12,9 +11,7 @@ use axum::response::{IntoResponse, Redirect, Response};
 use serde_json::{Map, Value, json};
 use vigilmon_api::api::access::status_page::PublicPage;
 use vigilmon_api::texts::Texts;
-use vigilmon_common::id::MonitorId;
 use vigilmon_common::status_page::PublicStatus;
-use vigilmon_common::uptime::Percent;
 
 use super::cors;
 use super::document::Document;
@@ -103,7 +100,7 @@ fn incidents(public: &PublicPage, view: &View) -> Vec<Value> {
     incidents.collect()
 }
 
-pub(super) fn heartbeats(view: &View, uptimes: &HashMap<MonitorId, Percent>) -> Document {
+pub(super) fn heartbeats(view: &View) -> Document {
     let time = view.now.to_rfc3339().replace('T', " ");
     let time = time.trim_end_matches('Z');
     let (mut beats, mut fractions) = (Map::new(), Map::new());
@@ -119,7 +116,7 @@ pub(super) fn heartbeats(view: &View, uptimes: &HashMap<MonitorId, Percent>) -> 
         let list = json!([{"status": status, "time": time, "msg": "", "ping": null}]);
         beats.insert(id.to_string(), list);
         // Homarr rejects `null`.
-        if let Some(percent) = uptimes.get(&entry.watched) {
+        if let Some(percent) = entry.uptime.last_24_hours.uptime() {
             let fraction = (percent.as_f64() * 100.0).round() / 10_000.0;
             fractions.insert(format!("{id}_24"), json!(fraction));
         }

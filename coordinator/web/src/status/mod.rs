@@ -231,9 +231,7 @@ impl PublicPages {
         let request_headers = request.headers();
         let now = || self.current(public);
         if let Some(endpoint) = visit.kuma {
-            return now()
-                .kuma(endpoint, &self.0.access)
-                .respond(request_headers);
+            return now().kuma(endpoint).respond(request_headers);
         }
         let send = |document: Option<&Document>| {
             document.map(|document| document.respond(request_headers))

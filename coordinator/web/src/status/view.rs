@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use vigilmon_api::api::access::status_page::{PublicPage, StatusPageAccess};
+use vigilmon_api::texts::Texts;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::maintenance::PublicWindow;
 use vigilmon_common::status_page::notice::{ImpactPeriod, PageDetails};
 use vigilmon_common::status_page::response_times::ResponseTimes;
 use vigilmon_common::status_page::{EntryStatus, PublicStatus};
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{DAY, Daily};
+use vigilmon_common::uptime::{ComponentUptime, DAY};
 
 /// The number of days shown, including today.
 pub(super) const DAYS: u32 = 90;
@@ -31,15 +32,29 @@ pub(super) struct View {
 }
 
 pub(super) struct Entry {
-    pub(super) watched: MonitorId,
+    /// See [`vigilmon_common::status_page::Component`].
+    pub(super) keys: Vec<MonitorId>,
+    pub(super) is_combined: bool,
     pub(super) group: String,
     pub(super) name: String,
     /// The name for use outside its group: prefixed with the group if another entry has the same name.
     pub(super) label: String,
     pub(super) status: EntryStatus,
-    pub(super) daily: Daily,
+    /// The statuses of its active members.
+    pub(super) active: Vec<PublicStatus>,
+    pub(super) uptime: ComponentUptime,
     pub(super) response_times: ResponseTimes,
     pub(super) impacts: Vec<ImpactPeriod>,
+}
+
+impl Entry {
+    /// Only the text distinguishes a partial outage, because scripts look for the status `down`.
+    pub(super) fn status_text(&self, texts: &'static Texts) -> &'static str {
+        match PublicStatus::of_all(&self.active, false) {
+            PublicStatus::Partial => texts.status(PublicStatus::Partial),
+            _ => texts.entry_status(&self.status),
+        }
+    }
 }
 
 impl View {
@@ -51,32 +66,41 @@ impl View {
     ) -> Self {
         let details = access.details(one);
         let impacts = details.impact_periods(&one.posts, access.clock().now());
-        let entries = one.page.entries.iter().zip(statuses);
-        let entries = entries.zip(access.daily(one, DAYS));
-        let entries = entries.zip(access.response_times(one));
+        let (affected, mut response_times) =
+            (details.affected(&one.posts), access.response_times(one));
+        let components = one
+            .page
+            .components()
+            .into_iter()
+            .zip(access.uptime(one, DAYS));
         // Omit monitors and heartbeats that were just deleted.
-        let entries = entries.filter_map(|(((entry, status), daily), response_times)| {
+        let entries = components.filter_map(|(component, uptime)| {
+            let members = component.statuses(statuses, &affected);
             Some(Entry {
-                watched: entry.watched,
-                group: entry.group.clone(),
-                name: entry.name.clone(),
-                label: one.page.label(entry),
-                status: (*status)?,
-                daily: daily?,
-                response_times,
-                impacts: impacts.get(&entry.watched).cloned().unwrap_or_default(),
+                is_combined: component.is_combined(),
+                group: component.first.group.clone(),
+                name: component.first.name.clone(),
+                label: one.page.label(component.first),
+                status: EntryStatus::combined(&members)?,
+                active: members.iter().filter_map(EntryStatus::measured).collect(),
+                uptime: uptime?,
+                response_times: match component.places[..] {
+                    [only] => std::mem::take(&mut response_times[only]),
+                    _ => ResponseTimes::default(),
+                },
+                impacts: component
+                    .keys
+                    .iter()
+                    .filter_map(|it| impacts.get(it))
+                    .flatten()
+                    .cloned()
+                    .collect(),
+                keys: component.keys,
             })
         });
-        let mut entries: Vec<Entry> = entries.collect();
-        let active = |entries: &[Entry]| {
-            Vec::from_iter(entries.iter().filter_map(|one| one.status.measured()))
-        };
-        let measured = active(&entries);
-        let affected = details.affected(&one.posts);
-        for entry in &mut entries {
-            entry.status = affected.status(entry.watched, entry.status);
-        }
-        let shown = active(&entries);
+        let entries: Vec<Entry> = entries.collect();
+        let measured = Vec::from_iter(statuses.iter().flatten().filter_map(EntryStatus::measured));
+        let shown = Vec::from_iter(entries.iter().flat_map(|it| &it.active).copied());
         let headline = match shown.contains(&PublicStatus::Down) {
             true => &shown,
             false => &measured,

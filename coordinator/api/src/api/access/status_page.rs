@@ -1,18 +1,17 @@
 //! Access for anonymous readers of public status pages.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
 use vigilmon_common::account::Email;
-use vigilmon_common::id::{MonitorId, StatusPageId};
+use vigilmon_common::id::StatusPageId;
 use vigilmon_common::maintenance::PublicWindow;
 use vigilmon_common::status_page::EntryStatus;
 use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::response_times::ResponseTimes;
 use vigilmon_common::status_page::subscriber::{LinkPurpose, LinkToken, SubscriberState};
-use vigilmon_common::uptime::{Daily, Percent};
+use vigilmon_common::uptime::ComponentUptime;
 use vigilmon_engine::engine::{CommandError, Handle, Key};
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_store::secret::SecretKey;
@@ -93,20 +92,9 @@ impl StatusPageAccess {
             .completed_windows(&public.page, period)
     }
 
-    /// The daily uptime of each entry, or `None` for one that was deleted.
-    pub fn daily(&self, public: &PublicPage, days: u32) -> Vec<Option<Daily>> {
-        self.project_of(public).daily(&public.page.watched(), days)
-    }
-
-    /// The uptime over the last 24 hours of each entry that was observed.
-    pub fn day_uptime(&self, public: &PublicPage) -> HashMap<MonitorId, Percent> {
-        let lately = self
-            .project_of(public)
-            .uptime_lately(&public.page.watched());
-        lately
-            .into_iter()
-            .filter_map(|(id, [day, ..])| Some((id, day.uptime()?)))
-            .collect()
+    /// The uptime of each component, or `None` for one that was deleted.
+    pub fn uptime(&self, public: &PublicPage, days: u32) -> Vec<Option<ComponentUptime>> {
+        self.project_of(public).component_uptime(&public.page, days)
     }
 
     /// The response times of each entry. All are empty unless the page shows them.

@@ -16,10 +16,13 @@ const POSTS_SHOWN: usize = 10;
 
 /// One line of `status-page list`.
 pub(super) fn row(page: &v1::StatusPage) -> [String; 4] {
+    let entries = page.monitors.iter().map(|it| EntryParts::of(it));
+    let components =
+        BTreeSet::from_iter(entries.map(|it| (it.group, it.public.unwrap_or(it.name))));
     [
         page.name.clone(),
         page.title.clone(),
-        page.monitors.len().to_string(),
+        components.len().to_string(),
         page.url.clone(),
     ]
 }

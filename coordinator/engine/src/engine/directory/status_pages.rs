@@ -41,8 +41,7 @@ impl StatusPages {
 impl Directory {
     pub(super) fn load_status_page(&mut self, page: &StatusPage, state: &State) {
         let mut page = page.clone();
-        page.entries
-            .retain(|entry| self.watched_name(entry.watched).is_some());
+        page.remove_deleted(|id| self.watched_name(*id).is_none());
         if let Some(subscribers) = state.subscribers.get(&page.id) {
             self.subscribers.insert(page.id, subscribers.clone());
         }

@@ -2,16 +2,17 @@
 //!
 //! None of these commits wakes the dashboard, because there is one for every email.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
 use vigilmon_common::id::{MonitorId, StatusPageId};
-use vigilmon_common::incident::Subject;
-use vigilmon_common::status_page::PublicStatus;
+use vigilmon_common::incident::{Incident, Subject};
 use vigilmon_common::status_page::mailing::{
-    Delivery, EntryStatus, Job, Mailings, Observation, Outcome, TrackedOutage,
+    Delivery, EntryStatus, Job, Mailings, Observation, Outcome, Tracker,
 };
+use vigilmon_common::status_page::{self, PublicStatus, StatusPage};
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
 
@@ -56,29 +57,33 @@ impl ProjectFleet<'_> {
             return Ok(());
         };
         let mut watched = public.page.watched();
+        let statuses = self.entry_statuses(&watched, now);
         // A monitor may be listed in several groups.
         let mut seen = BTreeSet::new();
         watched.retain(|id| seen.insert(*id));
-        let entries = self.entry_statuses(&watched, now);
         let windows = self.project.announcements(&watched, now);
         let has_subscribers = self.directory.read().subscribers(id).confirmed_count() > 0;
+        let mut mailings = Mailings::clone(&former);
         let observation = Observation {
             has_subscribers,
             notify_after: public.page.notify_after,
             posts: &public.posts,
-            entries: &self.without_flapping(&entries, &former.tracker.outages),
+            entries: &self.observe(&public.page, &statuses, &mut mailings.tracker, now),
             windows: &windows,
         };
-        let mut mailings = Mailings::clone(&former);
         let dropped = mailings.review(&observation, &progress, now);
         for job in &mut mailings.jobs {
             if job.number > former.last_job {
                 self.project.exclude_maintenance(&mut job.event, now);
             }
         }
-        let is_failing =
-            |it: &EntryStatus| matches!(it.status, PublicStatus::Down | PublicStatus::Maintenance);
-        let is_idle = mailings.tracker.outages.is_empty() && !entries.iter().any(is_failing);
+        let is_failing = |it: &status_page::EntryStatus| {
+            matches!(
+                it.standing.status,
+                PublicStatus::Down | PublicStatus::Maintenance
+            )
+        };
+        let is_idle = mailings.tracker.outages.is_empty() && !statuses.iter().any(is_failing);
         let idle_until = match is_idle {
             true => now + IDLE_REVIEW,
             false => Time::EPOCH,
@@ -254,52 +259,59 @@ impl ProjectFleet<'_> {
         self.directory.read().status_pages().get(&id).cloned()
     }
 
-    /// See [`EntryStatus::without_flapping`].
-    fn without_flapping(
+    /// See [`Tracker::observe`].
+    fn observe(
         &self,
-        entries: &[EntryStatus],
-        tracked: &[TrackedOutage],
+        page: &StatusPage,
+        statuses: &[status_page::EntryStatus],
+        tracker: &mut Tracker,
+        now: Time,
     ) -> Vec<EntryStatus> {
-        let tracked: HashMap<_, _> = tracked.iter().map(|it| (it.outage.watched, it)).collect();
-        let is_down = |entry: &EntryStatus| entry.status == PublicStatus::Down;
-        let has_recovered = |entry: &EntryStatus| {
-            matches!(entry.status, PublicStatus::Up | PublicStatus::Degraded)
-                && tracked
-                    .get(&entry.watched)
-                    .is_some_and(|it| it.outage.ended_at.is_none())
+        let open = LazyCell::new(|| latest_by_monitor(self.project.incidents.open()));
+        let all = LazyCell::new(|| latest_by_monitor(self.project.incidents.all()));
+        let without_flapping = |member: EntryStatus, is_announced| {
+            let incident = match member.status {
+                PublicStatus::Down => open.get(&member.watched),
+                PublicStatus::Up | PublicStatus::Degraded => all.get(&member.watched),
+                PublicStatus::Unknown | PublicStatus::Maintenance | PublicStatus::Partial => None,
+            };
+            incident.map_or(Some(member), |it| member.without_flapping(it, is_announced))
         };
-        let incidents = if entries.iter().any(has_recovered) {
-            self.project.incidents.all()
-        } else if entries.iter().any(is_down) {
-            self.project.incidents.open()
-        } else {
-            return entries.to_vec();
-        };
-        let mut latest = HashMap::new();
-        for incident in &incidents {
-            if let Subject::Monitor(facts) = &incident.subject {
-                latest.entry(facts.id).or_insert(incident);
-            }
+        let (mut entries, mut seen) = (Vec::new(), BTreeSet::new());
+        for component in page.components() {
+            let members = component.places.iter().map(|it| statuses[*it]).collect();
+            entries.extend(tracker.observe(&component, members, without_flapping, now));
         }
-        let adjust = |entry: &EntryStatus| match latest.get(&entry.watched) {
-            Some(incident) => {
-                let is_announced = tracked
-                    .get(&entry.watched)
-                    .is_some_and(|it| it.is_announced);
-                entry.without_flapping(incident, is_announced)
-            }
-            None => Some(*entry),
-        };
-        entries.iter().filter_map(adjust).collect()
+        entries.retain(|it| seen.insert(it.watched));
+        entries
     }
 
-    fn entry_statuses(&self, watched: &[MonitorId], now: Time) -> Vec<EntryStatus> {
-        let statuses = self.project.standing(watched, now);
-        let entry = |(watched, status): (_, Option<PageEntryStatus>)| EntryStatus {
-            watched,
-            status: status.map_or(PublicStatus::Unknown, |it| it.status),
-            since: status.map_or(now, |it| it.since),
+    fn entry_statuses(&self, watched: &[MonitorId], now: Time) -> Vec<status_page::EntryStatus> {
+        let standing = PageEntryStatus {
+            status: PublicStatus::Unknown,
+            since: now,
         };
-        watched.iter().copied().zip(statuses).map(entry).collect()
+        let deleted = status_page::EntryStatus {
+            standing,
+            inactivity: None,
+        };
+        let statuses = self
+            .project
+            .with_inactivity(watched, self.project.standing(watched, now));
+        statuses
+            .into_iter()
+            .map(|it| it.unwrap_or(deleted))
+            .collect()
     }
+}
+
+/// `incidents` must be newest first.
+fn latest_by_monitor(incidents: Vec<Arc<Incident>>) -> HashMap<MonitorId, Arc<Incident>> {
+    let mut latest = HashMap::new();
+    for incident in incidents {
+        if let Subject::Monitor(facts) = &incident.subject {
+            latest.entry(facts.id).or_insert(incident);
+        }
+    }
+    latest
 }

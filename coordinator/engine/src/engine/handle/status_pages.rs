@@ -10,7 +10,7 @@ use vigilmon_common::status_page::{
     EntryStatus, PageEntryStatus, Post, PostStatus, StatusPage, StatusPageDraft,
 };
 use vigilmon_common::time::Time;
-use vigilmon_common::uptime::Daily;
+use vigilmon_common::uptime::{ComponentUptime, Daily};
 
 use super::Handle;
 use crate::engine::command::{Actor, CommandError, Object, not_found};
@@ -65,6 +65,23 @@ impl Handle {
             let all = ids.iter().zip(created).zip(evaluable);
             all.map(|((id, created), evaluable)| Some(log.daily(*id, created?, evaluable, days)))
                 .collect()
+        })
+    }
+
+    /// Like [`Self::daily`], for each of a page's components.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn component_uptime(&self, page: &StatusPage, days: u32) -> Vec<Option<ComponentUptime>> {
+        let member = |id: MonitorId| {
+            let created = self.directory.read().watched_since(id)?;
+            Some((id, created, self.evaluability(id)))
+        };
+        let components = page.components().into_iter();
+        let all: Vec<Vec<_>> = components
+            .map(|it| it.members.into_iter().filter_map(member).collect())
+            .collect();
+        self.read_uptime(Time::EPOCH, self.context.clock.now(), |log| {
+            all.iter().map(|it| log.of_component(it, days)).collect()
         })
     }
 

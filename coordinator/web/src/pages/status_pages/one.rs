@@ -5,12 +5,11 @@ use axum::Form;
 use axum::extract::{Path, State};
 use url::Url;
 use vigilmon_api::api;
-use vigilmon_api::api::{Editor, PublicPage, Viewer};
+use vigilmon_api::api::{Editor, Viewer};
 use vigilmon_api::texts::Texts;
 use vigilmon_common::plural::counted;
-use vigilmon_common::status_page::{
-    EntryStatus, Inactivity, Language, PageEntry, PostStatus, StatusPage,
-};
+use vigilmon_common::status_page::notice::Affected;
+use vigilmon_common::status_page::{Component, Inactivity, Language, PostStatus, StatusPage};
 
 use super::posts::{EditForm, NoticeRow, PostForm};
 use super::{LIST, Row};
@@ -25,9 +24,6 @@ const EXPANDED_MAX: usize = 8;
 
 /// A monitor or heartbeat on the page.
 struct Entry {
-    id: String,
-    /// The public name, with the group if it is ambiguous.
-    label: String,
     group: String,
     /// The public name.
     name: String,
@@ -36,6 +32,13 @@ struct Entry {
     path: String,
     status: &'static str,
     since: Option<HtmlTime>,
+}
+
+/// A component in the form for a new post.
+struct ImpactField {
+    id: String,
+    /// The public name, with the group if it is ambiguous.
+    label: String,
     /// Its worst impact in the open notices.
     impact: Option<&'static str>,
 }
@@ -54,6 +57,7 @@ struct DetailPage {
     row: Row,
     snippets: Vec<Snippet>,
     entries: Vec<Entry>,
+    impact_fields: Vec<ImpactField>,
     post_form: PostForm,
     submit_label: String,
     edit_form: EditForm,
@@ -64,8 +68,8 @@ struct DetailPage {
 impl DetailPage {
     /// Whether the form's list of entries starts expanded.
     fn shows_impacts(&self) -> bool {
-        let is_useful =
-            self.entries.len() <= EXPANDED_MAX || self.entries.iter().any(|it| it.impact.is_some());
+        let is_useful = self.impact_fields.len() <= EXPANDED_MAX
+            || self.impact_fields.iter().any(|it| it.impact.is_some());
         self.post_form.has_impacts() || is_useful
     }
 }
@@ -116,12 +120,14 @@ pub(super) fn respond(
         true => format!("Post and email {}", counted(subscribers, "subscriber")),
         false => "Post".to_owned(),
     };
+    let affected = details.affected(&one.posts);
     let page = DetailPage {
         submit_label,
         frame,
         snippets: snippets(&row.url, &one.page),
         row,
-        entries: entries(ctx, &one),
+        entries: entries(ctx, &one.page, &affected),
+        impact_fields: impact_fields(&one.page, &affected),
         post_form,
         edit_form,
         open,
@@ -174,18 +180,28 @@ fn badge(page: &str, entry: &str) -> Option<String> {
     Some(String::from(url).replace('(', "%28").replace(')', "%29"))
 }
 
-fn entries(ctx: &Viewer, one: &PublicPage) -> Vec<Entry> {
-    let entries = &one.page.entries;
-    let statuses = ctx.entry_statuses(&one.page.watched());
+fn impact_fields(page: &StatusPage, affected: &Affected) -> Vec<ImpactField> {
+    let field = |it: Component<'_>| {
+        let worst = it.keys.iter().filter_map(|key| affected.impact(*key)).max();
+        Some(ImpactField {
+            id: it.keys.first()?.to_string(),
+            label: page.label(it.first),
+            impact: worst.map(|it| Texts::of(Language::English).status(it)),
+        })
+    };
+    page.components().into_iter().filter_map(field).collect()
+}
+
+/// One row per member, with those of a component together.
+fn entries(ctx: &Viewer, page: &StatusPage, affected: &Affected) -> Vec<Entry> {
+    let statuses = ctx.entry_statuses(&page.watched());
     let directory = ctx.resources();
-    let affected = directory.page_details(one.page.id).affected(&one.posts);
-    let entry = |(entry, status): (&PageEntry, Option<EntryStatus>)| {
+    let row = |component: &Component<'_>, place: usize| {
+        let entry = &page.entries[place];
         let id = entry.watched;
         let name = directory.watched_name(id)?;
-        let status = status.map(|measured| affected.status(id, measured));
+        let status = statuses[place].map(|it| component.with_impact(it, affected));
         Some(Entry {
-            id: id.to_string(),
-            label: one.page.label(entry),
             group: entry.group.clone(),
             name: entry.name.clone(),
             inner: Some(name.to_string()).filter(|name| *name != entry.name),
@@ -196,12 +212,13 @@ fn entries(ctx: &Viewer, one: &PublicPage) -> Vec<Entry> {
                 None => one.standing.status.as_str(),
             }),
             since: status.map(|one| HtmlTime::ongoing(one.standing.since)),
-            impact: affected
-                .impact(id)
-                .map(|it| Texts::of(Language::English).status(it)),
         })
     };
-    entries.iter().zip(statuses).filter_map(entry).collect()
+    let components = page.components();
+    components
+        .iter()
+        .flat_map(|it| it.places.iter().filter_map(|place| row(it, *place)))
+        .collect()
 }
 
 pub(crate) async fn remove(

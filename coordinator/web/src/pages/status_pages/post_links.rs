@@ -44,10 +44,15 @@ fn post_link(
     id: MonitorId,
     incident: &Incident,
 ) -> Option<PostLink> {
-    let name = one
-        .page
-        .label(one.page.entries.iter().find(|it| it.watched == id)?);
-    let (members, own) = ([id], [id]);
+    let mut components = one.page.components();
+    components.retain(|it| it.members.contains(&id));
+    let name = one.page.label(components.first()?.first);
+    let members: Vec<_> = components
+        .iter()
+        .flat_map(|it| &it.members)
+        .copied()
+        .collect();
+    let own: Vec<_> = components.into_iter().flat_map(|it| it.keys).collect();
     let statuses = ctx.entry_statuses(&members);
     let is_down = statuses
         .iter()

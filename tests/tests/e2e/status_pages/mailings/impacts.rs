@@ -66,11 +66,11 @@ fn story() -> [Step; 5] {
     ]
 }
 
-fn summary(visitor: &Visitor) -> Value {
+pub(super) fn summary(visitor: &Visitor) -> Value {
     serde_json::from_str(&visitor.get("/status/acme/summary.json").body).unwrap()
 }
 
-fn start(subscribers: usize) -> (Acme, Visitor) {
+pub(super) fn start(subscribers: usize) -> (Acme, Visitor) {
     let acme = Acme::start(subscribers, "");
     for url in &acme.ping_urls {
         background::get(url).unwrap();

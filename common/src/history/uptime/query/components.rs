@@ -1,0 +1,131 @@
+//! Combines the histories of a status page component's members.
+//!
+//! Each moment counts as the first of these that applies to any member: down, up, maintenance and
+//! unobserved. In an average, healthy members would hide outages.
+
+use std::collections::HashMap;
+
+use vigilmon_model::id::MonitorId;
+use vigilmon_model::time::Time;
+
+use super::{MonitorView, UptimeAt};
+use crate::uptime::{DAY, Daily, Judged, OutagePeriod, Span, Spans, Uptime};
+
+#[derive(Debug)]
+pub struct ComponentUptime {
+    /// Its `periods` are empty.
+    pub daily: Daily,
+    pub last_24_hours: Uptime,
+    /// Oldest first.
+    pub periods: Vec<CombinedPeriod>,
+}
+
+/// An uninterrupted time in which any member was down.
+#[derive(Clone, Copy, Debug)]
+pub struct CombinedPeriod {
+    /// The member's period that began first, and the one that ends last.
+    pub first: (MonitorId, OutagePeriod),
+    pub last: (MonitorId, OutagePeriod),
+}
+
+impl UptimeAt<'_> {
+    /// Like [`Self::daily`], for members with their creation times and evaluation states.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_component(
+        &self,
+        members: &[(MonitorId, Time, Judged)],
+        days: u32,
+    ) -> Option<ComponentUptime> {
+        let (mut views, mut periods) = (Vec::new(), Vec::new());
+        for &(id, created, evaluation) in members {
+            let view = self.monitor_view(id, created, evaluation);
+            let own = view.periods(self.last_days(days)).into_iter();
+            periods.extend(own.map(|it| CombinedPeriod {
+                first: (id, it),
+                last: (id, it),
+            }));
+            views.push(view);
+        }
+        let view = match views.len() {
+            0 | 1 => views.pop()?,
+            _ => {
+                merge(&mut periods);
+                self.combined(&views)
+            }
+        };
+        Some(ComponentUptime {
+            daily: Daily {
+                periods: Vec::new(),
+                ..view.daily(days)
+            },
+            last_24_hours: view.measure(Span {
+                from: self.now - DAY,
+                to: self.now,
+            }),
+            periods,
+        })
+    }
+
+    fn combined(&self, members: &[MonitorView<'_>]) -> MonitorView<'_> {
+        let (mut evaluated, mut down, mut maintenance) = (Vec::new(), Vec::new(), Vec::new());
+        let since = |from| Span { from, to: self.now };
+        for member in members {
+            for span in member.unevaluated.gaps(since(member.created)) {
+                evaluated.push(span);
+                down.extend(member.down.within(span));
+            }
+            maintenance.extend(member.maintenance.within(since(member.created)));
+        }
+        let evaluated = Spans::from_iter(evaluated);
+        let observed: Spans = evaluated
+            .iter()
+            .flat_map(|it| self.ran.within(it))
+            .collect();
+        let created = members
+            .iter()
+            .map(|it| it.created)
+            .fold(self.now, Time::min);
+        MonitorView {
+            at: self,
+            created,
+            unevaluated: evaluated.gaps(since(created)).collect(),
+            maintenance: maintenance
+                .into_iter()
+                .flat_map(|it| observed.gaps(it))
+                .collect(),
+            down: down.into_iter().collect(),
+            periods: by_outage(members),
+        }
+    }
+}
+
+fn end(period: &OutagePeriod) -> Time {
+    period.to.unwrap_or(Time::FAR_FUTURE)
+}
+
+fn merge(periods: &mut Vec<CombinedPeriod>) {
+    periods.sort_by_key(|it| (it.first.1.from, it.first.0));
+    periods.dedup_by(|later, earlier| {
+        let overlaps = later.first.1.from <= end(&earlier.last.1);
+        if overlaps && end(&later.last.1) > end(&earlier.last.1) {
+            earlier.last = later.last;
+        }
+        overlaps
+    });
+}
+
+/// The members' periods. Those of overlapping incidents get the ID of the first, and so count as one outage.
+fn by_outage(members: &[MonitorView<'_>]) -> Vec<OutagePeriod> {
+    let mut periods: Vec<_> = members.iter().flat_map(|it| &it.periods).copied().collect();
+    periods.sort_by_key(|it| it.from);
+    let ends: HashMap<_, _> = periods.iter().map(|it| (it.incident, end(it))).collect();
+    let mut current = None;
+    for period in &mut periods {
+        current.take_if(|(_, until)| *until < period.from);
+        let (first, until) = current.get_or_insert((period.incident, period.from));
+        *until = ends[&period.incident].max(*until);
+        period.incident = *first;
+    }
+    periods
+}
