@@ -103,6 +103,9 @@ for (const list of document.querySelectorAll('textarea[data-script="entries"]'))
     list.focus();
   });
   let entries = [];
+  const headings = made("div", { className: "entry-headings quiet" }, { "aria-hidden": "true" });
+  headings.append(...["Monitor or heartbeat", "Public name", "Group"].map((textContent) => made("span", { textContent })));
+  const rule = made("p", { className: "quiet", textContent: "Rows with the same public name and group appear as one entry." });
   const store = () => {
     const line = ({ group, name, shown }) => `${group.trim() && `${group}/`}${name}${shown.trim() && `=${shown}`}`;
     list.value = entries.map(line).join("\n");
@@ -111,7 +114,7 @@ for (const list of document.querySelectorAll('textarea[data-script="entries"]'))
   const rearranged = (index, selector) => {
     store();
     list.dispatchEvent(new Event("input"));
-    (rows.children[index]?.querySelector(selector) ?? asText).focus();
+    (rows.querySelectorAll(".entry-row")[index]?.querySelector(selector) ?? asText).focus();
   };
   const row = (entry, index) => {
     const input = (part, placeholder) => {
@@ -143,7 +146,7 @@ for (const list of document.querySelectorAll('textarea[data-script="entries"]'))
       const [, group = "", name = line, shown = ""] = line.match(ENTRY) ?? [];
       return { group, name: name.trim(), shown };
     });
-    rows.replaceChildren(...entries.map(row), asText);
+    rows.replaceChildren(...(entries.length ? [headings, ...entries.map(row), rule] : []), asText);
   };
   list.addEventListener("input", show);
   show();

@@ -68,7 +68,7 @@ document.addEventListener("keydown", (event) => {
     event.preventDefault();
     document.getElementById("select-all")?.focus();
   }
-  if (key === "Enter" && !event.isComposing && target === document.getElementById("entry-group")) {
+  if (key === "Enter" && !event.isComposing && target instanceof Element && target.matches("#entry-group, #entry-name")) {
     document.getElementById("publish-selection")?.click();
   }
   // In a field, a tooltip or the project switcher, Escape has its own meaning.

@@ -89,7 +89,11 @@ fn the_demo_completes_its_older_monitors_and_leaves_those_of_the_user_alone() {
     );
     assert_eq!(cli.json(&["status-page", "show", "demo"])["title"], "Own");
     let page = get(&up.url("/status/demo-status")).unwrap().body;
-    assert!(page.contains("Certificate") && !page.contains("Network"));
+    assert!(page.contains("Internal services"));
+    let entries = cli
+        .json(&["status-page", "show", "demo-status"])
+        .to_string();
+    assert!(entries.contains("demo-api") && !entries.contains("demo-port"));
 }
 
 #[test]

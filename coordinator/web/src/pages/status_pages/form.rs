@@ -37,8 +37,8 @@ static LAYOUT: Layout = Layout {
                     .watched()
                     .script("entries")
                     .hint(
-                        "One monitor or heartbeat per line. Use my-api=Public API to set a display name, or \
-                         Core/my-api to put it in a group.",
+                        "One monitor or heartbeat per line. Use my-api=Public API to set a public name, or \
+                         Core/my-api to put it in a group. Lines with the same public name and group appear as one entry.",
                     ),
             ],
         },

@@ -33,29 +33,41 @@ pub(super) fn add_selected(
         );
         group.clear();
     }
+    let public = Vec::from_iter(params.one("entry_name").split_whitespace()).join(" ");
     // One too many lets the form report the limit.
     let selected = params.all("monitor").take(ENTRIES_MAX + 1);
     for (_, name) in selected.filter_map(|id| directory.find_watched(id)) {
-        add(entries, name.as_str(), &group);
+        add(entries, name.as_str(), &group, &public);
     }
     problems
 }
 
-/// An entry that is already listed keeps its public name, and also its group unless one is specified.
-fn add(entries: &mut Vec<String>, name: &str, group: &str) {
-    let listed = entries
-        .iter_mut()
-        .find(|entry| EntryParts::of(entry).name == name);
-    match (listed, group) {
-        (None, "") => entries.push(name.to_owned()),
-        (None, _) => entries.push(format!("{group}/{name}")),
-        (Some(_), "") => {}
-        (Some(entry), _) => {
-            let public = EntryParts::of(entry)
-                .public
-                .map(|public| format!("={public}"));
-            *entry = format!("{group}/{name}{}", public.unwrap_or_default());
-        }
+/// An entry that is already listed keeps what is not specified. With a public name it loses its group,
+/// because only entries of the same group are combined.
+fn add(entries: &mut Vec<String>, name: &str, group: &str, public: &str) {
+    let place = entries
+        .iter()
+        .position(|it| EntryParts::of(it).name == name);
+    let kept = EntryParts::of(
+        place
+            .filter(|_| public.is_empty())
+            .map_or("", |it| &entries[it]),
+    );
+    let or = |new: &str, old: Option<&str>| {
+        Some(new)
+            .filter(|it| !it.is_empty())
+            .or(old)
+            .map(str::to_owned)
+    };
+    let group = or(group, kept.group).map(|it| it + "/").unwrap_or_default();
+    let public = or(public, kept.public)
+        .map(|it| format!("={it}"))
+        .unwrap_or_default();
+    let entry = format!("{group}{name}{public}");
+    match place {
+        _ if entries.contains(&entry) => {}
+        Some(place) => entries[place] = entry,
+        None => entries.push(entry),
     }
 }
 
@@ -67,8 +79,12 @@ mod tests {
     fn a_listed_entry_is_moved_instead_of_repeated() {
         let mut entries = vec!["Old/a=API".to_owned(), "Old/b".to_owned()];
         for (name, group) in [("a", "EU/West"), ("b", ""), ("c", "New"), ("d", "")] {
-            add(&mut entries, name, group);
+            add(&mut entries, name, group, "");
         }
         assert_eq!(entries, ["EU/West/a=API", "Old/b", "New/c", "d"]);
+        for name in ["a", "b", "e"] {
+            add(&mut entries, name, "", "Shop");
+        }
+        assert_eq!(entries, ["a=Shop", "b=Shop", "New/c", "d", "e=Shop"]);
     }
 }

@@ -88,7 +88,7 @@ pub(super) fn all(app: &App, site: SocketAddr) -> [DemoMonitor; 5] {
         },
         DemoMonitor {
             name: port,
-            public: ("Backend", "Network"),
+            public: ("Shop", "API"),
             spec: spec(
                 check(tcp, ""),
                 "platform",
@@ -97,7 +97,7 @@ pub(super) fn all(app: &App, site: SocketAddr) -> [DemoMonitor; 5] {
         },
         DemoMonitor {
             name: certificate,
-            public: ("Backend", "Certificate"),
+            public: ("Backend", "Internal services"),
             spec: spec(
                 check(tls, &app.ca),
                 "platform",
