@@ -110,7 +110,9 @@ impl Import {
 #[derive(Clone, Debug)]
 pub(super) struct PageEntry {
     pub(super) heading: Option<String>,
-    pub(super) check: Id,
+    pub(super) checks: Vec<Id>,
+    /// The public name, if the checks form a component.
+    pub(super) component: Option<String>,
 }
 
 /// A monitor, channel or other object.
@@ -279,10 +281,20 @@ impl Object {
 
     /// Adds a check to a status page, under its original name.
     pub(crate) fn show(&mut self, heading: Option<&str>, check: Id) {
+        self.add_entry(heading, vec![check], None);
+    }
+
+    /// Adds checks to a status page as one component.
+    pub(crate) fn show_as(&mut self, heading: Option<&str>, checks: Vec<Id>, name: &str) {
+        self.add_entry(heading, checks, Some(name.to_owned()));
+    }
+
+    fn add_entry(&mut self, heading: Option<&str>, checks: Vec<Id>, component: Option<String>) {
         self.entries.push(PageEntry {
             // The first `=` of an entry starts its public name.
             heading: heading.and_then(|text| names::public_text(&text.replace('=', "\u{ff1d}"))),
-            check,
+            checks,
+            component,
         });
     }
 

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use vigilmon_common::status_page::ENTRIES_MAX;
 
+use super::model::PageEntry;
 use super::names::{self, Taken};
 use super::{Document, Id, Kind, Object};
 
@@ -14,16 +15,17 @@ const MONITOR: &str = "monitor";
 
 /// Splits an object whose list is too long for one object. Returns the additional objects.
 pub(super) fn split(object: &mut Object) -> Vec<Object> {
-    let entries = std::mem::take(&mut object.entries);
+    let mut pages = paginated(std::mem::take(&mut object.entries)).into_iter();
+    let entries = pages.next().unwrap_or_default();
     let references = std::mem::take(&mut object.references).into_iter();
     let (checks, others): (Vec<_>, Vec<_>) = references.partition(|(key, _)| *key == MONITOR);
     object.references = others;
     let mut more = Vec::new();
-    for chunk in entries.chunks(ENTRIES_MAX).skip(1) {
+    for chunk in pages {
         let mut page = object.clone();
         page.fields.remove("host");
         page.warnings.clear();
-        page.entries = chunk.to_vec();
+        page.entries = chunk;
         more.push(page);
     }
     if !more.is_empty() {
@@ -37,9 +39,25 @@ pub(super) fn split(object: &mut Object) -> Vec<Object> {
         copy.references.extend(chunk);
         more.push(copy);
     }
-    object.entries = entries.into_iter().take(ENTRIES_MAX).collect();
+    object.entries = entries;
     object.references.extend(checks.into_iter().take(LIST_MAX));
     more
+}
+
+/// Distributes entries over pages, without dividing a component.
+fn paginated(entries: Vec<PageEntry>) -> Vec<Vec<PageEntry>> {
+    let (mut pages, mut used) = (Vec::<Vec<_>>::new(), 0);
+    for entry in entries {
+        used += entry.checks.len();
+        match pages.last_mut().filter(|_| used <= ENTRIES_MAX) {
+            Some(page) => page.push(entry),
+            None => {
+                used = entry.checks.len();
+                pages.push(vec![entry]);
+            }
+        }
+    }
+    pages
 }
 
 /// Writes the references of an object into its fields. The objects that it refers to must have been
@@ -53,10 +71,11 @@ pub(super) fn resolve(objects: &mut [Object], id: Id) {
             (!targets.is_empty()).then(|| names_of(objects, &targets)),
         )
     });
-    let entries = entries(objects, object);
+    let (entries, warnings) = entries(objects, object);
     warn_about_lost_channels(objects, id);
 
     let object = &mut objects[id.0];
+    warnings.into_iter().for_each(|it| object.warn(it));
     for (key, names) in lists {
         match (key, names) {
             (_, None) => {}
@@ -125,25 +144,55 @@ fn warn_about_lost_channels(objects: &mut [Object], id: Id) {
     }
 }
 
-/// The entries of a status page, as `[HEADING/]NAME[=PUBLIC NAME]`.
-fn entries(objects: &[Object], page: &Object) -> Vec<String> {
+/// The entries of a status page, as `[HEADING/]NAME[=PUBLIC NAME]`, and the warnings about its components.
+fn entries(objects: &[Object], page: &Object) -> (Vec<String>, Vec<String>) {
     let mut shown = HashSet::new();
     let mut taken: HashMap<Option<&str>, Taken> = HashMap::new();
-    let mut entries = Vec::new();
+    let (mut entries, mut warnings) = (Vec::new(), Vec::new());
+    let is_exclusive = |id: &Id| {
+        page.entries
+            .iter()
+            .filter(|it| it.checks.contains(id))
+            .count()
+            == 1
+    };
     for entry in &page.entries {
-        let (check, heading) = (&objects[entry.check.0], entry.heading.as_deref());
-        if !check.is_imported() || !shown.insert((heading, entry.check)) {
-            continue;
-        }
-        let public = names::public_text(&check.title).unwrap_or_else(|| check.name.clone());
+        let heading = entry.heading.as_deref();
+        let checks = Vec::from_iter(
+            entry
+                .checks
+                .iter()
+                .copied()
+                .filter(|it| objects[it.0].is_imported()),
+        );
+        let public = match (&entry.component, checks.first()) {
+            (Some(name), _) if !checks.iter().any(is_exclusive) => {
+                warnings.push(format!("the group \"{name}\" is omitted, because it has no imported member that only it lists; review `monitors`"));
+                continue;
+            }
+            (Some(name), _) => {
+                if checks.len() < entry.checks.len() {
+                    warnings.push(format!("the group \"{name}\" ignores its skipped members; replace them, and add them to `monitors`"));
+                }
+                names::public_text(name).unwrap_or_else(|| "Group".to_owned())
+            }
+            (None, Some(&id)) if shown.insert((heading, id)) => {
+                names::public_text(&objects[id.0].title)
+                    .unwrap_or_else(|| objects[id.0].name.clone())
+            }
+            (None, _) => continue,
+        };
+        // Unrelated entries with equal names would form a component.
         let numbered = |number| names::numbered_public_text(&public, number);
         let public = taken.entry(heading).or_default().reserve(&public, numbered);
-        let mut text = heading.map(|it| format!("{it}/")).unwrap_or_default();
-        text.push_str(&check.name);
-        if public != check.name {
-            text.extend(["=", &public]);
+        for name in checks.iter().map(|it| &objects[it.0].name) {
+            let mut text = heading.map(|it| format!("{it}/")).unwrap_or_default();
+            text.push_str(name);
+            if public != *name {
+                text.extend(["=", &public]);
+            }
+            entries.push(text);
         }
-        entries.push(text);
     }
-    entries
+    (entries, warnings)
 }

@@ -37,6 +37,9 @@ struct Imported {
     /// The monitor itself, or all descendants of the group.
     checks: Vec<Id>,
     is_group: bool,
+    is_upside_down: bool,
+    /// The number of groups that contain it.
+    depth: usize,
 }
 
 /// The monitors and groups by their ID in Uptime Kuma.

@@ -51,6 +51,8 @@ pub(super) fn import(
         title: title(row),
         checks: Vec::new(),
         is_group: is_group(row),
+        is_upside_down: row.flag("upside_down"),
+        depth: ancestors(tables, row).len(),
     };
     let mut monitors: Monitors = rows.iter().map(|row| (row.id(), entry(row))).collect();
     for row in rows.iter().filter(|row| !is_group(row)) {

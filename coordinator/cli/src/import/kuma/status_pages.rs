@@ -1,8 +1,8 @@
 //! Converts Uptime Kuma's status pages.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 
-use vigilmon_common::status_page::{Known, Logo, StatusPageDraft};
+use vigilmon_common::status_page::{ENTRIES_MAX, Known, Logo, StatusPageDraft};
 
 use super::Monitors;
 use super::tables::{Row, Tables};
@@ -32,13 +32,18 @@ pub(super) fn import(tables: &Tables, monitors: &Monitors, import: &mut Import) 
             continue;
         }
         let mut page = Object::status_page(&slug, &title);
+        let mut listed = Vec::new();
         for heading in ordered(&headings, row.id()) {
             if heading.integer("public") != Some(0) {
-                let name = heading.trimmed("name");
-                let entries = ordered(&entries, heading.id());
-                add_entries(name.as_deref(), &entries, monitors, &mut page);
+                let rows = ordered(&entries, heading.id()).into_iter();
+                listed.extend(
+                    rows.filter_map(|it| {
+                        Some((heading.trimmed("name"), it.integer("monitor_id")?))
+                    }),
+                );
             }
         }
+        add_entries(&listed, monitors, &mut page);
         set_host(&ordered(&domains, row.id()), &mut page);
         if !domains.contains_key(&row.id())
             && tables
@@ -66,18 +71,41 @@ fn ordered<'a>(children: &Children<'a>, parent: i64) -> Vec<&'a Row> {
     rows
 }
 
-fn add_entries(heading: Option<&str>, entries: &[&Row], monitors: &Monitors, page: &mut Object) {
-    let ids = entries.iter().filter_map(|row| row.integer("monitor_id"));
-    for monitor in ids.filter_map(|id| monitors.get(&id)) {
-        if monitor.is_group {
+/// Adds the `listed` monitors below their headings. A group becomes a component.
+fn add_entries(listed: &[(Option<String>, i64)], monitors: &Monitors, page: &mut Object) {
+    // A check joins only its innermost listed group, so that each has exclusive members. Within an
+    // upside-down group, its failure means the opposite to the groups around that one.
+    let ids: HashSet<i64> = listed.iter().map(|(_, id)| *id).collect();
+    let mut groups = Vec::from_iter(
+        monitors
+            .iter()
+            .filter(|(id, it)| it.is_group && (it.is_upside_down || ids.contains(id))),
+    );
+    groups.sort_by_key(|(_, it)| it.depth);
+    let mut owners: HashMap<_, _> = groups
+        .into_iter()
+        .flat_map(|(id, it)| it.checks.iter().map(move |check| (*check, id)))
+        .collect();
+    for (heading, id) in listed {
+        let Some(monitor) = monitors.get(id) else {
+            continue;
+        };
+        let (heading, title) = (heading.as_deref(), &monitor.title);
+        if !monitor.is_group {
+            monitor.checks.iter().for_each(|it| page.show(heading, *it));
+        } else if monitor.is_upside_down {
             page.warn(format!(
-                "the group \"{}\" is replaced with its members, whose names become public; review \
-                 `monitors`",
-                monitor.title
+                "the group \"{title}\" is omitted, because it is upside down; review `monitors`"
             ));
-        }
-        for &check in &monitor.checks {
-            page.show(heading, check);
+        } else {
+            let mut members = monitor.checks.clone();
+            members.retain(|it| owners.get(it) == Some(&id) && owners.remove(it).is_some());
+            members.truncate(ENTRIES_MAX);
+            let (kept, all) = (members.len(), monitor.checks.len());
+            if (1..all).contains(&kept) {
+                page.warn(format!("the status of the group \"{title}\" depends on only {kept} of its {all} members; review `monitors`"));
+            }
+            page.show_as(heading, members, title);
         }
     }
 }

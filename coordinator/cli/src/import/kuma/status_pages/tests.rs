@@ -58,10 +58,13 @@ fn whatever_visitors_see_differently_is_a_warning() {
         "incident": [{"id": 1, "status_page_id": 1, "pin": 1, "active": 1}],
     }));
     let page = finished.object("status_pages", "acme");
-    assert_eq!(page["monitors"], json!(["All/api", "All/web"]));
+    assert_eq!(
+        page["monitors"],
+        json!(["All/api", "All/web=shop", "All/api=shop"])
+    );
     assert_eq!(page["host"], "a.example.com");
     let warnings = finished.warnings.join("\n");
-    for expected in ["\"shop\"", "b.example.com", "logo", "pinned", "not public"] {
+    for expected in ["b.example.com", "logo", "pinned", "not public"] {
         assert!(warnings.contains(expected), "{expected}: {warnings}");
     }
 }
@@ -109,4 +112,77 @@ fn an_entry_page_without_a_domain_needs_a_host() {
             warnings
         );
     }
+}
+
+/// Imports a page that lists these IDs. Each monitor has an ID, a type and a parent, and is named after its ID.
+fn with_groups(monitors: &[(u32, &str, u32)], listed: &[u32]) -> Finished {
+    let monitors = monitors.iter().map(|&(id, kind, parent)| {
+        json!({"id": id, "name": format!("m{id}"), "type": kind.trim_start_matches('!'), "parent": parent,
+            "upside_down": u8::from(kind.starts_with('!')), "url": "https://example.com/", "active": 1, "interval": 60})
+    });
+    let listed = listed
+        .iter()
+        .enumerate()
+        .map(|(at, id)| json!({"id": at, "group_id": 1, "monitor_id": id}));
+    let tables = Tables::from_json(json!({
+        "monitor": Vec::from_iter(monitors),
+        "status_page": [{"id": 1, "slug": "acme", "title": "Acme"}],
+        "group": [{"id": 1, "status_page_id": 1}],
+        "monitor_group": Vec::from_iter(listed),
+    }));
+    let mut import = Import::default();
+    let monitors = crate::import::kuma::monitors::import(&tables, &Default::default(), &mut import);
+    super::import(&tables, &monitors, &mut import);
+    testing::finish(import)
+}
+
+#[test]
+fn a_monitor_joins_its_innermost_listed_group_once() {
+    let monitors = [
+        (1, "group", 0),
+        (2, "group", 1),
+        (3, "http", 1),
+        (4, "http", 2),
+        (5, "!group", 0),
+        (6, "http", 5),
+        (7, "group", 0),
+        (8, "http", 7),
+        (9, "steam", 7),
+    ];
+    for (listed, expected, warning) in [
+        ([1, 1], json!(["m3=m1", "m4=m1"]), "\"m1\" is omitted"),
+        ([1, 2], json!(["m3=m1", "m4=m2"]), "only 1 of its 2"),
+        ([2, 4], json!(["m4"]), "\"m2\" is omitted"),
+        (
+            [5, 3],
+            json!(["m3"]),
+            "\"m5\" is omitted, because it is upside down",
+        ),
+        ([7, 3], json!(["m8=m7", "m3"]), "\"m7\" ignores its skipped"),
+    ] {
+        let finished = with_groups(&monitors, &listed);
+        assert_eq!(
+            finished.object("status_pages", "acme")["monitors"],
+            expected
+        );
+        assert!(
+            finished.warnings.concat().contains(warning),
+            "{:?}",
+            finished.warnings
+        );
+    }
+}
+
+#[test]
+fn a_full_page_does_not_divide_a_component() {
+    let mut monitors = vec![(1, "group", 0), (2, "group", 0)];
+    monitors.extend((10..250).map(|id| (id, "http", 1 + id % 2)));
+    let finished = with_groups(&monitors, &[1, 2]);
+    assert_eq!(
+        finished.object("status_pages", "acme")["monitors"]
+            .as_array()
+            .unwrap()
+            .len(),
+        120
+    );
 }
