@@ -31,6 +31,7 @@ use crate::forward::{Link, Peers, Role};
 
 mod handover;
 mod leading;
+mod members;
 
 /// How often a standby reads the lease, and probes the leader.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

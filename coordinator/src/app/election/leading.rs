@@ -2,9 +2,6 @@
 
 use std::sync::Arc;
 
-use anyhow::bail;
-use async_trait::async_trait;
-use futures_util::future::join_all;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -12,15 +9,14 @@ use vigilmon_common::cluster::{Identity, Listed, RENEW_EVERY};
 use vigilmon_common::id::Epoch;
 use vigilmon_common::storage::outage_protocol::{Cause, Input};
 use vigilmon_runtime::random;
-use vigilmon_store::postgres::{self, DatabaseError, Lease, Session};
+use vigilmon_store::postgres::{self, DatabaseError, Lease};
 
 use super::handover::{Handover, HandoverWatch};
+use super::members::Members;
 use super::{Election, POLL_INTERVAL, RELEASE_TIMEOUT};
 use crate::app::lost_commits::LostCommits;
 use crate::app::term::Term;
 use crate::context;
-use crate::forward::Peers;
-use crate::grpc::Coordinators;
 
 impl Election {
     /// Leads for one term. An error ends the process, unless the lease was lost.
@@ -168,43 +164,5 @@ impl Election {
             // A standby may have stopped since.
             members.send_modify(|all| all.iter_mut().for_each(|it| it.silent_for += RENEW_EVERY));
         }
-    }
-}
-
-struct Members {
-    session: Arc<Session>,
-    peers: Peers,
-}
-
-#[async_trait]
-impl Coordinators for Members {
-    async fn list(&self) -> anyhow::Result<Vec<Listed>> {
-        Ok(self.session.members().await?)
-    }
-
-    async fn reach(&self, other: &Identity) -> anyhow::Result<()> {
-        if !self.peers.reach(other).await?.leads {
-            return Ok(());
-        }
-        // The leader reaches itself even if a firewall blocks everyone else.
-        let mut standbys = self.list().await?;
-        standbys.retain(|it| {
-            !it.leads && !it.is_gone() && it.member.version == env!("CARGO_PKG_VERSION")
-        });
-        let statuses = join_all(
-            standbys
-                .iter()
-                .map(|it| self.peers.reach(&it.member.identity)),
-        )
-        .await;
-        for (standby, status) in standbys.iter().zip(statuses) {
-            if status.is_ok_and(|it| !it.forwards) {
-                bail!(
-                    "the standby at {} cannot connect to it",
-                    standby.member.identity.address
-                );
-            }
-        }
-        Ok(())
     }
 }
