@@ -73,17 +73,25 @@ impl OutageTracker {
         loop {
             tokio::time::sleep(TICK_INTERVAL).await;
             let mut tracker = shared.lock().await;
-            if tracker.apply(Input::Tick) {
+            if tracker.apply(Input::Tick) == Some(Effect::Probe) {
                 let others = tracker.others.clone();
                 drop(tracker);
                 let (peers, [jitter]) = (statuses(&peers, &others).await, random::bytes());
-                shared.lock().await.apply(Input::Probed { peers, jitter });
+                let mut tracker = shared.lock().await;
+                if tracker.apply(Input::Probed { peers, jitter }) == Some(Effect::TestChannels)
+                    && let Some(recipients) = tracker.recipients()
+                {
+                    drop(tracker);
+                    if recipients.is_any_reachable().await {
+                        shared.lock().await.apply(Input::ChannelReached);
+                    }
+                }
             }
         }
     }
 
-    /// Performs the effects of an input, except for a probe. Returns whether one is due.
-    pub(super) fn apply(&mut self, input: Input) -> bool {
+    /// Performs the effects of an input, and returns the one that has to wait for the network.
+    pub(super) fn apply(&mut self, input: Input) -> Option<Effect> {
         self.has_seen_leader |= match &input {
             Input::Probed { peers, .. } => peers.iter().flatten().any(|it| it.leads),
             other => matches!(other, Input::LeaderFound(_)),
@@ -94,7 +102,7 @@ impl OutageTracker {
         {
             match effect {
                 Effect::Publish(outage, state) => self.alert.set(outage, state),
-                Effect::Probe => return true,
+                Effect::Probe | Effect::TestChannels => return Some(effect),
                 Effect::Notify {
                     outage,
                     reason,
@@ -103,24 +111,30 @@ impl OutageTracker {
                 Effect::Resolve { is_stored } => self.alert.end(is_stored),
             }
         }
-        false
+        None
+    }
+
+    fn recipients(&self) -> Option<Recipients> {
+        let senders = self
+            .process
+            .unstored_senders(&self.key)
+            .inspect_err(|error| tracing::error!(%error, "cannot send unstored notifications"));
+        Some(Recipients {
+            routing: Arc::clone(&self.routing),
+            senders: Arc::new(senders.ok()?),
+        })
     }
 
     fn notify(&mut self, outage: Outage, reason: &str, is_certain: bool) {
-        let (routing, now) = (Arc::clone(&self.routing), self.process.clock.now());
-        match self.process.unstored_senders(&self.key).map(Arc::new) {
-            Ok(senders) => {
-                let opened = match is_certain {
-                    true => outage.open(reason, &routing, now),
-                    false => outage.open_uncertain(&self.me, reason, &routing, now),
-                };
-                self.alert.notify(opened, Recipients { routing, senders });
-            }
-            Err(error) => {
-                tracing::error!(%error, "cannot send unstored notifications");
-                self.alert.set(outage, AlertState::Known);
-            }
-        }
+        let Some(recipients) = self.recipients() else {
+            return self.alert.set(outage, AlertState::Known);
+        };
+        let now = self.process.clock.now();
+        let opened = match is_certain {
+            true => outage.open(reason, &self.routing, now),
+            false => outage.open_uncertain(&self.me, reason, &self.routing, now),
+        };
+        self.alert.notify(opened, recipients);
     }
 
     /// Whether another coordinator has led since the previous call or this coordinator's last term.

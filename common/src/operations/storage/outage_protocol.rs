@@ -112,6 +112,8 @@ pub enum Input {
     Serving,
     /// This coordinator's term has lasted the settling time, and no outage is left.
     Settled,
+    /// [`Effect::TestChannels`] succeeded.
+    ChannelReached,
     Tick,
     /// The result of [`Effect::Probe`], with `None` for each peer that did not respond.
     Probed {
@@ -126,6 +128,8 @@ pub enum Effect {
     /// Report this to probes, unless an outage has been notified.
     Publish(Outage, AlertState),
     Probe,
+    /// Test whether any channel accepts a connection.
+    TestChannels,
     Notify {
         outage: Outage,
         reason: String,
@@ -153,6 +157,7 @@ struct Failure {
     has_other_leader: bool,
     /// Whether another leader has the outage's incident, and will resolve it.
     is_delegated: bool,
+    has_reached_channel: bool,
 }
 
 /// One coordinator's part of the protocol.
@@ -226,6 +231,11 @@ impl OutageProtocol {
                 return self.withdraw();
             }
             Input::Settled => self.failure = None,
+            Input::ChannelReached => {
+                if let Some(failure) = &mut self.failure {
+                    failure.has_reached_channel = true;
+                }
+            }
             Input::Tick => return self.tick(alert, now.monotonic),
             Input::Probed { peers, jitter } => {
                 if std::mem::take(&mut self.is_probing) {
@@ -258,6 +268,7 @@ impl OutageProtocol {
             other_term: None,
             has_other_leader: false,
             is_delegated: false,
+            has_reached_channel: false,
         });
         if cause.rank() > failure.cause.rank() {
             failure.cause = cause;
@@ -334,6 +345,15 @@ impl OutageProtocol {
         let Some((outage, state)) = notified.or(claimed) else {
             return Vec::new();
         };
+        // An offline coordinator would deliver its alert after the repair, when it is no longer true.
+        let may_be_offline =
+            !(self.reaches_database || self.reaches_peer || failure.has_reached_channel);
+        if may_be_offline && !peers.is_empty() {
+            return vec![
+                Effect::Publish(outage, AlertState::Known),
+                Effect::TestChannels,
+            ];
+        }
         vec![match state {
             AlertState::Notified => Effect::Publish(outage, state),
             AlertState::Known if is_due => Effect::Notify {

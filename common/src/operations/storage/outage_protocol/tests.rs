@@ -20,6 +20,8 @@ struct Node {
     has_database: bool,
     /// Neither sends nor receives probes.
     is_isolated: bool,
+    /// Reaches no channel.
+    is_offline: bool,
     is_dead: bool,
 }
 
@@ -86,6 +88,8 @@ impl World {
             Effect::Publish(..) if node.alert.is_notified() => {}
             Effect::Publish(outage, state) => node.alert.current = Some((outage, state)),
             Effect::Probe => node.responses = Some(Vec::new()),
+            Effect::TestChannels if node.is_offline => {}
+            Effect::TestChannels => self.input(at, Input::ChannelReached),
             Effect::Notify {
                 outage,
                 reason,
@@ -323,6 +327,21 @@ fn a_standby_that_is_isolated_twice_in_one_term_uses_two_ids() {
     }
     assert_ne!(world.notified[0], world.notified[1]);
     assert_eq!(world.resolved, world.notified);
+}
+
+#[test]
+fn an_offline_standby_notifies_only_if_it_still_finds_no_leader_afterward() {
+    for stays_isolated in [false, true] {
+        let mut world = World::new(1);
+        for (is_offline, is_isolated) in [(true, true), (false, stays_isolated)] {
+            assert_eq!(world.notified, []);
+            let node = &mut world.nodes[1];
+            (node.is_offline, node.is_isolated, node.has_database) =
+                (is_offline, is_isolated, false);
+            world.run(LASTING);
+        }
+        assert_eq!(world.notified.len(), usize::from(stays_isolated));
+    }
 }
 
 #[test]
