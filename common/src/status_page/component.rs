@@ -63,6 +63,10 @@ impl<'a> Component<'a> {
         self.members.len() > 1
     }
 
+    pub(super) fn has_name_of(&self, other: &Component<'_>) -> bool {
+        (&self.first.group, &self.first.name) == (&other.first.group, &other.first.name)
+    }
+
     /// A member's status with the component's impact.
     #[must_use]
     pub fn with_impact(&self, measured: EntryStatus, affected: &Affected) -> EntryStatus {

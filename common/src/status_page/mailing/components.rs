@@ -10,12 +10,27 @@ use super::{EntryStatus, Outage, TrackedOutage, Tracker};
 use crate::status_page::{self, Component, PublicStatus};
 
 impl Tracker {
+    /// Applies an edit of the page. An outage stays with its component, not with a member that has moved.
+    #[doc(hidden)]
+    pub fn regroup(&mut self, former: &[Component<'_>], current: &[Component<'_>]) {
+        for before in former.iter().filter(|it| it.is_combined()) {
+            let after = current.iter().find(|it| it.has_name_of(before));
+            if let Some(after) =
+                after.filter(|it| it.keys.iter().any(|key| before.keys.contains(key)))
+            {
+                let has_left = |key| before.keys.contains(&key) && !after.members.contains(&key);
+                self.outages.retain(|it| !has_left(it.outage.watched));
+            }
+        }
+    }
+
     /// The entries for the next review, given the statuses of the component's members. `without_flapping`
-    /// applies [`EntryStatus::without_flapping`] to a member.
+    /// applies [`EntryStatus::without_flapping`] to a member. `former` is the page as of the previous review.
     #[doc(hidden)]
     pub fn observe(
         &mut self,
         component: &Component<'_>,
+        former: &[Component<'_>],
         mut members: Vec<status_page::EntryStatus>,
         without_flapping: impl Fn(EntryStatus, bool) -> Option<EntryStatus>,
         now: Time,
@@ -45,8 +60,12 @@ impl Tracker {
             return Vec::new();
         };
         let (status, mut since) = (combined.standing.status, combined.standing.since);
-        // No member has changed since the outage began, so the failing one was removed.
-        if is_ending && tracked.is_some_and(|it| since <= it.outage.since) {
+        let has_lost_member = || {
+            let before = former.iter().find(|it| it.has_name_of(component));
+            before.is_some_and(|it| it.members.iter().any(|id| !component.members.contains(id)))
+        };
+        // After a restart, a removal is evident only if no member has changed since the outage began.
+        if is_ending && (has_lost_member() || tracked.is_some_and(|it| since <= it.outage.since)) {
             since = now;
         }
         component

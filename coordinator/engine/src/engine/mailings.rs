@@ -77,6 +77,8 @@ pub(super) struct PageMailings {
     is_urgent: bool,
     /// The project's change counter at the last review, and when to review again if it stays the same.
     pub(super) reviewed: (u64, Time),
+    /// The page at the last review.
+    pub(super) reviewed_page: Option<Arc<PublicPage>>,
     pub(super) last_error: String,
     /// Whether the last error affects all of the page's emails.
     pub(super) is_stalled: bool,
@@ -93,6 +95,7 @@ impl PageMailings {
             due_at: Some(Time::EPOCH),
             is_urgent: true,
             reviewed: (0, Time::EPOCH),
+            reviewed_page: None,
             last_error: String::new(),
             is_stalled: false,
             last_turn: 0,

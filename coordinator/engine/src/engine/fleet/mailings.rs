@@ -96,6 +96,7 @@ impl ProjectFleet<'_> {
                 shared.wake(id, false);
             }
         }
+        shared.with(id, |it| it.reviewed_page = Some(Arc::clone(&public)));
         if dropped > 0 {
             let status_page = public.page.slug.as_str();
             tracing::warn!(
@@ -278,9 +279,20 @@ impl ProjectFleet<'_> {
             incident.map_or(Some(member), |it| member.without_flapping(it, is_announced))
         };
         let (mut entries, mut seen) = (Vec::new(), BTreeSet::new());
-        for component in page.components() {
+        let reviewed = self
+            .context
+            .mailings
+            .with(page.id, |it| it.reviewed_page.clone())
+            .flatten();
+        let former = reviewed
+            .as_ref()
+            .map(|it| it.page.components())
+            .unwrap_or_default();
+        let components = page.components();
+        tracker.regroup(&former, &components);
+        for component in components {
             let members = component.places.iter().map(|it| statuses[*it]).collect();
-            entries.extend(tracker.observe(&component, members, without_flapping, now));
+            entries.extend(tracker.observe(&component, &former, members, without_flapping, now));
         }
         entries.retain(|it| seen.insert(it.watched));
         entries

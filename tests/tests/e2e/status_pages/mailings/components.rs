@@ -181,3 +181,15 @@ fn a_post_affects_only_its_component_and_outlasts_the_failing_member() {
         assert_eq!(statuses(&visitor), ["up", "up"]);
     }
 }
+
+#[test]
+fn an_outage_does_not_follow_a_healthy_member_to_another_component() {
+    let (acme, _) = start(1);
+    let failing = add_member(&acme, "private-c");
+    set_entries(&acme, "private-c=API,private-a=API,private-b=Shop");
+    ping(&failing, "/fail");
+    acme.received(1, 1);
+    set_entries(&acme, "private-c=API,private-a=Shop,private-b=Shop");
+    ping(&failing, "");
+    assert_subjects(&acme, &["Outage: API", "The outage of API has ended"]);
+}
