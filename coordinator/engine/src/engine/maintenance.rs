@@ -96,6 +96,13 @@ impl ProjectState {
         self.apply_maintenance(ids, self.measured_statuses(ids), now)
     }
 
+    pub(super) fn is_any_down(&self, ids: &[MonitorId]) -> bool {
+        let mut measured = ids.iter().zip(self.measured_statuses(ids));
+        measured.any(|(id, status)| {
+            status.is_some_and(|it| self.apply_flapping(*id, it).status == PublicStatus::Down)
+        })
+    }
+
     fn measured_statuses(&self, ids: &[MonitorId]) -> Vec<Option<PageEntryStatus>> {
         let (monitors, heartbeats) = (self.statuses.read(), self.heartbeat_statuses.read());
         let status = |id: &MonitorId| {

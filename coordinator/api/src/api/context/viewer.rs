@@ -94,6 +94,7 @@ impl Viewer {
         pub fn readings() -> &MonitorReadings;
         pub fn heartbeat_statuses() -> &HeartbeatStatuses;
         pub fn entry_statuses(of: &[MonitorId]) -> Vec<Option<EntryStatus>>;
+        pub fn is_any_down(of: &[MonitorId]) -> bool;
         pub fn uptime_lately(of: &[MonitorId]) -> HashMap<MonitorId, UptimeLately>;
         pub fn recent_uptime(of: &[(MonitorId, Time)], period: Duration) -> Vec<Uptime>;
         pub fn open_stream() -> Result<StreamPermit, Throttled>;

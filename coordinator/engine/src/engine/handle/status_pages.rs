@@ -31,6 +31,13 @@ impl Handle {
         self.project.entry_statuses(ids, self.context.clock.now())
     }
 
+    /// Whether any of these is down now, even during maintenance.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_any_down(&self, ids: &[MonitorId]) -> bool {
+        self.project.is_any_down(ids)
+    }
+
     /// A counter that is incremented whenever a maintenance window of the project changes.
     #[must_use]
     pub fn maintenance_version(&self) -> u64 {

@@ -3,7 +3,7 @@
 use vigilmon_api::api::{PublicPage, Viewer};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::incident::Incident;
-use vigilmon_common::status_page::{PostStatus, PublicStatus};
+use vigilmon_common::status_page::PostStatus;
 
 use super::{LIST, path};
 use crate::pages::components::params::link;
@@ -53,12 +53,7 @@ fn post_link(
         .copied()
         .collect();
     let own: Vec<_> = components.into_iter().flat_map(|it| it.keys).collect();
-    let statuses = ctx.entry_statuses(&members);
-    let is_down = statuses
-        .iter()
-        .flatten()
-        .any(|it| it.standing.status == PublicStatus::Down);
-    let has_recovered = !incident.is_open() && !is_down;
+    let has_recovered = !incident.is_open() && !ctx.is_any_down(&members);
     let (page, details) = (path(one.page.id), ctx.resources().page_details(one.page.id));
     Some(PostLink {
         page: one.page.title.clone(),
