@@ -3,4 +3,5 @@
 mod artifacts;
 mod lifecycle;
 mod machine;
+mod network_path;
 mod script_checks;
