@@ -5,6 +5,7 @@
 //!
 //! Imports run from notifications (`notify`, `silence`) to decisions (`decide`, `heartbeat`, `fleet`)
 //! to the model, whose modules this crate re-exports.
+#![cfg_attr(all(test, vigilmon_fuzz), no_main)]
 #![deny(clippy::wildcard_enum_match_arm)]
 
 mod access;

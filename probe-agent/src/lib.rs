@@ -1,6 +1,7 @@
 //! Vigilmon's probe agent: checks targets from one region and streams results to the coordinator.
 //!
 //! [`Agent::start`] runs one inside a process: the daemon `vigilmon-agent`, or `vigilmon up`.
+#![cfg_attr(all(test, vigilmon_fuzz), no_main)]
 
 pub mod check;
 mod control;

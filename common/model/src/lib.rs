@@ -2,6 +2,7 @@
 //! protocol. It performs no I/O.
 //!
 //! This crate is internal. Its released items are re-exported by `vigilmon_common`.
+#![cfg_attr(all(test, vigilmon_fuzz), no_main)]
 #![deny(clippy::wildcard_enum_match_arm)]
 
 pub mod assertion;

@@ -2,6 +2,7 @@
 //! (`notify`, `mailing`).
 //!
 //! This crate is internal. Its released items are re-exported by `vigilmon_coordinator`.
+#![cfg_attr(all(test, vigilmon_fuzz), no_main)]
 
 pub mod channels;
 pub mod demo;

@@ -12,6 +12,16 @@ fn displayable(bytes: &[u8]) -> Result<Vec<u8>, String> {
     Ok(Logo::of(bytes)?.displayable()?.bytes.to_vec())
 }
 
+/// A stored logo is validated again with every edit of its page.
+fn assert_repair_is_idempotent(input: &[u8]) {
+    if let Ok(stored) = displayable(input) {
+        assert_eq!(displayable(&stored), Ok(stored));
+    }
+}
+
+#[cfg(fuzz_target = "logo")]
+libfuzzer_sys::fuzz_target!(|input: &[u8]| assert_repair_is_idempotent(input));
+
 #[test]
 fn an_svg_copied_from_a_web_page_is_repaired_once() {
     let linked = r##"<defs><path id="p"/></defs><use xlink:href="#p"/></svg>"##;
@@ -30,10 +40,7 @@ fn an_svg_copied_from_a_web_page_is_repaired_once() {
         ),
     ] {
         assert_eq!(displayable(input.as_bytes()).unwrap(), expected.as_bytes());
-        assert_eq!(
-            displayable(expected.as_bytes()).unwrap(),
-            expected.as_bytes()
-        );
+        assert_repair_is_idempotent(input.as_bytes());
     }
 }
 

@@ -1,4 +1,6 @@
 use proptest::prelude::*;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::status_page::post_text;
 
 use super::Markdown;
 
@@ -157,6 +159,21 @@ fn checked_text(html: &str) -> String {
     })
 }
 
+fn assert_post_is_safe_and_complete(input: &str) {
+    let source = post_text(input, &mut Problems::default());
+    let text = checked_text(&html(&source));
+    assert!(!Markdown::parse(&source).first_line().contains('\n'));
+    // The destination of a link is not displayed.
+    if !source.contains("](") {
+        let letters =
+            |text: &str| text.replace(|it: char| it.is_ascii() || !it.is_alphabetic(), "");
+        assert_eq!(letters(&text), letters(&source));
+    }
+}
+
+#[cfg(fuzz_target = "markdown")]
+libfuzzer_sys::fuzz_target!(|input: &str| assert_post_is_safe_and_complete(input));
+
 /// Markers and text, separated by `|`. No word is ASCII, so none is the language of a fence.
 const FRAGMENTS: &str = "\n|\n|\n\n|\r\n| |  |    |\t|*|**|**|`|```|~~~|## |#|- |- |* |+ |7. |7) |> |\
     [|![|]|[é]: é|[é]|](mailto:)|](data:é)|<é>|<p>|&lt;|\\|_|__|=|:|\"|/|é|语|\u{a0}";
@@ -174,6 +191,7 @@ proptest! {
         ),
     ) {
         checked_text(&html(&pieces.concat()));
+        assert_post_is_safe_and_complete(&pieces.concat());
     }
 
     #[test]

@@ -60,3 +60,32 @@ fn append(text: &mut String, more: &str) {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// It is also in `tests/fuzz/page-text/dict`.
+    const TOKEN: &str = "vm7Qx2Lk9-Tr4Zp8Wn3_Hs6Jd1.Fy5Bc0Gv7Ma2Ue9Ri4Xo8Nw3";
+
+    fn assert_limited_and_masked(html: &str) {
+        let mut secrets = SentSecrets::default();
+        secrets.add(TOKEN);
+        for is_partial in [false, true] {
+            let text = excerpt(html, is_partial, &secrets).unwrap_or_default();
+            assert!(text.chars().count() <= CHARACTERS_MAX);
+            assert!(!text.contains(TOKEN), "{text}");
+        }
+    }
+
+    #[cfg(fuzz_target = "page-text")]
+    libfuzzer_sys::fuzz_target!(|input: &str| assert_limited_and_masked(input));
+
+    #[test]
+    fn a_token_that_markup_splits_is_masked() {
+        let (start, end) = TOKEN.split_at(9);
+        for markup in ["<wbr>", "<!-- -->", "<style>p {}</style>"] {
+            assert_limited_and_masked(&format!("<p>{start}{markup}{end}").repeat(200));
+        }
+    }
+}

@@ -499,3 +499,57 @@ fn fields(data: &RData) -> Option<Vec<String>> {
         _ => return None,
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use hickory_proto::rr::Record;
+    use hickory_proto::rr::rdata::CNAME;
+
+    use super::*;
+
+    const ID: [u8; 2] = *b"id";
+
+    fn fixed_question() -> Message {
+        let mut question = question(Name::from_ascii("a.test").unwrap(), RecordType::A);
+        question.metadata.id = u16::from_be_bytes(ID);
+        question
+    }
+
+    fn assert_matched_and_limited(bytes: &[u8]) {
+        let question = fixed_question();
+        let Ok(Some(response)) = read(bytes, &question, ([192, 0, 2, 1], 53).into()) else {
+            return;
+        };
+        assert!(bytes.starts_with(&ID));
+        let Some(response) = response.whole() else {
+            return;
+        };
+        let name = question.queries[0].name();
+        assert!(aliases(&response, name).len() <= ALIASES_MAX);
+        for answer in &response.answers {
+            let records = records(&response, name, answer.record_type());
+            assert!(records.filter_map(fields).all(|it| !it.is_empty()));
+        }
+    }
+
+    #[cfg(fuzz_target = "dns")]
+    libfuzzer_sys::fuzz_target!(|input: &[u8]| assert_matched_and_limited(input));
+
+    #[test]
+    fn an_alias_loop_with_any_flipped_bit_is_read_or_rejected() {
+        let mut response = fixed_question();
+        response.metadata.message_type = MessageType::Response;
+        let name = response.queries[0].name().clone();
+        response.add_answer(Record::from_rdata(
+            name.clone(),
+            60,
+            RData::CNAME(CNAME(name)),
+        ));
+        let bytes = response.to_vec().unwrap();
+        for bit in 0..bytes.len() * 8 {
+            let mut bytes = bytes.clone();
+            bytes[bit / 8] ^= 1 << (bit % 8);
+            assert_matched_and_limited(&bytes);
+        }
+    }
+}

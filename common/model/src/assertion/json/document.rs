@@ -237,6 +237,32 @@ mod tests {
         }
     }
 
+    /// Large numbers are deliberately kept as strings, so numbers are not compared.
+    fn is_equivalent(ours: &Value, theirs: &Value) -> bool {
+        match (ours, theirs) {
+            (Value::Number(_) | Value::String(_), Value::Number(_)) => true,
+            (Value::Array(ours), Value::Array(theirs)) => {
+                ours.len() == theirs.len()
+                    && ours.iter().zip(theirs).all(|(a, b)| is_equivalent(a, b))
+            }
+            (Value::Object(ours), Value::Object(theirs)) => {
+                ours.keys().eq(theirs.keys())
+                    && ours.iter().all(|(key, it)| is_equivalent(it, &theirs[key]))
+            }
+            _ => ours == theirs,
+        }
+    }
+
+    fn assert_agrees_with_serde_json(text: &str) {
+        let ours = parse(text);
+        if let Ok(theirs) = serde_json::from_str(text) {
+            assert!(is_equivalent(&ours.unwrap(), &theirs));
+        }
+    }
+
+    #[cfg(fuzz_target = "json")]
+    libfuzzer_sys::fuzz_target!(|input: &str| assert_agrees_with_serde_json(input));
+
     proptest! {
         #[test]
         fn standard_documents_are_parsed_exactly(key in "(?s).{0,20}", int: i64, float: f64) {
@@ -246,6 +272,7 @@ mod tests {
 
         #[test]
         fn validity_agrees_with_serde_json(text in r#"([\[\]{},:" \\ä.+-]|0|1|e1 |null|"a"){0,8}"#) {
+            assert_agrees_with_serde_json(&text);
             prop_assert_eq!(parse(&text).is_ok(), serde_json::from_str::<Value>(&text).is_ok());
         }
     }

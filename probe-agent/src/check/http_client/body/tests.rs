@@ -212,3 +212,45 @@ fn a_body_is_truncated_only_above_the_limit() {
         }
     }
 }
+
+fn assert_limited_and_restored(input: &[u8]) {
+    const LIMIT: usize = 1024;
+    let sizes = [1, 2 + input.len() % 16, usize::MAX];
+    for encoding in ["gzip", "deflate", "deflate, gzip"] {
+        for size in sizes {
+            let mut body = Body::new(&encoded(&[encoding]), LIMIT).unwrap();
+            let mut chunks = input.chunks(size).map(Bytes::copy_from_slice);
+            let _ = chunks
+                .try_for_each(|it| body.push(it))
+                .and_then(|()| body.end());
+            assert!(body.bytes().len() <= LIMIT, "{encoding} by {size}");
+        }
+    }
+    for (encoding, compressed) in [
+        ("gzip", gzip(input)),
+        ("deflate", zlib(input)),
+        ("deflate", raw(input)),
+    ] {
+        for size in sizes {
+            assert_eq!(
+                decode(&[encoding], &compressed, size).unwrap().bytes(),
+                input
+            );
+        }
+    }
+}
+
+#[cfg(fuzz_target = "body")]
+libfuzzer_sys::fuzz_target!(|input: &[u8]| assert_limited_and_restored(input));
+
+#[test]
+fn empty_invalid_and_highly_compressed_data_respects_the_limit() {
+    for input in [
+        Vec::new(),
+        b"\x1f\x8b".to_vec(),
+        gzip(&[0; 5_000]),
+        raw(&[0; 5_000]),
+    ] {
+        assert_limited_and_restored(&input);
+    }
+}

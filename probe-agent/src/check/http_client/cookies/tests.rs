@@ -215,3 +215,37 @@ fn only_a_recipient_of_a_cookie_can_replace_or_delete_it() {
         assert_eq!(cookies.value("host", &url(other)).unwrap(), "2");
     }
 }
+
+/// Each line of `input` is a `Set-Cookie` header.
+fn assert_jar_is_limited_and_secure(input: &[u8]) {
+    let origin = url("https://example.com/");
+    let jar_with = |suffix: &[u8]| {
+        let lines = input.split(|it| *it == b'\n');
+        let values = lines.filter_map(|it| HeaderValue::from_bytes(&[it, suffix].concat()).ok());
+        let mut jar = Cookies::strict();
+        jar.store(&origin, &values.map(|it| (SET_COOKIE, it)).collect(), NOW);
+        jar
+    };
+    let jar = jar_with(b"");
+    assert!(jar.pairs().count() <= COOKIES_MAX);
+    assert!(
+        jar.pairs()
+            .all(|(name, value)| name.len() + value.len() <= COOKIE_MAX)
+    );
+    HeaderValue::from_bytes(&jar.header(&origin, None).unwrap_or_default()).unwrap();
+    assert_eq!(
+        jar_with(b"; Secure").header(&url("http://example.com/"), None),
+        None
+    );
+}
+
+#[cfg(fuzz_target = "cookies")]
+libfuzzer_sys::fuzz_target!(|input: &[u8]| assert_jar_is_limited_and_secure(input));
+
+#[test]
+fn a_full_jar_with_unclosed_quotes_sends_no_secure_cookie_over_http() {
+    let lines: Vec<_> = (0..90)
+        .map(|n| format!("c{n}=\"{}", "ä".repeat(n * 30)))
+        .collect();
+    assert_jar_is_limited_and_secure(lines.join("\n").as_bytes());
+}

@@ -529,13 +529,22 @@ mod tests {
         }
     }
 
+    fn assert_independent_of_packet_size(input: &[u8]) {
+        let whole = parsed(input, usize::MAX);
+        for size in (1..8).chain([input.len() / 2 + 1]) {
+            assert_eq!(parsed(input, size), whole, "packets of {size} bytes");
+        }
+    }
+
+    #[cfg(fuzz_target = "http1")]
+    libfuzzer_sys::fuzz_target!(|input: &[u8]| assert_independent_of_packet_size(input));
+
     proptest! {
         #[test]
         fn the_result_does_not_depend_on_packet_boundaries(
             input in "(HTTP/1.[01] [12]00\n)?(Transfer-Encoding:chunked\n|Content-Length:|\n|[\r\n 012a:\\x00]){0,20}",
-            piece in 1_usize..8,
         ) {
-            prop_assert_eq!(parsed(input.as_bytes(), piece), parsed(input.as_bytes(), 1000));
+            assert_independent_of_packet_size(input.as_bytes());
         }
     }
 }
