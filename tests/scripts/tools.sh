@@ -13,6 +13,7 @@ declare -A system_tools=(
     [deploy]='postgresql aardvark-dns strip=binutils buildah busybox update-ca-certificates=ca-certificates curl
         dh=debhelper ip=iproute2 iptables lintian mmdebstrap netavark podman pgrep=procps prometheus runc shellcheck
         systemd-nspawn=systemd-container chromium node=nodejs check_disk=monitoring-plugins-basic nginx=nginx-light'
+    [cross]='qemu-aarch64=qemu-user aarch64-linux-gnu-gcc=gcc-aarch64-linux-gnu libc6-dev-arm64-cross busybox ip=iproute2 jq'
     [bench]='postgresql python3-venv wrk nginx=nginx-light prometheus-blackbox-exporter ip=iproute2'
 )
 
@@ -20,6 +21,7 @@ is_installed() {
     local PATH=$PATH:/usr/sbin:/sbin:/usr/lib/dovecot:/usr/libexec/dovecot:/usr/lib/podman:/usr/lib/nagios/plugins
     case $1 in
         postgresql) compgen -G '/usr/lib/postgresql/*/bin/postgres' || command -v postgres ;;
+        libc6-dev-arm64-cross) test -f /usr/aarch64-linux-gnu/include/stdio.h ;;
         python3-venv) python3 -c 'import venv, ensurepip' ;;
         *) command -v "$1" ;;
     esac &>/dev/null
