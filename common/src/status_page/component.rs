@@ -87,6 +87,39 @@ impl<'a> Component<'a> {
     }
 }
 
+/// The former keys whose outages and impacts would pass to an unrelated component after an edit.
+pub(super) fn displaced_keys(
+    former: &[Component<'_>],
+    current: &[Component<'_>],
+) -> Vec<MonitorId> {
+    let mut displaced = Vec::new();
+    for before in former {
+        let after = current.iter().find(|it| it.has_name_of(before));
+        let continues = after.is_some_and(|it| it.keys.iter().any(|key| before.keys.contains(key)));
+        for key in before
+            .keys
+            .iter()
+            .filter(|key| after.is_none_or(|it| !it.members.contains(key)))
+        {
+            // Otherwise, the entry was renamed or merged into another one, and keeps its state.
+            let is_left_to_sharer = || {
+                let mut owners = current
+                    .iter()
+                    .filter(|it| it.is_combined() && it.keys.contains(key));
+                owners.any(|owner| {
+                    former
+                        .iter()
+                        .any(|it| it.has_name_of(owner) && it.members.contains(key))
+                })
+            };
+            if continues || is_left_to_sharer() {
+                displaced.push(*key);
+            }
+        }
+    }
+    displaced
+}
+
 impl StatusPage {
     /// The entries as visitors see them, each at the position of its first member.
     #[doc(hidden)]

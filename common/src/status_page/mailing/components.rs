@@ -7,21 +7,16 @@ use vigilmon_model::id::MonitorId;
 use vigilmon_model::time::Time;
 
 use super::{EntryStatus, Outage, TrackedOutage, Tracker};
+use crate::status_page::component::displaced_keys;
 use crate::status_page::{self, Component, PublicStatus};
 
 impl Tracker {
     /// Applies an edit of the page. An outage stays with its component, not with a member that has moved.
     #[doc(hidden)]
     pub fn regroup(&mut self, former: &[Component<'_>], current: &[Component<'_>]) {
-        for before in former.iter().filter(|it| it.is_combined()) {
-            let after = current.iter().find(|it| it.has_name_of(before));
-            if let Some(after) =
-                after.filter(|it| it.keys.iter().any(|key| before.keys.contains(key)))
-            {
-                let has_left = |key| before.keys.contains(&key) && !after.members.contains(&key);
-                self.outages.retain(|it| !has_left(it.outage.watched));
-            }
-        }
+        let displaced = displaced_keys(former, current);
+        self.outages
+            .retain(|it| !displaced.contains(&it.outage.watched));
     }
 
     /// The entries for the next review, given the statuses of the component's members. `without_flapping`

@@ -14,7 +14,7 @@ use vigilmon_store::Change;
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object, check_etag, not_found};
-use crate::engine::configuration::CompactPlan;
+use crate::engine::configuration::{CompactPlan, Save};
 use crate::engine::directory::PublicPage;
 
 impl ProjectFleet<'_> {
@@ -73,9 +73,14 @@ impl ProjectFleet<'_> {
             Change::PutStatusPage(Box::new(page.clone())),
             self.page_audit_entry(by, action, &page),
         ];
-        let mut details = self.page_details(page.id);
-        if let Some(changed) = draft.changed_details(&details, response_times) {
-            details = changed;
+        let stored = self.page_details(page.id);
+        let mut details = draft
+            .changed_details(&stored, response_times)
+            .unwrap_or_else(|| stored.clone());
+        if let Some(former) = self.directory.read().status_pages().get(&page.id) {
+            details.regroup(&former.page, &page);
+        }
+        if details != stored {
             changes.push(Change::PutPageDetails(page.id, Box::new(details.clone())));
         }
         self.commit(changes).await?;
@@ -100,6 +105,21 @@ impl ProjectFleet<'_> {
         for (id, save) in &mut plan.page_details {
             let stored = directory.page_details(*id);
             save.now.posts.clone_from(&stored.posts);
+        }
+        for Save { former, now: page } in &plan.status_pages {
+            let Some(former) = former.as_ref().filter(|it| it.entries != page.entries) else {
+                continue;
+            };
+            let now = PageDetails::clone(&directory.page_details(page.id));
+            let unchanged = Save {
+                former: Some(now.clone()),
+                now,
+            };
+            plan.page_details
+                .entry(page.id)
+                .or_insert(unchanged)
+                .now
+                .regroup(former, page);
         }
     }
 

@@ -193,3 +193,26 @@ fn an_outage_does_not_follow_a_healthy_member_to_another_component() {
     ping(&failing, "");
     assert_subjects(&acme, &["Outage: API", "The outage of API has ended"]);
 }
+
+#[test]
+fn an_edit_never_moves_an_impact_to_another_component() {
+    let (acme, visitor) = start(1);
+    add_member(&acme, "private-c");
+    set_entries(&acme, "private-a=API,private-b=Shop,private-c=Shop");
+    let file = acme.up.folder().join("export.yaml");
+    std::fs::write(&file, ok(&acme.cli, "export")).unwrap();
+    set_entries(&acme, "private-a=API,private-c=API,private-b=Shop");
+    ok(&acme.cli, &format!("{POST} --down API"));
+    acme.cli.ok(&["apply", "-f", file.to_str().unwrap()]);
+    assert_eq!(statuses(&visitor), ["down", "up"]);
+    for entries in [
+        "private-a=API,private-c=API,private-b=Shop",
+        "private-c=API,private-a=Shop,private-b=Shop",
+        "private-c=Renamed,private-c=Shop,private-b=Shop",
+    ] {
+        set_entries(&acme, entries);
+        assert_eq!(statuses(&visitor), ["down", "up"], "{entries}");
+    }
+    set_entries(&acme, "private-c=Shop,private-b=Shop");
+    assert_eq!(statuses(&visitor), ["up"]);
+}
