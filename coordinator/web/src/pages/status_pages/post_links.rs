@@ -4,6 +4,7 @@ use vigilmon_api::api::{PublicPage, Viewer};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::incident::Incident;
 use vigilmon_common::status_page::PostStatus;
+use vigilmon_common::status_page::notice::TITLE_MAX;
 
 use super::{LIST, path};
 use crate::pages::components::params::link;
@@ -46,7 +47,13 @@ fn post_link(
 ) -> Option<PostLink> {
     let mut components = one.page.components();
     components.retain(|it| it.members.contains(&id));
-    let name = one.page.label(components.first()?.first);
+    let labels = Vec::from_iter(components.iter().map(|it| one.page.label(it.first)));
+    let all = labels.join(", ");
+    let name =
+        match components.iter().any(|it| it.is_combined()) && all.chars().count() <= TITLE_MAX {
+            true => all,
+            false => labels.into_iter().next()?,
+        };
     let members: Vec<_> = components
         .iter()
         .flat_map(|it| &it.members)
