@@ -82,7 +82,7 @@ impl OutageTracker {
                     && let Some(recipients) = tracker.recipients()
                 {
                     drop(tracker);
-                    if recipients.is_any_reachable().await {
+                    if recipients.senders.reaches_any(&recipients.routing).await {
                         shared.lock().await.apply(Input::ChannelReached);
                     }
                 }

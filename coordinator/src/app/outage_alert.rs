@@ -27,18 +27,6 @@ pub(super) struct Recipients {
     pub(super) senders: Arc<Senders>,
 }
 
-impl Recipients {
-    pub(super) async fn is_any_reachable(&self) -> bool {
-        let endpoints = self
-            .routing
-            .channels
-            .values()
-            .filter_map(|it| self.senders.endpoint(it))
-            .collect();
-        !self.senders.reachable(endpoints).await.is_empty()
-    }
-}
-
 /// Notifies the channels of each outage once. The dispatcher holds the current outage, because it reports
 /// that to other coordinators.
 pub(super) struct OutageAlert {

@@ -345,14 +345,10 @@ impl OutageProtocol {
         let Some((outage, state)) = notified.or(claimed) else {
             return Vec::new();
         };
-        // An offline coordinator would deliver its alert after the repair, when it is no longer true.
-        let may_be_offline =
-            !(self.reaches_database || self.reaches_peer || failure.has_reached_channel);
-        if may_be_offline && !peers.is_empty() {
-            return vec![
-                Effect::Publish(outage, AlertState::Known),
-                Effect::TestChannels,
-            ];
+        // Another coordinator may be able to deliver the alert. An offline one would also deliver it after
+        // the repair, when it is no longer true.
+        if state == AlertState::Known && !peers.is_empty() && !failure.has_reached_channel {
+            return vec![Effect::Publish(outage, state), Effect::TestChannels];
         }
         vec![match state {
             AlertState::Notified => Effect::Publish(outage, state),

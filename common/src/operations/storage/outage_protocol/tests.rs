@@ -345,6 +345,16 @@ fn an_offline_standby_notifies_only_if_it_still_finds_no_leader_afterward() {
 }
 
 #[test]
+fn a_standby_notifies_if_the_former_leader_reaches_no_channel() {
+    let mut world = World::new(1);
+    world.nodes[0].is_offline = true;
+    world.set_database(false);
+    world.fail_term();
+    world.run(LASTING);
+    assert_eq!((world.notified.len(), world.nodes[0].sent), (1, None));
+}
+
+#[test]
 fn a_peer_that_forwards_to_a_leader_prevents_a_notification() {
     let mut world = World::new(1);
     (world.nodes[0].is_isolated, world.nodes[1].has_database) = (true, false);

@@ -1,6 +1,7 @@
 //! Tests whether this host can connect to the receivers of channels, without sending them anything.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt};
 use tokio::net::TcpStream;
@@ -10,12 +11,15 @@ use vigilmon_common::cluster::handover::{CONNECTION_TEST_TIMEOUT, Endpoint, Endp
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::notify::message::Message;
+use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::service::Outgoing;
 use vigilmon_common::time::Time;
 
 use super::Senders;
 
 const CONCURRENT_TESTS_MAX: usize = 128;
+/// An alert depends on this test, so it allows for a slow resolver too.
+const PATIENT_TEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Senders {
     /// `None` if the channel opens no connections.
@@ -54,6 +58,29 @@ impl Senders {
         });
         let results = tests.buffer_unordered(CONCURRENT_TESTS_MAX);
         results.filter_map(std::future::ready).collect().await
+    }
+
+    /// Whether any channel accepts a TCP connection, or none needs one.
+    #[doc(hidden)]
+    pub async fn reaches_any(&self, routing: &Routing) -> bool {
+        let endpoints: Endpoints = routing
+            .channels
+            .values()
+            .filter_map(|it| self.endpoint(it))
+            .collect();
+        if endpoints.is_empty() {
+            return true;
+        }
+        let tests = stream::iter(endpoints).map(|it| async move {
+            matches!(
+                timeout(PATIENT_TEST_TIMEOUT, self.connect(&it)).await,
+                Ok(Some(_))
+            )
+        });
+        tests
+            .buffer_unordered(CONCURRENT_TESTS_MAX)
+            .any(std::future::ready)
+            .await
     }
 
     async fn connect(&self, endpoint: &Endpoint) -> Option<TcpStream> {
