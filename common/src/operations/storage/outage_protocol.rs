@@ -20,6 +20,8 @@ use crate::cluster::{HOLD, LEASE, Moment};
 const STANDBY_DELAY: Duration = Duration::from_secs(10);
 /// A standby that reaches nothing is probably at fault itself, so it waits this many times as long.
 const ISOLATED_FACTOR: u32 = 5;
+/// How long a standby lets a leader start after the database returns. That leader reports the outage.
+const RECOVERY_GRACE: Duration = Duration::from_secs(20);
 
 /// Why there is no leader. An outage reports its first cause of the highest rank.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -149,6 +151,8 @@ struct Failure {
     since: Time,
     cause: Cause,
     has_database_error: bool,
+    /// The monotonic time at which the database first responded again.
+    database_returned_at: Option<Duration>,
     /// The last term that this coordinator has lost in this failure.
     led_term: Option<i64>,
     /// The term of the other coordinator that was last seen working.
@@ -199,6 +203,9 @@ impl OutageProtocol {
                 self.reaches_database = true;
                 let failure = self.fail(LeaderTimer::start_at(now.monotonic), cause, now);
                 failure.has_other_leader = false;
+                if failure.has_database_error {
+                    failure.database_returned_at.get_or_insert(now.monotonic);
+                }
                 failure.timer.resume(now.monotonic);
             }
             Input::LeaderFound(term) => {
@@ -264,6 +271,7 @@ impl OutageProtocol {
             since: now.wall - timer.total(now.monotonic),
             cause: Cause::NotStarted,
             has_database_error: false,
+            database_returned_at: None,
             led_term: None,
             other_term: None,
             has_other_leader: false,
@@ -292,6 +300,12 @@ impl OutageProtocol {
         };
         let delay = match failure.led_term {
             Some(_) => self.alert_after,
+            None if failure
+                .database_returned_at
+                .is_some_and(|it| now < it + RECOVERY_GRACE) =>
+            {
+                return false;
+            }
             None if self.reaches_database || self.reaches_peer => self.alert_after + STANDBY_DELAY,
             None => self.alert_after * ISOLATED_FACTOR,
         };

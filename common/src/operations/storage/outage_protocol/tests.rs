@@ -355,6 +355,17 @@ fn a_standby_notifies_if_the_former_leader_reaches_no_channel() {
 }
 
 #[test]
+fn a_standby_gives_a_leader_time_to_start_after_the_database_returns() {
+    let mut world = World::new(1);
+    (world.leader, world.nodes[0].is_dead) = (None, true);
+    for (has_database, seconds, notified) in [(false, 12, 0), (true, 19, 0), (true, 15, 1)] {
+        world.set_database(has_database);
+        world.run(seconds);
+        assert_eq!(world.notified.len(), notified);
+    }
+}
+
+#[test]
 fn a_peer_that_forwards_to_a_leader_prevents_a_notification() {
     let mut world = World::new(1);
     (world.nodes[0].is_isolated, world.nodes[1].has_database) = (true, false);
