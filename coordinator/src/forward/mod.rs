@@ -154,7 +154,9 @@ impl Dispatcher {
 
     /// Records or clears a database failure. It does not affect readiness while a leader responds.
     pub(crate) fn set_database_error(&self, error: Option<String>) {
-        self.0.database_error.send_replace(error);
+        if self.0.database_error.send_replace(error.clone()) != error && error.is_some() {
+            tracing::warn!(error, "cannot read the lease");
+        }
     }
 
     /// The store outage that is reported to other coordinators.

@@ -22,8 +22,8 @@ pub(super) async fn coordinators(surroundings: &Surroundings) -> Result<Vec<Find
     };
     let unreachable = join_all(all.iter().map(|one| unreachable(surroundings, one))).await;
     let listen_remedy = format!(
-        "if it is running, set --grpc to an address that the other coordinators can reach, and set \
-         --advertise to that address; {KEEP_LOCAL_ACCESS}"
+        "if it is running, check its firewall, set --grpc to an address that the other coordinators \
+         can reach, and set --advertise to that address; {KEEP_LOCAL_ACCESS}"
     );
     let mut found = Vec::new();
     for (one, unreachable) in all.iter().zip(unreachable) {
