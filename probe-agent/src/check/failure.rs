@@ -124,6 +124,17 @@ pub(super) fn connect(error: &io::Error, address: SocketAddr, routes: &impl Rout
             ReasonCode::Timeout,
             format!("connection to {shown} timed out"),
         ),
+        // This is how Linux reports ICMPv6 "administratively prohibited". A local `prohibit` route has the same code.
+        Kind::PermissionDenied
+            if address.is_ipv6()
+                && Errno::from_io_error(error) == Some(Errno::ACCESS)
+                && routes.lead_to(address) =>
+        {
+            Failure::down(
+                ReasonCode::TcpUnreachable,
+                format!("{shown} is unreachable: prohibited by a firewall"),
+            )
+        }
         Kind::PermissionDenied => {
             let text = format!("the agent's host blocked the connection to {shown}");
             Failure::inconclusive(ReasonCode::AgentRoute, text)

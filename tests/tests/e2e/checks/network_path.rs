@@ -73,6 +73,10 @@ fn an_agent_without_capabilities_reports_the_last_router_before_a_filter() {
             "--tcp 10.99.0.1:82",
             "then prohibited (reported by 10.77.0.3)",
         ),
+        (
+            "--tcp [fd99::1]:82",
+            "then prohibited (reported by fd00::3)",
+        ),
     ];
     for (index, (flags, expected)) in cases.into_iter().enumerate() {
         let name = format!("m{index}");
