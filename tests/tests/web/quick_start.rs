@@ -30,16 +30,16 @@ fn start(reader: &Reader, commands: &str, log: &str) -> Process {
 }
 
 /// Clicks the link or button with this label, as soon as the page has one.
+/// One script finds and clicks it, so that no live update can intervene.
 #[track_caller]
 fn select(browser: &Browser, label: &str) {
     wait_for(
         browser,
         &format!(
             "document.readyState === 'complete' && [...document.querySelectorAll('a, button')]\
-         .find(it => it.innerText.trim() === '{label}' && it.ariaDisabled !== 'true')?.toggleAttribute('data-next', true)"
+         .some(it => it.innerText.trim() === '{label}' && it.ariaDisabled !== 'true' && it.checkVisibility() && (it.click(), true))"
         ),
     );
-    browser.press("[data-next]");
 }
 
 #[test]
