@@ -1,15 +1,14 @@
 //! A leader that cannot do its job hands over its lease.
 
-use std::ffi::OsString;
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 use vigilmon_tests::cluster::Cluster;
 use vigilmon_tests::database::Database;
-use vigilmon_tests::receiver::{self, Receiver};
-use vigilmon_tests::{namespaces, ports};
+use vigilmon_tests::ports;
+use vigilmon_tests::receiver::Receiver;
 
-use super::{add_hook, add_job};
+use super::{add_hook, add_job, add_named_hook, with_hosts};
 use crate::fixture::{HOOK, WAIT_TIMEOUT};
 use crate::heartbeats::{ping, wait_elapsed};
 
@@ -26,27 +25,10 @@ impl PendingAlert {
         let (database, hosts) = (Database::create(), TempDir::new().unwrap());
         let mut cluster = Cluster::start(&database.url(), 0);
         for reaches in reaches_receiver {
-            let address = if reaches { "127.0.0.1" } else { "127.0.0.2" };
-            let file = hosts.path().join(address);
-            std::fs::write(&file, format!("{address} receiver.test\n")).unwrap();
-            let mut within = namespaces::unshare(&["--mount"]);
-            within.extend(
-                ["sh", "-c", r#"mount --bind "$0" /etc/hosts && exec "$@""#].map(OsString::from),
-            );
-            within.push(file.into());
-            cluster.add(|options| options.within(&within));
+            cluster.add(|options| with_hosts(options, &hosts, reaches));
         }
-        let (cli, receiver) = (cluster.nodes[0].cli(), Receiver::start());
-        let url = receiver.url(HOOK).replace("127.0.0.1", "receiver.test");
-        cli.ok(&[
-            "channel",
-            "add",
-            HOOK,
-            "--webhook",
-            &url,
-            "--secret",
-            receiver::SECRET,
-        ]);
+        let cli = cluster.nodes[0].cli();
+        let receiver = add_named_hook(&cli);
         ping(&cluster.nodes[0].url(&(add_job(&cli, "job", "1h") + "/fail")));
         Self {
             cluster,

@@ -1,19 +1,21 @@
 //! Several coordinators on one PostgreSQL: any of them, or the database, may fail.
 
 use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
 use serde_json::Value;
+use tempfile::TempDir;
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::cli::Cli;
 use vigilmon_tests::cluster::Cluster;
 use vigilmon_tests::receiver::{self, Delivery, Receiver};
 use vigilmon_tests::target::{Behaviour, Target};
-use vigilmon_tests::up::REGIONS;
-use vigilmon_tests::wait;
+use vigilmon_tests::up::{Options, REGIONS};
+use vigilmon_tests::{namespaces, wait};
 
 use crate::fixture::{HOOK, WAIT_TIMEOUT};
 
@@ -167,17 +169,42 @@ impl ClusterFixture {
 
 /// Adds the channel [`HOOK`].
 fn add_hook(cli: &Cli) -> Receiver {
+    add_hook_at(cli, "127.0.0.1")
+}
+
+/// Adds a channel that each coordinator reaches only as [`with_hosts`] allows.
+fn add_named_hook(cli: &Cli) -> Receiver {
+    add_hook_at(cli, "receiver.test")
+}
+
+fn add_hook_at(cli: &Cli, host: &str) -> Receiver {
     let receiver = Receiver::start();
+    let url = receiver.url(HOOK).replace("127.0.0.1", host);
     cli.ok(&[
         "channel",
         "add",
         HOOK,
         "--webhook",
-        &receiver.url(HOOK),
+        &url,
         "--secret",
         receiver::SECRET,
     ]);
     receiver
+}
+
+/// Gives a coordinator its own `/etc/hosts`, with a working or a dead address for [`add_named_hook`].
+fn with_hosts(options: Options, directory: &TempDir, reaches_receiver: bool) -> Options {
+    let address = if reaches_receiver {
+        "127.0.0.1"
+    } else {
+        "127.0.0.2"
+    };
+    let file = directory.path().join(address);
+    std::fs::write(&file, format!("{address} receiver.test\n")).unwrap();
+    let mut within = namespaces::unshare(&["--mount"]);
+    within.extend(["sh", "-c", r#"mount --bind "$0" /etc/hosts && exec "$@""#].map(OsString::from));
+    within.push(file.into());
+    options.within(&within)
 }
 
 /// Adds a heartbeat and returns the path of its ping URL.
