@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::sync::Mutex;
-use vigilmon_common::cluster::{Identity, Listed};
+use vigilmon_common::cluster::Identity;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::storage::outage::{AlertState, Outage};
 use vigilmon_common::storage::outage_protocol::{Cause, Effect, Input, OutageProtocol, PeerStatus};
@@ -42,8 +42,6 @@ pub(super) struct OutageTracker {
     alert: OutageAlert,
     protocol: OutageProtocol,
     routing: Arc<Routing>,
-    /// All other coordinators. One that cannot reach the database may still have notified.
-    others: Vec<Identity>,
     has_seen_leader: bool,
 }
 
@@ -63,7 +61,6 @@ impl OutageTracker {
             alert,
             protocol,
             routing: Arc::default(),
-            others: Vec::new(),
             has_seen_leader: false,
         }
     }
@@ -74,7 +71,7 @@ impl OutageTracker {
             tokio::time::sleep(TICK_INTERVAL).await;
             let mut tracker = shared.lock().await;
             if tracker.apply(Input::Tick) == Some(Effect::Probe) {
-                let others = tracker.others.clone();
+                let others = tracker.process.dispatcher.peers();
                 drop(tracker);
                 let (peers, [jitter]) = (statuses(&peers, &others).await, random::bytes());
                 let mut tracker = shared.lock().await;
@@ -149,11 +146,6 @@ impl OutageTracker {
             .is_some()
     }
 
-    pub(super) fn set_members(&mut self, members: &[Listed]) {
-        let identities = members.iter().map(|it| it.member.identity.clone());
-        self.others = identities.filter(|it| *it != self.me).collect();
-    }
-
     /// Keeps the server settings, the channels and any open outage among these records.
     pub(super) fn set_stored(&mut self, loaded: &Loaded) {
         let Process {
@@ -179,7 +171,7 @@ impl OutageTracker {
         self.apply(Input::Serving);
         let timer = StallTimer::new(self.process.options.store_alert_after);
         let mut stalls = StallDetector::new(engine, senders, timer);
-        let others = statuses(peers, &self.others).await;
+        let others = statuses(peers, &self.process.dispatcher.peers()).await;
         if let Some((outage, AlertState::Notified)) = self.alert.state().furthest(&others) {
             // If a different incident is stored, the other coordinator resolves its own.
             self.alert

@@ -141,7 +141,7 @@ impl Election {
         );
         tracker.apply(Input::Joined(cluster.abandoned_for));
         let election = Self {
-            peers: Peers::new(&keys)?,
+            peers: Peers::new(&keys, &me.identity)?,
             me,
             tracker: Arc::new(Mutex::new(tracker)),
             announce_at: Duration::ZERO,
@@ -298,8 +298,7 @@ impl Election {
     async fn refresh(&mut self) -> Result<(), DatabaseError> {
         let now = self.process.clock.monotonic();
         if now >= self.announce_at {
-            let members = self.announce().await?;
-            self.tracker.lock().await.set_members(&members);
+            self.announce().await?;
             self.announce_at = now + RENEW_EVERY;
         }
         if now >= self.read_channels_at {
@@ -328,7 +327,9 @@ impl Election {
     /// Registers this coordinator as running, and returns all coordinators.
     async fn announce(&self) -> Result<Vec<Listed>, DatabaseError> {
         self.membership.announce(&self.me, self.since).await?;
-        self.membership.members().await
+        let members = self.membership.members().await?;
+        self.process.dispatcher.set_members(&members);
+        Ok(members)
     }
 
     async fn take(

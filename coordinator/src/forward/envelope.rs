@@ -13,6 +13,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use axum::body::Body;
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -30,7 +31,7 @@ use vigilmon_web::hosts::{KnownHost, request_host};
 use crate::http::PingBodySize;
 
 const FORWARDED: &str = "vigilmon-forwarded";
-/// The response header that identifies a probed coordinator.
+/// Identifies the sender of a probe, or of its response.
 const COORDINATOR: &str = "vigilmon-coordinator";
 /// The response header with a probed coordinator's outage, as the JSON array `[ID, SINCE-MS, STATE]`.
 const OUTAGE: &str = "vigilmon-outage";
@@ -122,6 +123,23 @@ impl Proof {
     }
 }
 
+pub(super) fn probe_request(me: &Identity, path: &str, body: Body) -> http::Result<Request> {
+    Request::post(path)
+        .header(COORDINATOR, encode_identity(me))
+        .body(body)
+}
+
+/// Older versions do not identify themselves.
+pub(super) fn probe_sender(request: &Request) -> Option<Identity> {
+    let bytes = BASE64_STANDARD.decode(request.headers().get(COORDINATOR)?);
+    let text = String::from_utf8(bytes.ok()?).ok()?;
+    let (name, address) = text.rsplit_once(' ')?;
+    Some(Identity {
+        name: name.to_owned(),
+        address: address.to_owned(),
+    })
+}
+
 pub(super) fn probe_response(me: Option<&Identity>, status: PeerStatus) -> Response {
     let code = match status.leads {
         true => StatusCode::OK,
@@ -161,8 +179,6 @@ fn encode_identity(Identity { name, address }: &Identity) -> String {
 
 #[cfg(test)]
 mod tests {
-    use axum::body::Body;
-
     use super::*;
 
     fn proof(key: u8) -> Proof {

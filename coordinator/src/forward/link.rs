@@ -52,13 +52,14 @@ const CONNECTION_WINDOW: u32 = 256 * STREAM_WINDOW;
 /// Connects to other coordinators. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Peers {
+    me: Identity,
     tls: TlsConnector,
     proof: Proof,
     tasks: Supervisor,
 }
 
 impl Peers {
-    pub(crate) fn new(keys: &Keys) -> anyhow::Result<Self> {
+    pub(crate) fn new(keys: &Keys, me: &Identity) -> anyhow::Result<Self> {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(vigilmon_runtime::tls::certificates(
             keys.authority.pem().as_bytes(),
@@ -69,6 +70,7 @@ impl Peers {
             .with_no_client_auth();
         config.alpn_protocols = vec![b"h2".to_vec()];
         Ok(Self {
+            me: me.clone(),
             tls: Arc::new(config).into(),
             proof: Proof::of(&keys.secret),
             tasks: Supervisor::new(CancellationToken::new()),
@@ -151,7 +153,7 @@ impl Peers {
         path: &str,
         body: Body,
     ) -> anyhow::Result<(PeerStatus, Body)> {
-        let mut probe = Request::post(path).body(body)?;
+        let mut probe = envelope::probe_request(&self.me, path, body)?;
         self.proof.wrap(&mut probe, Kind::Probe);
         let response = connection.sender.clone().send_request(probe).await?;
         let status = envelope::peer_status(&response, peer)

@@ -80,6 +80,7 @@ struct Inner {
     /// Why the latest attempt to read the lease failed, if it did.
     database_error: watch::Sender<Option<String>>,
     outage: watch::Sender<Option<(Outage, AlertState)>>,
+    peers: watch::Sender<Vec<Identity>>,
     probes: AtomicU64,
     connection_test: OnceLock<probes::ConnectionTest>,
     hosts: Arc<Hosts>,
@@ -101,6 +102,7 @@ impl Dispatcher {
             identity: OnceLock::new(),
             database_error: watch::Sender::new(None),
             outage: watch::Sender::new(None),
+            peers: watch::Sender::default(),
             probes: AtomicU64::new(0),
             connection_test: OnceLock::new(),
             hosts,

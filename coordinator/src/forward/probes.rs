@@ -7,6 +7,7 @@ use axum::extract::Request;
 use axum::response::Response;
 use futures_util::future::BoxFuture;
 use vigilmon_common::cluster::handover::Endpoints;
+use vigilmon_common::cluster::{Identity, Listed};
 use vigilmon_common::storage::outage_protocol::PeerStatus;
 
 use super::{Dispatcher, Role, envelope};
@@ -18,6 +19,8 @@ pub(super) const STATUS: &str = "/status";
 /// Tests connections. The request's body lists endpoints, and that of the response the reachable ones.
 pub(super) const CONNECT: &str = "/connect";
 const BODY_MAX: usize = 1 << 20;
+/// Probes add no more peers than this, which is far more than a cluster has.
+const PEERS_MAX: usize = 256;
 
 /// Returns the endpoints that this coordinator reaches, or `None` if it cannot test them.
 pub(super) type ConnectionTest =
@@ -29,11 +32,38 @@ impl Dispatcher {
         self.0.probes.load(Ordering::Relaxed)
     }
 
+    /// All other coordinators, including those that seem offline: one without the database can still notify.
+    pub(crate) fn peers(&self) -> Vec<Identity> {
+        self.0.peers.borrow().clone()
+    }
+
+    /// Replaces the peers with the database's list.
+    pub(crate) fn set_members(&self, members: &[Listed]) {
+        let all = members.iter().map(|it| &it.member.identity);
+        let others = all.filter(|it| Some(*it) != self.0.identity.get());
+        self.0.peers.send_replace(others.cloned().collect());
+    }
+
+    /// The database's list is not read while the database is unavailable, or while a term starts. A coordinator
+    /// that joined since has read it, and probes its members before it notifies. They would repeat its alert
+    /// unless they probe it too.
+    fn add_peer(&self, sender: Identity) {
+        self.0.peers.send_modify(|peers| {
+            let is_known = self.0.identity.get() == Some(&sender) || peers.contains(&sender);
+            if !is_known && peers.len() < PEERS_MAX {
+                peers.push(sender);
+            }
+        });
+    }
+
     pub(crate) fn set_connection_test(&self, test: ConnectionTest) {
         let _ = self.0.connection_test.set(test);
     }
 
     pub(super) async fn respond_to_probe(&self, request: Request, role: Role) -> Response {
+        if let Some(sender) = envelope::probe_sender(&request) {
+            self.add_peer(sender);
+        }
         let status = PeerStatus {
             leads: matches!(role, Role::Leader(_)),
             forwards: matches!(role, Role::Standby(_)),

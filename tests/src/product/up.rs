@@ -310,7 +310,7 @@ fn data(directory: &Path) -> PathBuf {
     directory.join("data")
 }
 
-/// Starts a process that is expected to exit, with `data` in this directory, and does not wait.
+/// Starts a process with `data` in this directory, and does not wait until it is ready.
 /// Port flags in `options` override the allocated ports.
 #[must_use]
 pub fn launch_in(directory: &Path, options: &Options) -> Process {

@@ -145,9 +145,7 @@ impl Election {
         let ended = term.shut_down().await.and(worked);
         if let Some(engine) = serving {
             lost.term_ended(&engine);
-            let mut tracker = self.tracker.lock().await;
-            tracker.set_members(&members.borrow());
-            tracker.term_ended(&engine);
+            self.tracker.lock().await.term_ended(&engine);
         }
         ended
     }

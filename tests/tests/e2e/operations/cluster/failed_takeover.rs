@@ -2,10 +2,11 @@
 
 use std::time::{Duration, Instant};
 
+use tempfile::TempDir;
 use vigilmon_tests::cluster::Cluster;
 use vigilmon_tests::postgres::Postgres;
 use vigilmon_tests::receiver::{Delivery, Receiver};
-use vigilmon_tests::up::Options;
+use vigilmon_tests::up::{Options, launch_in};
 use vigilmon_tests::wait;
 
 use super::{add_hook, assert_contains_all};
@@ -16,17 +17,29 @@ fn with_short_delay(options: Options) -> Options {
     options.args(&["--store-alert-after", "10s"])
 }
 
-/// Three coordinators that use the role `mon`, and one channel.
-fn start() -> (Postgres, Cluster, Receiver) {
+/// A leader that uses the role `mon`, and one channel.
+fn start_leader() -> (Postgres, Cluster, Receiver) {
     let postgres = Postgres::start();
     postgres.sql("CREATE ROLE mon LOGIN PASSWORD 'first'; ALTER DATABASE postgres OWNER TO mon");
     let mut cluster = Cluster::start(&postgres.url().replace("app@", "mon:first@"), 0);
     cluster.add(with_short_delay);
     let receiver = add_hook(&cluster.nodes[0].cli());
+    (postgres, cluster, receiver)
+}
+
+fn start() -> (Postgres, Cluster, Receiver) {
+    let (postgres, mut cluster, receiver) = start_leader();
     cluster.add(with_short_delay);
     cluster.add(with_short_delay);
     (postgres, cluster, receiver)
 }
+
+/// Blocks every new leader, which stores the shared token before it serves requests, until `hang` is emptied.
+const HANG_START: &str = "
+    CREATE TABLE hang (); INSERT INTO hang DEFAULT VALUES; GRANT SELECT ON hang TO mon;
+    CREATE FUNCTION hang() RETURNS trigger LANGUAGE plpgsql AS
+        'BEGIN WHILE EXISTS (SELECT FROM hang) LOOP PERFORM pg_sleep(0.2); END LOOP; RETURN NULL; END';
+    CREATE TRIGGER hang BEFORE UPDATE OF context ON vigilmon.leader EXECUTE FUNCTION hang()";
 
 #[track_caller]
 fn wait_for(receiver: &Receiver, event: &str) -> Delivery {
@@ -62,8 +75,6 @@ fn standbys_without_enough_connections_notify_once() {
 #[test]
 fn standbys_that_lose_the_leader_and_the_database_notify_once() {
     let (mut postgres, mut cluster, receiver) = start();
-    // The first standby reads the list of coordinators every two seconds.
-    wait_elapsed(Instant::now(), Duration::from_secs(4));
     cluster.nodes[0].process().kill();
     postgres.stop();
     let reason = [
@@ -87,15 +98,28 @@ fn standbys_that_are_too_old_notify_once() {
 #[test]
 fn a_start_that_hangs_is_notified_once() {
     let (postgres, mut cluster, receiver) = start();
-    // A new leader stores the shared token before it serves requests.
-    postgres.sql(
-        "CREATE TABLE hang (); INSERT INTO hang DEFAULT VALUES; GRANT SELECT ON hang TO mon;
-         CREATE FUNCTION hang() RETURNS trigger LANGUAGE plpgsql AS
-             'BEGIN WHILE EXISTS (SELECT FROM hang) LOOP PERFORM pg_sleep(0.2); END LOOP; RETURN NULL; END';
-         CREATE TRIGGER hang BEFORE UPDATE OF context ON vigilmon.leader EXECUTE FUNCTION hang()",
-    );
+    postgres.sql(HANG_START);
     cluster.nodes[0].stop();
     assert_notified_and_resolved_once(&receiver, &["has stopped", "finished starting"], || {
+        postgres.sql("DELETE FROM hang");
+    });
+}
+
+#[test]
+fn a_hanging_leader_does_not_repeat_the_alert_of_a_coordinator_that_joined_later() {
+    let (postgres, mut cluster, receiver) = start_leader();
+    // The longer delay lets the other coordinator notify first.
+    cluster.add(|options| options.args(&["--store-alert-after", "20s"]));
+    postgres.sql(HANG_START);
+    cluster.nodes[0].stop();
+    wait::until_true_slow("the start hangs", WAIT_TIMEOUT, || {
+        postgres.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") == "1"
+    });
+    let (hanging_since, directory) = (Instant::now(), TempDir::new().unwrap());
+    let _joined = launch_in(directory.path(), &with_short_delay(cluster.options(0)));
+    assert_notified_and_resolved_once(&receiver, &["has stopped", "finished starting"], || {
+        // The delay, the 10 s that a standby waits longer, and three probes.
+        wait_elapsed(hanging_since, Duration::from_secs(40));
         postgres.sql("DELETE FROM hang");
     });
 }
