@@ -76,10 +76,13 @@ impl OutageTracker {
                 let (peers, [jitter]) = (statuses(&peers, &others).await, random::bytes());
                 let mut tracker = shared.lock().await;
                 if tracker.apply(Input::Probed { peers, jitter }) == Some(Effect::TestChannels)
-                    && let Some(recipients) = tracker.recipients()
+                    && let Some(outage) = tracker.alert.outage()
+                    && let Some(Recipients { routing, senders }) = tracker.recipients()
                 {
+                    // The reason does not affect routing.
+                    let (_, entries) = outage.open("", &routing, tracker.process.clock.now());
                     drop(tracker);
-                    if recipients.senders.reaches_any(&recipients.routing).await {
+                    if senders.reaches_any(&entries, &routing).await {
                         shared.lock().await.apply(Input::ChannelReached);
                     }
                 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures_util::stream::{self, StreamExt};
+use futures_util::stream::{self, BoxStream, StreamExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use url::Url;
@@ -12,6 +12,7 @@ use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::notify::message::Message;
 use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::notify::service::Outgoing;
 use vigilmon_common::time::Time;
 
@@ -19,7 +20,7 @@ use super::Senders;
 
 const CONCURRENT_TESTS_MAX: usize = 128;
 /// An alert depends on this test, so it allows for a slow resolver too.
-const PATIENT_TEST_TIMEOUT: Duration = Duration::from_secs(30);
+const OUTAGE_TEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Senders {
     /// `None` if the channel opens no connections.
@@ -50,37 +51,32 @@ impl Senders {
     /// The endpoints that accept a TCP connection.
     #[doc(hidden)]
     pub async fn reachable(&self, endpoints: Endpoints) -> Endpoints {
-        let tests = stream::iter(endpoints).map(|it| async move {
-            (timeout(CONNECTION_TEST_TIMEOUT, self.connect(&it))
-                .await
-                .ok()?)
-            .map(|_| it)
-        });
-        let results = tests.buffer_unordered(CONCURRENT_TESTS_MAX);
-        results.filter_map(std::future::ready).collect().await
+        self.reachable_within(endpoints, CONNECTION_TEST_TIMEOUT)
+            .collect()
+            .await
     }
 
-    /// Whether any channel accepts a TCP connection, or none needs one.
+    /// Whether the channel of any of these notifications accepts a TCP connection, or none needs one.
     #[doc(hidden)]
-    pub async fn reaches_any(&self, routing: &Routing) -> bool {
-        let endpoints: Endpoints = routing
-            .channels
-            .values()
-            .filter_map(|it| self.endpoint(it))
+    pub async fn reaches_any(&self, entries: &[OutboxEntry], routing: &Routing) -> bool {
+        let endpoints: Endpoints = entries
+            .iter()
+            .filter_map(|it| self.endpoint(routing.channels.get(&it.channel)?))
             .collect();
-        if endpoints.is_empty() {
-            return true;
-        }
-        let tests = stream::iter(endpoints).map(|it| async move {
-            matches!(
-                timeout(PATIENT_TEST_TIMEOUT, self.connect(&it)).await,
-                Ok(Some(_))
-            )
+        endpoints.is_empty()
+            || self
+                .reachable_within(endpoints, OUTAGE_TEST_TIMEOUT)
+                .next()
+                .await
+                .is_some()
+    }
+
+    fn reachable_within(&self, endpoints: Endpoints, limit: Duration) -> BoxStream<'_, Endpoint> {
+        let tests = stream::iter(endpoints).map(move |it| async move {
+            timeout(limit, self.connect(&it)).await.ok()?.map(|_| it)
         });
-        tests
-            .buffer_unordered(CONCURRENT_TESTS_MAX)
-            .any(std::future::ready)
-            .await
+        let results = tests.buffer_unordered(CONCURRENT_TESTS_MAX);
+        results.filter_map(std::future::ready).boxed()
     }
 
     async fn connect(&self, endpoint: &Endpoint) -> Option<TcpStream> {

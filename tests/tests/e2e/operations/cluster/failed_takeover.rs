@@ -9,7 +9,7 @@ use vigilmon_tests::receiver::{Delivery, Receiver};
 use vigilmon_tests::up::{Options, launch_in};
 use vigilmon_tests::wait;
 
-use super::{add_hook, assert_contains_all};
+use super::{add_hook, add_named_hook, assert_contains_all, with_hosts};
 use crate::fixture::{HOOK, WAIT_TIMEOUT};
 use crate::heartbeats::wait_elapsed;
 
@@ -83,6 +83,21 @@ fn standbys_that_lose_the_leader_and_the_database_notify_once() {
         "database is not available",
     ];
     assert_notified_and_resolved_once(&receiver, &reason, || postgres.start_again());
+}
+
+#[test]
+fn a_standby_notifies_if_the_former_leader_reaches_only_channels_for_other_alerts() {
+    let (mut postgres, hosts) = (Postgres::start(), TempDir::new().unwrap());
+    let mut cluster = Cluster::start(&postgres.url(), 0);
+    cluster.add(|options| with_hosts(with_short_delay(options), &hosts, false));
+    let (cli, other) = (cluster.nodes[0].cli(), Receiver::start());
+    let receiver = add_named_hook(&cli);
+    cli.ok(&["channel", "add", "other", "--webhook", &other.url("other")]);
+    cli.ok(&["route", "add", "system", "--event", "system", "--to", HOOK]);
+    cluster.add(|options| with_hosts(with_short_delay(options), &hosts, true));
+    postgres.stop();
+    wait_for(&receiver, "system.opened");
+    assert!(other.attempts("other").is_empty());
 }
 
 #[test]
