@@ -87,37 +87,51 @@ impl<'a> Component<'a> {
     }
 }
 
-/// The former keys whose outages and impacts would pass to an unrelated component after an edit.
-pub(super) fn displaced_keys(
-    former: &[Component<'_>],
-    current: &[Component<'_>],
-) -> Vec<MonitorId> {
-    let mut displaced = Vec::new();
-    for before in former {
-        let after = current.iter().find(|it| it.has_name_of(before));
-        let continues = after.is_some_and(|it| it.keys.iter().any(|key| before.keys.contains(key)));
-        for key in before
-            .keys
-            .iter()
-            .filter(|key| after.is_none_or(|it| !it.members.contains(key)))
-        {
-            // Otherwise, the entry was renamed or merged into another one, and keeps its state.
-            let is_left_to_sharer = || {
-                let mut owners = current
-                    .iter()
-                    .filter(|it| it.is_combined() && it.keys.contains(key));
-                owners.any(|owner| {
-                    former
-                        .iter()
-                        .any(|it| it.has_name_of(owner) && it.members.contains(key))
-                })
+/// How an edit of a page moves what is stored by key, so that outages and impacts stay with their component.
+#[derive(Default)]
+pub(super) struct Regrouping<'a> {
+    /// The former keys whose state would pass to an unrelated component.
+    pub(super) displaced: Vec<MonitorId>,
+    /// The former and the current keys of a component. New members get its state, which then outlasts the others.
+    pub(super) inherited: Vec<(&'a [MonitorId], &'a [MonitorId])>,
+}
+
+impl<'a> Regrouping<'a> {
+    pub(super) fn new(former: &'a [Component<'_>], current: &'a [Component<'_>]) -> Self {
+        let combined_owner = |key: &MonitorId| {
+            current
+                .iter()
+                .find(|it| it.is_combined() && it.keys.contains(key))
+        };
+        let (mut regrouping, mut kept) = (Self::default(), Vec::new());
+        for before in former {
+            let keys = || before.keys.iter().copied();
+            let Some(after) = current.iter().find(|it| it.has_name_of(before)) else {
+                // A renamed or merged entry keeps its state. A removed one leaves none to a component that shared
+                // its member.
+                regrouping.displaced.extend(keys().filter(|key| {
+                    combined_owner(key).is_some_and(|owner| {
+                        former
+                            .iter()
+                            .any(|it| it.has_name_of(owner) && it.members.contains(key))
+                    })
+                }));
+                continue;
             };
-            if continues || is_left_to_sharer() {
-                displaced.push(*key);
+            kept.extend(keys().filter(|it| after.keys.contains(it)));
+            // Between plain entries, the state follows the monitor.
+            if before.keys != after.keys
+                && (before.is_combined()
+                    || after.is_combined()
+                    || keys().any(|it| combined_owner(&it).is_some()))
+            {
+                regrouping.displaced.extend(keys());
+                regrouping.inherited.push((&before.keys, &after.keys));
             }
         }
+        regrouping.displaced.retain(|it| !kept.contains(it));
+        regrouping
     }
-    displaced
 }
 
 impl StatusPage {

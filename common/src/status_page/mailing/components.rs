@@ -6,17 +6,31 @@ use std::cmp::Reverse;
 use vigilmon_model::id::MonitorId;
 use vigilmon_model::time::Time;
 
-use super::{EntryStatus, Outage, TrackedOutage, Tracker};
-use crate::status_page::component::displaced_keys;
+use super::{EntryStatus, TrackedOutage, Tracker};
+use crate::status_page::component::Regrouping;
 use crate::status_page::{self, Component, PublicStatus};
 
 impl Tracker {
     /// Applies an edit of the page. An outage stays with its component, not with a member that has moved.
     #[doc(hidden)]
     pub fn regroup(&mut self, former: &[Component<'_>], current: &[Component<'_>]) {
-        let displaced = displaced_keys(former, current);
+        let Regrouping {
+            displaced,
+            inherited,
+        } = Regrouping::new(former, current);
+        let outages: Vec<_> = inherited
+            .into_iter()
+            .filter_map(|(before, after)| Some((self.outage_of(before)?, after)))
+            .collect();
         self.outages
             .retain(|it| !displaced.contains(&it.outage.watched));
+        for (outage, keys) in outages {
+            for &key in keys {
+                if self.outage_of(&[key]).is_none() {
+                    self.outages.push(outage.copy_for(key));
+                }
+            }
+        }
     }
 
     /// The entries for the next review, given the statuses of the component's members. `without_flapping`
@@ -30,7 +44,10 @@ impl Tracker {
         without_flapping: impl Fn(EntryStatus, bool) -> Option<EntryStatus>,
         now: Time,
     ) -> Vec<EntryStatus> {
-        let tracked = self.share_outage(&component.keys);
+        let tracked = self.outage_of(&component.keys);
+        if let Some(outage) = tracked {
+            self.copy_outage(outage, &component.keys);
+        }
         let is_down = |it: &status_page::EntryStatus| it.standing.status == PublicStatus::Down;
         let is_ending =
             tracked.is_some_and(|it| it.outage.ended_at.is_none()) && !members.iter().any(is_down);
@@ -74,30 +91,29 @@ impl Tracker {
             .collect()
     }
 
-    /// Copies the outage of any key to the others, which may have joined the component since it began.
-    fn share_outage(&mut self, keys: &[MonitorId]) -> Option<TrackedOutage> {
+    /// The outage of a component with these keys: an announced one if there is any, and then the earliest.
+    fn outage_of(&self, keys: &[MonitorId]) -> Option<TrackedOutage> {
         let own = self
             .outages
             .iter()
             .filter(|it| keys.contains(&it.outage.watched));
-        let shared = *own.min_by_key(|it| (Reverse(it.is_announced), it.outage.since))?;
-        for &watched in keys {
-            let copy = TrackedOutage {
-                outage: Outage {
-                    watched,
-                    ..shared.outage
-                },
-                ..shared
-            };
-            match self
-                .outages
-                .iter_mut()
-                .find(|it| it.outage.watched == watched)
-            {
-                Some(known) => *known = copy,
-                None => self.outages.push(copy),
+        own.min_by_key(|it| (Reverse(it.is_announced), it.outage.since))
+            .copied()
+    }
+
+    fn copy_outage(&mut self, shared: TrackedOutage, keys: &[MonitorId]) {
+        for &key in keys {
+            match self.outages.iter_mut().find(|it| it.outage.watched == key) {
+                Some(known) => *known = shared.copy_for(key),
+                None => self.outages.push(shared.copy_for(key)),
             }
         }
-        Some(shared)
+    }
+}
+
+impl TrackedOutage {
+    const fn copy_for(mut self, key: MonitorId) -> Self {
+        self.outage.watched = key;
+        self
     }
 }

@@ -8,7 +8,7 @@ use vigilmon_model::id::MonitorId;
 use vigilmon_model::time::Time;
 
 use super::{Notice, PageDetails, Post};
-use crate::status_page::component::displaced_keys;
+use crate::status_page::component::Regrouping;
 use crate::status_page::{EntryStatus, PageEntryStatus, PostStatus, PublicStatus, StatusPage};
 
 /// The effect of a notice on an entry.
@@ -218,27 +218,17 @@ impl PageDetails {
     /// Applies an edit of the page. An impact stays with its component, not with a member that has moved.
     pub fn regroup(&mut self, former: &StatusPage, current: &StatusPage) {
         let (former, current) = (former.components(), current.components());
-        let displaced = displaced_keys(&former, &current);
-        let kept = former
-            .iter()
-            .filter_map(|before| Some((before, current.iter().find(|it| it.has_name_of(before))?)));
-        let changed: Vec<_> = kept
-            .filter(|(before, after)| {
-                before.keys != after.keys && (before.is_combined() || after.is_combined())
-            })
-            .collect();
+        let Regrouping {
+            displaced,
+            inherited,
+        } = Regrouping::new(&former, &current);
         for post in self.posts.values_mut() {
             let stored = post.impacts.clone();
             post.impacts.retain(|id, _| !displaced.contains(id));
-            // New members get the impact too, so that it outlasts the present ones.
-            for (before, after) in &changed {
-                if let Some(impact) = before
-                    .keys
-                    .iter()
-                    .filter_map(|it| stored.get(it))
-                    .max_by_key(|it| it.status())
-                {
-                    for key in &after.keys {
+            for (before, after) in &inherited {
+                let impacts = before.iter().filter_map(|it| stored.get(it));
+                if let Some(impact) = impacts.max_by_key(|it| it.status()) {
+                    for key in *after {
                         post.impacts.entry(*key).or_insert(*impact);
                     }
                 }

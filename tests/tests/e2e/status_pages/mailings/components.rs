@@ -184,14 +184,20 @@ fn a_post_affects_only_its_component_and_outlasts_the_failing_member() {
 
 #[test]
 fn an_outage_does_not_follow_a_healthy_member_to_another_component() {
-    let (acme, _) = start(1);
-    let failing = add_member(&acme, "private-c");
-    set_entries(&acme, "private-c=API,private-a=API,private-b=Shop");
-    ping(&failing, "/fail");
-    acme.received(1, 1);
-    set_entries(&acme, "private-c=API,private-a=Shop,private-b=Shop");
-    ping(&failing, "");
-    assert_subjects(&acme, &["Outage: API", "The outage of API has ended"]);
+    for entries in [
+        "private-c=API,private-a=Shop,private-b=Shop",
+        "private-c=API,private-a=API,private-a=Database",
+        "private-b=API,private-a=Shop",
+    ] {
+        let (acme, _) = start(1);
+        let failing = add_member(&acme, "private-c");
+        set_entries(&acme, "private-c=API,private-a=API,private-b=Shop");
+        ping(&failing, "/fail");
+        acme.received(1, 1);
+        set_entries(&acme, entries);
+        ping(&failing, "");
+        assert_subjects(&acme, &["Outage: API", "The outage of API has ended"]);
+    }
 }
 
 #[test]
@@ -206,6 +212,10 @@ fn an_edit_never_moves_an_impact_to_another_component() {
     acme.cli.ok(&["apply", "-f", file.to_str().unwrap()]);
     assert_eq!(statuses(&visitor), ["down", "up"]);
     for entries in [
+        "private-c=API,private-a=Shop,private-b=Shop",
+        "private-a=API,private-c=API,private-b=Shop",
+        "private-a=API,private-c=API,private-c=Database",
+        "private-b=API,private-a=Other",
         "private-a=API,private-c=API,private-b=Shop",
         "private-c=API,private-a=Shop,private-b=Shop",
         "private-c=Renamed,private-c=Shop,private-b=Shop",
