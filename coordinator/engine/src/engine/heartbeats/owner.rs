@@ -211,11 +211,12 @@ impl Owner {
         let mark = self.mark_older_than(MARK_EVERY);
         out.changes.extend(mark);
         self.commit(&mut out).await?;
+        // A client that reads the status after its ping must see the ping's effect.
+        self.publish(out);
         for done in waiting {
             // The client may have disconnected.
             let _ = done.send(Ok(()));
         }
-        self.publish(out);
         if had_pings {
             self.context.metrics.committed(timer.elapsed());
         }
