@@ -156,8 +156,10 @@ impl Dispatcher {
 
     /// Records or clears a database failure. It does not affect readiness while a leader responds.
     pub(crate) fn set_database_error(&self, error: Option<String>) {
-        if self.0.database_error.send_replace(error.clone()) != error && error.is_some() {
-            tracing::warn!(error, "cannot read the lease");
+        let is_new = self.0.database_error.send_replace(error.clone()) != error;
+        // Without a leader, the error is logged as the reason for not being ready.
+        if is_new && error.is_some() && matches!(self.role(), Role::Standby(_)) {
+            tracing::warn!(error, "this standby cannot take over");
         }
     }
 
