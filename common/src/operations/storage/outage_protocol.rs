@@ -130,7 +130,7 @@ pub enum Effect {
     /// Report this to probes, unless an outage has been notified.
     Publish(Outage, AlertState),
     Probe,
-    /// Test whether any channel accepts a connection.
+    /// Test whether any recipient of the published outage accepts a connection.
     TestChannels,
     Notify {
         outage: Outage,
@@ -151,7 +151,8 @@ struct Failure {
     since: Time,
     cause: Cause,
     has_database_error: bool,
-    /// The monotonic time at which the database first responded again.
+    /// The monotonic time at which the database first responded again. Later recoveries do not count, or an
+    /// unstable database would postpone the alert forever.
     database_returned_at: Option<Duration>,
     /// The last term that this coordinator has lost in this failure.
     led_term: Option<i64>,
