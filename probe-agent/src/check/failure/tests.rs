@@ -58,6 +58,30 @@ fn a_local_firewall_block_is_inconclusive() {
 }
 
 #[test]
+fn only_a_remote_ipv6_firewall_makes_a_denied_connection_down() {
+    let address: SocketAddr = "[2001:db8::1]:80".parse().unwrap();
+    let (unrouted, routed) = (
+        FakeRoutes::default(),
+        FakeRoutes {
+            reachable: vec![address.ip()],
+            has_public_route: true,
+        },
+    );
+    let denied = |error: io::Error, routes| reason(&connect(&error, address, routes));
+    let local = (false, ReasonCode::AgentRoute);
+    assert_eq!(
+        denied(Errno::ACCESS.into(), &routed),
+        (true, ReasonCode::TcpUnreachable)
+    );
+    assert_eq!(denied(Errno::ACCESS.into(), &unrouted), local);
+    assert_eq!(denied(Errno::PERM.into(), &routed), local);
+    assert_eq!(
+        denied(io::ErrorKind::PermissionDenied.into(), &routed),
+        local
+    );
+}
+
+#[test]
 fn a_lack_of_ports_or_source_addresses_is_inconclusive() {
     let error = io::ErrorKind::AddrNotAvailable;
     let routed = FakeRoutes {
