@@ -29,17 +29,21 @@ fn start(reader: &Reader, commands: &str, log: &str) -> Process {
     server
 }
 
-/// Clicks the link or button with this label, as soon as the page has one.
+/// Clicks the link or button with this label, as soon as the page has one that nothing covers.
 /// One script finds and clicks it, so that no live update can intervene.
 #[track_caller]
 fn select(browser: &Browser, label: &str) {
-    wait_for(
-        browser,
-        &format!(
-            "document.readyState === 'complete' && [...document.querySelectorAll('a, button')]\
-         .some(it => it.innerText.trim() === '{label}' && it.ariaDisabled !== 'true' && it.checkVisibility() && (it.click(), true))"
-        ),
+    let script = format!(
+        "document.readyState === 'complete' && [...document.querySelectorAll('a, button')].some(it => {{
+            if (it.innerText.trim() !== '{label}' || it.ariaDisabled === 'true' || !it.checkVisibility()) return false;
+            it.scrollIntoView({{ block: 'center', behavior: 'instant' }});
+            const {{ x, y, width, height }} = it.getClientRects()[0];
+            const isOnTop = it.contains(document.elementFromPoint(x + width / 2, y + height / 2));
+            if (isOnTop) it.click();
+            return isOnTop;
+        }})"
     );
+    wait_for(browser, &script);
 }
 
 #[test]
