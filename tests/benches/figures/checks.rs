@@ -3,9 +3,9 @@
 //!
 //! Each check opens a new connection to nginx. HTTPS hosts resemble public sites ([`HttpsSite`]).
 //! HTTP hosts respond immediately with a short body, which exposes the fixed cost of a check. The
-//! clients run one after another at the same rate, so that they do not interfere. The agent's CPU
-//! time includes delivering its results, but not the coordinator's work. `VIGILMON_BENCH_SECONDS`
-//! sets how long each agent is measured.
+//! agent and the references run one after another at the same rate, so that they do not interfere.
+//! The agent's CPU time includes delivering its results, but not the coordinator's work.
+//! `VIGILMON_BENCH_SECONDS` sets how long it is measured.
 
 mod agent;
 mod chains;
@@ -147,28 +147,25 @@ fn span() -> Duration {
 
 fn compare(workload: &Workload<'_>, goal: &str) {
     let span = span();
-    // The references run before and after the agents, because a shared machine's speed drifts.
+    // The references run before and after the agent, because a shared machine's speed drifts.
     let reference_span = span / REFERENCE_DIVISOR;
     let mut exporter = exporter::check(workload, reference_span);
     let mut sockets = sockets::check(workload, reference_span);
-    let agents = Build::compared().into_iter().map(|build| {
-        let agent = agent::check(workload, build, span, |n| workload.http(n));
-        workload.print(&format!("agent {build}"), &agent.cost);
-        (build, agent)
-    });
-    let agents = Vec::from_iter(agents);
+    let agent = agent::check(workload, Build::Current, span, |n| workload.http(n));
+    workload.print("agent", &agent.cost);
     sockets.add(sockets::check(workload, reference_span));
     workload.print("plain sockets", &sockets);
     exporter.add(exporter::check(workload, reference_span));
     workload.print("blackbox_exporter", &exporter);
-    for (build, agent) in agents {
-        println!(
-            "    {build:>7}: {:.1} x blackbox_exporter, {:.2} x plain sockets   (goal >= {goal}); \
-             started late by p99 {:.1?}; {:.0} MB",
-            agent.cost.per_cpu() / exporter.per_cpu(),
-            agent.cost.per_cpu() / sockets.per_cpu(),
-            percentile(&agent.late, 99),
-            agent.memory,
-        );
+    println!(
+        "    {:.1} x blackbox_exporter, {:.2} x plain sockets   (goal >= {goal}); \
+         started late by p99 {:.1?}; {:.0} MB",
+        agent.cost.per_cpu() / exporter.per_cpu(),
+        agent.cost.per_cpu() / sockets.per_cpu(),
+        percentile(&agent.late, 99),
+        agent.memory,
+    );
+    if Build::baseline().is_some() {
+        agent::compare_with_baseline(workload, span / 2);
     }
 }

@@ -1,5 +1,6 @@
 //! Runs the checks in a standalone agent, with a coordinator that stores the results.
 
+use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
 use vigilmon_proto::v1;
@@ -12,6 +13,7 @@ use vigilmon_tests::{ports, wait};
 
 use super::{CheckCost, Workload};
 use crate::api::{self, authorised};
+use crate::baseline;
 use crate::usage::{CpuClock, resident};
 
 const REGION: &str = "load";
@@ -29,21 +31,40 @@ pub(super) struct AgentMeasurements {
     pub(super) memory: f64,
 }
 
-pub(super) fn check(
+/// An agent with its own coordinator.
+struct Running {
+    process: u32,
+    metrics: String,
+    _agent: Agent,
+    up: Up,
+}
+
+impl Running {
+    fn start(workload: &Workload<'_>, build: Build) -> Self {
+        let up = Up::start(&Options::coordinator());
+        let metrics = format!("127.0.0.1:{}", ports::free());
+        let environment = [
+            ("SSL_CERT_FILE", workload.ca_file().into_os_string()),
+            ("VIGILMON_METRICS", metrics.as_str().into()),
+        ];
+        let mut agent = Agent::start_build(&up, build, REGION, &environment);
+        Self {
+            process: agent.process().id(),
+            metrics,
+            _agent: agent,
+            up,
+        }
+    }
+}
+
+/// Adds the monitors, and waits until they have reached their regular schedule. All agents begin together,
+/// because their memory grows with the results that they keep for resending.
+fn warm_up(
+    agents: &[Running],
     workload: &Workload<'_>,
-    build: Build,
-    span: Duration,
     kind: impl Fn(u32) -> v1::monitor_spec::Kind,
-) -> AgentMeasurements {
-    let up = Up::start(&Options::coordinator());
-    let metrics = format!("127.0.0.1:{}", ports::free());
-    let environment = [
-        ("SSL_CERT_FILE", workload.ca_file().into_os_string()),
-        ("VIGILMON_METRICS", metrics.as_str().into()),
-    ];
-    let mut agent = Agent::start_build(&up, build, REGION, &environment);
+) {
     let monitors = workload.monitors;
-    let process = agent.process().id();
     let every = prost_types::Duration {
         seconds: i64::from(monitors / workload.rate),
         nanos: 0,
@@ -54,28 +75,66 @@ pub(super) fn check(
         kind: Some(kind(n)),
         ..Default::default()
     };
-    let name = |n: u32| format!("load-{n}");
-    let channel = wait_for(async {
-        let channel = api::connect(&up).await;
-        let specs = (0..monitors).map(|n| (name(n), spec(n)));
-        api::add_monitors(channel.clone(), &api::token(&up), specs).await;
-        channel
+    thread::scope(|scope| {
+        for Running { up, .. } in agents {
+            let (channel, token) = (wait_for(api::connect(up)), api::token(up));
+            let specs = Vec::from_iter((0..monitors).map(|n| (name(n), spec(n))));
+            scope.spawn(move || wait_for(api::add_monitors(channel, &token, specs.into_iter())));
+        }
     });
-    let added = successful_checks(&metrics);
-    wait::until_true(
-        "every monitor is checked on schedule",
-        WARMUP_TIMEOUT,
-        || successful_checks(&metrics) >= added + 2 * u64::from(monitors),
+    let added = Vec::from_iter(agents.iter().map(|it| successful_checks(&it.metrics)));
+    for (agent, added) in agents.iter().zip(added) {
+        wait::until_true(
+            "every monitor is checked on schedule",
+            WARMUP_TIMEOUT,
+            || successful_checks(&agent.metrics) >= added + 2 * u64::from(monitors),
+        );
+    }
+}
+
+/// The successful checks and the CPU seconds of each agent, in the same period.
+fn measure<const N: usize>(agents: [&Running; N], span: Duration) -> [(u64, f64); N] {
+    let first = agents.map(|it| successful_checks(&it.metrics));
+    let cpu = CpuClock::measure(agents.map(|it| it.process), span);
+    std::array::from_fn(|n| (successful_checks(&agents[n].metrics) - first[n], cpu[n]))
+}
+
+/// Runs the current agent and that of the baseline concurrently, and so at the same machine speed.
+pub(super) fn compare_with_baseline(workload: &Workload<'_>, span: Duration) {
+    // The target cannot sign twice as many RSA handshakes.
+    let workload = &Workload {
+        rate: workload.rate / 2,
+        addresses: workload.addresses.clone(),
+        ..*workload
+    };
+    let agents = [Build::Current, Build::Baseline].map(|it| Running::start(workload, it));
+    warm_up(&agents, workload, |n| workload.http(n));
+    baseline::print_ratio("  checks per CPU-second", || {
+        measure(agents.each_ref(), span).map(|(checks, cpu)| checks as f64 / cpu)
+    });
+    let [current, other] = agents.each_ref().map(|it| resident(it.process));
+    println!(
+        "    memory {:.2} of {}   ({current:.1} and {other:.1} MB)",
+        current / other,
+        Build::Baseline
     );
+}
 
+pub(super) fn check(
+    workload: &Workload<'_>,
+    build: Build,
+    span: Duration,
+    kind: impl Fn(u32) -> v1::monitor_spec::Kind,
+) -> AgentMeasurements {
+    let agent = Running::start(workload, build);
+    warm_up(std::slice::from_ref(&agent), workload, kind);
     let (since, start) = (SystemTime::now(), Instant::now());
-    let first = successful_checks(&metrics);
-    let [cpu] = CpuClock::measure([process], span);
-    let checks = successful_checks(&metrics) - first;
+    let [(checks, cpu)] = measure([&agent], span);
     let span = start.elapsed().as_secs_f64();
-    let memory = resident(process);
+    let memory = resident(agent.process);
 
-    let token = api::token(&up);
+    let (token, channel) = (api::token(&agent.up), wait_for(api::connect(&agent.up)));
+    let monitors = workload.monitors;
     let step = (monitors / SAMPLED_MONITORS) as usize;
     let calls = (0..monitors).step_by(step).map(|n| {
         let request = v1::ListResultsRequest {
@@ -105,6 +164,10 @@ pub(super) fn check(
         late,
         memory,
     }
+}
+
+fn name(n: u32) -> String {
+    format!("load-{n}")
 }
 
 /// Reads the agent's own counter, because the coordinator receives results in batches.
