@@ -10,6 +10,10 @@ use vigilmon_model::id::MonitorId;
 use super::notice::Affected;
 use super::{EntryStatus, PageEntry, StatusPage};
 
+mod regrouping;
+
+pub(super) use regrouping::Regrouping;
+
 /// What visitors see as one entry. Most have one member.
 #[derive(Debug)]
 pub struct Component<'a> {
@@ -84,53 +88,6 @@ impl<'a> Component<'a> {
     ) -> Vec<EntryStatus> {
         let own = self.places.iter().filter_map(|it| *measured.get(*it)?);
         own.map(|it| self.with_impact(it, affected)).collect()
-    }
-}
-
-/// How an edit of a page moves what is stored by key, so that outages and impacts stay with their component.
-#[derive(Default)]
-pub(super) struct Regrouping<'a> {
-    /// The former keys whose state would pass to an unrelated component.
-    pub(super) displaced: Vec<MonitorId>,
-    /// The former and the current keys of a component. New members get its state, which then outlasts the others.
-    pub(super) inherited: Vec<(&'a [MonitorId], &'a [MonitorId])>,
-}
-
-impl<'a> Regrouping<'a> {
-    pub(super) fn new(former: &'a [Component<'_>], current: &'a [Component<'_>]) -> Self {
-        let combined_owner = |key: &MonitorId| {
-            current
-                .iter()
-                .find(|it| it.is_combined() && it.keys.contains(key))
-        };
-        let (mut regrouping, mut kept) = (Self::default(), Vec::new());
-        for before in former {
-            let keys = || before.keys.iter().copied();
-            let Some(after) = current.iter().find(|it| it.has_name_of(before)) else {
-                // A renamed or merged entry keeps its state. A removed one leaves none to a component that shared
-                // its member.
-                regrouping.displaced.extend(keys().filter(|key| {
-                    combined_owner(key).is_some_and(|owner| {
-                        former
-                            .iter()
-                            .any(|it| it.has_name_of(owner) && it.members.contains(key))
-                    })
-                }));
-                continue;
-            };
-            kept.extend(keys().filter(|it| after.keys.contains(it)));
-            // Between plain entries, the state follows the monitor.
-            if before.keys != after.keys
-                && (before.is_combined()
-                    || after.is_combined()
-                    || keys().any(|it| combined_owner(&it).is_some()))
-            {
-                regrouping.displaced.extend(keys());
-                regrouping.inherited.push((&before.keys, &after.keys));
-            }
-        }
-        regrouping.displaced.retain(|it| !kept.contains(it));
-        regrouping
     }
 }
 
