@@ -44,9 +44,8 @@ impl Dispatcher {
         self.0.peers.send_replace(others.cloned().collect());
     }
 
-    /// The database's list is not read while the database is unavailable, or while a term starts. A coordinator
-    /// that joined since has read it, and probes its members before it notifies. They would repeat its alert
-    /// unless they probe it too.
+    /// Adds the sender of a probe. The member list is not refreshed while the database is unavailable or a term
+    /// starts, so this coordinator would otherwise miss a newer member, and repeat its alert.
     fn add_peer(&self, sender: Identity) {
         self.0.peers.send_modify(|peers| {
             let is_known = self.0.identity.get() == Some(&sender) || peers.contains(&sender);
