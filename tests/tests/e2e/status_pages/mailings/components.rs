@@ -216,6 +216,7 @@ fn an_edit_never_moves_an_impact_to_another_component() {
         "private-a=API,private-c=API,private-b=Shop",
         "private-a=API,private-c=API,private-c=Database",
         "private-b=API,private-a=Other",
+        "private-b=API,private-a=API,private-c=Shop",
         "private-a=API,private-c=API,private-b=Shop",
         "private-c=API,private-a=Shop,private-b=Shop",
         "private-c=Renamed,private-c=Shop,private-b=Shop",
