@@ -5,7 +5,7 @@
 //! HTTP hosts respond immediately with a short body, which exposes the fixed cost of a check. The
 //! agent and the references run one after another at the same rate, so that they do not interfere.
 //! The agent's CPU time includes delivering its results, but not the coordinator's work.
-//! `VIGILMON_BENCH_SECONDS` sets how long it is measured.
+//! `VIGILMON_BENCH_SECONDS` sets how long the agent is measured.
 
 mod agent;
 mod chains;

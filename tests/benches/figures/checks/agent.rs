@@ -101,7 +101,7 @@ fn measure<const N: usize>(agents: [&Running; N], span: Duration) -> [(u64, f64)
 
 /// Runs the current agent and that of the baseline concurrently, and so at the same machine speed.
 pub(super) fn compare_with_baseline(workload: &Workload<'_>, span: Duration) {
-    // The target cannot sign twice as many RSA handshakes.
+    // The target cannot sign twice as many RSA handshakes, so each agent runs at half the rate.
     let workload = &Workload {
         rate: workload.rate / 2,
         addresses: workload.addresses.clone(),
@@ -109,7 +109,7 @@ pub(super) fn compare_with_baseline(workload: &Workload<'_>, span: Duration) {
     };
     let agents = [Build::Current, Build::Baseline].map(|it| Running::start(workload, it));
     warm_up(&agents, workload, |n| workload.http(n));
-    baseline::print_ratio("  checks per CPU-second", || {
+    baseline::print_ratio("  at half the rate, checks per CPU-second", || {
         measure(agents.each_ref(), span).map(|(checks, cpu)| checks as f64 / cpu)
     });
     let [current, other] = agents.each_ref().map(|it| resident(it.process));
