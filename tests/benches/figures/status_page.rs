@@ -35,7 +35,7 @@ fn print_heartbeats() {
     );
     assert_eq!((live.lost, page.lost), (0, 0), "no request is lost");
     if let Some(build) = Build::baseline() {
-        baseline::compare("requests per CPU-second", [up, start(build)], |up| {
+        baseline::compare_on_one_core("requests per CPU-second", [up, start(build)], |up| {
             let load = Load::run(up, &[PAGE.to_owned()], CONNECTIONS, BASELINE_SPAN);
             assert_eq!(load.lost, 0, "no request is lost");
             load.per_cpu()
