@@ -12,7 +12,7 @@ use super::Component;
 pub(in crate::status_page) struct Regrouping<'a> {
     /// The former keys whose state would pass to an unrelated component.
     pub(in crate::status_page) displaced: Vec<MonitorId>,
-    /// The former and the current keys of a component. New members get its state, which then outlasts the others.
+    /// The former and the current keys of a component. New members inherit its state, and can replace the others.
     pub(in crate::status_page) inherited: Vec<(&'a [MonitorId], &'a [MonitorId])>,
 }
 
@@ -71,7 +71,7 @@ impl<'a> Regrouping<'a> {
     }
 }
 
-/// The component with the same name, unless that has only other members and `before` was renamed.
+/// The component with the same name. If they share no member, a renamed one with the same members is preferred.
 fn successor<'a>(
     before: &Component<'_>,
     former: &[Component<'_>],
