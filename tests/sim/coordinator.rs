@@ -27,6 +27,8 @@ use crate::world::{
     BEGIN, CHANNELS, ESCALATE_AFTER, HOOK, JOB_EVERY, JOB_GRACE, MAIL, OPS, PAGER, World, secs,
 };
 
+pub(crate) const STORE_EPOCH: Epoch = Epoch::from_bytes([1; 16]);
+
 pub(crate) struct Coordinator {
     pub(crate) sim: Arc<Sim>,
     pub(crate) engine: Handle,
@@ -234,7 +236,7 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
     if !world.selects_rotation_by(Selector::Default) {
         changes.extend([all, on_call].map(Box::new).map(Change::PutRoute));
     }
-    let stores = memory::stores(Epoch::from_bytes([1; 16]));
+    let stores = memory::stores(STORE_EPOCH);
     stores.state.commit(changes).await.unwrap();
     stores
 }

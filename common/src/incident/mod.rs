@@ -159,7 +159,7 @@ words! {
 /// A period in which a monitor, a heartbeat or Vigilmon itself was failing.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Incident {
-    /// Derived from store epoch, monitor and generation.
+    /// Derived from epoch, monitor and generation.
     pub id: IncidentId,
     pub scope: Scope,
     /// The monitor's severity, one lower while regional.

@@ -25,7 +25,7 @@ pub struct Routing {
     pub region_names: BTreeMap<Region, String>,
     /// The base URL for links.
     pub public_url: String,
-    /// The store epoch, which is part of every idempotency key.
+    /// The epoch from which the idempotency keys of incidents and warnings derive.
     pub epoch: Epoch,
     /// The channels whose report has `only`.
     #[doc(hidden)]

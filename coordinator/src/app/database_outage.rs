@@ -192,7 +192,7 @@ impl OutageTracker {
         if self.alert.end_if_resolved(engine) {
             self.apply(Input::Settled);
         }
-        (self.routing, self.has_seen_leader) = (engine.routing(), false);
+        (self.routing, self.has_seen_leader) = (engine.outage_routing(), false);
     }
 }
 

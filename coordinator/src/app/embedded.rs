@@ -133,7 +133,11 @@ async fn notify_failure(mut alert: OutageAlert, engine: &Handle, senders: &Sende
     };
     alert.end_if_resolved(engine);
     if !alert.is_notified() {
-        let (now, routing, senders) = (engine.clock().now(), engine.routing(), senders.current());
+        let (now, routing, senders) = (
+            engine.clock().now(),
+            engine.outage_routing(),
+            senders.current(),
+        );
         let opened = Outage::new(now.as_millis(), now).open(&failure.to_string(), &routing, now);
         alert.notify(opened, Recipients { routing, senders });
     }

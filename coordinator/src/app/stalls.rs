@@ -93,7 +93,7 @@ impl<'a> StallDetector<'a> {
         let Some(lasted) = self.timer.due().filter(|_| !alert.is_notified()) else {
             return;
         };
-        let (now, routing) = (self.engine.clock().now(), self.engine.routing());
+        let (now, routing) = (self.engine.clock().now(), self.engine.outage_routing());
         // The stall began after the previous probe.
         let since = now - lasted - PROBE_INTERVAL;
         let outage = alert

@@ -10,6 +10,7 @@ use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
 use vigilmon_common::notify::warnings::monitor_of;
 use vigilmon_common::outcome::ReasonCode;
 
+use super::keys::Keys;
 use crate::coordinator::receiver;
 use crate::faults::Receiver;
 use crate::outbox::RETRY_AFTER;
@@ -22,7 +23,7 @@ const WARNING_RAISED: &str = "monitor.degraded";
 pub(crate) struct Messages {
     /// By outbox entry ID.
     stored: BTreeMap<u64, Message>,
-    keys: BTreeSet<String>,
+    pub(super) keys: Keys,
     acknowledged: BTreeSet<IncidentId>,
     /// When each receiver last responded with `Retry-After`.
     limited_at: BTreeMap<usize, Duration>,
@@ -163,11 +164,7 @@ impl Messages {
         {
             return false;
         }
-        sim.require(
-            self.keys.insert(entry.key.clone()),
-            "idempotency keys are unique",
-            &entry.key,
-        );
+        self.keys.queued(sim, entry);
         if matches!(entry.subject, RowSubject::Warning(_)) {
             let key = (monitor_of(entry).unwrap(), receiver(entry.channel));
             let is_first = match entry.event == WARNING_RAISED {

@@ -10,6 +10,7 @@ mod ancestors;
 mod deadlines;
 mod duty;
 mod incidents;
+mod keys;
 mod maintenance;
 mod messages;
 mod noise;
@@ -191,6 +192,7 @@ impl Record {
                 .is_some_and(|at| killed_at < at + secs(62));
             self.messages.restarted(killed_at);
         }
+        self.messages.keys.coordinator_starts(sim);
         self.backstop.restart(sim.now());
         for agent in &mut self.agents {
             agent.session = None;

@@ -74,9 +74,9 @@ ids! {
     BootId;
     /// One session of an agent with a coordinator.
     SessionId;
-    /// An incident; derived from store epoch, monitor and generation.
+    /// An incident; derived from epoch, monitor and generation.
     IncidentId;
-    /// A warning; derived from store epoch, monitor and subject.
+    /// A warning; derived from epoch, monitor and subject.
     WarningId;
     ChannelId;
     RouteId;
@@ -87,7 +87,7 @@ ids! {
     TokenId;
     /// A project. Never reused, even if its name is.
     ProjectId;
-    /// The store's epoch: new at every restore.
+    /// A store's epoch is new at every restore. Each start derives another from it, for new IDs.
     Epoch;
 }
 

@@ -210,8 +210,22 @@ pub fn agent_id(token: TokenId, name: &str) -> AgentId {
     AgentId::from_digest(first_16(&digest))
 }
 
-/// Derives the ID of a monitor's incident. It is the same if recomputed after a crash, and differs
-/// between epochs.
+/// Derives the epoch of the IDs and idempotency keys that an engine creates after this start.
+///
+/// A copy of a store has the same epoch and counters, so the store's epoch alone would repeat the
+/// IDs that were issued after the copy. Unlike a random value, the time keeps the simulator
+/// deterministic.
+#[doc(hidden)]
+#[must_use]
+pub fn start_epoch(store: Epoch, started_at: Time) -> Epoch {
+    let digest = Hash::of("start")
+        .bytes(store.as_bytes())
+        .number(started_at.as_millis().cast_unsigned())
+        .finish();
+    Epoch::from_digest(first_16(&digest))
+}
+
+/// Derives the ID of a monitor's incident, which differs between epochs.
 #[must_use]
 pub fn incident_id(epoch: Epoch, monitor: MonitorId, generation: u64) -> IncidentId {
     let digest = Hash::of("incident")
@@ -233,8 +247,8 @@ pub fn system_incident_id(epoch: Epoch, cause: &str, generation: u64) -> Inciden
     IncidentId::from_digest(first_16(&digest))
 }
 
-/// Derives a warning's ID, which is the same if recomputed after a crash. `at` is the start of the
-/// slow responses, or the expiry time to which `threshold` applies.
+/// Derives a warning's ID. `at` is the start of the slow responses, or the expiry time to which
+/// `threshold` applies.
 #[must_use]
 pub fn warning_id(
     epoch: Epoch,

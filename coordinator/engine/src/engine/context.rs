@@ -87,7 +87,7 @@ impl OutboxIds {
 pub(crate) struct EngineContext {
     pub(crate) stores: Stores,
     pub(crate) clock: SharedClock,
-    pub(crate) epoch: Epoch,
+    pub(crate) store_epoch: Epoch,
     pub(crate) constants: Arc<Constants>,
     /// The regions whose agents run in this process, sorted.
     pub(crate) built_in: Arc<[Region]>,
@@ -135,7 +135,7 @@ impl EngineContext {
         let mut state = MonitorState::sharing(
             monitor,
             durable,
-            self.epoch,
+            self.projects.start_epoch(),
             Arc::clone(&self.constants),
             now,
         );

@@ -12,6 +12,7 @@ use arc_swap::ArcSwap;
 use tokio::sync::{Mutex, Semaphore, watch};
 use vigilmon_common::heartbeat::ping_token_taken;
 use vigilmon_common::id::{ChannelId, Epoch, ProjectId};
+use vigilmon_common::identity;
 use vigilmon_common::maintenance::LogChange;
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
@@ -83,6 +84,14 @@ impl ProjectState {
         self.routing.load_full()
     }
 
+    /// A copy of the routing whose idempotency keys derive from another epoch.
+    pub(crate) fn routing_in(&self, epoch: Epoch) -> Arc<Routing> {
+        Arc::new(Routing {
+            epoch,
+            ..Routing::clone(&self.routing())
+        })
+    }
+
     /// Call [`Projects::publish_failing`] after changing `reported`.
     pub(crate) fn failing(&self) -> MutexGuard<'_, FailingChannels> {
         self.failing.lock().unwrap_or_else(PoisonError::into_inner)
@@ -105,7 +114,7 @@ struct Registry {
     routing_version: AtomicU64,
     simulations: Arc<Semaphore>,
     clock: SharedClock,
-    epoch: Epoch,
+    start_epoch: Epoch,
 }
 
 #[derive(Default)]
@@ -137,9 +146,10 @@ impl Projects {
                 }
             }
         }
+        let start_epoch = identity::start_epoch(state.epoch, now);
         let mut load = |settings: Project| {
             let directory = directories.remove(&settings.id).unwrap_or_default();
-            new_state(settings, directory, public_url, state.epoch)
+            new_state(settings, directory, public_url, start_epoch)
         };
         let stored = state.projects.get(&ProjectId::DEFAULT).cloned();
         let default = load(stored.unwrap_or_else(Project::default_project));
@@ -151,7 +161,7 @@ impl Projects {
             routing_version: AtomicU64::new(0),
             simulations: Arc::new(Semaphore::new(SIMULATIONS_MAX)),
             clock: Arc::clone(clock),
-            epoch: state.epoch,
+            start_epoch,
         }));
         projects.insert(default);
         for settings in state.projects.values().filter(|it| !it.id.is_default()) {
@@ -188,6 +198,11 @@ impl Projects {
         self.0.default.routing().public_url.clone()
     }
 
+    /// The epoch from which new incident IDs, warning IDs and idempotency keys derive.
+    pub(crate) fn start_epoch(&self) -> Epoch {
+        self.0.start_epoch
+    }
+
     /// Makes the links in all later notifications begin with this URL.
     pub(crate) fn set_public_url(&self, public_url: &str) {
         for project in self.all() {
@@ -219,7 +234,7 @@ impl Projects {
                 trusted: false,
                 ..Project::default_project()
             };
-            new_state(settings, Directory::default(), "", self.0.epoch)
+            new_state(settings, Directory::default(), "", self.0.start_epoch)
         })
     }
 
@@ -242,7 +257,7 @@ impl Projects {
     pub(crate) fn add(&self, settings: Project) -> Arc<ProjectState> {
         let mut directory = Directory::new(settings.id, &self.0.index);
         directory.set_shared_regions(self.0.default.directory.read().regions_to_share());
-        let project = new_state(settings, directory, &self.public_url(), self.0.epoch);
+        let project = new_state(settings, directory, &self.public_url(), self.0.start_epoch);
         self.insert(Arc::clone(&project));
         project
     }
@@ -266,7 +281,7 @@ impl Projects {
     /// Derives the project's routing from its directory.
     pub(crate) fn publish_directory(&self, project: &ProjectState) {
         let url = project.routing().public_url.clone();
-        let mut routing = routing(&project.directory.read(), url, self.0.epoch);
+        let mut routing = routing(&project.directory.read(), url, self.0.start_epoch);
         project.failing().retain(&routing.channels);
         routing.failing = self.failing_channels(project);
         self.set_on_call(project, &mut routing, self.0.clock.now());

@@ -116,7 +116,7 @@ pub fn start_from(
     ))
 }
 
-/// The channels and routes of `default`, for a coordinator without a running engine.
+/// Like [`Handle::outage_routing`] of `default`, for a coordinator without a running engine.
 #[doc(hidden)]
 pub fn stored_routing(loaded: &Loaded, public_url: &str, clock: &SharedClock) -> Arc<Routing> {
     let state = State {
@@ -138,7 +138,7 @@ pub fn stored_routing(loaded: &Loaded, public_url: &str, clock: &SharedClock) ->
         clock,
         now,
     );
-    projects.default_project().routing()
+    projects.default_project().routing_in(state.epoch)
 }
 
 async fn start_tasks(
@@ -307,7 +307,7 @@ fn build_context(
     EngineContext {
         stores: options.stores.clone(),
         clock: Arc::clone(&options.clock),
-        epoch: state.epoch,
+        store_epoch: state.epoch,
         constants: Arc::new(constants),
         built_in: built_in.into(),
         dispatch: Arc::new(Dispatch::new(budgets)),

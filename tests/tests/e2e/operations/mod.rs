@@ -3,6 +3,7 @@
 pub(crate) mod backups;
 mod blocked_log;
 mod cluster;
+mod copied_data;
 mod daemons;
 mod deploy;
 mod doctor;

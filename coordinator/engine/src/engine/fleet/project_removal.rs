@@ -38,7 +38,7 @@ impl ProjectFleet<'_> {
         // Without channels, closing the incidents notifies nobody.
         let silent = Routing {
             public_url: self.project.routing().public_url.clone(),
-            epoch: self.context.epoch,
+            epoch: self.context.projects.start_epoch(),
             ..Routing::default()
         };
         self.context.projects.publish(&self.project, silent);

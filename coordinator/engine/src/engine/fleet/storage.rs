@@ -2,6 +2,7 @@
 //! their content.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -11,6 +12,7 @@ use vigilmon_common::fleet::system::{self, Cause, cause_key};
 use vigilmon_common::id::ProjectId;
 use vigilmon_common::incident::{Author, Resolution};
 use vigilmon_common::notify::body::Body;
+use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::outcome::ReasonCode;
 use vigilmon_common::storage::disk::Level;
 use vigilmon_common::storage::outage::{self, Outage, Recovery, Report};
@@ -67,6 +69,14 @@ impl Handle {
     pub async fn set_stage(&self, stage: Stage) -> Result<(), CommandError> {
         self.fleet(move |fleet| Box::pin(fleet.set_stage(stage)))
             .await
+    }
+
+    /// The routing for the alert about an outage. It has the store's epoch, so that coordinators
+    /// that report the same outage use the same idempotency key.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn outage_routing(&self) -> Arc<Routing> {
+        self.project.routing_in(self.epoch())
     }
 
     /// Stores the incident of an outage that has just ended, without notifying anybody.

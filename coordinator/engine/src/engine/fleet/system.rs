@@ -38,7 +38,7 @@ impl ProjectFleet<'_> {
         now: Time,
         adjust: impl FnOnce(&mut Incident),
     ) -> (Incident, Vec<Change>) {
-        let (key, epoch) = (cause.key(), self.context.epoch);
+        let (key, epoch) = (cause.key(), self.context.projects.start_epoch());
         let counter = counter_key(self.project.id);
         let (last, mut changes) = self.forget_ended_causes(&counter);
         let log = self.fleet.system.entry(key).or_default();

@@ -68,7 +68,7 @@ impl Handle {
 
     #[must_use]
     pub const fn epoch(&self) -> Epoch {
-        self.context.epoch
+        self.context.store_epoch
     }
 
     /// The metrics as OpenMetrics text. This never waits for an owner, so that scrapes succeed while

@@ -129,7 +129,7 @@ impl Owner {
         let state = HeartbeatState::restore(
             heartbeat,
             stored,
-            self.context.epoch,
+            self.context.projects.start_epoch(),
             &self.context.constants,
             now,
         );

@@ -5,9 +5,12 @@ use std::collections::BTreeSet;
 use vigilmon_common::heartbeat::Signal;
 use vigilmon_common::notify::channel::{Channel, ChannelOptions};
 use vigilmon_common::notify::route::RouteDraft;
+use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::report::{Frequency, ReportSettings, ReportUpdate};
+use vigilmon_common::storage::outage::Outage;
 
 use super::*;
+use crate::engine::start::stored_routing;
 use crate::engine::testkit::every;
 use crate::notify::Channels;
 
@@ -267,4 +270,19 @@ async fn the_repeated_opening_of_a_monitor_adds_no_reminder() {
     reconfigure(fixture, &ops).await;
     expected.push("incident.opened".to_owned());
     assert_eq!((fixture.queued_for(&ops), reminders()), (expected, planned));
+}
+
+#[tokio::test]
+async fn leaders_and_standbys_use_one_idempotency_key_for_a_store_outage() {
+    let first = Fixture::start().await;
+    first.channel("ops").await;
+    let outage = Outage::new(1, first.now());
+    let key = |routing: &Routing| outage.open("", routing, outage.since).1.remove(0).key;
+    let expected = key(&first.engine.outage_routing());
+
+    let second = first.restart(secs(60)).await;
+    assert_eq!(key(&second.engine.outage_routing()), expected);
+    let context = &second.engine.context;
+    let loaded = context.stores.state.load_compact().await.unwrap();
+    assert_eq!(key(&stored_routing(&loaded, "", &context.clock)), expected);
 }
