@@ -318,7 +318,7 @@ pub enum Purpose {
 
 /// A notification's idempotency key, as in `webhook-id`: stable across attempts and unique per
 /// outbox entry. `n` distinguishes repetitions such as reminders. The epoch prevents reuse when a
-/// restore rewinds an incident to an earlier transition.
+/// restore rewinds an incident or a warning to an earlier transition.
 #[must_use]
 pub fn notification_key(
     epoch: Epoch,
@@ -335,6 +335,7 @@ pub fn notification_key(
             .bytes(id.as_bytes()),
         RowSubject::Warning(id) => Hash::of("notification")
             .text("warning")
+            .bytes(epoch.as_bytes())
             .bytes(id.as_bytes()),
         RowSubject::Test(text) => Hash::of("notification").text("test").text(text),
         RowSubject::Report(text) => Hash::of("notification").text("report").text(text),

@@ -174,3 +174,10 @@ const GOLDEN_NOTICE: &str = "msg_5658e321713b10015b5048079873c891";
 const GOLDEN_FALLBACK: &str = "msg_d7eed0e7c10e8791f65c9cc526b3a258";
 const GOLDEN_PER_RECIPIENT: &str = "msg_44e6a325e0a172e2b79671697f6edbb2";
 const GOLDEN_SPEC: u64 = 0xd540_6004_ddfd_63dc;
+
+#[test]
+fn an_open_warning_reuses_no_key_in_another_epoch() {
+    let warning = RowSubject::Warning(WarningId::from_bytes([9; 16]));
+    let key = |epoch| notification_key(epoch, &warning, 2, channel(1), Purpose::Notice, 0);
+    assert_ne!(key(EPOCH), key(start_epoch(EPOCH, Time::EPOCH)));
+}
