@@ -47,8 +47,7 @@ fn to_status(error: ApiError) -> Status {
             (Code::PermissionDenied, info("DENIED", &[("hint", hint)]))
         }
         ApiError::CursorOutOfRange { oldest, .. } => {
-            let hint =
-                format!("resume from cursor {oldest}; earlier events are no longer available");
+            let hint = format!("resume from cursor {oldest} (the nearest valid one)");
             (
                 Code::OutOfRange,
                 info("CURSOR", &[("oldest", oldest), ("hint", &hint)]),

@@ -99,7 +99,8 @@ impl From<ApiError> for Failure {
             ApiError::Invalid(problems) => Self::invalid(problems),
             ApiError::Exists { .. } => new(StatusCode::UNPROCESSABLE_ENTITY, ""),
             ApiError::CursorOutOfRange { message, oldest } => {
-                let remedy = format!("to replay all retained events, resume from cursor {oldest}");
+                let remedy =
+                    format!("to continue at the nearest event, resume from cursor {oldest}");
                 Self::field("cursor", message, &remedy)
             }
             ApiError::NotFound { .. } | ApiError::Unimplemented(_) => {
