@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
+use futures_util::FutureExt;
 use tokio::net::TcpListener;
 use tokio::sync::Mutex;
 use tokio::task::{JoinSet, spawn_blocking};
@@ -19,6 +20,7 @@ use tokio::time::{sleep, timeout};
 use vigilmon_common::cluster::{Identity, LEASE, Listed, Member, RENEW_EVERY, Step};
 use vigilmon_common::storage::outage_protocol::{Alert, Cause, Input, OutageProtocol};
 use vigilmon_common::time::Time;
+use vigilmon_runtime::supervisor::Policy;
 use vigilmon_store::keys::Keys;
 use vigilmon_store::postgres::{Cluster, DatabaseError, DatabaseUrl, Lease, Membership, Status};
 use vigilmon_store::{DataDir, keys};
@@ -56,11 +58,11 @@ pub(super) async fn run(
         return Ok(());
     };
     let mut election = joined?;
-    let (mut lost, mut tracking) = (LostCommits::default(), JoinSet::new());
-    tracking.spawn(OutageTracker::run(
-        Arc::clone(&election.tracker),
-        election.peers.clone(),
-    ));
+    let tracker = OutageTracker::run(Arc::clone(&election.tracker), election.peers.clone());
+    let tracker = stop.clone().run_until_cancelled_owned(tracker);
+    let servers = &election.process.servers;
+    servers.spawn("outage tracker", Policy::Critical, tracker.map(|_| Ok(())));
+    let mut lost = LostCommits::default();
     let ended = async {
         while let Some(taken) = stop.run_until_cancelled(election.stand_by(&mut lost)).await {
             Box::pin(election.lead(taken?, &mut lost)).await?;
