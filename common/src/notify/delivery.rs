@@ -66,6 +66,8 @@ mod settled;
 #[doc(hidden)]
 pub mod smtp;
 mod successors;
+#[doc(hidden)]
+pub mod unstored;
 mod waiting;
 
 use channel_failures::Hold;

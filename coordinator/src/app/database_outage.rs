@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::sync::Mutex;
 use vigilmon_common::cluster::Identity;
+use vigilmon_common::notify::delivery::EXPIRY;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::storage::outage::{AlertState, Outage};
 use vigilmon_common::storage::outage_protocol::{Cause, Effect, Input, OutageProtocol, PeerStatus};
@@ -96,10 +97,11 @@ impl OutageTracker {
             Input::Probed { peers, .. } => peers.iter().flatten().any(|it| it.leads),
             other => matches!(other, Input::LeaderFound(_)),
         };
-        for effect in self
+        let effects = self
             .protocol
-            .on(input, self.alert.state(), self.process.moment())
-        {
+            .on(input, self.alert.state(), self.process.moment());
+        self.alert.set_stopped(self.protocol.lacks_leader());
+        for effect in effects {
             match effect {
                 Effect::Publish(outage, state) => self.alert.set(outage, state),
                 Effect::Probe | Effect::TestChannels => return Some(effect),
@@ -134,7 +136,7 @@ impl OutageTracker {
             true => outage.open(reason, &self.routing, now),
             false => outage.open_uncertain(&self.me, reason, &self.routing, now),
         };
-        self.alert.notify(opened, recipients);
+        self.alert.notify(opened, recipients, EXPIRY);
     }
 
     /// Whether another coordinator has led since the previous call or this coordinator's last term.

@@ -132,6 +132,8 @@ async fn notify_failure(mut alert: OutageAlert, engine: &Handle, senders: &Sende
         return;
     };
     alert.end_if_resolved(engine);
+    // The alert about a stall that preceded the failure may be undelivered.
+    alert.set_stopped(true);
     if !alert.is_notified() {
         let (now, routing, senders) = (
             engine.clock().now(),
@@ -139,7 +141,7 @@ async fn notify_failure(mut alert: OutageAlert, engine: &Handle, senders: &Sende
             senders.current(),
         );
         let opened = Outage::new(now.as_millis(), now).open(&failure.to_string(), &routing, now);
-        alert.notify(opened, Recipients { routing, senders });
+        alert.notify(opened, Recipients { routing, senders }, SEND_TIMEOUT);
     }
     if tokio::time::timeout(SEND_TIMEOUT, alert.flush())
         .await

@@ -4,9 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::task::{JoinHandle, JoinSet, spawn_blocking};
+use tokio::sync::watch;
+use tokio::task::{AbortHandle, JoinHandle, JoinSet, spawn_blocking};
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::Incident;
+use vigilmon_common::notify::delivery::EXPIRY;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::storage::outage::{self, AlertState, Outage};
@@ -16,9 +18,6 @@ use vigilmon_engine::notify::Senders;
 
 use super::disk::OutageMarker;
 use super::process::Process;
-
-/// How long unstored notifications are retried.
-const SEND_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// The channels to notify, and the means to reach them.
 #[derive(Clone)]
@@ -35,6 +34,9 @@ pub(super) struct OutageAlert {
     unstored: Option<(Incident, Recipients)>,
     last_ended: Option<IncidentId>,
     sending: JoinSet<()>,
+    /// The task in `sending` for the alert. Another one may still be retrying an earlier resolution.
+    opening: Option<AbortHandle>,
+    is_stopped: watch::Sender<bool>,
     /// Sets the outage marker. It blocks while the disk hangs.
     marking: Option<JoinHandle<()>>,
 }
@@ -46,6 +48,8 @@ impl OutageAlert {
             unstored: None,
             last_ended: None,
             sending: JoinSet::new(),
+            opening: None,
+            is_stopped: watch::Sender::new(false),
             marking: None,
         }
     }
@@ -75,17 +79,24 @@ impl OutageAlert {
         }
     }
 
-    /// Sends the notifications of an incident from [`Outage::open`] in the background.
+    /// The alert is sent only while monitoring is stopped. Otherwise, a retry would page after the repair.
+    pub(super) fn set_stopped(&self, is_stopped: bool) {
+        self.is_stopped.send_replace(is_stopped);
+    }
+
+    /// Sends the notifications of an incident from [`Outage::open`] in the background, for up to `limit`.
     pub(super) fn notify(
         &mut self,
         (incident, entries): (Incident, Vec<OutboxEntry>),
         to: Recipients,
+        limit: Duration,
     ) {
         tracing::error!(reason = %incident.reason, "notifying the channels of a store outage");
         let (id, since) = (incident.id, incident.started_at);
         self.set(Outage { id, since }, AlertState::Notified);
         self.set_marker(Outage { id, since });
-        self.send(entries, to.clone());
+        self.set_stopped(true);
+        self.opening = Some(self.send(entries, to.clone(), self.is_stopped.subscribe(), limit));
         self.unstored = Some((incident, to));
     }
 
@@ -127,8 +138,8 @@ impl OutageAlert {
 
     /// Call this before the resolution is sent. A late retry would reopen the alert.
     pub(super) fn cancel_retries(&mut self) {
-        if self.unstored.is_some() {
-            self.sending.abort_all();
+        if let Some(opening) = self.opening.take() {
+            opening.abort();
         }
     }
 
@@ -146,7 +157,9 @@ impl OutageAlert {
         self.cancel_retries();
         if let Some((incident, to)) = self.unstored.take().filter(|_| !is_stored) {
             let now = self.process.clock.now();
-            self.send(outage::resolve_unstored(incident, &to.routing, now), to);
+            let entries = outage::resolve_unstored(incident, &to.routing, now);
+            let (_, always) = watch::channel(true);
+            self.send(entries, to, always, EXPIRY);
         }
         if self.marking.is_some() {
             let reset_marker = self.take_marker();
@@ -156,13 +169,19 @@ impl OutageAlert {
         self.process.dispatcher.set_outage(None);
     }
 
-    fn send(&mut self, entries: Vec<OutboxEntry>, Recipients { routing, senders }: Recipients) {
+    fn send(
+        &mut self,
+        entries: Vec<OutboxEntry>,
+        Recipients { routing, senders }: Recipients,
+        is_current: watch::Receiver<bool>,
+        limit: Duration,
+    ) -> AbortHandle {
         while self.sending.try_join_next().is_some() {}
         let clock = Arc::clone(&self.process.clock);
         self.sending.spawn(async move {
             senders
-                .send_unstored(&entries, &routing, &clock, SEND_TIMEOUT)
+                .send_unstored_while(&is_current, &entries, &routing, &clock, limit)
                 .await;
-        });
+        })
     }
 }

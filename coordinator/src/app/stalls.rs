@@ -6,6 +6,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use vigilmon_common::notify::delivery::EXPIRY;
 use vigilmon_common::storage::outage::{Outage, Recovery};
 use vigilmon_common::storage::timers::{PROBE_INTERVAL, StallTimer};
 use vigilmon_engine::engine::Handle;
@@ -48,6 +49,7 @@ impl<'a> StallDetector<'a> {
         self.probe().await;
         let was_slow = self.timer.is_slow();
         self.timer.tick(self.pending.is_empty());
+        alert.set_stopped(self.timer.is_slow());
         let is_settled = self.timer.is_settled();
         if is_settled {
             alert.cancel_retries();
@@ -101,7 +103,7 @@ impl<'a> StallDetector<'a> {
             .unwrap_or(Outage::new(since.as_millis(), since));
         let opened = outage.open_stalled(&self.pending, lasted, &routing, now);
         let senders = self.senders.current();
-        alert.notify(opened, Recipients { routing, senders });
+        alert.notify(opened, Recipients { routing, senders }, EXPIRY);
     }
 
     fn start_report(&mut self, alert: &mut OutageAlert) {

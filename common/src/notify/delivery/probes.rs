@@ -93,7 +93,7 @@ impl Delivery {
 }
 
 /// `None` if only the backoff applies.
-fn probe_interval(failure: &Failure, failing_for: Duration) -> Option<Duration> {
+pub(super) fn probe_interval(failure: &Failure, failing_for: Duration) -> Option<Duration> {
     if failure.kind == FailureKind::Unreachable {
         return Some(PROBE_AFTER);
     }

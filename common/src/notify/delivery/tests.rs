@@ -19,6 +19,7 @@ mod stale;
 mod steps;
 mod storms;
 mod successors;
+mod unstored;
 
 const A: u8 = 1;
 const B: u8 = 2;

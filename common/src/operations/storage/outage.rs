@@ -7,7 +7,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 use vigilmon_model::duration;
-use vigilmon_model::id::{Epoch, IncidentId, MonitorId, ProjectId};
+use vigilmon_model::id::{ChannelId, Epoch, IncidentId, MonitorId, ProjectId};
 use vigilmon_model::identity::system_incident_id;
 use vigilmon_model::name::Region;
 use vigilmon_model::outcome::{Outcome, ReasonCode};
@@ -18,9 +18,11 @@ use super::{Snapshot, timestamp};
 use crate::cluster::Identity;
 use crate::fleet::system::{self, Cause, cause_key};
 use crate::incident::{Author, Incident, IncidentLog, Resolution, TransitionKind};
+use crate::notify::delivery::unstored::mark_fallbacks;
 use crate::notify::plan::plan;
 use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, RowState};
+use crate::notify::system::recipients;
 
 const ABOUT: &str = "store";
 
@@ -146,7 +148,15 @@ impl Outage {
         let cause = cause(summary, Vec::new(), self.since);
         let mut incident = *system::open(&mut IncidentLog::default(), cause, routing.epoch, now);
         incident.id = self.id;
-        let entries = immediate_entries(&mut incident, routing, now);
+        // The default channels replace disabled recipients, but not failing ones. Those may have
+        // recovered when the leader plans this again to find the recipients of the resolution.
+        let routing = Routing {
+            failing: BTreeSet::new(),
+            ..routing.clone()
+        };
+        let to = recipients(&incident, None, &routing);
+        let entries = immediate_entries(&mut incident, &to, &routing, now);
+        mark_fallbacks(&mut incident, &entries);
         (incident, entries)
     }
 }
@@ -163,11 +173,16 @@ pub fn resolve_unstored(mut incident: Incident, routing: &Routing, now: Time) ->
         epoch: Epoch::from_bytes(*incident.id.as_bytes()),
         ..routing.clone()
     };
-    immediate_entries(&mut incident, &routing, now)
+    immediate_entries(&mut incident, &[], &routing, now)
 }
 
-fn immediate_entries(incident: &mut Incident, routing: &Routing, now: Time) -> Vec<OutboxEntry> {
-    let mut entries = plan(incident, &[], routing, now, &mut || 0);
+fn immediate_entries(
+    incident: &mut Incident,
+    to: &[ChannelId],
+    routing: &Routing,
+    now: Time,
+) -> Vec<OutboxEntry> {
+    let mut entries = plan(incident, to, routing, now, &mut || 0);
     entries.retain(|entry| entry.state == RowState::Pending && !entry.is_waiting());
     entries
 }

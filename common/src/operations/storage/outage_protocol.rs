@@ -257,6 +257,14 @@ impl OutageProtocol {
         Vec::new()
     }
 
+    /// Whether no leader is known to work. An outage lasts longer, until a leader has settled.
+    #[must_use]
+    pub fn lacks_leader(&self) -> bool {
+        self.failure
+            .as_ref()
+            .is_some_and(|it| it.timer.is_running())
+    }
+
     /// The start of a database outage, if it is long enough to be reported. This process may have started
     /// during the outage, so the age of an abandoned lease counts too.
     #[must_use]

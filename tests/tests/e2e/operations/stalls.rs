@@ -6,7 +6,7 @@ use vigilmon_tests::agent::Agent;
 use vigilmon_tests::cluster::Cluster;
 use vigilmon_tests::command_line::ok;
 use vigilmon_tests::postgres::Postgres;
-use vigilmon_tests::receiver::{Delivery, Receiver, SECRET};
+use vigilmon_tests::receiver::{Delivery, Manner, Receiver, SECRET};
 use vigilmon_tests::syncs::Syncs;
 use vigilmon_tests::target::{Behaviour, Target};
 use vigilmon_tests::up::{Options, Up, launch_in};
@@ -16,6 +16,8 @@ use crate::fixture::WAIT_TIMEOUT;
 
 const ALERT_AFTER: &[&str] = &["--store-alert-after", "10s"];
 const CHANNELS: [&str; 2] = ["first", "second"];
+/// A channel that fails until the store has been repaired.
+const LATE: &str = "late";
 const REGION: &str = "us-east";
 
 fn start_embedded() -> (Syncs, Up) {
@@ -84,6 +86,12 @@ fn a_hung_disk_is_notified_once_and_failures_are_listed_after_recovery() {
     let (syncs, up) = start_embedded();
     let receiver = add_channels(&up);
     let (_agent, site) = add_site(&up);
+    let url = receiver.url(LATE);
+    ok(
+        &up.cli(),
+        &format!("channel add {LATE} --webhook {url} --secret {SECRET}"),
+    );
+    receiver.behave(LATE, Manner::Status(502));
     syncs.block();
     site.behave(Behaviour::status(503));
     wait_for(&receiver, "system.opened", "not responded");
@@ -92,8 +100,20 @@ fn a_hung_disk_is_notified_once_and_failures_are_listed_after_recovery() {
     assert_events(&receiver, &["system.opened"]);
 
     syncs.repair();
+    let id = receiver
+        .attempts(CHANNELS[0])
+        .into_iter()
+        .find(is_store_failing);
+    let show = ["incident", "show", id.as_ref().unwrap().incident()];
+    wait::until_true("the incident is stored", WAIT_TIMEOUT, || {
+        up.cli().run(&show).code == 0
+    });
+    receiver.behave(LATE, Manner::Accept);
     wait_for(&receiver, "system.resolved", "site (failed in 1 region");
     assert_resolved_once(&receiver);
+    let mut late = receiver.messages(LATE);
+    late.retain(|it| is_store_failing(it) && it.kind() == "system.opened");
+    assert!(late.is_empty(), "paged after the repair: {late:?}");
 }
 
 #[test]

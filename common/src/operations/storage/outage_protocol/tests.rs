@@ -355,6 +355,24 @@ fn a_standby_notifies_if_the_former_leader_reaches_no_channel() {
 }
 
 #[test]
+fn the_sender_notices_a_repair_before_the_resolution_and_a_relapse_after_it() {
+    for (successor, has_database) in [(0, true), (1, true), (1, false)] {
+        let mut world = World::new(1);
+        for pause in [LASTING, ALERT_AFTER] {
+            world.set_database(false);
+            world.fail_term();
+            world.run(pause);
+            assert!(world.nodes[0].sent.is_some() && world.nodes[0].protocol.lacks_leader());
+            world.set_database(true);
+            world.nodes[0].has_database = has_database;
+            world.serve(successor);
+            world.run(ALERT_AFTER / 2);
+            assert!(world.resolved.is_empty() && !world.nodes[0].protocol.lacks_leader());
+        }
+    }
+}
+
+#[test]
 fn a_standby_gives_a_leader_time_to_start_after_the_database_returns() {
     let mut world = World::new(1);
     (world.leader, world.nodes[0].is_dead) = (None, true);

@@ -56,12 +56,14 @@ impl Senders {
             .await
     }
 
-    /// Whether the channel of any of these notifications accepts a TCP connection, or none needs one.
+    /// Whether the channel or the fallback of any of these notifications accepts a TCP connection, or
+    /// none needs one.
     #[doc(hidden)]
     pub async fn reaches_any(&self, entries: &[OutboxEntry], routing: &Routing) -> bool {
         let endpoints: Endpoints = entries
             .iter()
-            .filter_map(|it| self.endpoint(routing.channels.get(&it.channel)?))
+            .flat_map(|it| std::iter::once(it.channel).chain(it.fallback))
+            .filter_map(|id| self.endpoint(routing.channels.get(&id)?))
             .collect();
         endpoints.is_empty()
             || self
