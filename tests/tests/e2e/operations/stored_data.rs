@@ -3,22 +3,26 @@
 //! Each directory in `tests/samples` has a data directory and a backup that a release wrote, and what
 //! that release printed about them: `format-1` is from commit `827cbcb`, `format-4` from `c44d56a`,
 //! `format-12` from `0d6d98a`, `format-17` from `56c8854`, `format-22` from `82eaba6`, `format-26` from
-//! `7cf6d0c` and `format-29` from `43885c5`. `format-5` has agent tokens only, as a data directory and as
-//! a PostgreSQL dump. Nothing listens at the addresses in them.
+//! `7cf6d0c`, `format-29` from `43885c5` and `format-33` from `68f9566`. `format-5` has agent tokens only,
+//! as a data directory and as a PostgreSQL dump. Nothing listens at the addresses in them.
 
+use std::collections::BTreeMap;
+use std::fmt::Debug;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::str::FromStr;
 use std::sync::Arc;
-use std::time::UNIX_EPOCH;
+use std::time::{Duration, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use vigilmon_common::id::Epoch;
+use vigilmon_common::heartbeat::Disruptions;
+use vigilmon_common::id::{Epoch, MonitorId};
 use vigilmon_common::incident::IncidentStatus;
 use vigilmon_common::time::Time;
-use vigilmon_common::warning::PartialFailure;
+use vigilmon_common::warning::{DegradedWarning, PartialFailure};
 use vigilmon_coordinator::secret::SecretKey;
-use vigilmon_coordinator::store::{self, DataDir, HistoryStore, ResultQuery};
+use vigilmon_coordinator::store::{self, DataDir, HistoryStore, ResultQuery, State};
 use vigilmon_tests::cli::{Cli, run_without_context};
 use vigilmon_tests::database::Database;
 use vigilmon_tests::process::Plan;
@@ -70,6 +74,43 @@ fn unpacked(format: u32) -> TempDir {
         .status();
     assert!(unpacked.expect("tar is installed").success());
     folder
+}
+
+/// The parts of the store's `Loaded` that the tests read. The coordinator does not export that type.
+struct Loaded {
+    state: State,
+    partial_warnings: BTreeMap<(MonitorId, PartialFailure), DegradedWarning>,
+    disruptions: BTreeMap<MonitorId, Disruptions>,
+}
+
+/// Reads the state store without a coordinator, which would change it.
+fn load_state(directory: &TempDir) -> Loaded {
+    let path = directory.path().join("data");
+    let data = DataDir::open(&path).unwrap();
+    let key = Arc::new(SecretKey::open(&path).unwrap());
+    let (_, loaded) =
+        background::wait_for(store::open::open_compact(&data, Epoch::default(), key)).unwrap();
+    Loaded {
+        state: loaded.state,
+        partial_warnings: loaded.partial_warnings,
+        disruptions: loaded.disruptions,
+    }
+}
+
+#[track_caller]
+fn named<'a>(list: &'a Value, name: &str) -> &'a Value {
+    let mut all = list.as_array().unwrap().iter();
+    all.find(|it| it["name"] == name).unwrap()
+}
+
+#[track_caller]
+fn parse_id<T: FromStr<Err: Debug>>(id: &Value) -> T {
+    id.as_str().unwrap().parse().unwrap()
+}
+
+#[track_caller]
+fn parse_time(time: &Value) -> Time {
+    Time::parse_rfc3339(time.as_str().unwrap()).unwrap()
 }
 
 /// Whether `now` has all values of `before`. Later versions may add fields.
@@ -244,8 +285,8 @@ fn a_database_of_format_5_keeps_its_agent_tokens() {
     agent_tokens_of_format_5_admit_any_name(&Up::start(&options));
 }
 
-/// Restores the sample's backup and compares its settings.
-fn restore_and_verify(format: u32, options: &Options) -> Up {
+/// A new directory with a data directory that is restored from the sample's backup.
+fn restored(format: u32) -> TempDir {
     let folder = TempDir::with_prefix("vigilmon-up-").unwrap();
     let data = folder.path().join("data");
     let original = unpacked(format);
@@ -265,8 +306,12 @@ fn restore_and_verify(format: u32, options: &Options) -> Up {
         .unwrap();
     assert!(restored.status.success(), "{restored:?}");
     std::fs::copy(keys.join("context.toml"), data.join("context.toml")).unwrap();
+    folder
+}
 
-    let up = Up::start_in(folder, options);
+/// Restores the sample's backup and compares its settings.
+fn restore_and_verify(format: u32, options: &Options) -> Up {
+    let up = Up::start_in(restored(format), options);
     assert_same_settings(&recorded_output(format), &up.cli());
     up
 }
@@ -375,31 +420,150 @@ fn a_data_directory_and_a_backup_of_format_29_keep_their_schedules_on_a_host_wit
 
 #[test]
 fn a_data_directory_of_format_29_keeps_its_warning_and_its_relapsed_incident() {
-    let (recorded, folder) = (recorded_output(29), unpacked(29));
-    let id_of = |list: &str, name: &str| {
-        let mut all = recorded[list].as_array().unwrap().iter();
-        all.find(|it| it["name"] == name).unwrap()["id"]
-            .as_str()
-            .unwrap()
-    };
-    let path = folder.path().join("data");
-    let data = DataDir::open(&path).unwrap();
-    let key = Arc::new(SecretKey::open(&path).unwrap());
-    let (_, loaded) =
-        background::wait_for(store::open::open_compact(&data, Epoch::default(), key)).unwrap();
+    let (recorded, loaded) = (recorded_output(29), load_state(&unpacked(29)));
+    let channel = |name| parse_id(&named(&recorded["channels"], name)["id"]);
 
-    let balanced = id_of("monitors", "balanced").parse().unwrap();
+    let balanced = parse_id(&named(&recorded["monitors"], "balanced")["id"]);
     let warning = &loaded.partial_warnings[&(balanced, PartialFailure::Intermittent)];
-    assert_eq!(warning.told, [id_of("channels", "hook").parse().unwrap()]);
+    assert_eq!(warning.told, [channel("hook")]);
     let before = &recorded["relapsed_incident"];
-    let incident = &loaded.state.incidents[&before["id"].as_str().unwrap().parse().unwrap()];
+    let incident = &loaded.state.incidents[&parse_id(&before["id"])];
     assert_eq!(
         incident.scheduled.handoffs.skipped,
-        [id_of("channels", "first").parse().unwrap()].into()
+        [channel("first")].into()
     );
     // The relapse followed the acknowledgment.
     assert_eq!(before["status"], "acknowledged");
     assert_eq!(incident.status, IncidentStatus::Open);
+}
+
+#[test]
+fn a_data_directory_and_a_backup_of_format_33_keep_their_components_and_open_incidents() {
+    let mut recorded = recorded_output(33);
+    // The URL contains the coordinator's port.
+    let post = recorded["status_page"]["posts"][0].as_object_mut();
+    post.unwrap().remove("url");
+    for open in [open_and_verify, restore_and_verify] {
+        // The flapping hold of `sync` lasts until 05:22.
+        let up = open(33, &starting_at("2027-01-01T05:05:00Z"));
+        let cli = up.cli();
+        assert_eq!(
+            cli.ok(&["--project", "acme", "export"]),
+            recorded["acme_export"]
+        );
+
+        let page = cli.json(&["status-page", "show", "acme"]);
+        assert_same_objects(&json!([recorded["status_page"]]), &[page]);
+        // Both members of `Exports` are up, so only the notice marks it as down.
+        let summary = background::get(&up.url("/status/acme/summary.json")).unwrap();
+        let summary: Value = serde_json::from_str(&summary.body).unwrap();
+        let statuses = |summary: &Value| {
+            let entries = summary["entries"].as_array().unwrap().iter();
+            Vec::from_iter(entries.map(|it| json!([it["name"], it["status"]])))
+        };
+        assert_eq!(statuses(&summary), statuses(&recorded["summary"]));
+
+        for (command, name, field) in [
+            ("monitor", "api", "incident"),
+            ("heartbeat", "import", "incident"),
+            ("heartbeat", "sync", "incident"),
+            ("heartbeat", "sync", "reason"),
+            ("heartbeat", "nightly", "runs"),
+        ] {
+            let before = named(&recorded[format!("{command}s")], name);
+            let now = cli.json(&[command, "show", name]);
+            assert_eq!(now[field], before[field], "{field} of {name}");
+        }
+    }
+}
+
+/// The webhook of `pager` returned 500, and that of `archived` returned 410.
+#[test]
+fn a_data_directory_and_a_backup_of_format_33_keep_their_fallback_copy_and_undelivered_opening() {
+    let recorded = recorded_output(33);
+    let channel = |name| parse_id(&named(&recorded["channels"], name)["id"]);
+    let incident = parse_id(&named(&recorded["monitors"], "api")["incident"]);
+    for directory in [unpacked(33), restored(33)] {
+        let loaded = load_state(&directory);
+        let scheduled = &loaded.state.incidents[&incident].scheduled;
+        assert_eq!(
+            scheduled.handoffs.copies,
+            [(channel("standby"), channel("pager"))].into()
+        );
+        let archived = [channel("archived")].into();
+        assert_eq!(
+            (
+                &scheduled.handoffs.unopened,
+                &scheduled.dependencies.undelivered
+            ),
+            (&archived, &archived)
+        );
+    }
+}
+
+/// `sync` and `import` each failed three times. `import` then relapsed just before the downtime.
+#[test]
+fn a_data_directory_and_a_backup_of_format_33_keep_their_flapping_heartbeats() {
+    let recorded = recorded_output(33);
+    let [sync, import] = ["sync", "import"].map(|name| named(&recorded["heartbeats"], name));
+    let incidents = ["incidents", "open_incidents"].map(|list| recorded[list].as_array().unwrap());
+    let of_sync = incidents
+        .into_iter()
+        .flatten()
+        .filter(|it| it["monitor"]["id"] == sync["id"]);
+    let mut failures = Vec::from_iter(of_sync.map(|it| parse_time(&it["decided_at"])));
+    failures.sort();
+    // The coordinator processes a ping a few milliseconds after it arrives.
+    let follows = |at: Option<Time>, ping: &Value| {
+        let ping = parse_time(ping);
+        at.is_some_and(|at| (ping..ping + Duration::from_secs(1)).contains(&at))
+    };
+    for directory in [unpacked(33), restored(33)] {
+        let loaded = load_state(&directory);
+        let held = &loaded.disruptions[&parse_id(&sync["id"])].flapping;
+        assert_eq!(held.changes, failures);
+        assert_eq!(held.held_since, Some(parse_time(&sync["last_success_at"])));
+        assert!(follows(held.told_at, &sync["last_ping_at"]), "{held:?}");
+
+        let relapsed = &loaded.disruptions[&parse_id(&import["id"])];
+        assert!(
+            follows(relapsed.relapsed_at, &import["last_ping_at"]),
+            "{relapsed:?}"
+        );
+        // The notification waits for the next run, and then for the minute that a relapse must last.
+        let until = parse_time(&recorded["downtime"]["to"]) + Duration::from_mins(2);
+        assert_eq!(relapsed.postponed_until, Some(until));
+    }
+}
+
+/// The coordinator was stopped for 40 seconds during a run of `nightly`.
+#[test]
+fn a_data_directory_and_a_backup_of_format_33_keep_their_excused_run() {
+    let recorded = recorded_output(33);
+    let nightly = named(&recorded["heartbeats"], "nightly");
+    let id = parse_id(&nightly["id"]);
+    let [from, to] = ["from", "to"].map(|end| parse_time(&recorded["downtime"][end]));
+    let started = parse_time(&nightly["runs"][0]["started_at"]);
+    for directory in [unpacked(33), restored(33)] {
+        let loaded = load_state(&directory);
+        let stored = &loaded.disruptions[&id];
+        let downtime = stored.downtime.map(|it| (it.from, it.to));
+        assert_eq!((downtime, stored.downtimes), (Some((from, to)), 1));
+        let run = &loaded.state.heartbeat_durables[&id].runs[0];
+        assert_eq!((run.end_may_be_lost, run.spared), (true, to.since(started)));
+    }
+}
+
+#[test]
+fn a_data_directory_and_a_backup_of_format_33_keep_their_address_warning() {
+    let recorded = recorded_output(33);
+    let shop = parse_id(&named(&recorded["monitors"], "shop")["id"]);
+    let hook = parse_id(&named(&recorded["channels"], "hook")["id"]);
+    for directory in [unpacked(33), restored(33)] {
+        let loaded = load_state(&directory);
+        let warning = &loaded.partial_warnings[&(shop, PartialFailure::Address)];
+        assert_eq!(warning.told, [hook]);
+    }
 }
 
 /// The start time, region and agent of each matching result, sorted.
