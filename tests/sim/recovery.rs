@@ -258,9 +258,8 @@ impl<'a> Recovery<'a> {
             if !all_named_live {
                 bound += secs(60) + window(spec).max(secs(600)) + sim.world.flap_hold;
             }
-            if watching.len() >= needed
-                && (all_named_live || watching.len() > spec.regions.len() - needed)
-            {
+            let rules_out_quorum = watching.len() > spec.regions.len() - needed;
+            if rules_out_quorum || (watching.len() >= needed && all_named_live) {
                 let left = (began + bound).saturating_sub(sim.now());
                 self.within(
                     left,

@@ -107,8 +107,10 @@ impl MonitorState {
 
     /// Lifts the mute from a manual resolution once the monitor or region is no longer Down.
     fn unmute(&mut self, now: Time) {
-        let is_certain = !self.awaits_agents(now) || self.rules.quorum.is_refuted(self.count.up);
-        if self.durable.muted_until_not_down && self.is_not_down() && is_certain {
+        let quorum = self.rules.quorum;
+        let is_certain = !self.awaits_agents(now) || quorum.is_refuted(self.count.up);
+        let has_ended = (self.is_not_down() && is_certain) || quorum.is_refuted(self.count.live_up);
+        if self.durable.muted_until_not_down && has_ended {
             self.durable.muted_until_not_down = false;
             self.unsaved = true;
         }

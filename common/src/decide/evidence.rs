@@ -167,8 +167,7 @@ impl MonitorState {
     }
 
     fn describe_decision(&self, decision: &Decision<'_>) -> (String, String) {
-        let quorum = self.rules.quorum;
-        let (required, assigned) = (quorum.required(), quorum.assigned());
+        let (required, assigned) = (self.up_votes_required(), self.rules.quorum.assigned());
         let (down, up) = (self.count.down, self.count.live_up);
         match decision {
             Decision::OpenedGlobal => (

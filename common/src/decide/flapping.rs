@@ -62,7 +62,7 @@ impl Flapping {
         let hold = duration::format(constants.flap_hold);
         let (state, next) = match self.held_since {
             Some(_) => ("up", "resolves"),
-            None => ("up in most regions", "becomes regional"),
+            None => ("no longer down in a quorum of regions", "becomes regional"),
         };
         Some(format!(
             "{state} for now; the incident {next} if this lasts for {hold}, and short outages until \

@@ -6,13 +6,17 @@
 //! | none     | a live Down result ≥ `regional_after` into its streak      | regional              |
 //! | regional | k confirmed Down votes                                     | global                |
 //! | global   | refuted for 60 s: Up votes make k Down votes impossible    | regional              |
-//! | either   | no Down, k Up, every affected region recovered             | resolved (recovered)  |
-//! | regional | no Down, k Up, every affected region recovered or silent   | resolved (unobserved) |
+//! | either   | all up, and every affected region recovered                | resolved (recovered)  |
+//! | regional | all up, and every affected region recovered or silent      | resolved (unobserved) |
 //!
 //! A region is affected (`named`) once its Down vote is confirmed, and has recovered if it voted Up
 //! since its last Down. If regional incidents are disabled, a refuted incident is resolved.
 //!
-//! Nothing opens or closes while fewer than k regions report, or on votes from summaries alone.
+//! "All up" means no Down vote, and Up votes that reach or rule out the quorum. The latter would
+//! rule it out even if every missing region voted Down, so they apply however few regions report.
+//! Otherwise, the incident would outlast its outage while a region is lost, and cover the next one.
+//!
+//! Nothing opens while fewer than k regions report. Nothing opens or closes on votes from summaries alone.
 //! [`super::flapping`] delays the last three rows, and [`super::pending`] the first three.
 //!
 //! Manual actions, pauses and edits close incidents in [`super::manual`] and [`super::saved`].
@@ -179,10 +183,8 @@ impl MonitorState {
     }
 
     fn narrow_if_refuted(&mut self, now: Time, effects: &mut Vec<Effect>) -> bool {
-        let quorum = self.rules.quorum;
-        let has_enough_votes = quorum.is_heard(self.count.reporting());
         let is_held = self.held_until().is_some_and(|until| now < until);
-        if is_held || !has_enough_votes || !quorum.is_refuted(self.count.live_up) {
+        if is_held || !self.rules.quorum.is_refuted(self.count.live_up) {
             self.refuted_since = None;
             return false;
         }
@@ -208,10 +210,6 @@ impl MonitorState {
             region.is_down() || (named && !region.recovered)
         };
         let named = self.regions_of(&self.region_indexes(is_unrecovered));
-        if named.is_empty() {
-            // The incident resolves as soon as a live result renews an Up vote from a summary.
-            return false;
-        }
         if let Some(incident) = &mut self.durable.incidents.open {
             incident.named = named;
         }
@@ -255,7 +253,13 @@ impl MonitorState {
 
     /// Whether no region votes Down, and enough vote Up to resolve an incident.
     pub(super) fn all_up(&self) -> bool {
-        self.count.down == 0 && self.rules.quorum.is_met(self.count.live_up)
+        self.count.down == 0 && self.count.live_up >= self.up_votes_required()
+    }
+
+    /// The number of Up votes that reach or rule out the quorum.
+    pub(super) fn up_votes_required(&self) -> u8 {
+        let quorum = self.rules.quorum;
+        quorum.required().min(quorum.refuting())
     }
 
     /// Whether the predicate holds for every affected region that is still assigned.

@@ -358,7 +358,13 @@ fn of_monitor(
     let mut message = Message::new(marker, format!("{word}: {target}"));
     message.add_fact("By", transition.by.clone().unwrap_or_default());
     message.add_fact("Note", transition.note.clone());
+    let awaits_votes = transition.kind == "narrowed" && regions.failing.is_empty();
     match transition.kind.as_str() {
+        "narrowed" if awaits_votes => message.add_fact(
+            "Change",
+            "no region is failing; the incident stays open for the regions that have not confirmed \
+             the recovery",
+        ),
         "widened" => message.add_fact("Change", "the regional incident became global"),
         "narrowed" => message.add_fact(
             "Change",
@@ -366,7 +372,7 @@ fn of_monitor(
         ),
         _ => {}
     }
-    if !is_up_for_now {
+    if !is_up_for_now && !awaits_votes {
         message.add_fact("Reason", reason(data));
     }
     let failing = region_list(&regions.failing, &regions, names);
@@ -376,6 +382,10 @@ fn of_monitor(
     message.add_fact("Passing", region_list(&passing, &regions, names));
     let pending = region_list(&regions.not_rechecked, &regions, names);
     message.add_fact("Not rechecked yet", pending);
+    if awaits_votes {
+        let missing = [regions.stale, regions.abstaining].concat();
+        message.add_fact("No vote", region_names(&missing, names));
+    }
     message.add_fact("Started", zone.format(incident.started_at));
     message
 }
@@ -473,6 +483,15 @@ fn region_list(ids: &[String], regions: &RegionsPart, names: &BTreeMap<Region, S
     if ids.is_empty() {
         return String::new();
     }
+    format!(
+        "{} — {} of {}",
+        region_names(ids, names),
+        ids.len(),
+        regions.assigned.saturating_sub(regions.abstaining.len())
+    )
+}
+
+fn region_names(ids: &[String], names: &BTreeMap<Region, String>) -> String {
     let name = |id: &String| match Region::parse(id) {
         Ok(region) => names
             .get(&region)
@@ -480,13 +499,7 @@ fn region_list(ids: &[String], regions: &RegionsPart, names: &BTreeMap<Region, S
             .unwrap_or_else(|| region.display_name()),
         Err(_) => id.clone(),
     };
-    let shown: Vec<String> = ids.iter().map(name).collect();
-    format!(
-        "{} — {} of {}",
-        shown.join(", "),
-        ids.len(),
-        regions.assigned.saturating_sub(regions.abstaining.len())
-    )
+    ids.iter().map(name).collect::<Vec<_>>().join(", ")
 }
 
 /// Formats a duration with its two largest units: `4m 12s`, `2h 3m`, `12s`.

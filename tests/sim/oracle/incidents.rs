@@ -210,6 +210,7 @@ impl Record {
         }
         let spec = &self.for_smallest_quorum(sim, number);
         let needed = required(spec);
+        let refuting = spec.regions.len() - needed + 1;
         let require = |holds, invariant| sim.require(holds, invariant, &spec.name);
         let named = incident
             .named
@@ -270,7 +271,7 @@ impl Record {
             (Narrowed, _) | (Resolved, Some(Resolution::Refuted)) => {
                 sim.count("refuted incidents");
                 require(
-                    votes.up() > spec.regions.len() - needed && votes.reporting_regions() >= needed,
+                    votes.up() >= refuting,
                     "only live Up votes dismiss a suspected outage",
                 );
                 require(
@@ -288,8 +289,8 @@ impl Record {
             }
             (Resolved, Some(Resolution::Recovered)) => {
                 require(
-                    votes.up() >= needed,
-                    "a recovery needs a quorum of live Up votes",
+                    votes.up() >= needed.min(refuting),
+                    "a recovery needs live Up votes that reach or rule out the quorum",
                 );
                 require(
                     named.filter(counts).all(|region| votes.was_seen_up(region)),
@@ -305,7 +306,7 @@ impl Record {
                             .is_none_or(|at| now >= at + secs(600))
                 };
                 require(
-                    votes.up() >= needed && named.any(is_silent),
+                    votes.up() >= needed.min(refuting) && named.any(is_silent),
                     "a region is excluded only after ten minutes without results",
                 );
             }

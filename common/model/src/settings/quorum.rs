@@ -8,9 +8,9 @@
 //!
 //! | Condition | Result |
 //! |---|---|
-//! | `down + up < required` | Too few votes: `Unknown`, and no incident opens or closes |
+//! | `down + up < required` | Too few votes: `Unknown`, and no incident opens |
 //! | `down >= required` | Met: a global incident may open |
-//! | `up >= assigned - required + 1` | Refuted: the other regions cannot reach the quorum |
+//! | `up >= assigned - required + 1` | Refuted: the other regions cannot reach the quorum, whether or not they vote |
 //!
 //! A quorum is never both met and refuted. `vigilmon_common::decide` determines which votes count, and the
 //! other conditions for opening and resolving incidents.

@@ -37,6 +37,7 @@ mod intermittent;
 mod invariants;
 mod last_pass;
 mod local_name;
+mod lost_region;
 mod manual;
 mod opening;
 mod pairs;

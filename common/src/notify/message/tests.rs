@@ -3,8 +3,10 @@ use vigilmon_model::outcome::ReasonCode;
 use super::*;
 use crate::heartbeat::Schedule;
 use crate::incident::TransitionKind::{Acknowledged, Narrowed, Opened, Resolved, Widened};
-use crate::incident::{Incident, Resolution, Scope, Subject, TransitionKind};
-use crate::notify::testkit::{START, heartbeat_incident, incident, step, system_incident};
+use crate::incident::{Incident, Resolution, Scope, Subject, TransitionKind, VoteState};
+use crate::notify::testkit::{
+    START, evidence, heartbeat_incident, incident, step, system_incident,
+};
 
 fn render(incident: &mut Incident, kind: TransitionKind) -> Message {
     step(incident, kind);
@@ -135,6 +137,19 @@ fn a_regional_failure_is_labeled_regional() {
     );
     assert!(text(&mut incident, Narrowed).starts_with("REGIONAL: "));
     assert!(text(&mut incident, Resolved).contains("Regional outage for: 4m 12s\n"));
+}
+
+#[test]
+fn narrowing_without_a_failing_region_lists_the_missing_votes_instead_of_the_reason() {
+    let mut incident = incident(Scope::Global);
+    step(&mut incident, Opened);
+    step(&mut incident, Narrowed);
+    let votes = [("home", VoteState::Passing), ("vps", VoteState::Abstaining)];
+    incident.transitions[1].evidence = Some(evidence(&votes));
+    let body = Body::of_incident("incident.updated", &incident, "").unwrap();
+    let text = Message::render(&body, &BTreeMap::new(), None).to_text();
+    assert!(text.contains("\nNo vote: Vps\n"), "{text}");
+    assert!(!text.contains("503"), "{text}");
 }
 
 #[test]

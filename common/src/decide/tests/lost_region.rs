@@ -1,0 +1,184 @@
+//! Tests global incidents during which so many regions are lost that the others have no quorum.
+
+use super::*;
+use crate::incident::TransitionKind::{Narrowed, Opened, Resolved, Widened};
+
+const UP: Outcome = Outcome::Up;
+const HOME: usize = 0;
+const VPS: usize = 1;
+
+/// An acknowledged outage in two regions.
+fn outage(monitor: Monitor) -> World {
+    let mut world = World::up(monitor);
+    world.advance_with(secs(60), &[down(), down()]);
+    world.act(ActionKind::Acknowledge(String::new()));
+    world.effects.clear();
+    world
+}
+
+/// The same, after `VPS` has lost its vote.
+fn outage_without_vps(monitor: Monitor) -> World {
+    let mut world = outage(monitor);
+    world.set_status(VPS, AgentStatus::Revoked);
+    world.home_reports(30, down());
+    world
+}
+
+impl World {
+    fn act(&mut self, action: ActionKind) {
+        self.on(Input::Action("ann".to_owned(), action)).unwrap();
+    }
+
+    fn home_reports(&mut self, seconds: u64, outcome: Outcome) {
+        self.advance_with_regions(secs(seconds), &[(HOME, outcome)]);
+    }
+
+    fn restart_without_vps(&mut self) {
+        self.restart();
+        self.set_status(HOME, AgentStatus::Connected);
+    }
+
+    fn fail_with_new_vps(&mut self) {
+        self.set_agent_status(agent(VPS, 1), AgentStatus::Connected);
+        for _ in 0..2 {
+            self.report(HOME, &down());
+            self.report_from(agent(VPS, 1), &down());
+            self.advance(secs(2));
+        }
+    }
+}
+
+#[test]
+fn the_incident_narrows_and_then_closes_as_unobserved() {
+    for restarts in [false, true] {
+        let mut world = outage_without_vps(monitor(2));
+        for (seconds, transition) in [(60, Narrowed), (600, Resolved)] {
+            if restarts {
+                world.restart_without_vps();
+            }
+            world.home_reports(seconds, UP);
+            let incident = world.last_incident();
+            assert_eq!(world.transitions(), [transition]);
+            assert_eq!(world.status(), Status::Unknown);
+            if transition == Resolved {
+                assert_eq!(incident.resolution, Some(Resolution::Unobserved));
+                let evidence = incident.current_evidence().unwrap();
+                assert!(evidence.rule.contains("1 of 2 voting up (1 required)"));
+            }
+        }
+    }
+}
+
+#[test]
+fn the_incident_is_refuted_if_regional_incidents_are_disabled() {
+    let mut monitor = monitor(2);
+    monitor.spec.regional_after = secs(0);
+    let mut world = outage_without_vps(monitor);
+    let repaired = world.now;
+    world.home_reports(60, UP);
+    let incident = world.last_incident();
+    assert_eq!(
+        (incident.resolution, incident.ended_at),
+        (Some(Resolution::Refuted), Some(repaired))
+    );
+}
+
+#[test]
+fn the_next_outage_is_reported_with_and_without_the_lost_region() {
+    for (up_for, transition) in [(90, Widened), (1200, Opened)] {
+        for restarts in [false, true] {
+            let mut world = outage_without_vps(monitor(2));
+            world.home_reports(up_for, UP);
+            if restarts {
+                world.restart_without_vps();
+            }
+            world.home_reports(150, down());
+            assert_eq!(world.state.unreported(world.now), Some(Unreported::Outage));
+            world.effects.clear();
+            world.fail_with_new_vps();
+            let incident = world.last_incident();
+            assert_eq!(
+                (incident.scope, incident.status),
+                (Scope::Global, IncidentStatus::Open)
+            );
+            assert_eq!(world.transitions(), [transition]);
+        }
+    }
+}
+
+#[test]
+fn the_incident_stays_global_without_a_minute_of_live_passes() {
+    let mut world = outage_without_vps(monitor(2));
+    for _ in 0..20 {
+        world.home_reports(30, UP);
+        world.home_reports(300, down());
+    }
+    assert_eq!(world.transitions(), []);
+    world.restart_without_vps();
+    world.summary(HOME, &UP, 0, 5, 120, None);
+    world.advance(secs(70));
+    assert_eq!(world.scope(), Some(Scope::Global));
+}
+
+#[test]
+fn the_incident_recovers_if_the_lost_region_had_passed() {
+    let mut world = outage(monitor(2));
+    world.advance_with(secs(30), &[down(), UP]);
+    world.set_status(VPS, AgentStatus::Revoked);
+    world.home_reports(120, down());
+    world.report(HOME, &UP);
+    let resolution = world.last_incident().resolution;
+    assert_eq!(resolution, Some(Resolution::Recovered));
+}
+
+#[test]
+fn a_pass_ends_the_effect_of_a_forced_resolution() {
+    let mut world = outage(monitor(2));
+    world.act(ActionKind::Resolve { force: true });
+    world.set_status(VPS, AgentStatus::Revoked);
+    world.home_reports(30, UP);
+    world.effects.clear();
+    world.fail_with_new_vps();
+    assert_eq!(world.transitions(), [Opened]);
+    assert_eq!(world.scope(), Some(Scope::Global));
+}
+
+#[test]
+fn a_flapping_incident_is_held_but_does_not_cover_a_new_failure() {
+    let mut world = World::up(monitor(2));
+    for outcome in [down(), UP, down(), UP, down()] {
+        world.advance_with(secs(60), &[outcome.clone(), outcome]);
+    }
+    world.set_status(VPS, AgentStatus::Revoked);
+    world.home_reports(600, UP);
+    assert_eq!(world.scope(), Some(Scope::Global));
+    world.home_reports(150, down());
+    assert_eq!(world.state.unreported(world.now), Some(Unreported::Outage));
+    world.home_reports(3600, UP);
+    assert_eq!(world.scope(), None);
+}
+
+#[test]
+fn a_silent_region_keeps_an_incident_global_exactly_as_a_down_vote_would() {
+    for regions in 1..=5_u8 {
+        for required in 1..=regions {
+            let mut monitor = monitor(regions.into());
+            monitor.spec.quorum = Policy::AtLeast(NonZeroU8::new(required).unwrap());
+            let mut failing = World::up(monitor);
+            failing.advance_with(secs(60), &vec![down(); regions.into()]);
+            for (up, silent) in
+                (0..=regions).flat_map(|up| (0..=regions - up).map(move |it| (up, it)))
+            {
+                let mut world = failing.clone();
+                let vote = |r: u8| (r.into(), if r < silent + up { UP } else { down() });
+                let votes: Vec<_> = (silent..regions).map(vote).collect();
+                world.advance_with_regions(secs(120), &votes);
+                assert_eq!(
+                    world.scope() == Some(Scope::Global),
+                    regions - up >= required,
+                    "{required} of {regions}, with {up} up and {silent} silent"
+                );
+            }
+        }
+    }
+}
