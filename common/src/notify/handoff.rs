@@ -19,12 +19,11 @@ use crate::incident::{
     Incident, IncidentStatus, ScheduledKind, Subject, Transition, TransitionKind,
 };
 use crate::notify::body::Body;
-use crate::notify::channel::event;
-use crate::notify::matching::{Case, StepPick, asks_for, joined, steps as matching_steps};
+use crate::notify::matching::{Case, StepPick, joined, steps as matching_steps};
 use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, Purpose};
 use crate::notify::system::held_opening;
-use crate::notify::{reminders, reroute, steps};
+use crate::notify::{plan, reminders, reroute, steps};
 
 /// Returns the outbox entries that the channels on duty lack for an open system incident. Commit
 /// them with the incident, whose `scheduled.handoffs` can also change without any.
@@ -193,7 +192,7 @@ fn skipped_page(
     let notified = incident.told.iter().find(|it| it.channel == channel)?;
     let mut transitions = incident.transitions.iter();
     let last = transitions.rfind(|it| it.kind != TransitionKind::Commented)?;
-    if !last.pages_again() || !asks_for(&notified.events, event::UPDATED) {
+    if !last.pages_again() || !plan::receives_update(notified, last, routing) {
         return None;
     }
     Some(held_page(last, channel, incident, routing, now, ids))

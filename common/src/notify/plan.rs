@@ -8,6 +8,7 @@
 //!   have changed.
 //! - The event filter that a route had when it matched stays in effect: `opened` alone gets no
 //!   resolution, and `resolved` alone gets nothing else. The filters of several routes are merged.
+//!   A relapse is the exception: see [`receives_update`].
 //! - A channel's first notification is `incident.opened`, whichever transition causes it. The last
 //!   is `incident.resolved`.
 //! - Without routes and `notify`, the [default channels](Routing::default_channels) receive all global
@@ -33,7 +34,7 @@ use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, NotifiedChannel, Subject, Transition, TransitionKind};
 use crate::notify::body::Body;
-use crate::notify::channel::event;
+use crate::notify::channel::{ChannelKind, event};
 use crate::notify::dependencies::Kind;
 use crate::notify::hold::{self, Reason};
 use crate::notify::matching::{Case, SelectionRule, asks_for, extended_events, joined, picks};
@@ -60,9 +61,10 @@ pub fn plan(
     now: Time,
     ids: &mut dyn FnMut() -> u64,
 ) -> Vec<OutboxEntry> {
-    let Some(kind) = incident.transitions.last().map(|t| t.kind) else {
+    let Some(last) = incident.transitions.last().cloned() else {
         return Vec::new();
     };
+    let kind = last.kind;
     if kind == TransitionKind::Commented && !incident.is_open() {
         return Vec::new();
     }
@@ -81,7 +83,8 @@ pub fn plan(
     let is_system = matches!(incident.subject, Subject::System(_));
     for notified in &mut incident.told {
         let known = routing.is_recipient(notified.channel);
-        let Some(event) = event_for(kind, is_alert, notified, is_system, routing).filter(|_| known)
+        let Some(event) =
+            event_for(&last, is_alert, notified, is_system, routing).filter(|_| known)
         else {
             continue;
         };
@@ -94,7 +97,7 @@ pub fn plan(
             *event = steps::first_event(incident);
         }
     }
-    let primaries = add_fallback_channels(&mut messages, incident, kind, routing);
+    let primaries = add_fallback_channels(&mut messages, incident, &last, routing);
     let notified_now: BTreeSet<ChannelId> = messages.iter().map(|(channel, _)| *channel).collect();
     let entry = |(channel, event): (ChannelId, &str)| {
         let body = Body::of_incident(event, incident, &routing.public_url)?;
@@ -167,12 +170,12 @@ pub fn plan(
 fn add_fallback_channels(
     messages: &mut Vec<(ChannelId, &'static str)>,
     incident: &Incident,
-    kind: TransitionKind,
+    transition: &Transition,
     routing: &Routing,
 ) -> BTreeMap<ChannelId, ChannelId> {
     let mut primaries = BTreeMap::new();
     if !matches!(
-        kind,
+        transition.kind,
         TransitionKind::Acknowledged | TransitionKind::Resolved
     ) {
         return primaries;
@@ -186,7 +189,7 @@ fn add_fallback_channels(
             events,
             opened: true,
         };
-        if let Some(event) = event_for(kind, false, &notified, is_system, routing)
+        if let Some(event) = event_for(transition, false, &notified, is_system, routing)
             && routing.is_recipient(channel)
             && messages.iter().all(|(to, _)| *to != channel)
         {
@@ -340,14 +343,14 @@ fn add_selected_channels(
 
 /// The event that a notified channel receives for a transition, if any.
 fn event_for(
-    kind: TransitionKind,
+    transition: &Transition,
     is_alert: bool,
     notified: &NotifiedChannel,
     is_system: bool,
     routing: &Routing,
 ) -> Option<&'static str> {
     if is_system {
-        return match kind {
+        return match transition.kind {
             TransitionKind::Opened => Some("system.opened"),
             TransitionKind::Resolved => notified.opened.then_some("system.resolved"),
             TransitionKind::Acknowledged => {
@@ -364,20 +367,35 @@ fn event_for(
     let subscribes_to = |event| asks_for(&notified.events, event);
     // A channel that subscribes to `opened` receives no later event before that one.
     let may_follow = notified.opened || !subscribes_to(event::OPENED);
-    match kind {
+    match transition.kind {
         TransitionKind::Opened => subscribes_to(event::OPENED).then_some("incident.opened"),
         _ if is_alert && !may_follow => Some("incident.opened"),
         TransitionKind::Widened
         | TransitionKind::Narrowed
         | TransitionKind::Acknowledged
         | TransitionKind::Commented
-        | TransitionKind::Flapping => {
-            (may_follow && subscribes_to(event::UPDATED)).then_some("incident.updated")
-        }
+        | TransitionKind::Flapping => (may_follow
+            && receives_update(notified, transition, routing))
+        .then_some("incident.updated"),
         TransitionKind::Resolved => {
             (may_follow && subscribes_to(event::RESOLVED)).then_some("incident.resolved")
         }
     }
+}
+
+/// Whether a channel's event filter lets this update through.
+///
+/// A relapse is a new outage, so it reaches every channel that received the opening. A webhook's
+/// filter stays exact, because its consumer may treat any other type of event as a recovery.
+pub(super) fn receives_update(
+    notified: &NotifiedChannel,
+    update: &Transition,
+    routing: &Routing,
+) -> bool {
+    let channel = routing.channels.get(&notified.channel);
+    let is_webhook = channel.is_some_and(|it| matches!(it.kind, ChannelKind::Webhook { .. }));
+    asks_for(&notified.events, event::UPDATED)
+        || (update.is_relapse() && notified.opened && !is_webhook)
 }
 
 /// The channels that the configuration currently selects for an incident, with their event filters.

@@ -9,11 +9,9 @@ use vigilmon_model::identity::notification_key;
 use vigilmon_model::time::Time;
 
 use crate::incident::{Incident, IncidentStatus};
-use crate::notify::channel::event;
-use crate::notify::matching::asks_for;
 use crate::notify::routing::Routing;
 use crate::notify::row::{OutboxEntry, Purpose};
-use crate::notify::{handoff, steps, system};
+use crate::notify::{handoff, plan, steps, system};
 
 /// Whether a channel lacks the latest page of an unacknowledged incident.
 #[must_use]
@@ -43,12 +41,11 @@ pub fn row(
     }
     // A second opening would not page a service that already has an alert for the incident.
     let notified = incident.told.iter().find(|it| it.channel == channel)?;
-    let accepts_update = asks_for(&notified.events, event::UPDATED)
-        && !incident.scheduled.handoffs.unopened.contains(&channel);
-    let entry = match incident
-        .last_failure()
-        .filter(|it| accepts_update && it.pages_again())
-    {
+    let has_opening = !incident.scheduled.handoffs.unopened.contains(&channel);
+    let page = incident.last_failure().filter(|it| {
+        has_opening && it.pages_again() && plan::receives_update(notified, it, routing)
+    });
+    let entry = match page {
         Some(page) => handoff::held_page(page, channel, incident, routing, now, ids),
         None => system::held_opening(incident, channel, routing, now, ids)?,
     };

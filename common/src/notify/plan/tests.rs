@@ -198,7 +198,7 @@ fn the_event_filters_of_several_routes_are_merged() {
         notified(&mut global, Opened, &routing),
         expect(&[(1, OPENED_EVENT)])
     );
-    assert_eq!(notified(&mut global, Flapping, &routing), expect(&[]));
+    assert_eq!(notified(&mut global, Commented, &routing), expect(&[]));
     assert_eq!(
         notified(&mut global, Resolved, &routing),
         expect(&[(1, RESOLVED_EVENT)])

@@ -2,7 +2,9 @@
 
 use super::*;
 use crate::incident::TransitionKind::Flapping;
+use crate::notify::channel::{ChannelKind, Sealed};
 use crate::notify::message::Message;
+use crate::notify::{receipts, resend};
 
 /// `--to 1 --then DELAY=2 --remind 10m`
 fn escalating(minutes: u64) -> Outage {
@@ -88,4 +90,78 @@ fn a_reminder_does_not_count_the_time_up_as_one_outage() {
     let body = Body::from_json(&reminder.unwrap().body).unwrap();
     let title = Message::render(&body, &BTreeMap::new(), None).title;
     assert!(title.ends_with(", flapping for 10m"), "{title}");
+}
+
+/// `--to TO --event opened,resolved`
+fn without_updates(to: &[u8]) -> Route {
+    let events = vec!["opened".to_owned(), "resolved".to_owned()];
+    Route {
+        events,
+        ..route(1, to)
+    }
+}
+
+#[test]
+fn a_relapse_ignores_the_event_filter_except_for_a_webhook() {
+    for is_acknowledged in [false, true] {
+        let resolutions = Route {
+            events: vec!["resolved".to_owned()],
+            ..route(2, &[3])
+        };
+        let mut outage = Outage::new(vec![without_updates(&[1, 2]), resolutions]);
+        let webhook = outage.routing.channels.get_mut(&channel_id(2)).unwrap();
+        webhook.kind = ChannelKind::Webhook {
+            shown: String::new(),
+            url: Sealed(Vec::new()),
+            secret: Sealed(Vec::new()),
+            template: None,
+            headers: BTreeMap::new(),
+        };
+        outage.transition(Opened);
+        outage.transition(TransitionKind::Widened);
+        if is_acknowledged {
+            outage.transition(Acknowledged);
+        }
+        outage.relapse_at(20);
+        assert_eq!(outage.sent(1), [("opened", 0), ("updated", 20)]);
+        assert_eq!(outage.sent(2), [("opened", 0)]);
+        assert_eq!(outage.sent(3), []);
+    }
+}
+
+#[test]
+fn a_silence_only_delays_a_relapse_that_the_event_filter_omits() {
+    let mut outage = Outage::open(vec![without_updates(&[1])]);
+    outage.until(10);
+    outage.silence(20);
+    outage.relapse_at(20);
+    outage.until(60);
+    assert_eq!(outage.sent(1), [("opened", 0), ("updated", 30)]);
+}
+
+#[test]
+fn an_undelivered_relapse_is_repeated_as_an_update_despite_the_event_filter() {
+    let mut outage = Outage::open(vec![without_updates(&[1])]);
+    outage.relapse_at(20);
+    let incident = receipts::record(&outage.incident, outage.entries.last().unwrap()).unwrap();
+    let again = resend::row(
+        &incident,
+        channel_id(1),
+        &outage.routing,
+        outage.now,
+        &mut || 9,
+    );
+    assert_eq!(again.unwrap().event, "incident.updated");
+}
+
+#[test]
+fn a_skipped_member_receives_the_relapse_on_return_despite_the_event_filter() {
+    let mut outage = Outage::new(vec![without_updates(&[9])]);
+    add_rotation(&mut outage.routing, 9, &[1, 2]);
+    outage.transition(Opened);
+    outage.follow(&BTreeMap::new(), 70);
+    outage.relapse_at(70);
+    outage.follow(&BTreeMap::new(), 130);
+    assert_eq!(outage.sent(1), [("opened", 0), ("updated", 120)]);
+    assert_eq!(outage.sent(2), [("opened", 60), ("updated", 70)]);
 }

@@ -7,9 +7,10 @@ use vigilmon_common::problem::Problems;
 use super::Notification;
 use crate::import::{Object, Value};
 
-/// Defines the values that Uptime Kuma's bodies consist of. It has no event for acknowledgments and
-/// comments, so the template renders nothing for them.
-const PRELUDE: &str = r#"{%- if type != "incident.updated" -%}
+/// Defines the values that Uptime Kuma's bodies consist of. It has no event for updates, so the
+/// template reports a widening or relapse as down, and renders nothing for the others.
+const PRELUDE: &str = r#"{%- if type != "incident.updated"
+  or (data.transition.kind in ["widened", "flapping"] and title is not startingwith("FLAPPING")) -%}
 {%- set is_check = data.incident and data.monitor -%}
 {%- set is_up = type == "incident.resolved" -%}
 {%- set name = data.monitor.name or "Vigilmon" -%}
