@@ -5,7 +5,7 @@
 //!
 //! 1. A silence or maintenance window matches the incident and the channel.
 //! 2. An ancestor's outage covers the channel, or the ancestors are being checked ([`dependencies`]).
-//! 3. The monitor's checks pass, although its incident is still open.
+//! 3. The monitor's checks pass, although its incident is still open. See also [`is_passing`].
 //! 4. The monitor has not been checked since a silence ended.
 //!
 //! An acknowledgment, a resolution or a change of scope cancels a waiting notification instead.
@@ -29,7 +29,7 @@ const REEVALUATE_AFTER: Duration = Duration::from_mins(10);
 /// How long after its end a silence still requires a new check.
 const SILENCE_LOOKBACK: Duration = Duration::from_mins(10);
 /// The `last_error` of an entry that is held for [`Reason::Passing`].
-pub(super) const PASSING: &str = "held while the checks pass";
+pub(super) const PASSING: &str = "held while the checks pass or fail only briefly";
 
 /// Why a notification is held, in order of precedence.
 #[derive(Clone, Copy, Debug)]
@@ -95,13 +95,17 @@ pub fn await_checks(
     routing: &Routing,
     now: Time,
 ) -> Option<OutboxEntry> {
-    if checks == Checks::Failing || incident.status != IncidentStatus::Open {
-        return None;
-    }
     let kind = match entry.purpose {
         Purpose::Step | Purpose::Reminder(_) => Kind::FollowUp,
         Purpose::Held | Purpose::Notice | Purpose::Fallback(_) => Kind::Opening,
     };
+    let checks = match is_passing(incident, kind) {
+        true => Checks::Passing,
+        false => checks,
+    };
+    if checks == Checks::Failing || incident.status != IncidentStatus::Open {
+        return None;
+    }
     let (case, dependencies) = (Case::of(incident), &incident.scheduled.dependencies);
     let reason = reason(
         &case,
@@ -112,6 +116,17 @@ pub fn await_checks(
         now,
     )?;
     Some(reason.hold(entry.clone(), now))
+}
+
+/// Whether a flapping incident counts as up for this kind of notification.
+///
+/// "Up for now" promises that short failures cause no notification, so escalation steps and
+/// reminders wait until a relapse is notified. An opening waits only for the next failure, because
+/// its channel knows nothing of the incident yet.
+#[doc(hidden)]
+#[must_use]
+pub fn is_passing(incident: &Incident, kind: Kind) -> bool {
+    incident.up_since().is_some() || (kind == Kind::FollowUp && incident.up_for_now().is_some())
 }
 
 /// The time before which checks are [outdated](Checks::Outdated): the last end of any silence.

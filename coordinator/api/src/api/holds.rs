@@ -24,7 +24,7 @@ pub(super) struct Holds {
     name: Name,
     labels: BTreeMap<String, String>,
     pub(super) dependencies: Dependencies,
-    checks: Checks,
+    open: Option<Arc<Incident>>,
     is_paused: bool,
     routing: Arc<Routing>,
     now: Time,
@@ -53,10 +53,7 @@ impl Holds {
             labels: watched.labels.clone(),
             dependencies,
             is_paused: watched.paused,
-            checks: match open.and_then(|it| it.up_since()) {
-                Some(_) => Checks::Passing,
-                None => Checks::Failing,
-            },
+            open,
             routing: ctx.routing(),
             now: ctx.now(),
         })
@@ -72,15 +69,16 @@ impl Holds {
             return Some(format!("not sent while {} is paused", self.name));
         }
         let case = Case::outage(&self.name, &self.labels, explanation.severity);
-        let to = (
-            notified.channel,
-            notified.after.map_or(Kind::Opening, |_| Kind::FollowUp),
-        );
+        let kind = notified.after.map_or(Kind::Opening, |_| Kind::FollowUp);
+        let checks = match &self.open {
+            Some(incident) if hold::is_passing(incident, kind) => Checks::Passing,
+            Some(_) | None => Checks::Failing,
+        };
         let reason = hold::reason(
             &case,
-            to,
+            (notified.channel, kind),
             &self.dependencies,
-            self.checks,
+            checks,
             &self.routing,
             self.now,
         )?;

@@ -333,12 +333,10 @@ impl Owner {
         let notify = entry
             .as_ref()
             .map_or(&[][..], |entry| &entry.state.heartbeat().spec.notify);
-        if let Some(open) = open.filter(|it| {
-            it.up_since().is_some() && outbox_entry.subject == RowSubject::Incident(it.id)
-        }) {
+        if let Some(open) = open.filter(|it| outbox_entry.subject == RowSubject::Incident(it.id)) {
             let routing = out.routing(&self.context, open.project());
             if let Some(held) =
-                hold::await_checks(&outbox_entry, open, Checks::Passing, &routing, now)
+                hold::await_checks(&outbox_entry, open, Checks::Failing, &routing, now)
             {
                 return out.add_entry(held);
             }

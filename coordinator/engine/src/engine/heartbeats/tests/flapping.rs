@@ -36,7 +36,7 @@ fn prefixes(fixture: &Fixture) -> Vec<String> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn reminders_and_new_channels_wait_while_the_job_is_up() {
+async fn a_new_channel_waits_for_the_next_failure_and_a_reminder_for_a_notified_relapse() {
     let fixture = Fixture::start().await;
     let route = |to: &str| RouteDraft {
         name: to.to_owned(),
@@ -66,18 +66,30 @@ async fn reminders_and_new_channels_wait_while_the_job_is_up() {
         ["FAILED", "UP", "FAILED", "UP", "FAILED", "FLAPPING"]
     );
 
-    fixture.take_changed_holds();
-    fixture.ping(job, Signal::Fail).await;
-    fixture.pass(secs(600)).await;
-    assert_eq!(fixture.take_changed_holds().len(), 1);
-    fixture.dispatch_due().await;
-    assert!(
+    let is_reminded = || {
         fixture
             .queued_for(&team)
             .iter()
             .any(|it| it == "incident.reminder")
-    );
-    assert_eq!(fixture.queued_for(&later)[0], "incident.opened");
+    };
+    // The held entries are due during this failure, which is too short to be notified.
+    for _ in 0..2 {
+        fixture.pass(secs(285)).await;
+        fixture.ping(job, Signal::Success).await;
+    }
+    fixture.take_changed_holds();
+    fixture.ping(job, Signal::Fail).await;
+    fixture.pass(secs(40)).await;
+    assert_eq!(fixture.take_changed_holds().len(), 1);
+    fixture.dispatch_due().await;
+    assert_eq!(fixture.queued_for(&later), ["incident.opened"]);
+    assert!(!is_reminded());
+
+    fixture.pass(secs(30)).await;
+    assert_eq!(fixture.take_changed_holds().len(), 1);
+    fixture.pass(secs(600)).await;
+    fixture.dispatch_due().await;
+    assert!(is_reminded());
     fixture.stop().await;
 }
 

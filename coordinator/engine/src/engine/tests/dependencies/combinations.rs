@@ -147,16 +147,17 @@ async fn the_end_of_a_window_notifies_only_what_fails_a_new_check() {
 }
 
 #[tokio::test]
-async fn a_flapping_monitor_is_notified_and_escalates_only_while_it_fails() {
+async fn a_flapping_monitor_is_notified_at_its_next_failure_and_escalates_with_the_relapse() {
     let mut network = escalating(5, 5).await;
     network.silence(&[], 20).await;
     network.flap("router").await;
     network.pass(40).await;
     assert_eq!(network.sent(), NOTHING);
     network.fail_now(&["router"]).await;
-    let mut sent = network.sent();
-    sent.sort();
-    assert_eq!(sent, ["ops: router opened", "phone: router opened"]);
+    network.pass(50).await;
+    assert_eq!(network.sent(), ["ops: router opened"]);
+    network.pass(15).await;
+    assert_eq!(network.sent().last().unwrap(), "phone: router opened");
 }
 
 #[tokio::test]

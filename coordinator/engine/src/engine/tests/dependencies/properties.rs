@@ -19,6 +19,8 @@ const SCENARIOS: usize = 40;
 const CONFIRMATION: Duration = Duration::from_secs(8);
 /// The two rounds of checks within which an ancestor may still reach its `down_after`.
 const PENDING_CONFIRMATION: Duration = Duration::from_secs(18);
+/// How long a failure after "up for now" lasts before it is notified.
+const RELAPSE_AFTER: Duration = Duration::from_secs(60);
 /// The longest silence, a grace period and the longest escalation delay.
 const SETTLE_SECONDS: u64 = 130;
 
@@ -214,13 +216,20 @@ impl Scenario {
                 true => PENDING_CONFIRMATION,
                 false => CONFIRMATION,
             };
+            // The step of a flapping ancestor waits for its relapse, and so do the steps that it holds.
+            let mut flapping = self.actions.iter().filter(|it| it.0 == Action::Flap);
+            let relapse = match channel == "phone" && flapping.any(|it| it.1 < node) {
+                true => RELAPSE_AFTER,
+                false => Duration::ZERO,
+            };
             let due = independent
                 .alerts(node, channel)
                 .last()
                 .unwrap()
                 .0
                 .max(since)
-                + confirmation;
+                + confirmation
+                + relapse;
             let mut alerts = self
                 .substitutes(node)
                 .flat_map(|it| unmuted.alerts(it, channel));
