@@ -214,6 +214,10 @@ pub(crate) async fn configured_stores(world: &World) -> Stores {
         monitors: routed
             .map(|node| Name::parse(&world.name(node)).unwrap())
             .collect(),
+        events: match World::has_event_filter(world.seed) {
+            true => vec!["opened".to_owned(), "resolved".to_owned()],
+            false => Vec::new(),
+        },
         to: vec![channel(MAIL)],
         then: vec![Step {
             after: ESCALATE_AFTER,

@@ -234,6 +234,47 @@ pub(crate) fn replace_with_lost_uplink(world: &mut World, rng: &mut Rng) {
     world.fault_phase = until + secs(300);
 }
 
+/// Replaces all faults with two outages of one host. During the first, so many regions are lost that
+/// the others have no quorum.
+pub(crate) fn replace_with_lost_region(world: &mut World, rng: &mut Rng) {
+    let first = secs(120) + rng.span(secs(60));
+    let lost = first + secs(300);
+    let repaired = lost + rng.span(secs(180));
+    let second = repaired + secs(3 * 60) + rng.span(secs(12 * 60));
+    let end = second + secs(600);
+    let outage = Kind::Outage {
+        host: 0,
+        region: None,
+        silent: rng.percent(40),
+    };
+    let mut faults = vec![(first, repaired, outage), (second, end, outage)];
+    if rng.percent(50) {
+        faults.push((lost, lost, Kind::Acknowledge));
+    }
+    let restored = rng.percent(50).then(|| second + rng.span(secs(600)));
+    let regions = world.regions.len();
+    // Each region has one agent, with the same number.
+    for agent in regions - regions / 2..regions {
+        let how = Link::Cut;
+        faults.push(match rng.percent(50) {
+            true => (
+                lost,
+                restored.unwrap_or(FOREVER),
+                Kind::AgentKilled { agent },
+            ),
+            false => (lost, restored.unwrap_or(end), Kind::Link { agent, how }),
+        });
+    }
+    if rng.percent(33) {
+        let at = repaired + rng.span(second - repaired);
+        faults.push((at, at + secs(2), Kind::CoordinatorKilled(KillPoint::Now)));
+    }
+    faults.sort_by_key(|(at, ..)| *at);
+    let fault = |(at, until, kind)| Fault { at, until, kind };
+    world.faults = faults.into_iter().map(fault).collect();
+    world.fault_phase = end;
+}
+
 /// Adds graceful restarts and rollouts, which overlap with the other faults of the world.
 pub(crate) fn add_rollouts(world: &mut World, rng: &mut Rng) {
     let mut faults = std::mem::take(&mut world.faults);

@@ -51,6 +51,8 @@ pub(crate) enum Defect {
     ConnectionsNotReported,
     WarningsNotStored,
     ChannelFailuresNotHeld,
+    EveryChannelIsAWebhook,
+    HeldStepsReleased,
 }
 
 use Defect::*;
@@ -127,4 +129,7 @@ pub(crate) const MUTANTS: &[(&str, Mutant, &str, u64)] = &[
     ("a broken backend looks like a lossy uplink", Part(ConnectionsNotReported), "a broken backend", 750),
     ("a restart forgets a warning", Part(WarningsNotStored), "raised and cleared once", 750),
     ("every channel reports every other channel", Part(ChannelFailuresNotHeld), "each repeated page", 510),
+    ("a lost region keeps an incident global", Number(|it| it.narrow_after = FOREVER), "silent behind a lost region", 540),
+    ("an event filter hides a relapse", Part(EveryChannelIsAWebhook), "every receiver of the opening", 375),
+    ("a step does not wait for a relapse", Part(HeldStepsReleased), "nothing escalates between", 370),
 ];

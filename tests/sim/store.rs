@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use tokio_util::sync::CancellationToken;
 use vigilmon_common::incident::Scope;
 use vigilmon_common::monitor::Severity;
-use vigilmon_common::notify::channel::ChannelKind;
+use vigilmon_common::notify::channel::{ChannelKind, Sealed};
 use vigilmon_store::{
     Change, CommitNo, Entry, Health, Loaded, PendingRecord, State, StateStore, StoreError,
 };
@@ -56,6 +56,13 @@ impl StateStore for WatchedState {
                 if sim.has(Defect::UpSpansNotStored) && !incident.is_open() {
                     *incident.up_spans = Default::default();
                 }
+            }
+            if let Change::PutRow(entry) = change
+                && sim.has(Defect::HeldStepsReleased)
+                && entry.is_held()
+            {
+                // A step with a body is ready to be sent.
+                entry.body = "{}".to_owned();
             }
         }
         if dies_at.is_some() && sim.has(Defect::StateAcknowledgesEarly) {
@@ -115,6 +122,15 @@ impl StateStore for WatchedState {
                 && self.sim.has(Defect::HandoffsMissed)
             {
                 rotation.shift *= 1000;
+            }
+            if channel.kind == ChannelKind::Inbox && self.sim.has(Defect::EveryChannelIsAWebhook) {
+                channel.kind = ChannelKind::Webhook {
+                    shown: String::new(),
+                    url: Sealed(Vec::new()),
+                    secret: Sealed(Vec::new()),
+                    template: None,
+                    headers: Default::default(),
+                };
             }
         }
         if self.sim.has(Defect::WindowsNotStored) {

@@ -143,6 +143,16 @@ impl World {
         (510..530).contains(&(seed % 1000))
     }
 
+    /// Whether a region is lost during an outage, which then ends and recurs.
+    pub(crate) fn has_lost_region(seed: u64) -> bool {
+        (540..550).contains(&(seed % 1000))
+    }
+
+    /// Whether the `on-call` route lists only `opened` and `resolved`. All of these worlds have relapses.
+    pub(crate) fn has_event_filter(seed: u64) -> bool {
+        matches!(seed % 1000, 375..395 | 450..465)
+    }
+
     pub(crate) fn has_declines(seed: u64) -> bool {
         (780..830).contains(&(seed % 1000))
     }
@@ -176,14 +186,19 @@ impl World {
         let (regions, monitors) = match Self::is_crowded(seed) {
             true => (0..1 + seed as usize % 2 * 2, 70),
             false if Self::has_built_in_regions(seed) => (0..rng.pick(&[4, 5, 5, 5, 6]), monitors),
+            false if Self::has_lost_region(seed) => (0..2 + seed as usize % 3, monitors),
             false => (regions, monitors),
         };
         let has_dependencies = Self::has_dependencies(seed);
         let needs_several = has_dependencies || Self::has_audiences(seed);
         let monitors = monitors.max(if needs_several { 3 } else { 1 });
+        let per_region: &[usize] = match Self::has_lost_region(seed) {
+            true => &[1],
+            false => &[1, 1, 1, 1, 1, 2, 2, 3],
+        };
         let agents = regions
             .clone()
-            .flat_map(|region| vec![region; rng.pick(&[1, 1, 1, 1, 1, 2, 2, 3])]);
+            .flat_map(|region| vec![region; rng.pick(per_region)]);
         let mut world = Self {
             seed,
             agents: agents.collect(),
@@ -240,7 +255,7 @@ impl World {
         }
         faults::holds::add(&mut world, rng);
         // Rollouts are limited to some seeds to save time, and so that the regression seeds keep their faults.
-        if seed % 10 == 7 && !Self::has_lost_uplink(seed) {
+        if seed % 10 == 7 && !Self::has_lost_uplink(seed) && !Self::has_lost_region(seed) {
             faults::add_rollouts(&mut world, rng);
         }
         faults::ambiguous::add(&mut world, rng);
@@ -256,6 +271,8 @@ impl World {
         }
         if Self::has_lost_uplink(seed) {
             faults::replace_with_lost_uplink(&mut world, rng);
+        } else if Self::has_lost_region(seed) {
+            faults::replace_with_lost_region(&mut world, rng);
         }
         world
     }
@@ -339,11 +356,14 @@ impl World {
     pub(crate) fn draft(&self, monitor: usize, path: u64, rng: &mut Rng) -> MonitorDraft {
         let mut stable_rng = Rng(self.seed.rotate_left(8) ^ monitor as u64);
         let mut regions: Vec<String> = self.regions.iter().map(Region::to_string).collect();
-        if regions.len() > 1 && rng.percent(15) {
+        let has_lost_region = Self::has_lost_region(self.seed);
+        if regions.len() > 1 && rng.percent(15) && !has_lost_region {
             regions.remove(rng.below(regions.len()));
         }
         let number = (1 + rng.below(regions.len())).to_string();
-        let quorum = if rng.percent(70) {
+        let quorum = if has_lost_region && regions.len() == 3 {
+            "all"
+        } else if has_lost_region || rng.percent(70) {
             "majority"
         } else {
             rng.pick(&["any", "all", &number])

@@ -128,7 +128,10 @@ impl Record {
         let is_refuted = incident.scope == Scope::Global
             && monitor.is_some()
             && self.votes(sim, node).may_refute();
+        let is_first_step =
+            sim.world.role(receiver) == PAGER && !self.inherits(sim, incident, receiver);
         let is_suspended = is_refuted
+            || (is_first_step && self.messages.up_for_now.contains_key(&incident.id))
             || incident.up_since().is_some()
             || !sim.world.routes_scope(incident.scope)
             || (incident.status == IncidentStatus::Acknowledged

@@ -40,7 +40,8 @@ impl Record {
         self.record_reports(sim, incident, new_transitions);
         self.uptime_changed_at = sim.now();
         for transition in new_transitions {
-            self.messages.transition(incident, transition.kind);
+            self.messages.transition(sim, incident, transition);
+            self.check_relapse_recipients(sim, incident, transition, commit);
             let has_entry = commit.iter().any(|change| {
                 matches!(change, Change::PutRow(entry)
                     if entry.subject == RowSubject::Incident(incident.id)
@@ -270,6 +271,9 @@ impl Record {
             }
             (Narrowed, _) | (Resolved, Some(Resolution::Refuted)) => {
                 sim.count("refuted incidents");
+                if votes.reporting_regions() < needed {
+                    sim.count("refuted incidents without a quorum");
+                }
                 require(
                     votes.up() >= refuting,
                     "only live Up votes dismiss a suspected outage",

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use vigilmon_common::id::{IncidentId, MonitorId};
-use vigilmon_common::incident::{Incident, TransitionKind};
+use vigilmon_common::incident::{Incident, Transition, TransitionKind};
 use vigilmon_common::notify::body::Body;
 use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
 use vigilmon_common::notify::warnings::monitor_of;
@@ -25,6 +25,8 @@ pub(crate) struct Messages {
     stored: BTreeMap<u64, Message>,
     pub(super) keys: Keys,
     acknowledged: BTreeSet<IncidentId>,
+    /// The incidents whose last automatic transition is "up for now", and when that was committed.
+    pub(super) up_for_now: BTreeMap<IncidentId, Duration>,
     /// When each receiver last responded with `Retry-After`.
     limited_at: BTreeMap<usize, Duration>,
     /// The latest transition of each incident that each receiver has received, and when that was queued.
@@ -147,8 +149,14 @@ impl Messages {
         latest.is_some_and(|&(reached, queued_at)| reached >= seq && queued_at >= since)
     }
 
-    pub(super) fn transition(&mut self, incident: &Incident, kind: TransitionKind) {
+    pub(super) fn transition(&mut self, sim: &Sim, incident: &Incident, transition: &Transition) {
+        let kind = transition.kind;
         let is_relapse = kind == TransitionKind::Flapping && incident.up_since().is_none();
+        if kind == TransitionKind::Flapping && !is_relapse {
+            self.up_for_now.insert(incident.id, sim.now());
+        } else if transition.by.is_none() {
+            self.up_for_now.remove(&incident.id);
+        }
         if kind == TransitionKind::Acknowledged {
             self.acknowledged.insert(incident.id);
         } else if kind == TransitionKind::Widened || is_relapse {
@@ -183,6 +191,13 @@ impl Messages {
             sim.require(
                 is_handoff || !self.acknowledged.contains(incident),
                 "nothing escalates after an acknowledgement",
+                incident,
+            );
+            // A step can precede "up for now" in the same commit.
+            let up_for_now = self.up_for_now.get(incident);
+            sim.require(
+                is_handoff || up_for_now.is_none_or(|&at| at == sim.now()),
+                "nothing escalates between \"up for now\" and a notified relapse",
                 incident,
             );
         }

@@ -17,6 +17,7 @@ mod noise;
 mod pages;
 mod quorum;
 mod reach;
+mod refutations;
 mod relapses;
 mod silence;
 mod votes;
@@ -95,6 +96,7 @@ pub(crate) struct MonitorRecord {
     passed: BTreeSet<usize>,
     pub(crate) open: Option<Incident>,
     opened_at: Duration,
+    refutation: refutations::Refutation,
     last_end: Time,
     /// When it went down or changed its scope.
     pub(crate) changes: Vec<Duration>,
@@ -153,6 +155,7 @@ impl Record {
             passed: BTreeSet::new(),
             open: None,
             opened_at: Duration::ZERO,
+            refutation: Default::default(),
             last_end: Time::EPOCH,
             changes: Vec::new(),
             planned_changes: Vec::new(),
@@ -289,6 +292,7 @@ impl Record {
 
     fn check_timeliness(&mut self, sim: &Sim) {
         self.update_duty(sim);
+        self.record_refutations(sim);
         self.check_silence(sim);
         self.check_reach(sim);
         self.check_system_handoffs(sim);

@@ -3,10 +3,13 @@
 use std::time::Duration;
 
 use vigilmon_common::incident::{Incident, IncidentStatus, Transition, TransitionKind};
+use vigilmon_common::notify::row::{RowState, RowSubject};
+use vigilmon_store::Change;
 
 use super::Record;
+use crate::coordinator::channel;
 use crate::simulation::Sim;
-use crate::world::secs;
+use crate::world::{CHANNELS, HOOK, World, secs};
 
 /// How long a relapse that follows no "up for now" lasts before it is notified.
 const LASTING: Duration = secs(600);
@@ -72,6 +75,37 @@ impl Record {
             "a relapse is notified once, after \"up for now\" or after ten minutes",
             incident.id,
         );
+    }
+
+    /// Call this for each new transition, before the notifications of its commit are recorded.
+    pub(super) fn check_relapse_recipients(
+        &self,
+        sim: &Sim,
+        incident: &Incident,
+        transition: &Transition,
+        commit: &[Change],
+    ) {
+        if transition.kind != TransitionKind::Flapping || incident.up_since().is_some() {
+            return;
+        }
+        let notified = sim.world.receivers();
+        for to in notified.filter(|&it| self.receiver_notified_at(incident.id, it).is_some()) {
+            if World::has_event_filter(sim.world.seed) && sim.world.role(to) != HOOK {
+                sim.count("relapses despite an event filter");
+            }
+            let has_entry = commit.iter().any(|change| {
+                matches!(change, Change::PutRow(entry)
+                    if entry.subject == RowSubject::Incident(incident.id)
+                        && (entry.seq, entry.channel) == (transition.seq, channel(to))
+                        && (entry.event.as_str(), &entry.state) == ("incident.updated", &RowState::Pending))
+            });
+            let skipped = &incident.scheduled.handoffs.skipped;
+            sim.require(
+                has_entry || (sim.world.is_member(to) && skipped.contains(&channel(to))),
+                "a notified relapse reaches every receiver of the opening",
+                format_args!("{} to {}", incident.id, CHANNELS[to]),
+            );
+        }
     }
 
     fn follows_up_for_now(&self, incident: &Incident, seq: u32) -> bool {

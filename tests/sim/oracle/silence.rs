@@ -400,6 +400,9 @@ impl Record {
         else {
             return false;
         };
+        if self.is_refuted(monitor, open) {
+            return false;
+        }
         // The deadlines of held openings have their own oracle, until an acknowledgment cancels them.
         let is_held = || {
             let mut ancestors = self.graph.ancestors(monitor).into_iter();
@@ -511,6 +514,11 @@ impl Record {
         let is_absorbed = reports.any(|it| matches!(it, Report::Unjudged(_)));
         let open = self.monitors[monitor].open.as_ref();
         match self.backstop.waits[monitor].obstacle {
+            _ if open
+                .is_some_and(|it| it.scope == Scope::Global && self.is_refuted(monitor, it)) =>
+            {
+                "no outage stays silent behind a lost region"
+            }
             _ if open.is_some_and(|it| it.status == IncidentStatus::Acknowledged) => {
                 "no outage stays silent after an acknowledgment"
             }

@@ -419,6 +419,33 @@ impl Votes<'_> {
         self.up() > spec.regions.len() - required(&spec)
     }
 
+    /// Since when so many regions have surely voted Up that the others cannot reach the quorum.
+    pub(super) fn surely_refuted_since(&self) -> Option<Duration> {
+        let agents = self.voting_regions().into_iter();
+        let agents = agents.filter_map(|region| self.only_agent(region));
+        let mut since: Vec<Duration> = agents.filter_map(|it| self.live_up_since(it)).collect();
+        since.sort_unstable();
+        since
+            .get(self.spec.regions.len() - required(self.spec))
+            .copied()
+    }
+
+    /// When the engine received the result that made a connected agent's current vote a live Up vote.
+    fn live_up_since(&self, number: usize) -> Option<Duration> {
+        let agent = &self.record.agents[number];
+        let not_before = agent.connected_at.max(self.monitor.edited_at) + LAG;
+        let passes = self.known(number).rev();
+        let passes = passes.take_while(|it| it.observed == Observed::Up && it.started > not_before);
+        let newest_first: Vec<&Check> = passes.filter(|it| it.is_counted).collect();
+        let is_live = agent.lost_at.or(agent.revoked_at).is_none()
+            && !agent.is_connecting
+            && self.now < newest_first.first()?.started + window(self.spec);
+        let deciding = newest_first
+            .len()
+            .checked_sub(self.spec.successes.get().into())?;
+        newest_first[deciding].handed_at.filter(|_| is_live)
+    }
+
     /// Regions that failed twice, a second apart, or turned Down together with another.
     pub(super) fn confirmed_down(&self) -> usize {
         let votes: Vec<_> = self
