@@ -3,10 +3,11 @@
 //! The result replaces the silence as an entry of a configuration file does. The maintenance log, not
 //! this module, keeps an edit from changing past uptime.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jiff::civil;
+use vigilmon_model::duration;
 use vigilmon_model::name::Name;
 use vigilmon_model::problem::Problems;
 use vigilmon_model::time::Time;
@@ -93,6 +94,30 @@ impl SilenceEdit {
         })
     }
 
+    /// A warning if this edit has moved the start of a recurring window, but not its end time. That
+    /// is not an error, because scripts may extend a window this way.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn length_warning(&self, stored: &Silence, edited: &Silence, now: Time) -> Option<String> {
+        let (
+            None,
+            Schedule::Repeated {
+                end: End::At(end), ..
+            },
+        ) = (&self.end, &stored.schedule)
+        else {
+            return None;
+        };
+        let (before, after) = (lengths(stored, *end, now), lengths(edited, *end, now));
+        let new = duration::format(*after.difference(&before).last()?);
+        let old = duration::format(*before.last()?);
+        Some(format!(
+            "the window now lasts {new} instead of {old}, because it still ends at {}; to move it, \
+             run the command again with `--for {old}`",
+            end.strftime("%H:%M")
+        ))
+    }
+
     fn keeps_schedule(&self) -> bool {
         !self.has_local_times() && self.end.is_none() && self.time_zone.is_none()
     }
@@ -154,6 +179,28 @@ impl SilenceEdit {
         }
         draft
     }
+}
+
+/// The lengths of a silence's windows, which end at this local time. Those of a recurring one are
+/// measured on the local clock, so that a DST change does not count as a difference.
+fn lengths(silence: &Silence, end: civil::Time, now: Time) -> BTreeSet<Duration> {
+    let cron = match &silence.schedule {
+        Schedule::Once(window) => return [window.ends_at.since(window.starts_at)].into(),
+        Schedule::Repeated { cron, .. } => cron,
+    };
+    let mut lengths = BTreeSet::new();
+    for start in cron.local_times_after(now) {
+        let difference = start.time().duration_until(end).unsigned_abs();
+        let length = match start.time() < end {
+            true => difference,
+            false => Duration::from_hours(24) - difference,
+        };
+        // Every matching day has the same start times.
+        if !lengths.insert(length) {
+            break;
+        }
+    }
+    lengths
 }
 
 fn draft_in(time_zone: &str) -> SilenceDraft {

@@ -1,4 +1,4 @@
-use vigilmon_model::duration;
+use proptest::prelude::*;
 
 use super::*;
 use crate::silence::tests::{NoNames, silence_from_flags};
@@ -12,6 +12,10 @@ fn time(text: &str) -> Time {
 
 /// Creates a silence and edits it two days later. Both take flags such as `at=22:00;for=2h`.
 fn edited(created: &str, flags: &str) -> Result<Silence, String> {
+    edited_with_warning(created, flags).map(|(silence, _)| silence)
+}
+
+fn edited_with_warning(created: &str, flags: &str) -> Result<(Silence, Option<String>), String> {
     let stored = silence_from_flags(created, time(CREATED)).unwrap();
     let flags: BTreeMap<_, _> = flags
         .split(';')
@@ -35,7 +39,8 @@ fn edited(created: &str, flags: &str) -> Result<Silence, String> {
         (edited.id, edited.name(), edited.created_at),
         (stored.id, stored.name(), stored.created_at)
     );
-    Ok(edited)
+    let warning = edit.length_warning(&stored, &edited, time(NOW));
+    Ok((edited, warning))
 }
 
 #[test]
@@ -109,5 +114,47 @@ fn an_edit_has_the_limits_of_a_new_silence() {
     ] {
         let message = edited(created, edit).unwrap_err();
         assert!(message.contains(error), "{edit}: {message}");
+    }
+}
+
+#[test]
+fn an_edit_warns_only_if_it_changes_the_length_without_specifying_an_end() {
+    let nightly = "at=02:00;until=03:00;every=daily;tz=Europe/Berlin";
+    for (edit, lengths) in [
+        ("at=04:00", Some("23h instead of 1h")),
+        ("cron=30 2 * * sun", Some("30m instead of 1h")),
+        ("cron=0 2,14 * * *", Some("13h instead of 1h")),
+        ("at=2027-02-07 04:00;every=", Some("23h instead of 1h")),
+        ("at=04:00;until=03:00", None),
+        ("at=04:00;for=2h", None),
+        ("cron=0 2 28 3 *", None),
+        ("tz=Asia/Tokyo", None),
+        ("reason=later", None),
+    ] {
+        let (_, warning) = edited_with_warning(nightly, edit).unwrap();
+        let expected = lengths.map(|it| {
+            format!(
+                "the window now lasts {it}, because it still ends at 03:00; to move it, run the \
+                 command again with `--for 1h`"
+            )
+        });
+        assert_eq!(warning, expected, "{edit}");
+    }
+}
+
+proptest! {
+    #[test]
+    fn moving_the_start_keeps_the_length_or_warns(
+        half_hours in prop::array::uniform2(0..48_u32),
+        end in prop::sample::select(&["until=03:15", "for=90m"][..]),
+    ) {
+        let [from, to] = half_hours.map(|it| format!("at={:02}:{:02}", it / 2, it % 2 * 30));
+        let created = format!("{from};{end};every=daily");
+        let [before, after] = ["reason=same", &to].map(|edit| {
+            let (silence, warning) = edited_with_warning(&created, edit).unwrap();
+            let window = silence.windows_after(time(NOW)).next().unwrap();
+            (window.ends_at.since(window.starts_at), warning)
+        });
+        prop_assert_eq!(before.0 == after.0, after.1.is_none());
     }
 }

@@ -47,8 +47,12 @@ pub async fn update(ctx: &Editor, request: v1::UpdateSilenceRequest) -> Result<v
     let reference = request.r#ref.clone();
     let edit = edit_from_wire(request)?;
     let before = ctx.routing();
-    let updated = ctx.update_silence(reference, edit).await?;
-    Ok(saved_to_wire(ctx, &updated, &before))
+    let updated = ctx.update_silence(reference, edit.clone()).await?;
+    let stored = before.silences.iter().find(|it| it.id == updated.id);
+    let warning = stored.and_then(|it| edit.length_warning(it, &updated, ctx.now()));
+    let mut wire = saved_to_wire(ctx, &updated, &before);
+    wire.warnings.extend(warning);
+    Ok(wire)
 }
 
 pub async fn validate_update(ctx: &Editor, request: v1::UpdateSilenceRequest) -> Result<()> {

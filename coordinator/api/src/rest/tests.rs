@@ -174,6 +174,7 @@ fn hints_match_their_sources_and_leave_no_cli_syntax() {
         "`vigilmon up ",
         // In warnings, which are returned unchanged.
         "`vigilmon --project ",
+        "the window now lasts ",
         "--smtp-url",
         "--public-url",
         "--oidc-join",

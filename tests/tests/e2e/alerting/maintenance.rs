@@ -128,6 +128,17 @@ fn a_failure_during_a_window_is_maintenance_until_the_window_ends() {
 }
 
 #[test]
+fn moving_only_the_start_of_a_recurring_window_warns_about_its_length() {
+    let fixture = MaintenanceFixture::start();
+    let cli = fixture.up.cli();
+    let run = |line: &str| cli.run(&line.split(' ').collect::<Vec<_>>()).err;
+    run("maintenance add backup --monitor billing --at 02:00 --until 03:00 --every daily --tz UTC");
+    let warning = run("maintenance edit backup --at 04:00");
+    assert!(warning.contains("lasts 23h instead of 1h"), "{warning}");
+    assert_eq!(run("maintenance edit backup --at 04:00 --for 1h"), "");
+}
+
+#[test]
 fn an_edit_moves_or_extends_a_window_and_does_not_change_the_past() {
     let fixture = MaintenanceFixture::start();
     let cli = fixture.up.cli();
