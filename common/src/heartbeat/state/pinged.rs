@@ -10,6 +10,7 @@
 use vigilmon_model::time::Time;
 
 use super::HeartbeatState;
+use super::expecting::ExpectedPing;
 use super::incident::Cause;
 use crate::heartbeat::early_ends::is_late_start;
 use crate::heartbeat::interface::{Effect, LastPing};
@@ -105,26 +106,38 @@ impl HeartbeatState {
     }
 
     /// The start of the first run since the last result, except those whose end ping may be lost.
+    /// A run that starts before the next cron window is an additional one, which only a run time
+    /// limit reports.
     fn unfinished_since(&self) -> Option<Time> {
+        let is_additional = |started: Time| {
+            self.every().is_none()
+                && self.heartbeat.spec.max_run.is_none()
+                && (self.awaited_after_result()).is_some_and(|it| started < it.opens)
+        };
         let runs = self.durable.runs.iter().filter(|run| !run.end_may_be_lost);
         runs.map(|run| run.started)
-            .find(|at| Some(*at) > self.durable.last_verdict)
+            .find(|&at| Some(at) > self.durable.last_verdict && !is_additional(at))
+    }
+
+    /// The run that is expected after the last one with a result.
+    fn awaited_after_result(&self) -> Option<ExpectedPing> {
+        let result_at = self.durable.last_verdict?;
+        self.awaited_after(match self.every() {
+            Some(_) => result_at,
+            // The result of a long run can fall in the window of the next.
+            None => result_at - self.durable.last_run.unwrap_or_default(),
+        })
     }
 
     /// The start of an unfinished run, if `next` begins the next scheduled run and the grace period
     /// does not cover both.
     fn missed_run(&self, next: &Ping) -> Option<Time> {
-        let (spec, durable) = (&self.heartbeat.spec, &self.durable);
+        let spec = &self.heartbeat.spec;
         if spec.max_run.is_some() || !self.can_alert() || next.at < self.awaited()?.opens {
             return None;
         }
-        let (started, result_at) = (self.unfinished_since()?, durable.last_verdict?);
-        let finished_run = match self.every() {
-            Some(_) => result_at,
-            // The result of a long run can fall in the window of the next.
-            None => result_at - durable.last_run.unwrap_or_default(),
-        };
-        let due = self.awaited_after(finished_run)?.due.max(started);
+        let started = self.unfinished_since()?;
+        let due = self.awaited_after_result()?.due.max(started);
         (next.at > due + spec.grace).then_some(started)
     }
 

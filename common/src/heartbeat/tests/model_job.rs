@@ -28,6 +28,8 @@ struct Run {
     repeats_pings: bool,
     /// Whether a short restart of the coordinator delays its pings.
     meets_restarts: bool,
+    /// Whether someone starts the job again after its result, and interrupts that run.
+    is_repeated_manually: bool,
 }
 
 fn run() -> impl Strategy<Value = Run> {
@@ -38,13 +40,14 @@ fn run() -> impl Strategy<Value = Run> {
         3 => Just(Ending::IsLost),
     ];
     let rarely = || prop::bool::weighted(0.1);
-    (0..5_u64, 1..=100_u32, ending, rarely(), rarely()).prop_map(
-        |(delay, length, ending, repeats_pings, meets_restarts)| Run {
+    (0..5_u64, 1..=100_u32, ending, rarely(), rarely(), rarely()).prop_map(
+        |(delay, length, ending, repeats_pings, meets_restarts, is_repeated_manually)| Run {
             delay,
             length,
             ending,
             repeats_pings,
             meets_restarts,
+            is_repeated_manually,
         },
     )
 }
@@ -150,12 +153,17 @@ fn simulate(draft: &HeartbeatDraft, period: Duration, has_run_ids: bool, runs: &
         }
         job.verify();
         is_unfinished = run.ending == Ending::IsKilled || lost_in_a_row > 2;
+        let has_result = matches!(run.ending, Ending::Succeeds | Ending::Fails);
         if let Some(limit) = draft.max_run {
             job.world.advance(limit + secs(1));
             if is_unfinished {
                 job.fail();
             }
             job.verify();
+        } else if run.is_repeated_manually && has_result && draft.every.is_none() {
+            job.world.advance(secs(1));
+            let rid = rid.map(|it| format!("manual-{it}"));
+            job.world.send_for_run(Signal::Start, rid.as_deref());
         }
     }
 }

@@ -183,6 +183,26 @@ fn a_nightly_job_with_long_sundays_alerts_only_for_its_killed_run() {
 }
 
 #[test]
+fn an_interrupted_run_between_cron_windows_neither_alerts_nor_hides_a_killed_one() {
+    for (rids, killed) in RUN_IDS.into_iter().zip([2, 3, 4]) {
+        let mut world = World::begin(&cron("0 2 * * *", "UTC"), at(BEGIN));
+        let night = |run| at(BEGIN) + hours(24 * run);
+        for run in 0..7 {
+            world.advance_to(night(run));
+            world.start_run(rids, run);
+            world.advance(mins(40));
+            if run != killed {
+                world.finish_run(rids, run);
+            }
+            world.advance(hours(9));
+            world.start_run(rids, 100 + run);
+        }
+        let [incident] = world.incidents.try_into().unwrap();
+        assert_eq!(incident.decided_at, night(killed + 1));
+    }
+}
+
+#[test]
 fn a_killed_run_is_tolerated_only_if_the_grace_period_covers_the_next() {
     // The result after three minutes is in the window of the next run.
     for (grace, first_takes, incidents) in [(2, 1, 1), (4, 3, 1), (6, 1, 0)] {
