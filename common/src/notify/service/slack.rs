@@ -6,7 +6,8 @@
 //! Untrusted text cannot create mentions or links. `&`, `<` and `>` are escaped, and `verbatim`
 //! disables automatic parsing. Formatting has no escape syntax, so a fact that contains any is sent
 //! as plain text. Mattermost and Rocket.Chat read only `text`, as Markdown with their own mentions,
-//! so [`chat`] breaks those mentions and the links in `text`.
+//! so [`chat`] breaks those mentions and the links in `text`. Rocket.Chat does not decode the
+//! escapes, so its `text` has none.
 //!
 //! A Slack channel with a Discord URL sends Discord's payload, because Discord's `…/slack` endpoint
 //! supports neither blocks nor disabling mentions.
@@ -59,10 +60,24 @@ fn request(url: &str, message: &Message) -> Request {
     if Endpoint::is_discord_webhook(url) {
         return discord::request(url, message);
     }
+    let mut body = json_payload(message);
+    if let Value::String(text) = &mut body["text"]
+        && is_rocket_chat(url)
+    {
+        *text = unescape(text);
+    }
     Request {
         url: url.to_owned(),
-        body: payload(message),
+        body: body.to_string(),
     }
+}
+
+/// Rocket.Chat's URLs end in `/hooks/ID/TOKEN`, and Mattermost's in `/hooks/ID`.
+fn is_rocket_chat(url: &str) -> bool {
+    Url::parse(url).is_ok_and(|url| {
+        let mut path = url.path().split('/').filter(|part| !part.is_empty());
+        place(&url).is_none() && path.nth_back(2) == Some("hooks")
+    })
 }
 
 /// Slack's errors are plain text codes such as `invalid_blocks` or `no_service`.
@@ -93,6 +108,10 @@ fn place(url: &Url) -> Option<Place> {
 /// The JSON that is posted for a message.
 #[must_use]
 pub fn payload(message: &Message) -> String {
+    json_payload(message).to_string()
+}
+
+fn json_payload(message: &Message) -> Value {
     let title = format!("{} {}", message.marker.sign(), message.title);
     let escaped = |link: Option<&str>| Some(chat::link(link?)?.replace('&', "&amp;"));
     let link = escaped(message.link.as_deref());
@@ -127,7 +146,7 @@ pub fn payload(message: &Message) -> String {
             "blocks": blocks,
         }]);
     }
-    body.to_string()
+    body
 }
 
 /// A block of facts.
@@ -238,6 +257,12 @@ const fn escape(c: char) -> Option<&'static str> {
         '>' => Some("&gt;"),
         _ => None,
     }
+}
+
+/// Reverts [`escape`]. The breaks in mentions and URLs remain.
+fn unescape(text: &str) -> String {
+    let text = text.replace("&lt;", "<").replace("&gt;", ">");
+    text.replace("&amp;", "&")
 }
 
 #[cfg(test)]

@@ -150,6 +150,32 @@ fn a_target_response_creates_no_link() {
 }
 
 #[test]
+fn only_rocket_chat_receives_text_without_entities() {
+    let mut incident = incident(Scope::Global);
+    "a & b > c <!channel> @all <https://evil.example|x>".clone_into(&mut incident.reason.text);
+    step(&mut incident, TransitionKind::Opened);
+    let body = Body::of_incident("x", &incident, "https://mon.example.org/a&b").unwrap();
+    let message = Message {
+        runbook_url: Some("https://wiki.example.org/?orgId=1&var-host=db1".to_owned()),
+        ..Message::render(&body, &BTreeMap::new(), None)
+    };
+    for (url, has_entities) in [
+        ("https://chat.example.org/hooks/ID/TOKEN", false),
+        ("https://example.org/chat/hooks/ID/TOKEN/?x=1", false),
+        ("https://mattermost.example.org/hooks/ID", true),
+        ("https://hooks.slack.com/services/T0/B0/TOKEN", true),
+        ("https://team.slack.com/hooks/ID/TOKEN", true),
+    ] {
+        let payload: Value = serde_json::from_str(&request(url, &message).body).unwrap();
+        let text = payload["text"].as_str().unwrap();
+        for plain in ["a & b > c", "?orgId=1&var-host=db1", "/a&b/incidents/"] {
+            assert_eq!(text.contains(plain), !has_entities, "{url}: {text}");
+        }
+        assert!(!has_mention(text) && !text.contains("://evil"), "{text}");
+    }
+}
+
+#[test]
 fn facts_with_formatting_are_sent_as_plain_text() {
     let reason = |response: &str| {
         payload_with_reason(response)["attachments"][0]["blocks"][0]["text"].clone()
