@@ -34,6 +34,7 @@ pub static HOME_ASSISTANT: Service = Service {
     check,
     requests,
     answer: outcome,
+    caveat: Some("Home Assistant does not report a failed push; confirm that it arrived"),
     // With concurrent requests, a revoked token would fail several logins before the first 401.
     connection_limit: Some(1),
     ..Service::DEFAULT
