@@ -60,18 +60,18 @@ fn risk(spec: &MonitorSpec, quorum: Quorum) -> Option<&'static str> {
         )
     } else if spec.quorum == Policy::Majority && assigned == 2 {
         Some(
-            "all regions must agree, so losing one region prevents any decision, and a failure in \
-             only one sends no alert by default; add a third region",
+            "all regions must agree, so losing one region makes the monitor unknown, and a \
+             failure in only one sends no alert by default; add a third region",
         )
     } else if required == 2 && assigned == 2 {
         Some(
-            "all regions must agree, so losing one region prevents any decision, and a failure in \
-             only one sends no alert by default; use `majority` with three or more regions",
+            "all regions must agree, so losing one region makes the monitor unknown, and a \
+             failure in only one sends no alert by default; use `majority` with three or more regions",
         )
     } else if required == assigned && assigned > 1 {
         Some(
-            "all regions must agree, so losing one region prevents any decision; use `majority` \
-             with three or more regions",
+            "all regions must agree, so losing one region makes the monitor unknown; use \
+             `majority` with three or more regions",
         )
     } else {
         None

@@ -73,6 +73,7 @@ struct RegionCard {
     monitors: usize,
     /// Whether it has an agent that is not revoked, or a valid token.
     has_credentials: bool,
+    would_make_two_regions: bool,
     agents: Vec<AgentRow>,
 }
 
@@ -258,6 +259,8 @@ impl Fleet<'_> {
         RegionCard {
             monitors: count.monitors,
             has_credentials: has_token || !usage.agents.is_empty(),
+            would_make_two_regions: count.monitors < self.resources.monitor_count()
+                && region::would_make_two_regions(&self.resources, region.as_str()),
             id: region.to_string(),
             name: self.resources.display_name(region),
             summary: match connected {

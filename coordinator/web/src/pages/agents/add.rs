@@ -111,6 +111,7 @@ struct TokenPage {
     is_used: bool,
     /// Whether the project has monitors, none of which uses the token's region.
     is_region_idle: bool,
+    would_make_two_regions: bool,
     built_in_warning: Option<CodeSpans>,
 }
 
@@ -214,6 +215,7 @@ pub(crate) async fn token(
         instructions,
         connected: connected.map(|it| it.record.name.to_string()).collect(),
         is_used: !agents.is_empty(),
+        would_make_two_regions: super::region::would_make_two_regions(&resources, &token.region),
         is_region_idle: !used_regions.is_empty()
             && used_regions
                 .keys()

@@ -3,12 +3,23 @@
 use axum::extract::Path;
 use axum::http::StatusCode;
 use vigilmon_api::api;
-use vigilmon_api::api::{Admin, ApiError, Editor};
+use vigilmon_api::api::{Admin, ApiError, Editor, Resources};
+use vigilmon_common::quorum::Policy;
 
 use crate::pages::{PageResult, error_page, see_other, unknown};
 
 /// The most rejected monitors that the error page lists.
 const LISTED_MAX: usize = 5;
+
+/// Whether adding the region to all monitors would leave one with two regions and `majority`.
+pub(super) fn would_make_two_regions(resources: &Resources, region: &str) -> bool {
+    resources.monitors().any(|monitor| {
+        let spec = &monitor.spec;
+        matches!(&spec.regions[..], [only] if only.as_str() != region)
+            && spec.quorum == Policy::Majority
+            && spec.kind.as_str() != "script"
+    })
+}
 
 pub(crate) async fn act(ctx: Editor, Path((id, action)): Path<(String, String)>) -> PageResult {
     let request = match action.as_str() {

@@ -10,6 +10,7 @@ use vigilmon_common::plural::counted;
 use vigilmon_proto::keys::without_flags;
 
 use crate::pages::components::code_spans::CodeSpans;
+use crate::pages::components::format::failing_since;
 
 pub(super) struct Warning {
     pub(super) title: &'static str,
@@ -33,11 +34,14 @@ pub(super) fn of(
     });
     let (notes, _) = split_notes(&view.reason);
     let partial = (!notes.is_empty()).then(|| format!("{notes}, so some visitors may be affected"));
+    // The page's configuration always shows this advice.
+    let is_affected = view.status == Status::Unknown || failing_since(view).is_some();
+    let advice = quorum_advice(spec, Some(view)).filter(|_| is_affected);
     let all = [
         ("Degraded", partial),
         (super::HINT, hint),
         ("Flapping", flapping),
-        ("Quorum warning", quorum_advice(spec, Some(view))),
+        ("Quorum warning", advice),
         ("Regions", defaults.omission(&spec.regions)),
         ("Regions", declined_regions(view, directory)),
         ("Quorum warning", missing_votes(view, directory)),
