@@ -6,7 +6,7 @@ use serde_json::json;
 use vigilmon_tests::agent::Agent;
 use vigilmon_tests::command_line::{json, ok, words};
 use vigilmon_tests::target::{Behaviour, Target};
-use vigilmon_tests::up::{Options, Up};
+use vigilmon_tests::up::{Options, REGIONS, Up};
 use vigilmon_tests::visitor::Visitor;
 use vigilmon_tests::wait;
 
@@ -34,8 +34,43 @@ fn an_outage_is_notified_although_regions_without_agents_prevent_a_quorum() {
     assert_eq!(opened.body["data"]["system"]["affected"], json!(["site"]));
     let doctor = fixture.cli.run(&["doctor", "-o", "json"]).out;
     assert!(doctor.contains("down without a quorum: site"), "{doctor}");
+    let operator = Visitor::operator(&fixture.up);
+    for (path, class) in [("/", "verdict down"), ("/wall", "down")] {
+        let page = operator
+            .get(path)
+            .shows("1 of 2 monitors is down in every reporting region");
+        assert!(
+            page.body.contains(&format!("<h1 class=\"{class}\"")),
+            "{path}"
+        );
+        assert!(page.body.contains("\" class=\"down\">"), "{path}");
+    }
+    operator.get("/monitors/site").shows("Quorum warning");
     fixture.cli.ok(&["region", "unassign", "vacant"]);
     fixture.wait_for("incident.opened", "site");
+}
+
+#[test]
+fn the_dashboard_warns_about_two_regions_before_the_second_is_added() {
+    const WARNING: &str = "With two regions, both must agree.";
+    let (fixture, target) = (Fixture::start(), Target::start());
+    let operator = Visitor::operator(&fixture.up);
+    let warnings = || operator.get("/agents").body.matches(WARNING).count();
+    fixture.add_monitor(
+        "any",
+        &target.url(),
+        &["--regions", "us-east", "--quorum", "any"],
+    );
+    assert_eq!(warnings(), 0);
+    fixture.add_monitor("site", &target.url(), &["--regions", "us-east"]);
+    assert_eq!(warnings(), REGIONS.len() - 1);
+
+    fixture.cli.ok(&["region", "assign", "eu-west"]);
+    assert_eq!(warnings(), 0);
+    wait::until_true_slow("the banner is gone", WAIT_TIMEOUT, || {
+        let page = operator.get("/monitors/site").body;
+        page.contains("makes the monitor unknown") && !page.contains("Quorum warning")
+    });
 }
 
 #[test]

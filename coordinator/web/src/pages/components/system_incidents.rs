@@ -1,12 +1,25 @@
-//! Open system incidents, for the banner on the overview and for the channel pages.
+//! Open system incidents, for the banner on the overview and for the pages of their subjects.
+
+use std::collections::HashSet;
 
 use vigilmon_api::api::Viewer;
+use vigilmon_common::fleet::unjudged::outages::monitors_of;
 use vigilmon_common::id::IncidentId;
 use vigilmon_common::incident::Subject;
 use vigilmon_common::outcome::ReasonCode;
 
 /// The most incidents that the banner lists.
 const LISTED_MAX: usize = 5;
+/// The words for monitors in an outage without a quorum.
+pub(crate) const OUTAGE_LABEL: &str = "down in every reporting region";
+
+/// The names of the monitors in the open outages without a quorum. While such a monitor is failing,
+/// it has the color for down, although its status is unknown.
+pub(crate) fn outages_without_quorum(ctx: &Viewer) -> HashSet<String> {
+    let open = ctx.incidents(true);
+    let monitors = open.iter().filter_map(|it| monitors_of(it));
+    monitors.flatten().cloned().collect()
+}
 
 #[derive(Clone)]
 pub(crate) struct SystemIncident {

@@ -9,7 +9,7 @@ use axum::extract::{Path, Query, State};
 use vigilmon_api::api;
 use vigilmon_api::api::{RegionResult, Resources, Viewer};
 use vigilmon_common::annotations::Annotations;
-use vigilmon_common::decide::{RegionView, Status, View, detection_time};
+use vigilmon_common::decide::{RegionView, Status, View, detection_time, quorum_advice};
 use vigilmon_common::monitor::{Monitor, display_target};
 use vigilmon_common::name::Region;
 use vigilmon_common::notify::unheard::unheard;
@@ -24,6 +24,7 @@ use vigilmon_proto::keys::without_flags;
 
 use super::overview::rows;
 use crate::pages::alerts::silences::Silences;
+use crate::pages::components::code_spans::CodeSpans;
 use crate::pages::components::dependencies::Dependencies;
 use crate::pages::components::failure::FailedResponse;
 use crate::pages::components::format::{
@@ -35,6 +36,7 @@ use crate::pages::components::phases::{Bars, Timing};
 use crate::pages::components::recipients::recipients;
 use crate::pages::components::response_times::{PeriodQuery, Rendered};
 use crate::pages::components::steps::{StepRow, step_rows};
+use crate::pages::components::system_incidents::outages_without_quorum;
 use crate::pages::components::uptime;
 use crate::pages::components::uptime::Figure;
 use crate::pages::incident::agent_name;
@@ -150,6 +152,8 @@ struct MonitorPage {
     target: String,
     status: &'static str,
     failing: bool,
+    /// Failing, and in an outage without a quorum.
+    is_outage: bool,
     since: HtmlTime,
     duration: HtmlTime,
     why: String,
@@ -163,6 +167,7 @@ struct MonitorPage {
     /// The open incident.
     incident: Option<String>,
     rule: String,
+    quorum_advice: Option<CodeSpans>,
     every: String,
     timeout: String,
     severity: &'static str,
@@ -224,9 +229,11 @@ async fn build_page(
     let next_maintenance = NextMaintenance::of(ctx, monitor.into());
     let recipients = recipients(ctx, monitor.id);
     let dependencies = Dependencies::of(ctx, monitor.id);
+    let outages = outages_without_quorum(ctx);
     let directory = ctx.resources();
     let spec = &monitor.spec;
-    let since = failing_since(&view).unwrap_or(view.since);
+    let failing_since = failing_since(&view);
+    let since = failing_since.unwrap_or(view.since);
     let rule = match view.eligible_regions() {
         0 => format!("{} (no eligible region)", spec.quorum),
         eligible => format!("{} ({} of {eligible})", spec.quorum, view.required),
@@ -252,7 +259,8 @@ async fn build_page(
         kind: spec.kind.as_str(),
         target: display_target(&spec.kind.target(), spec.invert),
         status: view.status.as_str(),
-        failing: failing_since(&view).is_some(),
+        failing: failing_since.is_some(),
+        is_outage: failing_since.is_some() && outages.contains(spec.name.as_str()),
         since: HtmlTime::at(since),
         duration: HtmlTime::ongoing(since),
         why: why(&view, &results, &directory),
@@ -262,6 +270,9 @@ async fn build_page(
         is_unrouted: !unheard([monitor.into()], &ctx.routing()).names.is_empty(),
         incident: view.incident.map(|id| id.to_string()),
         rule,
+        quorum_advice: quorum_advice(spec, Some(&view))
+            .as_deref()
+            .map(CodeSpans::sentence),
         every: duration::format(spec.interval),
         timeout: duration::format(spec.timeout),
         severity: spec.severity.as_str(),

@@ -17,7 +17,7 @@ use crate::pages::alerts::silences::Silences;
 use crate::pages::components::format::failing_label;
 use crate::pages::components::list::{ListControls, count_phrase};
 use crate::pages::components::params::Params;
-use crate::pages::components::system_incidents::SystemIncidents;
+use crate::pages::components::system_incidents::{OUTAGE_LABEL, SystemIncidents};
 use crate::pages::components::uptime;
 use crate::pages::forms::form_page::Link;
 use crate::pages::heartbeats::Summary;
@@ -33,6 +33,8 @@ mod selection;
 
 /// The states that the list can be filtered by, the worst first.
 pub(crate) const STATUSES: [&str; 6] = ["down", "failing", "degraded", "unknown", "up", "paused"];
+/// The rank of `failing`.
+const FAILING: usize = 1;
 /// The rank of `up`. Lower ranks need attention.
 const HEALTHY: usize = 4;
 
@@ -43,7 +45,7 @@ type Counts = [usize; STATUSES.len()];
 pub(crate) fn rank(summary: &StatusSummary) -> usize {
     match (summary.status, summary.failing) {
         (Status::Down, _) => 0,
-        (Status::Up | Status::Degraded | Status::Unknown, true) => 1,
+        (Status::Up | Status::Degraded | Status::Unknown, true) => FAILING,
         (Status::Degraded, false) => 2,
         (Status::Unknown, false) => 3,
         (Status::Up, false) => HEALTHY,
@@ -105,7 +107,14 @@ pub(crate) async fn page(
     let headline =
         heartbeat_verdict(counts, &heartbeat_rows.counts, matching).unwrap_or_else(|| {
             let noun = format!("{matching}monitor");
-            verdict(counts, list_controls.unfiltered_count, &noun, failing)
+            let outages = selection.outages.len();
+            verdict(
+                counts,
+                outages,
+                list_controls.unfiltered_count,
+                &noun,
+                failing,
+            )
         });
     let is_empty = list_controls.unfiltered_count == 0 && ctx.resources().heartbeat_count() == 0;
     let open_notices = status_pages::open_notices(&ctx.resources());
@@ -158,9 +167,11 @@ fn heartbeat_verdict(
     is_worst.then(|| heartbeats::verdict(counts, total, &format!("{matching}heartbeat")))
 }
 
-/// The page heading: the worst state, and how many monitors have it.
-pub(crate) fn verdict(
+/// The page heading: the worst state, and how many monitors have it. `outages` of the failing ones
+/// are in an outage without a quorum.
+fn verdict(
     counts: &[usize],
+    outages: usize,
     unfiltered_count: usize,
     noun: &str,
     failing_label: &str,
@@ -174,6 +185,7 @@ pub(crate) fn verdict(
         () if unfiltered_count == 0 => ("unknown", "No monitors configured".to_owned()),
         () if total == 0 => ("unknown", "No matching monitors".to_owned()),
         () if *down > 0 => ("down", format!("{} down", of(*down))),
+        () if outages > 0 => ("down", format!("{} {OUTAGE_LABEL}", of(outages))),
         () if *failing > 0 => ("degraded", format!("{} {failing_label}", of(*failing))),
         () if *degraded > 0 => ("degraded", format!("{} degraded", of(*degraded))),
         () if *unknown > 0 => ("unknown", format!("{} waiting for results", of(*unknown))),
@@ -211,7 +223,7 @@ mod tests {
     #[test]
     fn the_headline_reports_the_worst_status() {
         let verdict = |counts: &[usize], all: usize, noun: &str| {
-            verdict(counts, all, noun, "failing in some regions")
+            verdict(counts, 0, all, noun, "failing in some regions")
         };
         let headline_for = |counts: [usize; 6]| verdict(&counts, counts.iter().sum(), "monitor").1;
         assert_eq!(headline_for([1, 0, 0, 0, 2, 0]), "1 of 3 monitors is down");

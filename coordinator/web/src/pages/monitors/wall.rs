@@ -2,7 +2,7 @@
 //!
 //! Problems get large cards. Everything else shares the remaining space as tiles.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use askama::Template;
 use axum::extract::State as AppState;
@@ -18,7 +18,9 @@ use crate::pages::components::format::{HtmlTime, failing_label};
 use crate::pages::components::history_bar::{HistoryBar, HistoryBars};
 use crate::pages::components::list::count_phrase;
 use crate::pages::components::params::Params;
-use crate::pages::components::system_incidents::SystemIncidents;
+use crate::pages::components::system_incidents::{
+    OUTAGE_LABEL, SystemIncidents, outages_without_quorum,
+};
 use crate::pages::heartbeats::StatusReason;
 use crate::pages::{Frame, PageResult, Pages, RenderMode};
 
@@ -42,6 +44,7 @@ struct Card {
     name: String,
     is_heartbeat: bool,
     state: State,
+    is_outage: bool,
     since: HtmlTime,
     reason: Option<StatusReason>,
     bar: Option<HistoryBar>,
@@ -113,15 +116,17 @@ pub(crate) async fn page(
         SystemIncidents::open(&ctx),
         HtmlTime::at(ctx.now()),
     );
+    let outages = outages_without_quorum(&ctx);
     let mut page = {
         let resources = ctx.resources();
-        let entries = entries(&ctx, &resources, &query);
+        let entries = entries(&ctx, &resources, &query, &outages);
         let (problems, others) = board::split(&entries);
         let card = |entry: &Entry| Card {
             id: entry.id,
             name: entry.name.to_owned(),
             is_heartbeat: entry.is_heartbeat,
             state: entry.state,
+            is_outage: entry.is_outage,
             since: HtmlTime::ongoing(entry.since),
             reason: None,
             bar: None,
@@ -152,6 +157,7 @@ fn entries<'a>(
     ctx: &Viewer,
     resources: &'a Resources<'_>,
     query: &OverviewQuery,
+    outages: &HashSet<String>,
 ) -> Vec<Entry<'a>> {
     let group = |labels: &'a BTreeMap<String, String>| label(labels, query.group.as_ref()?);
     let (statuses, remarks) = (ctx.statuses().read(), ctx.remarks().read());
@@ -163,11 +169,13 @@ fn entries<'a>(
         let summary = remarks
             .get(&monitor.id)
             .map_or(summary, |it| it.apply_to(summary));
+        let (name, state) = (monitor.spec.name.as_str(), MONITOR_STATES[rank(&summary)]);
         Some(Entry {
             id: monitor.id,
-            name: monitor.spec.name.as_str(),
+            name,
             is_heartbeat: false,
-            state: MONITOR_STATES[rank(&summary)],
+            state,
+            is_outage: state == State::Failing && outages.contains(name),
             severity: monitor.spec.severity,
             since: summary.since,
             group: group(&monitor.spec.labels),
@@ -187,6 +195,7 @@ fn entries<'a>(
             name: heartbeat.spec.name.as_str(),
             is_heartbeat: true,
             state: heartbeat_state(summary.status),
+            is_outage: false,
             severity: heartbeat.spec.severity,
             since: summary.since,
             group: group(&heartbeat.spec.labels),
@@ -226,6 +235,11 @@ fn verdict(entries: &[Entry<'_>], is_filtered: bool, failing: &str) -> (State, S
         )
     };
     let matching = if is_filtered { "matching " } else { "" };
+    let outages = entries.iter().filter(|it| it.is_outage).count();
+    if worst == State::Failing && outages > 0 {
+        let subject = count_phrase(outages, tally(false).1, &format!("{matching}monitor"));
+        return (State::Down, format!("{subject} {OUTAGE_LABEL}"));
+    }
     let subject = match (tally(false), tally(true)) {
         ((0, _), (count, total)) => count_phrase(count, total, &format!("{matching}heartbeat")),
         ((monitors, _), (heartbeats @ 1.., _)) if worst.is_problem() => {

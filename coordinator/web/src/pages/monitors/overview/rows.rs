@@ -79,6 +79,8 @@ pub(super) struct Row {
     pub(super) status: &'static str,
     /// Down in some regions only.
     pub(super) failing: bool,
+    /// Failing, and in an outage without a quorum.
+    pub(super) is_outage: bool,
     /// Set if it is down, unless the severity is critical.
     pub(super) severity: Option<&'static str>,
     pub(super) is_acknowledged: bool,
@@ -120,7 +122,7 @@ pub(super) async fn sections(
 ) -> Result<Vec<Section>, PageError> {
     let ids = &selection.selected.ids;
     let (views, bars) = tokio::join!(ctx.views(Some(ids)), HistoryBars::load(ctx, ids));
-    let mut rows = rows(ctx, query, ids, &selection.causes, &views?, bars?);
+    let mut rows = rows(ctx, query, selection, &views?, bars?);
     let mut take = |ids: &[MonitorId]| -> Vec<Row> {
         let found = ids.iter().filter_map(|id| rows.remove(id));
         let mut found: Vec<Row> = found.collect();
@@ -152,11 +154,11 @@ fn indent(rows: &mut [Row], causes: &Causes) {
 fn rows(
     ctx: &Viewer,
     query: &OverviewQuery,
-    ids: &[MonitorId],
-    causes: &Causes,
+    selection: &Selection,
     views: &HashMap<MonitorId, View>,
     mut bars: HistoryBars,
 ) -> HashMap<MonitorId, Row> {
+    let (ids, causes) = (&selection.selected.ids, &selection.causes);
     let (now, routing) = (ctx.now(), ctx.routing());
     let silences = silence::active(&routing, now);
     let acknowledged = acknowledged(ctx);
@@ -203,6 +205,7 @@ fn rows(
             target,
             status: summary.status.as_str(),
             failing: summary.failing,
+            is_outage: selection.outages.contains(&id),
             severity: severity_tag(spec.severity, view.status == Status::Down),
             is_acknowledged: view.incident.is_some_and(|id| acknowledged.contains(&id)),
             since: HtmlTime::ongoing(failing_since(view).unwrap_or(summary.since)),

@@ -3,7 +3,7 @@
 //! The cost is linear in the number of monitors: only the rows and groups of the page are sorted.
 
 use std::cmp::{Ordering, Reverse};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use vigilmon_api::api::{CatalogEntry, Viewer, alphabetical};
@@ -16,8 +16,9 @@ use vigilmon_common::uptime::{LATELY, Percent};
 use super::causes::Causes;
 use super::order::{Sort, SortKey};
 use super::query::{OverviewQuery, label};
-use super::{Counts, HEALTHY, rank};
+use super::{Counts, FAILING, HEALTHY, rank};
 use crate::pages::components::list::{PAGE, Selected, Window};
+use crate::pages::components::system_incidents::outages_without_quorum;
 
 /// The groups of a page share its rows, so each of them can show at least two.
 const GROUPS_PER_PAGE: usize = 20;
@@ -31,6 +32,8 @@ pub(super) struct Selection {
     /// Empty unless the view is grouped.
     pub(super) groups: Vec<SelectedGroup>,
     pub(super) causes: Causes,
+    /// The matching monitors that are failing, and that an outage without a quorum lists.
+    pub(super) outages: HashSet<MonitorId>,
 }
 
 pub(super) struct SelectedGroup {
@@ -93,8 +96,13 @@ pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
         entries.retain(|entry| query.matches(&entry.listed.monitor, remarks.get(&entry.listed.id)));
     }
     let mut counts = Counts::default();
+    let (reported, mut outages) = (outages_without_quorum(ctx), HashSet::new());
     for entry in &entries {
-        counts[rank(&entry.summary)] += 1;
+        let rank = rank(&entry.summary);
+        counts[rank] += 1;
+        if rank == FAILING && reported.contains(entry.listed.monitor.spec.name.as_str()) {
+            outages.insert(entry.listed.id);
+        }
     }
     if let Some(status) = query.status {
         entries.retain(|entry| rank(&entry.summary) == status);
@@ -127,6 +135,7 @@ pub(super) fn select(ctx: &Viewer, query: &OverviewQuery) -> Selection {
         selected,
         groups,
         causes,
+        outages,
     }
 }
 

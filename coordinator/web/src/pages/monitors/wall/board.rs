@@ -56,6 +56,8 @@ pub(super) struct Entry<'a> {
     pub(super) name: &'a str,
     pub(super) is_heartbeat: bool,
     pub(super) state: State,
+    /// Failing, and in an outage without a quorum.
+    pub(super) is_outage: bool,
     pub(super) severity: Severity,
     pub(super) since: Time,
     /// The value of the label to group by.
@@ -86,7 +88,13 @@ impl Tile {
 pub(super) fn split<'a>(entries: &[Entry<'a>]) -> (Vec<Entry<'a>>, Vec<Entry<'a>>) {
     let (mut cards, mut others): (Vec<Entry>, Vec<Entry>) =
         entries.iter().partition(|it| it.state.is_problem());
-    cards.sort_unstable_by_key(|it| (it.state, Reverse((it.severity, it.since)), it.name));
+    cards.sort_unstable_by_key(|it| {
+        (
+            it.state,
+            Reverse((it.is_outage, it.severity, it.since)),
+            it.name,
+        )
+    });
     others.extend(cards.drain(CARDS_MAX.min(cards.len())..));
     (cards, others)
 }
@@ -210,6 +218,7 @@ mod tests {
             name: "api",
             is_heartbeat: false,
             state,
+            is_outage: false,
             severity: Severity::Info,
             since: Time::EPOCH,
             group,
