@@ -4,7 +4,6 @@
 
 pub mod account_mail;
 pub mod api;
-pub mod disk_space;
 pub mod oidc;
 pub mod outbound;
 pub mod rest;

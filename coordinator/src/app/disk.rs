@@ -7,12 +7,12 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use vigilmon_api::disk_space::DiskSpace;
 use vigilmon_common::fleet::stages::{self, Reported};
 use vigilmon_common::storage::disk::MinFree;
 use vigilmon_common::storage::outage::Outage;
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::Handle;
+use vigilmon_store::disk_space::DiskSpace;
 
 const MEASURE_INTERVAL: Duration = Duration::from_secs(2);
 const MARKER: &str = "outage-marker";

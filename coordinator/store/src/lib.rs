@@ -44,6 +44,7 @@ pub mod copy;
 mod damaged_files;
 mod data_dir;
 mod disk_history;
+pub mod disk_space;
 mod disk_state;
 mod error;
 mod fjall_tables;

@@ -6,9 +6,9 @@ use vigilmon_common::plural::counted;
 use vigilmon_engine::engine::Directory;
 use vigilmon_proto::convert::timestamp;
 use vigilmon_proto::v1::{self, Finding, FindingLevel};
+use vigilmon_store::disk_space::{self, DiskSpace};
 
 use super::{ApiError, Operator, Result, ServerSettings, Viewer};
-use crate::disk_space::{self, DiskSpace};
 
 mod alerting;
 mod deliveries;

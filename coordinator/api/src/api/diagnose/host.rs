@@ -7,10 +7,10 @@ use vigilmon_common::address::KEEP_LOCAL_ACCESS;
 use vigilmon_common::cluster::{Concern, Identity, Listed};
 use vigilmon_common::storage::disk::{Level, MinFree};
 use vigilmon_proto::v1::{Finding, FindingLevel};
+use vigilmon_store::disk_space::DiskSpace;
 
 use super::{finding, or_ok};
 use crate::api::{Result, Surroundings};
-use crate::disk_space::DiskSpace;
 
 /// Low disk space is a failure and not a warning if less than this percentage is free.
 const CRITICAL_PERCENT: u64 = 2;

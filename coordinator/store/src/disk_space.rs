@@ -1,4 +1,4 @@
-//! Measures the data directory and its file system, for the low disk space incident and diagnostics.
+//! Measures the data directory and its file system.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -30,7 +30,7 @@ impl DiskSpace {
 
 /// The bytes that a directory occupies, as `du` reports them. The journals are sparse files. Entries
 /// that are deleted meanwhile or cannot be read are skipped.
-pub(crate) fn usage(directory: &Path) -> u64 {
+pub fn usage(directory: &Path) -> u64 {
     let (mut bytes, mut paths) = (0, vec![directory.to_owned()]);
     while let Some(path) = paths.pop() {
         let Ok(metadata) = path.symlink_metadata() else {
