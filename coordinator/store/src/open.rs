@@ -11,6 +11,7 @@ use std::sync::atomic::Ordering;
 
 use vigilmon_common::id::Epoch;
 use vigilmon_common::plural::counted;
+use vigilmon_common::shell::shell_word;
 
 use super::data_dir::{DataDir, DataDirError};
 use super::disk_history::{DiskHistory, Witness};
@@ -28,6 +29,8 @@ use super::{
 /// Starts the cause of an [`OpenError::Damaged`] that [`recover`] can fix. A separate variant would
 /// break exhaustive matches.
 const INCOMPLETE: &str = "incomplete: ";
+/// Starts the cause of an [`OpenError::Damaged`] whose file [`recover`] can drop.
+const UNREADABLE: &str = "unreadable: ";
 /// The directory in which [`recover`] keeps the original files of what it changes.
 const ORIGINALS: &str = "before-recovery";
 /// The number of stray entries that an error lists.
@@ -78,32 +81,57 @@ pub enum OpenError {
     Unreadable(StoreError),
 }
 
+/// The cause, followed by one remedy per line, starting with the one that loses the least.
 fn explain(store: &str, cause: &str, data: &Path, backup: Option<&Path>) -> String {
-    let data = data.display();
-    let newest = match backup {
-        Some(backup) => format!("the newest backup is {}", backup.display()),
-        None => format!("no backup was found in {data}/backups"),
+    let old = format!("{}.old", data.display());
+    let (file, newest) = match backup.map(|it| it.strip_prefix(data).unwrap_or(it)) {
+        Some(name) => (
+            Path::new(&old).join(name).display().to_string(),
+            format!("the newest backup is {}", name.display()),
+        ),
+        None => (
+            "FILE".to_owned(),
+            "no backup was found in the data directory".to_owned(),
+        ),
     };
-    if cause.starts_with(INCOMPLETE) {
-        return format!(
-            "{cause}. This happens if the directory is copied while the coordinator runs, or if \
-             a file is damaged. Start the coordinator once with --recover to keep everything that \
-             is readable. Recent history can be lost. Alternatively, restore a backup ({newest})"
+    let is_incomplete = cause.starts_with(INCOMPLETE);
+    let (problem, recover) = if is_incomplete {
+        (
+            format!("{cause}\nThe directory was copied while in use, or a file is damaged."),
+            "Start once with --recover to keep all readable data.".to_owned(),
+        )
+    } else if cause.starts_with(UNREADABLE) {
+        (
+            cause.to_owned(),
+            "Start once with --recover to drop the damaged files.".to_owned(),
+        )
+    } else {
+        let recover = format!(
+            "Replace the {store} directory with an earlier copy, and start once with --recover. \
+             This loses the {store} since that copy."
+        );
+        (format!("corrupt: {cause}"), recover)
+    };
+    let mut lines = vec![
+        problem,
+        "Use the first of these remedies that you can:".to_owned(),
+        format!("- {recover}"),
+    ];
+    lines.push(format!(
+        "- Restore a backup ({newest}). This loses all later changes. Run: mv {data} {old} && \
+         vigilmon-coordinator restore {file} --data {data} --keys {old}",
+        data = shell_word(&data.display().to_string()),
+        old = shell_word(&old),
+        file = shell_word(&file),
+    ));
+    if store == "history" && !is_incomplete {
+        lines.push(
+            "- Move the history directory away, and start once with --allow-missing-history. \
+             This keeps the configuration, but loses all uptime and logs."
+                .to_owned(),
         );
     }
-    let keep_state = match store {
-        "history" => {
-            ". The state store is readable. To keep it and discard only the history, move the \
-             history directory elsewhere and start the coordinator once with --allow-missing-history"
-        }
-        _ => "",
-    };
-    format!(
-        "corrupt: {cause}; {newest}. To restore a backup, rename {data} and run `vigilmon-coordinator \
-         restore FILE --data {data} --keys DIR`, where DIR is the renamed directory. \
-         Alternatively, move the {store} directory elsewhere, replace it with an earlier copy, and \
-         start the coordinator once with --recover{keep_state}"
-    )
+    lines.join("\n")
 }
 
 /// The open stores and the loaded state.
@@ -425,7 +453,7 @@ async fn open_history(
 
 fn open_error(data: &DataDir, store: &'static str, dir: &Path, cause: &Cause) -> OpenError {
     let text = if cause.is_damage() {
-        cause.with_remedy()
+        format!("{UNREADABLE}{cause}")
     } else {
         cause.to_string()
     };

@@ -288,7 +288,12 @@ async fn a_state_older_than_the_history_is_detected() {
         "{error}"
     );
     assert!(error.contains("the newest backup is"), "{error}");
-    assert!(error.contains("one.backup"), "{error}");
+    let remedies: Vec<&str> = error.lines().filter(|it| it.starts_with("- ")).collect();
+    let [first, second] = remedies[..] else {
+        panic!("{error}")
+    };
+    assert!(first.contains("--recover"), "{error}");
+    assert!(second.contains(".old/backups/one.backup --data"), "{error}");
 }
 
 #[tokio::test]
