@@ -1,6 +1,6 @@
 //! `vigilmon backup`: streams a backup to a file or to standard output.
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -31,9 +31,16 @@ pub(crate) struct BackupArgs {
 
 /// Runs the command and returns the exit code.
 pub(crate) async fn run(args: &BackupArgs, client: &Client, format: Format) -> Result<u8, Failure> {
+    let is_stdout = args.file == Path::new(STDOUT);
+    if is_stdout && io::stdout().is_terminal() {
+        return Err(Failure::usage(
+            "standard output is a terminal, which would corrupt the backup",
+            "redirect it to a file; omit -t from `docker exec`, or add -T to `docker compose exec`",
+        ));
+    }
     let response = client.admin().backup(v1::BackupRequest {}).await?;
     let mut chunks = response.into_inner();
-    if args.file == Path::new(STDOUT) {
+    if is_stdout {
         let mut out = io::stdout().lock();
         while let Some(chunk) = chunks.try_next().await? {
             out.write_all(&chunk.data)

@@ -167,6 +167,23 @@ fn a_backup_that_is_incomplete_or_lacks_its_key_is_rejected_without_writing() {
 }
 
 #[test]
+fn a_backup_is_not_written_to_a_terminal() {
+    let up = Up::start(&Options::coordinator());
+    let terminal = fs::File::options().write(true).open("/dev/ptmx").unwrap();
+    let done = up
+        .cli()
+        .command(&["backup", "-"])
+        .stdout(terminal)
+        .output()
+        .unwrap();
+    let stderr = String::from_utf8_lossy(&done.stderr);
+    assert!(
+        done.status.code() == Some(2) && stderr.contains("omit -t"),
+        "{stderr}"
+    );
+}
+
+#[test]
 fn doctor_reports_problems_and_sets_the_exit_code() {
     let mut fixture = Fixture::with_email();
     let healthy = fixture.cli.run(&["doctor"]);
