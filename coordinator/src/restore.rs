@@ -14,6 +14,8 @@ use vigilmon_common::id::Epoch;
 use vigilmon_common::plural::counted;
 use vigilmon_runtime::clock::SystemClock;
 use vigilmon_runtime::random;
+use vigilmon_store::backup::Backup;
+use vigilmon_store::key_trial::KeyTrial;
 use vigilmon_store::secret::SecretKey;
 use vigilmon_store::tls::{CA_FILE, CA_KEY_FILE};
 use vigilmon_store::{backup, secret};
@@ -39,8 +41,7 @@ pub struct RestoreArgs {
 /// leaves files behind.
 pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
     let directory = key_directory(&args.file, args.keys.as_deref())?;
-    let key = SecretKey::open(directory)?;
-    let read = backup::read(&args.file, &key)?;
+    let read = read_backup(&args.file, directory, SecretKey::open(directory)?)?;
     let mut key_files = Vec::new();
     for name in [secret::FILE, CA_FILE, CA_KEY_FILE] {
         let path = directory.join(name);
@@ -68,6 +69,20 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
     let epoch = Epoch::new(SystemClock::shared().now(), random::bytes());
     read.restore(&args.data, &key_files, epoch)?;
     Ok(summary)
+}
+
+/// Verifies the backup, and that the key from this directory belongs to it.
+fn read_backup(file: &Path, directory: &Path, key: SecretKey) -> anyhow::Result<Backup> {
+    let trial = KeyTrial::new(key);
+    let read = backup::read(file, &trial).inspect(|it| trial.try_secrets(&it.state));
+    anyhow::ensure!(
+        !trial.is_wrong_key(),
+        "{} does not decrypt the secrets in {}; use --keys to specify the directory with the \
+         secret.key that was in use at backup time",
+        directory.join(secret::FILE).display(),
+        file.display()
+    );
+    Ok(read?)
 }
 
 /// The key directory: the specified one, or else the backup's.

@@ -15,8 +15,9 @@ use vigilmon_engine::notify::SendersSlot;
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::random;
 use vigilmon_store as store;
+use vigilmon_store::key_trial::KeyTrial;
 use vigilmon_store::keys::Keys;
-use vigilmon_store::{DataDir, Loaded, OpenError, StoreError, Stores};
+use vigilmon_store::{DataDir, Loaded, OpenError, Seal, StoreError, Stores};
 
 use super::disk::{self, OutageMarker};
 use super::listeners::Listeners;
@@ -86,8 +87,24 @@ async fn open_stores(
     process: &Process,
     epoch: Epoch,
     keys: &Keys,
+) -> anyhow::Result<(Stores, Loaded)> {
+    let trial = Arc::new(KeyTrial::new(keys.secret.clone()));
+    let opened = match open_or_recover(process, epoch, trial.clone()).await {
+        Err(OpenError::Unreadable(_)) if trial.is_wrong_key() => {
+            return Err(keys.wrong_secret_error());
+        }
+        opened => opened?,
+    };
+    keys.save_new_secret()?;
+    Ok(opened)
+}
+
+async fn open_or_recover(
+    process: &Process,
+    epoch: Epoch,
+    seal: Arc<dyn Seal>,
 ) -> Result<(Stores, Loaded), OpenError> {
-    let (data, seal) = (&process.data_dir, Arc::new(keys.secret.clone()));
+    let data = &process.data_dir;
     if process.extra.recover {
         store::recover(data, epoch, seal.clone()).await?;
     }

@@ -5,7 +5,8 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use vigilmon_runtime::volume;
+use vigilmon_runtime::{files, volume};
+use zeroize::Zeroizing;
 
 use crate::postgres::DatabaseUrl;
 use crate::secret::{self, SecretKey};
@@ -20,11 +21,20 @@ pub struct Keys {
     pub authority: Authority,
     /// The absolute path of the key directory.
     pub directory: PathBuf,
+    /// The contents of `secret.key`, if [`Keys::reopen`] has replaced a missing one in memory.
+    unsaved_secret: Option<Zeroizing<String>>,
 }
 
 impl Keys {
     /// Loads the keys from a directory, creating those that are missing.
     pub fn open(directory: &Path) -> anyhow::Result<Self> {
+        Self::open_with(directory, None)
+    }
+
+    fn open_with(
+        directory: &Path,
+        new_secret: Option<(SecretKey, Zeroizing<String>)>,
+    ) -> anyhow::Result<Self> {
         let unusable = |error| {
             let cause = volume::explain_unwritable(directory, &error);
             anyhow::anyhow!(
@@ -54,8 +64,13 @@ impl Keys {
                 volume::explain_unwritable(&directory, &error)
             );
         }
+        let (secret, unsaved_secret) = match new_secret {
+            Some((key, contents)) => (key, Some(contents)),
+            None => (SecretKey::open(&directory)?, None),
+        };
         Ok(Self {
-            secret: SecretKey::open(&directory)?,
+            secret,
+            unsaved_secret,
             authority: Authority::open(&directory)?,
             directory,
         })
@@ -64,7 +79,8 @@ impl Keys {
     /// The keys in a data directory that already contains a store.
     ///
     /// A new CA locks out every agent, so it is created only if the directory shows no sign of an
-    /// earlier one, as after a restore without the CA files.
+    /// earlier one, as after a restore without the CA files. A new `secret.key` would look like the lost
+    /// one, so only [`Self::save_new_secret`] writes it.
     pub fn reopen(data: &Path) -> anyhow::Result<Self> {
         let is_missing = |name| matches!(data.join(name).try_exists(), Ok(false));
         if is_missing(CA_KEY_FILE) {
@@ -81,7 +97,37 @@ impl Keys {
                 "creating a new CA; agents and CLI clients cannot connect until they have the new ca.pem"
             );
         }
-        Self::open(data)
+        Self::open_with(data, is_missing(secret::FILE).then(secret::generate))
+    }
+
+    /// Writes `secret.key` if it was missing. Call this once the state has loaded without it.
+    pub fn save_new_secret(&self) -> anyhow::Result<()> {
+        let Some(contents) = &self.unsaved_secret else {
+            return Ok(());
+        };
+        let path = self.directory.join(secret::FILE);
+        files::replace(&path, contents.as_bytes(), 0o600)
+            .with_context(|| format!("cannot write {}", path.display()))?;
+        tracing::warn!(
+            file = %path.display(),
+            "created a new secret.key because it was missing; channels with secrets cannot deliver \
+             until you restore the original file and restart, or enter their secrets again"
+        );
+        Ok(())
+    }
+
+    /// The error for a state that this `secret.key` does not decrypt.
+    #[must_use]
+    pub fn wrong_secret_error(&self) -> anyhow::Error {
+        let problem = match self.unsaved_secret {
+            Some(_) => "is missing, so the stored monitors cannot be decrypted",
+            None => "does not decrypt the stored monitors",
+        };
+        let path = self.directory.join(secret::FILE);
+        anyhow::anyhow!(
+            "{} {problem}; restore the original file from your copy of the keys",
+            path.display()
+        )
     }
 
     /// Loads the keys without creating any. `None` if one is missing.

@@ -50,6 +50,7 @@ mod error;
 mod fjall_tables;
 mod history;
 mod journals;
+pub mod key_trial;
 pub mod keys;
 mod keyspace_repair;
 mod loaded;

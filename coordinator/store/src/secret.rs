@@ -62,8 +62,7 @@ pub enum KeyError {
         mode: u32,
     },
     /// The file is not a Vigilmon key file.
-    #[error("{} is not a Vigilmon key file; restore it from your copy of the keys (backups do not \
-         include it)", .path.display())]
+    #[error("{} is not a Vigilmon key file; restore it from your copy of the keys", .path.display())]
     Foreign { path: PathBuf },
 }
 
@@ -87,13 +86,13 @@ impl SecretKey {
     /// The file is inaccessible, exposed to other users, or not a key file.
     pub fn open(data: &Path) -> Result<Self, KeyError> {
         let path = data.join(FILE);
-        match read(&path) {
+        match read(&path, false) {
             Ok(key) => Ok(Self::from_bytes(&key)),
             Err(KeyError::File { error, .. }) if error.kind() == io::ErrorKind::NotFound => {
-                let key = Zeroizing::new(random::bytes::<KEY_LEN>());
-                files::replace(&path, encode(&key).as_bytes(), 0o600)
+                let (key, contents) = generate();
+                files::replace(&path, contents.as_bytes(), 0o600)
                     .map_err(|error| KeyError::File { path, error })?;
-                Ok(Self::from_bytes(&key))
+                Ok(key)
             }
             Err(error) => Err(error),
         }
@@ -192,7 +191,21 @@ impl std::fmt::Debug for SecretKey {
     }
 }
 
-fn read(path: &Path) -> Result<Zeroizing<[u8; KEY_LEN]>, KeyError> {
+/// Loads an existing key file, even if it is exposed. Also returns whether it is.
+pub fn load(path: &Path) -> Result<(SecretKey, bool), KeyError> {
+    match read(path, false) {
+        Err(KeyError::Exposed { .. }) => Ok((SecretKey::from_bytes(&*read(path, true)?), true)),
+        key => Ok((SecretKey::from_bytes(&*key?), false)),
+    }
+}
+
+/// A random key, and the contents of its file.
+pub(crate) fn generate() -> (SecretKey, Zeroizing<String>) {
+    let key = Zeroizing::new(random::bytes::<KEY_LEN>());
+    (SecretKey::from_bytes(&key), encode(&key))
+}
+
+fn read(path: &Path, may_be_exposed: bool) -> Result<Zeroizing<[u8; KEY_LEN]>, KeyError> {
     let failed = |error| KeyError::File {
         path: path.to_owned(),
         error,
@@ -200,7 +213,7 @@ fn read(path: &Path) -> Result<Zeroizing<[u8; KEY_LEN]>, KeyError> {
     let file = File::open(path).map_err(failed)?;
     let metadata = file.metadata().map_err(failed)?;
     let mode = metadata.mode() & 0o777;
-    if is_exposed(mode, volume::is_own_group(metadata.gid())) {
+    if !may_be_exposed && is_exposed(mode, volume::is_own_group(metadata.gid())) {
         let path = path.to_owned();
         return Err(KeyError::Exposed { path, mode });
     }
@@ -218,7 +231,7 @@ const fn is_exposed(mode: u32, is_own_group: bool) -> bool {
 }
 
 pub fn new_key_file() -> Zeroizing<String> {
-    encode(&Zeroizing::new(random::bytes::<KEY_LEN>()))
+    generate().1
 }
 
 pub fn is_key_file(text: &str) -> bool {

@@ -1,5 +1,5 @@
-//! Describes the channels that the server settings prevent from delivering. They can belong to any
-//! project, so only operators see this.
+//! Describes the channels that the server settings or the key prevent from delivering. They can
+//! belong to any project, so only operators see this.
 
 use std::collections::BTreeMap;
 
@@ -65,6 +65,12 @@ pub(super) fn explain(cause: &Blocked) -> (String, String) {
         Blocked::LocalName => (
             "probably cannot deliver: the hostname is local, and private networks are not allowed",
             allow_private,
+        ),
+        Blocked::Undecryptable => (
+            "cannot deliver: secret.key does not decrypt its secrets",
+            "restore the original secret.key and restart the coordinator, or enter the channel's \
+             secrets again"
+                .to_owned(),
         ),
     };
     (problem.to_owned(), remedy)

@@ -96,7 +96,9 @@ impl ServerSettings {
     }
 
     pub(super) fn blocked_channels(&self) -> Vec<BlockedChannel> {
-        self.engine.blocked_channels(&self.current())
+        let mut blocked = self.engine.undecryptable_channels(&self.key);
+        blocked.extend(self.engine.blocked_channels(&self.current()));
+        blocked
     }
 
     /// Counts an attempt, and returns the digest of the code if it is correct.

@@ -1,4 +1,4 @@
-//! Finds out whether the server settings prevent a stored channel from delivering.
+//! Finds out whether the server settings or the key prevent a stored channel from delivering.
 //!
 //! This sends nothing and resolves no hostname, so it misses a public name with a private address.
 
@@ -9,7 +9,7 @@ use vigilmon_common::notify::channel::ChannelKind;
 use super::check_host;
 use crate::settings::Effective;
 
-/// Why the settings prevent a channel from delivering.
+/// Why a channel cannot deliver.
 #[derive(Clone, Debug)]
 pub enum Blocked {
     NoSmtp,
@@ -17,6 +17,8 @@ pub enum Blocked {
     /// The hostname is one of a local network, and no such network is allowed. This is not certain,
     /// because the name is not resolved.
     LocalName,
+    /// `secret.key` does not decrypt its secrets.
+    Undecryptable,
 }
 
 impl Blocked {

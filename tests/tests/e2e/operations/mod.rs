@@ -10,6 +10,7 @@ mod doctor;
 mod folders;
 mod hosts;
 mod idle_connections;
+mod key_files;
 mod provisioning;
 mod restarts;
 pub(crate) mod secrets;

@@ -57,6 +57,7 @@ pub(super) fn channels(
     }
     let blocked = blocked.iter().map(|channel| {
         let level = match channel.cause {
+            Blocked::Undecryptable => FindingLevel::Fail,
             // A tenant's channel must not fail the operator's diagnosis.
             Blocked::NoSmtp | Blocked::Address(_) if channel.project.id.is_default() => {
                 FindingLevel::Fail

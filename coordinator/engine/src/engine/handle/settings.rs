@@ -7,9 +7,11 @@ use tokio::sync::watch;
 use vigilmon_common::account::{AccountError, Accounts, Email};
 use vigilmon_common::address::AddressPolicy;
 use vigilmon_common::name::Name;
+use vigilmon_common::notify::channel::ChannelKind;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Project;
 use vigilmon_common::server_settings::StoredSettings;
+use vigilmon_store::secret::SecretKey;
 
 use super::Handle;
 use super::accounts::{account_error, new_secret};
@@ -17,7 +19,7 @@ use crate::channels::Blocked;
 use crate::engine::command::{Actor, CommandError};
 use crate::settings::{Effective, Revision};
 
-/// An enabled channel that the server settings prevent from delivering.
+/// An enabled channel that the server settings or the key prevent from delivering.
 pub struct BlockedChannel {
     pub project: Arc<Project>,
     pub name: Name,
@@ -41,6 +43,23 @@ impl Handle {
     /// The channels of all projects that these settings prevent from delivering.
     #[must_use]
     pub fn blocked_channels(&self, settings: &Effective) -> Vec<BlockedChannel> {
+        self.find_blocked(|kind, project| Blocked::of(kind, project.trusted, settings))
+    }
+
+    /// The channels of all projects whose secrets this key does not decrypt.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn undecryptable_channels(&self, key: &SecretKey) -> Vec<BlockedChannel> {
+        self.find_blocked(|kind, _| {
+            let fails = kind.secrets().iter().any(|it| key.unseal(&it.0).is_err());
+            fails.then_some(Blocked::Undecryptable)
+        })
+    }
+
+    fn find_blocked(
+        &self,
+        cause: impl Fn(&ChannelKind, &Project) -> Option<Blocked>,
+    ) -> Vec<BlockedChannel> {
         let mut found = Vec::new();
         for state in self.context.projects.all() {
             let (project, directory) = (state.settings(), state.directory.read());
@@ -50,7 +69,7 @@ impl Handle {
                     .filter(|it| it.disabled.is_none())
                     .filter_map(|channel| {
                         Some(BlockedChannel {
-                            cause: Blocked::of(&channel.kind, project.trusted, settings)?,
+                            cause: cause(&channel.kind, &project)?,
                             name: channel.name.clone(),
                             project: Arc::clone(&project),
                         })
