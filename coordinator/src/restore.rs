@@ -41,7 +41,8 @@ pub struct RestoreArgs {
 /// leaves files behind.
 pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
     let directory = key_directory(&args.file, args.keys.as_deref())?;
-    let read = read_backup(&args.file, directory, SecretKey::open(directory)?)?;
+    let (key, is_exposed) = secret::load(&directory.join(secret::FILE))?;
+    let read = read_backup(&args.file, directory, key)?;
     let mut key_files = Vec::new();
     for name in [secret::FILE, CA_FILE, CA_KEY_FILE] {
         let path = directory.join(name);
@@ -53,10 +54,10 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
     }
     let state = &read.state;
     let open = state.incidents.values().filter(|i| i.is_open());
-    let summary = format!(
+    let mut summary = format!(
         "restored {}, {}, {}, {}, {} and {} from the backup of {} into {}\n\
          Changes made after the backup are lost: tokens revoked since then are valid\n\
-         again, and incidents that started since then open as new incidents.\n",
+         again, and outages that still exist alert again.\n",
         counted(state.monitors.len(), "monitor"),
         counted(state.heartbeats.len(), "heartbeat"),
         counted(state.channels.len(), "channel"),
@@ -66,6 +67,9 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
         read.made_at.to_rfc3339(),
         args.data.display(),
     );
+    for warning in key_warnings(directory, &args.data, is_exposed) {
+        summary += &format!("warning: {warning}\n");
+    }
     let epoch = Epoch::new(SystemClock::shared().now(), random::bytes());
     read.restore(&args.data, &key_files, epoch)?;
     Ok(summary)
@@ -83,6 +87,26 @@ fn read_backup(file: &Path, directory: &Path, key: SecretKey) -> anyhow::Result<
         file.display()
     );
     Ok(read?)
+}
+
+/// The problems with the key files that do not prevent a restore into `data`.
+fn key_warnings(directory: &Path, data: &Path, is_exposed: bool) -> Vec<String> {
+    let (keys, data) = (directory.display(), data.display());
+    let exposed = is_exposed.then(|| {
+        format!("secret.key in {keys} is accessible to other users; restrict or delete that copy")
+    });
+    let missing = match [CA_FILE, CA_KEY_FILE].map(|name| directory.join(name).exists()) {
+        [_, true] => None,
+        [true, false] => Some(format!(
+            "ca.key is missing from {keys}, and the coordinator does not start without it; copy it \
+             to {data}"
+        )),
+        [false, false] => Some(format!(
+            "ca.pem and ca.key are missing from {keys}; copy them to {data} before the start, or it \
+             creates a new CA, which every remote agent and CLI rejects"
+        )),
+    };
+    exposed.into_iter().chain(missing).collect()
 }
 
 /// The key directory: the specified one, or else the backup's.

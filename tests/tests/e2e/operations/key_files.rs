@@ -1,6 +1,7 @@
 //! Starts and restores with key files that are wrong or missing.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
 use vigilmon_tests::command_line::ok;
@@ -69,4 +70,27 @@ fn a_start_that_succeeds_without_its_key_reports_the_channels_that_need_it() {
         doctor.code == 1 && doctor.out.contains("hook cannot deliver: secret.key"),
         "{doctor:#?}"
     );
+}
+
+#[test]
+fn a_restore_warns_about_exposed_and_missing_key_files() {
+    let (up, file) = backed_up(CHANNEL);
+    for (name, expected) in [
+        ("secret.key", "ca.pem and ca.key are missing"),
+        ("ca.pem", "ca.key is missing"),
+        ("ca.key", "secret.key in"),
+    ] {
+        let copy = up.folder().join(name);
+        fs::copy(up.data().join(name), &copy).unwrap();
+        fs::set_permissions(copy, fs::Permissions::from_mode(0o644)).unwrap();
+        let data = up.folder().join(format!("with-{name}"));
+        let (code, stderr) = restore(&file, &data, None);
+        let last = stderr.lines().last().unwrap();
+        assert!(
+            code == 0 && last.starts_with(&format!("warning: {expected}")),
+            "{stderr}"
+        );
+        let restored = fs::metadata(data.join(name)).unwrap();
+        assert_eq!(restored.permissions().mode() & 0o777, 0o600);
+    }
 }
