@@ -12,6 +12,11 @@ use vigilmon_runtime::files;
 pub const FILE: &str = "context.toml";
 /// The file in the data directory with the agent tokens of `vigilmon up`, by region.
 pub const AGENTS_FILE: &str = "agents.toml";
+/// The key in [`AGENTS_FILE`] that lists the regions of the last start. It is not a valid region ID.
+#[doc(hidden)]
+pub const LAST_REGIONS: &str = "_regions";
+/// Copied with the keys, so that the CLI and the agents of `vigilmon up` keep their identities.
+pub(crate) const TOKEN_FILES: [&str; 2] = [FILE, AGENTS_FILE];
 /// The label of the file's token, which incidents and the audit log show as the actor. It is not
 /// `admin`, because labels are unique and users give that one to their own tokens.
 const LABEL: &str = "local-admin";

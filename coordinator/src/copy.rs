@@ -21,10 +21,7 @@ use vigilmon_store::keys::Keys;
 use vigilmon_store::postgres::{Cluster, DatabaseUrl, Membership, Session, Status};
 use vigilmon_store::{DataDir, backup, keys};
 
-use crate::context;
-
-/// Copied with the keys, so that the CLI and the agents of `vigilmon up` keep their identities.
-const TOKEN_FILES: [&str; 2] = [context::FILE, context::AGENTS_FILE];
+use crate::context::TOKEN_FILES;
 
 #[derive(Args, Debug)]
 pub struct CopyArgs {

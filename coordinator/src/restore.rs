@@ -3,22 +3,27 @@
 //!
 //! A backup contains no keys. They are read from `--keys`, or else from the backup's directory.
 //! `secret.key` is required. `ca.pem` and `ca.key` are copied if present, so that agents and the
-//! CLI still trust the coordinator.
+//! CLI still trust the coordinator. So are the local token files.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::Args;
+use vigilmon_api::api::fleet::BUILT_IN_LABEL;
 use vigilmon_common::id::Epoch;
 use vigilmon_common::plural::counted;
+use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::SystemClock;
 use vigilmon_runtime::random;
 use vigilmon_store::backup::Backup;
 use vigilmon_store::key_trial::KeyTrial;
 use vigilmon_store::secret::SecretKey;
 use vigilmon_store::tls::{CA_FILE, CA_KEY_FILE};
-use vigilmon_store::{backup, secret};
+use vigilmon_store::{State, backup, secret};
+
+use crate::context::{AGENTS_FILE, LAST_REGIONS, TOKEN_FILES};
 
 /// Restore a backup into an empty data directory (stop the coordinator first)
 #[derive(Args, Debug)]
@@ -43,16 +48,18 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
     let directory = key_directory(&args.file, args.keys.as_deref())?;
     let (key, is_exposed) = secret::load(&directory.join(secret::FILE))?;
     let read = read_backup(&args.file, directory, key)?;
-    let mut key_files = Vec::new();
+    let mut files = Vec::new();
     for name in [secret::FILE, CA_FILE, CA_KEY_FILE] {
         let path = directory.join(name);
         if path.exists() {
             let bytes = fs::read(&path);
             let bytes = bytes.with_context(|| format!("cannot read {}", path.display()))?;
-            key_files.push((name, bytes));
+            files.push((name, bytes));
         }
     }
-    let state = &read.state;
+    let readable = |name| Some((name, fs::read(directory.join(name)).ok()?));
+    files.extend(TOKEN_FILES.into_iter().filter_map(readable));
+    let (state, now) = (&read.state, SystemClock::shared().now());
     let open = state.incidents.values().filter(|i| i.is_open());
     let mut summary = format!(
         "restored {}, {}, {}, {}, {} and {} from the backup of {} into {}\n\
@@ -67,11 +74,20 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
         read.made_at.to_rfc3339(),
         args.data.display(),
     );
+    let regions = built_in_regions(state, now);
+    if !regions.is_empty() && files.iter().all(|(name, _)| *name != AGENTS_FILE) {
+        let contents = format!("{LAST_REGIONS} = \"{}\"\n", regions.join(","));
+        files.push((AGENTS_FILE, contents.into_bytes()));
+        summary += &format!(
+            "`vigilmon up` will run these regions: {}\n",
+            regions.join(", ")
+        );
+    }
     for warning in key_warnings(directory, &args.data, is_exposed) {
         summary += &format!("warning: {warning}\n");
     }
-    let epoch = Epoch::new(SystemClock::shared().now(), random::bytes());
-    read.restore(&args.data, &key_files, epoch)?;
+    let epoch = Epoch::new(now, random::bytes());
+    read.restore(&args.data, &files, epoch)?;
     Ok(summary)
 }
 
@@ -87,6 +103,26 @@ fn read_backup(file: &Path, directory: &Path, key: SecretKey) -> anyhow::Result<
         file.display()
     );
     Ok(read?)
+}
+
+/// The regions that `vigilmon up` ran, according to its agent tokens.
+///
+/// A region that was handed to a remote agent keeps its built-in token, and must not get a local
+/// vote. Regions with another token are therefore omitted, unless none would remain.
+fn built_in_regions(state: &State, now: Time) -> Vec<&str> {
+    let regions = |is_built_in: bool| -> BTreeSet<&str> {
+        let valid = state
+            .agent_tokens
+            .values()
+            .filter(|it| it.revoked_at.is_none() && it.expires_at.is_none_or(|at| now < at));
+        let tokens = valid.filter(|it| (it.label == BUILT_IN_LABEL) == is_built_in);
+        tokens.map(|it| it.region.as_str()).collect()
+    };
+    let (built_in, remote) = (regions(true), regions(false));
+    match built_in.is_subset(&remote) {
+        true => built_in.into_iter().collect(),
+        false => built_in.difference(&remote).copied().collect(),
+    }
 }
 
 /// The problems with the key files that do not prevent a restore into `data`.

@@ -87,8 +87,10 @@ fn a_restored_coordinator_resumes_from_the_backed_up_state() {
         ),
         "{stderr}"
     );
-    let token = fs::read_to_string(fixture.up.data().join("context.toml")).unwrap();
-    fs::write(data.join("context.toml"), token).unwrap();
+    for name in ["context.toml", "agents.toml"] {
+        let read = |directory: &Path| fs::read(directory.join(name)).unwrap();
+        assert_eq!(read(&data), read(&fixture.up.data()));
+    }
     drop(fixture.up);
 
     let up = Up::start_in(into, &Options::new());
@@ -164,6 +166,26 @@ fn a_backup_that_is_incomplete_or_lacks_its_key_is_rejected_without_writing() {
         nowhere.code == 1 && nowhere.err.contains("cannot write"),
         "{nowhere:#?}"
     );
+}
+
+#[test]
+fn a_restore_without_the_agents_file_keeps_the_built_in_regions_that_have_no_remote_agent() {
+    let up = Up::start(&Options::new().args(&["--regions", "attic,cellar"]));
+    let (file, key) = (up.folder().join("backup"), "secret.key");
+    fs::copy(up.data().join(key), up.folder().join(key)).unwrap();
+    for (remote, expected) in [
+        ("paris", "attic, cellar"),
+        ("cellar", "attic"),
+        ("attic", "attic, cellar"),
+    ] {
+        up.cli().ok(&["agent", "token", "add", "--region", remote]);
+        up.cli().ok(&["backup", file.to_str().unwrap()]);
+        let (_, stderr) = restore(&file, &up.folder().join(remote), None);
+        assert!(
+            stderr.contains(&format!("these regions: {expected}\n")),
+            "{stderr}"
+        );
+    }
 }
 
 #[test]

@@ -6,14 +6,12 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use vigilmon_common::name::Region;
-use vigilmon_coordinator::context::{AGENTS_FILE, write_private};
+use vigilmon_coordinator::context::{AGENTS_FILE, LAST_REGIONS, write_private};
 use vigilmon_coordinator::engine::{Actor, CommandError, Handle};
 
 use crate::output;
 
 const DEFAULT_REGIONS: [&str; 3] = ["us-east", "eu-west", "ap-southeast"];
-/// The key in [`AGENTS_FILE`] that lists the regions of the last start. It is not a valid region ID.
-const LAST_REGIONS: &str = "_regions";
 
 /// The regions to run without `--regions`.
 pub(super) fn defaults(data: &Path) -> anyhow::Result<Vec<Region>> {
