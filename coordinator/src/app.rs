@@ -27,6 +27,7 @@ use crate::options::{ExtraOptions, Options};
 
 mod alive;
 mod certificates;
+mod daily_backup;
 mod database_outage;
 mod disk;
 mod election;

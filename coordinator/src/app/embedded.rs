@@ -15,10 +15,12 @@ use vigilmon_engine::notify::SendersSlot;
 use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::random;
 use vigilmon_store as store;
+use vigilmon_store::backup::automatic::AutoBackups;
 use vigilmon_store::key_trial::KeyTrial;
 use vigilmon_store::keys::Keys;
 use vigilmon_store::{DataDir, Loaded, OpenError, Seal, StoreError, Stores};
 
+use super::daily_backup;
 use super::disk::{self, OutageMarker};
 use super::listeners::Listeners;
 use super::outage_alert::{OutageAlert, Recipients};
@@ -49,6 +51,12 @@ pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyho
         None if has_stores => Keys::reopen(process.data_dir.path())?,
         _ => Keys::open(process.keys_dir())?,
     };
+    let (directory, min) = (process.data_dir.path(), process.options.min_free_space);
+    if process.extra.auto_backups {
+        let new = || AutoBackups::new(directory, &keys, min, Arc::clone(&process.clock));
+        let backups = process.backups.get_or_init(new);
+        process.data_dir.back_up_before_upgrade(Arc::clone(backups));
+    }
     let since = process.clock.now();
     let epoch = Epoch::new(since, random::bytes());
     let (stores, loaded) = open_stores(process, epoch, &keys).await?;
@@ -68,7 +76,9 @@ pub(super) async fn start(process: &Arc<Process>, listeners: Listeners) -> anyho
     };
     term.serve(engine.clone(), &keys, Arc::new(standalone))
         .await?;
-    let (directory, min) = (process.data_dir.path(), process.options.min_free_space);
+    if let Some(backups) = process.backups.get().cloned() {
+        term.spawn("daily backup", daily_backup::run(backups, engine.clone()));
+    }
     term.spawn(
         "disk space",
         disk::watch(directory.to_owned(), min, engine.clone()),

@@ -28,6 +28,7 @@ use vigilmon_runtime::clock::SharedClock;
 use vigilmon_runtime::descriptors::{self, ConnectionBudget};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
 use vigilmon_store as store;
+use vigilmon_store::backup::automatic::AutoBackups;
 use vigilmon_store::disk_space::DiskSpace;
 use vigilmon_store::keys::Keys;
 use vigilmon_store::secret::SecretKey;
@@ -53,6 +54,8 @@ pub(super) struct Process {
     pub(super) local: Local,
     pub(super) clock: SharedClock,
     pub(super) data_dir: DataDir,
+    /// Set with the embedded stores, unless automatic backups are disabled.
+    pub(super) backups: OnceLock<Arc<AutoBackups>>,
     pub(super) http: SocketAddr,
     pub(super) grpc: SocketAddr,
     /// The public URL without the stored settings. Its path cannot change at runtime.
@@ -121,6 +124,7 @@ impl Process {
             grpc_expiry: Expiry::of(options.grpc_certificate.as_ref()),
             http_tls: configured.map(|configured| ServerTls::new(None, Some(configured))),
             grpc_tls: OnceLock::new(),
+            backups: OnceLock::new(),
             intake: IntakeStatus::closed(),
             leading: watch::Sender::new(None),
             options,

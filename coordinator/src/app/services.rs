@@ -109,7 +109,8 @@ impl ServiceBuilder {
             web_sessions: self.web_sessions.clone(),
             demo: self.demo.as_ref().map(|demo| demo.site.clone()),
         };
-        Gateway::new(api).with_settings(ServerSettings::new(
+        let gateway = Gateway::new(api).with_backups(process.backups.get().cloned());
+        gateway.with_settings(ServerSettings::new(
             self.engine.clone(),
             self.key.clone(),
             Arc::clone(&process.configured),

@@ -14,6 +14,10 @@ pub struct StorageFlags {
     /// as a copy made while it was in use
     #[arg(long, value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_RECOVER")]
     recover: bool,
+    /// Write a backup to DATA/auto-backups daily and before each upgrade of the data format
+    /// (embedded store only) [default: true]
+    #[arg(long, value_name = "true|false", value_parser = vigilmon_common::scalar::truth, env = "VIGILMON_AUTO_BACKUPS")]
+    auto_backups: Option<bool>,
     /// How long to keep audit log entries, such as 365d [default: forever]
     #[arg(long, value_name = "DURATION", env = "VIGILMON_AUDIT_RETENTION")]
     audit_retention: Option<String>,
@@ -29,6 +33,8 @@ pub struct StorageFlags {
 #[derive(Clone, Debug, Default)]
 pub struct ExtraOptions {
     pub(crate) recover: bool,
+    /// `false` by default, so that a program that embeds the coordinator writes no new files.
+    pub(crate) auto_backups: bool,
     pub(crate) retention: Retention,
     /// Whether `min_free_space` is unset, and therefore depends on the size of the disk.
     pub(crate) has_default_min_free: bool,
@@ -78,8 +84,10 @@ impl StorageFlags {
             deliveries: period("delivery", &self.delivery_retention),
             incidents: period("incident", &self.incident_retention),
         };
+        let auto_backups = file.truth("store.auto_backups").map(|it| it.value);
         ExtraOptions {
             recover: self.recover,
+            auto_backups: self.auto_backups.or(auto_backups).unwrap_or(true),
             retention,
             has_default_min_free,
             locks_sign_up,

@@ -8,6 +8,7 @@
 //! state has a new epoch, so agents reload their assignments and old event cursors are rejected.
 //! Results and pings are not backed up, and their numbering starts again.
 
+pub mod automatic;
 mod file;
 
 use std::collections::VecDeque;
@@ -81,16 +82,22 @@ pub enum RestoreError {
 /// Encodes state entries as a backup file.
 #[must_use]
 pub fn write(entries: &[Entry], version: &str, now: Time) -> Vec<u8> {
-    write_state(entries.to_vec(), version, now, None).finish()
+    write_state(entries.to_vec(), version, FORMAT, now, None).finish()
 }
 
-fn write_state(entries: Vec<Entry>, version: &str, now: Time, pings_until: Option<Time>) -> Writer {
+fn write_state(
+    entries: Vec<Entry>,
+    version: &str,
+    format: u32,
+    now: Time,
+    pings_until: Option<Time>,
+) -> Writer {
     let mut writer = Writer::new(&pb::BackupHead {
         version: version.to_owned(),
         made_ms: now.as_millis(),
         heard_ms: pings_until.map(Time::as_millis),
     });
-    writer.entry((FORMAT_KEY.to_vec(), FORMAT.to_be_bytes().to_vec()));
+    writer.entry((FORMAT_KEY.to_vec(), format.to_be_bytes().to_vec()));
     entries.into_iter().for_each(|entry| writer.entry(entry));
     writer
 }
@@ -102,17 +109,7 @@ pub async fn stream(
     now: Time,
     pings_until: Time,
 ) -> Result<impl Stream<Item = Result<Vec<u8>, StoreError>>, StoreError> {
-    // Records only move from the state to the history, so this order misses none.
-    let entries = stores.state.export().await?;
-    stores.settle().await?;
-    let tables = stores.history.persistent().map(|it| it.backup_tables());
-    let version = format!("{}, data format {FORMAT}", env!("CARGO_PKG_VERSION"));
-    let export = Export {
-        writer: Some(write_state(entries, &version, now, Some(pings_until))),
-        tables: tables.transpose()?.unwrap_or_default().into(),
-        from: Vec::new(),
-        stores,
-    };
+    let export = Export::of_running(stores, now, pings_until).await?;
     Ok(stream::try_unfold(export, |mut export| async move {
         Ok(export.next_piece().await?.map(|piece| (piece, export)))
     }))
@@ -129,6 +126,37 @@ struct Export {
 }
 
 impl Export {
+    async fn of_running(stores: Stores, now: Time, pings_until: Time) -> Result<Self, StoreError> {
+        // Records only move from the state to the history, so this order misses none.
+        let entries = stores.state.export().await?;
+        stores.settle().await?;
+        Self::new(stores, entries, FORMAT, now, Some(pings_until))
+    }
+
+    /// Exports stores that no engine has used yet, without changing them. Settling would encode
+    /// records in the current format.
+    async fn in_format(stores: Stores, format: u32, now: Time) -> Result<Self, StoreError> {
+        let entries = stores.state.export().await?;
+        Self::new(stores, entries, format, now, None)
+    }
+
+    fn new(
+        stores: Stores,
+        entries: Vec<Entry>,
+        format: u32,
+        now: Time,
+        pings_until: Option<Time>,
+    ) -> Result<Self, StoreError> {
+        let tables = stores.history.persistent().map(|it| it.backup_tables());
+        let version = format!("{}, data format {format}", env!("CARGO_PKG_VERSION"));
+        Ok(Self {
+            writer: Some(write_state(entries, &version, format, now, pings_until)),
+            tables: tables.transpose()?.unwrap_or_default().into(),
+            from: Vec::new(),
+            stores,
+        })
+    }
+
     async fn next_piece(&mut self) -> Result<Option<Vec<u8>>, StoreError> {
         while let Some(&table) = self.tables.front()
             && let Some(history) = self.stores.history.persistent()
@@ -318,7 +346,14 @@ pub async fn of_running(
     now: Time,
     pings_until: Time,
 ) -> Result<Vec<u8>, StoreError> {
-    Ok(write_state(store.export().await?, version, now, Some(pings_until)).finish())
+    Ok(write_state(
+        store.export().await?,
+        version,
+        FORMAT,
+        now,
+        Some(pings_until),
+    )
+    .finish())
 }
 
 #[cfg(test)]

@@ -8,6 +8,8 @@ use std::fs::{self, DirBuilder, File, Permissions, TryLockError};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use rustix::fs::Mode;
 use rustix::process::{geteuid, umask};
@@ -15,7 +17,8 @@ use vigilmon_runtime::{files, volume};
 
 use super::FORMAT;
 use super::postgres::DatabaseUrl;
-use crate::{keys, provision};
+use crate::backup::automatic::{self, AutoBackups};
+use crate::{Stores, keys, provision};
 
 /// Identifies a data directory. Its first word is the data format of the embedded stores.
 const FORMAT_FILE: &str = "vigilmon.format";
@@ -37,6 +40,10 @@ pub struct DataDir {
     lock: File,
     /// The data format in the marker file when the directory was opened.
     format: u32,
+    /// Where the next opening of the stores saves them before it raises the format.
+    upgrade_backups: Mutex<Option<Arc<AutoBackups>>>,
+    /// Whether this process has tried to open the stores, after which a repair may have changed them.
+    has_opened_stores: AtomicBool,
 }
 
 impl Drop for DataDir {
@@ -91,7 +98,8 @@ pub enum DataDirError {
     NotCopied { folder: PathBuf },
     /// The data format is newer than this version supports, or invalid.
     #[error("the data directory {} has data format {found}, but this version supports up to \
-         {FORMAT}; run the version that wrote it or a newer one", .folder.display())]
+         {FORMAT}; run the version that wrote it or a newer one, or follow \"Downgrading\" in the \
+         manual to restore auto-backups/before-upgrade.backup", .folder.display())]
     OtherFormat {
         folder: PathBuf,
         /// The contents of the marker file.
@@ -135,12 +143,49 @@ impl DataDir {
         // An interrupted first start can leave the file empty.
         let first_word = found.split_whitespace().next();
         match first_word.map_or(Ok(INITIAL_FORMAT), str::parse) {
-            Ok(format) if format <= FORMAT => Ok(Self { path, lock, format }),
+            Ok(format) if format <= FORMAT => Ok(Self {
+                path,
+                lock,
+                format,
+                upgrade_backups: Mutex::default(),
+                has_opened_stores: AtomicBool::new(false),
+            }),
             _ => Err(DataDirError::OtherFormat {
                 folder: path,
                 found: found.trim().chars().take(40).collect(),
             }),
         }
+    }
+
+    /// Requests a backup of the stores if opening them raises the data format.
+    #[doc(hidden)]
+    pub fn back_up_before_upgrade(&self, backups: Arc<AutoBackups>) {
+        if (automatic::OLDEST_FORMAT..FORMAT).contains(&self.format) {
+            *self
+                .upgrade_backups
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner) = Some(backups);
+        }
+    }
+
+    /// Call this before each opening of the stores. Returns whether it is the first.
+    pub(super) fn begin_opening(&self) -> bool {
+        !self.has_opened_stores.swap(true, Ordering::Relaxed)
+    }
+
+    /// Writes the requested backup, if any, and then records the current format.
+    pub(super) async fn upgrade(&self, stores: &Stores, is_first_opening: bool) -> io::Result<()> {
+        let requested = self
+            .upgrade_backups
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .take();
+        if let Some(backups) = requested {
+            backups
+                .write_before_upgrade(stores, self.format, is_first_opening)
+                .await;
+        }
+        self.record_format()
     }
 
     /// Locks older versions out. Call this before records of the current format are written, but
@@ -216,14 +261,16 @@ impl DataDir {
         self.path.join("history")
     }
 
-    /// The newest file in the `backups` subdirectory.
+    /// The newest automatic backup, or the newest file in the `backups` subdirectory.
     pub(super) fn newest_backup(&self) -> Option<PathBuf> {
-        let files = fs::read_dir(self.path.join("backups")).ok()?;
-        let files = files.filter_map(|entry| {
-            let entry = entry.ok()?;
-            Some((entry.metadata().ok()?.modified().ok()?, entry.path()))
-        });
-        files.max().map(|(_, path)| path)
+        let files = |name| {
+            let entries = fs::read_dir(self.path.join(name)).into_iter().flatten();
+            entries.flatten().map(|entry| entry.path())
+        };
+        let automatic = files(automatic::DIRECTORY);
+        let all = automatic.filter(|it| it.extension() == Some("backup".as_ref()));
+        let all = all.chain(files("backups"));
+        all.max_by_key(|path| path.metadata().and_then(|it| it.modified()).ok())
     }
 }
 

@@ -125,7 +125,8 @@ impl Keys {
         };
         let path = self.directory.join(secret::FILE);
         anyhow::anyhow!(
-            "{} {problem}; restore the original file from your copy of the keys",
+            "{} {problem}; restore the original file from auto-backups in the data directory, or \
+             from your copy of the keys",
             path.display()
         )
     }

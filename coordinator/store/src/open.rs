@@ -157,6 +157,7 @@ pub async fn open_compact(
     fresh: Epoch,
     seal: Arc<dyn Seal>,
 ) -> Result<(Stores, Loaded), OpenError> {
+    let is_first_opening = data.begin_opening();
     reject_stray_entries(data)?;
     let path = data.state();
     let of_state = |cause: Cause| open_error(data, "state", &path, &cause);
@@ -195,7 +196,8 @@ pub async fn open_compact(
     }
     .map_err(of_state)?;
     let opened = opened?;
-    data.record_format().map_err(|e| of_state(e.into()))?;
+    let upgraded = data.upgrade(&opened.0, is_first_opening).await;
+    upgraded.map_err(|e| of_state(e.into()))?;
     Ok(opened)
 }
 

@@ -76,7 +76,40 @@ pub enum Level {
     Sufficient,
 }
 
+/// The limit that stops an automatic backup.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum BackupLimit {
+    /// The file would exceed 1% of the file system. Nine files then stay below a tenth.
+    Size,
+    /// The remaining space would not be [`Level::Sufficient`].
+    FreeSpace,
+}
+
 impl MinFree {
+    /// The limit that a backup of `written` bytes would exceed by growing by `piece` bytes. The
+    /// default threshold applies if the check for low space is disabled.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn backup_limit(
+        self,
+        bytes: Capacity,
+        inodes: Capacity,
+        written: u64,
+        piece: u64,
+    ) -> Option<BackupLimit> {
+        if bytes.total > 0 && written + piece > bytes.total / 100 {
+            return Some(BackupLimit::Size);
+        }
+        let min = match self {
+            Self::Percent(0) | Self::Bytes(0) => Self::default_for(bytes.total),
+            Self::Percent(_) | Self::Bytes(_) => self,
+        };
+        let free = bytes.free.saturating_sub(piece);
+        let level = min.evaluate(Capacity { free, ..bytes }, inodes);
+        (level != Level::Sufficient).then_some(BackupLimit::FreeSpace)
+    }
+
     /// The default threshold for a file system of `total` bytes.
     #[doc(hidden)]
     #[must_use]
@@ -139,6 +172,30 @@ fn compare(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_backup_stays_below_one_percent_and_leaves_sufficient_space() {
+        use BackupLimit::{FreeSpace, Size};
+        for (min, free, written, expected) in [
+            ("10%", 1250, 50, None),
+            ("10%", 1249, 50, Some(FreeSpace)),
+            ("0%", 1249, 50, Some(FreeSpace)),
+            ("1%", 1249, 50, None),
+            ("10%", 9000, 51, Some(Size)),
+        ] {
+            let (bytes, inodes) = (
+                Capacity {
+                    free,
+                    total: 10_000,
+                },
+                Capacity { free: 0, total: 0 },
+            );
+            let limit = MinFree::from_str(min)
+                .unwrap()
+                .backup_limit(bytes, inodes, written, 50);
+            assert_eq!(limit, expected, "{min} {free} {written}");
+        }
+    }
 
     const UNREPORTED: Capacity = Capacity { free: 0, total: 0 };
 

@@ -14,6 +14,7 @@ use vigilmon_common::phrase::ONLY_OPERATORS;
 use vigilmon_common::project::{Project, ProjectName};
 use vigilmon_common::time::Time;
 use vigilmon_engine::engine::{Actor, Handle};
+use vigilmon_store::backup::automatic::AutoBackups;
 use vigilmon_store::{ApiTokenRecord, Role, token};
 
 use super::access::account::AccountAccess;
@@ -40,6 +41,7 @@ pub struct Gateway {
     mailer: Option<AccountMailer>,
     hasher: Hasher,
     settings: Option<Arc<ServerSettings>>,
+    backups: Option<Arc<AutoBackups>>,
 }
 
 impl Gateway {
@@ -55,6 +57,7 @@ impl Gateway {
             mailer,
             hasher,
             settings: None,
+            backups: None,
         }
     }
 
@@ -63,6 +66,12 @@ impl Gateway {
     pub fn with_settings(mut self, settings: ServerSettings) -> Self {
         self.settings = Some(Arc::new(settings));
         self
+    }
+
+    /// Lets `doctor` report these automatic backups. `None` means that they are disabled.
+    #[must_use]
+    pub fn with_backups(self, backups: Option<Arc<AutoBackups>>) -> Self {
+        Self { backups, ..self }
     }
 
     pub fn server_settings(&self) -> Option<&ServerSettings> {

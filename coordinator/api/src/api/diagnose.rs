@@ -170,6 +170,9 @@ async fn check_host(ctx: &Operator) -> Result<Vec<Finding>> {
     };
     let size = size.unwrap_or(state + history);
     findings.push(host::store(size, disk, surroundings.min_free_space));
+    if surroundings.data.is_some() {
+        findings.push(host::backups(ctx.backup_status().await, ctx.now()));
+    }
     Ok(findings)
 }
 

@@ -90,6 +90,13 @@ impl Reader {
         Ok(Some((header, reader)))
     }
 
+    /// Reads only the header, without verifying the checksum.
+    pub(super) fn peek(path: &Path) -> Option<pb::BackupHead> {
+        let mut reader = Self(Box::new(BufReader::new(File::open(path).ok()?)));
+        let is_backup = reader.bytes(FIRST_LINE.len() as u64).ok()? == FIRST_LINE;
+        is_backup.then(|| reader.record().ok()?)?
+    }
+
     /// The next entry. It must not be called again after it has returned `None`.
     pub(super) fn entry(&mut self) -> io::Result<Option<Entry>> {
         let entry = self.record::<pb::BackupEntry>()?;

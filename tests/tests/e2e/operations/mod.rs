@@ -1,5 +1,6 @@
 //! Running the servers: startup, restarts, backups, upgrades and clusters.
 
+mod auto_backups;
 pub(crate) mod backups;
 mod blocked_log;
 mod cluster;

@@ -66,7 +66,7 @@ fn recorded_output(format: u32) -> Value {
 }
 
 /// A new directory with the sample's data directory in it.
-fn unpacked(format: u32) -> TempDir {
+pub(super) fn unpacked(format: u32) -> TempDir {
     let folder = TempDir::with_prefix("vigilmon-up-").unwrap();
     let unpacked = Command::new("tar")
         .args(["xzf", sample(format, "data.tar.gz").to_str().unwrap(), "-C"])

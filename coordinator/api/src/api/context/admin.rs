@@ -17,6 +17,7 @@ use vigilmon_engine::engine::{
     StalledPage,
 };
 use vigilmon_engine::settings::Revision;
+use vigilmon_store::backup::automatic;
 use vigilmon_store::{
     AgentTokenRecord, ApiTokenRecord, AuditEntry, PendingId, RegionRecord, Role, Stores,
 };
@@ -80,6 +81,14 @@ impl Admin {
 }
 
 impl Operator {
+    /// `None` if automatic backups are disabled.
+    pub(in crate::api) async fn backup_status(&self) -> Option<automatic::Status> {
+        let backups = self.backups.clone()?;
+        tokio::task::spawn_blocking(move || backups.status())
+            .await
+            .ok()
+    }
+
     pub(in crate::api) fn require_settings(&self) -> Result<&ServerSettings> {
         let missing = ApiError::Unimplemented("this server has no runtime settings");
         self.server_settings().ok_or(missing)

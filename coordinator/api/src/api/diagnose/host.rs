@@ -1,12 +1,15 @@
-//! Findings about the coordinators, the SMTP server and the disk.
+//! Findings about the coordinators, the SMTP server, the disk and the backups.
 
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use vigilmon_common::address::KEEP_LOCAL_ACCESS;
 use vigilmon_common::cluster::{Concern, Identity, Listed};
+use vigilmon_common::duration;
 use vigilmon_common::storage::disk::{Level, MinFree};
+use vigilmon_common::time::Time;
 use vigilmon_proto::v1::{Finding, FindingLevel};
+use vigilmon_store::backup::automatic;
 use vigilmon_store::disk_space::DiskSpace;
 
 use super::{finding, or_ok};
@@ -95,10 +98,38 @@ pub(super) fn store(size: u64, disk: Option<DiskSpace>, min_free: MinFree) -> Fi
     finding("store", level, text, remedy)
 }
 
+/// `status` is `None` if automatic backups are disabled.
+pub(super) fn backups(status: Option<automatic::Status>, now: Time) -> Finding {
+    let ok = |text: String| finding("backups", FindingLevel::Ok, text, "");
+    let Some(status) = status else {
+        return ok("automatic backups are disabled".to_owned());
+    };
+    let newest = status.newest.map(|(at, path)| {
+        let age = duration::format(Duration::from_mins(now.since(at).as_secs() / 60));
+        format!("the newest backup is {age} old: {}", path.display())
+    });
+    if let Some(failure) = status.failure {
+        let newest = newest.as_deref().unwrap_or("there is no backup");
+        let text = format!("the last backup failed: {}; {newest}", failure.cause);
+        let remedy = format!(
+            "{}; the backup is retried daily and after a restart",
+            failure.remedy
+        );
+        return finding("backups", FindingLevel::Warn, text, &remedy);
+    }
+    let keys = if status.has_key { "" } else { " and the keys" };
+    ok(match newest {
+        Some(newest) => format!("{newest}; copy its directory{keys} to another host"),
+        None => format!(
+            "none yet; daily backups to {} begin within a minute once a monitor or heartbeat exists",
+            status.directory.display()
+        ),
+    })
+}
+
 /// The text and remedy for a concern about a coordinator.
 fn concern(concern: Concern<'_>) -> (String, &'static str) {
-    let seconds =
-        |span: Duration| vigilmon_common::duration::format(Duration::from_secs(span.as_secs()));
+    let seconds = |span: Duration| duration::format(Duration::from_secs(span.as_secs()));
     match concern {
         Concern::Gone(span) => (
             format!("has been offline for {}", seconds(span)),

@@ -1,0 +1,36 @@
+//! Starts the daily backup of the embedded stores.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use vigilmon_engine::engine::Handle;
+use vigilmon_store::backup::automatic::AutoBackups;
+
+/// Also delays the first backup, so that a crash loop never reaches it.
+const CHECK_INTERVAL: Duration = Duration::from_mins(1);
+
+pub(super) async fn run(backups: Arc<AutoBackups>, engine: Handle) -> anyhow::Result<()> {
+    backups.discard_unfinished().await;
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        // An installation that was emptied by mistake must not replace its backups.
+        if is_empty(&engine) {
+            continue;
+        }
+        let checkpoint = async {
+            let pings_until = engine.checkpoint_heartbeats().await?;
+            engine.checkpoint_uptime().await?;
+            Ok(pings_until)
+        };
+        backups.write_daily(engine.stores(), checkpoint).await;
+    }
+}
+
+/// Whether no project has a monitor or heartbeat.
+fn is_empty(engine: &Handle) -> bool {
+    engine.all_projects().iter().all(|project| {
+        let project = engine.in_project_of(project.id);
+        let directory = project.directory().read();
+        directory.monitor_count() + directory.heartbeat_count() == 0
+    })
+}

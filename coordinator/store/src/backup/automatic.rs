@@ -1,0 +1,247 @@
+//! Automatic backups of the embedded stores: one for each day of the week, and one from before each
+//! of the last two upgrades of the data format.
+//!
+//! Nobody has enabled them, so they must do no harm. A failure is only logged and shown by `doctor`,
+//! and changes no earlier daily file. The files omit the largest tables, which uptime does not use.
+
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use std::{fmt, fs, io};
+
+use vigilmon_common::storage::disk::MinFree;
+use vigilmon_common::time::Time;
+use vigilmon_runtime::clock::SharedClock;
+
+use self::partial::Partial;
+use super::Export;
+use super::file::Reader;
+use crate::Stores;
+use crate::history::day_of;
+use crate::keys::Keys;
+use crate::secret::{self, SecretKey};
+
+mod partial;
+
+/// Its name in the data directory.
+pub const DIRECTORY: &str = "auto-backups";
+/// Earlier formats have no history in their backups, and are not recorded in the data directory.
+pub(crate) const OLDEST_FORMAT: u32 = 14;
+/// Indexed by the day since the Unix epoch, which was a Thursday.
+const DAILY: [&str; 7] = [
+    "thursday.backup",
+    "friday.backup",
+    "saturday.backup",
+    "sunday.backup",
+    "monday.backup",
+    "tuesday.backup",
+    "wednesday.backup",
+];
+const DAILY_PARTIAL: &str = "daily.partial";
+const UPGRADE: &str = "before-upgrade.backup";
+const PREVIOUS_UPGRADE: &str = "before-upgrade.previous.backup";
+const UPGRADE_PARTIAL: &str = "before-upgrade.partial";
+/// Container health checks allow about 90 seconds for the whole start.
+const UPGRADE_TIMEOUT: Duration = Duration::from_secs(30);
+const SMALLER_BACKUPS: &str = "set --incident-retention and --audit-retention, or schedule your \
+    own backups and set --auto-backups false";
+
+/// Why a backup was not written.
+#[derive(Clone, Debug)]
+pub struct Failure {
+    pub cause: String,
+    pub remedy: String,
+}
+
+impl Failure {
+    fn new(cause: impl Into<String>, remedy: impl Into<String>) -> Self {
+        let (cause, remedy) = (cause.into(), remedy.into());
+        Self { cause, remedy }
+    }
+
+    fn interrupted() -> Self {
+        let remedy = "check whether the coordinator was killed or ran out of memory";
+        Self::new("the coordinator ended during the previous attempt", remedy)
+    }
+}
+
+impl<E: Into<anyhow::Error>> From<E> for Failure {
+    fn from(error: E) -> Self {
+        let remedy = "check the disk, and the owner and permissions of the data directory";
+        Self::new(format!("{:#}", error.into()), remedy)
+    }
+}
+
+/// The automatic backups of one data directory.
+pub struct AutoBackups {
+    data: PathBuf,
+    directory: PathBuf,
+    key_directory: PathBuf,
+    key: SecretKey,
+    min_free: MinFree,
+    clock: SharedClock,
+    last_attempt: Mutex<Attempt>,
+}
+
+/// This process's latest attempt at a daily backup.
+#[derive(Default)]
+struct Attempt {
+    day: Option<i64>,
+    failure: Option<Failure>,
+}
+
+/// What `doctor` reports.
+pub struct Status {
+    pub directory: PathBuf,
+    /// The time and path of the newest backup.
+    pub newest: Option<(Time, PathBuf)>,
+    /// Whether the directory has a copy of `secret.key`.
+    pub has_key: bool,
+    pub failure: Option<Failure>,
+}
+
+impl fmt::Debug for AutoBackups {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("AutoBackups").field(&self.directory).finish()
+    }
+}
+
+impl AutoBackups {
+    /// `data` is the canonical path of the data directory. Nothing is written yet.
+    pub fn new(data: &Path, keys: &Keys, min_free: MinFree, clock: SharedClock) -> Arc<Self> {
+        Arc::new(Self {
+            data: data.to_owned(),
+            directory: data.join(DIRECTORY),
+            key_directory: keys.directory.clone(),
+            key: keys.secret.clone(),
+            min_free,
+            clock,
+            last_attempt: Mutex::default(),
+        })
+    }
+
+    /// Counts a daily backup that the previous process left unfinished as today's failed attempt. It
+    /// may have exhausted the memory, so repeating it could cause a crash loop.
+    pub async fn discard_unfinished(&self) {
+        let path = self.directory.join(DAILY_PARTIAL);
+        if blocking(move || Ok(fs::remove_file(path)?)).await.is_ok() {
+            self.last_attempt().day = Some(day_of(self.clock.now()));
+            self.record(Err(Failure::interrupted()));
+        }
+    }
+
+    /// Makes one attempt per UTC date, unless that date has a backup. `checkpoint` stores what the
+    /// engine holds in memory, and returns the time up to which the heartbeats reflect all pings.
+    pub async fn write_daily(
+        self: &Arc<Self>,
+        stores: &Stores,
+        checkpoint: impl Future<Output = anyhow::Result<Time>>,
+    ) {
+        let now = self.clock.now();
+        let day = day_of(now);
+        if self.last_attempt().day.replace(day) == Some(day) {
+            return;
+        }
+        let name = DAILY[day.rem_euclid(7) as usize];
+        let write = async {
+            let path = self.directory.join(name);
+            let existing = blocking(move || Ok(Reader::open(&path).ok().flatten())).await?;
+            if existing.is_some_and(|(head, _)| day_of(Time::from_millis(head.made_ms)) == day) {
+                return Ok(());
+            }
+            let partial = Partial::create(self, DAILY_PARTIAL).await?;
+            let pings_until = checkpoint.await?;
+            let export = Export::of_running(stores.clone(), now, pings_until).await?;
+            let file = partial.complete(export, name, Duration::MAX).await?;
+            tracing::info!(file = %file.display(), "daily backup written");
+            Ok(())
+        };
+        self.record(write.await);
+    }
+
+    /// Backs up stores in their older `format`, unless opening them has required a repair.
+    pub(crate) async fn write_before_upgrade(
+        self: &Arc<Self>,
+        stores: &Stores,
+        format: u32,
+        is_unchanged: bool,
+    ) {
+        let write = async {
+            let deadline = self.clock.monotonic() + UPGRADE_TIMEOUT;
+            let directory = self.directory.clone();
+            blocking(move || prepare_upgrade(&directory)).await?;
+            if !is_unchanged {
+                let remedy = "to downgrade, use an earlier backup";
+                return Err(Failure::new("the stores needed a repair", remedy));
+            }
+            let partial = Partial::create(self, UPGRADE_PARTIAL).await?;
+            let export = Export::in_format(stores.clone(), format, self.clock.now()).await?;
+            partial.complete(export, UPGRADE, deadline).await
+        };
+        let (from, to) = (format, crate::FORMAT);
+        match write.await {
+            Ok(file) => {
+                tracing::info!(from, to, file = %file.display(), "upgrading the data format after a backup");
+            }
+            Err(Failure { cause, remedy }) => {
+                tracing::warn!(
+                    from,
+                    to,
+                    error = cause,
+                    remedy,
+                    "upgrading the data format without a backup"
+                );
+            }
+        }
+    }
+
+    /// Reads the header of each file, and therefore blocks.
+    #[must_use]
+    pub fn status(&self) -> Status {
+        let paths = DAILY.iter().chain(&[UPGRADE]);
+        let dated = paths
+            .map(|name| self.directory.join(name))
+            .filter_map(|path| Some((Time::from_millis(Reader::peek(&path)?.made_ms), path)));
+        Status {
+            directory: self.directory.clone(),
+            newest: dated.max(),
+            has_key: self.directory.join(secret::FILE).exists(),
+            failure: self.last_attempt().failure.clone(),
+        }
+    }
+
+    fn record(&self, result: Result<(), Failure>) {
+        if let Err(Failure { cause, remedy }) = &result {
+            tracing::warn!(error = cause, remedy, "daily backup failed");
+        }
+        self.last_attempt().failure = result.err();
+    }
+
+    fn last_attempt(&self) -> MutexGuard<'_, Attempt> {
+        self.last_attempt
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Renames the previous upgrade's backup, which must not be mistaken for this one's. Fails if an
+/// earlier start was killed during its backup, because that could happen at every start.
+fn prepare_upgrade(directory: &Path) -> Result<(), Failure> {
+    match fs::rename(directory.join(UPGRADE), directory.join(PREVIOUS_UPGRADE)) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
+        Ok(()) | Err(_) => {}
+    }
+    match fs::remove_file(directory.join(UPGRADE_PARTIAL)) {
+        Ok(()) => Err(Failure::interrupted()),
+        Err(_) => Ok(()),
+    }
+}
+
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
+) -> Result<T, Failure> {
+    tokio::task::spawn_blocking(work).await?
+}
+
+#[cfg(test)]
+mod tests;

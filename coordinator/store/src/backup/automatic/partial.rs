@@ -1,0 +1,157 @@
+//! Writes one automatic backup under a temporary name, and renames it once it is verified and the
+//! keys that restore it are in place.
+
+use std::fs::{self, DirBuilder, File};
+use std::io::Write as _;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use vigilmon_common::storage::disk::BackupLimit;
+use vigilmon_runtime::files;
+use zeroize::Zeroizing;
+
+use super::{AutoBackups, Failure, SMALLER_BACKUPS, blocking};
+use crate::backup::{self, Export};
+use crate::disk_space::DiskSpace;
+use crate::tables::Table;
+use crate::{keys, secret};
+
+/// An unfinished backup. Dropping it removes the file, so only a killed process leaves one behind.
+pub(super) struct Partial {
+    backups: Arc<AutoBackups>,
+    path: PathBuf,
+    file: Arc<File>,
+}
+
+impl Drop for Partial {
+    fn drop(&mut self) {
+        // A completed file has another name.
+        let _ = fs::remove_file(&self.path);
+    }
+}
+
+impl Partial {
+    pub(super) async fn create(backups: &Arc<AutoBackups>, name: &str) -> Result<Self, Failure> {
+        let (backups, path) = (Arc::clone(backups), backups.directory.join(name));
+        blocking(move || {
+            backups.check_key()?;
+            let mut options = File::options();
+            options.write(true).create(true).truncate(true).mode(0o600);
+            let directory = DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(&backups.directory);
+            let file = directory.and_then(|()| options.open(&path));
+            let file = file.with_context(|| format!("cannot create {}", path.display()))?;
+            Ok(Self {
+                backups,
+                path,
+                file: Arc::new(file),
+            })
+        })
+        .await
+    }
+
+    /// Writes the export, and returns the final path. `deadline` is on the monotonic clock.
+    pub(super) async fn complete(
+        self,
+        mut export: Export,
+        name: &str,
+        deadline: Duration,
+    ) -> Result<PathBuf, Failure> {
+        export
+            .tables
+            .retain(|it| !matches!(it, Table::Deliveries | Table::Month(_)));
+        while let Some(piece) = export.next_piece().await? {
+            if self.backups.clock.monotonic() > deadline {
+                return Err(Failure::new("the backup took too long", SMALLER_BACKUPS));
+            }
+            let (backups, file) = (Arc::clone(&self.backups), Arc::clone(&self.file));
+            blocking(move || backups.append(&file, &piece)).await?;
+        }
+        let (backups, file) = (Arc::clone(&self.backups), Arc::clone(&self.file));
+        let (from, to) = (self.path.clone(), backups.directory.join(name));
+        blocking(move || {
+            file.sync_all()?;
+            backup::read(&from, &backups.key)?;
+            backups.copy_keys()?;
+            fs::rename(from, &to)?;
+            File::open(&backups.directory)?.sync_all()?;
+            Ok(to)
+        })
+        .await
+    }
+}
+
+impl AutoBackups {
+    /// A backup is useless without its key, and the earlier backups need the copy that they have.
+    fn check_key(&self) -> Result<(), Failure> {
+        let [original, copy] =
+            [&self.key_directory, &self.directory].map(|it| it.join(secret::FILE));
+        let is_in_use = |path: &PathBuf| {
+            secret::load(path).is_ok_and(|(key, _)| key.derive(b"") == self.key.derive(b""))
+        };
+        if !is_in_use(&original) {
+            let cause = format!(
+                "{} is missing, or is not the key in use",
+                original.display()
+            );
+            let remedy = "restore the right secret.key, because the coordinator needs it to start";
+            return Err(Failure::new(cause, remedy));
+        }
+        if copy.exists() && !is_in_use(&copy) {
+            let (copy, original) = (copy.display(), original.display());
+            let remedy = format!(
+                "restore the right secret.key and restart the coordinator, or move {} aside to \
+                 begin new backups",
+                self.directory.display()
+            );
+            return Err(Failure::new(
+                format!("{copy} differs from {original}"),
+                remedy,
+            ));
+        }
+        Ok(())
+    }
+
+    fn append(&self, mut file: &File, piece: &[u8]) -> Result<(), Failure> {
+        let DiskSpace { bytes, inodes } = DiskSpace::measure(&self.directory)?;
+        let (written, more) = (file.metadata()?.len(), piece.len() as u64);
+        match self.min_free.backup_limit(bytes, inodes, written, more) {
+            None => Ok(file.write_all(piece)?),
+            Some(BackupLimit::Size) => Err(Failure::new(
+                "the backup would exceed 1% of the disk",
+                SMALLER_BACKUPS,
+            )),
+            Some(BackupLimit::FreeSpace) => Err(Failure::new(
+                "the disk has too little free space",
+                "free up space, or lower --min-free-space",
+            )),
+        }
+    }
+
+    /// Copies the keys that have changed, unless the operator keeps them apart from the data: in
+    /// another directory, behind a symbolic link or on another device.
+    fn copy_keys(&self) -> Result<(), Failure> {
+        self.check_key()?;
+        let device = self.data.metadata()?.dev();
+        for name in keys::FILES
+            .into_iter()
+            .filter(|_| self.key_directory == self.data)
+        {
+            let (from, to) = (self.data.join(name), self.directory.join(name));
+            let metadata = from.symlink_metadata();
+            if !metadata.is_ok_and(|it| it.is_file() && it.dev() == device) {
+                continue;
+            }
+            let contents = Zeroizing::new(fs::read(&from)?);
+            if fs::read(&to).map(Zeroizing::new).ok().as_ref() != Some(&contents) {
+                files::replace(&to, &contents, 0o600)?;
+            }
+        }
+        Ok(())
+    }
+}

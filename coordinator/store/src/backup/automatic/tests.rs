@@ -1,0 +1,245 @@
+use std::collections::BTreeMap;
+use std::os::unix::fs::{PermissionsExt, symlink};
+
+use tempfile::TempDir;
+use vigilmon_common::id::Epoch;
+use vigilmon_runtime::clock::Clock;
+
+use super::*;
+use crate::tests::samples;
+use crate::{Change, DataDir, FORMAT, backup, keys, open};
+
+const DAY: Duration = Duration::from_hours(24);
+/// Low enough for a nearly full test machine.
+const LITTLE: MinFree = MinFree::Bytes(1);
+
+/// Starts on a Monday.
+#[derive(Default)]
+struct TestClock {
+    elapsed: Mutex<Duration>,
+    /// Added at each reading of the monotonic clock.
+    drift: Mutex<Duration>,
+}
+
+impl Clock for TestClock {
+    fn now(&self) -> Time {
+        Time::parse_rfc3339("2027-01-04T12:00:00Z").unwrap() + *self.elapsed.lock().unwrap()
+    }
+
+    fn monotonic(&self) -> Duration {
+        let mut elapsed = self.elapsed.lock().unwrap();
+        *elapsed += *self.drift.lock().unwrap();
+        *elapsed
+    }
+}
+
+struct Fixture {
+    data: DataDir,
+    keys: Keys,
+    stores: Stores,
+    clock: Arc<TestClock>,
+    _directory: TempDir,
+}
+
+impl Fixture {
+    async fn start() -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let data = DataDir::open(directory.path()).unwrap();
+        let keys = Keys::open(data.path()).unwrap();
+        let (epoch, seal) = (Epoch::from_bytes([1; 16]), Arc::new(keys.secret.clone()));
+        let stores = open(&data, epoch, seal).await.unwrap().stores;
+        let monitor = Change::PutMonitor(Box::new(samples::monitor(1)));
+        stores.state.commit(vec![monitor]).await.unwrap();
+        Self {
+            data,
+            keys,
+            stores,
+            clock: Arc::default(),
+            _directory: directory,
+        }
+    }
+
+    /// The backups of a new process.
+    async fn restart(&self, min_free: MinFree) -> Arc<AutoBackups> {
+        let backups = AutoBackups::new(self.data.path(), &self.keys, min_free, self.clock.clone());
+        backups.discard_unfinished().await;
+        backups
+    }
+
+    /// Skips this time, and returns the cause if the latest attempt has then failed.
+    async fn daily(&self, backups: &Arc<AutoBackups>, after: Duration) -> Option<String> {
+        *self.clock.elapsed.lock().unwrap() += after;
+        backups
+            .write_daily(&self.stores, async { Ok(self.clock.now()) })
+            .await;
+        backups.status().failure.map(|it| it.cause)
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.data.path().join(DIRECTORY).join(name)
+    }
+
+    fn files(&self) -> BTreeMap<String, Vec<u8>> {
+        let entries = fs::read_dir(self.path("")).unwrap().map(Result::unwrap);
+        entries
+            .map(|it| {
+                (
+                    it.file_name().into_string().unwrap(),
+                    fs::read(it.path()).unwrap(),
+                )
+            })
+            .collect()
+    }
+
+    fn made_at(&self, name: &str) -> Time {
+        let (key, _) = secret::load(&self.path(secret::FILE)).unwrap();
+        backup::read(&self.path(name), &key).unwrap().made_at
+    }
+}
+
+#[tokio::test]
+async fn a_year_with_upgrades_leaves_nine_private_backups_and_the_keys() {
+    let fixture = Fixture::start().await;
+    let backups = fixture.restart(LITTLE).await;
+    let mut upgrades = Vec::new();
+    for day in 1..=364 {
+        assert_eq!(fixture.daily(&backups, DAY).await, None);
+        if day % 90 == 0 {
+            backups
+                .write_before_upgrade(&fixture.stores, FORMAT - 1, true)
+                .await;
+            upgrades.push(fixture.clock.now());
+        }
+    }
+    let now = fixture.clock.now();
+    assert_eq!(
+        backups.status().newest,
+        Some((now, fixture.path("monday.backup")))
+    );
+    assert_eq!(fixture.made_at("tuesday.backup"), now - DAY * 6);
+    assert_eq!(
+        [PREVIOUS_UPGRADE, UPGRADE].map(|it| fixture.made_at(it)),
+        upgrades[2..]
+    );
+    let files = fixture.files();
+    assert_eq!(files.len(), 9 + keys::FILES.len());
+    let mode = |name: &str| fixture.path(name).metadata().unwrap().permissions().mode() & 0o777;
+    assert!(mode("") == 0o700 && files.keys().all(|it| mode(it) == 0o600));
+}
+
+#[tokio::test]
+async fn a_file_is_replaced_unless_it_is_an_intact_backup_of_today() {
+    let (fixture, hour) = (Fixture::start().await, DAY / 24);
+    for (after, is_replaced) in [(Duration::ZERO, true), (hour, false), (DAY * 7 * 200, true)] {
+        fixture.daily(&fixture.restart(LITTLE).await, after).await;
+        assert_eq!(
+            fixture.made_at("monday.backup") == fixture.clock.now(),
+            is_replaced
+        );
+    }
+    let whole = &fixture.files()["monday.backup"];
+    fs::write(fixture.path("monday.backup"), &whole[..whole.len() - 1]).unwrap();
+    fixture.daily(&fixture.restart(LITTLE).await, hour).await;
+    assert_eq!(fixture.made_at("monday.backup"), fixture.clock.now());
+}
+
+#[tokio::test]
+async fn a_failed_backup_changes_no_file_and_is_retried_on_the_next_day() {
+    let fixture = Fixture::start().await;
+    fixture
+        .daily(&fixture.restart(LITTLE).await, Duration::ZERO)
+        .await;
+    let key = fixture.data.path().join(secret::FILE);
+    let (original, other) = (fs::read(&key).unwrap(), secret::new_key_file());
+    for cause in [
+        "free space",
+        "previous attempt",
+        "is missing",
+        "not the key in use",
+        "differs",
+    ] {
+        *fixture.clock.elapsed.lock().unwrap() += DAY * 7;
+        let (mut before, mut min_free) = (fixture.files(), LITTLE);
+        match cause {
+            "free space" => min_free = MinFree::Bytes(u64::MAX),
+            "previous attempt" => fs::write(fixture.path(DAILY_PARTIAL), "x").unwrap(),
+            "is missing" => fs::remove_file(&key).unwrap(),
+            "not the key in use" => fs::write(&key, &*other).unwrap(),
+            _ => {
+                fs::write(fixture.path(secret::FILE), &*other).unwrap();
+                before = fixture.files();
+            }
+        }
+        let backups = fixture.restart(min_free).await;
+        let failure = fixture.daily(&backups, Duration::ZERO).await.unwrap();
+        assert!(failure.contains(cause), "{failure}");
+        assert!(fixture.files() == before, "{cause}");
+        assert_eq!(key.exists(), cause != "is missing");
+
+        for path in [&key, &fixture.path(secret::FILE)] {
+            fs::write(path, &original).unwrap();
+        }
+        assert!(fixture.daily(&backups, DAY / 24).await.is_some());
+        let next = fixture.daily(&backups, DAY).await;
+        assert_eq!(next.is_none(), min_free == LITTLE, "{next:?}");
+        *fixture.clock.elapsed.lock().unwrap() += DAY * 6 - DAY / 24;
+    }
+}
+
+#[tokio::test]
+async fn a_canceled_backup_leaves_no_file() {
+    let fixture = Fixture::start().await;
+    let backups = fixture.restart(LITTLE).await;
+    let (started, has_started) = tokio::sync::oneshot::channel();
+    let checkpoint = async {
+        started.send(fixture.files().len()).unwrap();
+        std::future::pending().await
+    };
+    tokio::select! {
+        () = backups.write_daily(&fixture.stores, checkpoint) => unreachable!(),
+        files = has_started => assert_eq!(files, Ok(1)),
+    }
+    assert_eq!(fixture.files().len(), 0);
+}
+
+#[tokio::test]
+async fn an_upgrade_without_a_backup_leaves_no_older_file_under_its_name() {
+    for fault in ["killed", "slow", "repaired"] {
+        let fixture = Fixture::start().await;
+        let backups = fixture.restart(LITTLE).await;
+        backups
+            .write_before_upgrade(&fixture.stores, FORMAT - 2, true)
+            .await;
+        let mut expected = fixture.files();
+        let first = expected.remove(UPGRADE).unwrap();
+        expected.insert(PREVIOUS_UPGRADE.to_owned(), first);
+        match fault {
+            "killed" => fs::write(fixture.path(UPGRADE_PARTIAL), "x").unwrap(),
+            "slow" => *fixture.clock.drift.lock().unwrap() = UPGRADE_TIMEOUT * 2,
+            _ => {}
+        }
+        backups
+            .write_before_upgrade(&fixture.stores, FORMAT - 1, fault != "repaired")
+            .await;
+        assert!(fixture.files() == expected, "{fault}");
+    }
+}
+
+#[tokio::test]
+async fn keys_that_are_kept_apart_from_the_data_are_not_copied() {
+    let (mut fixture, elsewhere) = (Fixture::start().await, tempfile::tempdir().unwrap());
+    let link = fixture.data.path().join(secret::FILE);
+    fs::rename(&link, elsewhere.path().join(secret::FILE)).unwrap();
+    symlink(elsewhere.path().join(secret::FILE), &link).unwrap();
+    for expected in [
+        &["ca.key", "ca.pem", "monday.backup"][..],
+        &["monday.backup"],
+    ] {
+        fixture
+            .daily(&fixture.restart(LITTLE).await, Duration::ZERO)
+            .await;
+        assert_eq!(Vec::from_iter(fixture.files().into_keys()), expected);
+        fs::remove_dir_all(fixture.path("")).unwrap();
+        fixture.keys = Keys::open(elsewhere.path()).unwrap();
+    }
+}
