@@ -121,6 +121,38 @@ fn a_backup_is_restored_into_a_new_volume() {
 }
 
 #[test]
+fn the_backup_of_an_upgrade_is_restored_from_the_old_volume_and_from_a_copy() {
+    let host = Host::start();
+    let sample = concat!(env!("CARGO_MANIFEST_DIR"), "/samples/format-29/data.tar.gz");
+    host.sh(&format!(
+        "docker run --rm -i -v vigilmon-data:/var/lib/vigilmon vigilmon \
+         sh -c 'tar -xzo -C /var/lib/vigilmon --strip-components 1' <{sample}"
+    ));
+    run(&host, &documented("Run"));
+    let heartbeats = host.column("vigilmon", "heartbeat list", "name");
+    assert!(!heartbeats.is_empty());
+    host.sh("docker cp vigilmon:/var/lib/vigilmon/auto-backups .");
+
+    let blocks = docs::blocks("operations/docker.md", "sh");
+    let from_copy = blocks.iter().find(|it| it.contains("tar -c auto-backups"));
+    for command in [
+        documented("Downgrade").replace("OLD_IMAGE", "vigilmon"),
+        from_copy.unwrap().replace("monday", "before-upgrade"),
+    ] {
+        host.sh("docker rm -f vigilmon && docker volume rm -f vigilmon-restored");
+        host.sh(&command);
+        run(
+            &host,
+            &documented("Run").replace("vigilmon-data", "vigilmon-restored"),
+        );
+        assert_eq!(
+            host.column("vigilmon", "heartbeat list", "name"),
+            heartbeats
+        );
+    }
+}
+
+#[test]
 fn the_demo_runs_three_regions_on_loopback_only() {
     let host = Host::start();
     host.sh(&documented("Demo"));
