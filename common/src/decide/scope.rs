@@ -16,8 +16,8 @@
 //! rule it out even if every missing region voted Down, so they apply however few regions report.
 //! Otherwise, the incident would outlast its outage while a region is lost, and cover the next one.
 //!
-//! Nothing opens while fewer than k regions report. Nothing opens or closes on votes from summaries alone.
-//! [`super::flapping`] delays the last three rows, and [`super::pending`] the first three.
+//! Nothing opens while fewer than k regions report. Nothing opens or closes on votes from summaries
+//! alone. [`super::flapping`] delays the last three rows, and [`super::pending`] the first three.
 //!
 //! Manual actions, pauses and edits close incidents in [`super::manual`] and [`super::saved`].
 
@@ -242,6 +242,12 @@ impl MonitorState {
         let ended_at = self.durable.flapping.held_since.unwrap_or(now);
         let author = Author::default();
         self.close(Resolution::Unobserved, ended_at, author, now, effects);
+        // Otherwise, an agent's first failure after its return would continue the old streak, and
+        // open an incident that covers the whole absence.
+        let window = self.rules.window();
+        for voter in &mut self.voters {
+            voter.forget_expired_failures(now, window);
+        }
         true
     }
 

@@ -158,6 +158,13 @@ impl Voter {
         };
     }
 
+    /// Discards a failure streak whose vote has expired.
+    pub(super) fn forget_expired_failures(&mut self, now: Time, window: Duration) {
+        if !self.counts(now, window) && self.streak.as_ref().is_some_and(Streak::is_down) {
+            (self.streak, self.vote, self.renewed) = (None, None, false);
+        }
+    }
+
     /// Whether checks can be requested from the agent.
     pub(super) fn is_available(&self) -> bool {
         self.assigned && self.lost.is_none() && self.region_index.is_some() && !self.rejects

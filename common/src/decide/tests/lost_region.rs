@@ -107,6 +107,26 @@ fn the_next_outage_is_reported_with_and_without_the_lost_region() {
 }
 
 #[test]
+fn a_returning_agent_does_not_continue_the_failures_of_a_closed_incident() {
+    for is_down in [false, true] {
+        let mut world = outage(monitor(2));
+        world.set_status(VPS, AgentStatus::Lost(world.now));
+        world.home_reports(3600, UP);
+        assert_eq!(world.transitions(), [Narrowed, Resolved]);
+        let failed_at = world.now;
+        world.home_reports(150, if is_down { down() } else { UP });
+        world.set_status(VPS, AgentStatus::Connected);
+        world.report(VPS, &down());
+        assert_eq!(world.transitions(), []);
+        if is_down {
+            world.advance_with(secs(60), &[down(), down()]);
+            assert!(world.last_incident().started_at >= failed_at);
+            assert_eq!(world.transitions(), [Opened]);
+        }
+    }
+}
+
+#[test]
 fn the_incident_stays_global_without_a_minute_of_live_passes() {
     let mut world = outage_without_vps(monitor(2));
     for _ in 0..20 {
