@@ -398,6 +398,10 @@ fn add_durations(message: &mut Message, incident: &IncidentPart) {
         .unwrap_or_default();
     match incident.scope.as_str() {
         _ if incident.up_seconds.is_some() => message.add_fact("Flapping for", lasted),
+        // The target may have been up for most of this time.
+        _ if incident.resolution.as_deref() == Some("unobserved") => {
+            message.add_fact("Open for", lasted);
+        }
         "regional" => message.add_fact("Regional outage for", lasted),
         _ => message.add_fact("Down for", lasted),
     }
@@ -416,7 +420,7 @@ fn of_resolution(
 ) -> Message {
     let how = match incident.resolution.as_deref() {
         Some("recovered") | None => None,
-        Some("refuted") => Some("the other regions report that the target is up"),
+        Some("refuted") => Some("enough regions report that the target is up"),
         Some("unobserved") => {
             Some("the failing regions stopped reporting; recovery is unconfirmed")
         }

@@ -169,6 +169,8 @@ fn an_unobserved_resolution_is_not_labeled_up() {
         let text = Message::render(&body, &BTreeMap::new(), None).to_text();
         assert!(text.starts_with("CLOSED: "), "{text}");
         assert!(text.contains("\nClosed: "), "{text}");
+        let claims_downtime = text.contains("\nDown for: ");
+        assert_eq!(claims_downtime, resolution != Resolution::Unobserved);
     }
 }
 
