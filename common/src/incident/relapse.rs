@@ -123,7 +123,9 @@ impl Transition {
     }
 
     /// Whether it reports that a flapping monitor or heartbeat is down again.
-    pub(crate) fn is_relapse(&self) -> bool {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_relapse(&self) -> bool {
         let is_down = |evidence: &Evidence| {
             if let Some(facts) = &evidence.heartbeat {
                 return facts.state == HeartbeatStatus::Down;

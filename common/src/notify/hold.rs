@@ -86,7 +86,7 @@ pub(super) fn while_failing<'a>(
 }
 
 /// Holds a due outbox entry unless the checks confirm its incident. Evaluate it again when the
-/// checks change.
+/// checks change. [`is_passing`] overrides `checks`.
 #[must_use]
 pub fn await_checks(
     entry: &OutboxEntry,

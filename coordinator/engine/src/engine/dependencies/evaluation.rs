@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use vigilmon_common::id::{ChannelId, IncidentId, MonitorId, ProjectId};
-use vigilmon_common::incident::{Dependencies, Incident, Subject, TransitionKind};
+use vigilmon_common::incident::{Dependencies, Incident, Subject, Transition};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::notify::dependencies::{self, Ancestor, Observed, Outage, coverage};
 use vigilmon_common::notify::{audience, hold};
@@ -69,8 +69,10 @@ impl Evaluation {
     /// Marks an incident's held outbox entries for reevaluation, because a transition may cancel
     /// them, and a relapse releases those that "up for now" held.
     pub(in crate::engine) fn transition(&mut self, incident: &Incident) {
-        let kind = incident.transitions.last().map(|it| it.kind);
-        let is_relapse = kind == Some(TransitionKind::Flapping) && incident.up_since().is_none();
+        let is_relapse = incident
+            .transitions
+            .last()
+            .is_some_and(Transition::is_relapse);
         if is_relapse || dependencies::affects_held_rows(incident, &Dependencies::default()) {
             self.changed.push(incident.id);
         }

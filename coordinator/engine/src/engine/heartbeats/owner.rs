@@ -335,6 +335,7 @@ impl Owner {
             .map_or(&[][..], |entry| &entry.state.heartbeat().spec.notify);
         if let Some(open) = open.filter(|it| outbox_entry.subject == RowSubject::Incident(it.id)) {
             let routing = out.routing(&self.context, open.project());
+            // A heartbeat has no checks, so only its incident's flapping can hold the entry.
             if let Some(held) =
                 hold::await_checks(&outbox_entry, open, Checks::Failing, &routing, now)
             {
