@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 use vigilmon_engine::engine::{Actor, Handle, NewApiToken};
 use vigilmon_runtime::files;
 
+#[doc(hidden)]
+pub use vigilmon_api::api::fleet::BUILT_IN_LABEL;
+
 pub const FILE: &str = "context.toml";
 /// The file in the data directory with the agent tokens of `vigilmon up`, by region.
 pub const AGENTS_FILE: &str = "agents.toml";

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use vigilmon_common::name::Region;
-use vigilmon_coordinator::context::{AGENTS_FILE, LAST_REGIONS, write_private};
+use vigilmon_coordinator::context::{AGENTS_FILE, BUILT_IN_LABEL, LAST_REGIONS, write_private};
 use vigilmon_coordinator::engine::{Actor, CommandError, Handle};
 
 use crate::output;
@@ -63,7 +63,7 @@ pub(super) async fn tokens(
         if known.is_some_and(|record| record.region == *region) {
             continue;
         }
-        let label = "vigilmon up".to_owned();
+        let label = BUILT_IN_LABEL.to_owned();
         let created = engine
             .create_agent_token(Actor::coordinator(), region.clone(), label, None)
             .await?;
