@@ -107,10 +107,15 @@ fn detail(state: &v1::MonitorState) -> String {
         return String::new();
     }
     let (mut down, mut up, mut missing, mut declined) = (0, 0, 0, 0);
-    // The first reason of a region that votes down, or else the first of any region.
+    // The first reason of a region that votes down, or else the first of any region. A lost region's
+    // last failure is outdated while another region passes.
+    let passes = |it: &v1::RegionState| it.standing() == v1::Standing::Passing;
+    let is_passing = state.regions.iter().any(passes);
     let (mut down_reason, mut any_reason) = (None, None);
     for region in &state.regions {
-        any_reason = any_reason.or(region.reason.as_ref());
+        if !is_passing || region.standing() != v1::Standing::Stale {
+            any_reason = any_reason.or(region.reason.as_ref());
+        }
         match region.standing() {
             _ if region.declined => declined += 1,
             v1::Standing::Failing => {
@@ -173,6 +178,17 @@ mod tests {
         };
         assert_eq!(detail_of(v1::MonitorStatus::Unknown), "3 missing");
         assert_eq!(detail_of(v1::MonitorStatus::Paused), "");
+    }
+
+    #[test]
+    fn the_last_failure_of_a_lost_region_is_omitted_while_another_passes() {
+        let mut state = v1::MonitorState::default();
+        state.regions.resize(2, v1::RegionState::default());
+        state.regions[0].set_standing(v1::Standing::Stale);
+        state.regions[0].reason.get_or_insert_default().text = "timeout".to_owned();
+        assert_eq!(detail(&state), "2 missing: timeout");
+        state.regions[1].set_standing(v1::Standing::Passing);
+        assert_eq!(detail(&state), "1 up, 1 missing");
     }
 
     #[test]
