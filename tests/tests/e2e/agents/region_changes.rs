@@ -48,6 +48,16 @@ fn an_outage_is_notified_although_regions_without_agents_prevent_a_quorum() {
     operator.get("/monitors/site").shows("Quorum warning");
     fixture.cli.ok(&["region", "unassign", "vacant"]);
     fixture.wait_for("incident.opened", "site");
+
+    // The monitor's own incident now covers the outage.
+    let shows = |text: &str| operator.get("/").body.contains(text);
+    wait::until_true_slow("the system incident has closed", WAIT_TIMEOUT, || {
+        !shows("down in every reporting region")
+    });
+    fixture.cli.ok(&["region", "assign", "vacant"]);
+    wait::until_true_slow("the headline reports the outage", WAIT_TIMEOUT, || {
+        shows("1 of 2 monitors is down in every reporting region")
+    });
 }
 
 #[test]

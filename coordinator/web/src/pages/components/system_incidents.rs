@@ -1,6 +1,7 @@
 //! Open system incidents, for the banner on the overview and for the pages of their subjects.
 
 use std::collections::HashSet;
+use std::slice;
 
 use vigilmon_api::api::Viewer;
 use vigilmon_common::fleet::unjudged::outages::monitors_of;
@@ -13,11 +14,15 @@ const LISTED_MAX: usize = 5;
 /// The words for monitors in an outage without a quorum.
 pub(crate) const OUTAGE_LABEL: &str = "down in every reporting region";
 
-/// The names of the monitors in the open outages without a quorum. While such a monitor is failing,
-/// it has the color for down, although its status is unknown.
+/// The names of the monitors in the open outages without a quorum, and of those whose own incident
+/// would cover such an outage. While one is failing, it has the color for down, although its status
+/// is unknown.
 pub(crate) fn outages_without_quorum(ctx: &Viewer) -> HashSet<String> {
-    let open = ctx.incidents(true);
-    let monitors = open.iter().filter_map(|it| monitors_of(it));
+    let (open, now) = (ctx.incidents(true), ctx.now());
+    let monitors = open.iter().filter_map(|it| match &it.subject {
+        Subject::Monitor(facts) => it.reports_outage(now).then(|| slice::from_ref(&facts.name)),
+        Subject::System(_) => monitors_of(it),
+    });
     monitors.flatten().cloned().collect()
 }
 
