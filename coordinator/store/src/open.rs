@@ -83,7 +83,7 @@ pub enum OpenError {
 
 /// The cause, followed by one remedy per line, starting with the one that loses the least.
 fn explain(store: &str, cause: &str, data: &Path, backup: Option<&Path>) -> String {
-    let old = format!("{}.old", data.display());
+    let old = unused_name(data);
     let (file, newest) = match backup.map(|it| it.strip_prefix(data).unwrap_or(it)) {
         Some(name) => (
             Path::new(&old).join(name).display().to_string(),
@@ -98,12 +98,14 @@ fn explain(store: &str, cause: &str, data: &Path, backup: Option<&Path>) -> Stri
     let (problem, recover) = if is_incomplete {
         (
             format!("{cause}\nThe directory was copied while in use, or a file is damaged."),
-            "Start once with --recover to keep all readable data.".to_owned(),
+            "Start once with --recover to keep all readable data. The latest changes can be lost."
+                .to_owned(),
         )
     } else if cause.starts_with(UNREADABLE) {
         (
             cause.to_owned(),
-            "Start once with --recover to drop the damaged files.".to_owned(),
+            "Start once with --recover to drop the damaged files. This loses the history in them."
+                .to_owned(),
         )
     } else {
         let recover = format!(
@@ -131,7 +133,19 @@ fn explain(store: &str, cause: &str, data: &Path, backup: Option<&Path>) -> Stri
                 .to_owned(),
         );
     }
+    lines.push(
+        "For containers and separate keys, see docs/operations/backup-and-restore.md.".to_owned(),
+    );
     lines.join("\n")
+}
+
+/// A name to which the data directory can be moved. `mv` would nest it in an existing directory.
+fn unused_name(data: &Path) -> String {
+    let mut name = format!("{}.old", data.display());
+    while Path::new(&name).exists() {
+        name += ".old";
+    }
+    name
 }
 
 /// The open stores and the loaded state.
