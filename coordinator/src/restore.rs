@@ -21,7 +21,7 @@ use vigilmon_store::backup::Backup;
 use vigilmon_store::key_trial::KeyTrial;
 use vigilmon_store::secret::SecretKey;
 use vigilmon_store::tls::{CA_FILE, CA_KEY_FILE};
-use vigilmon_store::{State, backup, secret};
+use vigilmon_store::{State, secret};
 
 use crate::context::{AGENTS_FILE, LAST_REGIONS, TOKEN_FILES};
 
@@ -94,7 +94,7 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
 /// Verifies the backup, and that the key from this directory belongs to it.
 fn read_backup(file: &Path, directory: &Path, key: SecretKey) -> anyhow::Result<Backup> {
     let trial = KeyTrial::new(key);
-    let read = backup::read(file, &trial).inspect(|it| trial.try_secrets(&it.state));
+    let read = trial.read_backup(file);
     anyhow::ensure!(
         !trial.is_wrong_key(),
         "{} does not decrypt the secrets in {}; use --keys to specify the directory with the \

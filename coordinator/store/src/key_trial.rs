@@ -3,8 +3,10 @@
 //! A wrong key makes monitors unreadable, which looks like a version mismatch. Other secrets are
 //! decrypted only when they are used, so without monitors it would not be noticed at all.
 
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
+use crate::backup::{self, Backup, RestoreError};
 use crate::secret::{OpenError, SecretKey};
 use crate::{Seal, SealError, State};
 
@@ -25,8 +27,13 @@ impl KeyTrial {
         }
     }
 
+    /// Reads a backup, and tries all its secrets.
+    pub fn read_backup(&self, file: &Path) -> Result<Backup, RestoreError> {
+        backup::read(file, self).inspect(|it| self.try_secrets(&it.state))
+    }
+
     /// Tries the secrets that loading the state does not decrypt.
-    pub fn try_secrets(&self, state: &State) {
+    fn try_secrets(&self, state: &State) {
         let channels = state.channels.values().flat_map(|it| it.kind.secrets());
         let smtp = state.settings.smtp.iter().map(|it| &it.url);
         let tokens = state.heartbeats.values().flat_map(|it| &it.tokens);

@@ -111,7 +111,8 @@ impl Keys {
         tracing::warn!(
             file = %path.display(),
             "created a new secret.key because it was missing; channels with secrets cannot deliver \
-             until you restore the original file and restart, or enter their secrets again"
+             until you restore the original file (see auto-backups) and restart, or enter their \
+             secrets again"
         );
         Ok(())
     }

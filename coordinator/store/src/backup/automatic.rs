@@ -5,7 +5,7 @@
 //! and changes no earlier daily file. The files omit the largest tables, which uptime does not use.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use std::{fmt, fs, io};
 
@@ -17,6 +17,7 @@ use self::partial::Partial;
 use super::Export;
 use super::file::Reader;
 use crate::Stores;
+use crate::disk_space::DiskSpace;
 use crate::history::day_of;
 use crate::keys::Keys;
 use crate::secret::{self, SecretKey};
@@ -79,8 +80,11 @@ pub struct AutoBackups {
     key_directory: PathBuf,
     key: SecretKey,
     min_free: MinFree,
+    measure: fn(&Path) -> io::Result<DiskSpace>,
     clock: SharedClock,
     last_attempt: Mutex<Attempt>,
+    /// Set if this process has upgraded the data format without a backup.
+    upgrade_failure: OnceLock<Failure>,
 }
 
 /// This process's latest attempt at a daily backup.
@@ -97,7 +101,10 @@ pub struct Status {
     pub newest: Option<(Time, PathBuf)>,
     /// Whether the directory has a copy of `secret.key`.
     pub has_key: bool,
+    /// Why the latest daily backup failed.
     pub failure: Option<Failure>,
+    /// Why this process has upgraded the data format without a backup.
+    pub upgrade_failure: Option<Failure>,
 }
 
 impl fmt::Debug for AutoBackups {
@@ -115,8 +122,10 @@ impl AutoBackups {
             key_directory: keys.directory.clone(),
             key: keys.secret.clone(),
             min_free,
+            measure: DiskSpace::measure,
             clock,
             last_attempt: Mutex::default(),
+            upgrade_failure: OnceLock::new(),
         })
     }
 
@@ -183,7 +192,8 @@ impl AutoBackups {
             Ok(file) => {
                 tracing::info!(from, to, file = %file.display(), "upgrading the data format after a backup");
             }
-            Err(Failure { cause, remedy }) => {
+            Err(failure) => {
+                let Failure { cause, remedy } = self.upgrade_failure.get_or_init(|| failure);
                 tracing::warn!(
                     from,
                     to,
@@ -207,6 +217,7 @@ impl AutoBackups {
             newest: dated.max(),
             has_key: self.directory.join(secret::FILE).exists(),
             failure: self.last_attempt().failure.clone(),
+            upgrade_failure: self.upgrade_failure.get().cloned(),
         }
     }
 

@@ -712,7 +712,7 @@ pub(super) fn down(monitor: u64, agent: u64, started: Time) -> RegionResult {
     failed
 }
 
-pub(super) fn audit(n: u64) -> AuditEntry {
+pub(crate) fn audit(n: u64) -> AuditEntry {
     AuditEntry {
         place: PendingId {
             commit: CommitNo(n),
@@ -728,7 +728,7 @@ pub(super) fn audit(n: u64) -> AuditEntry {
     }
 }
 
-pub(super) fn delivery(n: u64, channel: u64) -> DeliveryRecord {
+pub(crate) fn delivery(n: u64, channel: u64) -> DeliveryRecord {
     DeliveryRecord {
         row: n,
         key: format!("key-{n}"),

@@ -117,6 +117,15 @@ pub(super) fn backups(status: Option<automatic::Status>, now: Time) -> Finding {
         );
         return finding("backups", FindingLevel::Warn, text, &remedy);
     }
+    if let Some(failure) = status.upgrade_failure {
+        let text = format!(
+            "the data format was upgraded without a backup: {}",
+            failure.cause
+        );
+        let remedy = "to be able to downgrade, copy a backup from before the upgrade out of \
+            auto-backups within a week; this warning lasts until the next restart";
+        return finding("backups", FindingLevel::Warn, text, remedy);
+    }
     let keys = if status.has_key { "" } else { " and the keys" };
     ok(match newest {
         Some(newest) => format!("{newest}; copy its directory{keys} to another host"),

@@ -4,7 +4,7 @@
 use std::fs::{self, DirBuilder, File};
 use std::io::Write as _;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,8 +14,9 @@ use vigilmon_runtime::files;
 use zeroize::Zeroizing;
 
 use super::{AutoBackups, Failure, SMALLER_BACKUPS, blocking};
-use crate::backup::{self, Export};
+use crate::backup::Export;
 use crate::disk_space::DiskSpace;
+use crate::key_trial::KeyTrial;
 use crate::tables::Table;
 use crate::{keys, secret};
 
@@ -76,7 +77,7 @@ impl Partial {
         let (from, to) = (self.path.clone(), backups.directory.join(name));
         blocking(move || {
             file.sync_all()?;
-            backup::read(&from, &backups.key)?;
+            backups.verify(&from)?;
             backups.copy_keys()?;
             fs::rename(from, &to)?;
             File::open(&backups.directory)?.sync_all()?;
@@ -117,8 +118,23 @@ impl AutoBackups {
         Ok(())
     }
 
+    /// Applies the checks of a restore.
+    fn verify(&self, file: &Path) -> Result<(), Failure> {
+        let trial = KeyTrial::new(self.key.clone());
+        trial.read_backup(file)?;
+        if trial.is_wrong_key() {
+            let remedy = "restore the right secret.key and restart the coordinator, or enter the \
+                channel secrets again and rotate the ping URLs";
+            return Err(Failure::new(
+                "secret.key decrypts none of the stored secrets",
+                remedy,
+            ));
+        }
+        Ok(())
+    }
+
     fn append(&self, mut file: &File, piece: &[u8]) -> Result<(), Failure> {
-        let DiskSpace { bytes, inodes } = DiskSpace::measure(&self.directory)?;
+        let DiskSpace { bytes, inodes } = (self.measure)(&self.directory)?;
         let (written, more) = (file.metadata()?.len(), piece.len() as u64);
         match self.min_free.backup_limit(bytes, inodes, written, more) {
             None => Ok(file.write_all(piece)?),

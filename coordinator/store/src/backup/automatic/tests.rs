@@ -6,8 +6,10 @@ use vigilmon_common::id::Epoch;
 use vigilmon_runtime::clock::Clock;
 
 use super::*;
-use crate::tests::samples;
-use crate::{Change, DataDir, FORMAT, backup, keys, open};
+use crate::history::month_of;
+use crate::tables::Table;
+use crate::tests::samples::{self, DAY_START};
+use crate::{Change, DataDir, FORMAT, HistoryRecord, backup, keys, open};
 
 const DAY: Duration = Duration::from_hours(24);
 /// Low enough for a nearly full test machine.
@@ -97,6 +99,12 @@ impl Fixture {
     }
 }
 
+fn small_disk(directory: &Path) -> io::Result<DiskSpace> {
+    let mut space = DiskSpace::measure(directory)?;
+    (space.bytes.free, space.bytes.total) = (10_000, 10_000);
+    Ok(space)
+}
+
 #[tokio::test]
 async fn a_year_with_upgrades_leaves_nine_private_backups_and_the_keys() {
     let fixture = Fixture::start().await;
@@ -128,6 +136,40 @@ async fn a_year_with_upgrades_leaves_nine_private_backups_and_the_keys() {
 }
 
 #[tokio::test]
+async fn a_backup_omits_the_delivery_log_and_the_summaries() {
+    let fixture = Fixture::start().await;
+    let (history, now) = (&fixture.stores.history, DAY_START + DAY);
+    let records = vec![
+        HistoryRecord::Audit(samples::audit(1)),
+        HistoryRecord::Delivery(samples::delivery(1, 1)),
+    ];
+    history.record(records).await.unwrap();
+    let group = history.append(&[samples::up(1, 1, DAY_START)]).await;
+    history.seal(group.unwrap(), now).await.unwrap();
+    while history.summarise(now).await.unwrap() {}
+    fixture.daily(&fixture.restart(LITTLE).await, DAY).await;
+
+    let (into, epoch) = (tempfile::tempdir().unwrap(), Epoch::from_bytes([2; 16]));
+    let read = backup::read(&fixture.path("tuesday.backup"), &fixture.keys.secret).unwrap();
+    read.restore(into.path(), &[], epoch).unwrap();
+    let (data, seal) = (
+        DataDir::open(into.path()).unwrap(),
+        Arc::new(fixture.keys.secret.clone()),
+    );
+    let restored = open(&data, epoch, seal).await.unwrap().stores;
+    for table in [
+        Table::Audit,
+        Table::Deliveries,
+        Table::Month(month_of(DAY_START)),
+    ] {
+        for (stores, expected) in [(&fixture.stores, true), (&restored, table == Table::Audit)] {
+            let page = stores.history.persistent().unwrap().page(table, Vec::new());
+            assert_eq!(!page.await.unwrap().is_empty(), expected, "{table:?}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn a_file_is_replaced_unless_it_is_an_intact_backup_of_today() {
     let (fixture, hour) = (Fixture::start().await, DAY / 24);
     for (after, is_replaced) in [(Duration::ZERO, true), (hour, false), (DAY * 7 * 200, true)] {
@@ -153,6 +195,7 @@ async fn a_failed_backup_changes_no_file_and_is_retried_on_the_next_day() {
     let (original, other) = (fs::read(&key).unwrap(), secret::new_key_file());
     for cause in [
         "free space",
+        "1% of the disk",
         "previous attempt",
         "is missing",
         "not the key in use",
@@ -162,6 +205,7 @@ async fn a_failed_backup_changes_no_file_and_is_retried_on_the_next_day() {
         let (mut before, mut min_free) = (fixture.files(), LITTLE);
         match cause {
             "free space" => min_free = MinFree::Bytes(u64::MAX),
+            "1% of the disk" => {}
             "previous attempt" => fs::write(fixture.path(DAILY_PARTIAL), "x").unwrap(),
             "is missing" => fs::remove_file(&key).unwrap(),
             "not the key in use" => fs::write(&key, &*other).unwrap(),
@@ -170,7 +214,11 @@ async fn a_failed_backup_changes_no_file_and_is_retried_on_the_next_day() {
                 before = fixture.files();
             }
         }
-        let backups = fixture.restart(min_free).await;
+        let mut backups = fixture.restart(min_free).await;
+        let is_disk_small = cause == "1% of the disk";
+        if is_disk_small {
+            Arc::get_mut(&mut backups).unwrap().measure = small_disk;
+        }
         let failure = fixture.daily(&backups, Duration::ZERO).await.unwrap();
         assert!(failure.contains(cause), "{failure}");
         assert!(fixture.files() == before, "{cause}");
@@ -181,9 +229,27 @@ async fn a_failed_backup_changes_no_file_and_is_retried_on_the_next_day() {
         }
         assert!(fixture.daily(&backups, DAY / 24).await.is_some());
         let next = fixture.daily(&backups, DAY).await;
-        assert_eq!(next.is_none(), min_free == LITTLE, "{next:?}");
+        assert_eq!(
+            next.is_none(),
+            min_free == LITTLE && !is_disk_small,
+            "{next:?}"
+        );
         *fixture.clock.elapsed.lock().unwrap() += DAY * 6 - DAY / 24;
     }
+}
+
+#[tokio::test]
+async fn a_backup_that_a_restore_would_reject_for_its_key_fails() {
+    let fixture = Fixture::start().await;
+    let mut heartbeat = samples::heartbeat(2);
+    heartbeat.tokens[0].sealed = secret::generate().0.seal(b"token");
+    let changes = vec![
+        Change::RemoveMonitor(samples::monitor_id(1)),
+        Change::PutHeartbeat(Box::new(heartbeat)),
+    ];
+    fixture.stores.state.commit(changes).await.unwrap();
+    let failure = fixture.daily(&fixture.restart(LITTLE).await, DAY).await;
+    assert!(failure.unwrap().contains("decrypts none"));
 }
 
 #[tokio::test]
@@ -222,6 +288,8 @@ async fn an_upgrade_without_a_backup_leaves_no_older_file_under_its_name() {
             .write_before_upgrade(&fixture.stores, FORMAT - 1, fault != "repaired")
             .await;
         assert!(fixture.files() == expected, "{fault}");
+        fixture.daily(&backups, DAY).await;
+        assert!(backups.status().upgrade_failure.is_some(), "{fault}");
     }
 }
 
