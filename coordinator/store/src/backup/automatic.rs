@@ -139,8 +139,8 @@ impl AutoBackups {
         }
     }
 
-    /// Makes one attempt per UTC date, unless that date has a backup. `checkpoint` stores what the
-    /// engine holds in memory, and returns the time up to which the heartbeats reflect all pings.
+    /// Writes the backup of this UTC date, unless it exists or has failed. `checkpoint` stores what
+    /// the engine holds in memory, and returns the time up to which the heartbeats reflect all pings.
     pub async fn write_daily(
         self: &Arc<Self>,
         stores: &Stores,
@@ -148,14 +148,19 @@ impl AutoBackups {
     ) {
         let now = self.clock.now();
         let day = day_of(now);
-        if self.last_attempt().day.replace(day) == Some(day) {
+        let is_repeated = self.last_attempt().day.replace(day) == Some(day);
+        if is_repeated && self.last_attempt().failure.is_some() {
             return;
         }
         let name = DAILY[day.rem_euclid(7) as usize];
         let write = async {
             let path = self.directory.join(name);
-            let existing = blocking(move || Ok(Reader::open(&path).ok().flatten())).await?;
-            if existing.is_some_and(|(head, _)| day_of(Time::from_millis(head.made_ms)) == day) {
+            // Verifying the checksum reads the whole file, so do that only once a day.
+            let exists = move || match is_repeated {
+                true => Ok(path.exists()),
+                false => Ok(is_intact_backup_of(&path, day)),
+            };
+            if blocking(exists).await? {
                 return Ok(());
             }
             let partial = Partial::create(self, DAILY_PARTIAL).await?;
@@ -233,6 +238,11 @@ impl AutoBackups {
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn is_intact_backup_of(path: &Path, day: i64) -> bool {
+    let opened = Reader::open(path).ok().flatten();
+    opened.is_some_and(|(head, _)| day_of(Time::from_millis(head.made_ms)) == day)
 }
 
 /// Renames the previous upgrade's backup, which must not be mistaken for this one's. Fails if an

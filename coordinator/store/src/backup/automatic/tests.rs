@@ -181,7 +181,12 @@ async fn a_file_is_replaced_unless_it_is_an_intact_backup_of_today() {
     }
     let whole = &fixture.files()["monday.backup"];
     fs::write(fixture.path("monday.backup"), &whole[..whole.len() - 1]).unwrap();
-    fixture.daily(&fixture.restart(LITTLE).await, hour).await;
+    let backups = fixture.restart(LITTLE).await;
+    fixture.daily(&backups, hour).await;
+    fixture.daily(&backups, hour).await;
+    assert_eq!(fixture.made_at("monday.backup"), fixture.clock.now() - hour);
+    fs::remove_dir_all(fixture.path("")).unwrap();
+    fixture.daily(&backups, hour).await;
     assert_eq!(fixture.made_at("monday.backup"), fixture.clock.now());
 }
 
