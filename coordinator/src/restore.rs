@@ -20,7 +20,7 @@ use vigilmon_runtime::random;
 use vigilmon_store::backup::Backup;
 use vigilmon_store::key_trial::KeyTrial;
 use vigilmon_store::secret::SecretKey;
-use vigilmon_store::tls::{CA_FILE, CA_KEY_FILE};
+use vigilmon_store::tls::{Authority, CA_FILE, CA_KEY_FILE};
 use vigilmon_store::{State, secret};
 
 use crate::context::{AGENTS_FILE, LAST_REGIONS, TOKEN_FILES};
@@ -28,7 +28,7 @@ use crate::context::{AGENTS_FILE, LAST_REGIONS, TOKEN_FILES};
 /// Restore a backup into an empty data directory (stop the coordinator first)
 #[derive(Args, Debug)]
 pub struct RestoreArgs {
-    /// Backup file created by `vigilmon backup`
+    /// Backup file from auto-backups, or one created by `vigilmon backup`
     file: PathBuf,
     /// Data directory to restore into; it must be empty or not exist yet
     #[arg(long, value_name = "DIR", env = "VIGILMON_DATA")]
@@ -45,6 +45,11 @@ pub struct RestoreArgs {
 /// The backup or key is invalid, the directory is not empty, or a write fails. Only a failed write
 /// leaves files behind.
 pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
+    anyhow::ensure!(
+        !args.file.is_dir(),
+        "{} is a directory; specify one of the backup files in it",
+        args.file.display()
+    );
     let directory = key_directory(&args.file, args.keys.as_deref())?;
     let (key, is_exposed) = secret::load(&directory.join(secret::FILE))?;
     let read = read_backup(&args.file, directory, key)?;
@@ -79,7 +84,8 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<String> {
         let contents = format!("{LAST_REGIONS} = \"{}\"\n", regions.join(","));
         files.push((AGENTS_FILE, contents.into_bytes()));
         summary += &format!(
-            "`vigilmon up` will run these regions: {}\n",
+            "`vigilmon up` will run these regions: {}\n\
+             Their earlier agents will be listed as lost. Revoke them on the Agents page.\n",
             regions.join(", ")
         );
     }
@@ -102,7 +108,8 @@ fn read_backup(file: &Path, directory: &Path, key: SecretKey) -> anyhow::Result<
         directory.join(secret::FILE).display(),
         file.display()
     );
-    Ok(read?)
+    // The message already includes its source.
+    read.map_err(|error| anyhow::anyhow!("{error}"))
 }
 
 /// The regions that `vigilmon up` ran, according to its agent tokens.
@@ -131,8 +138,9 @@ fn key_warnings(directory: &Path, data: &Path, is_exposed: bool) -> Vec<String> 
     let exposed = is_exposed.then(|| {
         format!("secret.key in {keys} is accessible to other users; restrict or delete that copy")
     });
-    let missing = match [CA_FILE, CA_KEY_FILE].map(|name| directory.join(name).exists()) {
-        [_, true] => None,
+    let unusable = match [CA_FILE, CA_KEY_FILE].map(|name| directory.join(name).exists()) {
+        [true, true] => Authority::open(directory).err().map(|it| it.to_string()),
+        [false, true] => None,
         [true, false] => Some(format!(
             "ca.key is missing from {keys}, and the coordinator does not start without it; copy it \
              to {data}"
@@ -142,7 +150,7 @@ fn key_warnings(directory: &Path, data: &Path, is_exposed: bool) -> Vec<String> 
              creates a new CA, which every remote agent and CLI rejects"
         )),
     };
-    exposed.into_iter().chain(missing).collect()
+    exposed.into_iter().chain(unusable).collect()
 }
 
 /// The key directory: the specified one, or else the backup's.

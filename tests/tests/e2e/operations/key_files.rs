@@ -73,7 +73,7 @@ fn a_start_that_succeeds_without_its_key_reports_the_channels_that_need_it() {
 }
 
 #[test]
-fn a_restore_warns_about_exposed_and_missing_key_files() {
+fn a_restore_warns_about_exposed_missing_and_corrupt_key_files() {
     let (up, file) = backed_up(CHANNEL);
     for (name, expected) in [
         ("secret.key", "ca.pem and ca.key are missing"),
@@ -93,4 +93,12 @@ fn a_restore_warns_about_exposed_and_missing_key_files() {
         let restored = fs::metadata(data.join(name)).unwrap();
         assert_eq!(restored.permissions().mode() & 0o777, 0o600);
     }
+    fs::write(up.folder().join("ca.key"), "truncated").unwrap();
+    let (code, stderr) = restore(&file, &up.folder().join("corrupt"), None);
+    assert!(
+        code == 0 && stderr.contains("ca.key is corrupt"),
+        "{stderr}"
+    );
+    let (code, stderr) = restore(up.folder(), &up.folder().join("none"), None);
+    assert!(code == 1 && stderr.contains("is a directory"), "{stderr}");
 }
