@@ -49,7 +49,7 @@ fn a_monitor_leads_with_its_charts_and_its_incident_compares_the_regions() {
         "document.querySelector('.trend .plot').getBoundingClientRect().bottom <= 800",
     );
     assert!(browser.text(".figures").contains("Detection time"));
-    assert!(browser.text(".warnings").contains("set failures to 3"));
+    assert!(browser.text(".facts .wide").contains("set failures to 3"));
     assert_eq!(browser.text(".description"), "Takes orders");
     browser.press(".trend .plot");
     wait_for_text(&browser, ".trend output.shown", "p95");
