@@ -85,6 +85,9 @@ fn two_notices_are_resolved_and_corrected_separately() {
     browser.press("#post-update");
     wait_for_value(&browser, "#notice-title", "Search");
     post(&browser, 2, "Results are slwo.");
+    wait_for_value(&browser, "#post [name=notice]", "2");
+    browser.press("#notice-title-hint a");
+    wait_for_value(&browser, "#notice-title", "");
     let offered = "[...document.getElementById('notice-title').list.options].map(it => it.value)";
     assert_eq!(browser.eval(offered), json!(["Search", ORDERS]));
 

@@ -109,7 +109,7 @@ pub async fn create_post(
     })
 }
 
-pub(crate) async fn validate_post(ctx: &Editor, request: v1::CreatePostRequest) -> Result<()> {
+pub async fn validate_post(ctx: &Editor, request: v1::CreatePostRequest) -> Result<()> {
     new_post(ctx, &request.r#ref, request.post).map(drop)
 }
 

@@ -11,7 +11,7 @@ use vigilmon_common::plural::counted;
 use vigilmon_common::status_page::notice::Affected;
 use vigilmon_common::status_page::{Component, Inactivity, Language, PostStatus, StatusPage};
 
-use super::posts::{EditForm, NoticeRow, PostForm};
+use super::posts::{EditForm, NoticeRow, PostForm, needs_title};
 use super::{LIST, Row};
 use crate::pages::components::format::HtmlTime;
 use crate::pages::components::params::Params;
@@ -59,6 +59,7 @@ struct DetailPage {
     entries: Vec<Entry>,
     impact_fields: Vec<ImpactField>,
     post_form: PostForm,
+    is_title_optional: bool,
     submit_label: String,
     edit_form: EditForm,
     open: Vec<NoticeRow>,
@@ -122,6 +123,7 @@ pub(super) fn respond(
     };
     let affected = details.affected(&one.posts);
     let page = DetailPage {
+        is_title_optional: post_form.notice.is_none() && !needs_title(&details, &one.posts),
         submit_label,
         frame,
         snippets: snippets(&row.url, &one.page),

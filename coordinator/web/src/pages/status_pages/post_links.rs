@@ -95,8 +95,9 @@ pub(super) fn notice_form_path(
     recovered: &[MonitorId],
 ) -> String {
     let recovered = Vec::from_iter(recovered.iter().map(|id| format!("&recovered={id}"))).concat();
-    format!(
-        "{page}?notice={notice}&status={}{recovered}#new-post",
-        status.as_str()
-    )
+    format!("{page}{}{recovered}#new-post", notice_query(notice, status))
+}
+
+pub(super) fn notice_query(notice: u64, status: PostStatus) -> String {
+    format!("?notice={notice}&status={}", status.as_str())
 }

@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use serde::Deserialize;
 use vigilmon_api::api;
-use vigilmon_api::api::{Editor, PublicPage};
+use vigilmon_api::api::{Editor, PublicPage, Viewer};
 use vigilmon_api::markdown::Markdown;
 use vigilmon_api::texts::Texts;
 use vigilmon_common::problem::Problems;
@@ -15,11 +15,11 @@ use vigilmon_common::status_page::{Language, Post, PostStatus};
 use vigilmon_proto::v1;
 
 use super::one::respond;
-use super::post_links::notice_form_path;
+use super::post_links::{notice_form_path, notice_query};
 use super::{LIST, path};
 use crate::pages::components::format::HtmlTime;
 use crate::pages::forms::fields::{FormValues, format_problem};
-use crate::pages::forms::form_page::field_problems;
+use crate::pages::forms::form_page::{field_problems, submit};
 use crate::pages::{PageResult, Pages, RenderMode, see_other};
 
 pub(super) struct NoticeRow {
@@ -53,7 +53,6 @@ impl NoticeRow {
                 is_open: notice.is_open(),
                 warning: newest.and_then(|number| details.warning(&one.posts, number)),
                 update_path: notice_form_path(&page, notice.number, notice.current.status, &[]),
-
                 status: notice.current.status.as_str(),
                 resolve_path: notice_form_path(&page, notice.number, PostStatus::Resolved, &[]),
                 posts: notice
@@ -223,8 +222,19 @@ pub(crate) async fn add(
         r#ref: one.page.id.to_string(),
         post: Some(post)
     });
-    form.problems = match api::status_page::create_post(&ctx, request).await {
-        Ok(post) => return Ok(see_other(&post_path(&one, post.number))),
+    let mut problems = Problems::none();
+    let details = ctx.resources().page_details(one.page.id);
+    if form.notice.is_none() && form.title.trim().is_empty() && needs_title(&details, &one.posts) {
+        let message =
+            "Enter the title of an open notice to update it, or a new title to open another.";
+        problems.add("title", message, "");
+    }
+    let (validate, create) = (
+        api::status_page::validate_post,
+        api::status_page::create_post,
+    );
+    form.problems = match submit(&ctx, problems, request, validate, create).await {
+        Ok(post) => return Ok(see_other(&post_path(&ctx, &one, post.number))),
         Err(error) => field_problems(error)?,
     };
     let page = respond(
@@ -279,7 +289,7 @@ pub(crate) async fn save(
     });
     form.number = number;
     form.problems = match api::status_page::update_post(&ctx, request).await {
-        Ok(_) => return Ok(see_other(&post_path(&one, number))),
+        Ok(_) => return Ok(see_other(&post_path(&ctx, &one, number))),
         Err(error) => field_problems(error)?,
     };
     let page = respond(
@@ -306,6 +316,22 @@ pub(crate) async fn remove(
     Ok(see_other(&posts))
 }
 
-fn post_path(one: &PublicPage, number: u64) -> String {
-    format!("{}#post-{number}", path(one.page.id))
+/// Whether a post without a title would open a second notice, instead of updating an open one.
+pub(super) fn needs_title(details: &PageDetails, posts: &[Post]) -> bool {
+    let mut open = details.notices(posts);
+    open.retain(Notice::is_open);
+    !open.is_empty() && open.iter().all(|notice| notice.title.is_some())
+}
+
+/// The path of a saved post. While its notice is open, the form on that page updates the notice.
+fn post_path(ctx: &Viewer, before: &PublicPage, number: u64) -> String {
+    let id = before.page.id;
+    let query = ctx.status_page(&id.to_string()).ok().and_then(|current| {
+        let details = ctx.resources().page_details(id);
+        let notice = details
+            .notice(&current.posts, number)
+            .filter(Notice::is_open)?;
+        Some(notice_query(notice.number, notice.current.status))
+    });
+    format!("{}{}#post-{number}", path(id), query.unwrap_or_default())
 }
