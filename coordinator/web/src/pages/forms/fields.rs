@@ -578,8 +578,6 @@ impl<M: Default + 'static> Form<M> {
             }
             _ => own.map(format_problem).collect::<Vec<_>>().join("\n"),
         };
-        let default = (leaf.key.default)(&M::default());
-        let placeholder = field_layout.map_or("", |field| field.placeholder);
         let input = self.input(leaf, values, lists);
         Field {
             id: leaf.path.replace('.', "-"),
@@ -593,12 +591,7 @@ impl<M: Default + 'static> Form<M> {
                     leaf.key.help
                 })
                 .to_owned(),
-            placeholder: if placeholder.is_empty() {
-                default
-            } else {
-                placeholder
-            }
-            .to_owned(),
+            placeholder: layout::placeholder(field_layout, leaf.key.documented_default()),
             error,
             autofocus: false,
             derived_from: field_layout

@@ -26,19 +26,19 @@ const SCHEDULE_HINT: &str = "A new schedule starts when you save it.";
 
 const GRACE: FieldLayout = field_layout("grace", "Grace period")
     .in_seconds()
-    .placeholder("none (10m for cron)")
+    .default_text("none (10m for cron)")
     .hint("How late a ping can be before an incident opens. Use 0s for none.");
-const NEW_GRACE: FieldLayout = GRACE.placeholder("automatic").script("grace");
+const NEW_GRACE: FieldLayout = GRACE.default_text("automatic").script("grace");
 
 #[rustfmt::skip] // One or two lines per field.
 const fn main_fields(name_hint: &'static str, schedule_hint: &'static str, grace: FieldLayout) -> [FieldLayout; 9] {
     [
-        field_layout("name", "Name").placeholder("nightly-backup").hint(name_hint),
+        field_layout("name", "Name").example("nightly-backup").hint(name_hint),
         field_layout("kind", "Schedule").hint(schedule_hint)
             .cases(&[("period", "Fixed interval"), ("cron", "Cron schedule")]),
-        field_layout("every", "Interval").only_for("period").placeholder("24h").suggest(&["1m", "5m", "1h", "24h", "7d"])
+        field_layout("every", "Interval").only_for("period").example("24h").suggest(&["1m", "5m", "1h", "24h", "7d"])
             .in_seconds().hint("How often the job runs, such as 5m, 1h30m or 7d. A number without a unit means seconds."),
-        field_layout("cron", "Cron expression").only_for("cron").placeholder("0 2 * * *").short()
+        field_layout("cron", "Cron expression").only_for("cron").example("0 2 * * *").short()
             .hint("Minute, hour, day of month, month, day of week."),
         field_layout("tz", "Time zone").only_for("cron").time_zones().short().hint(""),
         grace,
@@ -52,7 +52,7 @@ const fn main_fields(name_hint: &'static str, schedule_hint: &'static str, grace
 const ADVANCED: Group = Group {
     title: "Advanced",
     fields: &[
-        field_layout("max_run", "Maximum run time").placeholder("no limit")
+        field_layout("max_run", "Maximum run time").default_text("no limit")
             .hint("An incident opens if a run takes longer. The job must send a start ping."),
         field_layout("alarm_before_first_ping", "Alert if the first ping never arrives").hint(""),
         field_layout("post_only", "Accept only POST requests").hint("Opening the URL does not send a ping."),

@@ -26,14 +26,14 @@ static LAYOUT: Layout = Layout {
         Group {
             title: "",
             fields: &[
-                field_layout("title", "Title").placeholder("Acme").short().hint("Shown at the top of the page."),
+                field_layout("title", "Title").example("Acme").short().hint("Shown at the top of the page."),
                 field_layout("name", "URL slug")
-                    .placeholder("acme")
+                    .example("acme")
                     .derived_from("title")
                     .short()
                     .hint("Lowercase letters (a-z), digits and hyphens."),
                 field_layout(ENTRIES, "Entries")
-                    .placeholder("my-site=Website")
+                    .example("my-site=Website")
                     .watched()
                     .script("entries")
                     .hint(
@@ -47,11 +47,11 @@ static LAYOUT: Layout = Layout {
             fields: &[
                 field_layout("logo", "Logo").hint("SVG or PNG, up to 100 kB."),
                 field_layout("accent", "Accent color")
-                    .placeholder("#1f5f8b")
+                    .example("#1f5f8b")
                     .colour()
                     .hint("Background color of the header. The title is black or white, whichever contrasts more."),
                 field_layout("website", "Website")
-                    .placeholder("https://example.com")
+                    .example("https://example.com")
                     .hint("The logo and title link to this URL."),
                 field_layout("footer", "Footer")
                     .multiline()
@@ -87,7 +87,7 @@ static LAYOUT: Layout = Layout {
         Group {
             title: "Advanced",
             fields: &[field_layout("host", "Custom domain")
-                .placeholder("status.example.com")
+                .example("status.example.com")
                 .hint("This hostname serves only the status page, not the dashboard.")],
         },
     ],

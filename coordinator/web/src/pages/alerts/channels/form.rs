@@ -37,19 +37,19 @@ const TEST_WAIT: Duration = Duration::from_secs(5);
 
 const MAIN: &[FieldLayout] = &[
     field_layout("name", "Name")
-        .placeholder("on-call")
+        .example("on-call")
         .hint("A new channel without a name is named after its type."),
     field_layout("slack.url", "Webhook URL")
-        .placeholder("https://hooks.slack.com/services/…")
+        .example("https://hooks.slack.com/services/…")
         .hint("The URL of a Slack incoming webhook, or of a Slack-compatible service."),
     field_layout("discord.url", "Webhook URL")
-        .placeholder("https://discord.com/api/webhooks/…")
+        .example("https://discord.com/api/webhooks/…")
         .hint("In Discord: Edit Channel > Integrations > Webhooks > Copy Webhook URL."),
     field_layout("webhook.url", "URL")
-        .placeholder("https://example.com/hooks/vigilmon")
+        .example("https://example.com/hooks/vigilmon")
         .hint("Notifications are POST requests with a Standard Webhooks signature."),
     field_layout("email.to", "Recipients")
-        .placeholder("ops@example.com")
+        .example("ops@example.com")
         .hint("One email address per line."),
 ];
 
@@ -66,10 +66,10 @@ const REPORT: &[FieldLayout] = &[
         .hint("In the channel's time zone."),
     field_layout("report.target", "Uptime target")
         .short()
-        .placeholder("99.9")
+        .example("99.9")
         .hint("In percent. The report lists the monitors below it."),
     field_layout("report.labels", "Labels")
-        .placeholder("customer=acme")
+        .example("customer=acme")
         .hint("One key=value pair per line. Leave empty to report on all monitors."),
     field_layout("report.only", "Reports only")
         .hint("Use this for customers. The channel receives no alerts, unless a route or monitor lists it, or it is a fallback."),
@@ -77,13 +77,13 @@ const REPORT: &[FieldLayout] = &[
 
 const ADVANCED: &[FieldLayout] = &[
     field_layout("webhook.secret", "Signing secret")
-        .placeholder("whsec_…")
+        .example("whsec_…")
         .hint("Leave empty to generate a secret. It is shown only once."),
     field_layout("webhook.template", "Template")
-        .placeholder("{\"text\": {{ title }}}")
+        .example("{\"text\": {{ title }}}")
         .hint("Template for the request body. It is stored as a secret and not shown again."),
     field_layout("webhook.header", "Headers")
-        .placeholder("Authorization: Bearer …")
+        .example("Authorization: Bearer …")
         .hint("One per line."),
     field_layout("fallback", "Fallback channel")
         .ordinary_channels()
@@ -98,7 +98,7 @@ static LAYOUT: LazyLock<Layout> = LazyLock::new(|| {
             let path = format!("{}.{}", service.name, setting.name).leak();
             let field = field_layout(path, setting.label);
             match setting.name == URL && !setting.is_required {
-                true => advanced.push(field.placeholder(service.address)),
+                true => advanced.push(field.default_text(service.address)),
                 false => main.push(field),
             }
         }

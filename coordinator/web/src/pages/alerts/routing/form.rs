@@ -23,11 +23,11 @@ static LAYOUT: Layout = Layout {
         Group {
             title: "",
             fields: &[
-                field_layout("name", "Name").placeholder("critical").hint("A new route without a name is named after its channels."),
+                field_layout("name", "Name").example("critical").hint("A new route without a name is named after its channels."),
                 field_layout("to", "Channels").channels().hint("These channels are notified immediately."),
                 field_layout("severity", "Severities").hint("Select none to match all severities."),
                 field_layout("labels", "Labels")
-                    .placeholder("team=web")
+                    .example("team=web")
                     .hint("Match only monitors and heartbeats with these labels. One key=value pair per line."),
             ],
         },
@@ -38,14 +38,13 @@ static LAYOUT: Layout = Layout {
                  the incident and must increase with each step.",
             ),
             field_layout("remind", "Remind after")
-                .placeholder("30m")
                 .hint("Later reminders are sent at increasing intervals. Leave empty to disable.")],
         },
         Group {
             title: "Advanced",
             fields: &[
                 field_layout("monitor", "Monitors and heartbeats")
-                    .placeholder("my-site")
+                    .example("my-site")
                     .hint("Match only these monitors and heartbeats. One name per line."),
                 field_layout("event", "Events").hint("Select none to match all events except system."),
                 field_layout("scope", "Scopes").hint("Select none to match only the global scope."),

@@ -33,15 +33,15 @@ static LAYOUT: Layout = Layout {
         Group {
             title: "",
             fields: &[
-                field_layout("name", "Name").placeholder("db-upgrade").hint(""),
+                field_layout("name", "Name").example("db-upgrade").hint(""),
                 field_layout("scope", "Applies to")
                     .cases(&[("selected", "Selected monitors and heartbeats"), ("all", "All monitors and heartbeats")])
                     .hint("Notifications are held. Checks continue to run, and incidents still open."),
-                field_layout("monitor", "Monitors and heartbeats").only_for("selected").watched().placeholder("my-site")
+                field_layout("monitor", "Monitors and heartbeats").only_for("selected").watched().example("my-site")
                     .hint("One name per line. Leave empty to select by label."),
-                field_layout("labels", "Labels").only_for("selected").placeholder("team=web")
+                field_layout("labels", "Labels").only_for("selected").example("team=web")
                     .hint("Match only monitors and heartbeats with all of these labels. One key=value pair per line."),
-                field_layout("at", "Start time").short().placeholder("now").hint("Such as 22:00 or 2027-04-15 22:00."),
+                field_layout("at", "Start time").short().default_text("now").hint("Such as 22:00 or 2027-04-15 22:00."),
                 field_layout("tz", "Time zone").short().time_zones()
                     .hint("If daylight saving time skips or repeats a time, both interpretations are covered."),
                 field_layout("for", "Duration").suggest(&["30m", "1h", "2h", "4h", "8h", "1d", "7d"])

@@ -16,8 +16,10 @@ pub(crate) struct FieldLayout {
     /// The key's path as used in validation errors, such as `http.url`.
     pub(crate) path: &'static str,
     pub(crate) label: &'static str,
-    /// An example value. If empty, the default is shown.
-    pub(crate) placeholder: &'static str,
+    /// Shown in an empty field that has no default.
+    pub(crate) example: &'static str,
+    /// Overrides the key's description of its default.
+    pub(crate) default_text: Option<&'static str>,
     /// Overrides the key's help text.
     pub(crate) hint: Option<&'static str>,
     /// Overrides `hint` in the form for a new object.
@@ -77,7 +79,7 @@ pub(crate) const ANNOTATIONS: Group = Group {
             .multiline()
             .hint("Shown on incidents and in notifications, but never on status pages. Up to 1,000 characters."),
         field_layout("runbook_url", "Runbook URL")
-            .placeholder("https://wiki.example.com/runbooks/api")
+            .example("https://wiki.example.com/runbooks/api")
             .hint("A link to instructions for responding to an incident."),
     ],
 };
@@ -87,7 +89,7 @@ pub(crate) const NOTIFY: FieldLayout = field_layout("notify", "Notify channels")
 
 /// The labels of a monitor or heartbeat.
 pub(crate) const LABELS: FieldLayout = field_layout("labels", "Labels")
-    .placeholder("team=web")
+    .example("team=web")
     .hint("One key=value pair per line. Used for routing and filtering.");
 
 /// The parents of a monitor or heartbeat.
@@ -95,7 +97,7 @@ pub(crate) const DEPENDENCIES: Group = Group {
     title: "Dependencies",
     fields: &[field_layout("depends_on", "Depends on")
         .watched()
-        .placeholder("router")
+        .example("router")
         .hint("One monitor or heartbeat per line, up to 10. Notifications are held while one of them is down.")],
 };
 
@@ -103,7 +105,8 @@ pub(crate) const fn field_layout(path: &'static str, label: &'static str) -> Fie
     FieldLayout {
         path,
         label,
-        placeholder: "",
+        example: "",
+        default_text: None,
         hint: None,
         new_hint: None,
         values: Values::FromKey,
@@ -118,8 +121,13 @@ pub(crate) const fn field_layout(path: &'static str, label: &'static str) -> Fie
 }
 
 impl FieldLayout {
-    pub(crate) const fn placeholder(mut self, example: &'static str) -> Self {
-        self.placeholder = example;
+    pub(crate) const fn example(mut self, example: &'static str) -> Self {
+        self.example = example;
+        self
+    }
+
+    pub(crate) const fn default_text(mut self, text: &'static str) -> Self {
+        self.default_text = Some(text);
         self
     }
 
@@ -257,5 +265,15 @@ impl Layout {
     pub(super) fn field(&self, path: &str) -> Option<&'static FieldLayout> {
         let mut field_layouts = self.groups.iter().flat_map(|group| group.fields);
         field_layouts.find(|field| field.path == path)
+    }
+}
+
+/// The text of an empty field. An example is marked, so that a bare value is always the default.
+pub(super) fn placeholder(layout: Option<&FieldLayout>, key_default: Option<&str>) -> String {
+    let default = layout.and_then(|it| it.default_text).or(key_default);
+    match (default, layout.map_or("", |it| it.example)) {
+        (Some(default), _) => default.to_owned(),
+        (None, "") => String::new(),
+        (None, example) => format!("e.g. {example}"),
     }
 }

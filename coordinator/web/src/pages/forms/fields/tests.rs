@@ -11,7 +11,7 @@ static LAYOUT: Layout = Layout {
             title: "",
             fields: &[
                 field_layout("name", "Name"),
-                field_layout("http.url", "URL").placeholder("https://"),
+                field_layout("http.url", "URL").example("https://"),
             ],
         },
         Group {

@@ -24,7 +24,6 @@ const RETRIES: &[FieldLayout] = &[
     field_layout("successes", "Consecutive successes")
         .hint("Successful checks before a region votes up again."),
     field_layout("timeout", "Timeout")
-        .placeholder("10s")
         .in_seconds()
         .hint("Time limit for the entire check."),
 ];
@@ -82,7 +81,7 @@ fn layout(check_type: CheckType, promoted: &[&str]) -> Layout {
         "http" => "my-site",
         _ => "my-server",
     };
-    let name = field_layout("name", "Name").placeholder(example).hint("");
+    let name = field_layout("name", "Name").example(example).hint("");
     let is_script = check_type.name == "script";
     let mut first = field_layouts("");
     for field in &mut first {
@@ -109,7 +108,6 @@ fn layout(check_type: CheckType, promoted: &[&str]) -> Layout {
     }
     first.extend([
         field_layout("every", "Interval")
-            .placeholder("30s")
             .check_interval()
             .in_seconds()
             .hint("Time between checks, such as 5m. A number without a unit means seconds."),
@@ -158,7 +156,7 @@ fn key_layout(check_type: CheckType, key: &SpecKey) -> FieldLayout {
     FieldLayout {
         short: shown.short,
         ..field_layout(path.leak(), label(key).leak())
-            .placeholder(shown.example)
+            .example(shown.example)
             .hint(hint)
     }
 }

@@ -23,10 +23,10 @@ pub(super) static LAYOUT: Layout = Layout {
         Group {
             title: "",
             fields: &[
-                field_layout("name", "Name").placeholder("primary"),
+                field_layout("name", "Name").example("primary"),
                 field_layout("rotation.members", "Members")
                     .members()
-                    .placeholder("phone-a+mail-a")
+                    .example("phone-a+mail-a")
                     .hint("One member per line, in the order of their shifts. A member is an existing channel, or several joined by +."),
                 field_layout(START, "First shift")
                     .date_time()
@@ -46,7 +46,7 @@ pub(super) static LAYOUT: Layout = Layout {
             title: "Office hours",
             fields: &[
                 field_layout("rotation.hours", "Hours")
-                    .placeholder("mon-fri 09:00-17:00")
+                    .example("mon-fri 09:00-17:00")
                     .hint("One period per line. Leave empty if the members are always on call."),
                 field_layout("rotation.otherwise", "Outside these hours")
                     .channels()
