@@ -253,7 +253,7 @@ fn form_request<'a>(
         pages,
         ctx,
         render_mode,
-        nav_item: "monitor",
+        nav_item: "overview",
         list: Link::to("/", "Overview"),
         can_test: true,
         load: |ctx, id| Ok(stored(ctx, &*ctx.monitor(id)?)),
@@ -307,9 +307,10 @@ async fn handle_form(
     let is_edit = matches!(source, Some(Source::Edited(_)));
     let mut problems = Problems::none();
     if monitor_type == MonitorType::KEYWORD && !is_edit && !has_body_assertion(&values) {
-        let remedy = "enter the exact text that the body must contain, or select HTTP above";
+        let remedy = "enter the exact text that the body must contain, or change the type to HTTP";
         problems.add(CONTAINS, "a keyword is required", remedy);
     }
+    targets::complete_hostnames(&mut values);
     let urls = targets::urls(values.one(targets::URL));
     match urls.as_slice() {
         [] => {}

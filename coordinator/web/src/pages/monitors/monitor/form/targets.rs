@@ -1,4 +1,5 @@
-//! Names a new monitor after its target, and creates one monitor for each of several URLs.
+//! The target field of the monitor form: it completes a hostname, proposes a name, and creates one
+//! monitor for each of several URLs.
 
 use vigilmon_api::api;
 use vigilmon_api::api::ApiError;
@@ -19,7 +20,39 @@ pub(super) const SPACE_REMEDY: &str = "write a space in a URL as %20";
 /// The maximum number of URLs in one form. It limits the work of one request and the list of errors.
 const URLS_MAX: usize = 200;
 
+/// The address fields of the check types that have a usual port.
+const DEFAULT_PORTS: [(&str, u16); 2] = [("ssh.address", 22), ("tls.address", 443)];
+
 type Request<'a> = FormRequest<'a, v1::MonitorSpec>;
+
+/// Adds the scheme or port that a bare hostname lacks. The CLI, YAML and the APIs require both.
+pub(super) fn complete_hostnames(values: &mut FormValues) {
+    // By line, not by word: in `https://example.com/my report.pdf`, the last word is no hostname.
+    let with_scheme = |line: &str| {
+        let url = line.trim();
+        let host = url.split(['/', '?']).next().unwrap_or_default();
+        match is_hostname(host) && !url.contains(char::is_whitespace) {
+            true => format!("https://{url}"),
+            false => line.to_owned(),
+        }
+    };
+    let urls = Vec::from_iter(values.one(URL).lines().map(with_scheme));
+    if !urls.is_empty() {
+        values.set(URL, urls.join("\n"));
+    }
+    for (field, port) in DEFAULT_PORTS {
+        let host = values.one(field).trim();
+        if is_hostname(host) {
+            values.set(field, format!("{host}:{port}"));
+        }
+    }
+}
+
+/// A single word other than `localhost` is more likely a typo, as in `https//example.com`.
+fn is_hostname(text: &str) -> bool {
+    let is_allowed = |c: char| c.is_alphanumeric() || c == '-' || c == '.';
+    text.chars().all(is_allowed) && (text.contains('.') || text.eq_ignore_ascii_case("localhost"))
+}
 
 /// An unused name for the monitor that the form describes.
 pub(super) fn proposed_name(request: &Request<'_>, values: &FormValues) -> String {
