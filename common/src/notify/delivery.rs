@@ -218,6 +218,13 @@ impl Delivery {
         self.queues.pending()
     }
 
+    /// A subject's escalation steps that have not fired.
+    #[doc(hidden)]
+    pub fn waiting_steps(&self, subject: &RowSubject) -> impl Iterator<Item = &OutboxEntry> {
+        let entries = self.waiting.of(subject);
+        entries.filter(|entry| entry.purpose == Purpose::Step)
+    }
+
     /// A channel's unsettled entries, each with whether an attempt is in flight.
     pub fn waiting_for(&self, channel: ChannelId) -> impl Iterator<Item = (&OutboxEntry, bool)> {
         let entries = self.entries.values();

@@ -218,6 +218,35 @@ pub fn fire(
     release(entry, &body, routing, now)
 }
 
+/// The time and channels of the earliest of an incident's `waiting` steps. It omits those that
+/// [`fire`] would cancel, and those that are held, whose time is not known.
+#[doc(hidden)]
+#[must_use]
+pub fn next(
+    waiting: &[OutboxEntry],
+    incident: &Incident,
+    routing: &Routing,
+    now: Time,
+) -> Option<(Time, Vec<ChannelId>)> {
+    let remaining = remaining(incident, routing);
+    let mut by_time = BTreeMap::<Time, Vec<ChannelId>>::new();
+    for entry in waiting {
+        let is_held = |at| {
+            hold::while_failing(incident, (entry.channel, Kind::FollowUp), routing, at).is_some()
+        };
+        if let Some(step) = remaining.get(&entry.channel)
+            && let Some(due) = due_at(incident, &step.first, routing, now)
+            && suppression_reason(entry, incident, routing).is_none()
+            && !(entry.is_held() || hold::is_passing(incident, Kind::FollowUp))
+            && !(is_held(now) || is_held(due))
+        {
+            let at = due.max(entry.next_at);
+            by_time.entry(at).or_default().push(entry.channel);
+        }
+    }
+    by_time.pop_first()
+}
+
 /// When a step is due. Nobody can acknowledge an incident before being notified, so
 /// the delay counts from the end of a silence that covers all channels, or of a hold on the step's channel.
 pub(super) fn due_at(

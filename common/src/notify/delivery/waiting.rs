@@ -131,6 +131,14 @@ impl Waiting {
         self.entries.values().map(|held| &held.entry)
     }
 
+    /// The newest entry of a subject for each channel, other than reminders.
+    pub(super) fn of(&self, subject: &RowSubject) -> impl Iterator<Item = &OutboxEntry> {
+        let line = |byte| (subject.clone(), ChannelId::from_bytes([byte; 16]), false);
+        let ids = self.newest.range(line(0)..=line(u8::MAX));
+        let ids = ids.filter(|((.., is_reminder), _)| !is_reminder);
+        ids.filter_map(|(_, id)| Some(&self.entries.get(id)?.entry))
+    }
+
     /// When the next entry is due.
     pub(super) fn next(&self) -> Option<Time> {
         self.due.first().map(|(at, _)| *at)

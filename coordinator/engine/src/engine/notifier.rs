@@ -3,11 +3,11 @@
 
 use async_trait::async_trait;
 use vigilmon_common::id::{ChannelId, IncidentId};
-use vigilmon_common::incident::{Scope, Subject};
+use vigilmon_common::incident::{Incident, IncidentStatus, Scope, Subject};
 use vigilmon_common::notify::channel::{Channel, ChannelKind};
 use vigilmon_common::notify::delivery::{Failure, FailureKind};
 use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
-use vigilmon_common::notify::{silenced, warnings};
+use vigilmon_common::notify::{silenced, steps, warnings};
 use vigilmon_common::time::Time;
 
 use super::command::CommandError;
@@ -43,6 +43,10 @@ impl Notifier for Sender {
 
     async fn waiting(&self, channel: ChannelId) -> Option<Vec<Waiting>> {
         Sender::waiting(self, channel).await
+    }
+
+    async fn waiting_steps(&self, incident: IncidentId) -> Option<Vec<OutboxEntry>> {
+        self.list_steps(incident).await
     }
 }
 
@@ -208,6 +212,21 @@ impl Channels for Handle {
 }
 
 impl Handle {
+    /// The time and channels of an incident's next escalation step, if they are known.
+    #[doc(hidden)]
+    pub async fn next_escalation(&self, incident: &Incident) -> Option<(Time, Vec<ChannelId>)> {
+        if incident.status != IncidentStatus::Open {
+            return None;
+        }
+        let waiting = self.context.notifier.waiting_steps(incident.id).await?;
+        steps::next(
+            &waiting,
+            incident,
+            &self.routing(),
+            self.context.clock.now(),
+        )
+    }
+
     /// Passes an outbox entry to the owner of its incident, if that is open.
     async fn send_receipt(&self, entry: &OutboxEntry) {
         let RowSubject::Incident(id) = entry.subject else {

@@ -15,6 +15,8 @@ use vigilmon_common::notify::row::OutboxEntry;
 const MAILBOX_MAX: usize = 1024;
 /// The timeout for listing pending entries.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
+/// The timeout for listing escalation steps, which must not keep an incident's page from loading.
+const STEPS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Wakes the worker; cheap to clone.
 #[derive(Clone, Debug)]
@@ -38,6 +40,8 @@ pub(super) enum Event {
     HoldsChanged(Vec<IncidentId>),
     /// A request for a channel's pending entries.
     ListPending(ChannelId, oneshot::Sender<Vec<Waiting>>),
+    /// A request for an incident's escalation steps that have not fired.
+    ListSteps(IncidentId, oneshot::Sender<Vec<OutboxEntry>>),
 }
 
 /// A pending outbox entry.
@@ -105,6 +109,18 @@ impl Sender {
         let request = Event::ListPending(channel, reply);
         self.events.send(request).await.ok()?;
         response.await.ok()
+    }
+
+    /// An incident's escalation steps that have not fired. `None` if the worker does not respond.
+    pub(crate) async fn list_steps(&self, incident: IncidentId) -> Option<Vec<OutboxEntry>> {
+        let (reply, response) = oneshot::channel();
+        self.events
+            .try_send(Event::ListSteps(incident, reply))
+            .ok()?;
+        tokio::time::timeout(STEPS_TIMEOUT, response)
+            .await
+            .ok()?
+            .ok()
     }
 
     fn send(&self, event: Event) {

@@ -20,7 +20,7 @@ use vigilmon_common::notify::delivery::{
     Attempted, Change, Delivery, DeliveryOutcome, Effects, Failure, FailureKind, Input, Limits,
     Report,
 };
-use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowState};
+use vigilmon_common::notify::row::{OutboxEntry, Purpose, RowState, RowSubject};
 use vigilmon_common::time::Time;
 use vigilmon_runtime::clock::{ClockSteps, SharedClock, Stopwatch};
 use vigilmon_runtime::random;
@@ -237,6 +237,10 @@ impl Worker {
                     Event::SilenceEnded => self.apply(Input::SilenceEnded).await?,
                     Event::HoldsChanged(ids) => self.apply(Input::HoldsChanged(ids)).await?,
                     Event::ListPending(id, reply) => self.reply_pending(id, reply),
+                    Event::ListSteps(id, reply) => {
+                        let subject = RowSubject::Incident(id);
+                        let _ = reply.send(self.machine.waiting_steps(&subject).cloned().collect());
+                    }
                 },
                 () = mailbox.overflow.wait() => self.reload(&mut mailbox).await?,
                 Some(ended) = self.attempts.join_next_with_id() => {
@@ -271,7 +275,10 @@ impl Worker {
         let mut queries = Vec::new();
         while let Ok(event) = mailbox.events.try_recv() {
             match event {
-                Event::Added(_) | Event::SilenceEnded | Event::HoldsChanged(_) => {}
+                Event::Added(_)
+                | Event::SilenceEnded
+                | Event::HoldsChanged(_)
+                | Event::ListSteps(..) => {}
                 Event::ChannelSaved(id) => saved.push(id),
                 Event::ListPending(id, reply) => queries.push((id, reply)),
             }
