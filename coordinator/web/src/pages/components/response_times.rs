@@ -1,518 +1,202 @@
-//! A monitor's response times over up to 90 days: one chart with a line per region, and a table of
-//! the same values.
-//!
-//! The SVG chart needs no inline styles or scripts. Lines differ in their dashes as well as in color.
-//!
-//! An open page is rendered again for every new result, and the charts read from disk. They are
-//! therefore cached for a minute, or a few seconds for the recent period.
+//! The response time section of a monitor's or an incident's page. It loads the data of a period,
+//! and caches the rendered chart.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use askama::Template;
 use askama::filters::HtmlSafe;
-use serde::Deserialize;
 use vigilmon_api::api;
 use vigilmon_api::api::{ApiError, Viewer};
 use vigilmon_common::id::MonitorId;
-use vigilmon_common::incident::{Incident, Scope};
+use vigilmon_common::incident::context::monitor_of;
+use vigilmon_common::incident::{Incident, IncidentFilter};
 use vigilmon_common::monitor::Monitor;
 use vigilmon_common::name::Region;
-use vigilmon_common::response_times::{HOUR, Points, SteppedSpan, Summary};
-use vigilmon_common::time::Time;
-use vigilmon_common::uptime::{DAY, LATELY, Span, Spans, outages};
+use vigilmon_common::response_times::{HOUR, SteppedSpan};
+use vigilmon_common::uptime::{DAY, LATELY};
 
-use super::format::{HtmlTime, format_latency};
+use self::cache::Cache;
+use self::chart::Chart;
+use self::period::Period;
+use super::format::HtmlTime;
+use super::params::Params;
 use super::uptime::PERIOD_LABELS;
+use crate::pages::monitors::monitor;
 
-/// The width of a chart, in SVG units.
-const WIDTH: i64 = 1000;
-/// The height of a chart, in SVG units.
-const HEIGHT: i64 = 200;
-/// The minimum width of an outage. Over 90 days, ten minutes would be a tenth of a unit.
-const OUTAGE_WIDTH: i64 = 3;
-/// The maximum number of grid lines above zero.
-const GRID_LINES_MAX: u64 = 4;
-/// The number of line colors, and of dash patterns, in `monitor.css`.
-const LINE_STYLES: usize = 8;
-/// How many of the latest incidents are searched for outages.
+mod cache;
+mod chart;
+mod period;
+
+/// The maximum number of incidents whose outages are shaded.
 const INCIDENTS_MAX: usize = 500;
-const CACHE_TTL: Duration = Duration::from_mins(1);
-const RECENT_CACHE_TTL: Duration = Duration::from_secs(5);
-/// The maximum number of cached charts, each up to about 60 kB.
-const CACHE_CAPACITY: usize = 64;
+/// That limit for [`Period::Recent`].
+const RECENT_INCIDENTS_MAX: usize = 20;
+const CACHE_TTL_MIN: Duration = Duration::from_secs(5);
+const CACHE_TTL_MAX: Duration = Duration::from_mins(1);
 
-/// An entry of [`LATELY`]: its `span` parameter and its length.
-type Period = (&'static str, Duration);
-
-/// The `span` parameter of the period that has about one point per check.
-const RECENT: &str = "recent";
-const RECENT_POINTS: u32 = 60;
-/// The shortest [`RECENT`] period, which otherwise starts when the monitor was created. The five
-/// labels of the axis are then different minutes.
-const RECENT_MIN: Duration = Duration::from_mins(4);
-/// The incident limit for [`RECENT`].
-const RECENT_INCIDENTS: usize = 20;
-/// Younger monitors show [`RECENT`] by default, because a chart of 24 hours would be mostly empty.
-const YOUNG: Duration = Duration::from_hours(6);
-
-#[derive(Deserialize)]
-pub(crate) struct PeriodQuery {
-    #[serde(default)]
-    span: String,
+#[derive(Template)]
+#[template(path = "pages/components/response_times.html")]
+pub(crate) struct ChartSection {
+    card: Card,
+    controls: Controls,
 }
 
-impl PeriodQuery {
-    /// `None` selects [`RECENT`].
-    fn period(&self, monitor_age: Duration) -> Option<Period> {
-        let named = LATELY.into_iter().find(|(word, _)| *word == self.span);
-        let is_recent = self.span == RECENT || monitor_age < YOUNG;
-        named.or((!is_recent).then_some(LATELY[0]))
-    }
-}
+/// Its template escapes user input.
+impl HtmlSafe for ChartSection {}
 
-fn recent_span(interval: Duration, created_at: Time, now: Time) -> SteppedSpan {
-    let step = interval.clamp(Duration::from_secs(5), Duration::from_mins(5));
-    let length = now
-        .since(created_at)
-        .clamp(RECENT_MIN, step * RECENT_POINTS);
-    let from = (now - length).floor(step);
-    SteppedSpan {
-        from,
-        to: now,
-        step,
-        results_from: from,
-    }
-}
-
-/// An HTML fragment.
+/// The part of a section that is cached.
 #[derive(Clone)]
-pub(crate) struct Rendered(Arc<str>);
-
-/// The template has already escaped the content.
-impl HtmlSafe for Rendered {}
-
-impl std::fmt::Display for Rendered {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.0)
-    }
+struct Card {
+    html: Arc<str>,
+    /// Describes the values, after the heading.
+    subtitle: String,
 }
 
-/// A monitor and a period name.
-type Key = (MonitorId, &'static str);
+/// The links beside the heading.
+enum Controls {
+    /// On a monitor's page.
+    Periods {
+        /// The query string and label of each fixed period, and whether it is shown.
+        fixed: Vec<(String, &'static str, bool)>,
+        /// The query string and the ends of a custom period.
+        custom: Option<(String, HtmlTime, HtmlTime)>,
+        is_invalid: bool,
+    },
+    /// On an incident's page: the link to the same period on the monitor's page.
+    MonitorLink(String),
+}
 
-/// The cache of rendered charts, with their render times.
 #[derive(Clone, Default)]
-pub(crate) struct Charts(Arc<Mutex<BTreeMap<Key, (Time, Rendered)>>>);
-
-fn lifetime(period: &str) -> Duration {
-    match period {
-        RECENT => RECENT_CACHE_TTL,
-        _ => CACHE_TTL,
-    }
-}
+pub(crate) struct Charts(Cache);
 
 impl Charts {
-    fn get(&self, key: Key, now: Time) -> Option<Rendered> {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        // Also drop entries from the future, in case the clock was set back.
-        all.retain(|(_, word), (rendered_at, _)| {
-            (*rendered_at..*rendered_at + lifetime(word)).contains(&now)
-        });
-        all.get(&key).map(|(_, rendered)| rendered.clone())
+    /// The section for the period that the parameters of a monitor's page select.
+    pub(crate) async fn of_monitor(
+        &self,
+        ctx: &Viewer,
+        monitor: &Monitor,
+        params: &Params,
+    ) -> api::Result<ChartSection> {
+        let (now, age) = (ctx.now(), ctx.now().since(monitor.created_at));
+        let requested = Period::read(params, age, now);
+        let shown = requested.unwrap_or_else(|| Period::named("", age));
+        let last = LATELY.map(|(word, length)| Period::Last(word, length));
+        let fixed = [(Period::Recent, "Recent")]
+            .into_iter()
+            .chain(last.into_iter().zip(PERIOD_LABELS));
+        let custom = match shown {
+            Period::Custom(from, to) => {
+                let (from, to) = period::limited(from, to, now);
+                Some((shown.query(), HtmlTime::at(from), HtmlTime::at(to)))
+            }
+            Period::Recent | Period::Last(..) => None,
+        };
+        let controls = Controls::Periods {
+            fixed: fixed
+                .map(|(it, label)| (it.query(), label, it == shown))
+                .collect(),
+            custom,
+            is_invalid: requested.is_none(),
+        };
+        let card = self.card(ctx, monitor, shown).await?;
+        Ok(ChartSection { card, controls })
     }
 
-    fn put(&self, key: Key, now: Time, rendered: &Rendered) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if all.len() < CACHE_CAPACITY {
-            all.insert(key, (now, rendered.clone()));
-        }
+    /// The section around an incident of an existing monitor. A failed read omits it, so that the
+    /// incident can still be acknowledged. `base` is the prefix of the project's pages.
+    pub(crate) async fn of_incident(
+        &self,
+        ctx: &Viewer,
+        incident: &Incident,
+        base: &str,
+    ) -> Option<ChartSection> {
+        let monitor = ctx.monitor(&monitor_of(incident)?.to_string()).ok()?;
+        let period = Period::around(incident);
+        let card = self.card(ctx, &monitor, period).await.ok()?;
+        let path = format!("{base}{}?{}", monitor::path(monitor.id), period.query());
+        let controls = Controls::MonitorLink(path);
+        Some(ChartSection { card, controls })
     }
 
     /// Drops a monitor's charts after a change to its past.
     pub(crate) fn forget(&self, monitor: MonitorId) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.retain(|(id, _), _| *id != monitor);
+        self.0.forget(monitor);
     }
 
-    /// Renders a monitor's response times for the requested period, or returns them from the cache.
-    pub(crate) async fn of(
-        &self,
-        ctx: &Viewer,
-        monitor: &Monitor,
-        query: &PeriodQuery,
-    ) -> api::Result<Rendered> {
-        let now = ctx.now();
-        let (word, span, incidents) = match query.period(now.since(monitor.created_at)) {
-            Some((word, length)) => (word, SteppedSpan::last(length, now), INCIDENTS_MAX),
-            None => {
-                let span = recent_span(monitor.spec.interval, monitor.created_at, now);
-                (RECENT, span, RECENT_INCIDENTS)
-            }
-        };
-        let key = (monitor.id, word);
-        if let Some(cached) = self.get(key, now) {
+    async fn card(&self, ctx: &Viewer, monitor: &Monitor, period: Period) -> api::Result<Card> {
+        let (key, now) = ((monitor.id, period), ctx.now());
+        if let Some(cached) = self.0.get(key, now) {
             return Ok(cached);
         }
-        let points = ctx.response_times(monitor, span).await?;
-        let mut incidents = ctx
-            .incidents_behind(Some(monitor.id), None, false, incidents)
-            .await?;
-        incidents.retain(|incident| !ctx.is_excluded(incident));
-        let with_results = points.keys().map(|(region, _)| region);
-        let regions: BTreeSet<&Region> = with_results.chain(&monitor.spec.regions).collect();
-        let directory = ctx.resources();
-        let named = |region: &Region| (region.clone(), directory.display_name(region));
-        let regions: Vec<_> = regions.into_iter().map(named).collect();
-        drop(directory);
-        let chart = ChartSection::new(
-            word,
-            span,
-            monitor.spec.interval,
-            &regions,
-            &points,
-            &incidents,
-        );
-        let rendered = chart.render();
-        let rendered = rendered.map_err(|e| ApiError::Internal(e.to_string()))?;
-        let rendered = Rendered(rendered.into());
+        let span = period.span(monitor.spec.interval, monitor.created_at, now);
+        let card = render(ctx, monitor, period, span).await?;
         // A new monitor's page opens before the first result. Do not cache that empty chart.
-        if now.since(monitor.created_at) >= CACHE_TTL {
-            self.put(key, now, &rendered);
-        }
-        Ok(rendered)
-    }
-}
-
-/// The outages that count for uptime, plus the regional incidents of `regions`.
-fn down_in(regions: &[(Region, String)], incidents: &[Arc<Incident>], now: Time) -> Spans {
-    let mut down = Spans::default();
-    let mut add = |from, to: Option<Time>| {
-        let to = to.unwrap_or(now);
-        down.add(Span { from, to });
-    };
-    for incident in incidents {
-        for outage in outages(incident) {
-            add(outage.from, outage.to);
-        }
-        // The initial regions of an incident that later became global are not stored.
-        let is_named = regions.iter().any(|(id, _)| incident.named.contains(id));
-        if incident.scope == Scope::Regional && is_named {
-            add(incident.started_at, incident.ended_at);
-        }
-    }
-    down
-}
-
-#[derive(Template)]
-#[template(path = "pages/components/response_times.html")]
-struct ChartSection {
-    periods: Vec<(&'static str, &'static str, bool)>,
-    /// The labels of the grid lines, from the top.
-    scale: Vec<String>,
-    lines: String,
-    /// The evenly spaced labels of the time axis, as HTML without user input.
-    axis: Vec<String>,
-    /// The width of a point's hover area.
-    column: i64,
-    series: Vec<Series>,
-    /// SVG path data.
-    outages: String,
-    /// SVG path data that includes `outages`. Empty if it adds nothing to them.
-    regional_outages: String,
-    values: Vec<Tooltip>,
-    rows: Vec<Row>,
-    /// The end of the period. The script needs it to convert labels that have no date or year.
-    end: String,
-    /// Whether each point is a UTC day, which has no local equivalent.
-    is_daily: bool,
-}
-
-/// The lines and the legend entry of one region.
-struct Series {
-    region: String,
-    /// The classes that select the color and the dash pattern.
-    style: String,
-    median: String,
-    p95: String,
-    /// SVG path data.
-    median_line: String,
-    /// SVG path data, which is drawn only for a single region.
-    p95_line: String,
-}
-
-/// The values of all regions at one time.
-struct Tooltip {
-    x: i64,
-    title: String,
-}
-
-/// A table row, with one cell per region.
-struct Row {
-    start: Time,
-    at: String,
-    cells: Vec<String>,
-}
-
-impl ChartSection {
-    fn new(
-        chosen: &str,
-        span: SteppedSpan,
-        interval: Duration,
-        regions: &[(Region, String)],
-        points: &Points,
-        incidents: &[Arc<Incident>],
-    ) -> Self {
-        let highest_line: fn(&Summary) -> Option<Duration> = match regions.len() {
-            1 => Summary::p95,
-            _ => Summary::median,
-        };
-        let longest = points.values().filter_map(highest_line).max();
-        let (step, count) = scale(longest.unwrap_or_default());
-        let drawing = Drawing {
-            span,
-            end: span.points().last().unwrap_or(span.from) + span.step,
-            top: step * u32::try_from(count).unwrap_or(u32::MAX),
-            // If the check interval exceeds the step, most points are empty.
-            max_gap: span.step.max(interval * 2),
-        };
-        let line = |n: u64| {
-            let y = i64::try_from(n).unwrap_or(0) * HEIGHT / i64::try_from(count).unwrap_or(1);
-            format!("M0 {y}h{WIDTH}")
-        };
-        let series = |(index, (region, name)): (usize, &(Region, String))| {
-            let own = points.iter().filter(|((of, _), _)| of == region);
-            let own: Vec<_> = own.map(|((_, at), summary)| (*at, summary)).collect();
-            drawing.series(index, name, &own)
-        };
-        let outages = drawing.outages(&down_in(&[], incidents, span.to));
-        let mut regional_outages = drawing.outages(&down_in(regions, incidents, span.to));
-        if regional_outages == outages {
-            regional_outages.clear();
-        }
-        let rows = rows(span, regions, points);
-        let tooltips = rows.iter().rev().map(|row| drawing.tooltip(row, regions));
-        let values: Vec<Tooltip> = tooltips.collect();
-        let words = LATELY.into_iter().map(|(word, _)| word);
-        let periods = [(RECENT, "Recent")]
-            .into_iter()
-            .chain(words.zip(PERIOD_LABELS));
-        let periods = periods.map(|(word, name)| (word, name, word == chosen));
-        Self {
-            periods: periods.collect(),
-            scale: (0..=count).rev().map(|n| grid_label(step, n)).collect(),
-            lines: (0..=count).map(line).collect(),
-            axis: drawing.axis(),
-            column: drawing.x(span.from + span.step).max(1),
-            series: regions.iter().enumerate().map(series).collect(),
-            outages,
-            regional_outages,
-            values,
-            rows,
-            end: span.to.to_rfc3339(),
-            is_daily: span.step >= DAY,
-        }
-    }
-}
-
-/// Maps times and durations to chart coordinates.
-struct Drawing {
-    span: SteppedSpan,
-    end: Time,
-    /// The duration at the upper edge.
-    top: Duration,
-    /// Points that are further apart are not joined: nothing was observed between them.
-    max_gap: Duration,
-}
-
-impl Drawing {
-    fn x(&self, at: Time) -> i64 {
-        let millis = |span: Duration| i64::try_from(span.as_millis()).unwrap_or(i64::MAX);
-        let whole = millis(self.end.since(self.span.from)).max(1);
-        (millis(at.since(self.span.from)).saturating_mul(WIDTH) / whole).min(WIDTH)
-    }
-
-    fn y(&self, took: Duration) -> i64 {
-        let (took, top) = (took.as_micros(), self.top.as_micros().max(1));
-        HEIGHT - i64::try_from(took * HEIGHT.unsigned_abs() as u128 / top).unwrap_or(HEIGHT)
-    }
-
-    fn series(&self, index: usize, name: &str, points: &[(Time, &Summary)]) -> Series {
-        let mut whole = Summary::default();
-        points.iter().for_each(|(_, summary)| whole.merge(summary));
-        // When the colors repeat, they get other dash patterns.
-        let dashes = (index + index / LINE_STYLES) % LINE_STYLES;
-        Series {
-            region: name.to_owned(),
-            style: format!("color-{} dashes-{dashes}", index % LINE_STYLES),
-            median: whole.median().map(format_latency).unwrap_or_default(),
-            p95: whole.p95().map(format_latency).unwrap_or_default(),
-            median_line: self.line(points, Summary::median),
-            p95_line: self.line(points, Summary::p95),
-        }
-    }
-
-    /// The time, followed by one line for each region that has results.
-    fn tooltip(&self, row: &Row, regions: &[(Region, String)]) -> Tooltip {
-        let mut title = row.at.clone();
-        for ((_, name), cell) in regions.iter().zip(&row.cells) {
-            if regions.len() == 1 {
-                let _ = write!(title, ": {cell}");
-            } else if !cell.is_empty() {
-                let _ = write!(title, "\n{name}: {cell}");
-            }
-        }
-        Tooltip {
-            x: self.x(row.start + self.span.step / 2),
-            title,
-        }
-    }
-
-    /// The path through all points that have a value, with gaps where data is missing. Coordinator
-    /// downtime is not a gap, because agents keep checking and send their results later.
-    fn line(&self, points: &[(Time, &Summary)], value: fn(&Summary) -> Option<Duration>) -> String {
-        let mut line = String::new();
-        let mut last: Option<Time> = None;
-        for (at, summary) in points {
-            let Some(took) = value(summary) else { continue };
-            let (x, y) = (self.x(*at + self.span.step / 2), self.y(took));
-            let joined = last.is_some_and(|last| at.since(last) <= self.max_gap);
-            // Start at the point's left edge, so that an isolated point is visible.
-            let _ = match joined {
-                true => write!(line, " {x} {y}"),
-                false => write!(line, "M{} {y}L{x} {y}", self.x(*at)),
+        if now.since(monitor.created_at) >= CACHE_TTL_MAX {
+            let lifetime = match period {
+                Period::Recent => CACHE_TTL_MIN,
+                Period::Last(..) | Period::Custom(..) => {
+                    span.step.clamp(CACHE_TTL_MIN, CACHE_TTL_MAX)
+                }
             };
-            last = Some(*at);
+            self.0.put(key, now..now + lifetime, card.clone());
         }
-        line
-    }
-
-    /// The path of the outage bars, which have a minimum width and do not overlap.
-    fn outages(&self, down: &Spans) -> String {
-        let shown = Span {
-            from: self.span.from,
-            to: self.end,
-        };
-        let mut path = String::new();
-        let mut drawn = 0;
-        for one in down.within(shown) {
-            let from = self.x(one.from).min(WIDTH - OUTAGE_WIDTH);
-            let to = self.x(one.to).max(from + OUTAGE_WIDTH);
-            let from = from.max(drawn);
-            if to > from {
-                let _ = write!(path, "M{from} 0h{}v{HEIGHT}H{from}z", to - from);
-                drawn = to;
-            }
-        }
-        path
-    }
-
-    /// Five evenly spaced time labels.
-    fn axis(&self) -> Vec<String> {
-        let whole = self.end.since(self.span.from);
-        let moment = |n: u32| self.span.from + whole * n / 4;
-        let text = |at: Time| {
-            // The last step may end at the coming midnight.
-            let past = at.min(self.span.to);
-            match self.span.step {
-                step if step < HOUR => HtmlTime::clock(at).to_string(),
-                step if step < DAY => format!(
-                    "<time datetime=\"{}\" class=\"day\">{}</time>",
-                    past.to_rfc3339(),
-                    date(past)
-                ),
-                _ => date(past),
-            }
-        };
-        (0..=4).map(moment).map(text).collect()
+        Ok(card)
     }
 }
 
-/// The table rows for all points with data, newest first.
-fn rows(span: SteppedSpan, regions: &[(Region, String)], points: &Points) -> Vec<Row> {
-    let row = |at: Time| {
-        let of = |region: &Region| points.get(&(region.clone(), at));
-        let found: Vec<_> = regions.iter().map(|(region, _)| of(region)).collect();
-        found.iter().any(Option::is_some).then(|| Row {
-            start: at,
-            at: time_label(at, span.step),
-            cells: found
-                .into_iter()
-                .map(|one| one.map_or_else(String::new, format_summary))
-                .collect(),
-        })
+async fn render(
+    ctx: &Viewer,
+    monitor: &Monitor,
+    period: Period,
+    span: SteppedSpan,
+) -> api::Result<Card> {
+    let points = ctx.response_times(monitor, span).await?;
+    let mut incidents = incidents(ctx, monitor.id, period, span).await?;
+    incidents.retain(|incident| !ctx.is_excluded(incident));
+    let with_results = points.keys().map(|(region, _)| region);
+    let regions: BTreeSet<&Region> = with_results.chain(&monitor.spec.regions).collect();
+    let directory = ctx.resources();
+    let named = |region: &Region| (region.clone(), directory.display_name(region));
+    let regions: Vec<_> = regions.into_iter().map(named).collect();
+    drop(directory);
+    let chart = Chart::new(span, monitor.spec.interval, &regions, &points, &incidents);
+    let html = chart
+        .render()
+        .map_err(|e| ApiError::Internal(e.to_string()))?;
+    let statistic = if regions.len() > 1 { "median " } else { "" };
+    let resolution = match span.step {
+        HOUR => ", by hour",
+        // A UTC day has no local equivalent.
+        DAY => ", by UTC day",
+        _ => "",
     };
-    let mut rows: Vec<Row> = span.points().filter_map(row).collect();
-    rows.reverse();
-    rows
+    Ok(Card {
+        html: html.into(),
+        subtitle: format!("{statistic}of successful checks{resolution}"),
+    })
 }
 
-/// Such as `84 ms, p95 212 ms`, followed by the number of failures.
-fn format_summary(summary: &Summary) -> String {
-    let all = summary.up + summary.degraded + summary.down;
-    let times = summary.median().zip(summary.p95());
-    let times = times
-        .map(|(median, p95)| format!("{}, p95 {}", format_latency(median), format_latency(p95)));
-    match (times, summary.down) {
-        (Some(times), 0) => times,
-        (Some(times), down) => format!("{times}, {down} of {all} down"),
-        (None, 0) => "inconclusive".to_owned(),
-        (None, _) => format!("{all} of {all} down"),
-    }
+/// The incidents that can overlap the span. Only a custom period needs a search of the history.
+async fn incidents(
+    ctx: &Viewer,
+    monitor: MonitorId,
+    period: Period,
+    span: SteppedSpan,
+) -> api::Result<Vec<Arc<Incident>>> {
+    let newest = |limit| ctx.incidents_behind(Some(monitor), None, false, limit);
+    Ok(match period {
+        Period::Recent => newest(RECENT_INCIDENTS_MAX).await?,
+        Period::Last(..) => newest(INCIDENTS_MAX).await?,
+        Period::Custom(..) => {
+            let filter = IncidentFilter {
+                monitor: Some(monitor),
+                since: Some(span.from),
+                until: Some(span.to),
+                ..IncidentFilter::default()
+            };
+            ctx.find_incidents(&filter, None, INCIDENTS_MAX).await?
+        }
+    })
 }
-
-/// The spacing and number of grid lines. They are at round values and cover `longest`.
-fn scale(longest: Duration) -> (Duration, u64) {
-    let millis = u64::try_from(longest.as_micros().div_ceil(1000)).unwrap_or(u64::MAX);
-    let magnitudes = (0..16).map(|power| 10_u64.pow(power));
-    let mut steps = magnitudes.flat_map(|one| [one, 2 * one, 5 * one]);
-    let fits = |step: &u64| millis <= step * GRID_LINES_MAX;
-    let step = steps.find(fits).unwrap_or(u64::MAX / GRID_LINES_MAX);
-    (Duration::from_millis(step), millis.div_ceil(step).max(1))
-}
-
-/// The label of a grid line: `0`, `50 ms`, `1.5 s`.
-fn grid_label(step: Duration, n: u64) -> String {
-    let millis = u64::try_from(step.as_millis()).unwrap_or(u64::MAX) * n;
-    match millis {
-        0 => "0".to_owned(),
-        1..1000 => format!("{millis} ms"),
-        _ if millis.is_multiple_of(1000) => format!("{} s", millis / 1000),
-        // Steps are round, so one decimal is exact.
-        _ => format!("{}.{} s", millis / 1000, millis % 1000 / 100),
-    }
-}
-
-/// Formats a point's start with the precision of `step`. `charts.js` parses this format to show
-/// it in local time.
-fn time_label(at: Time, step: Duration) -> String {
-    let iso = at.to_rfc3339();
-    let has_seconds = !step.as_secs().is_multiple_of(60);
-    let clock = iso
-        .get(11..if has_seconds { 19 } else { 16 })
-        .unwrap_or_default();
-    if step >= DAY {
-        date(at)
-    } else if step >= HOUR {
-        format!("{} {clock} UTC", date(at))
-    } else {
-        format!("{clock} UTC")
-    }
-}
-
-/// `2 Mar`.
-fn date(at: Time) -> String {
-    const MONTHS: [&str; 12] = [
-        "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
-    ];
-    let iso = at.to_rfc3339();
-    let number = |part: Option<&str>| part.and_then(|part| part.parse::<usize>().ok());
-    let month = number(iso.get(5..7)).and_then(|month| MONTHS.get(month.wrapping_sub(1)));
-    let day = number(iso.get(8..10)).unwrap_or_default();
-    format!("{day} {}", month.copied().unwrap_or_default())
-}
-
-#[cfg(test)]
-mod tests;

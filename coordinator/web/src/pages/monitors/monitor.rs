@@ -5,7 +5,7 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use askama::Template;
-use axum::extract::{Path, Query, State};
+use axum::extract::{Path, State};
 use vigilmon_api::api;
 use vigilmon_api::api::{RegionResult, Resources, Viewer};
 use vigilmon_common::annotations::Annotations;
@@ -32,9 +32,10 @@ use crate::pages::components::format::{
 };
 use crate::pages::components::history_bar::{HistoryBar, HistoryBars};
 use crate::pages::components::maintenance::NextMaintenance;
+use crate::pages::components::params::Params;
 use crate::pages::components::phases::{Bars, Timing};
 use crate::pages::components::recipients::recipients;
-use crate::pages::components::response_times::{PeriodQuery, Rendered};
+use crate::pages::components::response_times::ChartSection;
 use crate::pages::components::steps::{StepRow, step_rows};
 use crate::pages::components::system_incidents::outages_without_quorum;
 use crate::pages::components::uptime;
@@ -186,7 +187,7 @@ struct MonitorPage {
     labels: Vec<String>,
     uptime: Vec<Figure>,
     regions: Vec<RegionRow>,
-    response_times: Rendered,
+    response_times: ChartSection,
     /// How many results were searched for failures.
     checks: usize,
     failures: Vec<Failure>,
@@ -199,11 +200,11 @@ pub(crate) async fn page(
     ctx: Viewer,
     render_mode: RenderMode,
     Path(reference): Path<String>,
-    Query(query): Query<PeriodQuery>,
+    params: Params,
 ) -> PageResult {
-    let frame = Frame::new(&pages, &ctx, "monitor", "Monitor");
+    let frame = Frame::new(&pages, &ctx, "overview", "Monitor");
     let monitor = ctx.monitor(&reference)?;
-    let response_times = pages.charts.of(&ctx, &monitor, &query).await?;
+    let response_times = pages.charts.of_monitor(&ctx, &monitor, &params).await?;
     let page = build_page(frame, &ctx, &monitor, response_times).await?;
     Ok(render_mode.respond(&page.frame, &page, &page.as_main()))
 }
@@ -212,7 +213,7 @@ async fn build_page(
     frame: Frame,
     ctx: &Viewer,
     monitor: &Monitor,
-    response_times: Rendered,
+    response_times: ChartSection,
 ) -> api::Result<MonitorPage> {
     let view = ctx.view(monitor.id).await?;
     let now = ctx.now();

@@ -1,12 +1,18 @@
-use vigilmon_common::id::IncidentId;
+use std::collections::BTreeMap;
+
+use vigilmon_common::id::{IncidentId, MonitorId};
 use vigilmon_common::incident::{
     Author, IncidentLog, MonitorFacts, Resolution, Subject, TransitionKind,
 };
 use vigilmon_common::monitor::Severity;
 use vigilmon_common::outcome::{OutcomeKind, Reason, ReasonCode};
 use vigilmon_common::result::Phases;
+use vigilmon_common::uptime::LATELY;
 
 use super::*;
+
+/// An entry of [`LATELY`].
+type Period = (&'static str, Duration);
 
 fn now() -> Time {
     Time::parse_rfc3339("2026-03-08T10:20:00Z").unwrap()
@@ -46,7 +52,7 @@ fn render(
     incidents: &[Arc<Incident>],
 ) -> String {
     let every = Duration::from_secs(30);
-    let part = ChartSection::new(period.0, span(period), every, regions, points, incidents);
+    let part = Chart::new(span(period), every, regions, points, incidents);
     part.render().unwrap()
 }
 
@@ -81,7 +87,7 @@ fn a_monitor_that_is_checked_rarely_has_a_line_too() {
     let points = hourly.map(|at| ((regions[0].0.clone(), at), summary(&[100], 0)));
     let points: Points = points.collect();
     let line = |every| {
-        let part = ChartSection::new(day.0, span(day), every, &regions, &points, &[]);
+        let part = Chart::new(span(day), every, &regions, &points, &[]);
         part.series[0].median_line.matches('M').count()
     };
     assert_eq!(line(HOUR), 1);
@@ -93,7 +99,7 @@ fn an_axis_of_days_ends_with_today() {
     let late = Time::parse_rfc3339("2026-03-08T23:50:00Z").unwrap();
     for (word, length) in LATELY.into_iter().skip(1) {
         let span = SteppedSpan::last(length, late);
-        let part = ChartSection::new(word, span, HOUR, &[], &Points::new(), &[]);
+        let part = Chart::new(span, HOUR, &[], &Points::new(), &[]);
         assert!(part.axis[4].contains("8 Mar"), "{word}");
     }
 }
@@ -123,7 +129,7 @@ fn regions_share_one_chart_and_differ_in_their_dashes() {
         // The line and its sample in the legend.
         assert_eq!(html.matches(&format!("dashes-{n}")).count(), 2, "{html}");
     }
-    let part = ChartSection::new(day.0, span(day), HOUR, &regions, &points, &[]);
+    let part = Chart::new(span(day), HOUR, &regions, &points, &[]);
     assert_eq!(part.values[0].title.lines().count(), 1 + 4);
 }
 
@@ -194,7 +200,7 @@ fn even_short_outages_are_shaded_by_their_scope() {
         shaded[0].contains(&format!("h{OUTAGE_WIDTH}v{HEIGHT}")),
         "{shaded:?}"
     );
-    assert!(html.contains("no successful checks in this period"));
+    assert!(html.contains("No results are stored for this period."));
 }
 
 #[test]
@@ -248,45 +254,4 @@ fn ninety_days_of_five_regions_are_below_60_kb() {
     let html = render(quarter, &regions, &points, &[]);
     assert_eq!(html.matches("<title>").count(), 90);
     assert!(html.len() < 60_000, "{} bytes", html.len());
-}
-
-#[test]
-fn a_chart_is_cached_for_one_minute() {
-    let charts = Charts::default();
-    let key = |n: u8| (MonitorId::from_bytes([n; 16]), "7d");
-    let rendered = Rendered("x".into());
-    for n in 0..100 {
-        charts.put(key(n), now(), &rendered);
-    }
-    let later = |secs| now() + Duration::from_secs(secs);
-    assert!(charts.get(key(0), later(59)).is_some());
-    assert!(
-        charts.get(key(99), later(59)).is_none(),
-        "a full cache accepts no new chart"
-    );
-    assert!(charts.get(key(0), later(60)).is_none());
-    charts.put(key(99), later(60), &rendered);
-    assert!(
-        charts.get(key(99), now()).is_none(),
-        "the clock was set back"
-    );
-}
-
-#[test]
-fn a_young_monitor_shows_its_recent_checks_by_default() {
-    let period = |span: &str, age| {
-        let span = span.to_owned();
-        PeriodQuery { span }.period(age).map(|(word, _)| word)
-    };
-    assert_eq!(period("", HOUR), None);
-    assert_eq!(period("7d", HOUR), Some("7d"));
-    assert_eq!(period("nonsense", DAY), Some("24h"));
-    assert_eq!(period("recent", DAY), None);
-
-    let points = |age| {
-        let span = recent_span(Duration::from_secs(30), now() - age, now());
-        span.points().count()
-    };
-    let ages = [Duration::ZERO, Duration::from_mins(10), DAY];
-    assert_eq!(ages.map(points), [8, 20, 60]);
 }
