@@ -186,13 +186,19 @@ impl Browser {
     /// Emulates a screen of this width, with a light or dark color scheme.
     #[track_caller]
     pub fn show_as(&self, width: u32, dark: bool) {
-        let screen = json!({
-            "width": width, "height": 844, "deviceScaleFactor": 1, "mobile": width < 600,
-        });
-        self.devtools("Emulation.setDeviceMetricsOverride", &screen);
+        self.resize(width, 844);
         let scheme = if dark { "dark" } else { "light" };
         let media = json!({ "features": [{ "name": "prefers-color-scheme", "value": scheme }] });
         self.devtools("Emulation.setEmulatedMedia", &media);
+    }
+
+    /// Emulates a screen of this size.
+    #[track_caller]
+    pub fn resize(&self, width: u32, height: u32) {
+        let screen = json!({
+            "width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 600,
+        });
+        self.devtools("Emulation.setDeviceMetricsOverride", &screen);
     }
 
     /// Emulates an IANA time zone.

@@ -164,4 +164,4 @@ fn descriptors() -> tonic_reflection::server::Builder<'static> {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -3,7 +3,7 @@ mod capacity;
 mod channels;
 mod config;
 mod deliveries;
-mod fixture;
+pub(crate) mod fixture;
 mod fleet;
 mod heartbeats;
 mod incidents;

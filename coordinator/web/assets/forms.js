@@ -83,11 +83,6 @@ for (const code of document.querySelectorAll('textarea[data-script="line-numbers
   show();
 }
 
-// On a phone, the types scroll sideways.
-const types = document.querySelector(".kind-groups");
-const type = types?.querySelector("[aria-current]");
-if (type) types.scrollLeft = type.offsetLeft + (type.offsetWidth - innerWidth) / 2;
-
 // Edits the entries of a status page as rows. The form still submits the text area.
 for (const list of document.querySelectorAll('textarea[data-script="entries"]')) {
   const rows = made("div", { className: "entry-rows" });

@@ -5,12 +5,14 @@
 import { morphChildren } from "./morph.js";
 import { showDown, showHeading } from "./tab.js";
 import { localize } from "./times.js";
-import { keepingInput, mustStay, reasonFor, showBlocked } from "./unsaved.js";
+import { allowLeaving, keepingInput, mustStay, reasonFor, showBlocked } from "./unsaved.js";
 
 export const PART = { "x-vigilmon-part": "1" };
 const REQUEST_TIMEOUT = 10000;
 const RETRY_DELAY = 5000;
 const POLL_INTERVAL = 5000;
+// The ID of each count in the navigation, and the header that has its value.
+const BADGES = { wrong: "x-vigilmon-heartbeats", "open-incidents": "x-vigilmon-incidents" };
 
 /** @param {string} id */
 const element = (id) => /** @type {HTMLElement} */ (document.getElementById(id));
@@ -64,11 +66,12 @@ function showMain(html) {
 function showCounts(headers) {
   down = headers.get("x-vigilmon-down") ?? down;
   showDown(Number(down));
-  const heartbeats = headers.get("x-vigilmon-heartbeats");
-  const badge = document.getElementById("wrong");
-  if (heartbeats === null || !badge) return;
-  badge.textContent = heartbeats;
-  badge.hidden = heartbeats === "0";
+  for (const [id, header] of Object.entries(BADGES)) {
+    const [badge, count] = [document.getElementById(id), headers.get(header)];
+    if (!badge || count === null) continue;
+    badge.textContent = count;
+    badge.hidden = count === "0";
+  }
 }
 
 // The URL of the page may contain a name that has changed. The action of its form contains the ID.
@@ -165,6 +168,7 @@ function disconnect() {
 
 /** Suspends updates while a form is submitted. After signing out, for example, they would be rejected. */
 export function leave() {
+  allowLeaving();
   disconnect();
   leaving.abort();
   setTimeout(() => {

@@ -5,25 +5,15 @@ import "./filters.js";
 import "./filter-form.js";
 import "./forms.js";
 import "./history.js";
+import "./navigation.js";
 import "./selection.js";
 import "./silence-form.js";
 import "./wall.js";
 import { leave, PART } from "./live.js";
 import { localize } from "./times.js";
-import { canSubmit, discardsOtherInput, hasInput } from "./unsaved.js";
+import { allowLeaving, canSubmit, CARRIED_OVER, discardsOtherInput, hasInput } from "./unsaved.js";
 
 const main = document.getElementById("main");
-
-// Closes the project switcher on Escape or a click elsewhere.
-const switcher = document.querySelector(".switcher");
-document.addEventListener("click", (event) => {
-  if (switcher && !switcher.contains(event.target)) switcher.open = false;
-});
-switcher?.addEventListener("keydown", (event) => {
-  if (event.key !== "Escape") return;
-  switcher.open = false;
-  switcher.querySelector("summary").focus();
-});
 
 // A click on a row follows its link, unless text is selected.
 document.addEventListener("click", (event) => {
@@ -124,7 +114,8 @@ document.addEventListener("click", (event) => {
   submitChecked(form, () => {
     const what = Object.assign(document.createElement("input"), { type: "hidden", name: "do", value: "fill" });
     form.append(what);
-    form.action = link.href;
+    // `submit()` dispatches no event.
+    form.action = link.href + (allowLeaving() ? CARRIED_OVER : "");
     form.submit();
   });
 });

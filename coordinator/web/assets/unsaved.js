@@ -12,6 +12,31 @@ const textFields = (root) => [...root.querySelectorAll(TEXT_FIELDS)].filter((fie
 // A value that the server rendered counts too: it may be input that was rejected or only tested.
 export const hasInput = (form) => textFields(form).some((field) => field.value);
 
+// The fragment of a form that received unsaved input from the form of another type.
+export const CARRIED_OVER = "#unsaved";
+// Input that was rejected or only tested is unsaved, although the server rendered it.
+const RENDERED_INPUT = "form[method=post] :is(.problem[role=alert], [aria-invalid=true]), #tried, #preview";
+// Default values cannot tell, because scripts fill in the time zone of untouched forms.
+let isUnsaved = location.hash === CARRIED_OVER || Boolean(main.querySelector(RENDERED_INPUT));
+
+// Lets the page be left without a question. Returns whether it has unsaved input.
+export function allowLeaving() {
+  const wasUnsaved = isUnsaved;
+  isUnsaved = false;
+  return wasUnsaved;
+}
+
+document.addEventListener("input", ({ isTrusted, target }) => {
+  isUnsaved ||= isTrusted && textFields(main).includes(target);
+});
+// The link among a form's buttons is Cancel.
+document.addEventListener("click", ({ target, ctrlKey, metaKey, shiftKey }) => {
+  if (target.closest("form .ways a") && !(ctrlKey || metaKey || shiftKey)) allowLeaving();
+});
+addEventListener("beforeunload", (event) => {
+  if (isUnsaved && mustStay()) event.preventDefault();
+});
+
 // Whether a reload would discard something that cannot be loaded again.
 export const mustStay = () => hasInput(main) || Boolean(document.querySelector("#made-secret, #rescued :is(input, textarea)"));
 

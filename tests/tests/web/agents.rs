@@ -49,7 +49,7 @@ fn a_live_update_confirms_a_new_agent_and_keeps_the_commands() {
     );
     assert_responsive_and_accessible(&browser, "the confirmation");
     browser.press(".agents form button");
-    wait_for_text(&browser, ".agents .pill", "revoked");
+    wait_for_text(&browser, ".agents .pill", "Revoked");
     assert_responsive_and_accessible(&browser, "a revoked agent");
 
     browser.open(&up.url("/settings/diagnostics"));

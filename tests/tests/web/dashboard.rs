@@ -109,7 +109,7 @@ fn a_new_user_sees_an_outage_its_explanation_and_the_recovery_without_a_reload()
     wait::until_true(
         "the incident page shows the resolution",
         WAIT_TIMEOUT,
-        || browser.text(".lead").contains("resolved"),
+        || browser.text("#incident-header .pill") == "Resolved",
     );
     assert_eq!(browser.errors(), [""; 0]);
 }
@@ -132,7 +132,7 @@ fn a_failure_in_only_one_region_is_shown() {
             .text(".monitors .why")
             .contains("1 of 3 regions: US-East")
     );
-    assert_eq!(browser.text(".monitors .pill"), "failing");
+    assert_eq!(browser.text(".monitors .pill"), "Failing");
     let output = up.cli().ok(&["demo", "fix"]);
     assert_eq!(output.trim(), "the site is healthy");
     wait::until_true("the page shows the recovery", WAIT_TIMEOUT, || {

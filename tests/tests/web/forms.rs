@@ -24,6 +24,12 @@ pub(crate) fn wait_for_heading(browser: &Browser, expected: &str) {
     wait::until_true(expected, WAIT_TIMEOUT, || browser.text("h1") == expected);
 }
 
+#[track_caller]
+pub(crate) fn choose_type(browser: &Browser, name: &str) {
+    browser.press("#type summary");
+    browser.press(&format!("#type a[href$={name}]"));
+}
+
 #[test]
 fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     let mut databases = Databases::start();
@@ -37,7 +43,7 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     browser.press(".empty .button");
     wait_for_heading(&browser, "New monitor");
     fill(&browser, &[("name", "typed before")]);
-    browser.press(".kinds a[href$=keyword]");
+    choose_type(&browser, "keyword");
     wait::until_true("the keyword field is visible", WAIT_TIMEOUT, || {
         browser.eval("document.getElementById('http-contains')?.checkVisibility()") == true
     });
@@ -74,7 +80,7 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     });
     browser.press(".empty .button");
     wait_for_heading(&browser, "New channel");
-    browser.press(".kinds a[href$=webhook]");
+    choose_type(&browser, "webhook");
     wait::until_true("the URL field is shown", WAIT_TIMEOUT, || {
         browser.eval("document.getElementById('webhook-url') !== null") == true
     });
@@ -91,7 +97,7 @@ fn the_browser_tutorial_leads_to_outage_and_recovery_notifications() {
     wait::until_true(
         "the test notification is listed as sent",
         WAIT_TIMEOUT,
-        || browser.text(".deliveries").contains("sent"),
+        || browser.text(".deliveries").contains("Sent"),
     );
     assert_eq!(receiver.messages(HOOK).len(), 1);
 
@@ -187,7 +193,7 @@ fn a_url_and_an_email_address_are_enough_to_get_alerts() {
     wait::until_true(
         "the test notification is listed as sent",
         WAIT_TIMEOUT,
-        || browser.text(".deliveries").contains("sent"),
+        || browser.text(".deliveries").contains("Sent"),
     );
     assert_eq!(smtp.messages().len(), 1);
 
@@ -249,7 +255,7 @@ fn a_multistep_login_is_created_tested_and_edited_without_a_terminal() {
     assert_eq!(first, "http.url");
     assert!(is_in_view("#form button.main") && is_in_view("[value=try]"));
     assert!(browser.text("#form").contains("Consecutive failures"));
-    browser.press(".kinds a[href$=multistep]");
+    choose_type(&browser, "multistep");
     wait_for(&browser, "document.querySelector('.line-numbers') !== null");
     let url = format!("https://127.0.0.1:{port}");
     let typed = [
@@ -307,7 +313,7 @@ fn forms_propose_a_grace_period_and_a_time_zone_and_fit_a_phone() {
 
     browser.show_as(390, false);
     browser.open(&up.url("/new/monitor/http"));
-    let height = browser.eval("document.querySelector('.kind-groups').offsetHeight");
+    let height = browser.eval("document.querySelector('#type').offsetHeight");
     assert!(height.as_u64().unwrap() < 100, "{height}");
     assert_eq!(browser.errors(), [""; 0]);
 }

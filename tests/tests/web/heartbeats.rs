@@ -35,7 +35,7 @@ fn is_expected_in(browser: &Browser, hours: f64) -> bool {
 }
 
 pub(crate) fn status_is(browser: &Browser, expected: &str) -> bool {
-    browser.text(".lead .pill") == expected
+    browser.text(".lead .pill").eq_ignore_ascii_case(expected)
 }
 
 #[test]

@@ -58,6 +58,8 @@ fn a_segment_shows_its_details_by_keyboard_and_pointer_across_live_updates() {
     );
     assert_eq!(browser.eval(&selected_time), selected);
 
+    // A phone shows the bars only while the filters are open.
+    browser.eval("document.getElementById('show-menus').open = true");
     for (width, dark) in [(390, true), (1280, false)] {
         browser.show_as(width, dark);
         assert_eq!(browser.accessibility_findings(), [""; 0]);

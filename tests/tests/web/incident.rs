@@ -41,7 +41,7 @@ fn an_outage_caused_by_an_edit_is_explained_annotated_and_excluded_from_uptime()
     browser.press("#note");
     browser.type_keys("A typo ");
     run("monitor edit shop --contains Welcome");
-    wait_for_text(&browser, "#incident .pill", "resolved");
+    wait_for_text(&browser, "#incident-header .pill", "Resolved");
     browser.type_keys("in the keyword");
     browser.press("#comment button");
     wait_for_text(&browser, ".ledger", "A typo in the keyword");
@@ -57,10 +57,10 @@ fn an_outage_caused_by_an_edit_is_explained_annotated_and_excluded_from_uptime()
     browser.press("#exclude summary");
     assert_responsive_and_accessible(&browser, "a resolved incident");
     browser.press("#exclude button");
-    wait_for_text(&browser, "#incident", "counts as maintenance");
+    wait_for_text(&browser, "#incident-details", "counts as maintenance");
     assert_counted(false);
     browser.press("#include button");
-    wait_for_text(&browser, "#incident", "Exclude from uptime");
+    wait_for_text(&browser, "#incident-actions", "Exclude from uptime");
     assert_counted(true);
 
     let incident = browser.eval("location.href");
@@ -72,6 +72,6 @@ fn an_outage_caused_by_an_edit_is_explained_annotated_and_excluded_from_uptime()
     browser.open(incident.as_str().unwrap());
     browser.press("#exclude summary");
     browser.press("#exclude button");
-    wait_for_text(&browser, "#incident", "counts as maintenance");
+    wait_for_text(&browser, "#incident-details", "counts as maintenance");
     assert!(!is_shaded());
 }

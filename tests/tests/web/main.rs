@@ -16,6 +16,7 @@ mod http_verdicts;
 mod incident;
 mod manual;
 mod monitor_page;
+mod navigation;
 mod notices;
 mod overview;
 mod quick_start;

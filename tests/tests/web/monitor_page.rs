@@ -84,7 +84,7 @@ fn a_monitor_leads_with_its_charts_and_its_incident_compares_the_regions() {
             let marks = "[...document.querySelectorAll('mark')].map(it => it.textContent).join()";
             let marks = browser.eval(marks);
             marks.as_str().is_some_and(|it| it.starts_with("403,503"))
-                && browser.text(".comparison thead").contains("healthy")
+                && browser.text(".comparison thead").contains("Healthy")
         },
     );
     assert_eq!(browser.text(".description"), "Takes orders");
@@ -134,9 +134,6 @@ fn a_responder_with_one_region_sees_the_cause_and_the_actions_on_a_phone() {
 
     open("/heartbeats/backup");
     assert!(browser.text("main section").contains("/ping/"));
-    is_on_screen(".top nav a");
-    let rows = "new Set([...document.querySelectorAll('.top nav a')].map(it => it.offsetTop)).size";
-    assert_eq!(browser.eval(rows), 2);
     background::get(&format!("{}/fail", ping.trim())).unwrap();
 
     open("/incidents");
@@ -168,6 +165,7 @@ fn a_responder_with_one_region_sees_the_cause_and_the_actions_on_a_phone() {
     open("/");
     assert!(browser.text(".monitors .what").contains("acknowledged"));
     assert!(browser.text("#overdue").contains("backup acknowledged"));
+    browser.press("#show-menus summary");
     browser.press(".monitors .select");
     browser.press("#bulk [formaction]");
     wait_for(

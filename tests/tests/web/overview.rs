@@ -69,12 +69,17 @@ fn the_url_holds_the_view_and_live_updates_preserve_it() {
 
     // The row moves within its group, the group moves up, and then the row moves to a new group.
     browser.eval("(checkbox.focus(), scrollTo(0, 120))");
+    // A line about the incident appears above the list, which must stay in its place on the screen.
+    let position = "Math.round(document.getElementById('monitors').getBoundingClientRect().top)";
+    let expected = json!([true, true, browser.eval(position), false]);
     changing.behave(Behaviour::status(503));
-    let state = "[checkbox.checked, document.activeElement === checkbox, scrollY, \
-                 document.querySelector('[data-group=core]').open]";
+    let state = &format!(
+        "[checkbox.checked, document.activeElement === checkbox, {position}, \
+         document.querySelector('[data-group=core]').open]"
+    );
     let first = "document.querySelector('.group:has(> summary.down) .select') === checkbox";
     wait_for(&browser, first);
-    assert_eq!(browser.eval(state), json!([true, true, 120, false]));
+    assert_eq!(browser.eval(state), expected);
     assert_eq!(browser.text(".group summary b"), "web");
     assert_eq!(browser.text(".group .pill"), "1 down");
     up.cli()
@@ -83,7 +88,7 @@ fn the_url_holds_the_view_and_live_updates_preserve_it() {
         &browser,
         "checkbox.closest('.group')?.dataset.group === 'sales'",
     );
-    assert_eq!(browser.eval(state), json!([true, true, 120, false]));
+    assert_eq!(browser.eval(state), expected);
 
     browser.open(&up.url(&format!("/{view}&label=team&region=a")));
     let open = "[...document.querySelectorAll('.group')].map(group => group.open)";

@@ -120,7 +120,7 @@ fn a_new_user_creates_a_page_and_sees_its_url() {
     assert!(snippet.as_str().unwrap().contains(&badge), "{snippet}");
 
     wait::until_true("the status page is shown as up", WAIT_TIMEOUT, || {
-        browser.text(".beside .pill") == "up"
+        browser.text(".beside .pill") == "Up"
     });
     browser.eval("window.same = true");
     up.cli().ok(&["demo", "break"]);

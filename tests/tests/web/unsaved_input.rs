@@ -6,7 +6,10 @@ use vigilmon_tests::browser::Browser;
 use vigilmon_tests::up::{Options, Up};
 use vigilmon_tests::wait;
 
-use crate::dashboard::{WAIT_TIMEOUT, assert_responsive_and_accessible, sign_in, wait_for_text};
+use crate::dashboard::{
+    WAIT_TIMEOUT, assert_responsive_and_accessible, sign_in, wait_for, wait_for_text,
+};
+use crate::forms::choose_type;
 use crate::heartbeats::fill;
 
 const TEXT: &str = "Half a sentence about";
@@ -91,7 +94,7 @@ fn a_comment_survives_the_acknowledgment_and_resolution_of_its_incident() {
         Some(incidents.first()?["id"].as_str()?.to_owned())
     });
     browser.open(&up.url(&format!("/incidents/{id}")));
-    browser.press(".deeds summary");
+    browser.press("#comment summary");
     fill(&browser, &[("note", TEXT)]);
 
     up.cli().ok(&["incident", "ack", &id]);
@@ -101,7 +104,7 @@ fn a_comment_survives_the_acknowledgment_and_resolution_of_its_incident() {
     assert_eq!(value(&browser, "details[open] #note"), TEXT);
 
     get(&ping).unwrap();
-    wait_for_text(&browser, "#incident .pill", "resolved");
+    wait_for_text(&browser, "#incident-header .pill", "Resolved");
     assert_eq!(value(&browser, "details[open] #note"), TEXT);
 
     // Text whose form disappears moves to a banner.
@@ -110,4 +113,42 @@ fn a_comment_survives_the_acknowledgment_and_resolution_of_its_incident() {
     browser.eval(update);
     wait_for_text(&browser, "#rescued:not([hidden])", "no longer available");
     assert_eq!(value(&browser, "#rescued textarea"), TEXT);
+}
+
+/// Whether the page would ask before it is left. ChromeDriver dismisses the real dialog.
+const ASKS: &str = "!dispatchEvent(new Event('beforeunload', { cancelable: true }))";
+
+#[test]
+fn the_browser_asks_before_it_discards_unsaved_input() {
+    let (up, browser, _) = start();
+    let asks = || browser.eval(ASKS) == true;
+    // Neither a search nor a time zone that a script filled in is unsaved input.
+    browser.open(&up.url("/heartbeats"));
+    browser.type_keys("/job");
+    assert!(!asks());
+    for untouched in ["/heartbeats/job/edit", "/new/silence", "/new/monitor/http"] {
+        browser.open(&up.url(untouched));
+        assert!(!asks(), "{untouched}");
+    }
+
+    browser.press("#name");
+    browser.type_keys("shop");
+    assert!(asks());
+    // Changing the type, saving and canceling leave the page without a question.
+    let record = "addEventListener('beforeunload', (event) => (name += event.defaultPrevented))";
+    browser.eval(record);
+    choose_type(&browser, "tcp");
+    wait_for_text(&browser, "#type summary", "TCP");
+    assert_eq!(value(&browser, "#name"), "shop");
+    assert!(asks());
+
+    browser.eval(record);
+    browser.press("#form button.main");
+    wait_for_text(&browser, "#form .problem", "Not saved");
+    assert!(asks());
+
+    browser.eval(record);
+    browser.press("#form .ways a");
+    wait_for(&browser, "location.pathname === '/'");
+    assert_eq!(browser.eval("window.name"), "false".repeat(3));
 }

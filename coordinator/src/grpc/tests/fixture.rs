@@ -39,15 +39,16 @@ use vigilmon_store::secret::SecretKey;
 
 use crate::grpc::{Api, Surroundings, serve};
 
-pub(super) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
+pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The session ID of every fake agent.
 const SESSION: SessionId = SessionId::from_bytes([2; 16]);
 
-pub(super) struct Fixture {
-    pub(super) engine: Handle,
-    pub(super) gateway: Gateway,
-    pub(super) token: String,
+pub(crate) struct Fixture {
+    pub(crate) engine: Handle,
+    pub(crate) gateway: Gateway,
+    pub(crate) sessions: WebSessions,
+    pub(crate) token: String,
     pub(super) channel: Channel,
     tasks: Supervisor,
 }
@@ -57,7 +58,7 @@ impl Fixture {
         Self::start_with_clock(SystemClock::shared()).await
     }
 
-    pub(super) async fn start_with_clock(clock: SharedClock) -> Self {
+    pub(crate) async fn start_with_clock(clock: SharedClock) -> Self {
         let tasks = Supervisor::new(CancellationToken::new());
         let options = engine::Options {
             stores: memory::stores(Epoch::from_bytes([1; 16])),
@@ -88,7 +89,7 @@ impl Fixture {
             web_sessions: WebSessions::default(),
             demo: None,
         };
-        let gateway = Gateway::new(api.clone());
+        let (gateway, sessions) = (Gateway::new(api.clone()), api.web_sessions.clone());
         let listener = TcpListener::bind("127.0.0.1:0")
             .await
             .expect("a free port is available");
@@ -105,6 +106,7 @@ impl Fixture {
         Self {
             engine,
             gateway,
+            sessions,
             token,
             channel,
             tasks,
@@ -120,7 +122,7 @@ impl Fixture {
     }
 
     /// Connects an agent with all capabilities.
-    pub(super) async fn agent(&self, region: &str) -> FakeAgent {
+    pub(crate) async fn agent(&self, region: &str) -> FakeAgent {
         self.agent_with_capabilities(region, CAPABILITIES).await
     }
 
@@ -157,7 +159,7 @@ impl Fixture {
         }
     }
 
-    pub(super) async fn stop(self) {
+    pub(crate) async fn stop(self) {
         drop(self.channel);
         assert!(
             self.tasks.shut_down(TEST_TIMEOUT).await,
@@ -166,7 +168,7 @@ impl Fixture {
     }
 }
 
-pub(super) struct FakeAgent {
+pub(crate) struct FakeAgent {
     pub(super) id: AgentId,
     region: Region,
     inbox: mpsc::Receiver<ToAgent>,
@@ -191,7 +193,7 @@ impl FakeAgent {
         }
     }
 
-    pub(super) fn result(
+    pub(crate) fn result(
         &self,
         monitor: MonitorId,
         check_hash: CheckHash,
@@ -214,7 +216,7 @@ impl FakeAgent {
         }
     }
 
-    pub(super) async fn report(&self, results: Vec<CheckResult>) {
+    pub(crate) async fn report(&self, results: Vec<CheckResult>) {
         self.engine
             .results(&self.region, results)
             .await
@@ -222,13 +224,13 @@ impl FakeAgent {
     }
 }
 
-pub(super) fn down() -> Outcome {
+pub(crate) fn down() -> Outcome {
     let reason = Reason::new(ReasonCode::HttpStatus, "503 Service Unavailable");
     Outcome::Down(reason.with_status(503))
 }
 
 /// The key that encrypts the coordinator's secrets.
-pub(super) fn key() -> SecretKey {
+pub(crate) fn key() -> SecretKey {
     SecretKey::from_bytes(&[7; 32])
 }
 

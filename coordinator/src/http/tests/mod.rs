@@ -1,5 +1,6 @@
 //! Tests of the pages that need a running server or the complete router.
 
+mod charts;
 mod status_pages;
 mod status_password;
 mod status_subscribe;

@@ -35,7 +35,10 @@ const JS: &str = "text/javascript; charset=utf-8";
 static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| vec![
     asset!(CSS, "pages.css", [
         "css/base.css",
-        "css/header.css",
+        "css/details.css",
+        "css/forms.css",
+        "css/settings.css",
+        "css/navigation.css",
         "css/agents.css",
         "css/incident.css",
         "css/incidents.css",
@@ -64,6 +67,7 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| vec![
     asset!(JS, "live.js"),
     asset!(JS, "history.js"),
     asset!(JS, "morph.js"),
+    asset!(JS, "navigation.js"),
     asset!(JS, "pages.js"),
     asset!(JS, "selection.js"),
     asset!(JS, "silence-form.js"),

@@ -25,7 +25,7 @@ use vigilmon_common::time::Time;
 
 use self::comparison::ComparisonTable;
 use self::failures::FailuresView;
-use super::incidents::{has_quorum, span, what};
+use super::incidents::{has_quorum, span, unacknowledged_count, what};
 use super::{
     Frame, PageResult, Pages, RenderMode, error_page, heartbeats, see_other, unknown, unprocessable,
 };
@@ -33,6 +33,7 @@ use crate::pages::alerts::silences::{is_silenced, silence_for_an_hour};
 use crate::pages::components::dependencies::RelatedOutages;
 use crate::pages::components::format::{HtmlTime, event_label, format_duration, vote};
 use crate::pages::components::incident_context::ContextView;
+use crate::pages::components::response_times::ChartSection;
 use crate::pages::components::schedule;
 use crate::pages::heartbeat::pings::PingRow;
 use crate::pages::monitors::monitor;
@@ -119,6 +120,11 @@ struct IncidentPage {
     severity: &'static str,
     is_open: bool,
     needs_acknowledgment: bool,
+    /// The number of other incidents that need a responder.
+    others_unacknowledged: usize,
+    /// The channels and the time of the next escalation step.
+    next_escalation: Option<(String, HtmlTime)>,
+    chart: Option<ChartSection>,
     failure_ping: Option<(MonitorId, PingRow)>,
     is_archived: bool,
     rejected_comment: Option<RejectedComment>,
@@ -174,6 +180,8 @@ async fn respond(
     let failures = FailuresView::of(ctx, incident).await;
     let failure_ping = failure_ping(ctx, incident).await;
     let context = ContextView::of(ctx, incident).await;
+    let chart = pages.charts.of_incident(ctx, incident, &frame.base).await;
+    let next_escalation = next_escalation(ctx, incident).await;
     let now = ctx.now();
     let mut page = build_page(
         frame,
@@ -187,6 +195,9 @@ async fn respond(
     page.failures = failures;
     page.failure_ping = failure_ping;
     page.context = context;
+    page.chart = chart;
+    page.next_escalation = next_escalation;
+    page.others_unacknowledged = unacknowledged_count(ctx, Some(incident.id));
     page.post_links =
         subject_id(incident).map_or_else(Vec::new, |id| post_links(ctx, id, incident));
     page.rejected_comment = rejected_comment;
@@ -200,6 +211,14 @@ fn subject_id(incident: &Incident) -> Option<MonitorId> {
         Subject::Monitor(facts) => Some(facts.id),
         Subject::System(_) => None,
     }
+}
+
+async fn next_escalation(ctx: &Viewer, incident: &Incident) -> Option<(String, HtmlTime)> {
+    let (at, channels) = ctx.next_escalation(incident).await?;
+    let names = channels.into_iter().filter_map(|id| ctx.channel_name(id));
+    let mut names = Vec::from_iter(names.map(|name| name.to_string()));
+    names.sort();
+    Some((names.join(", "), HtmlTime::minute(at)))
 }
 
 /// The heartbeat and its last retained failure ping during the incident.
@@ -259,6 +278,9 @@ fn build_page(
         severity: incident.severity.as_str(),
         is_open: incident.is_open(),
         needs_acknowledgment: incident.status == IncidentStatus::Open,
+        others_unacknowledged: 0,
+        next_escalation: None,
+        chart: None,
         is_archived: false,
         rejected_comment: None,
         is_excluded: false,

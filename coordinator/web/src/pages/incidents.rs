@@ -86,6 +86,17 @@ pub(super) fn acknowledged(ctx: &Viewer) -> HashSet<IncidentId> {
     .collect()
 }
 
+/// The number of unacknowledged incidents, other than `except`.
+pub(super) fn unacknowledged_count(ctx: &Viewer, except: Option<IncidentId>) -> usize {
+    let open = ctx.incidents(true);
+    let ids = ids_where(&open, is_unacknowledged);
+    ids.filter(|id| Some(*id) != except).count()
+}
+
+fn is_unacknowledged(incident: &Incident) -> bool {
+    incident.status == IncidentStatus::Open
+}
+
 fn ids_where(
     incidents: &[Arc<Incident>],
     matches: fn(&Incident) -> bool,
@@ -201,7 +212,7 @@ pub(super) async fn page(
             names: suggested_names(&directory),
             labels: directory.suggested_labels().to_vec(),
             rows: shown.map(|one| IncidentRow::of(one, &directory)).collect(),
-            unacknowledged: ids_where(&open, |it| it.status == IncidentStatus::Open).collect(),
+            unacknowledged: ids_where(&open, is_unacknowledged).collect(),
             first: cursor.is_none(),
             after: last.map(|last| view.path(&IncidentPlace::of(last).write())),
             view,

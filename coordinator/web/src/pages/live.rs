@@ -56,22 +56,25 @@ pub(super) fn down_count(ctx: &Viewer) -> usize {
     monitors + ctx.heartbeat_statuses().count(HeartbeatStatus::Down)
 }
 
-/// The numbers that a page shows outside its main part: the [`down_count`], and the heartbeats that
-/// are down or late.
+/// The numbers that a page shows outside its main part: the [`down_count`], the heartbeats that are
+/// down or late, and the open incidents.
 pub(super) fn count_headers(
     down: usize,
     counts: &heartbeats::Counts,
-) -> [(HeaderName, HeaderValue); 2] {
+    open_incidents: usize,
+) -> [(HeaderName, HeaderValue); 3] {
     let header = |name, count: usize| (HeaderName::from_static(name), HeaderValue::from(count));
     [
         header("x-vigilmon-down", down),
         header("x-vigilmon-heartbeats", heartbeats::down_or_late(counts)),
+        header("x-vigilmon-incidents", open_incidents),
     ]
 }
 
 /// Responds with only the [`count_headers`].
 pub(super) async fn counts(ctx: Viewer) -> Response {
-    count_headers(down_count(&ctx), &heartbeats::counts(&ctx)).into_response()
+    let open_incidents = ctx.open_incident_count();
+    count_headers(down_count(&ctx), &heartbeats::counts(&ctx), open_incidents).into_response()
 }
 
 struct StreamState {

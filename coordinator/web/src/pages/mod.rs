@@ -306,14 +306,14 @@ impl<S: Sync> FromRequestParts<S> for RenderMode {
 impl RenderMode {
     /// Responds with the page or its main part.
     fn respond(&self, frame: &Frame, page: &impl Template, main: &impl Template) -> Response {
-        let counts = live::count_headers(frame.down, &frame.heartbeats);
+        let counts = live::count_headers(frame.down, &frame.heartbeats, frame.open);
         (counts, self.rendered(page, main)).into_response()
     }
 
     /// Responds with 304 to a live update that already has this version, so that a costly page need
     /// not be calculated. See [`Self::versioned`].
     fn unchanged(&self, frame: &Frame, version: &str) -> Option<Response> {
-        let counts = live::count_headers(frame.down, &frame.heartbeats);
+        let counts = live::count_headers(frame.down, &frame.heartbeats, frame.open);
         let is_known = self.part && self.known == Some(entity_tag(version));
         is_known.then(|| (StatusCode::NOT_MODIFIED, counts).into_response())
     }
@@ -486,6 +486,7 @@ mod tests {
     /// Whether a path in a template or an asset begins at the root of the host.
     fn leaves_the_base(line: &str) -> bool {
         let line = line.replace("/>", ">").replace("/**", "");
+        let line = line.replace("key !== \"/\"", "");
         let starts = ["=\"/", "='/", "(/", "\"/", "'/", "`/"];
         // An interpolated path must start with the base path.
         let written = ["href=\"{{", "src=\"{{", "action=\"{{"];

@@ -17,12 +17,16 @@ const FAKE_DOCKER: &str = r#"docker() {
     exec "$1"
 }"#;
 
-/// The text of the element with this ID, which has no child elements.
+/// The text of the `code` element with this ID.
 #[track_caller]
 fn element_text(page: &Page, id: &str) -> String {
     let found = page.body.split_once(&format!("id=\"{id}\">"));
     let (_, rest) = found.unwrap_or_else(|| panic!("no {id}: {}", page.body));
-    rest.split('<').next().unwrap().replace("&#34;", "\"")
+    let code = rest.split("</code>").next().unwrap();
+    let code = code
+        .replace("<span class=\"token\">", "")
+        .replace("</span>", "");
+    code.replace("&#34;", "\"")
 }
 
 fn run_script(up: &Up, script: &str, log: &str) -> Process {

@@ -43,6 +43,14 @@ impl HtmlTime {
         Self { at, class: "clock" }
     }
 
+    /// Shown as hour and minute, with the date unless it is today.
+    pub(crate) const fn minute(at: Time) -> Self {
+        Self {
+            at,
+            class: "minute",
+        }
+    }
+
     /// Shown as a relative time, future or past.
     pub(crate) const fn until(at: Time) -> Self {
         Self {

@@ -67,7 +67,7 @@ pub(crate) async fn run(
 ) -> PageResult {
     let monitor = ctx.monitor(&reference)?;
     let page = RunPage {
-        frame: Frame::new(&pages, &ctx, "monitor", "Run now"),
+        frame: Frame::new(&pages, &ctx, "overview", "Run now"),
         name: monitor.spec.name.to_string(),
         path: path(monitor.id),
         rows: ROWS,

@@ -21,7 +21,7 @@ use crate::pages::components::system_incidents::{OUTAGE_LABEL, SystemIncidents};
 use crate::pages::components::uptime;
 use crate::pages::forms::form_page::Link;
 use crate::pages::heartbeats::Summary;
-use crate::pages::{Frame, PageResult, Pages, RenderMode, heartbeats, status_pages};
+use crate::pages::{Frame, PageResult, Pages, RenderMode, heartbeats, incidents, status_pages};
 
 mod causes;
 mod controls;
@@ -60,6 +60,7 @@ struct OverviewPage {
     silences: Silences,
     system: SystemIncidents,
     on_call: OnCall,
+    unacknowledged: usize,
     /// The line about the problems that could stop an alert.
     problems: Option<Link>,
     open_notices: Option<Link>,
@@ -130,6 +131,7 @@ pub(crate) async fn page(
         silences: Silences::active(&ctx, None),
         system: SystemIncidents::open(&ctx),
         on_call: OnCall::of(&ctx),
+        unacknowledged: incidents::unacknowledged_count(&ctx, None),
         verdict: headline,
         heartbeats: heartbeats::summary(&frame.heartbeats),
         heartbeat_rows,

@@ -1,0 +1,27 @@
+// @ts-check
+// The menus of the navigation, and the search shortcut.
+
+// A menu closes on Escape or a click elsewhere.
+for (const menu of document.querySelectorAll(".switcher, #more")) {
+  if (!(menu instanceof HTMLDetailsElement)) continue;
+  document.addEventListener("click", ({ target }) => {
+    if (target instanceof Node && !menu.contains(target)) menu.open = false;
+  });
+  document.addEventListener("keydown", ({ key }) => {
+    if (key !== "Escape" || !menu.open) return;
+    menu.open = false;
+    menu.querySelector("summary")?.focus();
+  });
+}
+
+// The slash key focuses the page's search field, or else opens that of the overview.
+document.addEventListener("keydown", (event) => {
+  const { key, ctrlKey, altKey, metaKey, target } = event;
+  const isTyping = target instanceof Element && target.matches("input, textarea, select");
+  if (key !== "/" || ctrlKey || altKey || metaKey || isTyping) return;
+  const field = document.querySelector("input.find, .find input[type=search]");
+  const link = document.querySelector("a.search");
+  if (field instanceof HTMLElement) field.focus();
+  else if (link instanceof HTMLElement) link.click();
+  event.preventDefault();
+});
