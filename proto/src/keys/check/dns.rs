@@ -43,7 +43,7 @@ static KEYS: SpecTable = SpecTable {
         key("server", Text(check!(Dns, "dns", server)), "Hostname or IP address, and optional port, of the DNS server to query")
             .default_text("the agent's resolver")
             .flag("--server <HOST[:PORT]>").summary(Omitted)
-            .label("DNS server").example("192.0.2.53").hint("Leave empty to use the agent's resolver.")
+            .label("DNS server").hint("Leave empty to use the agent's resolver.")
             .short().section(CONNECTION),
         key("transport", Word(&DNS_TRANSPORTS, check!(Dns, "dns", transport)),
             "Query transport: udp or tcp; a truncated UDP response is retried over TCP")

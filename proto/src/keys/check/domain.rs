@@ -32,7 +32,7 @@ static KEYS: SpecTable = SpecTable {
             "How long before the domain expires to send warnings; 0s disables them")
             .default_text("30d,14d,7d")
             .flag("--expiry-warn <D[,D]>").json_name("expiry_warn_days")
-            .label("Expiry warnings").example("30d, 14d, 7d").hint("Time before expiry. Use 0s to disable."),
+            .label("Expiry warnings").hint("Time before expiry. Use 0s to disable."),
         key("min_validity", Duration(check!(Domain, "domain", min_validity)),
             "Remaining validity of the domain registration below which the check fails")
             .flag("--min-validity <DURATION>").json_name("min_validity_days")
@@ -41,7 +41,7 @@ static KEYS: SpecTable = SpecTable {
         key("rdap_url", Text(check!(Domain, "domain", rdap_url)), "Base URL of the RDAP server").web_url()
             .default_text("the server that IANA lists")
             .flag("--rdap-url <URL>")
-            .label("RDAP server").example("https://rdap.example.net/").section(CONNECTION)
+            .label("RDAP server").section(CONNECTION)
             .hint("Leave empty to use the server that IANA lists for the top-level domain."),
         insecure(check!(insecure)),
         tls_ca(check!(tls_ca)),

@@ -30,7 +30,7 @@ static KEYS: SpecTable = SpecTable {
         key("service", Text(check!(Grpc, "grpc", service)), "Service to check, such as shop.v1.Cart")
             .default_text("the whole server")
             .flag("--service <NAME>").summary(Omitted)
-            .example("shop.v1.Cart").hint("Leave empty to check the server's overall health."),
+            .hint("Leave empty to check the server's overall health."),
         over_tls(check!(Grpc, "grpc", over_tls)),
         header(check!(Grpc, "grpc", headers)).help("Metadata of the call; the value `keep` retains a stored secret")
             .label("Metadata").example("x-tenant: shop"),

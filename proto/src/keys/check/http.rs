@@ -116,7 +116,6 @@ pub(super) const fn follow_redirects<M>(field: Field<M, u32>) -> Key<M> {
         .flag("--follow-redirects <N>")
         .summary(Omitted)
         .label("Maximum redirects")
-        .example("10")
         .hint("")
         .section(REQUEST)
 }

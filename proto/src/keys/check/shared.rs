@@ -195,7 +195,6 @@ pub(super) const fn resolver(field: SpecField<String>) -> SpecKey {
         .default_text("the agent's resolver")
         .flag("--resolver <IP[:PORT]>")
         .label("DNS resolver")
-        .example("192.0.2.53")
         .hint("Resolve the hostname through this DNS server only.")
         .short()
 }
@@ -238,7 +237,6 @@ pub(super) const fn cert_warn(field: SpecField<Vec<prost_types::Duration>>) -> S
         .default_text("30d,14d,7d")
         .flag("--cert-warn <D[,D]>")
         .label("Certificate expiry warnings")
-        .example("30d, 14d, 7d")
         .hint("Time before expiry. Use 0s to disable.")
         .summary(Omitted)
         .json_name("cert_warn_days")

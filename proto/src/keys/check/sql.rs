@@ -63,7 +63,6 @@ const fn query(field: SpecField<String>) -> SpecKey {
         .flag_with_help("--query <SQL>", flag_help)
         .allow_hyphen()
         .label("SQL statement")
-        .example(SqlSpec::DEFAULT_QUERY)
         .hint("One statement, which runs in a read-only transaction.")
         .section(QUERY_SECTION)
 }

@@ -77,7 +77,6 @@ const REPORT: &[FieldLayout] = &[
 
 const ADVANCED: &[FieldLayout] = &[
     field_layout("webhook.secret", "Signing secret")
-        .example("whsec_…")
         .hint("Leave empty to generate a secret. It is shown only once."),
     field_layout("webhook.template", "Template")
         .example("{\"text\": {{ title }}}")

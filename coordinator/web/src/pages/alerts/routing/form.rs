@@ -27,7 +27,6 @@ static LAYOUT: Layout = Layout {
                 field_layout("to", "Channels").channels().hint("These channels are notified immediately."),
                 field_layout("severity", "Severities").hint("Select none to match all severities."),
                 field_layout("labels", "Labels")
-                    .example("team=web")
                     .hint("Match only monitors and heartbeats with these labels. One key=value pair per line."),
             ],
         },
@@ -44,7 +43,6 @@ static LAYOUT: Layout = Layout {
             title: "Advanced",
             fields: &[
                 field_layout("monitor", "Monitors and heartbeats")
-                    .example("my-site")
                     .hint("Match only these monitors and heartbeats. One name per line."),
                 field_layout("event", "Events").hint("Select none to match all events except system."),
                 field_layout("scope", "Scopes").hint("Select none to match only the global scope."),

@@ -131,6 +131,11 @@ impl FieldLayout {
         self
     }
 
+    /// Shows the example, because the key's default does not apply in this form.
+    pub(crate) const fn without_default(self) -> Self {
+        self.default_text("")
+    }
+
     pub(crate) const fn hint(mut self, hint: &'static str) -> Self {
         self.hint = Some(hint);
         self
@@ -271,7 +276,10 @@ impl Layout {
 /// The text of an empty field. An example is marked, so that a bare value is always the default.
 pub(super) fn placeholder(layout: Option<&FieldLayout>, key_default: Option<&str>) -> String {
     let default = layout.and_then(|it| it.default_text).or(key_default);
-    match (default, layout.map_or("", |it| it.example)) {
+    match (
+        default.filter(|it| !it.is_empty()),
+        layout.map_or("", |it| it.example),
+    ) {
         (Some(default), _) => default.to_owned(),
         (None, "") => String::new(),
         (None, example) => format!("e.g. {example}"),

@@ -46,8 +46,7 @@ pub(super) static LAYOUT: Layout = Layout {
             title: "Office hours",
             fields: &[
                 field_layout("rotation.hours", "Hours")
-                    .example("mon-fri 09:00-17:00")
-                    .hint("One period per line. Leave empty if the members are always on call."),
+                    .hint("One period per line, such as mon-fri 09:00-17:00. Leave empty if the members are always on call."),
                 field_layout("rotation.otherwise", "Outside these hours")
                     .channels()
                     .hint("The channel or rotation that is on call at all other times."),
