@@ -17,11 +17,12 @@ for (const menu of document.querySelectorAll(".switcher, #more")) {
 // The slash key focuses the page's search field, or else opens that of the overview.
 document.addEventListener("keydown", (event) => {
   const { key, ctrlKey, altKey, metaKey, target } = event;
-  const isTyping = target instanceof Element && target.matches("input, textarea, select");
+  const isTyping = target instanceof Element && target.matches("input:not([type=checkbox], [type=radio]), textarea, select");
   if (key !== "/" || ctrlKey || altKey || metaKey || isTyping) return;
   const field = document.querySelector("input.find, .find input[type=search]");
   const link = document.querySelector("a.search");
   if (field instanceof HTMLElement) field.focus();
   else if (link instanceof HTMLElement) link.click();
+  else return;
   event.preventDefault();
 });

@@ -114,7 +114,7 @@ document.addEventListener("click", (event) => {
   submitChecked(form, () => {
     const what = Object.assign(document.createElement("input"), { type: "hidden", name: "do", value: "fill" });
     form.append(what);
-    // `submit()` dispatches no event.
+    // `submit()` fires no event, so clear the flag here. The fragment restores it on the next page.
     form.action = link.href + (allowLeaving() ? CARRIED_OVER : "");
     form.submit();
   });

@@ -16,10 +16,10 @@ export const hasInput = (form) => textFields(form).some((field) => field.value);
 export const CARRIED_OVER = "#unsaved";
 // Input that was rejected or only tested is unsaved, although the server rendered it.
 const RENDERED_INPUT = "form[method=post] :is(.problem[role=alert], [aria-invalid=true]), #tried, #preview";
-// Default values cannot tell, because scripts fill in the time zone of untouched forms.
+// Comparing with default values would not work, because scripts fill in the time zone of untouched forms.
 let isUnsaved = location.hash === CARRIED_OVER || Boolean(main.querySelector(RENDERED_INPUT));
 
-// Lets the page be left without a question. Returns whether it has unsaved input.
+// Lets the page be left without a confirmation prompt. Returns whether it has unsaved input.
 export function allowLeaving() {
   const wasUnsaved = isUnsaved;
   isUnsaved = false;
