@@ -237,8 +237,10 @@ pub fn next(
         if let Some(step) = remaining.get(&entry.channel)
             && let Some(due) = due_at(incident, &step.first, routing, now)
             && suppression_reason(entry, incident, routing).is_none()
-            && !(entry.is_held() || hold::is_passing(incident, Kind::FollowUp))
-            && !(is_held(now) || is_held(due))
+            && !entry.is_held()
+            && !hold::is_passing(incident, Kind::FollowUp)
+            && !is_held(now)
+            && !is_held(due)
         {
             let at = due.max(entry.next_at);
             by_time.entry(at).or_default().push(entry.channel);

@@ -31,7 +31,7 @@ mod period;
 
 /// The maximum number of incidents whose outages are shaded.
 const INCIDENTS_MAX: usize = 500;
-/// That limit for [`Period::Recent`].
+/// The maximum number of incidents for [`Period::Recent`].
 const RECENT_INCIDENTS_MAX: usize = 20;
 const CACHE_TTL_MIN: Duration = Duration::from_secs(5);
 const CACHE_TTL_MAX: Duration = Duration::from_mins(1);
@@ -88,7 +88,7 @@ impl Charts {
             .chain(last.into_iter().zip(PERIOD_LABELS));
         let custom = match shown {
             Period::Custom(from, to) => {
-                let (from, to) = period::limited(from, to, now);
+                let (from, to) = period::clamp_custom(from, to, now);
                 Some((shown.query(), HtmlTime::at(from), HtmlTime::at(to)))
             }
             Period::Recent | Period::Last(..) => None,

@@ -33,10 +33,9 @@ impl Cache {
     pub(super) fn put(&self, key: Key, validity: Range<Time>, card: Card) {
         let mut entries = self.lock();
         entries.insert(key, (validity, card));
-        let oldest = entries
-            .iter()
-            .min_by_key(|(_, (validity, _))| validity.start);
-        if let Some((&oldest, _)) = oldest.filter(|_| entries.len() > CAPACITY) {
+        if entries.len() > CAPACITY
+            && let Some((&oldest, _)) = entries.iter().min_by_key(|(_, (valid, _))| valid.start)
+        {
             entries.remove(&oldest);
         }
     }

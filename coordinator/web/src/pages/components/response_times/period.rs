@@ -85,13 +85,13 @@ impl Period {
                 raw_span(now - length, now, step)
             }
             Self::Last(_, length) => SteppedSpan::last(length, now),
-            Self::Custom(from, to) => custom_span(limited(from, to, now), interval, now),
+            Self::Custom(from, to) => custom_span(clamp_custom(from, to, now), interval, now),
         }
     }
 }
 
 /// The ends of a custom period, within the past and the maximum length.
-pub(super) fn limited(from: Time, to: Option<Time>, now: Time) -> (Time, Time) {
+pub(super) fn clamp_custom(from: Time, to: Option<Time>, now: Time) -> (Time, Time) {
     let to = end(to, now);
     (from.max(to - LENGTH_MAX), to)
 }
