@@ -15,9 +15,20 @@ pub struct Suggestion {
     pub recovered: Vec<MonitorId>,
 }
 
+impl Suggestion {
+    /// A post that keeps the notice's status.
+    fn update(notice: &Notice<'_>) -> Self {
+        Self {
+            notice: notice.number,
+            status: notice.current.status,
+            recovered: Vec::new(),
+        }
+    }
+}
+
 impl PageDetails {
     /// The post for an incident of the components with the keys `own`, if a notice lists one of them or has
-    /// `name` as its title.
+    /// `name` as its title. Otherwise, the post continues a general notice about the same outage.
     #[must_use]
     pub fn suggest(
         &self,
@@ -29,20 +40,23 @@ impl PageDetails {
         has_recovered: bool,
     ) -> Option<Suggestion> {
         let name = title(name, &mut Problems::none());
-        let mut notices = self.notices(posts);
-        notices
-            .retain(|it| (name.is_some() && it.has_title(name.as_deref())) || self.lists(it, own));
+        let (notices, others): (Vec<_>, Vec<_>) = self.notices(posts).into_iter().partition(|it| {
+            (name.is_some() && it.has_title(name.as_deref())) || self.lists(it, own)
+        });
         // A notice without a post since the incident began may be about another problem, which continues.
         let is_recovery = |it: &&Notice<'_>| has_recovered && it.latest().at >= started_at;
         let notice = notices
             .iter()
             .find(is_recovery)
-            .or(notices.iter().find(|it| it.is_open()))?;
-        let mut suggestion = Suggestion {
-            notice: notice.number,
-            status: notice.current.status,
-            recovered: Vec::new(),
+            .or(notices.iter().find(|it| it.is_open()));
+        let Some(notice) = notice else {
+            // One entry's recovery does not resolve a notice that may cover others.
+            let is_same_outage = |it: &&Notice<'_>| {
+                it.is_open() && it.posts[0].at >= started_at && self.is_general(page, it)
+            };
+            return others.iter().find(is_same_outage).map(Suggestion::update);
         };
+        let mut suggestion = Suggestion::update(notice);
         if is_recovery(&notice) {
             let affected = self.affected_by(notice);
             let components = page.components().into_iter();
@@ -56,5 +70,12 @@ impl PageDetails {
             }
         }
         Some(suggestion)
+    }
+
+    /// Whether neither the title nor the impacts of a notice identify an entry.
+    fn is_general(&self, page: &StatusPage, notice: &Notice<'_>) -> bool {
+        page.entries.iter().all(|entry| {
+            !notice.has_title(Some(&page.label(entry))) && !self.lists(notice, &[entry.watched])
+        })
     }
 }
