@@ -99,12 +99,20 @@ fn a_phone_without_scripts_acknowledges_six_incidents_and_resolves_one_notice() 
     browser.press("#unacknowledged");
     wait_for_text(&browser, "#acknowledge-all", "Acknowledge all (5)");
     browser.press("#acknowledge-all button");
-    wait_for_text(&browser, "main", "No matching incidents");
+    wait_for_text(&browser, "main", "No unacknowledged incidents");
 
     browser.open(&incident);
     browser.press("#post-update");
     for (number, status) in (1..).zip(["investigating", "identified", "resolved"]) {
+        // The responder chooses a title for the whole outage, and comes back once through the incident.
+        if number == 2 {
+            browser.open(&incident);
+            browser.press("#post-update");
+        }
         wait_for_text(&browser, "#new-post", "New post");
+        if number == 1 {
+            fill(&browser, &[("notice-title", "Site outage")]);
+        }
         browser.eval(&format!(
             "document.querySelector('[value={status}]').click()"
         ));
