@@ -14,6 +14,13 @@ for (const menu of document.querySelectorAll(".switcher, #more")) {
   });
 }
 
+// A confirmation that floats above the page closes when the focus leaves it, so that it covers no focused element.
+document.addEventListener("focusin", ({ target }) => {
+  for (const popup of document.querySelectorAll(".monitor-header .deeds details[open]")) {
+    if (target instanceof Node && !popup.contains(target)) popup.removeAttribute("open");
+  }
+});
+
 // The slash key focuses the page's search field, or else opens that of the overview.
 document.addEventListener("keydown", (event) => {
   const { key, ctrlKey, altKey, metaKey, target } = event;
