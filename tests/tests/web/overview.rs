@@ -70,8 +70,10 @@ fn the_url_holds_the_view_and_live_updates_preserve_it() {
     // The row moves within its group, the group moves up, and then the row moves to a new group.
     browser.eval("(checkbox.focus(), scrollTo(0, 120))");
     // A line about the incident appears above the list, which must stay in its place on the screen.
-    let position = "Math.round(document.getElementById('monitors').getBoundingClientRect().top)";
-    let expected = json!([true, true, browser.eval(position), false]);
+    // Browsers scroll by whole pixels, while the line's height is fractional.
+    let top = "document.getElementById('monitors').getBoundingClientRect().top";
+    let position = format!("Math.abs({top} - {}) < 1", browser.eval(top));
+    let expected = json!([true, true, true, false]);
     changing.behave(Behaviour::status(503));
     let state = &format!(
         "[checkbox.checked, document.activeElement === checkbox, {position}, \

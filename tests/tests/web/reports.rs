@@ -85,8 +85,7 @@ fn an_outage_is_found_in_the_report_and_silenced() {
         &browser,
         &[("until", ""), ("for", "2h"), ("reason", "migration")],
     );
-    browser.press("#type summary");
-    browser.press("#type a[data-takes-along]");
+    browser.press(".kinds a[data-takes-along]");
     wait_for_text(&browser, "h1", "New maintenance window");
     fill(&browser, &[("name", "warehouse")]);
     browser.press("#form button.main");

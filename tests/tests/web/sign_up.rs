@@ -127,7 +127,7 @@ fn a_monitor_and_a_channel_are_added(fixture: &SignUpFixture, browser: &Browser)
     browser.press("#form button.main");
     wait_for_heading(browser, "me");
     browser.press("form[action$='/test'] button");
-    wait_for_text(browser, ".deliveries", "sent");
+    wait_for_text(browser, ".deliveries", "Sent");
 }
 
 fn a_heartbeat_fails_and_recovers(fixture: &SignUpFixture, browser: &Browser) {
