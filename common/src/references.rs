@@ -12,10 +12,13 @@
 //! An empty matcher matches everything, so a removal never empties one. The last names stay, and
 //! match nothing until a monitor or heartbeat has one of them again.
 //!
+//! A removal records what it drops, so that [`restore`] can add it again.
+//!
 //! The caller commits the [`Updates`] together with the edit. To add a kind of referrer, add it to
 //! [`Referrers`] and [`Updates`], and implement `Referrer` for it.
 
 use std::collections::{BTreeMap, HashSet};
+use std::hash::Hash;
 use std::sync::Arc;
 
 use vigilmon_model::id::{ChannelId, MonitorId};
@@ -31,8 +34,11 @@ use crate::rotation::Overrides;
 use crate::silence::Silence;
 use crate::status_page::StatusPage;
 
-/// Most dependents that a warning lists by name.
-const DEPENDENTS_NAMED_MAX: usize = 10;
+#[doc(hidden)]
+pub mod restore;
+
+/// The most objects that a note or warning lists by name.
+const NAMED_MAX: usize = 10;
 
 /// An edit that can invalidate references.
 #[derive(Clone, Debug)]
@@ -77,6 +83,25 @@ pub struct Updates {
     pub notes: Vec<String>,
     /// For each removed parent, one sentence for users about the dependents that lose it.
     pub warnings: BTreeMap<Name, String>,
+}
+
+impl Updates {
+    /// Adds updates that were computed after these. They replace those of the same objects.
+    #[doc(hidden)]
+    pub fn merge(&mut self, later: Self) {
+        fn merge<T, K: Eq + Hash>(all: &mut Vec<T>, later: Vec<T>, id: impl Fn(&T) -> K) {
+            let replaced: HashSet<K> = later.iter().map(&id).collect();
+            all.retain(|it| !replaced.contains(&id(it)));
+            all.extend(later);
+        }
+        merge(&mut self.routes, later.routes, |it| it.id);
+        merge(&mut self.silences, later.silences, |it| it.id);
+        merge(&mut self.status_pages, later.status_pages, |it| it.id);
+        merge(&mut self.monitors, later.monitors, |it| it.id);
+        merge(&mut self.heartbeats, later.heartbeats, |it| it.id);
+        self.notes.extend(later.notes);
+        self.warnings.extend(later.warnings);
+    }
 }
 
 impl Referrers<'_> {
@@ -141,15 +166,22 @@ impl Referrers<'_> {
 
 fn lost_parent_warning(parent: &Name, mut dependents: Vec<Name>) -> String {
     dependents.sort();
-    let named = dependents.iter().take(DEPENDENTS_NAMED_MAX);
-    let mut list = named.map(Name::as_str).collect::<Vec<_>>().join(", ");
-    if dependents.len() > DEPENDENTS_NAMED_MAX {
-        let others = counted(dependents.len() - DEPENDENTS_NAMED_MAX, "other");
-        list = format!("{list} and {others}");
-    }
+    let list = name_list(&dependents);
     match dependents.len() {
         1 => format!("{list} no longer depends on {parent}"),
         _ => format!("{list} no longer depend on {parent}"),
+    }
+}
+
+/// Lists the first ten names, and counts the others.
+#[doc(hidden)]
+#[must_use]
+pub fn name_list(names: &[impl ToString]) -> String {
+    let named = names.iter().take(NAMED_MAX).map(ToString::to_string);
+    let list = named.collect::<Vec<_>>().join(", ");
+    match names.len().saturating_sub(NAMED_MAX) {
+        0 => list,
+        others => format!("{list} and {}", counted(others, "other")),
     }
 }
 

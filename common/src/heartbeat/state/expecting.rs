@@ -99,7 +99,7 @@ impl HeartbeatState {
     }
 
     /// Ensures that there is an anchor exactly if alerts are armed. With `alarm_before_first_ping`,
-    /// it starts at the creation time.
+    /// it starts at the last save, which created, resumed or restored the heartbeat.
     pub(super) fn repair_anchor(&mut self) {
         let heartbeat = &self.heartbeat;
         let durable = &mut self.durable;
@@ -110,7 +110,7 @@ impl HeartbeatState {
             let pinged_at = durable.last_ping.map(|ping| ping.at);
             durable.anchor.get_or_insert(match pinged_at {
                 Some(at) => heartbeat.updated_at.max(at),
-                None => heartbeat.created_at,
+                None => heartbeat.updated_at,
             });
         }
     }
