@@ -1,6 +1,7 @@
 //! The contents of the state store, and the changes that a commit can make.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use vigilmon_common::account::{AccountChange, Accounts, MemberRole};
 use vigilmon_common::decide::Durable;
@@ -30,6 +31,7 @@ use vigilmon_common::warning::{DegradedWarning, PartialFailure};
 
 use super::error::StoreError;
 use super::history::{HistoryNo, HistoryRecord, PendingId};
+use super::undo::{ObjectId, Removal};
 
 /// The sequence number of a state commit. It starts at 1 and continues across restarts.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
@@ -107,6 +109,10 @@ pub enum Change {
     PutMailingProgress(StatusPageId, Box<Progress>),
     /// Removes a status page's mailings and their cursor.
     RemoveMailings(StatusPageId),
+    #[doc(hidden)]
+    PutRemoval(Arc<Removal>),
+    #[doc(hidden)]
+    DeleteRemoval(ObjectId),
     PutRegion(RegionRecord),
     RemoveRegion(Region),
     PutAgent(AgentRecord),

@@ -102,6 +102,10 @@ impl DiskState {
 
 #[async_trait]
 impl StateStore for DiskState {
+    fn encryption(&self) -> Arc<dyn Seal> {
+        Arc::clone(&self.seal)
+    }
+
     async fn load(&self) -> Result<State, StoreError> {
         Ok(self.load_compact().await?.into_state())
     }

@@ -226,6 +226,8 @@ pub enum HistoryRecord {
     /// A closed incident that is archived from the state store.
     Incident(Box<Incident>),
     Event(EventRecord),
+    #[doc(hidden)]
+    Change(Box<crate::undo::ChangeRecord>),
 }
 
 impl HistoryRecord {
@@ -235,7 +237,7 @@ impl HistoryRecord {
         match &mut self {
             Self::Event(event) => event.cursor = id,
             Self::Audit(entry) => entry.place = id,
-            Self::Delivery(_) | Self::Span(_) | Self::Incident(_) => {}
+            Self::Delivery(_) | Self::Span(_) | Self::Incident(_) | Self::Change(_) => {}
         }
         self
     }

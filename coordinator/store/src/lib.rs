@@ -67,6 +67,8 @@ mod sled_state;
 mod tables;
 pub mod tls;
 pub mod token;
+#[doc(hidden)]
+pub mod undo;
 
 pub use change::{
     AgentRecord, AgentTokenRecord, ApiTokenRecord, Change, CommitNo, PingKeyRecord, RegionRecord,
@@ -93,7 +95,7 @@ pub type SledState = DiskState;
 /// The format version of stored records. Increment it with every change to their protobuf messages.
 /// A coordinator never becomes leader of a database with an unknown format, because it would drop
 /// unknown fields.
-pub const FORMAT: u32 = 33;
+pub const FORMAT: u32 = 34;
 
 /// A raw key and value.
 pub type Entry = (Vec<u8>, Vec<u8>);
@@ -146,6 +148,13 @@ pub trait StateStore: Send + Sync {
     /// # Errors
     /// The store failed, or holds a record that this version cannot read.
     async fn pending(&self, limit: usize) -> Result<Vec<PendingRecord>, StoreError>;
+
+    /// The encryption of monitors, for their copies in other records. A store that wraps another must
+    /// forward this method.
+    #[doc(hidden)]
+    fn encryption(&self) -> Arc<dyn Seal> {
+        Arc::new(Plain)
+    }
 
     /// Bytes on disk.
     async fn size(&self) -> Result<u64, StoreError>;
@@ -327,6 +336,25 @@ pub trait HistoryStore: Send + Sync {
     /// Deletes the results of all summarized days that ended before `time`, and the events before
     /// `time`.
     async fn drop_before(&self, time: Time) -> Result<(), StoreError>;
+
+    /// The changes that a query selects, newest first. Unless overridden, there are none.
+    #[doc(hidden)]
+    async fn changes(
+        &self,
+        _query: undo::ChangeQuery,
+    ) -> Result<Vec<undo::ChangeRecord>, StoreError> {
+        Ok(Vec::new())
+    }
+
+    /// Deletes the changes that `retention` does not keep, of one project or of all.
+    #[doc(hidden)]
+    async fn expire_changes(
+        &self,
+        _retention: undo::ChangeRetention,
+        _only: Option<ProjectId>,
+    ) -> Result<(), StoreError> {
+        Ok(())
+    }
 
     /// This store, if it is on disk or in PostgreSQL. Backups and log retention work on its tables.
     #[doc(hidden)]

@@ -19,8 +19,9 @@ use vigilmon_common::warning::{DegradedWarning, PartialFailure};
 
 use super::record::state::{
     is_monitor, read, read_disruptions, read_monitor, read_overrides, read_page_details,
-    read_partial_warnings, read_reports, read_shift_notices, without_shard,
+    read_partial_warnings, read_removals, read_reports, read_shift_notices, without_shard,
 };
+use super::undo::Removal;
 use super::{Entry, Seal, State, StoreError};
 
 const THREADS_MAX: usize = 8;
@@ -46,6 +47,8 @@ pub struct Loaded {
     pub partial_warnings: BTreeMap<(MonitorId, PartialFailure), DegradedWarning>,
     /// Not in `state` for the same reason.
     pub disruptions: BTreeMap<MonitorId, Disruptions>,
+    /// Not in `state` for the same reason.
+    pub removals: Vec<Removal>,
 }
 
 impl Loaded {
@@ -65,6 +68,7 @@ impl Loaded {
         let shift_notices = read_shift_notices(&others)?;
         let disruptions = read_disruptions(&others)?;
         let partial_warnings = read_partial_warnings(&others)?;
+        let removals = read_removals(&others)?;
         let decode = |entries: &[Entry]| -> Result<Vec<_>, StoreError> {
             let monitors = entries.iter().map(|(_, value)| read_monitor(value, seal));
             monitors
@@ -90,6 +94,7 @@ impl Loaded {
                 shift_notices,
                 partial_warnings,
                 disruptions,
+                removals,
             }))
         })
     }
@@ -116,6 +121,7 @@ impl From<State> for Loaded {
             shift_notices: BTreeMap::new(),
             partial_warnings: BTreeMap::new(),
             disruptions: BTreeMap::new(),
+            removals: Vec::new(),
         }
     }
 }

@@ -32,6 +32,8 @@ pub(super) enum Table {
     Marks,
     /// Markers for hours whose summaries are missing or stale.
     Unsummarised,
+    /// Changes to the configuration, by project and ID.
+    Changes,
     /// Like `Day`, but sorted by monitor. Only formats up to 21 write it.
     LegacyDay(i64),
     /// Blocks of results that started on this day since the Unix epoch, sorted by hour.
@@ -43,7 +45,7 @@ pub(super) enum Table {
 }
 
 impl Table {
-    pub(super) const FIXED: [(Self, &'static str); 13] = [
+    pub(super) const FIXED: [(Self, &'static str); 14] = [
         (Self::Meta, "meta"),
         (Self::Log, "log"),
         (Self::Audit, "audit"),
@@ -57,6 +59,7 @@ impl Table {
         (Self::PingBodies, "ping-bodies"),
         (Self::Marks, "marks"),
         (Self::Unsummarised, "unsummarised"),
+        (Self::Changes, "changes"),
     ];
 
     pub(super) fn name(self) -> String {

@@ -151,6 +151,7 @@ async fn start_tasks(
         shift_notices,
         partial_warnings,
         disruptions,
+        removals: _,
     }: Loaded,
     options: Options,
     constants: Constants,

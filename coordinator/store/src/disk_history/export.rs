@@ -19,6 +19,7 @@ impl DiskHistory {
             Table::IncidentsOf,
             Table::Incidents,
             Table::Deliveries,
+            Table::Changes,
         ];
         tables.extend(self.tables()?.months().into_iter().map(Table::Month));
         Ok(tables)

@@ -21,6 +21,7 @@
 //! also stored elsewhere.
 
 mod blocks;
+mod changes;
 mod events;
 mod export;
 mod incidents;
@@ -58,6 +59,7 @@ use super::fjall_tables::FjallTables;
 use super::owner::{Engine, Failure, Owner, Reply, catch_panic};
 use super::record::{self, results};
 use super::tables::{Put, Table, Tables};
+use super::undo::{ChangeQuery, ChangeRecord, ChangeRetention};
 use super::{
     AssignmentSpan, AuditEntry, Chunk, CommitNo, DeliveryPlace, DeliveryRecord, EventRecord,
     Health, HistoryNo, HistoryRecord, HistoryStore, PendingId, RegionResult, ResultQuery,
@@ -500,6 +502,20 @@ impl HistoryStore for DiskHistory {
         .await
     }
 
+    async fn changes(&self, query: ChangeQuery) -> Result<Vec<ChangeRecord>, StoreError> {
+        self.query(move |tables| changes::read(tables, &query))
+            .await
+    }
+
+    async fn expire_changes(
+        &self,
+        retention: ChangeRetention,
+        only: Option<ProjectId>,
+    ) -> Result<(), StoreError> {
+        self.run(move |tables| changes::expire(tables, &retention, only))
+            .await
+    }
+
     fn persistent(&self) -> Option<&DiskHistory> {
         Some(self)
     }
@@ -544,6 +560,13 @@ fn puts_of(history_record: &HistoryRecord) -> Vec<Put> {
         }
         HistoryRecord::Event(e) => {
             vec![(Table::Events, key::event(e.cursor), Some(record::encode(e)))]
+        }
+        HistoryRecord::Change(c) => {
+            vec![(
+                Table::Changes,
+                changes::key(c.project, c.id),
+                Some(record::encode(&**c)),
+            )]
         }
         HistoryRecord::Incident(i) => {
             let key = key::incident(i.project(), i.decided_at, i.id);

@@ -19,6 +19,7 @@ use super::pings::Pings;
 use crate::history::{
     EventExpiry, day_of, deduplicate, index_time, is_due, is_too_recent, month_of,
 };
+use crate::undo::{ChangeId, ChangeQuery, ChangeRecord, ChangeRetention};
 use crate::{
     AssignmentSpan, AuditEntry, Chunk, DeliveryPlace, DeliveryRecord, EventRecord, Health,
     HistoryNo, HistoryRecord, HistoryStore, PendingId, RegionResult, ResultQuery, StoreError,
@@ -48,6 +49,7 @@ struct Inner {
     spans: BTreeMap<(MonitorId, Time, AgentId), AssignmentSpan>,
     events: BTreeMap<PendingId, EventRecord>,
     events_dropped: BTreeMap<ProjectId, PendingId>,
+    changes: BTreeMap<(ProjectId, ChangeId), ChangeRecord>,
     pings: Pings,
     marks: BTreeMap<(Time, Marked), Mark>,
     /// Hours whose results are not in their summaries yet.
@@ -86,6 +88,32 @@ impl MemoryHistory {
 
 #[async_trait]
 impl HistoryStore for MemoryHistory {
+    async fn changes(&self, query: ChangeQuery) -> Result<Vec<ChangeRecord>, StoreError> {
+        self.health.check()?;
+        let inner = self.inner();
+        let range = (query.project, ChangeId(0))..(query.project, query.before);
+        let found = inner.changes.range(range).rev().map(|(_, it)| it);
+        let found = found.filter(|it| (query.matches)(it));
+        Ok(found.take(query.limit).cloned().collect())
+    }
+
+    async fn expire_changes(
+        &self,
+        retention: ChangeRetention,
+        only: Option<ProjectId>,
+    ) -> Result<(), StoreError> {
+        self.health.check()?;
+        let (mut inner, mut used) = (self.inner(), BTreeMap::new());
+        let newest_first = std::mem::take(&mut inner.changes).into_iter().rev();
+        let kept = newest_first.filter(|(_, it)| {
+            let size = it.stored_size();
+            only.is_some_and(|only| only != it.project)
+                || retention.keeps(it.project, it.at, size, &mut used)
+        });
+        inner.changes = kept.collect();
+        Ok(())
+    }
+
     async fn append(&self, results: &[RegionResult]) -> Result<HistoryNo, StoreError> {
         self.append_chunk(results, false)
     }
@@ -442,6 +470,7 @@ impl Inner {
             HistoryRecord::Delivery(d) => {
                 self.deliveries.insert((d.channel, d.place()), d);
             }
+            HistoryRecord::Change(c) => drop(self.changes.insert((c.project, c.id), *c)),
             HistoryRecord::Event(e) => drop(self.events.insert(e.cursor, e)),
             HistoryRecord::Span(s) => drop(self.spans.insert((s.monitor, s.from, s.agent), s)),
             HistoryRecord::Incident(i) => {

@@ -1,7 +1,7 @@
 //! The in-memory implementation of the state store.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use async_trait::async_trait;
 use vigilmon_common::heartbeat::Disruptions;
@@ -13,6 +13,7 @@ use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::warning::{DegradedWarning, PartialFailure};
 
 use crate::record::state::{Writes, first_write};
+use crate::undo::{ObjectId, Removal};
 use crate::{
     Change, CommitNo, Entry, Health, HistoryRecord, Loaded, PendingId, PendingRecord, Plain, State,
     StateStore, StoreError,
@@ -32,6 +33,7 @@ struct Inner {
     partial_warnings: BTreeMap<(MonitorId, PartialFailure), DegradedWarning>,
     disruptions: BTreeMap<MonitorId, Disruptions>,
     page_details: BTreeMap<StatusPageId, PageDetails>,
+    removals: BTreeMap<ObjectId, Arc<Removal>>,
     pending: BTreeMap<PendingId, HistoryRecord>,
 }
 
@@ -47,6 +49,7 @@ impl MemoryState {
                 partial_warnings: BTreeMap::new(),
                 disruptions: BTreeMap::new(),
                 page_details: BTreeMap::new(),
+                removals: BTreeMap::new(),
                 pending: BTreeMap::new(),
             }),
             health: Health::default(),
@@ -75,6 +78,12 @@ impl StateStore for MemoryState {
         loaded.page_details.clone_from(&self.inner().page_details);
         loaded.partial_warnings = self.inner().partial_warnings.clone();
         loaded.disruptions.clone_from(&self.inner().disruptions);
+        loaded.removals = self
+            .inner()
+            .removals
+            .values()
+            .map(|it| Removal::clone(it))
+            .collect();
         Ok(loaded)
     }
 
@@ -97,6 +106,13 @@ impl StateStore for MemoryState {
         );
         let disruptions = self.inner().disruptions.clone().into_iter();
         changes.extend(disruptions.map(|(id, it)| Change::PutDisruptions(id, Box::new(it))));
+        changes.extend(
+            self.inner()
+                .removals
+                .values()
+                .cloned()
+                .map(Change::PutRemoval),
+        );
         let writes = Writes::new(changes, &Plain).numbered(commit);
         let all = std::iter::once(first_write(epoch)).chain(writes);
         Ok(all.filter_map(|(key, value)| Some((key, value?))).collect())
@@ -304,6 +320,8 @@ impl Inner {
                 state.mailings.remove(&page);
                 state.mailing_progress.remove(&page);
             }
+            Change::PutRemoval(it) => drop(self.removals.insert(it.id, it)),
+            Change::DeleteRemoval(id) => drop(self.removals.remove(&id)),
             Change::PutRegion(region) => {
                 state.regions.insert(region.region.clone(), region);
             }

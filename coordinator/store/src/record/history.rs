@@ -22,6 +22,7 @@ impl Stored for HistoryRecord {
             Self::Span(span) => Record::Span(span.to_message()),
             Self::Incident(incident) => Record::Incident(incident.to_message()),
             Self::Event(event) => Record::Event(event.to_message()),
+            Self::Change(change) => Record::Change(change.to_message()),
         };
         pb::Record {
             record: Some(record),
@@ -36,6 +37,7 @@ impl Stored for HistoryRecord {
                 Record::Span(m) => Self::Span(AssignmentSpan::from_message(m)?),
                 Record::Incident(m) => Self::Incident(Box::new(Stored::from_message(m)?)),
                 Record::Event(m) => Self::Event(EventRecord::from_message(m)?),
+                Record::Change(m) => Self::Change(Box::new(Stored::from_message(m)?)),
             },
         )
     }

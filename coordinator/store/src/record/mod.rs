@@ -37,6 +37,7 @@ pub(super) mod state;
 mod status_page;
 mod subscriber;
 pub(super) mod summaries;
+pub(super) mod undo;
 mod zone;
 
 pub use monitor::{Plain, Seal, SealError};
@@ -47,7 +48,7 @@ const VERSION: u8 = 1;
 
 /// A decoding error.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
-pub(super) enum Invalid {
+pub(crate) enum Invalid {
     #[error("{0}")]
     Malformed(String),
     #[error(transparent)]

@@ -28,6 +28,7 @@ use super::{
     report, rotation, status_page, time, unframe,
 };
 use crate::change::missing_incident_error;
+use crate::undo::Removal;
 use crate::{
     Change, CommitNo, Entry, HistoryNo, HistoryRecord, PendingId, PendingRecord, PingKeyRecord,
     State, StoreError,
@@ -80,10 +81,11 @@ enum Table {
     IntermittentWarning = 34,
     Disruptions = 35,
     AddressWarning = 36,
+    Removal = 37,
 }
 
 impl Table {
-    const ALL: [Self; 36] = [
+    const ALL: [Self; 37] = [
         Self::Mark,
         Self::Monitor,
         Self::Durable,
@@ -120,6 +122,7 @@ impl Table {
         Self::IntermittentWarning,
         Self::Disruptions,
         Self::AddressWarning,
+        Self::Removal,
     ];
 
     const fn of_warning(kind: PartialFailure) -> Self {
@@ -355,6 +358,8 @@ impl Writes {
                 self.remove(fleet(Table::Mailings, page.as_bytes()));
                 self.remove(fleet(Table::MailingProgress, page.as_bytes()));
             }
+            Change::PutRemoval(it) => self.put(fleet(Table::Removal, &it.id), &*it),
+            Change::DeleteRemoval(id) => self.remove(fleet(Table::Removal, &id)),
             Change::PutRegion(r) => self.put(fleet(Region, r.region.as_str().as_bytes()), &r),
             Change::RemoveRegion(r) => self.remove(fleet(Region, r.as_str().as_bytes())),
             Change::PutAgent(a) => self.put(fleet(Agent, a.id.as_bytes()), &a),
@@ -610,7 +615,7 @@ pub(crate) fn read_number(value: &[u8]) -> Result<u64, StoreError> {
         .map_err(|e| unreadable("number", &e))
 }
 
-fn unreadable(record: &'static str, cause: &Invalid) -> StoreError {
+pub(super) fn unreadable(record: &'static str, cause: &Invalid) -> StoreError {
     match cause.clone() {
         Invalid::Malformed(cause) => StoreError::Unreadable {
             store: "state",
@@ -694,6 +699,13 @@ pub(crate) fn read_page_details(
     details
         .map(|(_, value)| read_record::<(StatusPageId, PageDetails)>(value))
         .collect()
+}
+
+/// Decodes the records of removed objects among a tree's entries.
+pub(crate) fn read_removals(entries: &[Entry]) -> Result<Vec<Removal>, StoreError> {
+    let prefix = fleet(Table::Removal, &[]);
+    let records = entries.iter().filter(|(key, _)| key.starts_with(&prefix));
+    records.map(|(_, value)| read_record(value)).collect()
 }
 
 /// Decodes the warnings about partial failures among a tree's entries.
@@ -862,6 +874,8 @@ fn load_entry(
         Table::Link => state
             .accounts
             .apply(AccountChange::PutLink(read_record(value)?)),
+        // Only validated here. See `read_removals`.
+        Table::Removal => drop(read_record::<Removal>(value)?),
         Table::Pending => {}
     }
     Ok(())

@@ -9,6 +9,7 @@ mod reports;
 mod rotations;
 mod state;
 mod summaries;
+mod undo;
 mod warnings;
 
 /// Runs each listed test against every backend.

@@ -1,0 +1,369 @@
+//! Removed objects and previous versions, which `apply` and `undo` restore.
+//!
+//! A [`Removal`] is in the state store, because a restoration must commit together with its deletion.
+//! A [`ChangeRecord`] is in the history store. Both hold objects in their stored encoding, so their
+//! secrets are encrypted, and they are decoded only when needed.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use vigilmon_common::heartbeat::Heartbeat;
+use vigilmon_common::id::{MonitorId, ProjectId};
+use vigilmon_common::monitor::CompactMonitor;
+use vigilmon_common::name::Name;
+use vigilmon_common::notify::channel::{Channel, Route};
+use vigilmon_common::references::restore::Lost;
+use vigilmon_common::report::{ChannelReport, ReportSettings};
+use vigilmon_common::silence::Silence;
+use vigilmon_common::status_page::notice::PageDetails;
+use vigilmon_common::status_page::subscriber::SubscriberChange;
+use vigilmon_common::status_page::{Post, StatusPage};
+use vigilmon_common::time::Time;
+
+/// How long removed objects and changes are kept.
+pub const RETENTION: Duration = Duration::from_hours(30 * 24);
+
+const ID_RADIX: u32 = 36;
+/// The length of a change ID until the year 2059.
+const ID_LENGTH: usize = 8;
+
+/// Identifies a change within its project. It is the time in milliseconds, written in base 36, so IDs
+/// ascend, and a mistyped one is unlikely to exist.
+#[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
+pub struct ChangeId(pub u64);
+
+impl ChangeId {
+    /// The ID of the change after this one, even if the clock has not advanced.
+    #[must_use]
+    pub fn next(self, now: Time) -> Self {
+        Self(now.as_millis().max(0).cast_unsigned().max(self.0 + 1))
+    }
+
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let text = text.trim();
+        let is_word = text.len() >= ID_LENGTH && text.bytes().all(|it| it.is_ascii_alphanumeric());
+        let number = u64::from_str_radix(text, ID_RADIX).ok();
+        number.filter(|it| is_word && *it < u64::MAX).map(Self)
+    }
+}
+
+impl fmt::Display for ChangeId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let radix = u64::from(ID_RADIX);
+        let rests =
+            std::iter::successors(Some(self.0), |rest| Some(rest / radix).filter(|it| *it > 0));
+        let digit = |rest: u64| char::from_digit(u32::try_from(rest % radix).ok()?, ID_RADIX);
+        let digits: Vec<char> = rests.filter_map(digit).collect();
+        write!(f, "{:0>ID_LENGTH$}", String::from_iter(digits.iter().rev()))
+    }
+}
+
+/// The ID of an object of any type.
+pub type ObjectId = [u8; 16];
+
+/// The types of objects whose changes are recorded.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub enum ObjectKind {
+    Monitor,
+    Heartbeat,
+    Channel,
+    Route,
+    StatusPage,
+    Silence,
+    Maintenance,
+}
+
+impl ObjectKind {
+    /// The type as the steps of a plan specify it.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Monitor => "monitor",
+            Self::Heartbeat => "heartbeat",
+            Self::Channel => "channel",
+            Self::Route => "route",
+            Self::StatusPage => "status page",
+            Self::Silence => "silence",
+            Self::Maintenance => "maintenance",
+        }
+    }
+
+    #[must_use]
+    pub const fn is_watched(self) -> bool {
+        matches!(self, Self::Monitor | Self::Heartbeat)
+    }
+}
+
+/// An object at one time, with the settings that are stored beside it.
+#[derive(Clone, Debug)]
+pub enum Version {
+    Monitor(Arc<CompactMonitor>),
+    Heartbeat(Arc<Heartbeat>),
+    Channel(Box<ChannelVersion>),
+    /// With the ID for each name in its matcher, so that the names can follow later renames.
+    Route(Box<Route>, Vec<Option<MonitorId>>),
+    StatusPage(Box<StatusPage>, Box<PageDetails>),
+    Silence(Box<Silence>),
+}
+
+#[derive(Clone, Debug)]
+pub struct ChannelVersion {
+    pub channel: Channel,
+    pub report: Option<ChannelReport>,
+    pub notify_shifts: bool,
+}
+
+impl ChannelVersion {
+    #[must_use]
+    pub fn report_settings(&self) -> Option<&ReportSettings> {
+        self.report.as_ref().map(|it| &it.settings)
+    }
+}
+
+impl Version {
+    #[must_use]
+    pub fn kind(&self) -> ObjectKind {
+        match self {
+            Self::Monitor(_) => ObjectKind::Monitor,
+            Self::Heartbeat(_) => ObjectKind::Heartbeat,
+            Self::Channel(_) => ObjectKind::Channel,
+            Self::Route(..) => ObjectKind::Route,
+            Self::StatusPage(..) => ObjectKind::StatusPage,
+            Self::Silence(it) if it.maintenance.is_some() => ObjectKind::Maintenance,
+            Self::Silence(_) => ObjectKind::Silence,
+        }
+    }
+
+    #[must_use]
+    pub fn id(&self) -> ObjectId {
+        *match self {
+            Self::Monitor(it) => it.id.as_bytes(),
+            Self::Heartbeat(it) => it.id.as_bytes(),
+            Self::Channel(it) => it.channel.id.as_bytes(),
+            Self::Route(it, _) => it.id.as_bytes(),
+            Self::StatusPage(it, _) => it.id.as_bytes(),
+            Self::Silence(it) => it.id.as_bytes(),
+        }
+    }
+
+    #[must_use]
+    pub fn name(&self) -> String {
+        match self {
+            Self::Monitor(it) => it.spec.name.to_string(),
+            Self::Heartbeat(it) => it.spec.name.to_string(),
+            Self::Channel(it) => it.channel.name.to_string(),
+            Self::Route(it, _) => it.name.to_string(),
+            Self::StatusPage(it, _) => it.slug.to_string(),
+            Self::Silence(it) => it.name(),
+        }
+    }
+
+    /// Whether saving this channel, route or status page in place of `former` changes no setting.
+    /// Other objects are only saved if they differ.
+    #[must_use]
+    pub fn repeats(&self, former: &Self) -> bool {
+        match (former, self) {
+            (Self::Channel(former), Self::Channel(it)) => {
+                let channel = Channel {
+                    version: former.channel.version,
+                    disabled: former.channel.disabled.clone(),
+                    ..it.channel.clone()
+                };
+                (&channel, it.report_settings(), it.notify_shifts)
+                    == (
+                        &former.channel,
+                        former.report_settings(),
+                        former.notify_shifts,
+                    )
+            }
+            (Self::Route(former, _), Self::Route(it, _)) => {
+                **former
+                    == Route {
+                        version: former.version,
+                        ..Route::clone(it)
+                    }
+            }
+            (Self::StatusPage(former, former_details), Self::StatusPage(it, details)) => {
+                **former
+                    == StatusPage {
+                        version: former.version,
+                        ..StatusPage::clone(it)
+                    }
+                    && former_details == details
+            }
+            _ => false,
+        }
+    }
+}
+
+/// The record of a removed object.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Removal {
+    pub project: ProjectId,
+    pub change: ChangeId,
+    pub at: Time,
+    pub kind: ObjectKind,
+    pub id: ObjectId,
+    pub name: Name,
+    /// An encoded [`Removed`].
+    pub(crate) contents: Bytes,
+}
+
+impl Removal {
+    #[must_use]
+    pub fn is_expired(&self, now: Time) -> bool {
+        self.at + RETENTION <= now
+    }
+
+    /// The approximate bytes that it takes in memory, with its index entries.
+    #[must_use]
+    pub fn size(&self) -> u64 {
+        (2 * size_of::<Self>() + self.name.as_str().len() + self.contents.len()) as u64
+    }
+}
+
+/// The contents of a [`Removal`].
+#[derive(Clone, Debug)]
+pub struct Removed {
+    pub version: Version,
+    /// The labels that selected it for pruning. Empty if it was removed explicitly.
+    pub pruned_by: BTreeMap<String, String>,
+    pub state: KeptState,
+    pub lost: Lost,
+    pub posts: Vec<Post>,
+    /// The changes that create a status page's subscribers again.
+    pub subscribers: Vec<SubscriberChange>,
+}
+
+impl Removed {
+    /// An explicit removal that keeps only the object.
+    #[must_use]
+    pub fn of(version: Version) -> Self {
+        Self {
+            version,
+            pruned_by: BTreeMap::new(),
+            state: KeptState::default(),
+            lost: Lost::default(),
+            posts: Vec::new(),
+            subscribers: Vec::new(),
+        }
+    }
+}
+
+/// A removed object that a plan restores.
+#[derive(Clone, Debug)]
+pub struct Restoration {
+    pub record: Arc<Removal>,
+    pub removed: Removed,
+}
+
+/// The final decision state of a monitor or heartbeat, encoded. Without it, a restored object would
+/// repeat its incident IDs, and a heartbeat would not expect a ping.
+#[derive(Clone, Debug, Default)]
+pub struct KeptState(pub(crate) Bytes);
+
+/// One commit that changed the configuration.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct ChangeRecord {
+    pub project: ProjectId,
+    pub id: ChangeId,
+    pub at: Time,
+    pub actor: String,
+    /// Whether the versions of edited objects were omitted because of their size.
+    pub is_too_large: bool,
+    pub objects: Vec<ChangedObject>,
+}
+
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct ChangedObject {
+    pub kind: ObjectKind,
+    pub id: ObjectId,
+    pub name: String,
+    /// The name before a rename, and otherwise empty.
+    pub former_name: String,
+    pub action: Action,
+}
+
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Action {
+    /// Also a restoration.
+    Create,
+    /// With the versions before and after it, unless the change is too large.
+    Edit(Option<Box<[EncodedVersion; 2]>>),
+    Remove,
+}
+
+/// A [`Version`] in its stored encoding.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct EncodedVersion(pub(crate) Bytes);
+
+impl EncodedVersion {
+    #[must_use]
+    pub const fn size(&self) -> u64 {
+        self.0.len() as u64
+    }
+}
+
+/// Selects changes of a project, newest first.
+#[derive(Clone)]
+pub struct ChangeQuery {
+    pub project: ProjectId,
+    /// Only changes with a lower ID.
+    pub before: ChangeId,
+    pub limit: usize,
+    pub matches: Arc<dyn Fn(&ChangeRecord) -> bool + Send + Sync>,
+}
+
+/// Which changes the history keeps. It deletes those of projects that are not listed.
+#[derive(Clone, Debug)]
+pub struct ChangeRetention {
+    pub oldest: Time,
+    /// The most bytes that each project's changes may take.
+    pub limits: BTreeMap<ProjectId, u64>,
+}
+
+impl ChangeRetention {
+    /// Whether a change is kept. Call it for each one, newest first. A project's newest change is kept
+    /// whatever its size, and `used` accumulates the sizes.
+    pub(crate) fn keeps(
+        &self,
+        project: ProjectId,
+        at: Time,
+        size: usize,
+        used: &mut BTreeMap<ProjectId, u64>,
+    ) -> bool {
+        let used = used.entry(project).or_default();
+        let is_newest = *used == 0;
+        *used += size as u64;
+        at >= self.oldest
+            && self
+                .limits
+                .get(&project)
+                .is_some_and(|limit| is_newest || *used <= *limit)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn change_ids_ascend_as_words_and_round_trip() {
+        let now = Time::parse_rfc3339("2027-01-02T11:00:00Z").unwrap();
+        let first = ChangeId::default().next(now);
+        let (second, third) = (first.next(now), first.next(now).next(Time::EPOCH));
+        let words = [ChangeId(5), first, second, third].map(|it| it.to_string());
+        assert!(words.is_sorted_by(|a, b| a < b), "{words:?}");
+        assert_eq!(
+            ChangeId::parse(&format!(" {}", words[1].to_uppercase())),
+            Some(first)
+        );
+        for malformed in ["", "api", "+0000005", "my3k-2x9a", &"z".repeat(20)] {
+            assert_eq!(ChangeId::parse(malformed), None, "{malformed}");
+        }
+    }
+}
