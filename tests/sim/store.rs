@@ -47,6 +47,10 @@ impl WatchedState {
 
 #[tonic::async_trait]
 impl StateStore for WatchedState {
+    fn encryption(&self) -> Arc<dyn vigilmon_store::Seal> {
+        self.disk.encryption()
+    }
+
     async fn commit(&self, mut changes: Vec<Change>) -> Result<CommitNo, StoreError> {
         let sim = &self.sim;
         let mut dies_at = None;

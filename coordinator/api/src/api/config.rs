@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use prost::Message;
 use vigilmon_common::fleet::coverage::quorum_warning;
+use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::{MonitorDraft, MonitorSpec, MovedSecrets};
 use vigilmon_common::name::{Name, Region};
 use vigilmon_common::notify::channel::ChannelKind;
@@ -18,9 +19,10 @@ use vigilmon_common::plural::counted;
 use vigilmon_common::problem::Problems;
 use vigilmon_common::references::Edit;
 use vigilmon_common::rotation::handoff_warning;
+use vigilmon_common::status_page::PasswordHash;
 use vigilmon_engine::engine::{
     CompactConfiguration, CompactPlan, DesiredConfiguration, DesiredMonitors, MonitorOutline,
-    WantedChannel, WantedRegion,
+    PlanExtras, WantedChannel, WantedRegion,
 };
 use vigilmon_proto::convert::channel::{report_from_wire, rotation_from_wire};
 use vigilmon_proto::convert::monitor::draft_over;
@@ -29,9 +31,11 @@ use vigilmon_proto::convert::spec::moved_secrets;
 use vigilmon_proto::convert::{heartbeat, silence};
 use vigilmon_proto::v1;
 use vigilmon_store::token;
+use vigilmon_store::undo::{ObjectKind, Version};
 
 use self::capacity::RegionGrowth;
 use self::format::ChangeList;
+use self::restore::{Defined, previous_spec};
 use super::status_page_draft::SubmittedPage;
 use super::warnings::add_warning;
 use super::{
@@ -44,6 +48,7 @@ mod export;
 mod format;
 mod regions;
 mod request;
+mod restore;
 
 pub use regions::reassign_region;
 pub use request::Request;
@@ -52,43 +57,50 @@ pub use request::Request;
 const PROBLEMS_MAX: usize = 10_000;
 
 pub async fn plan(ctx: &Editor, request: Request) -> Result<v1::PlanResponse> {
-    let planned = compute_plan(ctx, request).await?;
+    let planned = compute_plan(ctx, request, Prepared::default()).await?;
     let mut response = v1::PlanResponse {
         etag: planned.current.etag.clone(),
         ..v1::PlanResponse::default()
     };
-    match planned.plan {
+    match &planned.plan {
         Ok(plan) => {
             response.unchanged = count(plan.unchanged);
-            response.steps = plan_steps(ctx, &planned.current, &plan);
-            RegionGrowth::of(&plan).warn(ctx, &mut response.steps, false);
+            response.steps = planned.steps(ctx, plan);
+            RegionGrowth::of(plan).warn(ctx, &mut response.steps, false);
+            response.notes = notes(ctx, plan);
             response.unheard = planned.unrouted;
-            response.notes = notes(ctx, &plan);
-            add_warnings(&mut response.steps, &planned.moved);
         }
-        Err(problems) => response.problems = problems_to_wire(&problems),
+        Err(problems) => response.problems = problems_to_wire(problems),
     }
     Ok(response)
 }
 
 pub async fn apply(ctx: &Editor, request: Request) -> Result<v1::ApplyResponse> {
     let _turn = ctx.lock_applies().await;
+    let attempt = |request| plan_and_apply(ctx, request, Prepared::default(), false);
     if request.etag.is_empty() {
-        retry::on_conflict(|| plan_and_apply(ctx, request.clone())).await
+        retry::on_conflict(|| attempt(request.clone())).await
     } else {
-        Box::pin(plan_and_apply(ctx, request)).await
+        Box::pin(attempt(request)).await
     }
 }
 
-async fn plan_and_apply(ctx: &Editor, request: Request) -> Result<v1::ApplyResponse> {
+async fn plan_and_apply(
+    ctx: &Editor,
+    request: Request,
+    prepared: Prepared,
+    is_dry_run: bool,
+) -> Result<v1::ApplyResponse> {
     let etag = request.etag.clone();
-    let planned = compute_plan(ctx, request).await?;
+    let planned = compute_plan(ctx, request, prepared).await?;
     if !etag.is_empty() && etag != planned.current.etag {
         return Err(ApiError::Conflict {
             object: Object::Configuration,
             reference: ctx.project().to_owned(),
         });
     }
+    let steps = planned.plan.as_ref().map(|plan| planned.steps(ctx, plan));
+    let steps = steps.unwrap_or_default();
     let plan = planned.plan?;
     if !plan.regions.is_empty() {
         // Only admins manage regions. Anyone may list the existing ones unchanged.
@@ -96,20 +108,23 @@ async fn plan_and_apply(ctx: &Editor, request: Request) -> Result<v1::ApplyRespo
     }
     let mut response = v1::ApplyResponse {
         unchanged: count(plan.unchanged),
-        steps: plan_steps(ctx, &planned.current, &plan),
+        steps,
         secrets: planned.generated_secrets,
         notes: notes(ctx, &plan),
         unheard: planned.unrouted,
     };
-    add_warnings(&mut response.steps, &planned.moved);
     let growth = RegionGrowth::of(&plan);
-    ctx.apply_compact(plan).await?;
-    growth.warn(ctx, &mut response.steps, true);
+    if !is_dry_run {
+        ctx.apply_compact(plan, planned.extras).await?;
+    }
+    growth.warn(ctx, &mut response.steps, !is_dry_run);
     Ok(response)
 }
 
 pub(crate) async fn validate(ctx: &Editor, request: Request) -> Result<()> {
-    compute_plan(ctx, request).await?.plan?;
+    compute_plan(ctx, request, Prepared::default())
+        .await?
+        .plan?;
     Ok(())
 }
 
@@ -157,8 +172,18 @@ pub(crate) async fn export(
     Ok(Streaming::new(stream::iter(export.parts()?)))
 }
 
+/// The input of a plan that only the coordinator itself can supply.
+#[derive(Default)]
+struct Prepared {
+    extras: PlanExtras,
+    /// The password hashes to set, by status page.
+    passwords: BTreeMap<String, PasswordHash>,
+    audit_detail: Option<String>,
+}
+
 /// A plan, and the data for its response.
 struct Planned {
+    extras: PlanExtras,
     current: CompactConfiguration,
     plan: Result<CompactPlan, Problems>,
     generated_secrets: Vec<v1::MadeSecret>,
@@ -166,6 +191,15 @@ struct Planned {
     unrouted: Option<v1::Unheard>,
     /// The monitors whose stored secrets an admin sends to a new destination.
     moved: BTreeMap<Name, MovedSecrets>,
+}
+
+impl Planned {
+    fn steps(&self, ctx: &Viewer, plan: &CompactPlan) -> Vec<v1::ConfigStep> {
+        let mut steps = plan_steps(ctx, &self.current, plan);
+        add_warnings(&mut steps, &self.moved);
+        restore::warn_about_tokens(&mut steps, plan, &self.extras);
+        steps
+    }
 }
 
 fn notes(ctx: &Viewer, plan: &CompactPlan) -> Vec<String> {
@@ -269,19 +303,26 @@ fn plan_steps(
 }
 
 /// Runs on a blocking thread, because validating thousands of resources is slow.
-async fn compute_plan(ctx: &Editor, request: Request) -> Result<Planned> {
+async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Result<Planned> {
+    let Prepared {
+        mut extras,
+        mut passwords,
+        audit_detail,
+    } = prepared;
     let (prune, replace) = (request.prune, request.replace);
     let mut wire = error::required(request.configuration, "configuration")?;
     let mut pages = Vec::new();
-    let mut response_times = Vec::new();
     for mut page in std::mem::take(&mut wire.others.status_pages) {
         if replace {
             page = page.with_explicit_subscriptions();
         }
         let stored = ctx.status_page(page.name.trim()).ok();
         let stored = stored.as_ref().map(|stored| &stored.page);
-        response_times.push(page.response_times);
-        pages.push(SubmittedPage::hash(ctx, page, stored).await?);
+        extras.response_times.push(page.response_times);
+        pages.push(match passwords.remove(&page.name) {
+            Some(hash) => SubmittedPage::with_hash(page, hash),
+            None => SubmittedPage::hash(ctx, page, stored).await?,
+        });
     }
     let caller = ctx.clone();
     let work = tokio::task::spawn_blocking(move || -> Result<Planned> {
@@ -296,43 +337,49 @@ async fn compute_plan(ctx: &Editor, request: Request) -> Result<Planned> {
             problems: Problems::none(),
             generated_secrets: Vec::new(),
             moved: BTreeMap::new(),
+            extras,
+            not_restored: Vec::new(),
         };
         let private = converter.private_regions(&wire.others.regions);
         let (desired, outlines) = converter.convert(wire.others, &wire.monitors, pages, prune)?;
+        let Converter {
+            problems,
+            generated_secrets,
+            moved,
+            mut extras,
+            not_restored,
+            ..
+        } = converter;
+        extras.pruned_by = desired.prune.clone().unwrap_or_default();
         let draft = |index: usize| {
             // `convert` has already reported the errors.
             let monitor = v1::Monitor::decode(wire.monitors[index].clone()).unwrap_or_default();
-            let (name, spec) = (monitor.name, monitor.spec.unwrap_or_default());
-            let stored = stored_spec(&current, &name);
+            let (name, mut spec) = (monitor.name, monitor.spec.unwrap_or_default());
+            let stored = previous_spec(&current, &extras, &name, &mut spec);
             monitor_draft(&name, &spec, stored.as_ref(), &mut Problems::none())
         };
         let monitors = DesiredMonitors {
             outlines,
             draft: Box::new(draft),
         };
-        let (problems, generated_secrets, moved) = (
-            converter.problems,
-            converter.generated_secrets,
-            converter.moved,
-        );
-        let mut plan = ctx.plan_with(
-            &current,
-            &desired,
-            &monitors,
-            &response_times,
-            problems,
-            &|| token::for_pings(ctx.secret_key()).1,
-        );
+        let mut plan = ctx.plan_with(&current, &desired, &monitors, &extras, problems, &|| {
+            token::for_pings(ctx.secret_key()).1
+        });
         drop((desired, monitors));
-        // The planner's input is a released type, which cannot gain a field for this.
-        for save in plan.iter_mut().flat_map(|plan| &mut plan.regions) {
-            save.now.private |= private.contains(&save.now.region);
+        if let Ok(plan) = &mut plan {
+            // The planner's input is a released type, which cannot gain a field for this.
+            for save in &mut plan.regions {
+                save.now.private |= private.contains(&save.now.region);
+            }
+            plan.notes.extend(restore::notes(&extras, &not_restored));
+            plan.audit_detail = audit_detail;
         }
         let unrouted = plan.as_ref().ok().and_then(|plan| {
             let silenced = current.silenced_by(&current.with(plan));
             unheard_to_wire(&silenced)
         });
         Ok(Planned {
+            extras,
             current,
             plan,
             generated_secrets,
@@ -355,6 +402,9 @@ struct Converter<'a> {
     problems: Problems,
     generated_secrets: Vec<v1::MadeSecret>,
     moved: BTreeMap<Name, MovedSecrets>,
+    extras: PlanExtras,
+    /// The new names whose latest removal does not qualify, each with the reason.
+    not_restored: Vec<String>,
 }
 
 impl Converter<'_> {
@@ -413,10 +463,14 @@ impl Converter<'_> {
         for (index, encoded) in monitors.iter().enumerate() {
             let monitor = v1::Monitor::decode(encoded.clone());
             let monitor = monitor.map_err(|error| ApiError::Internal(error.to_string()))?;
-            let spec = monitor.spec.unwrap_or_default();
+            let mut spec = monitor.spec.unwrap_or_default();
             let name = Name::parse(&monitor.name).ok();
-            let stored = stored_spec(self.current, &monitor.name);
-            let paused = requested_pause(spec.paused, monitor.paused, stored.is_none());
+            self.select_restoration(name.as_ref(), &Defined::Monitor(&spec))?;
+            let stored = previous_spec(current, &self.extras, &monitor.name, &mut spec);
+            let is_new = name
+                .as_ref()
+                .is_none_or(|it| !current.monitors.contains_key(it));
+            let paused = requested_pause(spec.paused, monitor.paused, is_new);
             desired.paused.extend(name.zip(paused));
             let mut nested = Problems::none();
             let draft = monitor_draft(&monitor.name, &spec, stored.as_ref(), &mut nested);
@@ -439,13 +493,16 @@ impl Converter<'_> {
             let mut nested = Problems::none();
             let mut draft = heartbeat::draft_noting(&heartbeat.name, &spec, &mut nested);
             let name = Name::parse(&heartbeat.name).ok();
-            let stored = name
-                .as_ref()
-                .and_then(|name| self.current.heartbeats.get(name));
+            let stored = name.as_ref().and_then(|name| current.heartbeats.get(name));
             if let Some(stored) = stored {
                 draft.annotations = draft.annotations.or(&stored.spec.annotations);
             }
-            let id = stored.map(|stored| stored.id);
+            self.select_restoration(name.as_ref(), &Defined::Heartbeat(&spec))?;
+            let restored = name
+                .as_ref()
+                .and_then(|it| self.extras.restored(ObjectKind::Heartbeat, it.as_str()));
+            let restored = restored.map(|it| MonitorId::from_bytes(it.version.id()));
+            let id = stored.map(|stored| stored.id).or(restored);
             let token = ping_token::read(self.ctx, spec.token.as_deref(), id, &mut nested);
             desired
                 .ping_tokens
@@ -460,7 +517,15 @@ impl Converter<'_> {
             let mut nested = Problems::none();
             let mut stored = self.current.status_pages.values();
             let stored = stored.find(|stored| stored.slug.as_str() == page.name());
-            let draft = page.into_draft(self.ctx, stored, &mut nested);
+            let restored = match self
+                .extras
+                .restored(ObjectKind::StatusPage, page.name())
+                .map(|it| &it.version)
+            {
+                Some(Version::StatusPage(it, _)) => Some(&**it),
+                _ => None,
+            };
+            let draft = page.into_draft(self.ctx, stored.or(restored), &mut nested);
             self.problems
                 .extend_below(&format!("status_pages[{index}]"), nested);
             desired.status_pages.push(draft);
@@ -545,11 +610,6 @@ impl Converter<'_> {
 /// The state that an export reports may be out of date, so it applies only to a new object.
 fn requested_pause(in_spec: Option<bool>, reported: bool, is_new: bool) -> Option<bool> {
     in_spec.or((is_new && reported).then_some(true))
-}
-
-fn stored_spec(current: &CompactConfiguration, name: &str) -> Option<MonitorSpec> {
-    let stored = current.monitors.get(&Name::parse(name).ok()?)?;
-    Some(stored.spec.expand())
 }
 
 fn monitor_draft(

@@ -137,7 +137,8 @@ pub async fn validate_update(ctx: &Editor, request: v1::UpdateHeartbeatRequest) 
 pub async fn delete(ctx: &Editor, request: v1::DeleteHeartbeatRequest) -> Result<()> {
     find(ctx, &request.r#ref)?;
     let version = etag(&request.etag);
-    ctx.remove_heartbeat(&request.r#ref, version).await
+    ctx.prune_heartbeat(&request.r#ref, version, request.prune_labels)
+        .await
 }
 
 pub async fn pause(ctx: &Editor, request: v1::PauseHeartbeatRequest) -> Result<v1::Heartbeat> {

@@ -133,7 +133,8 @@ pub async fn validate_update(ctx: &Editor, request: v1::UpdateMonitorRequest) ->
 pub async fn delete(ctx: &Editor, request: v1::DeleteMonitorRequest) -> Result<()> {
     find(ctx, &request.r#ref)?;
     let version = etag(&request.etag);
-    ctx.remove_monitor(&request.r#ref, version).await
+    ctx.prune_monitor(&request.r#ref, version, request.prune_labels)
+        .await
 }
 
 pub async fn pause(ctx: &Editor, request: v1::PauseMonitorRequest) -> Result<v1::Monitor> {

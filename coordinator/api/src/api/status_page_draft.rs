@@ -41,6 +41,13 @@ impl SubmittedPage {
         Ok(Self { wire, password })
     }
 
+    pub(super) const fn with_hash(wire: v1::StatusPage, hash: PasswordHash) -> Self {
+        Self {
+            wire,
+            password: PasswordChange::Set(hash),
+        }
+    }
+
     pub(super) fn name(&self) -> &str {
         self.wire.name.trim()
     }

@@ -428,6 +428,7 @@ async fn remove(args: &Named, client: &Client, format: Format) -> Result<u8, Fai
         project: client.project.clone(),
         r#ref: heartbeat.id.clone(),
         etag: String::new(),
+        prune_labels: Vec::new(),
     };
     let removal = async { client.heartbeats().delete_heartbeat(request).await };
     super::configuration::with_removal_notes(client, &heartbeat.id, removal).await?;

@@ -500,6 +500,7 @@ async fn remove(args: &Named, client: &Client, format: Format) -> Result<u8, Fai
         project: client.project.clone(),
         r#ref: monitor.id.clone(),
         etag: String::new(),
+        prune_labels: Vec::new(),
     };
     let removal = async { client.monitors().delete_monitor(request).await };
     super::configuration::with_removal_notes(client, &monitor.id, removal).await?;

@@ -19,7 +19,7 @@ use self::shadowing::Prefixes;
 use super::source::{CronJob, Object, Route, Transient, Workload, shortest};
 use crate::configuration::{Defaults, Keys, OBJECT_LABEL, SOURCE_LABEL};
 
-const NAMESPACE_LABEL: &str = "namespace";
+pub(super) const NAMESPACE_LABEL: &str = "namespace";
 /// The coordinator's limit on the length of a label's value.
 const LABEL_MAX: usize = 200;
 /// The limit on the size of one definition. The coordinator accepts no larger ones.

@@ -12,7 +12,7 @@ use vigilmon_common::project::quota::Resource;
 use vigilmon_proto::v1;
 
 use super::health::Heartbeat;
-use super::mapping::{Definition, Desired, Owner};
+use super::mapping::{Definition, Desired, NAMESPACE_LABEL, Owner};
 use super::selection::{Absences, Inventory, Selection, Stored, describe};
 use crate::client::Client;
 use crate::commands::current_project;
@@ -95,6 +95,7 @@ impl Reconciler {
                     .steps
                     .extend(selection.replacing.values().map(create));
                 report.steps.extend(plan.steps);
+                report.notes.extend(plan.notes);
                 return Ok(Inventory::new());
             }
             if !removals.is_empty() {
@@ -106,7 +107,9 @@ impl Reconciler {
             }
             let request = request(client, &chosen, etag);
             if let Some(applied) = settled(client.configuration().apply_encoded(request).await)? {
-                report.steps.extend(applied.into_inner().steps);
+                let applied = applied.into_inner();
+                report.steps.extend(applied.steps);
+                report.notes.extend(applied.notes);
                 return self.inventory(client).await;
             }
         }
@@ -230,11 +233,14 @@ async fn room(client: &Client) -> Result<usize, Failure> {
 async fn remove(client: &Client, stored: &Stored) -> Result<(), Status> {
     let project = client.project.clone();
     let (r#ref, etag) = (stored.id.clone(), stored.etag.clone());
+    // The object then returns with its history if this source defines it again.
+    let prune_labels = [SOURCE_LABEL, NAMESPACE_LABEL].map(str::to_owned).into();
     if stored.is_heartbeat() {
         let request = v1::DeleteHeartbeatRequest {
             project,
             r#ref,
             etag,
+            prune_labels,
         };
         client.heartbeats().delete_heartbeat(request).await?;
     } else {
@@ -242,6 +248,7 @@ async fn remove(client: &Client, stored: &Stored) -> Result<(), Status> {
             project,
             r#ref,
             etag,
+            prune_labels,
         };
         client.monitors().delete_monitor(request).await?;
     }

@@ -119,6 +119,8 @@ pub(crate) struct EngineContext {
     pub(crate) events: Events,
     /// Signaled periodically while any channel has a report.
     pub(crate) has_reports: Arc<Notify>,
+    /// How long changes are kept.
+    pub(crate) change_retention: std::time::Duration,
 }
 
 impl EngineContext {

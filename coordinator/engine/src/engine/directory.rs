@@ -41,6 +41,7 @@ mod load;
 mod monitors;
 mod quota;
 mod region_counts;
+mod removals;
 mod status_pages;
 mod subscribers;
 
@@ -53,6 +54,7 @@ use labeled::LabelCache;
 pub use labeled::Labeled;
 pub use region_counts::RegionCount;
 use region_counts::RegionCounts;
+use removals::Removals;
 pub use status_pages::PublicPage;
 use vigilmon_store::{AgentRecord, AgentTokenRecord, ApiTokenRecord, RegionRecord};
 
@@ -135,6 +137,7 @@ pub struct Directory {
     agent_tokens: HashMap<[u8; 32], AgentTokenRecord>,
     api_tokens: HashMap<[u8; 32], ApiTokenRecord>,
     emails: EmailCount,
+    removals: Removals,
 }
 
 impl Directory {

@@ -41,6 +41,7 @@ macro_rules! fleet_commands {
 mod accounts;
 mod administration;
 mod agent_sessions;
+mod changes;
 mod configuration;
 mod heartbeats;
 mod incident_context;
@@ -466,5 +467,10 @@ fleet_commands! {
     /// # Errors
     /// The monitor does not exist, or `etag` is set and stale.
     pub fn remove_monitor(by: Actor, reference: &str, etag: Option<u64>) -> ()
-        = remove_monitor(&by, &reference, etag), cloning reference;
+        = remove_monitor(&by, &reference, etag, &[]), cloning reference;
+
+    /// Like [`Self::remove_monitor`]. It counts as pruned by its labels with one of the `keys`.
+    #[doc(hidden)]
+    pub fn prune_monitor(by: Actor, reference: &str, etag: Option<u64>, keys: Vec<String>) -> ()
+        = remove_monitor(&by, &reference, etag, &keys), cloning reference;
 }

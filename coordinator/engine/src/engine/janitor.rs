@@ -17,7 +17,7 @@ use vigilmon_common::uptime::retention::{HOLD, RetentionClock};
 use vigilmon_store::RAW_RETENTION;
 
 use super::context::EngineContext;
-use super::{archive, maintenance};
+use super::{archive, changes, maintenance};
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 /// Sweeps between two compactions. Each writes a block per monitor, so more frequent ones would write
@@ -141,13 +141,14 @@ fn drop_obsolete_series(context: &EngineContext) {
     context.metrics.retain_series(&regions, &channels);
 }
 
-/// The housekeeping that runs hourly or less often.
+/// The housekeeping that usually runs hourly or less often.
 async fn maintain_tables(
     context: &EngineContext,
     periods: Retention,
     sweeps: u64,
     trusted: Time,
 ) -> anyhow::Result<()> {
+    changes::expire(context, sweeps.is_multiple_of(SWEEPS_PER_EXPIRY), trusted).await?;
     let Some(history) = context.stores.history.persistent() else {
         return Ok(());
     };

@@ -14,6 +14,7 @@ mod accounts;
 mod applied;
 mod archive;
 mod audit;
+mod changes;
 mod command;
 mod configuration;
 mod context;
@@ -50,7 +51,7 @@ mod uptime;
 pub use command::{Actor, Arrival, CommandError, Object, check_etag};
 pub use configuration::{
     CompactConfiguration, CompactPlan, Configuration, DesiredConfiguration, DesiredMonitors,
-    MonitorOutline, Plan, Save, WantedChannel, WantedRegion,
+    MonitorOutline, Plan, PlanExtras, Save, WantedChannel, WantedRegion,
 };
 pub use context::{NoopNotifier, Notifier};
 pub use directory::{

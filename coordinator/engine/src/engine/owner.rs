@@ -200,7 +200,7 @@ impl Owner {
         }
         let now = self.context.clock.now();
         // A new monitor has no past in the uptime log, however long it took to reach its owner.
-        let is_new = (self.started..=now).contains(&monitor.created_at);
+        let is_new = monitor.version == 1 && (self.started..=now).contains(&monitor.created_at);
         let recorded_since = if is_new { monitor.created_at } else { now };
         let watched = MonitorEntry {
             applied_until: settled(&state),

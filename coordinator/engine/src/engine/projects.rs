@@ -63,6 +63,7 @@ pub struct ProjectState {
     /// Incremented when something that a page may show has changed.
     pub(crate) changed: watch::Sender<u64>,
     pub(crate) throttle: Throttle,
+    pub(crate) changes: super::changes::ChangeCounters,
     /// Held from reading the configuration until a change that is computed from it is applied.
     pub(crate) applying: Arc<Mutex<()>>,
     /// Held from reading a resolved incident until it is archived or its comment is committed.
@@ -483,6 +484,7 @@ fn new_state(
         heartbeat_statuses: HeartbeatStatuses::default(),
         changed: watch::Sender::new(0),
         throttle: Throttle::default(),
+        changes: Default::default(),
         applying: Arc::default(),
         archiving: Arc::default(),
     })

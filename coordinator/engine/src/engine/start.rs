@@ -23,6 +23,7 @@ use vigilmon_common::time::Time;
 use vigilmon_common::warning::{DegradedWarning, PartialFailure};
 use vigilmon_runtime::clock::{ClockSteps, SharedClock};
 use vigilmon_runtime::supervisor::{Policy, Supervisor};
+use vigilmon_store::undo::RETENTION;
 use vigilmon_store::{Loaded, State, Stores};
 
 use super::applied::AppliedWatermark;
@@ -151,7 +152,7 @@ async fn start_tasks(
         shift_notices,
         partial_warnings,
         disruptions,
-        removals: _,
+        removals,
     }: Loaded,
     options: Options,
     constants: Constants,
@@ -189,11 +190,23 @@ async fn start_tasks(
             .write()
             .set_shift_notices(id, Some(notices));
     }
+    for record in removals {
+        if let Some(project) = projects.find(record.project) {
+            project.changes.continue_after(record.change);
+            project
+                .directory
+                .write()
+                .removals_mut()
+                .put(Arc::new(record));
+        }
+    }
     let uptime = uptime.await??;
     for incident in uptime.resume(&options.stores, &mut state, now).await? {
         projects.get(incident.project()).incidents.put(incident);
     }
-    let context = build_context(&options, constants, built_in, &state, projects, uptime);
+    let context = build_context(
+        &options, constants, built_in, &state, projects, uptime, retention,
+    );
     let jumps = JumpDetector::new(started, context.uptime.jump_at_start);
     let monitors = all_monitors(&context.projects);
     let (owners, (assignments, statuses)) = thread::scope(|scope| {
@@ -299,6 +312,7 @@ fn build_context(
     state: &State,
     projects: Projects,
     uptime: SharedUptime,
+    retention: Retention,
 ) -> EngineContext {
     let newest_entry = state.rows.keys().max().copied().unwrap_or_default();
     // Finished entries are no longer in the state, but the commit number bounds their IDs.
@@ -325,6 +339,7 @@ fn build_context(
         uptime,
         older_marks: Default::default(),
         has_reports: Arc::default(),
+        change_retention: retention.audit.map_or(RETENTION, |it| it.min(RETENTION)),
         probe_addresses: Arc::new(options.probe_addresses.clone().into()),
         settings: watch::Sender::new(Arc::new(state.settings.clone())),
     }

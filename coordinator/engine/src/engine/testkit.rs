@@ -158,6 +158,10 @@ impl CrashableStore {
 
 #[async_trait]
 impl StateStore for CrashableStore {
+    fn encryption(&self) -> Arc<dyn vigilmon_store::Seal> {
+        self.inner.encryption()
+    }
+
     async fn load(&self) -> Result<State, StoreError> {
         self.inner.load().await
     }

@@ -28,6 +28,7 @@ mod open_incidents;
 mod recent_history;
 mod reports;
 mod response_times;
+mod restoration;
 mod rotations;
 mod simulation;
 mod subscribers;
@@ -71,7 +72,10 @@ struct World {
 
 impl World {
     async fn start(draft: MonitorDraft) -> Self {
-        let fixture = Fixture::start().await;
+        Self::start_on(Fixture::start().await, draft).await
+    }
+
+    async fn start_on(fixture: Fixture, draft: MonitorDraft) -> Self {
         let mut agents = Vec::new();
         for region in REGIONS {
             agents.push(connect(&fixture, region, 1).await);

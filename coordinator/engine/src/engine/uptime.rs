@@ -28,6 +28,7 @@ use vigilmon_runtime::clock::ClockSteps;
 use vigilmon_store::{Change, State, StoreError, Stores};
 
 use super::context::EngineContext;
+use super::directory::Directory;
 
 /// How often to check whether the votes are restored.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -316,15 +317,32 @@ fn evaluability(context: &EngineContext) -> HashMap<MonitorId, Judged> {
     all
 }
 
+/// The log forgets an ID that is not visited, and counts unmarked time as up. An object is therefore
+/// unevaluated from its removal until its restoration has a status.
 fn for_each_watched(context: &EngineContext, mut visit: impl FnMut(MonitorId, Judged)) {
     for project in context.projects.all() {
-        for (id, summary) in project.statuses.read().iter() {
-            visit(*id, of_monitor(summary));
-        }
-        for (id, summary) in project.heartbeat_statuses.read().iter() {
-            visit(*id, of_heartbeat(summary));
+        let known = watched_or_removed(&project.directory.read());
+        let (monitors, heartbeats) = (project.statuses.read(), project.heartbeat_statuses.read());
+        for (id, since) in known {
+            let monitor = monitors.get(&id).map(of_monitor);
+            let status = monitor.or_else(|| heartbeats.get(&id).map(of_heartbeat));
+            visit(id, status.unwrap_or(Judged::NotSince(since)));
         }
     }
+}
+
+/// Each ID with the time of its last save or its removal.
+fn watched_or_removed(directory: &Directory) -> Vec<(MonitorId, Time)> {
+    let monitors = directory
+        .compact_monitors()
+        .map(|it| (it.id, it.updated_at));
+    let heartbeats = directory.heartbeats().map(|it| (it.id, it.updated_at));
+    let removed = directory
+        .removals()
+        .iter()
+        .filter(|it| it.kind.is_watched());
+    let removed = removed.map(|it| (MonitorId::from_bytes(it.id), it.at));
+    monitors.chain(heartbeats).chain(removed).collect()
 }
 
 /// Whether a monitor with this status can be evaluated.

@@ -138,6 +138,46 @@ fn a_pass_creates_and_updates_monitors_and_an_unchanged_one_writes_nothing() {
 }
 
 #[test]
+fn an_object_that_returns_gets_its_monitor_and_references_back() {
+    let site = Site::start();
+    let once = "kubernetes --once --remove-after 0s";
+    site.api.set("ingresses", &["a", "b"].map(enabled));
+    site.run(once, 0);
+    ok(&site.cli, "channel add pager --webhook http://127.0.0.1:9/");
+    ok(
+        &site.cli,
+        "route add pager --monitor a.test,b.test --to pager",
+    );
+    ok(
+        &site.cli,
+        "status-page add acme --title Acme --monitors a.test,b.test",
+    );
+    let state = || {
+        (
+            site.show("monitor", "a.test")["id"].clone(),
+            ok(&site.cli, "export"),
+        )
+    };
+    let before = state();
+    let absence = |returning: Value| {
+        site.api.set("ingresses", &[enabled("b")]);
+        site.run(once, 0);
+        assert_eq!(site.names("monitor"), ["b.test"]);
+        site.api.set("ingresses", &[returning, enabled("b")]);
+        site.run(once, 0).err
+    };
+    let notes = absence(enabled("a"));
+    assert!(notes.contains("route pager, status page acme"), "{notes}");
+    assert_eq!(state(), before);
+
+    let mut foreign = enabled("a");
+    foreign["metadata"]["namespace"] = json!("another");
+    let notes = absence(foreign);
+    assert!(notes.contains("a.test (pruned by other labels"), "{notes}");
+    assert_ne!(state().0, before.0);
+}
+
+#[test]
 fn invalid_and_conflicting_objects_block_nothing_and_change_nothing() {
     let site = Site::start();
     let once = "kubernetes --once --remove-after 0s";

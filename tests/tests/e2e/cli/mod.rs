@@ -15,4 +15,5 @@ mod names;
 mod paused;
 mod quick_start;
 mod renames;
+pub(crate) mod restoration;
 mod rotations;

@@ -24,10 +24,10 @@ use vigilmon_engine::channels::Checker;
 use vigilmon_engine::demo::DemoSite;
 use vigilmon_engine::engine::{
     CheckRow, CheckTarget, CommandError, CompactConfiguration, CompactPlan, DesiredConfiguration,
-    DesiredMonitors, Throttled,
+    DesiredMonitors, PlanExtras, Throttled,
 };
 use vigilmon_store::secret::SecretKey;
-use vigilmon_store::{DeliveryRecord, PingKeyRecord};
+use vigilmon_store::{DeliveryRecord, PingKeyRecord, Seal};
 
 use super::Editor;
 use crate::api::Result;
@@ -54,11 +54,12 @@ impl Editor {
         pub(in crate::api) fn admit_on_demand() -> Result<(), Throttled>;
         pub(in crate::api) fn is_member(address: &str) -> bool;
         pub(in crate::api) fn check_replacement(draft: &MonitorDraft, replaces: Option<&Name>) -> Result<MonitorSpec, Problems>;
+        pub(in crate::api) fn encryption() -> Arc<dyn Seal>;
         pub(in crate::api) fn ping_key() -> Option<PingKeyRecord>;
         pub(in crate::api) fn ping_token_holder(digest: &[u8; 32]) -> Result<Option<MonitorId>, Problem>;
         pub(in crate::api) fn plan_with(
             on: &CompactConfiguration, desired: &DesiredConfiguration, monitors: &DesiredMonitors<'_>,
-            response_times: &[Option<bool>], problems: Problems, new_token: &dyn Fn() -> PingToken
+            extras: &PlanExtras, problems: Problems, new_token: &dyn Fn() -> PingToken
         ) -> Result<CompactPlan, Problems>;
     }
 
@@ -75,7 +76,7 @@ impl Editor {
             paused: Option<bool>
         ) -> Arc<Monitor>;
         pause_monitor(reference: &str, paused: bool) -> Arc<Monitor>;
-        remove_monitor(reference: &str, etag: Option<u64>) -> ();
+        prune_monitor(reference: &str, etag: Option<u64>, keys: Vec<String>) -> ();
 
         add_heartbeat(draft: HeartbeatDraft, token: PingToken, paused: bool) -> Arc<Heartbeat>;
         change_heartbeat(
@@ -86,7 +87,7 @@ impl Editor {
             token: Option<PingToken>
         ) -> Arc<Heartbeat>;
         pause_heartbeat(reference: &str, paused: bool) -> Arc<Heartbeat>;
-        remove_heartbeat(reference: &str, etag: Option<u64>) -> ();
+        prune_heartbeat(reference: &str, etag: Option<u64>, keys: Vec<String>) -> ();
         rotate_ping_token(reference: &str, token: PingToken, overlap: Option<Duration>) -> Arc<Heartbeat>;
         first_ping_key(key: PingKeyRecord) -> PingKeyRecord;
         set_ping_key(key: PingKeyRecord) -> ();
@@ -122,6 +123,6 @@ impl Editor {
         remove_post(reference: &str, number: u64) -> ();
         remove_subscriber(reference: &str, email: Email) -> ();
 
-        apply_compact(plan: CompactPlan) -> ();
+        apply_compact(plan: CompactPlan, extras: PlanExtras) -> ();
     }
 }

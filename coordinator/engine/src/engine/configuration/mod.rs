@@ -19,6 +19,7 @@ use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::notify::routing::Routing;
 use vigilmon_common::notify::unheard::{self, Unrouted, Watched};
 use vigilmon_common::notify::zone::Zone;
+use vigilmon_common::references::Updates;
 use vigilmon_common::report::{ReportSettings, ReportUpdate, only_channels, save_warnings};
 use vigilmon_common::rotation::{Calendar, Overrides, RotationDraft};
 use vigilmon_common::silence::{Silence, SilenceDraft};
@@ -29,9 +30,11 @@ use vigilmon_store::RegionRecord;
 
 use super::directory::Directory;
 
+mod extras;
 mod plan;
 mod released;
 
+pub use extras::PlanExtras;
 pub use plan::{CompactPlan, Save};
 pub(crate) use plan::{PlanInput, plan};
 pub use released::{Configuration, Plan};
@@ -170,7 +173,26 @@ impl CompactConfiguration {
             let name = save.now.spec.name.clone();
             after.heartbeats.insert(name, Arc::clone(&save.now));
         }
+        after.put_references(&plan.references);
         after
+    }
+
+    fn put_references(&mut self, updates: &Updates) {
+        self.routes
+            .extend(updates.routes.iter().map(|it| (it.id, it.clone())));
+        self.status_pages
+            .extend(updates.status_pages.iter().map(|it| (it.id, it.clone())));
+        let monitors = updates.monitors.iter();
+        self.monitors
+            .extend(monitors.map(|it| (it.spec.name.clone(), CompactMonitor::shared(it))));
+        let heartbeats = updates.heartbeats.iter();
+        self.heartbeats
+            .extend(heartbeats.map(|it| (it.spec.name.clone(), Arc::clone(it))));
+        for stored in &mut self.silences {
+            if let Some(updated) = updates.silences.iter().find(|it| it.id == stored.id) {
+                stored.clone_from(updated);
+            }
+        }
     }
 
     /// The unrouted monitors and heartbeats, for which no channel is notified.

@@ -15,7 +15,7 @@ use vigilmon_common::notify::channel::{Channel, ChannelKind, Route, check_fallba
 use vigilmon_common::notify::route::{RouteDraft, RouteNames};
 use vigilmon_common::problem::Problems;
 use vigilmon_common::project::Project;
-use vigilmon_common::references::{Edit, Referrers, Updates, existing};
+use vigilmon_common::references::{Updates, existing};
 use vigilmon_common::report::{ReportUpdate, check_channel_type};
 use vigilmon_common::silence::Silence;
 use vigilmon_common::status_page::StatusPage;
@@ -24,15 +24,18 @@ use vigilmon_common::text::excerpt;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 use vigilmon_store::RegionRecord;
+use vigilmon_store::undo::{ObjectKind, Version};
 
 use self::watched::Watched;
 use super::{
-    CompactConfiguration, DesiredConfiguration, DesiredMonitors, WantedChannel, WantedRegion,
+    CompactConfiguration, DesiredConfiguration, DesiredMonitors, PlanExtras, WantedChannel,
+    WantedRegion,
 };
 use crate::engine::trust::TargetPolicy;
 
 mod dependencies;
 mod ping_tokens;
+mod references;
 mod rotations;
 mod silences;
 mod status_pages;
@@ -83,7 +86,7 @@ pub struct PlanOf<M> {
     pub evicted_silences: Vec<SilenceId>,
     /// Notes for the user about entries that have no effect.
     pub notes: Vec<String>,
-    /// Updates to other objects that refer to the removed monitors and heartbeats.
+    /// Updates to other objects that refer to the removed and restored ones.
     pub references: Updates,
     /// The number of listed objects that need no change.
     pub unchanged: usize,
@@ -142,7 +145,7 @@ impl CompactPlan {
     }
 
     /// The monitors and heartbeats that it removes, with their names.
-    fn removed_names(&self) -> BTreeMap<MonitorId, Name> {
+    pub(crate) fn removed_names(&self) -> BTreeMap<MonitorId, Name> {
         let monitors = self.gone.iter().map(|one| (one.id, one.spec.name.clone()));
         let heartbeats = self.gone_heartbeats.iter();
         let heartbeats = heartbeats.map(|one| (one.id, one.spec.name.clone()));
@@ -153,8 +156,9 @@ impl CompactPlan {
 pub(crate) struct PlanInput<'a> {
     pub(crate) current: &'a CompactConfiguration,
     pub(crate) monitors: &'a DesiredMonitors<'a>,
-    /// The setting of each desired status page, by index. A page without one keeps the stored value.
-    pub(crate) response_times: &'a [Option<bool>],
+    pub(crate) extras: &'a PlanExtras,
+    /// Whether another project uses the ping token with this digest.
+    pub(crate) is_foreign_token: &'a dyn Fn(&[u8; 32]) -> bool,
     /// The addresses that agents may check.
     pub(crate) addresses: TargetPolicy<'a>,
     /// The regions that the default regions omit.
@@ -189,12 +193,12 @@ pub(crate) fn plan(
     let channels = planner.channels(desired);
     let watched = planner.watched(desired, &regions, &channels);
     planner.ping_tokens(desired, &watched);
-    planner.dependencies(desired, &watched);
+    let dependencies = planner.dependencies(desired, &watched);
     planner.routes(&desired.routes, &channels, &watched);
     planner.status_pages(&desired.status_pages, &watched);
     planner.silences(desired, &channels, &watched);
     planner.conversions(desired);
-    planner.update_references();
+    planner.update_references(desired, &watched, dependencies);
     planner
         .problems
         .extend((input.quota_problems)(&planner.out));
@@ -244,7 +248,12 @@ impl Channels {
     }
 }
 
-impl Planner<'_> {
+impl<'a> Planner<'a> {
+    /// The removed version that supplies the identity of the object with this name.
+    fn restored(&self, kind: ObjectKind, name: &str) -> Option<&'a Version> {
+        Some(&self.input.extras.restored(kind, name)?.version)
+    }
+
     fn regions(&mut self, desired: &[WantedRegion]) -> Vec<Region> {
         let existing = &self.input.current.regions;
         let mut known: BTreeSet<Region> = existing.keys().cloned().collect();
@@ -316,7 +325,15 @@ impl Planner<'_> {
                 self.report_duplicate(&path, name.as_str());
                 continue;
             }
-            let id = channels.names.get(&name).copied();
+            let restored = match self.restored(ObjectKind::Channel, name.as_str()) {
+                Some(Version::Channel(it)) => Some(&it.channel),
+                _ => None,
+            };
+            let id = channels
+                .names
+                .get(&name)
+                .copied()
+                .or(restored.map(|it| it.id));
             let id = id.unwrap_or_else(|| self.new_id(ChannelId::new));
             let former = existing.get(&id);
             let channel = Channel {
@@ -327,8 +344,11 @@ impl Planner<'_> {
                 fallback: None,
                 time_zone: one.time_zone.clone(),
                 disabled: former.and_then(|f| f.disabled.clone()),
-                created_at: former.map_or(self.input.now, |f| f.created_at),
-                version: former.map_or(1, |f| f.version),
+                created_at: former.or(restored).map_or(self.input.now, |f| f.created_at),
+                version: former
+                    .map(|f| f.version)
+                    .or(restored.map(|it| it.version + 1))
+                    .unwrap_or(1),
                 project: self.input.current.project,
             };
             channels.names.insert(name, id);
@@ -444,6 +464,12 @@ impl Planner<'_> {
                 route.id = former.id;
                 route.created_at = former.created_at;
                 route.version = former.version;
+            } else if let Some(Version::Route(restored, _)) =
+                self.restored(ObjectKind::Route, route.name.as_str())
+            {
+                route.id = restored.id;
+                route.created_at = restored.created_at;
+                route.version = restored.version + 1;
             } else {
                 route.id = self.new_id(RouteId::new);
                 route.created_at = self.input.now;
@@ -472,34 +498,6 @@ impl Planner<'_> {
         let exists =
             |name: &Name| self.input.current.is_watched(name) || watched.id(name).is_some();
         existing(matcher, exists).unwrap_or_else(|| matcher.to_vec())
-    }
-
-    fn update_references(&mut self) {
-        let removed = self.out.removed_names();
-        if removed.is_empty() {
-            return;
-        }
-        let after = self.input.current.with(&self.out);
-        let dependents: Vec<_> = after
-            .monitors
-            .values()
-            .filter(|one| {
-                one.spec
-                    .depends_on
-                    .iter()
-                    .any(|id| removed.contains_key(id))
-            })
-            .map(|one| Arc::new(one.expand()))
-            .collect();
-        let referrers = Referrers {
-            routes: after.routes.values().collect(),
-            silences: &after.silences,
-            status_pages: after.status_pages.values().collect(),
-            monitors: dependents.iter().collect(),
-            heartbeats: after.heartbeats.values().collect(),
-            exists: &|name| after.is_watched(name),
-        };
-        self.out.references = referrers.follow(&Edit::Remove(removed), self.input.now);
     }
 
     fn name(&mut self, path: &str, text: &str) -> Option<Name> {

@@ -68,7 +68,8 @@ fn planned(
     let input = PlanInput {
         current,
         monitors: &DesiredMonitors::of(&desired.monitors),
-        response_times: &[],
+        extras: &PlanExtras::default(),
+        is_foreign_token: &|_| false,
         addresses: TargetPolicy::of_default(None),
         pending_regions: Vec::new(),
         now: Time::EPOCH,
@@ -195,7 +196,8 @@ fn an_invalid_object_still_satisfies_references() {
     let input = PlanInput {
         current: &current,
         monitors: &DesiredMonitors::of(&desired.monitors),
-        response_times: &[],
+        extras: &PlanExtras::default(),
+        is_foreign_token: &|_| false,
         addresses: TargetPolicy::of_default(None),
         pending_regions: Vec::new(),
         now: Time::EPOCH,

@@ -12,19 +12,22 @@ use vigilmon_common::report::ChannelReport;
 use vigilmon_common::rotation::{ShiftNotices, check_conversion};
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
+use vigilmon_store::undo::KeptState;
 
 use super::channels::report_change;
+use super::recorder::RemovalUpdates;
 use super::references::reference_changes;
+use super::restorations::Restorations;
 use super::shift_notices::notify_shifts_change;
 use super::{Changes, Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::{Actor, CommandError, Object};
-use crate::engine::configuration::{CompactPlan, Save};
+use crate::engine::configuration::{CompactPlan, PlanExtras, Save};
 use crate::engine::heartbeats::HeartbeatMessage;
 use crate::engine::owner::ShardMessage;
 
 /// The new report of each channel whose report changes.
-type Reports = Vec<(ChannelId, Option<ChannelReport>)>;
+pub(super) type Reports = Vec<(ChannelId, Option<ChannelReport>)>;
 
 impl ProjectFleet<'_> {
     /// Drafts are not validated again, because a matching etag shows that the plan is still
@@ -33,8 +36,9 @@ impl ProjectFleet<'_> {
         &mut self,
         by: &Actor,
         mut plan: CompactPlan,
+        extras: PlanExtras,
     ) -> Result<(), Failure> {
-        if self.directory.read().configuration_etag() != plan.etag {
+        if self.directory.read().configuration_etag() != plan.etag || !self.has_records(&extras) {
             return Err(CommandError::Conflict {
                 object: Object::Configuration,
                 reference: self.project_name(),
@@ -67,14 +71,20 @@ impl ProjectFleet<'_> {
         {
             save.now.created_by.clone_from(&by.name);
         }
+        let restorations = Restorations {
+            extras: &extras,
+            last_ping: self.context.stores.history.last_ping(),
+        };
         self.keep_posts(&mut plan);
+        restorations.keep_posts(&mut plan);
         let began = self.context.clock.now();
         if self.project.settings().limits() != Limits::default() {
             self.check_quotas(&plan_changes(by, &plan, began).collect::<Vec<_>>())?;
         }
         self.check_maintenance_limit(plan.silences.iter().map(|save| &save.now))?;
-        self.close_monitors(&plan.gone).await?;
+        let mut states = self.close_monitors(&plan.gone).await?;
         let closed = self.close_heartbeats(&plan.gone_heartbeats).await?;
+        states.extend(closed.iter().map(|it| it.state.clone()));
         let now = self.context.clock.now();
         let to_remove: Vec<MonitorId> = plan.gone.iter().map(|m| m.id).collect();
         let saved = plan.monitors.iter().map(|save| &save.now);
@@ -82,15 +92,29 @@ impl ProjectFleet<'_> {
         let spans = std::mem::take(&mut reassigned.changes);
         let reports = self.planned_reports(&plan, now);
         let report_changes = reports.clone().into_iter();
+        let mut recorder = self.recorder(by);
+        self.record_saves(&mut recorder, &plan, &reports);
+        self.record_removals(&mut recorder, &plan, &extras, states);
+        let restored = extras.restorations().map(|it| it.record.id);
+        let (record, removals) = self.finish(recorder, restored.collect());
+        let identities = self.restored_identities(&plan, &extras);
         let changes = plan_changes(by, &plan, began)
             .chain(report_changes.map(|(id, it)| report_change(id, it)))
-            .chain(spans);
+            .chain(spans)
+            .chain(restorations.changes(&plan))
+            .chain(identities.iter().cloned().map(Change::Maintenance))
+            .chain(removals.changes())
+            .chain(record);
         self.commit_iter(Box::new(changes)).await?;
-        for save in &plan.heartbeats {
-            let saved = HeartbeatMessage::Saved(Arc::clone(&save.now));
-            self.send_to_heartbeat_owner(saved).await;
+        self.log_maintenance(identities);
+        for Save { now: saved, .. } in &plan.heartbeats {
+            let message = match restorations.heartbeat_state(saved) {
+                Some(state) => HeartbeatMessage::Restored(Arc::clone(saved), state),
+                None => HeartbeatMessage::Saved(Arc::clone(saved)),
+            };
+            self.send_to_heartbeat_owner(message).await;
         }
-        self.apply_to_directory(&plan, reports);
+        self.apply_to_directory(&plan, reports, &restorations, removals);
         if plan.silences.iter().any(|save| save.former.is_some()) {
             // An edit can release held notifications.
             self.context.notifier.silence_ended();
@@ -99,9 +123,12 @@ impl ProjectFleet<'_> {
         for save in &plan.channels {
             self.context.notifier.channel_changed(&save.now);
         }
-        for save in &plan.monitors {
-            let saved = ShardMessage::Saved(Arc::clone(&save.now));
-            self.send_to_owner(save.now.id, saved).await;
+        for Save { now: saved, .. } in &plan.monitors {
+            let message = match restorations.monitor_state(saved) {
+                Some(state) => ShardMessage::Restored(Arc::clone(saved), state),
+                None => ShardMessage::Saved(Arc::clone(saved)),
+            };
+            self.send_to_owner(saved.id, message).await;
         }
         self.update_dependents(&plan.references).await;
         let saved = plan
@@ -127,11 +154,12 @@ impl ProjectFleet<'_> {
         self.commit(vec![entry]).await
     }
 
-    /// Resolves the open incidents of monitors that are about to be removed.
+    /// Resolves the open incidents of monitors that are about to be removed, and returns their
+    /// final states.
     pub(super) async fn close_monitors(
         &self,
         to_remove: &[Arc<CompactMonitor>],
-    ) -> Result<(), Failure> {
+    ) -> Result<Vec<KeptState>, Failure> {
         let mut waiting = Vec::with_capacity(to_remove.len());
         for monitor in to_remove {
             let (done, closed) = oneshot::channel();
@@ -142,10 +170,11 @@ impl ProjectFleet<'_> {
             self.send_to_owner(monitor.id, removed).await;
             waiting.push(closed);
         }
+        let mut states = Vec::with_capacity(waiting.len());
         for closed in waiting {
-            closed.await.map_err(|_| CommandError::stopping())?;
+            states.push(closed.await.map_err(|_| CommandError::stopping())?);
         }
-        Ok(())
+        Ok(states)
     }
 
     /// The etag does not cover overrides, so a channel that becomes a rotation may be in one by now.
@@ -177,8 +206,16 @@ impl ProjectFleet<'_> {
         reports.collect()
     }
 
-    fn apply_to_directory(&self, plan: &CompactPlan, reports: Reports) {
+    fn apply_to_directory(
+        &self,
+        plan: &CompactPlan,
+        reports: Reports,
+        restorations: &Restorations<'_>,
+        removals: RemovalUpdates,
+    ) {
         let mut directory = self.directory.write();
+        removals.apply(&mut directory);
+        restorations.apply(plan, &mut directory);
         for save in &plan.regions {
             directory.put_region(save.now.clone());
         }

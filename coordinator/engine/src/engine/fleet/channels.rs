@@ -7,11 +7,13 @@ use vigilmon_common::notify::body::ShiftPart;
 use vigilmon_common::notify::channel::{Channel, ChannelKind, ChannelOptions};
 use vigilmon_common::notify::plan::test_row;
 use vigilmon_common::notify::row::{OutboxEntry, Purpose, Recipients, RowSubject};
+use vigilmon_common::references::restore::Lost;
 use vigilmon_common::references::{Edit, override_users};
 use vigilmon_common::report::{ChannelReport, ReportUpdate, check_channel_type};
 use vigilmon_common::rotation::ShiftNotices;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
+use vigilmon_store::undo::{ChannelVersion, ObjectKind, Removed, Version};
 use vigilmon_store::{Change, DeliveryRecord};
 
 use super::shift_notices::notify_shifts_change;
@@ -163,8 +165,13 @@ impl ProjectFleet<'_> {
             ),
         ];
         let updates = self.follow(by, &Edit::RemoveChannel(channel.id), &mut changes, now);
-        self.commit(changes).await?;
-        self.directory.write().remove_channel(channel.id);
+        let lost = Lost::of_channel(&self.directory.read().before(&updates), &updates);
+        let removed = Removed {
+            lost,
+            ..Removed::of(self.stored_version(ObjectKind::Channel, channel.id.as_bytes()))
+        };
+        self.commit_removal(by, &removed, changes, |it| it.remove_channel(channel.id))
+            .await?;
         self.publish_references(&updates);
         // The notifier then drops the channel's pending notifications and its queue.
         self.context.notifier.channel_changed(&channel);
@@ -286,6 +293,12 @@ impl ProjectFleet<'_> {
         if notifies != notified {
             changes.push(notify_shifts_change(channel.id, notifies));
         }
+        let version = Version::Channel(Box::new(ChannelVersion {
+            channel: channel.clone(),
+            report: report.clone(),
+            notify_shifts: notifies,
+        }));
+        changes.extend(self.record_save(by, &version));
         self.commit(changes).await?;
         {
             let mut directory = self.directory.write();

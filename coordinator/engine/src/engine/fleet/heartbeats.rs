@@ -10,10 +10,10 @@ use vigilmon_common::heartbeat::{
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::name::Name;
 use vigilmon_common::problem::Problems;
-use vigilmon_common::references::Edit;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 use vigilmon_store::Change;
+use vigilmon_store::undo::{KeptState, Version};
 
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
@@ -105,6 +105,7 @@ impl ProjectFleet<'_> {
         by: &Actor,
         reference: &str,
         etag: Option<u64>,
+        prune_keys: &[String],
     ) -> Result<(), Failure> {
         let former = self.find_heartbeat(reference, etag)?;
         // As for monitors, resolve the open incident first.
@@ -112,16 +113,13 @@ impl ProjectFleet<'_> {
         let now = self.context.clock.now();
         let object = format!("heartbeat {}", former.id);
         let name = former.spec.name.as_str();
-        let mut changes = vec![
+        let changes = vec![
             Change::RemoveHeartbeat(former.id),
             audit::entry(by, "heartbeat.remove", &object, name, "", now),
         ];
-        let edit = Edit::Remove([(former.id, former.spec.name.clone())].into());
-        let updates = self.follow(by, &edit, &mut changes, now);
-        self.commit(changes).await?;
-        self.publish_references(&updates);
-        self.directory.write().remove_heartbeat(former.id);
-        self.update_dependents(&updates).await;
+        let kept = (Version::Heartbeat(former), closed[0].state.clone());
+        self.commit_watched_removal(by, kept, prune_keys, changes)
+            .await?;
         self.delete_pings(closed).await?;
         self.changed();
         Ok(())
@@ -143,8 +141,12 @@ impl ProjectFleet<'_> {
         }
         let mut all = Vec::with_capacity(waiting.len());
         for (heartbeat, closed) in waiting {
-            let bodies = closed.await.map_err(|_| CommandError::stopping())?;
-            all.push(ClosedHeartbeat { heartbeat, bodies });
+            let durable = closed.await.map_err(|_| CommandError::stopping())?;
+            all.push(ClosedHeartbeat {
+                heartbeat,
+                bodies: durable.bodies.iter().map(|body| body.seq).collect(),
+                state: KeptState::of_heartbeat(&durable),
+            });
         }
         Ok(all)
     }
@@ -154,7 +156,10 @@ impl ProjectFleet<'_> {
         &self,
         heartbeats: Vec<ClosedHeartbeat>,
     ) -> Result<(), Failure> {
-        for ClosedHeartbeat { heartbeat, bodies } in heartbeats {
+        for ClosedHeartbeat {
+            heartbeat, bodies, ..
+        } in heartbeats
+        {
             let removed = self.context.stores.history.remove_pings(heartbeat, bodies);
             removed.await.map_err(|e| Failure::Store(e.into()))?;
         }
@@ -166,15 +171,29 @@ impl ProjectFleet<'_> {
         let _ = self.heartbeats.send(message).await;
     }
 
-    /// Commits a heartbeat, and updates its owner, the directory and references to it.
-    pub(super) async fn save_heartbeat(
+    async fn save_heartbeat(
         &mut self,
         by: &Actor,
         former: Option<&Heartbeat>,
         heartbeat: Heartbeat,
         now: Time,
     ) -> Result<Arc<Heartbeat>, Failure> {
+        let record = self.record_save(by, &Version::Heartbeat(Arc::new(heartbeat.clone())));
+        self.commit_heartbeat(by, former, heartbeat, record, now)
+            .await
+    }
+
+    /// Commits a heartbeat, and updates its owner, the directory and references to it.
+    pub(super) async fn commit_heartbeat(
+        &mut self,
+        by: &Actor,
+        former: Option<&Heartbeat>,
+        heartbeat: Heartbeat,
+        record: Option<Change>,
+        now: Time,
+    ) -> Result<Arc<Heartbeat>, Failure> {
         let mut changes = vec![Change::PutHeartbeat(Box::new(heartbeat.clone()))];
+        changes.extend(record);
         changes.extend(audit::of_heartbeat(by, former, &heartbeat, "", now));
         let names = (former.map(|former| &former.spec.name), &heartbeat.spec.name);
         let renamed = self.follow_rename(by, names, &mut changes, now);
@@ -237,4 +256,5 @@ pub(super) struct ClosedHeartbeat {
     heartbeat: MonitorId,
     /// The pings whose bodies are stored.
     bodies: Vec<u64>,
+    pub(super) state: KeptState,
 }

@@ -2,17 +2,16 @@
 
 use std::sync::Arc;
 
-use tokio::sync::oneshot;
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::draft::{Known, MonitorDraft};
 use vigilmon_common::monitor::{CompactMonitor, Monitor, MonitorSpec};
 use vigilmon_common::name::Region;
 use vigilmon_common::problem::Problems;
-use vigilmon_common::references::Edit;
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 use vigilmon_store::Change;
 use vigilmon_store::tls::client_certificate;
+use vigilmon_store::undo::Version;
 
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
@@ -69,20 +68,15 @@ impl ProjectFleet<'_> {
         by: &Actor,
         reference: &str,
         etag: Option<u64>,
+        prune_keys: &[String],
     ) -> Result<(), Failure> {
-        let former = self.find(reference, etag)?;
+        let former = CompactMonitor::shared(&*self.find(reference, etag)?);
         // Resolve the open incident first, so that a crash in between never leaves an incident
         // without its monitor.
-        let (done, closed) = oneshot::channel();
-        self.send_to_owner(
-            former.id,
-            ShardMessage::Removed {
-                monitor: former.id,
-                done,
-            },
-        )
-        .await;
-        closed.await.map_err(|_| CommandError::stopping())?;
+        let state = self
+            .close_monitors(std::slice::from_ref(&former))
+            .await?
+            .remove(0);
         let now = self.context.clock.now();
         let reassigned = self.assignments.reassign([], &[former.id], now);
         let object = format!("monitor {}", former.id);
@@ -98,14 +92,10 @@ impl ProjectFleet<'_> {
             ),
         ];
         changes.extend(reassigned.changes.iter().cloned());
-        let edit = Edit::Remove([(former.id, former.spec.name.clone())].into());
-        let updates = self.follow(by, &edit, &mut changes, now);
-        self.commit(changes).await?;
-        self.publish_references(&updates);
-        self.directory.write().remove_monitor(former.id);
-        self.update_dependents(&updates).await;
-        let removed = CompactMonitor::from(&*former);
-        self.count_monitors([(None, Some(&removed))], now).await?;
+        let kept = (Version::Monitor(Arc::clone(&former)), state);
+        self.commit_watched_removal(by, kept, prune_keys, changes)
+            .await?;
+        self.count_monitors([(None, Some(&*former))], now).await?;
         self.announce(reassigned).await;
         Ok(())
     }
@@ -123,6 +113,7 @@ impl ProjectFleet<'_> {
         let (compact, monitor) = (CompactMonitor::shared(&monitor), Arc::new(monitor));
         let reassigned = self.assignments.reassign([&compact], &[], now);
         changes.extend(audit::of_monitor(by, former, &monitor, "", now));
+        changes.extend(self.record_save(by, &Version::Monitor(Arc::clone(&compact))));
         changes.extend(reassigned.changes.iter().cloned());
         let names = (former.map(|former| &former.spec.name), &monitor.spec.name);
         let renamed = self.follow_rename(by, names, &mut changes, now);

@@ -49,7 +49,9 @@ impl ProjectFleet<'_> {
             tokens: std::iter::once(token).chain(replaced).collect(),
             ..former.saved_again(now)
         };
-        self.save_heartbeat(by, Some(&former), heartbeat, now).await
+        // It is not recorded as a change, because an undo never replaces a ping token.
+        self.commit_heartbeat(by, Some(&former), heartbeat, None, now)
+            .await
     }
 
     /// Creates or replaces the project's ping key.

@@ -178,6 +178,12 @@ fn deletions(directory: &Directory) -> Vec<Change> {
             .keys()
             .map(|id| Change::RemoveChannel(*id)),
     );
+    changes.extend(
+        directory
+            .removals()
+            .iter()
+            .map(|it| Change::DeleteRemoval(it.id)),
+    );
     changes.extend(directory.routes().keys().map(|id| Change::RemoveRoute(*id)));
     changes.extend(
         directory

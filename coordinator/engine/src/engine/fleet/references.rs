@@ -7,11 +7,13 @@ use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::monitor::{CompactMonitor, Monitor};
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::routing::Routing;
+use vigilmon_common::references::restore::Lost;
 use vigilmon_common::references::{Edit, Updates};
 use vigilmon_common::time::Time;
 use vigilmon_store::Change;
+use vigilmon_store::undo::{KeptState, ObjectKind, Removed, Version};
 
-use super::ProjectFleet;
+use super::{Failure, ProjectFleet};
 use crate::engine::audit;
 use crate::engine::command::Actor;
 use crate::engine::heartbeats::HeartbeatMessage;
@@ -38,6 +40,49 @@ impl ProjectFleet<'_> {
         };
         changes.extend(reference_changes(by, &updates, &detail, now));
         updates
+    }
+
+    /// Commits the removal of a monitor or heartbeat, whose owner has released it, and updates the
+    /// references to it. It counts as pruned by those of its labels that have one of the `prune_keys`.
+    pub(super) async fn commit_watched_removal(
+        &self,
+        by: &Actor,
+        (version, state): (Version, KeptState),
+        prune_keys: &[String],
+        mut changes: Vec<Change>,
+    ) -> Result<(), Failure> {
+        let (id, name, labels) = match &version {
+            Version::Monitor(it) => (it.id, it.spec.name.clone(), &*it.spec.labels),
+            Version::Heartbeat(it) => (it.id, it.spec.name.clone(), &it.spec.labels),
+            _ => unreachable!("the callers remove monitors and heartbeats"),
+        };
+        let mut pruned_by = labels.clone();
+        pruned_by.retain(|key, _| prune_keys.contains(key));
+        let edit = Edit::Remove([(id, name.clone())].into());
+        let updates = self.follow(by, &edit, &mut changes, self.context.clock.now());
+        let mut lost = Lost::of_watched(
+            &[(name, id)].into(),
+            &self.directory.read().before(&updates),
+            &updates,
+        );
+        let kind = version.kind();
+        let removed = Removed {
+            pruned_by,
+            state,
+            lost: lost.remove(&id).unwrap_or_default(),
+            ..Removed::of(version)
+        };
+        self.commit_removal(by, &removed, changes, |directory| {
+            directory.put_references(&updates);
+            match kind {
+                ObjectKind::Monitor => directory.remove_monitor(id),
+                _ => directory.remove_heartbeat(id),
+            }
+        })
+        .await?;
+        self.publish_directory();
+        self.update_dependents(&updates).await;
+        Ok(())
     }
 
     /// Like [`Self::follow`], for a save that may be a rename.
@@ -90,7 +135,7 @@ impl ProjectFleet<'_> {
         self.publish_directory();
     }
 
-    /// Sends the monitors and heartbeats that lost a parent to their owners.
+    /// Sends the monitors and heartbeats whose parents changed to their owners.
     pub(super) async fn update_dependents(&self, updates: &Updates) {
         for monitor in &updates.monitors {
             let saved = ShardMessage::Saved(CompactMonitor::shared(monitor));

@@ -1,5 +1,7 @@
 //! Commands that save and remove routes.
 
+use std::collections::HashMap;
+
 use vigilmon_common::id::RouteId;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::Route;
@@ -7,6 +9,7 @@ use vigilmon_common::notify::route::RouteDraft;
 use vigilmon_common::references::WithStoredNames;
 use vigilmon_runtime::random;
 use vigilmon_store::Change;
+use vigilmon_store::undo::{ObjectKind, Removed};
 
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
@@ -49,10 +52,12 @@ impl ProjectFleet<'_> {
             "route.create"
         };
         let object = format!("route {}", route.id);
-        let changes = vec![
+        let mut changes = vec![
             Change::PutRoute(Box::new(route.clone())),
             audit::entry(by, action, &object, route.name.as_str(), "", now),
         ];
+        let version = self.directory.read().route_version(&route, &HashMap::new());
+        changes.extend(self.record_save(by, &version));
         self.commit(changes).await?;
         self.directory.write().put_route(route.clone());
         self.publish_directory();
@@ -72,8 +77,9 @@ impl ProjectFleet<'_> {
             Change::RemoveRoute(route.id),
             audit::entry(by, "route.remove", &object, route.name.as_str(), "", now),
         ];
-        self.commit(changes).await?;
-        self.directory.write().remove_route(route.id);
+        let removed = Removed::of(self.stored_version(ObjectKind::Route, route.id.as_bytes()));
+        self.commit_removal(by, &removed, changes, |it| it.remove_route(route.id))
+            .await?;
         self.publish_directory();
         Ok(())
     }

@@ -6,6 +6,7 @@ use vigilmon_common::silence::{SILENCES_MAX, Silence, SilenceDraft, SilenceEdit}
 use vigilmon_common::time::Time;
 use vigilmon_runtime::random;
 use vigilmon_store::Change;
+use vigilmon_store::undo::{Removed, Version};
 
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
@@ -52,6 +53,7 @@ impl ProjectFleet<'_> {
             evicted = Some(all[oldest].id);
         }
         changes.extend(evicted.map(Change::RemoveSilence));
+        changes.extend(self.record_save(by, &version(&silence)));
         self.commit(changes).await?;
         if let Some(id) = evicted {
             self.directory.write().remove_silence(id);
@@ -76,10 +78,11 @@ impl ProjectFleet<'_> {
             return Ok(silence);
         }
         self.check_maintenance_limit(std::iter::once(&silence))?;
-        let changes = vec![
+        let mut changes = vec![
             Change::PutSilence(Box::new(silence.clone())),
             audit_entry(by, "update", &silence, now),
         ];
+        changes.extend(self.record_save(by, &version(&silence)));
         self.commit(changes).await?;
         self.directory.write().put_silence(silence.clone());
         self.publish_directory();
@@ -106,12 +109,14 @@ impl ProjectFleet<'_> {
             true => Change::PutSilence(Box::new(silence.clone())),
             false => Change::RemoveSilence(silence.id),
         };
-        self.commit(vec![change, audit_entry(by, "remove", &silence, now)])
-            .await?;
-        match has_begun {
-            true => self.directory.write().put_silence(silence.clone()),
-            false => self.directory.write().remove_silence(silence.id),
-        }
+        let changes = vec![change, audit_entry(by, "remove", &silence, now)];
+        self.commit_removal(by, &Removed::of(version(&silence)), changes, |directory| {
+            match has_begun {
+                true => directory.put_silence(silence.clone()),
+                false => directory.remove_silence(silence.id),
+            }
+        })
+        .await?;
         self.publish_directory();
         self.context.notifier.silence_ended();
         Ok(silence)
@@ -123,6 +128,10 @@ fn find(all: &[Silence], reference: &str, now: Time) -> Option<usize> {
     all.iter().position(|one| {
         (is_same(&one.name(), reference) || reference.parse() == Ok(one.id)) && !one.is_over(now)
     })
+}
+
+fn version(silence: &Silence) -> Version {
+    Version::Silence(Box::new(silence.clone()))
 }
 
 fn audit_entry(by: &Actor, verb: &str, silence: &Silence, now: Time) -> Change {

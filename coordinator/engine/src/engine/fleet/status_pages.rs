@@ -10,6 +10,7 @@ use vigilmon_common::status_page::{
 };
 use vigilmon_runtime::random;
 use vigilmon_store::Change;
+use vigilmon_store::undo::{Removed, Version};
 
 use super::{Failure, ProjectFleet};
 use crate::engine::audit;
@@ -83,6 +84,9 @@ impl ProjectFleet<'_> {
         if details != stored {
             changes.push(Change::PutPageDetails(page.id, Box::new(details.clone())));
         }
+        let version =
+            Version::StatusPage(Box::new(page.clone()), Box::new(details.without_posts()));
+        changes.extend(self.record_save(by, &version));
         self.commit(changes).await?;
         {
             let mut directory = self.directory.write();
@@ -140,8 +144,17 @@ impl ProjectFleet<'_> {
         changes.extend(self.directory.read().subscriber_deletions(page.id));
         changes.push(Change::RemoveStatusPage(page.id));
         changes.push(self.page_audit_entry(by, "status_page.remove", page));
-        self.commit(changes).await?;
-        self.directory.write().remove_status_page(page.id);
+        let subscribers = self.directory.read().subscribers(page.id).clone();
+        let removed = Removed {
+            posts: public.posts.clone(),
+            subscribers: subscribers.into_changes().collect(),
+            ..Removed::of(Version::StatusPage(
+                Box::new(page.clone()),
+                Box::new(self.page_details(page.id)),
+            ))
+        };
+        self.commit_removal(by, &removed, changes, |it| it.remove_status_page(page.id))
+            .await?;
         self.changed();
         Ok(())
     }

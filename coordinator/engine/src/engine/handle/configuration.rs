@@ -18,7 +18,7 @@ use super::Handle;
 use crate::engine::command::{Actor, CommandError};
 use crate::engine::configuration::{
     CompactConfiguration, CompactPlan, Configuration, DesiredConfiguration, DesiredMonitors, Plan,
-    PlanInput, plan,
+    PlanExtras, PlanInput, plan,
 };
 use crate::engine::trust::TargetPolicy;
 use crate::notify::Waiting;
@@ -120,22 +120,21 @@ impl Handle {
             &current.compact(),
             desired,
             &monitors,
-            &[],
+            &PlanExtras::default(),
             earlier,
             new_token,
         );
         plan.map(CompactPlan::expand)
     }
 
-    /// Like [`Self::plan`], with `monitors` in place of those in `desired`. `response_times` has
-    /// that setting for each desired status page.
+    /// Like [`Self::plan`], with `monitors` in place of those in `desired`.
     #[doc(hidden)]
     pub fn plan_with(
         &self,
         current: &CompactConfiguration,
         desired: &DesiredConfiguration,
         monitors: &DesiredMonitors<'_>,
-        response_times: &[Option<bool>],
+        extras: &PlanExtras,
         mut earlier: Problems,
         new_token: &dyn Fn() -> PingToken,
     ) -> Result<CompactPlan, Problems> {
@@ -153,7 +152,13 @@ impl Handle {
         let input = PlanInput {
             current,
             monitors,
-            response_times,
+            extras,
+            is_foreign_token: &|digest| {
+                self.context
+                    .projects
+                    .check_ping_token(self.project.id, digest)
+                    .is_err()
+            },
             addresses,
             pending_regions,
             now: self.context.clock.now(),
@@ -272,8 +277,8 @@ fleet_commands! {
     ///
     /// # Errors
     /// The configuration has changed since the plan was computed.
-    pub fn apply(by: Actor, plan: Plan) -> () = apply_plan(&by, plan.compact());
+    pub fn apply(by: Actor, plan: Plan) -> () = apply_plan(&by, plan.compact(), PlanExtras::default());
 
     #[doc(hidden)]
-    pub fn apply_compact(by: Actor, plan: CompactPlan) -> () = apply_plan(&by, plan);
+    pub fn apply_compact(by: Actor, plan: CompactPlan, extras: PlanExtras) -> () = apply_plan(&by, plan, extras);
 }

@@ -236,7 +236,12 @@ fleet_commands! {
     /// # Errors
     /// The heartbeat does not exist, or `etag` is set and stale.
     pub fn remove_heartbeat(by: Actor, reference: &str, etag: Option<u64>) -> ()
-        = remove_heartbeat(&by, &reference, etag), cloning reference;
+        = remove_heartbeat(&by, &reference, etag, &[]), cloning reference;
+
+    /// Like [`Self::remove_heartbeat`]. It counts as pruned by its labels with one of the `keys`.
+    #[doc(hidden)]
+    pub fn prune_heartbeat(by: Actor, reference: &str, etag: Option<u64>, keys: Vec<String>) -> ()
+        = remove_heartbeat(&by, &reference, etag, &keys), cloning reference;
 
     /// Replaces a heartbeat's ping token. The old one stays valid for `overlap`, by default a day.
     ///

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::sync::oneshot;
-use vigilmon_common::heartbeat::{Heartbeat, Method, Signal, View};
+use vigilmon_common::heartbeat::{Durable, Heartbeat, Method, Signal, View};
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::notify::row::OutboxEntry;
 use vigilmon_common::time::Time;
@@ -61,9 +61,11 @@ pub(crate) enum HeartbeatMessage {
     /// A heartbeat is being removed, so its open incident must be resolved.
     Removed {
         heartbeat: MonitorId,
-        /// Receives the sequence numbers of the pings with stored bodies, after the commit.
-        done: oneshot::Sender<Vec<u64>>,
+        /// Receives its final state, after the commit.
+        done: oneshot::Sender<Durable>,
     },
+    /// A removed heartbeat was committed again, with its kept state.
+    Restored(Arc<Heartbeat>, Box<Durable>),
     /// A manual action on an incident.
     OperatorAction(OperatorAction),
     /// An escalation step of a heartbeat's incident is due.

@@ -232,10 +232,15 @@ impl Owner {
     fn handle_message(&mut self, message: HeartbeatMessage, now: Time, out: &mut PendingCommit) {
         match message {
             HeartbeatMessage::Ping(_) => {}
-            HeartbeatMessage::Saved(heartbeat) => self.saved(&heartbeat, now, out),
+            HeartbeatMessage::Saved(heartbeat) => {
+                self.saved(&heartbeat, Durable::default(), now, out)
+            }
+            HeartbeatMessage::Restored(heartbeat, durable) => {
+                self.saved(&heartbeat, *durable, now, out)
+            }
             HeartbeatMessage::Removed { heartbeat, done } => {
-                let bodies = self.removed(heartbeat, now, out);
-                out.replies.push(Box::new(move || drop(done.send(bodies))));
+                let durable = self.removed(heartbeat, now, out);
+                out.replies.push(Box::new(move || drop(done.send(durable))));
             }
             HeartbeatMessage::OperatorAction(action) => self.action(action, now, out),
             HeartbeatMessage::StepDue {
@@ -258,14 +263,21 @@ impl Owner {
         }
     }
 
-    fn saved(&mut self, heartbeat: &Arc<Heartbeat>, now: Time, out: &mut PendingCommit) {
+    /// `initial` is the state of a heartbeat that the owner does not have yet.
+    fn saved(
+        &mut self,
+        heartbeat: &Arc<Heartbeat>,
+        initial: Durable,
+        now: Time,
+        out: &mut PendingCommit,
+    ) {
         let id = heartbeat.id;
         if !self.heartbeats.contains_key(&id) {
             if self.heartbeats.is_empty() {
                 // The clocks were not checked while there were no heartbeats.
                 self.availability = Availability::new(None);
             }
-            self.adopt(heartbeat, Default::default(), now);
+            self.adopt(heartbeat, (initial, None), now);
         }
         let _ = self.decide(id, Input::Saved(heartbeat), now, out);
         self.unobserved.renamed(id);
@@ -275,9 +287,8 @@ impl Owner {
         }
     }
 
-    /// Resolves the open incident, and returns the sequence numbers of the pings with stored
-    /// bodies.
-    fn removed(&mut self, id: MonitorId, now: Time, out: &mut PendingCommit) -> Vec<u64> {
+    /// Resolves the open incident, and returns the final state.
+    fn removed(&mut self, id: MonitorId, now: Time, out: &mut PendingCommit) -> Durable {
         let _ = self.decide(id, Input::Removed, now, out);
         // This owner commits the resolution. The fleet owner deletes the heartbeat's record.
         self.summaries.retain(|(of, _)| *of != id);
@@ -285,19 +296,18 @@ impl Owner {
         self.unobserved.update(id, None, None);
         out.save.remove(&id);
         let Some(removed) = self.heartbeats.remove(&id) else {
-            return Vec::new();
+            return Durable::default();
         };
         let project = self.context.projects.get(removed.project());
         project.heartbeat_statuses.remove(id);
         self.context.ancestors.remove(id);
         let durable = removed.state.durable();
-        let bodies: Vec<u64> = durable.bodies.iter().map(|body| body.seq).collect();
-        for seq in &bodies {
-            self.bodies.forget(*seq);
+        for body in &durable.bodies {
+            self.bodies.forget(body.seq);
         }
         out.changes
-            .push(Change::PutHeartbeatDurable(id, Box::new(durable)));
-        bodies
+            .push(Change::PutHeartbeatDurable(id, Box::new(durable.clone())));
+        durable
     }
 
     fn action(&mut self, action: OperatorAction, now: Time, out: &mut PendingCommit) {

@@ -4,13 +4,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use vigilmon_common::decide::{Effect, Input, Status};
+use vigilmon_common::decide::{Durable, Effect, Input, Status};
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::notify::row::{OutboxEntry, RowSubject};
 use vigilmon_common::notify::warnings;
 use vigilmon_common::time::Time;
 use vigilmon_common::vote::SummaryEntry;
+use vigilmon_store::undo::KeptState;
 use vigilmon_store::{Change, RegionResult};
 
 use super::dependencies::Recheck;
@@ -85,26 +86,14 @@ impl Owner {
                 self.quarantined = regions;
             }
             ShardMessage::Saved(monitor) => self.saved(monitor, now, out),
+            ShardMessage::Restored(monitor, durable) => {
+                self.add(&monitor, *durable, now, now, out);
+                self.saved(monitor, now, out);
+            }
             ShardMessage::Removed { monitor, done } => {
-                let _ = self.decide(monitor, Input::Removed, now, out);
-                // This owner commits the resolution. The fleet owner deletes the monitor's record.
-                self.summaries.retain(|(id, _)| *id != monitor);
-                if let Some(removed) = self.monitors.remove(&monitor) {
-                    let project = self.context.projects.get(removed.monitor.project);
-                    self.unpublished.push((project.id, monitor));
-                    project.statuses.remove(monitor);
-                    project.readings.remove(monitor);
-                    project.remarks.remove(monitor);
-                    out.changes.push(Change::PutDurable(
-                        monitor,
-                        Box::new(removed.state.durable()),
-                    ));
-                }
-                out.save.remove(&monitor);
-                out.replies.push(Box::new(move || {
-                    // The caller may have stopped waiting.
-                    let _ = done.send(());
-                }));
+                let state = self.removed(monitor, now, out);
+                // The caller may have stopped waiting.
+                out.replies.push(Box::new(move || drop(done.send(state))));
             }
             ShardMessage::OperatorAction(action) => self.action(action, now, out),
             ShardMessage::StepDue {
@@ -185,18 +174,53 @@ impl Owner {
         );
     }
 
+    /// Adopts a monitor whose status has been unknown `since` that time.
+    fn add(
+        &mut self,
+        monitor: &Arc<CompactMonitor>,
+        durable: Durable,
+        since: Time,
+        now: Time,
+        out: &mut PendingCommit,
+    ) {
+        let state = self.context.monitor_state(monitor, durable, since);
+        self.adopt(Arc::clone(monitor), state);
+        let regions = self.quarantined.clone();
+        let _ = self.decide(monitor.id, Input::Quarantined(&regions), now, out);
+    }
+
+    /// Resolves the open incident, and returns the final state. This owner commits the resolution, and
+    /// the fleet owner deletes the monitor's record.
+    fn removed(&mut self, id: MonitorId, now: Time, out: &mut PendingCommit) -> KeptState {
+        let _ = self.decide(id, Input::Removed, now, out);
+        self.summaries.retain(|(of, _)| *of != id);
+        out.save.remove(&id);
+        let Some(removed) = self.monitors.remove(&id) else {
+            return KeptState::default();
+        };
+        let project = self.context.projects.get(removed.monitor.project);
+        self.unpublished.push((project.id, id));
+        project.statuses.remove(id);
+        project.readings.remove(id);
+        project.remarks.remove(id);
+        let durable = removed.state.durable();
+        let state = KeptState::of_monitor(&durable);
+        out.changes.push(Change::PutDurable(id, Box::new(durable)));
+        state
+    }
+
     fn saved(&mut self, monitor: Arc<CompactMonitor>, now: Time, out: &mut PendingCommit) {
         if let Some(watched) = self.monitors.get_mut(&monitor.id) {
             watched.monitor = Arc::clone(&monitor);
         } else {
             // It has been unknown since its creation, which is seconds ago after a large commit.
-            let created = monitor.created_at.min(now);
-            let state = self
-                .context
-                .monitor_state(&monitor, Default::default(), created);
-            self.adopt(Arc::clone(&monitor), state);
-            let regions = self.quarantined.clone();
-            let _ = self.decide(monitor.id, Input::Quarantined(&regions), now, out);
+            self.add(
+                &monitor,
+                Durable::default(),
+                monitor.created_at.min(now),
+                now,
+                out,
+            );
         }
         let _ = self.decide(monitor.id, Input::Saved(&monitor.expand()), now, out);
         let Some(watched) = self.monitors.get_mut(&monitor.id) else {

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use tokio::sync::{mpsc, oneshot};
-use vigilmon_common::decide::{AgentIssue, AgentStatus, Decline, View};
+use vigilmon_common::decide::{AgentIssue, AgentStatus, Decline, Durable, View};
 use vigilmon_common::id::{AgentId, MonitorId};
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Region;
@@ -14,6 +14,7 @@ use vigilmon_common::recent_history::RecentHistory;
 use vigilmon_common::session::messages::AddressReport;
 use vigilmon_common::vote::SummaryEntry;
 use vigilmon_store::RegionResult;
+use vigilmon_store::undo::KeptState;
 
 use crate::engine::command::{CommandError, OperatorAction, owner_of, send};
 use crate::engine::directory::SharedDirectory;
@@ -62,9 +63,11 @@ pub(crate) enum ShardMessage {
     /// A monitor is being removed, so its open incident must be resolved.
     Removed {
         monitor: MonitorId,
-        /// Completed after the commit.
-        done: oneshot::Sender<()>,
+        /// Receives its final state, after the commit.
+        done: oneshot::Sender<KeptState>,
     },
+    /// A removed monitor was committed again, with its kept state.
+    Restored(Arc<CompactMonitor>, Box<Durable>),
     /// A manual action on an incident.
     OperatorAction(OperatorAction),
     /// An escalation step of a monitor's incident is due.

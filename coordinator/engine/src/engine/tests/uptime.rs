@@ -15,7 +15,7 @@ const STEP: Duration = secs(30);
 
 impl World {
     /// Advances the clock by `span`. Every 30 s, the agents report and an uptime mark is stored.
-    async fn observe(&self, span: Duration, outcomes: &[Outcome]) {
+    pub(super) async fn observe(&self, span: Duration, outcomes: &[Outcome]) {
         let until = self.fixture.now() + span;
         while self.fixture.now() < until {
             for (agent, outcome) in outcomes.iter().enumerate() {
@@ -32,7 +32,7 @@ impl World {
     }
 
     /// The uptime since the monitor was created.
-    async fn uptime(&self) -> Uptime {
+    pub(super) async fn uptime(&self) -> Uptime {
         let span = Span {
             from: Time::EPOCH,
             to: self.fixture.now(),

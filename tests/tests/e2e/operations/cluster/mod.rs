@@ -26,6 +26,7 @@ mod failed_takeover;
 mod forwarding;
 mod handover;
 mod reports;
+mod restoration;
 mod rotations;
 mod storage_alerts;
 mod take_over;

@@ -10,8 +10,13 @@ use super::{Planner, Watched};
 use crate::engine::configuration::DesiredConfiguration;
 
 impl Planner<'_> {
-    /// Reads the drafts again, so that one with other problems is still part of the graph.
-    pub(super) fn dependencies(&mut self, desired: &DesiredConfiguration, watched: &Watched) {
+    /// Reads the drafts again, so that one with other problems is still part of the graph, which it
+    /// returns.
+    pub(super) fn dependencies(
+        &mut self,
+        desired: &DesiredConfiguration,
+        watched: &Watched,
+    ) -> Graph {
         let current = self.input.current;
         let monitors = current.monitors.values();
         let monitors = monitors.map(|one| (one.id, one.spec.depends_on.as_slice()));
@@ -59,5 +64,6 @@ impl Planner<'_> {
                 );
             }
         }
+        graph
     }
 }

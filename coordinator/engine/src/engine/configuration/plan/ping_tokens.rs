@@ -1,12 +1,14 @@
 //! Checks that the ping tokens of a project are unique after a plan.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use vigilmon_common::heartbeat::ping_token_taken;
 use vigilmon_common::name::Name;
+use vigilmon_store::undo::ObjectKind;
 
-use super::Planner;
 use super::watched::Watched;
+use super::{Planner, Save};
 use crate::engine::configuration::DesiredConfiguration;
 
 impl Planner<'_> {
@@ -26,6 +28,30 @@ impl Planner<'_> {
             {
                 let at = format!("heartbeats[{index}]");
                 self.problems.extend_below(&at, ping_token_taken().into());
+            }
+        }
+        self.restore_tokens(holders);
+    }
+
+    /// A restored heartbeat loses the tokens that others have taken since its removal.
+    fn restore_tokens(&mut self, mut holders: HashMap<[u8; 32], Name>) {
+        let input = self.input;
+        for Save { now: heartbeat, .. } in &mut self.out.heartbeats {
+            let name = heartbeat.spec.name.clone();
+            if input
+                .extras
+                .restored(ObjectKind::Heartbeat, name.as_str())
+                .is_none()
+            {
+                continue;
+            }
+            let tokens = &mut Arc::make_mut(heartbeat).tokens;
+            tokens.retain(|it| {
+                !(input.is_foreign_token)(&it.digest)
+                    && *holders.entry(it.digest).or_insert_with(|| name.clone()) == name
+            });
+            if tokens.first().is_none_or(|it| it.until.is_some()) {
+                *tokens = vec![(input.new_token)()];
             }
         }
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use vigilmon_common::id::StatusPageId;
 use vigilmon_common::status_page::{Known, StatusPage, StatusPageDraft, host_taken};
+use vigilmon_store::undo::{ObjectKind, Version};
 
 use super::{Planner, Save, Watched};
 
@@ -34,14 +35,20 @@ impl Planner<'_> {
             }
             page.project = self.input.current.project;
             let mut stored = self.input.current.status_pages.values();
-            match stored.find(|one| one.slug == page.slug) {
-                Some(former) => {
+            let restored = self.restored(ObjectKind::StatusPage, page.slug.as_str());
+            match (stored.find(|one| one.slug == page.slug), restored) {
+                (Some(former), _) => {
                     page.id = former.id;
                     page.created_at = former.created_at;
                     page.version = former.version;
                     page.posted = former.posted;
                 }
-                None => {
+                (None, Some(Version::StatusPage(restored, _))) => {
+                    page.id = restored.id;
+                    page.created_at = restored.created_at;
+                    page.version = restored.version + 1;
+                }
+                (None, _) => {
                     page.id = self.new_id(StatusPageId::new);
                     page.created_at = self.input.now;
                     page.version = 1;
@@ -58,7 +65,13 @@ impl Planner<'_> {
             let former = self.input.current.status_pages.get(&page.id).cloned();
             let stored = self.input.current.page_details.get(&page.id);
             let stored = stored.cloned().unwrap_or_default();
-            let response_times = self.input.response_times.get(index).copied().flatten();
+            let response_times = self
+                .input
+                .extras
+                .response_times
+                .get(index)
+                .copied()
+                .flatten();
             if let Some(now) = desired[index].changed_details(&stored, response_times) {
                 let save = Save {
                     former: former.is_some().then_some(stored),

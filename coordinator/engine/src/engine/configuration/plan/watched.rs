@@ -14,8 +14,9 @@ use vigilmon_common::heartbeat::{Heartbeat, HeartbeatDraft, HeartbeatSpec, slug,
 use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::draft::Known;
 use vigilmon_common::monitor::{CompactMonitor, Monitor, MonitorSpec};
-use vigilmon_common::name::{Name, Region, is_same};
+use vigilmon_common::name::{Name, Region, has_labels};
 use vigilmon_store::tls::client_certificate;
+use vigilmon_store::undo::{ObjectKind, Version};
 
 use super::{Channels, Planner, Save};
 use crate::engine::command::Object;
@@ -105,17 +106,23 @@ impl Planner<'_> {
             .chain(desired.heartbeats.iter().map(|draft| &draft.name))
             .filter_map(|name| Name::parse(name.as_deref()?).ok())
             .collect();
-        if let Some(labels) = &desired.prune {
-            self.prune(labels, &listed);
-        }
+        self.remove(desired.prune.as_ref(), &listed);
         let stored = self.input.current.watched_names().into_iter();
         let mut ids: BTreeMap<Name, MonitorId> = stored.map(|(id, name)| (name, id)).collect();
         for name in self.out.removed_names().values() {
             ids.remove(name);
         }
         for name in listed {
-            ids.entry(name)
-                .or_insert_with(|| self.new_id(MonitorId::new));
+            let restored = |kind| self.restored(kind, name.as_str());
+            let restored =
+                restored(ObjectKind::Monitor).or_else(|| restored(ObjectKind::Heartbeat));
+            let id = || {
+                restored.map_or_else(
+                    || self.new_id(MonitorId::new),
+                    |it| MonitorId::from_bytes(it.id()),
+                )
+            };
+            ids.entry(name).or_insert_with(id);
         }
         Watched {
             names: ids.iter().map(|(name, id)| (*id, name.clone())).collect(),
@@ -257,7 +264,11 @@ impl Planner<'_> {
             return;
         }
         let now = self.input.now;
-        let monitor = match former {
+        let restored = match self.restored(ObjectKind::Monitor, spec.name.as_str()) {
+            Some(Version::Monitor(it)) => Some(it),
+            _ => None,
+        };
+        let monitor = match former.or(restored) {
             Some(former) => Monitor {
                 spec,
                 paused,
@@ -285,9 +296,23 @@ impl Planner<'_> {
         let paused = desired.paused.get(&spec.name).copied();
         let token = desired.ping_tokens.get(&spec.name).cloned();
         let now = self.input.now;
-        let heartbeat = match former {
-            Some(former) => former.edited(spec, paused, token, now),
-            None => {
+        let heartbeat = match (
+            former,
+            self.restored(ObjectKind::Heartbeat, spec.name.as_str()),
+        ) {
+            (Some(former), _) => former.edited(spec, paused, token, now),
+            (None, Some(Version::Heartbeat(restored))) => {
+                let mut heartbeat = Heartbeat {
+                    spec,
+                    paused: paused.unwrap_or_default(),
+                    ..restored.saved_again(now)
+                };
+                if let Some(token) = token.filter(|it| !restored.is_current_token(it)) {
+                    heartbeat.tokens = vec![token];
+                }
+                Some(heartbeat)
+            }
+            (None, _) => {
                 let token = token.unwrap_or_else(self.input.new_token);
                 Some(Heartbeat {
                     paused: paused.unwrap_or_default(),
@@ -306,26 +331,25 @@ impl Planner<'_> {
         });
     }
 
-    /// Removes the unlisted monitors and heartbeats that have all of `labels`.
-    fn prune(&mut self, labels: &BTreeMap<String, String>, listed: &BTreeSet<Name>) {
-        if labels.is_empty() {
+    /// Removes the unlisted monitors and heartbeats that have all labels of `prune`, or are removed by ID.
+    fn remove(&mut self, prune: Option<&BTreeMap<String, String>>, listed: &BTreeSet<Name>) {
+        if prune.is_some_and(BTreeMap::is_empty) {
             let remedy = "specify at least one label";
             self.problems
                 .add("prune.labels", "no label selects what to prune", remedy);
             return;
         }
-        let goes = |name: &Name, actual: &BTreeMap<String, String>| {
-            let has = |(key, value): (&String, &String)| {
-                actual.get(key).is_some_and(|v| is_same(v, value))
-            };
-            !listed.contains(name) && labels.iter().all(has)
+        let removals = &self.input.extras.removals;
+        let goes = |id: &MonitorId, name: &Name, labels: &BTreeMap<String, String>| {
+            (removals.contains(id) || prune.is_some_and(|it| has_labels(labels, it)))
+                && !listed.contains(name)
         };
         let current = self.input.current;
         let monitors = current.monitors.values();
-        let monitors = monitors.filter(|m| goes(&m.spec.name, &m.spec.labels));
+        let monitors = monitors.filter(|m| goes(&m.id, &m.spec.name, &m.spec.labels));
         self.out.gone.extend(monitors.cloned());
         let heartbeats = current.heartbeats.values();
-        let heartbeats = heartbeats.filter(|h| goes(&h.spec.name, &h.spec.labels));
+        let heartbeats = heartbeats.filter(|h| goes(&h.id, &h.spec.name, &h.spec.labels));
         self.out.gone_heartbeats.extend(heartbeats.cloned());
     }
 }

@@ -1,0 +1,41 @@
+//! The input of a plan that the released types cannot hold.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use vigilmon_common::id::MonitorId;
+use vigilmon_store::undo::{ObjectKind, Removed, Restoration};
+
+/// Pass the same value to planning and to applying.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct PlanExtras {
+    /// The setting of each desired status page, by index. A page without one keeps the stored value.
+    pub response_times: Vec<Option<bool>>,
+    /// The monitors and heartbeats to remove, in addition to the pruned ones.
+    pub removals: BTreeSet<MonitorId>,
+    /// The labels that the removal records keep. Empty if the removals are explicit.
+    pub pruned_by: BTreeMap<String, String>,
+    restorations: BTreeMap<ObjectKind, BTreeMap<String, Restoration>>,
+}
+
+impl PlanExtras {
+    /// Restores an object in place of creating one. The configuration must define its name, and no
+    /// object may have that name.
+    pub fn restore(&mut self, restoration: Restoration) {
+        let of_kind = self
+            .restorations
+            .entry(restoration.record.kind)
+            .or_default();
+        of_kind.insert(restoration.record.name.to_string(), restoration);
+    }
+
+    /// What is restored under this name.
+    #[must_use]
+    pub fn restored(&self, kind: ObjectKind, name: &str) -> Option<&Removed> {
+        Some(&self.restorations.get(&kind)?.get(name)?.removed)
+    }
+
+    pub fn restorations(&self) -> impl Iterator<Item = &Restoration> {
+        self.restorations.values().flat_map(BTreeMap::values)
+    }
+}
