@@ -101,7 +101,7 @@ impl Dashboard {
         let results = times
             .take_while(|at| *at < from + length)
             .map(|at| RegionResult {
-                region: self.monitor.spec.regions.iter().next().unwrap().clone(),
+                region: self.monitor.spec.regions[0].clone(),
                 result: self.agent.result(id, check_hash, at, outcome.clone()),
             });
         let (history, now) = (&self.fixture.engine.stores().history, self.clock.now());
