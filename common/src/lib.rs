@@ -9,6 +9,8 @@
 #![deny(clippy::wildcard_enum_match_arm)]
 
 mod access;
+#[doc(hidden)]
+pub mod change_id;
 pub mod decide;
 pub mod fleet;
 pub mod heartbeat;

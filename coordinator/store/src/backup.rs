@@ -157,12 +157,6 @@ impl Export {
         })
     }
 
-    /// Omits the changes, which could take an automatic backup beyond its size limit.
-    fn without_changes(mut self) -> Self {
-        self.tables.retain(|table| *table != Table::Changes);
-        self
-    }
-
     async fn next_piece(&mut self) -> Result<Option<Vec<u8>>, StoreError> {
         while let Some(&table) = self.tables.front()
             && let Some(history) = self.stores.history.persistent()

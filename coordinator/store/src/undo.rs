@@ -5,11 +5,12 @@
 //! secrets are encrypted, and they are decoded only when needed.
 
 use std::collections::BTreeMap;
-use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+pub use vigilmon_common::change_id::ChangeId;
 use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::id::{MonitorId, ProjectId};
 use vigilmon_common::monitor::CompactMonitor;
@@ -25,42 +26,6 @@ use vigilmon_common::time::Time;
 
 /// How long removed objects and changes are kept.
 pub const RETENTION: Duration = Duration::from_hours(30 * 24);
-
-const ID_RADIX: u32 = 36;
-/// The length of a change ID until the year 2059.
-const ID_LENGTH: usize = 8;
-
-/// Identifies a change within its project. It is the time in milliseconds, written in base 36, so IDs
-/// ascend, and a mistyped one is unlikely to exist.
-#[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
-pub struct ChangeId(pub u64);
-
-impl ChangeId {
-    /// The ID of the change after this one, even if the clock has not advanced.
-    #[must_use]
-    pub fn next(self, now: Time) -> Self {
-        Self(now.as_millis().max(0).cast_unsigned().max(self.0 + 1))
-    }
-
-    #[must_use]
-    pub fn parse(text: &str) -> Option<Self> {
-        let text = text.trim();
-        let is_word = text.len() >= ID_LENGTH && text.bytes().all(|it| it.is_ascii_alphanumeric());
-        let number = u64::from_str_radix(text, ID_RADIX).ok();
-        number.filter(|it| is_word && *it < u64::MAX).map(Self)
-    }
-}
-
-impl fmt::Display for ChangeId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let radix = u64::from(ID_RADIX);
-        let rests =
-            std::iter::successors(Some(self.0), |rest| Some(rest / radix).filter(|it| *it > 0));
-        let digit = |rest: u64| char::from_digit(u32::try_from(rest % radix).ok()?, ID_RADIX);
-        let digits: Vec<char> = rests.filter_map(digit).collect();
-        write!(f, "{:0>ID_LENGTH$}", String::from_iter(digits.iter().rev()))
-    }
-}
 
 /// The ID of an object of any type.
 pub type ObjectId = [u8; 16];
@@ -90,6 +55,12 @@ impl ObjectKind {
             Self::Silence => "silence",
             Self::Maintenance => "maintenance",
         }
+    }
+
+    /// An object of this type, as messages refer to it.
+    #[must_use]
+    pub fn label(self, name: &str) -> String {
+        format!("{} {name}", self.as_str())
     }
 
     #[must_use]
@@ -147,6 +118,16 @@ impl Version {
             Self::Route(it, _) => it.id.as_bytes(),
             Self::StatusPage(it, _) => it.id.as_bytes(),
             Self::Silence(it) => it.id.as_bytes(),
+        }
+    }
+
+    /// The ID and name of a monitor or heartbeat.
+    #[must_use]
+    pub fn watched(&self) -> Option<(MonitorId, &Name)> {
+        match self {
+            Self::Monitor(it) => Some((it.id, &it.spec.name)),
+            Self::Heartbeat(it) => Some((it.id, &it.spec.name)),
+            _ => None,
         }
     }
 
@@ -208,7 +189,8 @@ pub struct Removal {
     pub at: Time,
     pub kind: ObjectKind,
     pub id: ObjectId,
-    pub name: Name,
+    /// Not a [`Name`], because a status page's slug has other rules.
+    pub name: String,
     /// An encoded [`Removed`].
     pub(crate) contents: Bytes,
 }
@@ -222,7 +204,7 @@ impl Removal {
     /// The approximate bytes that it takes in memory, with its index entries.
     #[must_use]
     pub fn size(&self) -> u64 {
-        (2 * size_of::<Self>() + self.name.as_str().len() + self.contents.len()) as u64
+        (2 * size_of::<Self>() + self.name.len() + self.contents.len()) as u64
     }
 }
 
@@ -312,8 +294,7 @@ impl EncodedVersion {
 #[derive(Clone)]
 pub struct ChangeQuery {
     pub project: ProjectId,
-    /// Only changes with a lower ID.
-    pub before: ChangeId,
+    pub ids: Range<ChangeId>,
     pub limit: usize,
     pub matches: Arc<dyn Fn(&ChangeRecord) -> bool + Send + Sync>,
 }
@@ -344,26 +325,5 @@ impl ChangeRetention {
                 .limits
                 .get(&project)
                 .is_some_and(|limit| is_newest || *used <= *limit)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn change_ids_ascend_as_words_and_round_trip() {
-        let now = Time::parse_rfc3339("2027-01-02T11:00:00Z").unwrap();
-        let first = ChangeId::default().next(now);
-        let (second, third) = (first.next(now), first.next(now).next(Time::EPOCH));
-        let words = [ChangeId(5), first, second, third].map(|it| it.to_string());
-        assert!(words.is_sorted_by(|a, b| a < b), "{words:?}");
-        assert_eq!(
-            ChangeId::parse(&format!(" {}", words[1].to_uppercase())),
-            Some(first)
-        );
-        for malformed in ["", "api", "+0000005", "my3k-2x9a", &"z".repeat(20)] {
-            assert_eq!(ChangeId::parse(malformed), None, "{malformed}");
-        }
     }
 }

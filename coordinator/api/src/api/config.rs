@@ -44,14 +44,18 @@ use super::{
 };
 
 mod capacity;
+mod changes;
 mod export;
 mod format;
 mod regions;
 mod request;
 mod restore;
+mod undo;
 
+pub use changes::{get_change, list_changes};
 pub use regions::reassign_region;
 pub use request::Request;
+pub use undo::undo;
 
 /// The maximum number of problems in a response.
 const PROBLEMS_MAX: usize = 10_000;
@@ -119,6 +123,25 @@ async fn plan_and_apply(
     }
     growth.warn(ctx, &mut response.steps, !is_dry_run);
     Ok(response)
+}
+
+/// Removes monitors and heartbeats explicitly, as one change. Returns how many of them existed.
+pub async fn remove_all(ctx: &Editor, ids: BTreeSet<MonitorId>) -> Result<usize> {
+    let _turn = ctx.lock_applies().await;
+    let attempt = || {
+        let mut prepared = Prepared {
+            audit_detail: Some("bulk deletion".to_owned()),
+            ..Prepared::default()
+        };
+        prepared.extras.removals.clone_from(&ids);
+        plan_and_apply(
+            ctx,
+            Request::for_monitors(&[], String::new()),
+            prepared,
+            false,
+        )
+    };
+    Ok(retry::on_conflict(attempt).await?.steps.len())
 }
 
 pub(crate) async fn validate(ctx: &Editor, request: Request) -> Result<()> {
@@ -371,7 +394,8 @@ async fn compute_plan(ctx: &Editor, request: Request, prepared: Prepared) -> Res
             for save in &mut plan.regions {
                 save.now.private |= private.contains(&save.now.region);
             }
-            plan.notes.extend(restore::notes(&extras, &not_restored));
+            plan.notes
+                .extend(restore::notes(&ctx, &extras, &not_restored));
             plan.audit_detail = audit_detail;
         }
         let unrouted = plan.as_ref().ok().and_then(|plan| {
@@ -465,7 +489,7 @@ impl Converter<'_> {
             let monitor = monitor.map_err(|error| ApiError::Internal(error.to_string()))?;
             let mut spec = monitor.spec.unwrap_or_default();
             let name = Name::parse(&monitor.name).ok();
-            self.select_restoration(name.as_ref(), &Defined::Monitor(&spec))?;
+            self.select_restoration(name.as_ref(), &Defined::Monitor(&spec));
             let stored = previous_spec(current, &self.extras, &monitor.name, &mut spec);
             let is_new = name
                 .as_ref()
@@ -497,7 +521,7 @@ impl Converter<'_> {
             if let Some(stored) = stored {
                 draft.annotations = draft.annotations.or(&stored.spec.annotations);
             }
-            self.select_restoration(name.as_ref(), &Defined::Heartbeat(&spec))?;
+            self.select_restoration(name.as_ref(), &Defined::Heartbeat(&spec));
             let restored = name
                 .as_ref()
                 .and_then(|it| self.extras.restored(ObjectKind::Heartbeat, it.as_str()));

@@ -59,6 +59,8 @@ methods! {
     "ConfigService/Plan" Editor config::plan, config::validate { request_max: CONFIGURATION_MAX };
     "ConfigService/Apply" Editor config::apply, config::validate { request_max: CONFIGURATION_MAX };
     "ConfigService/ReassignRegion" Editor config::reassign_region;
+    "ConfigService/ListChanges" Editor config::list_changes;
+    "ConfigService/Undo" Editor config::undo;
 
     "MonitorService/ListMonitors" Viewer monitor::list;
     "MonitorService/GetMonitor" Viewer monitor::get;

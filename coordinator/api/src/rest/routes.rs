@@ -216,6 +216,8 @@ pub(super) static ROUTES: &[Route] = {
     route(Post,   "/config/apply", "ConfigService/Apply", "applyConfig"),
     route(Post,   "/config/reassign-region", "ConfigService/ReassignRegion", "reassignRegion"),
     route(Get,    "/config/preview-removal/{id}", "ConfigService/PreviewRemoval", "previewRemoval"),
+    route(Get,    "/config/changes", "ConfigService/ListChanges", "listChanges"),
+    route(Post,   "/config/changes/{id}/undo", "ConfigService/Undo", "undoChange"),
 
     route(Get,    "/events", "EventService/Watch", "watchEvents").output(Events),
     route(Get,    "/metrics", "MonitorService/ListMonitors", "getMetrics").without(&["page_size", "page_token", "skip", "statuses", "fields"]).output(Metrics),

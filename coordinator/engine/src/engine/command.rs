@@ -102,6 +102,8 @@ pub enum Object {
     /// An account.
     User,
     Project,
+    /// A recorded change to the configuration.
+    Change,
 }
 
 impl Object {
@@ -130,6 +132,7 @@ impl Object {
             Self::Member => "member",
             Self::User => "user",
             Self::Project => "project",
+            Self::Change => "change",
         }
     }
 }

@@ -133,7 +133,7 @@ async fn reflection_is_served_to_authenticated_callers() {
 const EDITOR_RPCS: &str = "
     ChannelService/CreateChannel ChannelService/UpdateChannel ChannelService/DeleteChannel
     ChannelService/Test ChannelService/ResendDelivery ChannelService/CreateOverride ChannelService/DeleteOverride
-    ConfigService/Plan ConfigService/Apply ConfigService/ReassignRegion
+    ConfigService/Plan ConfigService/Apply ConfigService/ReassignRegion ConfigService/ListChanges ConfigService/Undo
     DemoService/Break DemoService/Mend
     HeartbeatService/CreateHeartbeat HeartbeatService/UpdateHeartbeat HeartbeatService/DeleteHeartbeat
     HeartbeatService/Pause HeartbeatService/Resume HeartbeatService/RotateToken

@@ -165,9 +165,7 @@ impl AutoBackups {
             }
             let partial = Partial::create(self, DAILY_PARTIAL).await?;
             let pings_until = checkpoint.await?;
-            let export = Export::of_running(stores.clone(), now, pings_until)
-                .await?
-                .without_changes();
+            let export = Export::of_running(stores.clone(), now, pings_until).await?;
             let file = partial.complete(export, name, Duration::MAX).await?;
             tracing::info!(file = %file.display(), "daily backup written");
             Ok(())
@@ -191,9 +189,7 @@ impl AutoBackups {
                 return Err(Failure::new("the stores needed a repair", remedy));
             }
             let partial = Partial::create(self, UPGRADE_PARTIAL).await?;
-            let export = Export::in_format(stores.clone(), format, self.clock.now())
-                .await?
-                .without_changes();
+            let export = Export::in_format(stores.clone(), format, self.clock.now()).await?;
             partial.complete(export, UPGRADE, deadline).await
         };
         let (from, to) = (format, crate::FORMAT);

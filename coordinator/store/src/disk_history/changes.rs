@@ -17,8 +17,8 @@ pub(super) fn key(project: ProjectId, id: ChangeId) -> Vec<u8> {
 
 pub(super) fn read(tables: &dyn Tables, query: &ChangeQuery) -> Result<Vec<ChangeRecord>, Cause> {
     let (from, to) = (
-        key(query.project, ChangeId(0)),
-        key(query.project, query.before),
+        key(query.project, query.ids.start),
+        key(query.project, query.ids.end),
     );
     let mut found = Vec::new();
     tables.scan(Table::Changes, (&from, &to), true, |_, value| {
@@ -38,7 +38,7 @@ pub(super) fn expire(
     only: Option<ProjectId>,
 ) -> Result<(), Cause> {
     let (from, to) = match only {
-        Some(project) => (key(project, ChangeId(0)), key(project, ChangeId(u64::MAX))),
+        Some(project) => (key(project, ChangeId(0)), key(project, ChangeId::END)),
         None => (Vec::new(), END.to_vec()),
     };
     let (mut deletions, mut used) = (Vec::new(), BTreeMap::new());

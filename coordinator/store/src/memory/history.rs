@@ -91,7 +91,7 @@ impl HistoryStore for MemoryHistory {
     async fn changes(&self, query: ChangeQuery) -> Result<Vec<ChangeRecord>, StoreError> {
         self.health.check()?;
         let inner = self.inner();
-        let range = (query.project, ChangeId(0))..(query.project, query.before);
+        let range = (query.project, query.ids.start)..(query.project, query.ids.end);
         let found = inner.changes.range(range).rev().map(|(_, it)| it);
         let found = found.filter(|it| (query.matches)(it));
         Ok(found.take(query.limit).cloned().collect())

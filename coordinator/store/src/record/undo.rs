@@ -274,21 +274,18 @@ fn read_removed(m: pb::Removed, seal: &dyn Seal) -> Result<Removed, Invalid> {
 }
 
 impl Removal {
-    /// The record of an object that a change removes. `None` for a silence, which is never restored.
+    /// The record of an object that a change removes.
     #[must_use]
-    pub fn new(change: &ChangeRecord, removed: &Removed, seal: &dyn Seal) -> Option<Self> {
-        if matches!(removed.version, Version::Silence(_)) {
-            return None;
-        }
-        Some(Self {
+    pub fn new(change: &ChangeRecord, removed: &Removed, seal: &dyn Seal) -> Self {
+        Self {
             project: change.project,
             change: change.id,
             at: change.at,
             kind: removed.version.kind(),
             id: removed.version.id(),
-            name: super::name(&removed.version.name()).ok()?,
+            name: removed.version.name(),
             contents: removed_message(removed, seal).encode_to_vec().into(),
-        })
+        }
     }
 
     /// # Errors
@@ -311,7 +308,7 @@ impl Stored for Removal {
             at_ms: self.at.as_millis(),
             kind: kind_field(self.kind),
             id: raw(&self.id),
-            name: self.name.to_string(),
+            name: self.name.clone(),
             contents: self.contents.clone(),
         }
     }
@@ -323,7 +320,7 @@ impl Stored for Removal {
             at: time(m.at_ms),
             kind: read_kind(m.kind)?,
             id: id(&m.id, std::convert::identity)?,
-            name: super::name(&m.name)?,
+            name: m.name,
             contents: m.contents,
         })
     }

@@ -190,7 +190,7 @@ impl Export<'_> {
 }
 
 /// Replaces the placeholders of a channel with its decrypted secrets.
-fn reveal(wire: &mut Kind, channel: &Channel, key: &SecretKey) -> Result<()> {
+pub(super) fn reveal(wire: &mut Kind, channel: &Channel, key: &SecretKey) -> Result<()> {
     let decrypt = |sealed: &Sealed| match key.unseal_text(&sealed.0) {
         Ok(text) => Ok(String::clone(&text)),
         Err(cause) => {

@@ -6,18 +6,22 @@ use std::sync::Arc;
 
 use vigilmon_common::decide::all_advice;
 use vigilmon_common::difference::{Field, difference};
+use vigilmon_common::heartbeat::Heartbeat;
 use vigilmon_common::id::{ChannelId, MonitorId};
 use vigilmon_common::incident::Incident;
+use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Name;
 use vigilmon_common::notify::channel::{Channel, Route};
 use vigilmon_common::report::ReportSettings;
 use vigilmon_common::silence::Silence;
+use vigilmon_common::status_page::notice::PageDetails;
 use vigilmon_common::status_page::{Logo, StatusPage};
 use vigilmon_common::{dependency, duration, heartbeat, monitor};
 use vigilmon_engine::engine::{CompactConfiguration, CompactPlan, Object, Save};
 use vigilmon_proto::convert::channel::{channel_to_wire, route_to_wire, service_from_wire};
 use vigilmon_proto::convert::status_page::status_page_to_wire;
 use vigilmon_proto::v1;
+use vigilmon_store::undo::{ObjectKind, Removal, Version};
 use vigilmon_store::{RegionRecord, token};
 
 /// The maximum length of an old or new value, in characters.
@@ -55,6 +59,25 @@ impl ChangeList {
         }
     }
 
+    /// Also resolves the IDs of removed objects.
+    pub(super) fn with_removed(
+        mut self,
+        records: impl Iterator<Item = impl AsRef<Removal>>,
+    ) -> Self {
+        for record in records {
+            let Removal { kind, id, name, .. } = record.as_ref();
+            let Ok(name) = Name::parse(name) else {
+                continue;
+            };
+            if kind.is_watched() {
+                self.watched.insert(MonitorId::from_bytes(*id), name);
+            } else if *kind == ObjectKind::Channel {
+                self.channels.insert(ChannelId::from_bytes(*id), name);
+            }
+        }
+        self
+    }
+
     /// One step per created, updated or deleted object.
     pub(super) fn steps(
         mut self,
@@ -78,21 +101,11 @@ impl ChangeList {
             changes.extend(self.changes(&report, |_, it| report_fields(*it)));
             if let Some(&now) = plan.notify_shifts.get(&save.now.id) {
                 let former = save.former.as_ref().map(|_| !now);
-                changes.extend(self.changes(&Save { former, now }, |_, it| {
-                    vec![Field::new("rotation.notify_shifts", it.to_string())]
-                }));
+                changes
+                    .extend(self.changes(&Save { former, now }, |_, it| vec![notify_shifts(*it)]));
             }
-            let changes_secret = save.former.as_ref().is_some_and(|former| {
-                changes.is_empty()
-                    || former.kind.secrets() != save.now.kind.secrets()
-                    || former.kind.masked_headers() != save.now.kind.masked_headers()
-            });
-            if changes_secret {
-                changes.push(v1::ConfigChange {
-                    field: "secret".to_owned(),
-                    from: HIDDEN.to_owned(),
-                    to: HIDDEN.to_owned(),
-                });
+            if let Some(former) = &save.former {
+                add_channel_secret(&mut changes, former, &save.now);
             }
             let warning = save.former.as_ref().and_then(|former| {
                 former.stranded_alerts_warning(&save.now.kind, open.iter().map(Arc::as_ref))
@@ -107,12 +120,7 @@ impl ChangeList {
             steps.push(step(Object::Route, &save.now.name, save, changes));
         }
         for save in &plan.monitors {
-            let changes = self.changes(save, |list, monitor| {
-                let mut fields = monitor::fields(&monitor.spec.expand(), &|id| list.name(id));
-                fields.push(list.parents(&monitor.spec.depends_on));
-                fields.push(Field::new("paused", monitor.paused.to_string()));
-                fields
-            });
+            let changes = self.changes(save, |list, it| list.monitor(it));
             let name = &save.now.spec.name;
             steps.push(v1::ConfigStep {
                 advice: all_advice(&save.now.spec.expand()),
@@ -131,14 +139,7 @@ impl ChangeList {
         let removed = plan.gone.iter().map(|removed| &removed.spec.name);
         steps.extend(removed.map(|name| removal(Object::Monitor, name)));
         for save in &plan.heartbeats {
-            let changes = self.changes(save, |list, heartbeat| {
-                let mut fields = heartbeat::fields(&heartbeat.spec, &|id| list.name(id));
-                fields.push(list.parents(&heartbeat.spec.depends_on));
-                fields.push(Field::new("paused", heartbeat.paused.to_string()));
-                let digest = heartbeat.tokens.first().map(|it| it.digest);
-                fields.push(Field::secret("token", format!("{digest:?}"), HIDDEN));
-                fields
-            });
+            let changes = self.changes(save, |list, it| list.heartbeat(it));
             let name = &save.now.spec.name;
             let mut step = step(Object::Heartbeat, name, save, changes);
             if save
@@ -158,16 +159,7 @@ impl ChangeList {
         for save in &plan.status_pages {
             let mut changes = self.changes(save, Self::status_page);
             if let Some(details) = plan.page_details.get(&save.now.id) {
-                changes.extend(self.changes(details, |_, it| {
-                    vec![
-                        Field::new("website", it.website.clone()),
-                        Field::new("footer", it.footer.clone()),
-                        Field::new(
-                            "response_times",
-                            if it.response_times { "on" } else { "off" },
-                        ),
-                    ]
-                }));
+                changes.extend(self.changes(details, |_, it| detail_fields(it)));
             }
             steps.push(step(Object::StatusPage, &save.now.slug, save, changes));
         }
@@ -181,6 +173,42 @@ impl ChangeList {
         steps
     }
 
+    /// The fields that an edit changed, or those that an object had before its removal.
+    pub(super) fn between(
+        &mut self,
+        before: &Version,
+        after: Option<&Version>,
+    ) -> Vec<v1::ConfigChange> {
+        let (old, new) = (self.fields(before), after.map(|it| self.fields(it)));
+        let mut changes = self.differences(&old, &new.unwrap_or_default());
+        if let (Version::Monitor(_), None) = (before, after) {
+            // The CLI shows only the first fields, so the check's settings precede the schedule.
+            changes.sort_by_key(|it| !it.field.contains('.'));
+        }
+        if let (Version::Channel(before), Some(Version::Channel(after))) = (before, after) {
+            add_channel_secret(&mut changes, &before.channel, &after.channel);
+        }
+        changes
+    }
+
+    fn fields(&self, version: &Version) -> Vec<Field> {
+        match version {
+            Version::Monitor(it) => self.monitor(it),
+            Version::Heartbeat(it) => self.heartbeat(it),
+            Version::Channel(it) => {
+                let mut fields = self.channel(&it.channel);
+                fields.extend(report_fields(it.report_settings()));
+                fields.push(notify_shifts(it.notify_shifts));
+                fields
+            }
+            Version::Route(it, _) => self.route(it),
+            Version::StatusPage(page, details) => {
+                [self.status_page(page), detail_fields(details)].concat()
+            }
+            Version::Silence(it) => self.silence(it),
+        }
+    }
+
     fn changes<T>(
         &mut self,
         save: &Save<T>,
@@ -189,7 +217,12 @@ impl ChangeList {
         let Some(former) = save.former.as_ref().filter(|_| self.remaining_bytes > 0) else {
             return Vec::new();
         };
-        let changes = difference(&fields(self, former), &fields(self, &save.now));
+        let (before, after) = (fields(self, former), fields(self, &save.now));
+        self.differences(&before, &after)
+    }
+
+    fn differences(&mut self, before: &[Field], after: &[Field]) -> Vec<v1::ConfigChange> {
+        let changes = difference(before, after);
         let cut = |text: &str| text.chars().take(TEXT_MAX).collect::<String>();
         let changes: Vec<_> = changes
             .into_iter()
@@ -214,6 +247,22 @@ impl ChangeList {
         let names = parents.iter().filter_map(|id| self.watched.get(id));
         let names: Vec<&str> = names.map(Name::as_str).collect();
         Field::new(dependency::FIELD, names.join(","))
+    }
+
+    fn monitor(&self, monitor: &CompactMonitor) -> Vec<Field> {
+        let mut fields = monitor::fields(&monitor.spec.expand(), &|id| self.name(id));
+        fields.push(self.parents(&monitor.spec.depends_on));
+        fields.push(Field::new("paused", monitor.paused.to_string()));
+        fields
+    }
+
+    fn heartbeat(&self, heartbeat: &Heartbeat) -> Vec<Field> {
+        let mut fields = heartbeat::fields(&heartbeat.spec, &|id| self.name(id));
+        fields.push(self.parents(&heartbeat.spec.depends_on));
+        fields.push(Field::new("paused", heartbeat.paused.to_string()));
+        let digest = heartbeat.tokens.first().map(|it| it.digest);
+        fields.push(Field::secret("token", format!("{digest:?}"), HIDDEN));
+        fields
     }
 
     fn region(&self, region: &RegionRecord) -> Vec<Field> {
@@ -342,6 +391,36 @@ impl ChangeList {
             ),
         ]
     }
+}
+
+/// Reports a change of what a channel's fields mask. `changes` are those of its fields.
+fn add_channel_secret(changes: &mut Vec<v1::ConfigChange>, former: &Channel, channel: &Channel) {
+    let (before, after) = (&former.kind, &channel.kind);
+    if (changes.is_empty() && before != after)
+        || before.secrets() != after.secrets()
+        || before.masked_headers() != after.masked_headers()
+    {
+        changes.push(v1::ConfigChange {
+            field: "secret".to_owned(),
+            from: HIDDEN.to_owned(),
+            to: HIDDEN.to_owned(),
+        });
+    }
+}
+
+fn notify_shifts(is_enabled: bool) -> Field {
+    Field::new("rotation.notify_shifts", is_enabled.to_string())
+}
+
+fn detail_fields(details: &PageDetails) -> Vec<Field> {
+    vec![
+        Field::new("website", details.website.clone()),
+        Field::new("footer", details.footer.clone()),
+        Field::new(
+            "response_times",
+            if details.response_times { "on" } else { "off" },
+        ),
+    ]
 }
 
 fn report_fields(report: Option<&ReportSettings>) -> Vec<Field> {

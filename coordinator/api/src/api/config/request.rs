@@ -38,6 +38,16 @@ impl Request {
             ..Self::default()
         }
     }
+
+    /// A request in which every omitted setting takes its default.
+    pub(super) fn replacing(configuration: Submitted, etag: String) -> Self {
+        Self {
+            configuration: Some(configuration),
+            etag,
+            replace: true,
+            ..Self::default()
+        }
+    }
 }
 
 impl vigilmon_proto::Request for Request {

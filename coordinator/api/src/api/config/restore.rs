@@ -3,7 +3,7 @@
 //! A definition gets the history, the references and the secrets of the latest removal of its name only
 //! if it evidently describes the same object.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use vigilmon_common::monitor::MonitorSpec;
 use vigilmon_common::name::{Name, has_labels};
@@ -16,7 +16,7 @@ use vigilmon_store::undo::{ObjectKind, Removed, Restoration, Version};
 
 use super::Converter;
 use crate::api::warnings::add_warning;
-use crate::api::{Object, Result};
+use crate::api::{Editor, Object};
 
 /// What identifies a definition, in addition to its name.
 pub(super) enum Defined<'a> {
@@ -65,11 +65,7 @@ fn has_other_target(spec: &v1::MonitorSpec, old: &MonitorSpec) -> bool {
 
 impl Converter<'_> {
     /// Restores the latest removal of `name` if it qualifies, and otherwise notes the reason.
-    pub(super) fn select_restoration(
-        &mut self,
-        name: Option<&Name>,
-        defined: &Defined<'_>,
-    ) -> Result<()> {
+    pub(super) fn select_restoration(&mut self, name: Option<&Name>, defined: &Defined<'_>) {
         let is_missing = |name: &&Name| {
             !self.current.is_watched(name)
                 && self
@@ -85,20 +81,23 @@ impl Converter<'_> {
                 .cloned()
         };
         let Some(record) = name.filter(is_missing).and_then(latest) else {
-            return Ok(());
+            return;
         };
-        let mut removed = record.decode(&*self.ctx.encryption())?;
-        if let Some(reason) = defined.difference(&removed) {
-            self.not_restored.push(format!(
+        // A record that another key has encrypted must not block the name for 30 days.
+        let removed = record
+            .decode(&*self.ctx.encryption())
+            .map_err(|_| "unreadable record of");
+        match removed.and_then(|it| defined.difference(&it).map_or(Ok(it), Err)) {
+            Ok(mut removed) => {
+                // They are no longer needed, and take much of the memory of a large restoration.
+                removed.pruned_by = BTreeMap::new();
+                self.extras.restore(Restoration { record, removed });
+            }
+            Err(reason) => self.not_restored.push(format!(
                 "{} ({reason} change {})",
                 record.name, record.change
-            ));
-        } else {
-            // This frees a third of the memory of a large restoration.
-            removed.pruned_by = BTreeMap::new();
-            self.extras.restore(Restoration { record, removed });
+            )),
         }
-        Ok(())
     }
 }
 
@@ -120,17 +119,40 @@ pub(super) fn previous_spec(
     Some(current.monitors.get(&name)?.spec.expand())
 }
 
-pub(super) fn notes(extras: &PlanExtras, not_restored: &[String]) -> Vec<String> {
+pub(super) fn notes(ctx: &Editor, extras: &PlanExtras, not_restored: &[String]) -> Vec<String> {
     let restored = extras
         .restorations()
-        .map(|it| format!("{} {}", it.record.kind.as_str(), it.record.name));
+        .map(|it| it.record.kind.label(&it.record.name));
     let lists = [
-        ("restored, not new", Vec::from_iter(restored)),
-        ("new, not restored", not_restored.to_vec()),
+        ("restoring", Vec::from_iter(restored)),
+        ("not restoring", not_restored.to_vec()),
+        (
+            "references are not restored in objects that are still removed:",
+            removed_referrers(ctx, extras),
+        ),
     ];
     let lists = lists.into_iter().filter(|(_, names)| !names.is_empty());
     lists
-        .map(|(label, names)| format!("{label}: {}", name_list(&names)))
+        .map(|(label, names)| format!("{label} {}", name_list(&names)))
+        .collect()
+}
+
+/// The objects that lost a restored one and were removed later. Restoring them first would keep the references.
+fn removed_referrers(ctx: &Editor, extras: &PlanExtras) -> Vec<String> {
+    let referrers = extras.restorations().flat_map(|it| {
+        let lost = &it.removed.lost;
+        let routes = lost.routes.iter().map(|(id, _)| id.as_bytes());
+        let dependents = lost.dependents.iter().map(|(id, _)| id.as_bytes());
+        routes
+            .chain(dependents)
+            .chain(lost.entries.iter().map(|it| it.page.as_bytes()))
+    });
+    let removed = BTreeSet::from_iter(referrers)
+        .into_iter()
+        .filter_map(|id| ctx.removal(id));
+    let removed = removed.filter(|it| extras.restored(it.kind, &it.name).is_none());
+    removed
+        .map(|it| format!("{} (change {})", it.kind.label(&it.name), it.change))
         .collect()
 }
 

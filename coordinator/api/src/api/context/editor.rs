@@ -27,7 +27,8 @@ use vigilmon_engine::engine::{
     DesiredMonitors, PlanExtras, Throttled,
 };
 use vigilmon_store::secret::SecretKey;
-use vigilmon_store::{DeliveryRecord, PingKeyRecord, Seal};
+use vigilmon_store::undo::{ChangeId, ChangeRecord, ObjectId, Removal};
+use vigilmon_store::{DeliveryRecord, PingKeyRecord, Seal, StoreError};
 
 use super::Editor;
 use crate::api::Result;
@@ -43,6 +44,11 @@ impl Editor {
             Arc::make_mut(&mut checker).addresses = AddressPolicy::public_only();
         }
         checker
+    }
+
+    /// The unexpired record of a removed object.
+    pub(in crate::api) fn removal(&self, id: &ObjectId) -> Option<Arc<Removal>> {
+        self.directory().removals().get(id, self.now()).cloned()
     }
 
     pub(in crate::api) fn demo_site(&self) -> Option<&DemoSite> {
@@ -61,6 +67,12 @@ impl Editor {
             on: &CompactConfiguration, desired: &DesiredConfiguration, monitors: &DesiredMonitors<'_>,
             extras: &PlanExtras, problems: Problems, new_token: &dyn Fn() -> PingToken
         ) -> Result<CompactPlan, Problems>;
+    }
+
+    delegate! {
+        pub(in crate::api) async fn find_changes(
+            ids: std::ops::Range<ChangeId>, limit: usize, matches: Box<dyn Fn(&ChangeRecord) -> bool + Send + Sync>
+        ) -> Result<Vec<ChangeRecord>, StoreError>;
     }
 
     pub(in crate::api) async fn lock_applies(&self) -> OwnedMutexGuard<()> {

@@ -26,7 +26,7 @@ impl PlanExtras {
             .restorations
             .entry(restoration.record.kind)
             .or_default();
-        of_kind.insert(restoration.record.name.to_string(), restoration);
+        of_kind.insert(restoration.record.name.clone(), restoration);
     }
 
     /// What is restored under this name.

@@ -1,6 +1,6 @@
 //! Indexes the records of removed objects, and reads the versions that records and changes keep.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use vigilmon_common::id::{ChannelId, MonitorId, RouteId, StatusPageId};
@@ -18,7 +18,7 @@ pub struct Removals {
     by_id: HashMap<ObjectId, Arc<Removal>>,
     by_age: BTreeMap<(ChangeId, ObjectId), Arc<Removal>>,
     /// Only monitors and heartbeats.
-    by_name: BTreeMap<(Name, ChangeId), Arc<Removal>>,
+    by_name: BTreeMap<(String, ChangeId), Arc<Removal>>,
     size: u64,
 }
 
@@ -34,9 +34,9 @@ impl Removals {
     pub fn latest(&self, name: &Name, now: Time) -> Option<&Arc<Removal>> {
         let ((found, _), record) = self
             .by_name
-            .range(..(name.clone(), ChangeId(u64::MAX)))
+            .range(..(name.to_string(), ChangeId::END))
             .next_back()?;
-        (found == name && !record.is_expired(now)).then_some(record)
+        (found == name.as_str() && !record.is_expired(now)).then_some(record)
     }
 
     /// Oldest first, including those that have expired.
@@ -44,15 +44,22 @@ impl Removals {
         self.by_age.values()
     }
 
-    /// The oldest records, which must be deleted so that `added` more bytes stay within `limit`.
-    pub(crate) fn excess(&self, added: u64, limit: u64) -> Vec<ObjectId> {
-        let mut size = self.size + added;
-        let excess = self.iter().take_while(|it| {
-            let is_over = size > limit;
-            size -= it.size();
-            is_over
-        });
-        excess.map(|it| it.id).collect()
+    /// Extends `deleted` by the oldest records, until `added` more bytes stay within `limit`.
+    pub(crate) fn make_room(&self, deleted: &mut BTreeSet<ObjectId>, added: u64, limit: u64) {
+        let freed: u64 = deleted
+            .iter()
+            .filter_map(|id| self.by_id.get(id))
+            .map(|it| it.size())
+            .sum();
+        let mut size = self.size + added - freed;
+        for record in self.iter() {
+            if size <= limit {
+                break;
+            }
+            if deleted.insert(record.id) {
+                size -= record.size();
+            }
+        }
     }
 
     pub(crate) fn put(&mut self, record: Arc<Removal>) {

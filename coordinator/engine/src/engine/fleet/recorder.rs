@@ -1,6 +1,6 @@
 //! Records each commit that changes the configuration, and keeps the objects that it removes.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use vigilmon_common::id::MonitorId;
@@ -55,7 +55,7 @@ impl Recorder {
     pub(super) fn removed(&mut self, removed: &Removed) {
         self.add(&removed.version, String::new(), Action::Remove);
         let record = Removal::new(&self.change, removed, &*self.seal);
-        self.removals.extend(record.map(Arc::new));
+        self.removals.push(Arc::new(record));
     }
 
     fn add(&mut self, version: &Version, former_name: String, action: Action) {
@@ -73,7 +73,7 @@ impl Recorder {
 #[must_use]
 pub(super) struct RemovalUpdates {
     added: Vec<Arc<Removal>>,
-    deleted: Vec<ObjectId>,
+    deleted: BTreeSet<ObjectId>,
 }
 
 impl RemovalUpdates {
@@ -115,7 +115,7 @@ impl ProjectFleet<'_> {
     pub(super) fn finish(
         &self,
         recorder: Recorder,
-        restored: Vec<ObjectId>,
+        restored: BTreeSet<ObjectId>,
     ) -> (Option<Change>, RemovalUpdates) {
         let Recorder {
             mut change,
@@ -132,12 +132,10 @@ impl ProjectFleet<'_> {
         let mut deleted = restored;
         if !added.is_empty() {
             let size = added.iter().map(|it| it.size()).sum();
-            deleted.extend(
-                self.directory
-                    .read()
-                    .removals()
-                    .excess(size, limits.removals),
-            );
+            self.directory
+                .read()
+                .removals()
+                .make_room(&mut deleted, size, limits.removals);
         }
         let change = (!change.objects.is_empty())
             .then(|| Change::Record(HistoryRecord::Change(Box::new(change))));
@@ -149,7 +147,7 @@ impl ProjectFleet<'_> {
         let mut recorder = self.recorder(by);
         let former = self.directory.read().version(version.kind(), version.id());
         recorder.saved(former, version);
-        self.finish(recorder, Vec::new()).0
+        self.finish(recorder, BTreeSet::new()).0
     }
 
     /// Commits the removal of one object with its records. `remove` then takes it out of the directory.
@@ -162,7 +160,7 @@ impl ProjectFleet<'_> {
     ) -> Result<(), Failure> {
         let mut recorder = self.recorder(by);
         recorder.removed(removed);
-        let (change, removals) = self.finish(recorder, Vec::new());
+        let (change, removals) = self.finish(recorder, BTreeSet::new());
         changes.extend(removals.changes().chain(change));
         self.commit(changes).await?;
         let mut directory = self.directory.write();

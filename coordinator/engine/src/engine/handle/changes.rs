@@ -1,5 +1,6 @@
 //! Reads a project's changes.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use vigilmon_store::undo::{ChangeId, ChangeQuery, ChangeRecord};
@@ -15,19 +16,23 @@ impl Handle {
         self.context.stores.state.encryption()
     }
 
-    /// Up to `limit` unexpired changes that `matches` accepts and that precede `before`, newest first.
+    /// Up to `limit` unexpired changes among `ids` that `matches` accepts, newest first.
     #[doc(hidden)]
     pub async fn find_changes(
         &self,
-        before: ChangeId,
+        ids: Range<ChangeId>,
         limit: usize,
         matches: Box<dyn Fn(&ChangeRecord) -> bool + Send + Sync>,
     ) -> Result<Vec<ChangeRecord>, StoreError> {
         let oldest = self.context.clock.now() - self.context.change_retention;
+        let ids = ids.start.max(ChangeId::first_at(oldest))..ids.end;
+        if ids.is_empty() {
+            return Ok(Vec::new());
+        }
         self.context.stores.settle().await?;
         let query = ChangeQuery {
             project: self.project.id,
-            before,
+            ids,
             limit,
             matches: Arc::new(move |it| it.at >= oldest && matches(it)),
         };

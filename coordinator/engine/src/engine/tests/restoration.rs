@@ -100,7 +100,7 @@ fn restoring(fixture: &Fixture, name: &str) -> PlanExtras {
 }
 
 async fn changes(engine: &Handle) -> Vec<ChangeRecord> {
-    let all = engine.find_changes(ChangeId(u64::MAX), usize::MAX, Box::new(|_| true));
+    let all = engine.find_changes(ChangeId(0)..ChangeId::END, usize::MAX, Box::new(|_| true));
     all.await.unwrap()
 }
 
@@ -352,11 +352,13 @@ async fn a_month_of_churn_stays_within_the_limits() {
     let (context, engines) = (&fixture.engine.context, [&fixture.engine, &acme]);
     for minute in 0..MINUTES {
         let pod = minute / 10;
-        let mut desired = DesiredConfiguration::default();
-        desired.monitors = vec![
-            http("api", format!("build {minute}")),
-            http(&format!("pod-{pod}"), String::new()),
-        ];
+        let desired = DesiredConfiguration {
+            monitors: vec![
+                http("api", format!("build {minute}")),
+                http(&format!("pod-{pod}"), String::new()),
+            ],
+            ..DesiredConfiguration::default()
+        };
         for engine in engines {
             apply(engine, &desired, PlanExtras::default()).await;
             if minute % 10 == 9 {

@@ -65,7 +65,7 @@ impl Partial {
     ) -> Result<PathBuf, Failure> {
         export
             .tables
-            .retain(|it| !matches!(it, Table::Deliveries | Table::Month(_)));
+            .retain(|it| !matches!(it, Table::Changes | Table::Deliveries | Table::Month(_)));
         while let Some(piece) = export.next_piece().await? {
             if self.backups.clock.monotonic() > deadline {
                 return Err(Failure::new("the backup took too long", SMALLER_BACKUPS));

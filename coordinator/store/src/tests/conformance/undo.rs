@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use vigilmon_common::id::ProjectId;
-use vigilmon_common::name::Name;
 use vigilmon_common::time::Time;
 
 use super::on_every_engine;
@@ -27,7 +26,7 @@ async fn a_removal_record_is_kept_until_it_is_deleted(fixture: &mut Fixture) {
         at: Time::from_millis(1000),
         kind: ObjectKind::Heartbeat,
         id: [n; 16],
-        name: Name::parse("backup").unwrap(),
+        name: "backup".to_owned(),
         contents: vec![n; 50].into(),
     };
     let puts = [1, 2].map(|n| Change::PutRemoval(Arc::new(record(n))));
@@ -69,7 +68,7 @@ fn change(project: u8, id: u8) -> ChangeRecord {
 async fn list(fixture: &Fixture, project: u8, before: u64, limit: usize) -> Vec<ChangeRecord> {
     let query = ChangeQuery {
         project: ProjectId::from_bytes([project; 16]),
-        before: ChangeId(before),
+        ids: ChangeId(0)..ChangeId(before),
         limit,
         matches: Arc::new(|_| true),
     };

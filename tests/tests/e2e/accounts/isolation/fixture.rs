@@ -76,6 +76,7 @@ impl IsolationFixture {
             first("agent", &format!("/agents?region={region}")),
             first("agent_token", "/agent-tokens"),
             first("token", "/tokens"),
+            first("change", "/config/changes?object=zq7xmark-monitor"),
         ]);
         wait::until_true("the monitor has results", WAIT_TIMEOUT, || {
             owner.get("/monitors/zq7xmark-monitor/results").data(200) != json!([])

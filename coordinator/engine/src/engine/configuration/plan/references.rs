@@ -4,12 +4,12 @@ use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
 use vigilmon_common::dependency::{Candidates, Graph};
-use vigilmon_common::id::{ChannelId, MonitorId};
+use vigilmon_common::id::MonitorId;
 use vigilmon_common::monitor::CompactMonitor;
 use vigilmon_common::name::Name;
 use vigilmon_common::references::restore::{Context, ReferrerType, Restored, Target};
 use vigilmon_common::references::{Edit, Referrers, Updates};
-use vigilmon_store::undo::{ObjectKind, Restoration};
+use vigilmon_store::undo::{Restoration, Version};
 
 use super::{Planner, Watched};
 use crate::engine::configuration::{CompactConfiguration, DesiredConfiguration};
@@ -32,9 +32,7 @@ impl Planner<'_> {
             let dependents = restored.iter().flat_map(|it| &it.lost.dependents);
             let dependents: HashSet<MonitorId> = dependents.map(|(id, _)| *id).collect();
             let defined = self.defined(desired);
-            let is_defined = |kind, name: &str| {
-                Name::parse(name).is_ok_and(|name| defined.contains(&(kind, name)))
-            };
+            let is_defined = |kind, name: &str| defined.contains(&(kind, name.to_owned()));
             let context = Context {
                 is_defined: &is_defined,
                 exists: &|id| watched.name(id).is_some(),
@@ -55,7 +53,7 @@ impl Planner<'_> {
     }
 
     /// The referrers whose references the configuration specifies.
-    fn defined(&self, desired: &DesiredConfiguration) -> BTreeSet<(ReferrerType, Name)> {
+    fn defined(&self, desired: &DesiredConfiguration) -> BTreeSet<(ReferrerType, String)> {
         let monitors = self
             .input
             .monitors
@@ -86,18 +84,20 @@ impl Planner<'_> {
             )
         });
         let all = watched.chain(routes).chain(pages).chain(silences);
-        all.filter_map(|(kind, name)| Some((kind, Name::parse(name?).ok()?)))
+        // A slug need not be a valid name.
+        let normalize =
+            |text: &str| Name::parse(text).map_or(text.trim().to_owned(), |it| it.to_string());
+        all.filter_map(|(kind, name)| Some((kind, normalize(name?))))
             .collect()
     }
 }
 
 fn restored(Restoration { record, removed }: &Restoration) -> Option<Restored<'_>> {
-    let target = match record.kind {
-        ObjectKind::Monitor | ObjectKind::Heartbeat => {
-            Target::Watched(MonitorId::from_bytes(record.id), &record.name)
-        }
-        ObjectKind::Channel => Target::Channel(ChannelId::from_bytes(record.id)),
-        _ => return None,
+    let target = match &removed.version {
+        Version::Channel(it) => Target::Channel(it.channel.id),
+        version => version
+            .watched()
+            .map(|(id, name)| Target::Watched(id, name))?,
     };
     Some(Restored {
         target,

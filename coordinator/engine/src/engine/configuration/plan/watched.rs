@@ -340,16 +340,16 @@ impl Planner<'_> {
             return;
         }
         let removals = &self.input.extras.removals;
-        let goes = |id: &MonitorId, name: &Name, labels: &BTreeMap<String, String>| {
+        let is_removed = |id: &MonitorId, name: &Name, labels: &BTreeMap<String, String>| {
             (removals.contains(id) || prune.is_some_and(|it| has_labels(labels, it)))
                 && !listed.contains(name)
         };
         let current = self.input.current;
         let monitors = current.monitors.values();
-        let monitors = monitors.filter(|m| goes(&m.id, &m.spec.name, &m.spec.labels));
+        let monitors = monitors.filter(|m| is_removed(&m.id, &m.spec.name, &m.spec.labels));
         self.out.gone.extend(monitors.cloned());
         let heartbeats = current.heartbeats.values();
-        let heartbeats = heartbeats.filter(|h| goes(&h.id, &h.spec.name, &h.spec.labels));
+        let heartbeats = heartbeats.filter(|h| is_removed(&h.id, &h.spec.name, &h.spec.labels));
         self.out.gone_heartbeats.extend(heartbeats.cloned());
     }
 }

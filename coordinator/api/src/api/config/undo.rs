@@ -1,0 +1,394 @@
+//! Reverts a change by planning its previous versions, so that every check of `apply` holds.
+
+use std::collections::BTreeMap;
+
+use prost::Message;
+use vigilmon_common::id::MonitorId;
+use vigilmon_common::name::Name;
+use vigilmon_common::plural::counted;
+use vigilmon_common::problem::Problems;
+use vigilmon_common::references::name_list;
+use vigilmon_common::shell::shell_word;
+use vigilmon_engine::engine::CompactConfiguration;
+use vigilmon_proto::v1;
+use vigilmon_store::undo::{
+    Action, ChangeId, ChangeRecord, ChangedObject, EncodedVersion, ObjectKind, Restoration, Version,
+};
+
+use self::definition::{Definition, Missing, Resolver};
+use super::request::Submitted;
+use super::{Prepared, Request, changes, plan_and_apply};
+use crate::api::{ApiError, Editor, Result, error, retry};
+
+mod definition;
+
+/// The most notes about single objects.
+const NOTES_MAX: usize = 20;
+const FORCE_HINT: &str = "undo the later changes first, or overwrite them with --force";
+
+pub async fn undo(ctx: &Editor, request: v1::UndoRequest) -> Result<v1::ApplyResponse> {
+    let change = changes::find(ctx, &request.id).await?;
+    if change.is_too_large {
+        let message = format!(
+            "change {} is too large to undo, so its previous versions were not kept",
+            change.id
+        );
+        return Err(error::rejected(
+            message,
+            "apply the previous configuration files",
+        ));
+    }
+    let _turn = ctx.lock_applies().await;
+    let change = std::sync::Arc::new(change);
+    retry::on_conflict(async || {
+        let (caller, change) = (ctx.clone(), change.clone());
+        let work =
+            tokio::task::spawn_blocking(move || Reversal::of(&caller, &change, request.force));
+        let Reversal {
+            configuration,
+            etag,
+            prepared,
+            names,
+            notes,
+            ..
+        } = work
+            .await
+            .map_err(|error| ApiError::Internal(error.to_string()))??;
+        let applied = plan_and_apply(
+            ctx,
+            Request::replacing(configuration, etag),
+            prepared,
+            request.dry_run,
+        );
+        let mut response = applied.await.map_err(|error| match error {
+            ApiError::Invalid(problems) => invalid_versions(&problems, &names),
+            error => error,
+        })?;
+        let omitted = notes.len().saturating_sub(NOTES_MAX);
+        response.notes.extend(notes.into_iter().take(NOTES_MAX));
+        response.notes.extend(
+            (omitted > 0).then(|| format!("{} not shown", counted(omitted, "similar note"))),
+        );
+        Ok(response)
+    })
+    .await
+}
+
+/// Refers to each object by its name, because the caller has sent no list that an index could refer to.
+fn invalid_versions(problems: &Problems, names: &BTreeMap<&str, Vec<String>>) -> ApiError {
+    let name = |path: &str| {
+        let (list, index) = path.strip_suffix(']')?.split_once('[')?;
+        names.get(list)?.get(index.parse::<usize>().ok()?)
+    };
+    let described = problems.as_slice().iter().map(|problem| {
+        let object = problem.field.split('.').next().and_then(name);
+        let field = problem.field.split_once('.').map(|(_, field)| field);
+        match object.zip(field) {
+            Some((object, field)) => format!("{object} ({field}: {})", problem.message),
+            None => problem.message.clone(),
+        }
+    });
+    let message = format!(
+        "the previous version cannot be applied: {}",
+        name_list(&Vec::from_iter(described))
+    );
+    error::rejected(message, "")
+}
+
+/// The configuration that reverts a change.
+#[derive(Default)]
+struct Reversal {
+    configuration: Submitted,
+    etag: String,
+    prepared: Prepared,
+    /// The type and name of each object in `configuration`, by list.
+    names: BTreeMap<&'static str, Vec<String>>,
+    notes: Vec<String>,
+    /// The obstacles that `force` does not override.
+    obstacles: Vec<String>,
+    edited_since: Vec<String>,
+}
+
+impl Reversal {
+    fn of(ctx: &Editor, change: &ChangeRecord, force: bool) -> Result<Self> {
+        let current = &ctx.compact_configuration();
+        let mut this = Self {
+            etag: current.etag.clone(),
+            ..Self::default()
+        };
+        this.prepared.audit_detail = Some(format!("undo {}", change.id));
+        let resolver = || Resolver {
+            current,
+            watched: current.watched_names(),
+            key: ctx.secret_key(),
+        };
+        let (today, mut afterwards) = (resolver(), resolver());
+        let mut restorations = Vec::new();
+        let present = |object: &ChangedObject| ctx.directory().version(object.kind, object.id);
+        // Restorations come first, because every definition can refer to them.
+        for object in change
+            .objects
+            .iter()
+            .filter(|it| it.action == Action::Remove && !is_silence(it))
+        {
+            if present(object).is_none() {
+                restorations.extend(this.restoration(ctx, change, object, current)?);
+            }
+        }
+        let watched = restorations
+            .iter()
+            .filter_map(|it| it.removed.version.watched());
+        afterwards
+            .watched
+            .extend(watched.map(|(id, name)| (id, name.clone())));
+        for restoration in restorations {
+            let version = &restoration.removed.version;
+            this.add(ctx, version, afterwards.define(version, version, true)?);
+            this.prepared.extras.restore(restoration);
+        }
+        for object in &change.objects {
+            let present = present(object);
+            this.notes.extend(manual_step(object, present.as_ref()));
+            match (&object.action, present) {
+                _ if is_silence(object) => {}
+                (Action::Create, Some(_)) if object.kind.is_watched() => {
+                    this.prepared
+                        .extras
+                        .removals
+                        .insert(MonitorId::from_bytes(object.id));
+                }
+                (Action::Edit(Some(versions)), Some(present)) => {
+                    this.revert_edit(ctx, versions, &present, (&today, &afterwards))?;
+                }
+                (Action::Edit(_), None) => {
+                    let removal = ctx
+                        .removal(&object.id)
+                        .map(|it| format!(" (undo change {} first)", it.change));
+                    let (object, advice) = (label(object), removal.unwrap_or_default());
+                    this.obstacles
+                        .push(format!("{object} no longer exists{advice}"));
+                }
+                _ => {}
+            }
+        }
+        this.check(change.id, force)
+    }
+
+    fn check(self, change: ChangeId, force: bool) -> Result<Self> {
+        if !self.obstacles.is_empty() {
+            let message = format!(
+                "cannot undo change {change}: {}",
+                name_list(&self.obstacles)
+            );
+            return Err(error::rejected(message, ""));
+        }
+        if force || self.edited_since.is_empty() {
+            return Ok(self);
+        }
+        let verb = if self.edited_since.len() == 1 {
+            "has"
+        } else {
+            "have"
+        };
+        let message = format!(
+            "{} {verb} been edited since change {change}",
+            name_list(&self.edited_since)
+        );
+        Err(error::rejected(message, FORCE_HINT))
+    }
+
+    /// The record that restores a removed object. Without one, it notes the obstacle.
+    fn restoration(
+        &mut self,
+        ctx: &Editor,
+        change: &ChangeRecord,
+        object: &ChangedObject,
+        current: &CompactConfiguration,
+    ) -> Result<Option<Restoration>> {
+        let record = ctx.removal(&object.id);
+        let object = label(object);
+        self.obstacles.push(match record {
+            None => format!("{object} is no longer stored"),
+            Some(record) if record.change != change.id => {
+                format!(
+                    "{object} was removed again in change {} (undo that instead)",
+                    record.change
+                )
+            }
+            Some(record) if is_taken(current, record.kind, &record.name) => {
+                format!("the name of {object} is in use (rename or remove the object that has it)")
+            }
+            Some(record) => {
+                let removed = record.decode(&*ctx.encryption())?;
+                return Ok(Some(Restoration { record, removed }));
+            }
+        });
+        Ok(None)
+    }
+
+    fn revert_edit(
+        &mut self,
+        ctx: &Editor,
+        [before, after]: &[EncodedVersion; 2],
+        present: &Version,
+        (today, afterwards): (&Resolver<'_>, &Resolver<'_>),
+    ) -> Result<()> {
+        let seal = ctx.encryption();
+        let (before, after) = (before.decode(&*seal)?, after.decode(&*seal)?);
+        let includes_paused = is_paused(&before) != is_paused(&after);
+        let intended = afterwards.define(&before, present, includes_paused)?;
+        let actual = today.define(present, present, includes_paused)?.0;
+        let object = present.kind().label(&present.name());
+        self.notes.extend(
+            kept_secret(&before, &after).map(|it| format!("{object} keeps its current {it}")),
+        );
+        if intended.0 == actual {
+            self.note_dropped(ctx, &object, &intended.1);
+            return Ok(());
+        }
+        if today.define(&after, present, includes_paused)?.0 != actual {
+            self.edited_since.push(object);
+        }
+        self.add(ctx, present, intended);
+        Ok(())
+    }
+
+    fn add(
+        &mut self,
+        ctx: &Editor,
+        object: &Version,
+        (definition, missing): (Definition, Missing),
+    ) {
+        let label = object.kind().label(&object.name());
+        self.report_missing(ctx, &label, &missing);
+        let Submitted { monitors, others } = &mut self.configuration;
+        let list = match definition {
+            Definition::Monitor(it) => {
+                monitors.push(it.encode_to_vec().into());
+                "monitors"
+            }
+            Definition::Heartbeat(it) => {
+                others.heartbeats.push(*it);
+                "heartbeats"
+            }
+            Definition::Channel(it) => {
+                others.channels.push(*it);
+                "channels"
+            }
+            Definition::Route(it) => {
+                others.routes.push(*it);
+                "routes"
+            }
+            Definition::StatusPage(it, password) => {
+                self.prepared
+                    .passwords
+                    .extend(password.map(|hash| (it.name.clone(), hash)));
+                others.status_pages.push(*it);
+                "status_pages"
+            }
+            Definition::Silence => return,
+        };
+        self.names.entry(list).or_default().push(label);
+    }
+
+    fn report_missing(&mut self, ctx: &Editor, object: &str, missing: &Missing) {
+        if let Some(id) = missing.channels.first() {
+            self.obstacles.push(match ctx.removal(id.as_bytes()) {
+                Some(it) => format!(
+                    "{object} needs channel {}, which was removed in change {} (undo that first)",
+                    it.name, it.change
+                ),
+                None => format!("{object} needs a channel that no longer exists"),
+            });
+        }
+        if missing.is_emptied {
+            self.obstacles.push(format!(
+                "{object} would lose all its monitors (restore them first)"
+            ));
+        }
+        self.note_dropped(ctx, object, missing);
+    }
+
+    fn note_dropped(&mut self, ctx: &Editor, object: &str, missing: &Missing) {
+        let name = |(id, name): &(Option<MonitorId>, Option<Name>)| {
+            let removed = id
+                .and_then(|id| ctx.removal(id.as_bytes()))
+                .map(|it| it.name.clone());
+            removed
+                .or(name.as_ref().map(Name::to_string))
+                .unwrap_or("a removed monitor".to_owned())
+        };
+        let names = Vec::from_iter(missing.watched.iter().map(name));
+        if !names.is_empty() {
+            self.notes.push(format!(
+                "{object} is restored without {}",
+                name_list(&names)
+            ));
+        }
+    }
+}
+
+fn label(object: &ChangedObject) -> String {
+    object.kind.label(&object.name)
+}
+
+/// What an edit has set, but its undo does not revert.
+fn kept_secret(before: &Version, after: &Version) -> Option<&'static str> {
+    match (before, after) {
+        (Version::Heartbeat(before), Version::Heartbeat(after)) => {
+            after.replaces_token_of(before).then_some("ping URL")
+        }
+        (Version::StatusPage(before, _), Version::StatusPage(after, _)) => {
+            (after.password.is_some() && after.password != before.password).then_some("password")
+        }
+        _ => None,
+    }
+}
+
+const fn is_silence(object: &ChangedObject) -> bool {
+    matches!(object.kind, ObjectKind::Silence | ObjectKind::Maintenance)
+}
+
+fn is_paused(version: &Version) -> bool {
+    match version {
+        Version::Monitor(it) => it.paused,
+        Version::Heartbeat(it) => it.paused,
+        _ => false,
+    }
+}
+
+fn is_taken(current: &CompactConfiguration, kind: ObjectKind, name: &str) -> bool {
+    match kind {
+        ObjectKind::Channel => current.channel_named(name).is_some(),
+        ObjectKind::Route => current.routes.values().any(|it| it.name.as_str() == name),
+        ObjectKind::StatusPage => current
+            .status_pages
+            .values()
+            .any(|it| it.slug.as_str() == name),
+        _ => Name::parse(name).is_ok_and(|it| current.is_watched(&it)),
+    }
+}
+
+/// The part of a step that an undo leaves to the user, with the command for it.
+fn manual_step(object: &ChangedObject, present: Option<&Version>) -> Option<String> {
+    let command = object.kind.as_str().replace(' ', "-");
+    let (name, former) = (
+        present.map(|it| shell_word(&it.name())),
+        shell_word(&object.former_name),
+    );
+    let (what, arguments) = match (&object.action, name) {
+        (Action::Remove, _) if is_silence(object) => ("removal", "add".to_owned()),
+        (Action::Edit(_), Some(name)) if is_silence(object) => ("edit", format!("edit {name}")),
+        (Action::Create, Some(name)) if !object.kind.is_watched() => {
+            ("creation", format!("remove {name}"))
+        }
+        (Action::Edit(_), Some(name)) if !object.former_name.is_empty() && name != former => {
+            ("rename", format!("edit {name} --rename {former}"))
+        }
+        _ => return None,
+    };
+    Some(format!(
+        "the {what} of {} is not undone; use `vigilmon {command} {arguments}`",
+        label(object)
+    ))
+}
