@@ -11,6 +11,7 @@ use vigilmon_common::plural::counted;
 use vigilmon_proto::limits::CONFIGURATION_MAX;
 use vigilmon_proto::v1;
 
+use super::changes::hint_undo;
 use super::channel::rotation;
 use super::unrouted;
 use crate::client::Client;
@@ -125,8 +126,15 @@ pub(crate) async fn apply(
         return Ok(exit::DONE);
     }
     let applied = apply_plan(&client, request, plan.etag).await?;
-    print_report(&ChangeReport::applied(&applied), format);
+    print_response(&applied, true, format);
     hint_urls(&applied);
+    if applied
+        .steps
+        .iter()
+        .any(|step| step.action() == v1::ConfigAction::Delete)
+    {
+        hint_undo();
+    }
     Ok(exit::DONE)
 }
 
@@ -400,7 +408,7 @@ impl<'a> ChangeReport<'a> {
         if self.steps.is_empty() {
             return vec![NO_CHANGES.to_owned()];
         }
-        let mut lines: Vec<String> = self.steps.iter().map(line).collect();
+        let mut lines: Vec<String> = self.steps.iter().map(step_line).collect();
         for generated in self.secrets {
             let (channel, secret) = (&generated.channel, &generated.secret);
             lines.push(format!("secret for {channel} (shown only once): {secret}"));
@@ -472,6 +480,7 @@ pub(super) async fn with_removal_notes<T>(
             output::note(&format!("warning: {warning}"));
         }
     }
+    hint_undo();
     Ok(removed)
 }
 
@@ -492,6 +501,16 @@ pub(crate) fn print_steps(steps: &[v1::ConfigStep], unchanged: u32, applied: boo
         applied,
     };
     print_report(&report, format);
+}
+
+pub(super) fn print_response(response: &v1::ApplyResponse, applied: bool, format: Format) {
+    print_report(
+        &ChangeReport {
+            applied,
+            ..ChangeReport::applied(response)
+        },
+        format,
+    );
 }
 
 fn print_report(report: &ChangeReport<'_>, format: Format) {
@@ -526,13 +545,17 @@ fn action(step: &v1::ConfigStep) -> (&'static str, &'static str) {
     }
 }
 
-fn line(step: &v1::ConfigStep) -> String {
+pub(super) fn step_line(step: &v1::ConfigStep) -> String {
     let (sign, _) = action(step);
     let head = format!("{sign} {} {}", step.object, step.name);
     if step.changes.is_empty() {
         return head;
     }
-    let mut changes: Vec<String> = step.changes.iter().take(NAMED_MAX).map(change).collect();
+    let describe = |it: &v1::ConfigChange| match step.action() {
+        v1::ConfigAction::Delete => format!("{} {}", it.field, shown(&it.from)),
+        _ => change(it),
+    };
+    let mut changes: Vec<String> = step.changes.iter().take(NAMED_MAX).map(describe).collect();
     let more = step.changes.len().saturating_sub(NAMED_MAX);
     if more > 0 {
         changes.push(format!("{more} more"));
@@ -540,12 +563,15 @@ fn line(step: &v1::ConfigStep) -> String {
     format!("{head}: {}", changes.join(", "))
 }
 
-/// Formats a change on one line, because the output has one line per object.
-fn change(change: &v1::ConfigChange) -> String {
-    let shown = |text: &str| match text {
+/// Formats a value on one line, because the output has one line per object.
+fn shown(text: &str) -> String {
+    match text {
         "" => "none".to_owned(),
-        text => text.replace(['\n', '\r'], " "),
-    };
+        text => text.replace(char::is_control, " "),
+    }
+}
+
+fn change(change: &v1::ConfigChange) -> String {
     if change.from == change.to {
         return format!("{} changed", change.field);
     }
@@ -557,7 +583,7 @@ fn change(change: &v1::ConfigChange) -> String {
     )
 }
 
-fn step_json(step: &v1::ConfigStep) -> Value {
+pub(super) fn step_json(step: &v1::ConfigStep) -> Value {
     let change = |change: &v1::ConfigChange| json!({ "field": change.field, "from": change.from, "to": change.to });
     json!({
         "action": action(step).1,

@@ -12,6 +12,7 @@ use crate::output::{self, Format, Output};
 mod agent;
 mod audit;
 mod backup;
+mod changes;
 mod channel;
 mod configuration;
 mod coordinator;
@@ -124,6 +125,8 @@ pub(crate) enum Command {
     Apply(configuration::ApplyArgs),
     Diff(configuration::DiffArgs),
     Export(configuration::ExportArgs),
+    Changes(changes::ChangesArgs),
+    Undo(changes::UndoArgs),
     Import(import::ImportArgs),
     /// Create monitors from Kubernetes or Docker
     #[command(subcommand)]
@@ -214,6 +217,8 @@ pub(crate) fn run(
             Command::User(command) => user::run(command, &client, format).await,
             Command::Settings(command) => settings::run(command, &client, format).await,
             Command::Watch(args) => watch::run(args, &client, format).await,
+            Command::Changes(args) => changes::list(args, &client, format).await,
+            Command::Undo(args) => changes::undo(args, &client, format).await,
             Command::Audit(args) => audit::run(args, &client, format).await,
             Command::Demo(command) => demo::run(command, &client, format).await,
         }

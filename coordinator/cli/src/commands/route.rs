@@ -121,6 +121,7 @@ pub(crate) async fn run(
                 etag: String::new(),
             };
             let removed = client.routes().delete_route(request).await?.into_inner();
+            super::changes::hint_undo();
             let value = json!({ "name": name, "removed": true });
             let text = format!("removed {name}");
             let code = done_with_warning(format, &text, value, removed.unheard.as_ref());

@@ -128,6 +128,7 @@ pub(crate) async fn run(
                 etag: String::new(),
             };
             client.status_pages().delete_status_page(request).await?;
+            super::changes::hint_undo();
             let value = json!({ "name": name, "removed": true });
             Ok(done(format, &format!("removed {name}"), &value))
         }

@@ -12,7 +12,7 @@ pub(super) const GROUPS: [(&str, &str); 4] = [
     ),
     (
         "Configuration and discovery",
-        "apply diff export import schema discover",
+        "apply diff changes undo export import schema discover",
     ),
     ("Projects and access", "project member user token audit"),
 ];

@@ -6,10 +6,11 @@ use std::sync::OnceLock;
 use vigilmon_common::project::{DEFAULT_PROJECT, ProjectName};
 
 /// The commands that act on a project.
-const COMMANDS: [&str; 19] = [
+const COMMANDS: [&str; 21] = [
     "agent",
     "apply",
     "audit",
+    "changes",
     "channel",
     "diff",
     "export",
@@ -24,6 +25,7 @@ const COMMANDS: [&str; 19] = [
     "silence",
     "status-page",
     "token",
+    "undo",
     "uptime",
     "watch",
 ];
