@@ -7,6 +7,7 @@ mod alert_problems;
 mod api_reference;
 mod below_a_path;
 mod bulk_and_wall;
+mod changes;
 mod dashboard;
 mod first_run;
 mod forms;

@@ -44,6 +44,7 @@ static ASSETS: LazyLock<Vec<Asset>> = LazyLock::new(|| vec![
         "css/incidents.css",
         "css/overview.css",
         "css/bulk.css",
+        "css/changes.css",
         "css/first_steps.css",
         "css/wall.css",
         "css/annotations.css",

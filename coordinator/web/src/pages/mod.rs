@@ -49,6 +49,7 @@ mod agents;
 mod alerts;
 mod assets;
 pub(crate) mod auth;
+mod changes;
 mod components;
 mod favicon;
 mod forms;

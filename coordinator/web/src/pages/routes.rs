@@ -8,7 +8,7 @@ use axum::extract::DefaultBodyLimit;
 use axum::routing::{MethodFilter, MethodRouter, on};
 
 use super::{
-    Pages, agents, heartbeat, heartbeats, incident, incidents, live, reports, settings,
+    Pages, agents, changes, heartbeat, heartbeats, incident, incidents, live, reports, settings,
     status_pages,
 };
 use crate::erased::erase;
@@ -69,6 +69,10 @@ pub const PROJECT_PAGES: &[Page] = pages! {
     Post      "/incidents" incidents::acknowledge;
     Get       "/incidents/{id}" incident::page;
     Post      "/incidents/{id}/{action}" incident::act;
+
+    Get       "/changes" changes::list;
+    Get       "/changes/{id}" changes::preview;
+    Post      "/changes/{id}" changes::undo;
 
     Get       "/reports" reports::redirect;
     Get       "/reports/uptime" reports::page;

@@ -25,6 +25,7 @@ const LIST: &str = "/publish/pages";
 
 /// A status page in the list, and on its own page.
 struct Row {
+    slug: String,
     path: String,
     title: String,
     /// The public URL.
@@ -58,6 +59,7 @@ impl Row {
             .collect();
         let open_notices = details.open_notices(&one.posts).len();
         Self {
+            slug: page.slug.to_string(),
             path: path(page.id),
             title: page.title.clone(),
             url: page.url(ctx.public_url()),

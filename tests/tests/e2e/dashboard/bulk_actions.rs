@@ -100,7 +100,7 @@ fn selected_monitors_are_paused_resumed_silenced_and_deleted() {
     let confirmation = editor.get(&form).expect(200);
     confirmation
         .shows(">api</li>")
-        .shows("cannot be undone")
+        .shows("You can undo this in")
         .shows("matches nothing without")
         .shows("edit or remove it");
     assert_eq!(audited(&cli, "monitor.remove"), 0);

@@ -2,11 +2,14 @@
 
 use vigilmon_api::api::{Viewer, incident_context};
 use vigilmon_common::id::IncidentId;
-use vigilmon_common::incident::Incident;
+use vigilmon_common::incident::{Incident, Subject};
 
 use super::format::HtmlTime;
+use super::params::link;
 
 pub(crate) struct ContextView {
+    /// The preceding edit, and the path of the monitor's changes.
+    pub(crate) edit: Option<(String, String)>,
     /// The facts that have no links.
     pub(crate) lines: Vec<String>,
     /// The pieces of one sentence. Those with an ID link to that incident.
@@ -31,10 +34,18 @@ impl ContextView {
         let directory = ctx.resources();
         let changes = context.changes.iter();
         let changes = changes.map(|it| it.summary(|region| directory.display_name(region)));
-        let edit = context.edit.iter().map(|it| it.summary());
-        let lines = edit.chain(changes).collect();
+        let name = match &incident.subject {
+            Subject::Monitor(facts) => directory
+                .watched_name(facts.id)
+                .map_or(facts.id.to_string(), |it| it.to_string()),
+            Subject::System(_) => String::new(),
+        };
         Some(Self {
-            lines,
+            edit: context
+                .edit
+                .as_ref()
+                .map(|it| (it.summary(), link("/changes", &[("object", &name)]))),
+            lines: changes.collect(),
             concurrent: context.concurrent.map(|it| it.parts()).unwrap_or_default(),
             recurrence: context.recurrence.map(|it| RecurrenceView {
                 summary: it.summary(),

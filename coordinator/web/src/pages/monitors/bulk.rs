@@ -1,6 +1,6 @@
 //! Bulk actions on the monitors that are selected on the overview.
 //!
-//! An edit changes all monitors or none. Otherwise each monitor is changed by its own API call, and
+//! An edit or deletion changes all monitors or none. Otherwise each monitor is changed by its own API call, and
 //! can fail on its own. Pause and resume take effect immediately. The other actions first show a
 //! form.
 
@@ -151,7 +151,7 @@ impl Batch {
             Action::Pause => Change::Pause,
             Action::Resume => Change::Resume,
             Action::Label => Change::Label(LabelEdit::read(ctx, values, first.id).await?),
-            Action::Delete => Change::Delete,
+            Action::Delete => return self.delete(ctx).await,
         };
         let started = ctx.now();
         for monitor in std::mem::take(&mut self.pending) {
@@ -194,6 +194,14 @@ impl Batch {
         Ok(())
     }
 
+    /// One change, so that one undo restores all of them.
+    async fn delete(&mut self, ctx: &Editor) -> api::Result<()> {
+        let ids = self.pending.iter().map(|it| it.id).collect();
+        self.outcome.changed = Box::pin(api::config::remove_all(ctx, ids)).await?;
+        self.pending.clear();
+        Ok(())
+    }
+
     /// Creates one silence for all monitors.
     async fn silence(&mut self, ctx: &Editor, values: &FormValues) -> api::Result<()> {
         let mut problems = Problems::none();
@@ -225,7 +233,6 @@ enum Change {
     Pause,
     Resume,
     Label(LabelEdit),
-    Delete,
 }
 
 impl Change {
@@ -240,10 +247,6 @@ impl Change {
                 api::monitor::resume(ctx, request!(ResumeMonitorRequest { r#ref })).await?
             }
             Self::Label(edit) => edit.apply(ctx, monitor.id).await?,
-            Self::Delete => {
-                api::monitor::delete(ctx, request!(DeleteMonitorRequest { r#ref })).await?;
-                return Ok(false);
-            }
         };
         Ok(changed.unheard.is_some())
     }

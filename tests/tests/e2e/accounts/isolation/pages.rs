@@ -16,6 +16,7 @@ const PARAMETERS: &[(&str, &[&str])] = &[
     ("/monitors/{reference}", &["$monitor", "zq7xmark-monitor"]),
     ("/heartbeats/{reference}", &["$heartbeat"]),
     ("/incidents/{id}", &["$incident"]),
+    ("/changes/{id}", &["$change"]),
     ("/alerts/channels/{reference}", &["$channel"]),
     ("/alerts/routing/{reference}", &["$route"]),
     ("/alerts/silences/{reference}", &["$silence"]),

@@ -19,6 +19,8 @@ pub(super) struct Outcome {
 pub(crate) struct Notice {
     pub(crate) text: String,
     pub(crate) unrouted: usize,
+    /// Whether the action was one change, which can be undone as a whole.
+    pub(crate) can_undo: bool,
 }
 
 impl Outcome {
@@ -49,6 +51,7 @@ impl Outcome {
         (1..=SELECTED_MAX).contains(&self.changed).then(|| Notice {
             text: format!("{verb} {}.", counted(self.changed, "monitor")),
             unrouted: self.unrouted.min(self.changed),
+            can_undo: matches!(action, Action::Edit | Action::Delete),
         })
     }
 }
