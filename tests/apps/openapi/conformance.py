@@ -137,6 +137,10 @@ def call_remaining_operations(api: Api) -> None:
     hosted |= {"check_interval_seconds": 60, "regions": ["us-east"], "is_active": False}
     api.call("createMonitor", {"name": "hosted", **hosted})
     api.call("planConfig", {"configuration": api.call("exportConfig")})
+    api.call("createHeartbeat", {"name": "mistake", "spec": {"every_seconds": 3600}})
+    monitor, api.objects["config"] = api.objects["config"], {"id": api.call("listChanges")[0]["id"]}
+    assert api.call("undoChange", {"force": True})["steps"][0]["name"] == "mistake"
+    api.objects["config"] = monitor
     # The SMTP port is closed.
     api.uncalled.remove("sendTestEmail")
     assert api.client.post("/settings/test-email", json={"to": "ops@example.com"}).status_code == httpx.codes.CONFLICT
