@@ -389,6 +389,8 @@ fn every_field_that_a_command_prints_is_documented_and_every_documented_one_is_p
     std::fs::write(&config_path, yaml).unwrap();
     run(&["diff", "-f", &config_path]);
     run(&["apply", "-f", &config_path]);
+    let changes = run(&["changes"]);
+    run(&["undo", changes[0]["id"].as_str().unwrap(), "--dry-run"]);
     run(&["backup", &file("state.backup")]);
     run(&["man", &file("man")]);
     run(&["audit"]);
