@@ -189,7 +189,7 @@ fn the_colleague_is_invited_and_joins(
     wait_for_heading(owner, "Members");
     fill(owner, &[("email", COLLEAGUE), ("role", "editor")]);
     owner.press("#invite button");
-    wait_for_text(owner, ".records", "invited");
+    wait_for_text(owner, ".records", "Invited");
     assert!(!owner.text("main").contains("/account/join/"));
     assert_eq!(owner.accessibility_findings(), [""; 0]);
     colleague.open(&fixture.url("/"));
