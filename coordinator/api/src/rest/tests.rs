@@ -172,7 +172,9 @@ fn hints_match_their_sources_and_leave_no_cli_syntax() {
     );
     let exempt = [
         "`vigilmon up ",
-        // In warnings, which are returned unchanged.
+        // In warnings and notes, which are returned unchanged.
+        " --rename {former}",
+        " is not undone; ",
         "`vigilmon --project ",
         "the window now lasts ",
         "--smtp-url",
