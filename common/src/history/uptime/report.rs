@@ -28,9 +28,15 @@ pub struct InvalidMonth;
 impl Month {
     #[must_use]
     pub fn containing(time: Time) -> Self {
+        Self::containing_in(time, &TimeZone::UTC)
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn containing_in(time: Time, zone: &TimeZone) -> Self {
         let time = Timestamp::from_millisecond(time.as_millis()).unwrap_or_default();
         Self {
-            first_day: TimeZone::UTC.to_datetime(time).date().first_of_month(),
+            first_day: zone.to_datetime(time).date().first_of_month(),
         }
     }
 
@@ -62,6 +68,22 @@ impl Month {
                 .first_day
                 .duration_since(jiff::civil::date(1970, 1, 1));
             Time::from_secs(since_epoch.as_secs())
+        };
+        Span {
+            from: start(self),
+            to: start(self.next()),
+        }
+    }
+
+    /// Like [`Self::span`], with the midnights of `zone`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn span_in(self, zone: &TimeZone) -> Span {
+        let start = |month: Self| {
+            let midnight = zone.to_timestamp(month.first_day.into());
+            midnight.map_or(month.span().from, |it| {
+                Time::from_millis(it.as_millisecond())
+            })
         };
         Span {
             from: start(self),
@@ -188,6 +210,23 @@ mod tests {
         assert_eq!(february.previous().previous().to_string(), "2027-12");
         assert_eq!(Month::containing(span.to.moved(-1)), february);
         assert_eq!(Month::containing(span.to), february.next());
+    }
+
+    #[test]
+    fn a_month_starts_and_ends_at_local_midnight() {
+        let november: Month = "2026-11".parse().unwrap();
+        for (tz, from, to) in [
+            ("UTC", "2026-11-01T00:00", "2026-12-01T00:00"),
+            ("America/New_York", "2026-11-01T04:00", "2026-12-01T05:00"),
+            ("Asia/Kathmandu", "2026-10-31T18:15", "2026-11-30T18:15"),
+        ] {
+            let zone = vigilmon_model::zones::get(tz).unwrap();
+            let span = november.span_in(&zone);
+            assert!(span.from.to_rfc3339().starts_with(from), "{tz}");
+            assert!(span.to.to_rfc3339().starts_with(to), "{tz}");
+            let months = [span.to.moved(-1), span.to].map(|it| Month::containing_in(it, &zone));
+            assert_eq!(months, [november, november.next()], "{tz}");
+        }
     }
 
     #[test]

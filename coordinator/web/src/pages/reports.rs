@@ -36,31 +36,12 @@ const PATH: &str = "/reports/uptime";
 /// With more monitors and heartbeats, live updates recalculate the report at most once a minute.
 const LIVE_MAX: usize = 500;
 
-fn month_at(time: Time, zone: &TimeZone) -> Month {
-    let since_epoch = date_at(time, zone).duration_since(jiff::civil::date(1970, 1, 1));
-    Month::containing(Time::from_secs(since_epoch.as_secs()))
-}
-
 /// Plain text, because a script would convert a `time` element to the browser's zone.
 fn minute_in(time: Time, zone: &TimeZone) -> String {
     let time = jiff::Timestamp::from_millisecond(time.as_millis()).unwrap_or_default();
     zone.to_datetime(time)
         .strftime("%Y-%m-%d %H:%M")
         .to_string()
-}
-
-/// From the first midnight of the month in `zone` to that of the next month.
-fn span_of(month: Month, zone: &TimeZone) -> Span {
-    let start = |month: Month| {
-        let midnight = zone.to_timestamp(month.days().0.into());
-        midnight.map_or(month.span().from, |it| {
-            Time::from_millis(it.as_millisecond())
-        })
-    };
-    Span {
-        from: start(month),
-        to: start(month.next()),
-    }
 }
 
 /// The report that a URL selects.
@@ -85,7 +66,10 @@ impl View {
         let mut problems = Problems::none();
         let tz = params.one("tz");
         let zone = time_zone(tz);
-        let (mut month, mut month_text) = (month_at(now, &zone), params.one("month").to_owned());
+        let (mut month, mut month_text) = (
+            Month::containing_in(now, &zone),
+            params.one("month").to_owned(),
+        );
         match month_text.parse::<Month>() {
             Ok(parsed) => month = parsed,
             Err(_) if month_text.is_empty() => {}
@@ -102,7 +86,7 @@ impl View {
             month,
             month_text,
             tz: tz.to_owned(),
-            span: span_of(month, &zone),
+            span: month.span_in(&zone),
             zone,
             accepts_local_zone: tz.is_empty() && params.one("month").is_empty(),
             labels: parse_labels(&label, &mut problems),
@@ -319,8 +303,8 @@ pub(super) async fn page(
     let view = View::read(&params, now);
     let (month, current, oldest) = (
         view.month,
-        month_at(now, &view.zone),
-        month_at(now - RETENTION, &view.zone),
+        Month::containing_in(now, &view.zone),
+        Month::containing_in(now - RETENTION, &view.zone),
     );
     let mut frame = Frame::new(
         &pages,
@@ -422,23 +406,6 @@ pub(super) async fn csv(ctx: Viewer, params: Params) -> PageResult {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_month_starts_and_ends_at_local_midnight() {
-        let november: Month = "2026-11".parse().unwrap();
-        for (tz, from, to) in [
-            ("", "2026-11-01T00:00", "2026-12-01T00:00"),
-            ("America/New_York", "2026-11-01T04:00", "2026-12-01T05:00"),
-            ("Asia/Kathmandu", "2026-10-31T18:15", "2026-11-30T18:15"),
-        ] {
-            let zone = time_zone(tz);
-            let span = span_of(november, &zone);
-            assert!(span.from.to_rfc3339().starts_with(from), "{tz}");
-            assert!(span.to.to_rfc3339().starts_with(to), "{tz}");
-            assert_eq!(month_at(span.to.moved(-1), &zone), november, "{tz}");
-            assert_eq!(month_at(span.to, &zone), november.next(), "{tz}");
-        }
-    }
 
     #[test]
     fn the_as_of_time_is_in_the_zone_of_the_report() {
