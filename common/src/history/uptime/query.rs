@@ -56,7 +56,7 @@ impl<'a> UptimeAt<'a> {
         spans: [Span; N],
     ) -> [Uptime; N] {
         let view = self.monitor_view(id, created, evaluation);
-        spans.map(|span| view.measure(span))
+        spans.map(|span| view.measure(&self.ran, span))
     }
 
     /// The outages that [`Self::of`] counts in a span, oldest first. They add up to its downtime.
@@ -95,7 +95,8 @@ impl<'a> UptimeAt<'a> {
     /// Like [`Self::of`], for each of the last `days` days up to today.
     #[must_use]
     pub fn daily(&self, id: MonitorId, created: Time, evaluation: Judged, days: u32) -> Daily {
-        self.monitor_view(id, created, evaluation).daily(days)
+        self.monitor_view(id, created, evaluation)
+            .daily(&self.ran, days)
     }
 
     /// When a monitor or heartbeat was up, down or unobserved within a window.
@@ -119,15 +120,7 @@ impl<'a> UptimeAt<'a> {
         }
     }
 
-    /// These UTC days, including today so far.
-    fn last_days(&self, days: u32) -> Span {
-        Span {
-            from: self.now.floor(DAY) - DAY * days.saturating_sub(1),
-            to: self.now,
-        }
-    }
-
-    fn monitor_view(&self, id: MonitorId, created: Time, evaluation: Judged) -> MonitorView<'_> {
+    fn monitor_view(&self, id: MonitorId, created: Time, evaluation: Judged) -> MonitorView {
         let now = self.now;
         // The clock was ahead at the creation, or is behind now. Outages must count in either case.
         let created = if created > now + JUMP_MIN {
@@ -190,7 +183,7 @@ impl<'a> UptimeAt<'a> {
             is_one
         });
         MonitorView {
-            at: self,
+            now,
             created,
             unevaluated: unevaluated.into_iter().chain(maintenance.iter()).collect(),
             maintenance,
@@ -216,6 +209,14 @@ impl<'a> UptimeAt<'a> {
                     && self.ran.covered(gap).is_zero()
                     && maintenance.covered(gap).is_zero()
             })
+    }
+}
+
+/// These UTC days, including today so far.
+fn last_days(now: Time, days: u32) -> Span {
+    Span {
+        from: now.floor(DAY) - DAY * days.saturating_sub(1),
+        to: now,
     }
 }
 
@@ -250,8 +251,8 @@ fn outside_maintenance(
 }
 
 /// A monitor's or heartbeat's history as of the query time.
-struct MonitorView<'a> {
-    at: &'a UptimeAt<'a>,
+struct MonitorView {
+    now: Time,
     created: Time,
     /// Includes `maintenance`.
     unevaluated: Spans,
@@ -261,35 +262,42 @@ struct MonitorView<'a> {
     periods: Vec<OutagePeriod>,
 }
 
-impl MonitorView<'_> {
-    fn daily(&self, days: u32) -> Daily {
-        let today = self.at.now.floor(DAY);
+impl MonitorView {
+    fn daily(&self, ran: &Spans, days: u32) -> Daily {
+        let today = self.now.floor(DAY);
         let day = |back: u32| Span {
             from: today - DAY * back,
             to: today - DAY * back + DAY,
         };
-        let whole = self.at.last_days(days);
+        let whole = last_days(self.now, days);
         Daily {
-            whole: self.measure(whole),
+            whole: self.measure(ran, whole),
             days: (0..days)
                 .rev()
-                .map(|back| self.measure(day(back)))
+                .map(|back| self.measure(ran, day(back)))
                 .collect(),
             outages: self.outages(whole),
             periods: self.periods(whole),
         }
     }
 
-    fn measure(&self, span: Span) -> Uptime {
+    /// `ran` is when the engine ran.
+    fn measure(&self, ran: &Spans, span: Span) -> Uptime {
         let span = self.clip_to_lifetime(span);
         let count = count(self.spans(), span);
-        let (ran, maintenance) = (&self.at.ran, &self.maintenance);
-        Uptime::measure(span, ran, &self.unevaluated, maintenance, &self.down, count)
+        Uptime::measure(
+            span,
+            ran,
+            &self.unevaluated,
+            &self.maintenance,
+            &self.down,
+            count,
+        )
     }
 
     /// Clips a span to the time between the monitor's creation and now.
     fn clip_to_lifetime(&self, span: Span) -> Span {
-        let to = span.to.min(self.at.now);
+        let to = span.to.min(self.now);
         let from = span.from.max(self.created).min(to);
         Span { from, to }
     }
@@ -297,7 +305,7 @@ impl MonitorView<'_> {
     /// The outage periods with their incidents.
     fn spans(&self) -> impl Iterator<Item = (IncidentId, Span)> {
         let periods = self.periods.iter();
-        periods.map(|period| (period.incident, span_of(period, self.at.now)))
+        periods.map(|period| (period.incident, span_of(period, self.now)))
     }
 
     /// The outage periods that overlap a span, oldest first.
@@ -322,7 +330,7 @@ impl MonitorView<'_> {
         let mut incidents: HashMap<IncidentId, (Time, Option<Time>, Spans)> = HashMap::new();
         for period in &self.periods {
             let (incident, from, to) = (period.incident, period.from, period.to);
-            let one = span_of(period, self.at.now);
+            let one = span_of(period, self.now);
             if !overlaps(one, span) {
                 continue;
             }

@@ -8,7 +8,7 @@ use std::collections::HashMap;
 use vigilmon_model::id::MonitorId;
 use vigilmon_model::time::Time;
 
-use super::{MonitorView, UptimeAt};
+use super::{MonitorView, UptimeAt, last_days};
 use crate::uptime::{DAY, Daily, Judged, OutagePeriod, Span, Spans, Uptime};
 
 #[derive(Debug)]
@@ -40,7 +40,7 @@ impl UptimeAt<'_> {
         let (mut views, mut periods) = (Vec::new(), Vec::new());
         for &(id, created, evaluation) in members {
             let view = self.monitor_view(id, created, evaluation);
-            let own = view.periods(self.last_days(days)).into_iter();
+            let own = view.periods(last_days(self.now, days)).into_iter();
             periods.extend(own.map(|it| CombinedPeriod {
                 first: (id, it),
                 last: (id, it),
@@ -51,52 +51,49 @@ impl UptimeAt<'_> {
             0 | 1 => views.pop()?,
             _ => {
                 merge(&mut periods);
-                self.combined(&views)
+                combined(&Vec::from_iter(&views), &self.ran, self.now)
             }
         };
         Some(ComponentUptime {
             daily: Daily {
                 periods: Vec::new(),
-                ..view.daily(days)
+                ..view.daily(&self.ran, days)
             },
-            last_24_hours: view.measure(Span {
-                from: self.now - DAY,
-                to: self.now,
-            }),
+            last_24_hours: view.measure(
+                &self.ran,
+                Span {
+                    from: self.now - DAY,
+                    to: self.now,
+                },
+            ),
             periods,
         })
     }
+}
 
-    fn combined(&self, members: &[MonitorView<'_>]) -> MonitorView<'_> {
-        let (mut evaluated, mut down, mut maintenance) = (Vec::new(), Vec::new(), Vec::new());
-        let since = |from| Span { from, to: self.now };
-        for member in members {
-            for span in member.unevaluated.gaps(since(member.created)) {
-                evaluated.push(span);
-                down.extend(member.down.within(span));
-            }
-            maintenance.extend(member.maintenance.within(since(member.created)));
+pub(super) fn combined(members: &[&MonitorView], ran: &Spans, now: Time) -> MonitorView {
+    let (mut evaluated, mut down, mut maintenance) = (Vec::new(), Vec::new(), Vec::new());
+    let since = |from| Span { from, to: now };
+    for member in members {
+        for span in member.unevaluated.gaps(since(member.created)) {
+            evaluated.push(span);
+            down.extend(member.down.within(span));
         }
-        let evaluated = Spans::from_iter(evaluated);
-        let observed: Spans = evaluated
-            .iter()
-            .flat_map(|it| self.ran.within(it))
-            .collect();
-        let created = members
-            .iter()
-            .map(|it| it.created)
-            .fold(self.now, Time::min);
-        MonitorView {
-            at: self,
-            created,
-            unevaluated: evaluated.gaps(since(created)).collect(),
-            maintenance: maintenance
-                .into_iter()
-                .flat_map(|it| observed.gaps(it))
-                .collect(),
-            down: down.into_iter().collect(),
-            periods: by_outage(members),
-        }
+        maintenance.extend(member.maintenance.within(since(member.created)));
+    }
+    let evaluated = Spans::from_iter(evaluated);
+    let observed: Spans = evaluated.iter().flat_map(|it| ran.within(it)).collect();
+    let created = members.iter().map(|it| it.created).fold(now, Time::min);
+    MonitorView {
+        now,
+        created,
+        unevaluated: evaluated.gaps(since(created)).collect(),
+        maintenance: maintenance
+            .into_iter()
+            .flat_map(|it| observed.gaps(it))
+            .collect(),
+        down: down.into_iter().collect(),
+        periods: by_outage(members),
     }
 }
 
@@ -116,7 +113,7 @@ fn merge(periods: &mut Vec<CombinedPeriod>) {
 }
 
 /// The members' periods. Those of overlapping incidents get the ID of the first, and so count as one outage.
-fn by_outage(members: &[MonitorView<'_>]) -> Vec<OutagePeriod> {
+fn by_outage(members: &[&MonitorView]) -> Vec<OutagePeriod> {
     let mut periods: Vec<_> = members.iter().flat_map(|it| &it.periods).copied().collect();
     periods.sort_by_key(|it| it.from);
     let ends: HashMap<_, _> = periods.iter().map(|it| (it.incident, end(it))).collect();

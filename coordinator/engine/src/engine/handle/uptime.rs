@@ -173,40 +173,53 @@ impl Handle {
     ) -> Result<Vec<Uptime>, CommandError> {
         let now = self.context.clock.now();
         let ids: Vec<MonitorId> = targets.iter().map(|one| one.id).collect();
-        let mut older = Vec::new();
-        if span.from < now - IN_MEMORY {
-            older = self.older_marks(span.from, is_continued).await?.of(&ids);
-        }
+        let older = self.older_marks(span.from, now, is_continued).await?;
         let evaluable: Vec<Judged> = ids.iter().map(|id| self.evaluability(*id)).collect();
-        Ok(self
-            .project
-            .with_maintenance(span.from, now, |maintenance| {
-                let log = self.context.uptime.read();
-                let extended = (!older.is_empty()).then(|| log.excerpt(&ids).with(&older));
-                let log = extended
-                    .as_ref()
-                    .unwrap_or(&log)
-                    .at(now)
-                    .excluding(maintenance);
-                let uptime = |(one, evaluable): (&Watched, Judged)| {
-                    let [uptime] = log.of(one.id, one.created_at, evaluable, [span]);
-                    if let Some(all) = outages.as_mut().filter(|_| uptime.outages > 0) {
-                        all.extend(log.counted_outages(one.id, one.created_at, evaluable, span));
-                    }
-                    uptime
-                };
-                targets.iter().zip(evaluable).map(uptime).collect()
-            }))
+        let read = |log: &UptimeAt<'_>| {
+            let uptime = |(one, evaluable): (&Watched, Judged)| {
+                let [uptime] = log.of(one.id, one.created_at, evaluable, [span]);
+                if let Some(all) = outages.as_mut().filter(|_| uptime.outages > 0) {
+                    all.extend(log.counted_outages(one.id, one.created_at, evaluable, span));
+                }
+                uptime
+            };
+            targets.iter().zip(evaluable).map(uptime).collect()
+        };
+        Ok(self.read_extended(&ids, older.as_deref(), span.from, now, read))
     }
 
-    async fn older_marks(
+    /// Like [`Self::read_uptime`], with the older marks of these monitors and heartbeats.
+    pub(super) fn read_extended<T>(
+        &self,
+        ids: &[MonitorId],
+        older: Option<&OlderMarks>,
+        from: Time,
+        now: Time,
+        read: impl FnOnce(&UptimeAt<'_>) -> T,
+    ) -> T {
+        let Some(older) = older else {
+            return self.read_uptime(from, now, read);
+        };
+        let excerpt = self.context.uptime.read().excerpt(ids);
+        let log = excerpt.with(&older.of(ids));
+        self.project.with_maintenance(from, now, |maintenance| {
+            read(&log.at(now).excluding(maintenance))
+        })
+    }
+
+    /// The marks since `from`, unless the in-memory log has all of them.
+    pub(super) async fn older_marks(
         &self,
         from: Time,
+        now: Time,
         may_reuse: bool,
-    ) -> Result<Arc<OlderMarks>, CommandError> {
+    ) -> Result<Option<Arc<OlderMarks>>, CommandError> {
+        if from >= now - IN_MEMORY {
+            return Ok(None);
+        }
         let cache = &self.context.older_marks;
         if may_reuse && let Some(cached) = cache.get(self.project.id, from) {
-            return Ok(cached);
+            return Ok(Some(cached));
         }
         // The history lacks the outages of incidents that are not archived yet. These are read
         // first, so that an incident that is being archived is found in one of the two.
@@ -216,7 +229,7 @@ impl Handle {
         marks.extend(stored.map_err(|error| CommandError::Unavailable(error.to_string()))?);
         let older = Arc::new(OlderMarks::new(self.project.id, from, marks));
         cache.set(Some(Arc::clone(&older)));
-        Ok(older)
+        Ok(Some(older))
     }
 
     /// Reads the uptime log, excluding the maintenance since `from`.
