@@ -50,7 +50,11 @@ pub(super) fn of_report(report: &Summary) -> Message {
             message.add_fact("", format!("Below {target}%: {below}"));
         }
         Some(target) if report.uptime_percent.is_some() => {
-            message.add_fact("Target", format!("{target}%, met"));
+            let scope = match report.total {
+                1 => "",
+                _ => " by each observed monitor",
+            };
+            message.add_fact("Target", format!("{target}%, met{scope}"));
         }
         Some(_) => {}
         None => {
@@ -190,6 +194,10 @@ mod tests {
             (sample(Some(99.0), &[]), "Monitors: none match"),
             (sample(None, &[("a", 0, 0)]), "no uptime data in 2026-11"),
             (sample(Some(99.0), &[("a", 30, 60)]), "Target: 99%, met\n"),
+            (
+                sample(Some(99.0), &[("a", 30, 60); 2]),
+                "met by each observed monitor\n",
+            ),
             (sample(None, &[("a", 30, 60)]), "Downtime: a 99.99% (1m"),
             (sample(None, &[("a", 30, 60); 201]), "down) and 191 more\n"),
             (sample(None, &[("a", 30, 60); 201]), "\n- and 1 more\n"),
