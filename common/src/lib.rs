@@ -18,6 +18,8 @@ mod history;
 pub mod incident;
 pub mod maintenance;
 pub mod notify;
+#[doc(hidden)]
+pub mod objective;
 mod operations;
 pub mod references;
 #[doc(hidden)]

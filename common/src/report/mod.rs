@@ -11,6 +11,7 @@ mod warnings;
 pub use entry::outbox_entry;
 pub use jiff::civil::Date;
 pub use schedule::{Period, Schedule, Step};
+pub(crate) use settings::check_selector;
 pub use settings::*;
 pub(crate) use summary::sample;
 pub use summary::{Counts, Covered, EVENT, MonitorFigures, Summary, dashboard_link};

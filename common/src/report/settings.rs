@@ -70,6 +70,19 @@ impl Target {
         f64::from(self.0) / 10_000.0
     }
 
+    /// As a share of 1.
+    #[must_use]
+    pub fn ratio(self) -> f64 {
+        f64::from(self.0) / f64::from(Self::ALL)
+    }
+
+    /// The downtime that the target allows in this much time, rounded down to milliseconds.
+    #[must_use]
+    pub fn allowed_downtime(self, time: Duration) -> Duration {
+        let millis = time.as_millis() * u128::from(Self::ALL - self.0) / u128::from(Self::ALL);
+        Duration::from_millis(millis.try_into().unwrap_or(u64::MAX))
+    }
+
     /// Whether `up` out of `observed` reaches the target. Nothing is rounded.
     #[must_use]
     pub fn is_met(self, up: Duration, observed: Duration) -> bool {
@@ -146,12 +159,7 @@ impl ReportDraft {
             let message = format!("`{}` is not a valid time", excerpt(&self.at));
             found.add("at", message, "use HH:MM from 00:00 to 23:59");
         }
-        let labels = labels(Some(&self.labels), &mut found);
-        for (key, _) in labels.iter().filter(|(_, value)| value.trim().is_empty()) {
-            let message = format!("the label `{}` has an empty value", excerpt(key));
-            let remedy = "specify a value, and check for an unset variable";
-            found.add("labels", message, remedy);
-        }
+        let labels = check_selector(&self.labels, &mut found);
         let target = Target::parse(&self.target);
         if target.is_none() && !self.target.trim().is_empty() {
             let message = format!("`{}` is not a valid target", excerpt(&self.target));
@@ -171,6 +179,20 @@ impl ReportDraft {
             None => Err(problems),
         }
     }
+}
+
+/// Validates labels that select monitors and heartbeats.
+pub(crate) fn check_selector(
+    input: &BTreeMap<String, String>,
+    problems: &mut Problems,
+) -> BTreeMap<String, String> {
+    let labels = labels(Some(input), problems);
+    for (key, _) in labels.iter().filter(|(_, value)| value.trim().is_empty()) {
+        let message = format!("the label `{}` has an empty value", excerpt(key));
+        let remedy = "specify a value, and check for an unset variable";
+        problems.add("labels", message, remedy);
+    }
+    labels
 }
 
 /// What a request does with a channel's report.

@@ -80,6 +80,8 @@ ids! {
     WarningId;
     ChannelId;
     RouteId;
+    #[doc(hidden)]
+    ObjectiveId;
     SilenceId;
     /// A public status page.
     StatusPageId;

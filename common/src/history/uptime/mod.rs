@@ -45,6 +45,8 @@ pub(crate) use outage::since_last_jump;
 pub use query::UptimeAt;
 #[doc(hidden)]
 pub use query::components::{CombinedPeriod, ComponentUptime};
+#[doc(hidden)]
+pub use query::members::MemberHistory;
 pub use spans::{Span, Spans};
 pub use timeline::{Observed, Timeline};
 

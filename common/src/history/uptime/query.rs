@@ -14,6 +14,7 @@ use super::{
 };
 
 pub(super) mod components;
+pub(super) mod members;
 
 /// A new monitor gets its first status only after it is stored. If it cannot be evaluated within this
 /// time of its creation, the gap does not count as observed, which would report 100% uptime.

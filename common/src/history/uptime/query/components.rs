@@ -1,4 +1,4 @@
-//! Combines the histories of a status page component's members.
+//! Combines the histories of the members of a status page component or an objective.
 //!
 //! Each moment counts as the first of these that applies to any member: down, up, maintenance and
 //! unobserved. In an average, healthy members would hide outages.
